@@ -1,10 +1,10 @@
 /**
  * The builds of SQLite that replicas run, see packaging/sqlite. Two builds can store different bytes for the same
- * statement, so a node rejects any that is not listed here, which a package manager or a patch may have put in its
- * place. Every thread also needs each build's precomputed `areDrawsAlike`, which known-builds.test.ts verifies.
+ * statement, so a node rejects any unlisted build, such as one substituted by a package manager or a patch. The list
+ * also holds each build's precomputed `areDrawsAlike`, which every thread needs and known-builds.test.ts verifies.
  *
- * This module must stay directly in src/sql, so that the folder of the builds has the same relative path for the
- * executables and for the library.
+ * This module must stay directly in src/sql, so that the builds folder has the same relative path for the executables
+ * and for the library.
  */
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
@@ -18,9 +18,12 @@ import {
 } from '../base/index.ts'
 
 export interface BuildFacts {
-  /** As `npm run sqlite` prints it. */
+  /** The build's checksum, as printed by `npm run sqlite`. */
   readonly sha256: string
-  /** See `areDrawsAlike`. */
+  /**
+   * Whether a statement gets the same random numbers even if it is not its transaction's first write. Precomputed by
+   * the function `areDrawsAlike`.
+   */
   readonly areDrawsAlike: boolean
 }
 
@@ -72,7 +75,7 @@ function checkBuild(
   )
 }
 
-/** A build that has been checked. */
+/** A SQLite build whose checksum has been verified. */
 export interface SqliteCode {
   readonly build: BuildName
   readonly wasm: Uint8Array<ArrayBuffer>
@@ -81,9 +84,8 @@ export interface SqliteCode {
 const read = new Map<BuildName, SqliteCode>()
 
 /**
- * Reads each build only once: a node starts threads as long as it runs, and by then its files may have been deleted or
- * replaced with another version. Throws `SQL_BUILD_UNKNOWN` if replicas with this build could store different bytes
- * from other replicas.
+ * Loads a SQLite build and caches it, because a node may start threads after its installed files have been deleted or
+ * upgraded. Throws `SQL_BUILD_UNKNOWN` if replicas with this build could store different bytes from other replicas.
  */
 export function sqliteCode(build: BuildName = NEWEST_BUILD): SqliteCode {
   const code = read.get(build) ?? readSqliteCode(build, new URL('../sql/builds/', import.meta.url))

@@ -25,7 +25,7 @@ export class SlowStatements {
   }
 }
 
-/** The text without parameters, which may be secret. */
+/** Returns the SQL to display. Parameters are omitted, because they may be secret. */
 export function textOf(statements: readonly SqlStatement[]): string {
   const [first] = statements
   const more = statements.length > 1 ? `\n-- and ${statements.length - 1} more` : ''

@@ -25,8 +25,8 @@ const NAMES = {
 /**
  * Starts a thread in the given role. `module` replaces the built-in worker program.
  *
- * A node starts threads as long as it runs. By then its files may have been deleted or replaced with another version,
- * so everything a thread needs is read only once, for the first one.
+ * Everything a thread needs is read from disk once and cached, because a node may start threads after its installed
+ * files have been deleted or upgraded.
  */
 export function spawnWorker(init: WorkerInit, module?: URL): Worker {
   const workerData: WorkerData = { ...init, sqlite: buildsFor(init).map(sqliteCode) }
@@ -43,7 +43,7 @@ export function spawnWorker(init: WorkerInit, module?: URL): Worker {
     return new Worker(new URL('./threads/worker.ts', import.meta.url), options)
   program ??= (
     embeddedFile('worker.cjs') ?? readFileSync(new URL('../sql/worker.cjs', import.meta.url))
-  ).toString('latin1') // only ASCII, as bundled
+  ).toString('latin1') // the bundle is pure ASCII
   return new Worker(program, { ...options, eval: true, execArgv: ['--input-type=commonjs'] })
 }
 

@@ -20,12 +20,15 @@ export type { EncodedPlan, SqlParameter, SqlStatement, SqlValue } from './portab
 export type { SqlErrorResult }
 
 export type SqlResult =
-  /** `lastInsertId` and `rowsAffected` are SQLite's, sticky across statements of one database. */
+  /**
+   * The result of a write. As in SQLite, `lastInsertId` and `rowsAffected` may carry over from an earlier statement on
+   * the same database.
+   */
   | {
       readonly kind: 'write'
       readonly lastInsertId: number | bigint
       readonly rowsAffected: number
-      /** Seconds. */
+      /** The execution time in seconds. */
       readonly time: number
     }
   | {
@@ -44,8 +47,9 @@ export type SqlResult =
   | SqlErrorResult
 
 /**
- * The first result of a request with a plan, see `batches/outcome.ts`. No other request has one, and applications switch
- * over the kinds of `SqlResult`. So it is not part of that union, and is cast to `SqlResult` where it is created.
+ * The first result of a request that has a batch plan, see `batches/outcome.ts`. It is left out of the `SqlResult`
+ * union, because applications switch over that union's kinds and no other request produces this one. It is cast to
+ * `SqlResult` where it is created.
  */
 export interface SqlBatchResult {
   readonly kind: 'batch'
@@ -64,17 +68,20 @@ export type AnySqlResult = SqlResult | SqlBatchResult
  */
 export type SqlMode = 'execute' | 'query' | 'request'
 
-/** The limits of a namespace, as an entry carries them. They need TENANT_LEVEL. */
+/** A namespace's limits, as recorded in a log entry. They need TENANT_LEVEL. */
 export interface SqlWriteLimits {
   /** Whether `stepsMax` also bounds the work inside instructions, see `execution-guard.ts`. @default false */
   readonly countsWork?: boolean | undefined
   /** The largest new value or row. Larger ones that are already stored stay usable. Needs `countsWork`. */
   readonly valueBytesMax?: number | undefined
-  /** The whole command is rolled back if it grows the used pages beyond this. With 0, they cannot grow. */
+  /**
+   * The database size quota. A command that grows the used pages beyond it is rolled back entirely. 0 forbids any
+   * growth.
+   */
   readonly databaseBytesMax?: number | undefined
   /**
-   * If `stepsMax` is not enough, the command is rolled back and not recorded for deduplication: its outcome is
-   * `forgotten`.
+   * Makes the command a trial run: if it exceeds `stepsMax`, it is rolled back and not recorded for deduplication, and
+   * its outcome is `forgotten`.
    */
   readonly isTrial?: boolean | undefined
 }
@@ -86,34 +93,34 @@ export interface SqlCommand extends SqlWriteLimits {
   readonly statements: readonly SqlStatement[]
   /** All or nothing: the first error rolls back everything and ends the list of results. */
   readonly transaction: boolean
-  /** The wall clock while it runs, milliseconds since the epoch. */
+  /** The wall-clock time that the statements see, in milliseconds since the epoch. */
   readonly timeMs: number
   /**
-   * Limit for all statements together, in instructions of SQLite's virtual machine. 0: none. Beyond it, they
-   * end with the error `execute timeout` or `query timeout`, on every replica at the same instruction.
+   * The budget for all statements together, in SQLite VM instructions, or 0 for no limit. Exceeding it fails with
+   * `execute timeout` or `query timeout`, at the same instruction on every replica.
    * @default 0
    */
   readonly stepsMax?: number
-  /** Names of columns that come from a table are `table.column`. @default false */
+  /** Name result columns `table.column` if they come from a table. @default false */
   readonly qualifyColumns?: boolean
-  /** The feature level at which it was made, see `base/feature-levels.ts`. @default FIRST_LEVEL */
+  /** The feature level at which the command was created, see `base/feature-levels.ts`. @default FIRST_LEVEL */
   readonly featureLevel?: number
   /** The restricted caller. @default none: everything is allowed */
   readonly caller?: RowCaller | undefined
-  /** Seeds random(), randomblob() and all other random values while it runs; 32 bits. */
+  /** The 32-bit seed for random(), randomblob() and all other random values in the command. */
   readonly seed: number
   /**
-   * The request id, which also seeds random values. Among 100,000 commands, two are likely to share a `seed`, and would
-   * otherwise generate the same `randomblob(16)`. Needs SALT_LEVEL.
+   * The request id, mixed into the random seed. The 32-bit `seed` alone is likely to collide within 100,000 commands,
+   * which would repeat `randomblob(16)` values. Needs SALT_LEVEL.
    */
   readonly salt?: string | undefined
   /** The seed with which a sync client applied this write locally, to reproduce its result. Needs OFFLINE_SYNC_LEVEL. */
   readonly deviceSeed?: DeviceSeed
-  /** Its statements are writes of a sync client, see `sync/device-writes.ts`. Needs OFFLINE_SYNC_LEVEL. */
+  /** Set if the statements are a sync client's writes, see `sync/device-writes.ts`. Needs OFFLINE_SYNC_LEVEL. */
   readonly device?: DeviceBatch
   /** The statements are the steps of a batch with this plan, see `batches/plan.ts`. Needs BATCH_LEVEL. */
   readonly batch?: EncodedPlan | undefined
-  /** Internal SQL that runs at the end of the transaction. Not in entries: it is added while they are applied. */
+  /** Returns internal SQL to run at the end of the transaction. Added at apply time, and never stored in the log. */
   readonly closing?: () => string
   /** The scope of one write of a sync client. Like `closing`, not stored in entries. */
   readonly scope?: DeviceScope | undefined
@@ -128,7 +135,7 @@ interface DeviceSeed {
 
 /** The writes of one sync client. The command holds their statements, concatenated in order. */
 export interface DeviceBatch {
-  /** 128 random bits in hex. */
+  /** The sync client's id: 128 random bits in hex. */
   readonly id: string
   /** The caller that owns the sync client. */
   readonly owner: string
@@ -136,31 +143,31 @@ export interface DeviceBatch {
   readonly known: number
   readonly writes: readonly {
     readonly number: number
-    /** The number of the write before it. */
+    /** The number of the preceding write. */
     readonly after: number
-    /** When the device applied it, in milliseconds since the epoch. */
+    /** When the client applied the write locally, in milliseconds since the epoch. */
     readonly timeMs: number
     readonly seed: Uint8Array
-    /** How many statements it has. */
+    /** The number of statements in the write. */
     readonly count: number
-    /** Its `WriteEffects` as JSON. Needs WRITE_EFFECTS_LEVEL. */
+    /** The write's `WriteEffects` as JSON. Needs WRITE_EFFECTS_LEVEL. */
     readonly effects?: string | undefined
   }[]
 }
 
 /**
- * One step of importing a file that is too large for one entry. Pieces arrive in order. The last piece comes with
- * `commit`. `offset` is the position of the piece.
+ * One step of importing a file that is too large for one log entry. Chunks arrive in order, each with its `offset` in
+ * the file. The `commit` step carries the last chunk.
  */
 export type SqlLoad = {
   readonly mode: 'load'
-  /** Chosen at random by the node that loads; 16 characters, one per byte. */
+  /** A random id chosen by the importing node: 16 bytes, one per character. */
   readonly loadId: string
   readonly namespace: string
   readonly timeMs: number
   /** As in a {@link SqlCommand}. */
   readonly featureLevel?: number
-  /** For a commit, as in a {@link SqlCommand}. */
+  /** The database size quota for the `commit` step, as in a {@link SqlCommand}. */
   readonly databaseBytesMax?: number | undefined
 } & (
   | { readonly step: 'stage'; readonly offset: number; readonly data: Uint8Array }
@@ -185,44 +192,47 @@ export interface SqlApplyItem {
   /** Log index. */
   readonly index: number
   /**
-   * An import step returns no result or one error. After an error, nothing has changed and the import cannot continue.
-   * An SQL script returns the result of its last statement.
+   * The command or import step to apply. An import step returns no result or one error. After an error, nothing has
+   * changed and the import cannot continue. An imported SQL script returns the result of its last statement.
    */
   readonly command: SqlCommand | SqlLoad
   /**
-   * Identifies the request if it must be applied once, however often it is retried. Has no effect on a command
-   * of mode `query`, which changes nothing.
+   * The idempotency tag, which makes a retried request apply only once. Ignored for mode `query`, which changes
+   * nothing.
    */
   readonly request?: RequestTag | undefined
   /** False if no caller waits for the response. The results are then not returned. */
   readonly wantResults: boolean
 }
 
-/** A SQL command as it is encoded in the log entry, see `encodeSqlEntry`. The rest is as above. */
+/** Like {@link SqlApplyItem}, but with the command still encoded as in the log entry, see `encodeSqlEntry`. */
 export interface SqlEntryItem extends Pick<SqlApplyItem, 'index' | 'wantResults'> {
   readonly entry: Uint8Array
-  /** This entry's time must not expire stored outcomes, so its request's `timeMs` is 0. @default false */
+  /**
+   * Treat the request's `timeMs` as 0, so that this entry's timestamp does not expire outcomes stored for
+   * deduplication. @default false
+   */
   readonly isAgeless?: boolean
 }
 
 export interface SqlQueryOptions extends Pick<SqlCommand, 'valueBytesMax' | 'batch'> {
   /** The time that the statements see, in milliseconds since the epoch. @default the current time */
   readonly timeMs?: number
-  /** The node itself needs the result, so the read does not wait for the namespace's fair share. */
+  /** Marks an internal read of the node, which bypasses the namespace's fair-share limits. */
   readonly isOwn?: boolean
-  /** As in {@link SqlCommand}. @default unpredictable */
+  /** The random seed, as in {@link SqlCommand}. @default unpredictable */
   readonly seed?: number
   readonly transaction?: boolean
-  /** As in {@link SqlCommand}. */
+  /** Name result columns `table.column` if they come from a table. */
   readonly qualifyColumns?: boolean
-  /** As in {@link SqlCommand}. */
+  /** The restricted caller, to whom row-level security applies. */
   readonly caller?: RowCaller | undefined
   /** A caller who may see all rows, but has the limits and the fair share of a restricted one. */
   readonly publicCaller?: RowCaller | undefined
   /**
-   * When statements are stopped with the error `query timeout`, in milliseconds on the clock of
-   * `process.hrtime`. If that is before the first one starts, `query` rejects with `SQL_TIMEOUT`. @default
-   * never
+   * The deadline, in milliseconds on the `process.hrtime` clock. Statements still running then fail with `query
+   * timeout`. If it passes before the first statement starts, `query` rejects with `SQL_TIMEOUT`.
+   * @default never
    */
   readonly deadlineMs?: number
   /**
@@ -236,10 +246,10 @@ export interface SqlQueryOptions extends Pick<SqlCommand, 'valueBytesMax' | 'bat
 
 export type SqlStreamOptions = Omit<SqlQueryOptions, 'timeMs' | 'seed' | 'deadlineMs' | 'signal' | 'batch'>
 
-/** Some rows of a result. */
+/** A chunk of rows from a streamed result. */
 export interface SqlRows {
   readonly columns: readonly string[]
-  /** As in {@link SqlResult}. */
+  /** The column types, as in {@link SqlResult}. */
   readonly types: readonly string[]
   readonly values: readonly (readonly SqlValue[])[]
 }
@@ -255,7 +265,7 @@ export interface RunningRead {
 /** The log entry that the SQL thread is applying. */
 export interface ApplyingEntry extends Omit<RunningRead, 'id'> {
   readonly index: number
-  /** Only restricted callers are named in the log. */
+  /** The caller, if restricted. The log does not identify other callers. */
   readonly caller?: string
 }
 
@@ -284,13 +294,13 @@ export interface SqlActivity {
   }
 }
 
-/** See `SqlMachine.share`. */
+/** A handle that lets another thread read the databases directly, see `SqlMachine.share`. */
 export interface SqlShare {
   /** The `BudgetedReaderInit` for the reading thread. */
   readonly init: unknown
   /**
-   * Resolves when the databases can be read, with a function that returns the state after the last completed `apply`, as
-   * `VersionUpdate`. Send that to the thread immediately. Rejects like `query`.
+   * Waits until the databases can be read, then resolves with a function. The function returns a `VersionUpdate` for
+   * the state after the last completed `apply`, which must be sent to the thread immediately. Rejects like `query`.
    */
   next(): Promise<() => unknown>
   /** Whether the thread holds otherwise unused memory, which it releases when it gets the next version. */
@@ -301,30 +311,34 @@ export interface SqlShare {
   close(): void
 }
 
-/** Methods of the engine that {@link SqlMachine} has too, returning promises. It forwards them to the engine's thread. */
+/** Engine methods that {@link SqlMachine} exposes as async methods, by forwarding them to the engine's thread. */
 export interface SqlOperations {
   /**
-   * Sets which changes to capture, from the log entry at `index` on. Undefined: none, and undelivered changes are dropped.
+   * Sets which changes to capture, from the log entry at `index` on. Passing undefined disables capture and drops
+   * undelivered changes.
    */
   configureChanges(settings: ChangeSettings | undefined, index: number): void
   /** Drops captured changes up to and including the log entry at this index, because they were delivered. */
   trimChanges(through: number): void
-  /** Returns the first captured changes after the log entry at `after`, within limits, but at least one. */
+  /**
+   * Returns the next page of captured changes after log index `after`. The first change is included even if it exceeds
+   * the limits.
+   */
   changes(after: number, limits: ChangeLogLimits): ChangePage
   /** Evicts the outcomes of requests up to and including the log entry at this index. */
   forgetRequests(through: number): void
   /**
-   * Retains row changes in a namespace, from the log entry at `index` on, until some time after the last such
+   * Retains a namespace's row changes from log index `index` on. Retention expires unless it is renewed by another
    * call. The namespace need not exist.
    */
   followRows(namespace: string, index: number, timeMs: number): void
-  /** Returns the first retained changes after the log entry at `after`, about as much as the limits allow. */
+  /** Returns the next page of retained row changes after log index `after`. The limits are approximate. */
   rowHistory(namespace: string, after: number, limits: RowHistoryReadLimits): RowHistoryPage
   /** The present version of the pages, for `wipePages`. */
   pagesVersion(): number
   /** Overwrites the unused slots of the page file. Resolves with false while versions before this one are in use. */
   wipePages(version: number): Promise<boolean>
-  /** The databases' part of a `NamespaceChange`, except for its statements. */
+  /** Applies a `NamespaceChange` to the databases, without running its statements. */
   changeNamespace(namespace: string, action: `${NamespaceAction}`, index: number): void
 }
 
@@ -343,23 +357,24 @@ export type Promised<Methods> = {
 export interface SqlMachine extends Promised<SqlOperations> {
   /** Called when the databases turn out to be corrupt, or are gone, even if no call is in progress. */
   onFailed?: ((error: Error) => void) | undefined
-  /** Whose fair share a read uses. @default all reads are the node's own */
+  /** Returns the fair share that a read counts against. @default all reads count as internal to the node */
   holderOf?: ((namespace: string, caller: RowCaller | undefined) => Holder | undefined) | undefined
   start(): Promise<void>
   stop(): Promise<void>
   /**
-   * Returns one outcome per item. A retried request has no effect; it returns the index and results of the
-   * first attempt, with 0 for the time each statement took. Results are empty if `wantResults` is false. The
-   * effect of an item does not depend on the other items of the call. The time that each took here, including
-   * failures and reruns, is appended to `timesMs`.
+   * Applies log entries, and returns one outcome per item. A retried request has no effect: it returns the index and
+   * results of the first attempt, with statement times of 0. Results are empty if `wantResults` is false. How items are
+   * batched into calls does not change their effects. Each item's local execution time, including failures and reruns,
+   * is appended to `timesMs`.
    */
   apply(
     items: readonly (SqlApplyItem | SqlEntryItem)[],
     timesMs?: number[],
   ): Promise<readonly RequestOutcome<readonly SqlResult[]>[]>
   /**
-   * Reads the state after the last completed `apply`, or a later one. The namespace need not exist yet. All
-   * statements see the same state. With `transaction`, they can neither begin nor end one.
+   * Reads the state after the last completed `apply`, or a later state. The namespace need not exist yet. All
+   * statements see the same state. With the `transaction` option, statements may not begin or end a transaction
+   * themselves.
    */
   query(
     namespace: string,
@@ -382,8 +397,8 @@ export interface SqlMachine extends Promised<SqlOperations> {
    */
   copy(namespace: string, read: CopyRead, options?: Pick<SqlQueryOptions, 'signal'>): AsyncIterable<CopyPiece>
   /**
-   * Pins the state after the last completed `apply`, for an interactive transaction. Needs BATCH_LEVEL. Rejects like a
-   * draft.
+   * Opens an interactive transaction, pinned to the state after the last completed `apply`. Needs BATCH_LEVEL. Rejects
+   * with the same errors as the methods of `Draft`.
    */
   draft(namespace: string, init: DraftInit): Promise<Draft & DryRunner>
   /** The size of a database without its free pages, after the last completed call. */
@@ -392,16 +407,16 @@ export interface SqlMachine extends Promised<SqlOperations> {
   hasSetting(namespace: string, name: StoredSetting): boolean
   /** Whether there are threads for reads. The first read starts one. */
   readonly hasReaders: boolean
-  /** For another thread of this process that reads the databases itself, with a `BudgetedReader`. */
+  /** Lets another thread of this process read the databases directly, with a `BudgetedReader`. */
   share(): SqlShare
   readonly activity: SqlActivity
   readonly applying?: ApplyingEntry | undefined
-  /** As of the last completed call. Does not wait for the thread that writes. */
+  /** Returns statistics as of the last completed call, without waiting for the writer thread. */
   stats(): Promise<SqlStats>
   /**
-   * Returns whether each statement is read-only. One that cannot be prepared counts as a write, unless it
-   * is EXPLAIN or rejected anyway. So does all DDL, because `IF EXISTS` may have another result where it is
-   * applied.
+   * Returns whether each statement is read-only. A statement that cannot be prepared counts as a write, unless it is
+   * EXPLAIN or would be rejected anyway. All DDL counts as a write, because `IF EXISTS` may evaluate differently when
+   * it is applied.
    */
   classify(namespace: string, statements: readonly SqlStatement[]): Promise<readonly boolean[]>
   /**
@@ -410,8 +425,8 @@ export interface SqlMachine extends Promised<SqlOperations> {
    */
   parse(namespace: string, statements: readonly SqlStatement[]): Promise<readonly (string | undefined)[]>
   /**
-   * Sets the feature level from here on, which selects the build of SQLite. A started machine is at level 0.
-   * `foreignKeys`: whether they are enforced from here on; by default, as the machine was created.
+   * Sets the feature level for subsequent calls, which selects the SQLite build. A machine starts at level 0.
+   * `foreignKeys` sets foreign key enforcement, and defaults to the value that the machine was created with.
    */
   useFeatureLevel(featureLevel: number, foreignKeys?: boolean): Promise<void>
   /** The level last passed to {@link useFeatureLevel}. */
@@ -427,11 +442,14 @@ export interface SqlMachine extends Promised<SqlOperations> {
    * while later calls run.
    */
   snapshot(): Promise<SqlSnapshot>
-  /** Where the databases are. Undefined if they are only in memory. */
+  /** The directory that holds the databases. Undefined if they are only in memory. */
   readonly directory?: string | undefined
   /** Whether the databases are on disk, so that there can be a {@link checkpoint}. */
   readonly hasCheckpoints: boolean
-  /** Size of the pages that are only kept for the last checkpoints, or were written since. @default 0 */
+  /**
+   * The total size of pages that are retained only for recent checkpoints, or were written since the last one. @default
+   * 0
+   */
   readonly staleBytes?: number
   /**
    * Like `snapshot`, but holds only the pages' locations on disk. So it is small, only this node can restore it, and
@@ -461,14 +479,14 @@ export interface SqlMachine extends Promised<SqlOperations> {
 
 /** Which databases a version has changed. */
 export interface PublishedSchemas {
-  /** All of them were replaced. */
+  /** Whether all databases were replaced. */
   readonly isReset: boolean
   readonly databases: readonly {
     readonly namespace: string
-    /** `isWhole`: it is another file. `schema`: SQLite's schema cookie. */
+    /** How the database changed. `isWhole` means that its file was replaced, and `schema` is SQLite's schema cookie. */
     readonly change: { readonly isWhole: boolean; readonly schema: number } | undefined
   }[]
-  /** The bytes by which each write of a restricted caller with a quota has grown its database. */
+  /** Database growth in bytes, for each write by a restricted caller who has a quota. */
   readonly growth?: { readonly namespace: string; readonly caller: RowCaller; readonly bytes: number }[]
 }
 
@@ -480,7 +498,10 @@ export interface SqlSnapshot {
 export interface SqlCheckpoint extends SqlSnapshot {
   /** How many bytes of pages were written. */
   readonly writtenBytes: number
-  /** Call this when the chunks are durable, too. The pages then stay as they are until the checkpoint after the next. */
+  /**
+   * Call this once the checkpoint's chunks are durable. Its pages are then preserved until two more checkpoints have
+   * been taken.
+   */
   saved(): void
 }
 

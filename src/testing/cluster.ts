@@ -29,9 +29,9 @@ type OwnOption =
   | 'raftAdvertise'
   | 'servers'
 
-/** Other options of `createNode` apply to all nodes. */
+/** Options for a test cluster. Those inherited from `createNode` apply to all nodes. */
 export interface ClusterInit extends Omit<NodeInit, OwnOption> {
-  /** @default 3 */
+  /** The number of nodes. @default 3 */
   readonly nodes?: number
   /** A directory for the data of all nodes, each in its own subdirectory. @default memory */
   readonly directory?: string
@@ -81,7 +81,7 @@ export interface TestCluster extends AsyncDisposable {
   close(): Promise<void>
 }
 
-/** Only reached if the condition never comes true, however busy the machine is. */
+/** The default wait timeout. Long enough that a busy machine alone does not trigger it. */
 const WAIT_MS = 60_000
 const POLL_MS = 10
 
@@ -104,7 +104,7 @@ class Place implements TestNode {
   current: DebrosNode | undefined
   dataDir: string | MemoryDataDir
   peerId: string | undefined
-  /** Fixed, so that the others can find it again. */
+  /** Stays the same across restarts, so that peers can reconnect. */
   readonly raftAddress: string
   wiped = 0
 
@@ -130,7 +130,7 @@ class InProcessCluster implements TestCluster {
   readonly #places: Place[] = []
   readonly #clients: NetworkClient[] = []
   readonly secret = crypto.randomUUID()
-  /** Group of each position; undefined while nothing is cut. */
+  /** Each node's side of the network partition, by position. Undefined while there is no partition. */
   #groups: readonly number[] | undefined
 
   constructor(init: ClusterInit) {
@@ -288,7 +288,7 @@ class InProcessCluster implements TestCluster {
   }
 }
 
-/** A leader that was deposed without noticing cannot confirm a read. */
+/** Whether the node can confirm a read, which a stale leader cannot. */
 async function confirms(node: DebrosNode): Promise<boolean> {
   return await node.cluster.sync({ timeoutMs: 1_000 }).then(
     () => true,

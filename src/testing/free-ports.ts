@@ -3,17 +3,17 @@ import { once } from 'node:events'
 import { createServer, type Server } from 'node:net'
 
 /**
- * Lower than the ports that the system uses for outgoing connections, which could otherwise take the port of
- * a stopped node.
+ * The range to allocate from. It lies below the ephemeral range, so that an outgoing connection cannot take a stopped
+ * node's port.
  */
 const PORTS = { from: 15_000, to: 32_000 }
 /**
- * Test files that run side by side choose from separate ranges. With thousands of ports in use, chance alone would
- * cause collisions.
+ * The number of disjoint port ranges for test files that run in parallel. With thousands of ports in use, random picks
+ * from one range would collide.
  */
 const LANES = 8
 const LANE_PORTS = Math.floor((PORTS.to - PORTS.from) / LANES)
-/** Recent ports are not returned again, because their users may not listen yet. */
+/** How many recently allocated ports to avoid, because their users may not have bound them yet. */
 const RECENT_MAX = LANE_PORTS / 4
 const recent = new Set<number>()
 

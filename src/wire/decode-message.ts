@@ -38,7 +38,7 @@ class QuickReader extends RuntimeReader {
   }
 
   override sint64(): bigint {
-    // Four bytes fit into a small integer.
+    // Fast path: a varint of up to four bytes fits in a 32-bit integer.
     for (let i = 0, bits = 0; i < 4 && this.pos + i < this.len; i++) {
       const byte = this.buf[this.pos + i] as number
       bits |= (byte & 0x7f) << (7 * i)

@@ -33,7 +33,7 @@ export function errorFromWire(error: RpcError): DebrosError {
   })
 }
 
-/** For every message of `proto/` with these fields. */
+/** Encodes SQL error details, for any message of `proto/` that has these fields. */
 export function errorDetailsToWire({
   extendedCode = 0,
   reason,
@@ -42,7 +42,7 @@ export function errorDetailsToWire({
   return { extendedCode, reason: reason ?? '', keptChanges }
 }
 
-/** The reason may be one that a later version has added. */
+/** Decodes SQL error details. `reason` may be an unknown value from a later version. */
 export function errorDetailsFromWire({
   extendedCode,
   reason,

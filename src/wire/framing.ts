@@ -2,7 +2,7 @@ import type { Uint8ArrayList } from 'uint8arraylist'
 import { DebrosError } from '../base/index.ts'
 import { malformed } from './malformed.ts'
 
-/** A length below 2^28 takes at most this many bytes; our limits are far below that. */
+/** The maximum size of the varint length prefix. It covers lengths below 2^28, far more than our frame limits. */
 const PREFIX_BYTES_MAX = 4
 
 /**
@@ -29,14 +29,15 @@ export function framePrefix(frameBytes: number): Uint8Array {
  */
 export class FrameDecoder {
   readonly #frameBytesMax: number
-  /** The length being read. */
+  /** The partly decoded length prefix. */
   #prefix = 0
   #prefixBytes = 0
-  /** The frame being read, once its length is known. */
+  /** The length of the current frame, once its prefix has been read. */
   #frameBytes: number | undefined
   #missingBytes = 0
   /**
-   * The data so far, if it did not arrive in one piece. The pieces are copied, because each may be a single byte.
+   * The reassembly buffer for a frame that spans several chunks. Chunks are copied rather than retained, because each
+   * may be as small as one byte.
    */
   #partial: Uint8Array | undefined
 
@@ -101,7 +102,7 @@ export class FrameDecoder {
     this.#missingBytes = frameBytes
   }
 
-  /** The frame, if this completes it. */
+  /** Appends data to the current frame, and returns the frame if it is now complete. */
   #add(part: Uint8Array, frameBytes: number): Uint8Array | undefined {
     const isWhole = part.length === frameBytes
     if (!isWhole) {

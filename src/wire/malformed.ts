@@ -1,10 +1,7 @@
 import { DebrosError } from '../base/index.ts'
 import { NAME_LENGTH_MAX } from './limits.ts'
 
-/**
- * The data does not follow the protocol, so nothing after it on the same stream can be trusted. Code
- * `WIRE_MALFORMED`.
- */
+/** Creates a `WIRE_MALFORMED` error for a protocol violation, after which nothing on the same stream can be trusted. */
 export function malformed(what: string, cause?: unknown): DebrosError {
   return new DebrosError('WIRE_MALFORMED', `malformed data: ${what}`, { cause })
 }
@@ -18,13 +15,13 @@ export function decodeFrame<T>(name: string, decode: () => T): T {
   }
 }
 
-/** A decoded whole number: not negative, and small enough to be exact in JavaScript. */
+/** Checks that a decoded number is a non-negative safe integer. */
 export function checkInteger(value: number, name: string): number {
   if (!Number.isSafeInteger(value) || value < 0) throw malformed(`${name} is ${value}`)
   return value
 }
 
-/** A decoded id, address or other name: present, and not too long. */
+/** Checks that a decoded id, address or other name is neither empty nor too long. */
 export function checkName(value: string, name: string): string {
   if (value.length === 0 || value.length > NAME_LENGTH_MAX) {
     throw malformed(`${name} has ${value.length} characters`)
@@ -32,7 +29,7 @@ export function checkName(value: string, name: string): string {
   return value
 }
 
-/** A message that is optional in protobuf, but required here. */
+/** Checks the presence of a field that is optional in protobuf but required here. */
 export function checkPresent<T>(value: T | undefined, name: string): T {
   if (value === undefined) throw malformed(`${name} is missing`)
   return value

@@ -12,18 +12,18 @@ import { varintBytes } from '../base/index.ts'
 import { framePrefix } from './framing.ts'
 
 const SCRATCH_BYTES = 4 * 1024
-/** A larger buffer is not kept. */
+/** A scratch buffer that grows beyond this size is not reused. */
 const SCRATCH_BYTES_MAX = 256 * 1024
 const VARINT_BYTES_MAX = 10
 /**
- * Up to this length, a loop is faster than a native call. It keeps incomplete surrogate pairs, like the runtime does
- * for such short strings.
+ * Strings up to this length are encoded in a loop, which is faster than a native call. The loop preserves lone
+ * surrogates, as `protons-runtime` does for such short strings.
  */
 const SHORT_TEXT = 39
 
 const encoder = new TextEncoder()
 
-/** For fields that are missing. */
+/** The shared empty value for absent bytes fields. */
 export const NO_BYTES = new Uint8Array(0)
 
 /** Has the methods of `Writer` that the generated codecs use, and `int32` for enumerations. */
@@ -31,10 +31,10 @@ class MessageWriter {
   #bytes = new Uint8Array(SCRATCH_BYTES)
   #view = new DataView(this.#bytes.buffer)
   #length = 0
-  /** The start positions of incomplete messages. */
+  /** A stack of the start offsets of unfinished nested messages. */
   #begun: number[] = []
 
-  /** Discards the remains of an encoder that failed. */
+  /** Resets the writer, discarding any partial output from a failed encode. */
   begin(): void {
     this.#length = 0
     this.#begun = []
@@ -118,7 +118,7 @@ class MessageWriter {
   #putText(text: string): void {
     const bytes = this.#bytes
     for (let i = 0; i < text.length; i++) {
-      const code = text.codePointAt(i) as number // there is a character
+      const code = text.codePointAt(i) as number // in bounds
       if (code < 0x80) {
         bytes[this.#length++] = code
         continue
@@ -135,7 +135,7 @@ class MessageWriter {
 
   /** Starts a message within the current one. */
   fork(): this {
-    this.#reserve(1) // enough for most lengths
+    this.#reserve(1) // one byte fits most length prefixes
     this.#begun.push(++this.#length)
     return this
   }
@@ -173,7 +173,10 @@ class MessageWriter {
 
 const writer = new MessageWriter()
 
-/** A later version of the runtime may call other methods for enumerations. Then its own writer is used. */
+/**
+ * Whether `MessageWriter` works with the installed `protons-runtime`. A later version may call other methods for enums,
+ * in which case the runtime's own writer is used.
+ */
 const isKnown = canWrite()
 
 function canWrite(): boolean {

@@ -1,4 +1,4 @@
-/** Names and strings in SQL text. */
+/** Quotes and unquotes identifiers and strings in SQL text. */
 
 export function quoteIdentifier(name: string): string {
   return `"${name.replaceAll('"', '""')}"`
@@ -17,14 +17,14 @@ export function stringExpression(text: string): string {
   return `replace(${quoted.replaceAll('\r', mark)},'${mark}',char(13))`
 }
 
-/** The content of a token in any of SQLite's quotes. */
+/** Removes the quotes from a token, in any of SQLite's quoting styles. */
 export function unquote(token: string): string {
   const quote = token.charAt(0)
   const inner = token.slice(1, -1)
   return quote === '[' ? inner : inner.replaceAll(quote + quote, quote)
 }
 
-/** SQLite ignores the case of ASCII letters in names, and only of those. */
+/** Lowercases only ASCII letters, as SQLite does when it compares identifiers. */
 export function foldCase(name: string): string {
   return name.replaceAll(/[A-Z]+/g, (letters) => letters.toLowerCase())
 }

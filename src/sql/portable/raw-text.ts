@@ -1,6 +1,7 @@
 /**
- * SQLite stores text that is not valid UTF-8, and a local replica must get the same bytes. In synced rows, such a text is a
- * string in which each byte from 0x80 on is a lone surrogate, as with Python's `surrogateescape`. No valid text decodes to that.
+ * SQLite can store text that is not valid UTF-8, and a local replica must get the same bytes. Synced rows therefore
+ * escape such text: each byte from 0x80 up becomes a lone surrogate, as with Python's `surrogateescape`. This is
+ * unambiguous, because valid UTF-8 never decodes to a lone surrogate.
  */
 const ESCAPE = 0xdc00
 const ARGUMENTS_MAX = 8_192
@@ -10,7 +11,10 @@ const FROM_UTF8 = new TextDecoder('utf-8', { ignoreBOM: true })
 /** A parameter that binds these bytes as text. Only for a replica's own statements. */
 export class RawText extends Uint8Array {}
 
-/** `text`: the bytes, decoded with replacement characters. */
+/**
+ * Returns `text` if its source bytes are valid UTF-8, and otherwise those bytes as a surrogate-escaped string. `text`
+ * must be the result of decoding the bytes with replacement characters.
+ */
 export function exactText(text: string, bytesOf: () => Uint8Array): string {
   if (!text.includes('\uFFFD')) return text
   const [bytes, encoded] = [bytesOf(), UTF8.encode(text)]
@@ -27,7 +31,7 @@ export function exactText(text: string, bytesOf: () => Uint8Array): string {
   return escaped
 }
 
-/** Undefined unless the value is a string with escaped bytes. */
+/** Recovers the original bytes of a surrogate-escaped string. Returns undefined for any other value. */
 export function rawTextOf(value: unknown): RawText | undefined {
   if (typeof value !== 'string' || value.isWellFormed() || /[\x80-\udc7f\udd00-\uffff]/.test(value))
     return undefined
@@ -36,7 +40,7 @@ export function rawTextOf(value: unknown): RawText | undefined {
   return raw
 }
 
-/** The text as queries return it. */
+/** Converts a surrogate-escaped string to what a query would return, with replacement characters for invalid UTF-8. */
 export function shownText(text: string): string {
   const raw = rawTextOf(text)
   return raw === undefined ? text : FROM_UTF8.decode(raw)

@@ -1,8 +1,8 @@
 /** Estimates the memory that a read's results use. */
 
-/** Roughly the memory that a value takes besides its text or bytes. */
+/** The approximate memory overhead per value, excluding text or blob content. */
 const VALUE_BYTES = 8
-/** Bytes that a row takes besides its values, which is most of a small row. */
+/** The memory overhead per row, excluding its values. It dominates the size of a small row. */
 const ROW_BYTES = 48
 
 /** Roughly the memory that the rows of a result take, in bytes. */

@@ -6,7 +6,7 @@
 
 import { exactText, rawTextOf } from './raw-text.ts'
 
-/** A value of SQLite. A whole real is `{ real }`, because a number would stand for an integer. */
+/** A SQLite value. A REAL without a fractional part is wrapped as `{ real }`, because a plain number would mean INTEGER. */
 export type RowValue = null | number | bigint | string | Uint8Array | { readonly real: number }
 
 const TYPE = { integer: 1, real: 2, text: 3, blob: 4, null: 5 } as const
@@ -19,7 +19,7 @@ const SHORT = 24
 
 const UTF8 = new TextEncoder()
 
-/** Reuses its buffer after `clear`. */
+/** Encodes rows into a buffer, which is reused after `clear`. */
 export class RowEncoder {
   bytes = new Uint8Array(1024)
   length = 0
@@ -33,7 +33,7 @@ export class RowEncoder {
     for (let column = 0; column < row.length; column++) this.add(row[column] as RowValue) // in bounds
   }
 
-  /** A copy of everything. */
+  /** Returns a copy of the bytes encoded so far. */
   take(): Uint8Array<ArrayBuffer> {
     return this.bytes.slice(0, this.length)
   }
@@ -46,7 +46,7 @@ export class RowEncoder {
     else if (value === null) this.#begin(TYPE.null, 1)
     else if (value instanceof Uint8Array) this.#bytes(TYPE.blob, value)
     else if (typeof value === 'object') this.#real(value.real)
-    // Zero has a sign only as a real.
+    // -0 is encoded as a real, because an integer would lose the sign.
     else if (Number.isSafeInteger(value) && !Object.is(value, -0)) this.#integer(value)
     else this.#real(value)
   }
@@ -85,7 +85,7 @@ export class RowEncoder {
     this.length = from + written
   }
 
-  /** Undefined if the text is long, or is not ASCII. */
+  /** The fast path for short ASCII strings. Returns the number of bytes written, or undefined for any other string. */
   #ascii(text: string, from: number): number | undefined {
     const { length } = text
     if (length > SHORT) return undefined

@@ -1,14 +1,20 @@
 import { DebrosError } from '../../base/index.ts'
 
-/** A restricted caller, to whose requests row-level security (`debros_rules`) applies. */
+/** A restricted caller: one whose requests are subject to row-level security (`debros_rules`). */
 export interface RowCaller {
-  /** The result of `caller()`: a wallet's address, an end user's name, or the id of an API key. Undefined: a visitor. */
+  /**
+   * The result of `caller()`: a wallet address, an end user's name, or an API key id. Undefined for an anonymous
+   * visitor.
+   */
   readonly id: string | undefined
   /** The results of `claim(name)`. True and false are 1 and 0. @default {} */
   readonly claims?: Readonly<Record<string, string | number | boolean>>
 }
 
-/** Feeds have no option `caller`. Ignoring it would show every row to an application that asked for one user's rows. */
+/**
+ * Rejects the `caller` option, which change feeds do not support. Ignoring it would show every row to an application
+ * that asked for one user's rows.
+ */
 export function rejectCaller(options: object): void {
   if (!('caller' in options) || options.caller === undefined) return
   throw new DebrosError(
@@ -23,13 +29,16 @@ interface WireCaller {
   readonly claims: string
 }
 
-/** The `claims` value that marks an anonymous visitor. An empty id cannot, because older entries may have empty ids. */
+/**
+ * The `claims` value that marks an anonymous visitor. An empty id cannot serve as the marker, because older log entries
+ * may already have empty ids.
+ */
 const NOBODY = 'null'
 
 /** The grantee that stands for callers who have not logged in. */
 export const VISITOR = 'anonymous'
 
-/** The namespace in the public API key of visitors, `anonymous:NAMESPACE`. Undefined for other texts. */
+/** Extracts the namespace from a visitor's public API key, `anonymous:NAMESPACE`. Returns undefined for any other key. */
 export function visitedNamespace(key: string): string | undefined {
   return key.startsWith(`${VISITOR}:`) ? key.slice(VISITOR.length + 1) : undefined
 }
@@ -41,5 +50,5 @@ export function rowCallerToWire({ id, claims = {} }: RowCaller): WireCaller {
 
 export function rowCallerFromWire({ id, claims }: WireCaller): RowCaller {
   if (claims === NOBODY) return { id: undefined }
-  return claims === '' ? { id } : { id, claims: JSON.parse(claims) } // as it was written above
+  return claims === '' ? { id } : { id, claims: JSON.parse(claims) } // serialized by the encoder above
 }

@@ -6,21 +6,24 @@ import { decodeRows, RowEncoder } from './row-bytes.ts'
 
 type Value = null | number | bigint | string | Uint8Array
 
-/** NULL equals NULL, and nothing else. */
+/** The SQL for each filter operator. Equality uses IS, so that NULL equals NULL and nothing else. */
 const OPERATORS = { '=': 'IS', '!=': 'IS NOT', '<': '<', '<=': '<=', '>': '>', '>=': '>=' } as const
 
-/** A `ColumnCondition`, a list of allowed values, or alternatives. In a list of conditions, all must be met. */
+/** A row filter: a comparison (`ColumnCondition`), an IN list, or an OR of alternatives. Conditions in a list are ANDed. */
 export type RowCondition =
   | { readonly column: string; readonly is: keyof typeof OPERATORS; readonly value: Value }
   | { readonly column: string; readonly is: 'in'; readonly value: readonly Value[] }
   | { readonly or: readonly (RowCondition | readonly RowCondition[])[] }
 
-/** Includes nested conditions and alternatives, which keeps the SQL within SQLite's expression depth. */
+/**
+ * The maximum number of conditions. Nested conditions and OR branches count too, which keeps the SQL within SQLite's
+ * expression depth limit.
+ */
 const CONDITIONS_MAX = 100
 const VALUES_MAX = 1_000
 const DEPTH_MAX = 4
 
-/** Throws `FEED_FILTER_INVALID`. Returns the columns that the conditions read. */
+/** Validates the conditions and returns the columns that they read. Throws `FEED_FILTER_INVALID`. */
 export function checkConditions(where: readonly RowCondition[]): string[] {
   const columns: string[] = []
   let [conditions, values] = [0, 0]
@@ -64,8 +67,9 @@ export function invalidFilter(message: string): DebrosError {
 }
 
 /**
- * An expression without parameters that is true for the rows that meet all conditions, and false or NULL for others.
- * Without `table`, SQLite may take the quoted name of a dropped column for a string. Throws `FEED_FILTER_INVALID`.
+ * Builds a SQL expression, without parameters, that is true for rows that meet all conditions, and false or NULL for
+ * others. Pass `table` to qualify the columns, or SQLite may treat the quoted name of a dropped column as a string
+ * literal. Throws `FEED_FILTER_INVALID`.
  */
 export function conditionsToSql(where: readonly RowCondition[], table?: string): string {
   checkConditions(where)
@@ -109,7 +113,10 @@ export function conditionsToWire(where: readonly RowCondition[]): WireCondition[
   })
 }
 
-/** A misplaced mark becomes a condition that {@link checkConditions} rejects. */
+/**
+ * Rebuilds nested conditions from the flat wire form. An `or` or `)` marker outside a group becomes an invalid
+ * condition, which {@link checkConditions} rejects.
+ */
 export function conditionsFromWire(wire: readonly WireCondition[]): RowCondition[] {
   const where: RowCondition[] = []
   const open: RowCondition[][][] = []

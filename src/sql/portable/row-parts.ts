@@ -1,7 +1,7 @@
 /**
- * Digests of the parts of a table, by which a local replica and the cluster find the rows that differ without sending
- * them. A row's key determines its part. A part's digest is the start of a SHA-256 over its rows (`row-bytes.ts`), in
- * key order.
+ * Lets a local replica and the cluster find differing rows by comparing digests instead of sending the rows. Rows are
+ * hashed by primary key into buckets, called parts. A part's digest is a truncated SHA-256 over its encoded rows
+ * (`row-bytes.ts`), in key order.
  */
 import { sha256 } from '@noble/hashes/sha2.js'
 import { quoteIdentifier, quoteString } from './quote.ts'
@@ -9,8 +9,8 @@ import { RowEncoder, type RowValue } from './row-bytes.ts'
 
 export const PART_DIGEST_BYTES = 16
 /**
- * Small, because a changed row makes its whole part be sent. For 1,000 changes in 100,000 rows, this minimises the
- * traffic in both directions together.
+ * The target number of rows per hash bucket. Small, because one changed row causes its whole bucket to be sent. For
+ * 1,000 changes in 100,000 rows, this value minimises the total of upload and download.
  */
 const ROWS_PER_PART = 8
 export const PARTS_MAX = 65_536
@@ -21,20 +21,20 @@ interface RowHash {
 }
 
 export interface RowPartsInit {
-  /** The number of parts, at most {@link PARTS_MAX}. */
+  /** The number of hash buckets, at most {@link PARTS_MAX}. */
   readonly parts: number
   /** The positions of the key's columns in each row. */
   readonly key: readonly number[]
-  /** Makes a SHA-256. In Node, `createHash` is ten times as fast as the default, which runs anywhere. */
+  /** Creates a SHA-256 hasher. Node's `createHash` is ten times as fast as the portable default. */
   readonly createHash?: () => RowHash
 }
 
 /** Rows are buffered before hashing, because each hash call costs as much as hashing a few hundred bytes. */
 const COLLECTED_BYTES_MAX = 2 * 1024
-/** The buffer limit for all parts together. */
+/** The limit on buffered bytes across all hash buckets. */
 const ALL_COLLECTED_BYTES_MAX = 8 * 1024 * 1024
 
-/** How many parts a table with this many rows should have. A power of two, so that it seldom changes. */
+/** The number of hash buckets for a table with this many rows. A power of two, so that it seldom changes. */
 export function partsFor(rows: number): number {
   let parts = 1
   while (parts < PARTS_MAX && parts * ROWS_PER_PART < rows) parts *= 2
@@ -42,8 +42,8 @@ export function partsFor(rows: number): number {
 }
 
 /**
- * The terms by which a table's primary key compares and orders rows. Their collations can differ from those of the
- * columns. `ask` returns the rows of a PRAGMA.
+ * Returns the SQL terms (column and collation) that compare and order rows as the table's primary key does. The key's
+ * collations can differ from the columns' own. `ask` runs a PRAGMA and returns its rows.
  */
 export function keyTermsOf(
   { name, key }: { readonly name: string; readonly key: readonly string[] },
@@ -54,13 +54,13 @@ export function keyTermsOf(
     column: String(column),
     sql: `${quoteIdentifier(String(column))} COLLATE ${quoteIdentifier(String(collation))}`,
   })
-  if (index === undefined) return key.map((column) => termOf(column)) // the rowid
+  if (index === undefined) return key.map((column) => termOf(column)) // the key is the rowid
   return ask(`PRAGMA main.index_xinfo(${quoteString(String(index))})`)
     .filter(([, , , , , isKey]) => Number(isKey) === 1)
     .map(([, , column, , collation]) => termOf(column, collation))
 }
 
-/** Add all rows in the order of their keys, then ask for the digests. */
+/** Computes a digest for each hash bucket (part) of a table. Add all rows in key order, then call `digests`. */
 export class RowParts {
   readonly parts: number
   readonly #key: readonly number[]
@@ -82,7 +82,7 @@ export class RowParts {
     this.#lengths = new Uint16Array(parts)
   }
 
-  /** The part of a row. */
+  /** Returns the index of the row's hash bucket. */
   partOf(row: readonly RowValue[]): number {
     const encoder = this.#encoder
     encoder.clear()
@@ -147,7 +147,10 @@ export function differingParts(a: Uint8Array, b: Uint8Array): number[] {
   return differing
 }
 
-/** FNV-1a, with MurmurHash's last step, because the remainder by a power of two only sees the lowest bits. */
+/**
+ * FNV-1a, followed by MurmurHash's finalizer. The hash is taken modulo a power of two, so its low bits must be well
+ * mixed.
+ */
 function hashOf(bytes: Uint8Array, length: number): number {
   let hash = 0x811c9dc5
   for (let i = 0; i < length; i++) hash = Math.imul(hash ^ (bytes[i] as number), 0x01000193)

@@ -9,11 +9,11 @@ type SqlResult =
   | { readonly kind: 'write' | 'empty' }
 
 const TOPICS = 'debros_topics'
-/** Fails if there are no rules yet. */
+/** The query that lists the row-level security rules. It fails if the rules table does not exist yet. */
 const RULES = `SELECT name, action, allow FROM debros_rules
   JOIN (SELECT name FROM sqlite_schema WHERE type IN ('table', 'view') UNION SELECT '${TOPICS}') ON name = on_table COLLATE NOCASE ORDER BY name`
 
-/** The write statements are compiled but never run, because they are sent as queries. */
+/** A probe statement for each action. The writes are compiled but never run, because they are sent as queries. */
 const TRIALS = {
   read: (table: string) => `SELECT 1 FROM ${table} LIMIT 0`,
   insert: (table: string) => `INSERT INTO ${table} DEFAULT VALUES`,
@@ -33,7 +33,10 @@ interface TriedRules {
   readonly problems: readonly string[]
 }
 
-/** `query` reads as the owner, or as the caller that it is given. Returns only tables and views that have rules. */
+/**
+ * Reports what `caller` may do on each table or view that has rules. `query` must run its statements as the given
+ * caller, or as the owner if none is given.
+ */
 export async function tryRules(
   query: (statements: readonly string[], caller?: RowCaller) => Promise<readonly SqlResult[]>,
   caller: RowCaller,
@@ -45,7 +48,7 @@ export async function tryRules(
     const columns = described
       .filter((column) => column[6] === 0)
       .map(([, name]) => quoteIdentifier(String(name)))
-    // A view without columns is broken, and a read reports why.
+    // A view that reports no columns is broken. Probe only `read`, whose error gives the reason.
     const actions = columns.length === 0 ? (['read'] as const) : ACTIONS.filter((action) => action in rules)
     const results = await query(
       actions.map((action) =>

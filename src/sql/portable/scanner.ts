@@ -9,13 +9,13 @@ export type TokenKind =
   | 'word'
   /** A name in `"…"`, `` `…` `` or `[…]`. */
   | 'quoted'
-  /** `'…'`, which SQLite also accepts as a name where only a name can be. */
+  /** A `'…'` literal. SQLite also accepts it as an identifier where the grammar requires one. */
   | 'string'
   /** A number, a blob or a placeholder. */
   | 'value'
   /** One character of an operator, a parenthesis, a comma, … */
   | 'symbol'
-  /** SQLite rejects it: an unfinished quote, or a character without a meaning. */
+  /** A token that SQLite rejects: an unterminated quote or an unrecognized character. */
   | 'illegal'
 
 const TAB = 9
@@ -83,7 +83,7 @@ export class SqlTokens {
     const quote = quoteCloser(code)
     if (quote !== undefined) {
       let close = sql.indexOf(quote, start + 1)
-      // A doubled quote stands for itself, except in brackets.
+      // A doubled quote character is an escaped quote, except in `[…]`.
       while (close >= 0 && quote !== ']' && sql[close + 1] === quote) close = sql.indexOf(quote, close + 2)
       return this.#closedAt(close, code === SINGLE_QUOTE ? 'string' : 'quoted')
     }
@@ -107,7 +107,10 @@ export class SqlTokens {
     return close < 0 ? this.#set('illegal', this.#sql.length) : this.#set(kind, close + 1)
   }
 
-  /** `:a`, `@a`, `$a`, and Tcl's `$a::b` and `$a(b)`, whose parentheses may contain anything but spaces. */
+  /**
+   * Scans a named placeholder: `:a`, `@a`, `$a`, or Tcl's `$a::b` and `$a(b)`. The parentheses may contain anything but
+   * spaces.
+   */
   #placeholder(sql: string, start: number): number {
     let position = start + 1
     let names = 0
@@ -130,7 +133,7 @@ export class SqlTokens {
   }
 }
 
-/** Everything in a text that can be the name of a table, in lower case, including keywords, aliases and strings. */
+/** Returns every token that could be a table name, in lower case. This includes keywords, aliases and strings. */
 export function namesIn(sql: string): Set<string> {
   const names = new Set<string>()
   const tokens = new SqlTokens(sql)
@@ -140,7 +143,7 @@ export function namesIn(sql: string): Set<string> {
 
 const NAMES: ReadonlySet<TokenKind> = new Set(['word', 'quoted', 'string'])
 
-/** The closing character of the quote that this one opens. */
+/** Returns the matching closing quote, or undefined if `code` is not an opening quote. */
 export function quoteCloser(code: number): string | undefined {
   if (code === SINGLE_QUOTE) return "'"
   if (code === DOUBLE_QUOTE) return '"'
@@ -158,8 +161,8 @@ export function commentCloser(sql: string, at: number): string | undefined {
 const DOLLAR_QUOTE = /\$(?:[A-Za-z_]\w*)?\$/y
 
 /**
- * The `$tag$` at this position, with which PostgreSQL opens and closes the body of a function. SQLite has no such
- * syntax, and the body must not be split into statements that then run separately.
+ * Returns the PostgreSQL dollar quote (`$tag$`) at this position, if any. SQLite has no such syntax, but recognizing it
+ * keeps a quoted function body from being split into statements that would run separately.
  */
 export function dollarQuote(sql: string, at: number): string | undefined {
   if (sql.charCodeAt(at) !== DOLLAR) return undefined
@@ -197,7 +200,7 @@ function isDigit(code: number): boolean {
   return code >= 48 && code <= 57
 }
 
-/** Every character outside ASCII belongs to a name. */
+/** Whether the character can start an identifier. Every non-ASCII character can. */
 function isNameStart(code: number): boolean {
   return (code >= 97 && code <= 122) || (code >= 65 && code <= 90) || code === UNDERSCORE || code >= 128
 }
@@ -245,13 +248,13 @@ export interface SqlWord {
   readonly kind: TokenKind
   readonly start: number
   readonly end: number
-  /** An unquoted word in lower case. Else "". */
+  /** The token in lower case if it is an unquoted word, otherwise "". */
   readonly word: string
-  /** The character of a symbol. Else "". */
+  /** The token's character if it is a symbol, otherwise "". */
   readonly symbol: string
-  /** The name in lower case, if the token can be used as one, as strings can. Else "". */
+  /** The lowercase identifier if the token can serve as one, otherwise "". String literals qualify too. */
   readonly name: string
-  /** A number without a sign. */
+  /** Whether the token is an unsigned numeric literal. */
   readonly isNumber: boolean
 }
 

@@ -1,6 +1,6 @@
 /**
- * Statements, and the validation of their parameters. Callers may not use TypeScript, and the log cannot represent other
- * values: they would change, or become unreadable.
+ * Statement types and parameter validation. Parameters are checked at run time because JavaScript callers can pass
+ * anything, and an unsupported value would be altered or become unreadable in the log.
  */
 import { DebrosError } from '../../base/index.ts'
 
@@ -34,7 +34,7 @@ interface Given {
   readonly named: Readonly<Record<string, unknown>>
 }
 
-/** Throws `REQUEST_INVALID`. */
+/** Validates the statements' parameters. Throws `REQUEST_INVALID`. */
 export function checkParameters(statements: readonly Given[]): void {
   for (const [at, { positional, named }] of statements.entries()) {
     if (!Array.isArray(positional))

@@ -21,7 +21,7 @@ type Kind = 'semicolon' | 'other' | 'explain' | 'create' | 'temp' | 'trigger' | 
 /** The next state by token kind. `other` applies to kinds that are not listed. */
 type Transitions = Readonly<Partial<Record<Kind, State>> & { other: State }>
 
-/** The body of a trigger ends with `; END;` and contains other semicolons. */
+/** The state transitions. Triggers need extra states, because their bodies contain semicolons and end only at `; END;`. */
 const TRANSITIONS: Readonly<Record<State, Transitions>> = {
   start: { semicolon: 'start', other: 'normal', explain: 'explain', create: 'create' },
   normal: { semicolon: 'start', other: 'normal' },
@@ -65,7 +65,7 @@ export class StatementEnd {
   #depth = 0
   #isEmpty = true
 
-  /** `holdsFunctions`: take the body of a PostgreSQL function as one token, see `dollarQuote`. */
+  /** With `holdsFunctions`, the body of a PostgreSQL function is treated as one token, see `dollarQuote`. */
   constructor({ holdsFunctions = false } = {}) {
     this.#holdsFunctions = holdsFunctions
   }
@@ -80,7 +80,7 @@ export class StatementEnd {
     return this.#state !== 'start'
   }
 
-  /** Whether the statement that was found last is nothing but its semicolon. */
+  /** Whether the most recently found statement is just a semicolon. */
   get isEmpty(): boolean {
     return this.#isEmpty
   }
@@ -113,7 +113,7 @@ export class StatementEnd {
         this.#closer = ''
         continue
       }
-      // Words cannot change this state, and they make up most of a long statement.
+      // Skip plain text in bulk: it cannot change the `normal` state, and makes up most of a long statement.
       PLAIN.lastIndex = at
       if (this.#state === 'normal' && !this.#holdsFunctions && PLAIN.test(text)) {
         at = PLAIN.lastIndex
@@ -127,7 +127,7 @@ export class StatementEnd {
         this.#depth = 0
         return at
       }
-      // A byte-order mark is blank where a token could begin, as for SQLite's parser.
+      // Like SQLite's parser, treat a byte-order mark between tokens as whitespace.
       const isSpace = (isBlank(code) && code !== VERTICAL_TAB) || code === BYTE_ORDER_MARK
       at = isSpace ? at + 1 : this.#skip(text, at, code)
     }
@@ -166,9 +166,9 @@ export class StatementEnd {
 export const STATEMENT_CHARS_MAX = 64 * 1024 * 1024
 
 export interface CollectedStatement {
-  /** Trimmed, with its semicolon if it has one. Undefined if it is too long to be sent. */
+  /** The trimmed statement, with its semicolon if it has one. Undefined if it is too long to be sent. */
   readonly sql: string | undefined
-  /** The line on which it begins, counted from 1. */
+  /** The 1-based line number on which the statement begins. */
   readonly line: number
 }
 
@@ -178,7 +178,10 @@ export class StatementCollector {
   #lines = 0
   /** The current statement, up to the previous line. */
   #text = ''
-  /** A statement that is too long is not kept. Only its end matters. */
+  /**
+   * Set when the current statement exceeds the length limit. Its text is then discarded while the scan for its end
+   * continues.
+   */
   #isTooLong = false
   /** The line of the current statement's first word. 0 until there is one. */
   #begunAt = 0
@@ -207,7 +210,7 @@ export class StatementCollector {
     return this.open ? this.#text.trim() : ''
   }
 
-  /** The line on which the open statement begins. Without one, the last line. */
+  /** The line on which the unfinished statement begins, or the last line if there is no such statement. */
   get line(): number {
     return this.#begunAt || this.#lines
   }
@@ -257,7 +260,7 @@ export class StatementCollector {
     this.#text = this.#isTooLong ? '' : this.#text + text
   }
 
-  /** Keeps the statement that ends with `rest`, unless it is only a semicolon. */
+  /** Appends `rest` to the current statement and queues the statement, unless it is only a semicolon. */
   #finish(rest: string): void {
     this.#add(rest)
     const sql = this.#isTooLong ? undefined : this.#text.trim()
@@ -274,8 +277,8 @@ export class StatementCollector {
 }
 
 /**
- * Splits a long text into statements, keeping spaces and comments. A statement that continues after the end of a part
- * is read again with the next part.
+ * Splits chunked SQL text into statements, keeping spaces and comments. A statement that crosses a chunk boundary is
+ * rescanned with the next chunk.
  */
 export function* splitStatements(parts: Iterable<string>): Generator<string> {
   const ends = new StatementEnd()

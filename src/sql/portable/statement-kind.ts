@@ -1,6 +1,6 @@
 /**
- * Classifies statements for clients, by a coarser split than `SqlTokens`. It also has to cope with other dialects and with
- * pasted text, so it knows dollar quotes and Unicode spaces, and leaves numbers and placeholders in pieces.
+ * Classifies statements for clients, using a coarser tokenizer than `SqlTokens`. To cope with other dialects and pasted
+ * text, it recognizes dollar quotes and Unicode spaces. Numbers and placeholders may be split into several tokens.
  */
 import { unquote } from './quote.ts'
 import { commentCloser, dollarQuote, quoteCloser, skipEnclosed } from './scanner.ts'
@@ -22,7 +22,10 @@ export function* piecesOf(sql: string): Generator<string, void, undefined> {
   }
 }
 
-/** Turns CR line ends into LF, except in quoted text. SQLite ends a `--` comment only at LF, so it would hide the rest. */
+/**
+ * Converts CR line endings to LF, except in quoted text. SQLite ends a `--` comment only at LF, so a comment would
+ * otherwise swallow the following lines.
+ */
 export function withLineFeeds(sql: string): string {
   const converted = sql.replaceAll(/\r(?!\n|$)/g, '\n')
   if (converted === sql) return sql
@@ -55,7 +58,10 @@ export function tokenName(token = ''): string {
 /** Verbs of statements that change rows. `WITH` can begin such a statement, too. */
 export const WRITES = new Set(['INSERT', 'REPLACE', 'UPDATE', 'DELETE'])
 
-/** Whether a statement changes rows. For others, SQLite returns the row count of the last one that did. */
+/**
+ * Whether the statement is of a kind that changes rows. For other kinds, SQLite reports the stale row count of the last
+ * such statement.
+ */
 export function countsRows(sql: string): boolean {
   const [verb = ''] = headOf(sql, 1)
   return WRITES.has(verb) || verb === 'WITH'

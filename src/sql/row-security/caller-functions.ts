@@ -9,7 +9,7 @@ import type { SqliteInstance } from '../sqlite/sqlite-binary.ts'
 
 /** SQLITE_TRANSIENT: SQLite copies the string. */
 const TRANSIENT = -1
-/** A flag for functions that return the same for all rows of a statement. */
+/** SQLITE_DETERMINISTIC: marks a function whose result is the same for all rows of a statement. */
 const DETERMINISTIC = 0x800
 
 export class CallerFunctions {
@@ -17,7 +17,7 @@ export class CallerFunctions {
   readonly #caller: number
   readonly #claim: number
   #current: RowCaller | undefined
-  /** Memory for the longest text that a function can return now. */
+  /** A pointer to a buffer that fits the longest string that `caller()` or `claim()` can currently return. */
   #text = 0
   #textBytes = 0
 
@@ -53,8 +53,9 @@ export class CallerFunctions {
   }
 
   /**
-   * `isConstant`: SQLite calls them once for each statement, and can look their results up in an index. Only for restricted
-   * connections, where nobody can use them in an index definition.
+   * Registers `caller()` and `claim()`. With `isConstant`, SQLite evaluates them once per statement and can use the
+   * results for index lookups. That is only safe on restricted connections, which cannot use the functions in an index
+   * definition.
    */
   define(connection: Connection, { isConstant }: { readonly isConstant: boolean }): void {
     if (!isConstant) this.#current = undefined

@@ -11,7 +11,10 @@ export interface CallerInspection {
 }
 
 const ALLOWED = new Set(['select', 'values', 'with', 'insert', 'replace', 'update', 'delete'])
-/** Reserved words, so they cannot be names. INSERT and REPLACE are followed by INTO. */
+/**
+ * Keywords that identify a write. They are reserved, so they cannot be identifiers. INTO covers both INSERT and
+ * REPLACE.
+ */
 const WRITE_KEYWORDS = new Set(['into', 'update', 'delete'])
 
 const analyses = new AnalysisCache()
@@ -24,7 +27,7 @@ export function inspectCallerRequest(statements: readonly SqlStatement[]): Calle
   }
 }
 
-/** The keyword of a statement that does anything but read or write rows. */
+/** Returns the statement's leading keyword if restricted callers may not use it. They may only read and write rows. */
 export function forbiddenVerb({ verb, explain }: Pick<SqlSegment, 'verb' | 'explain'>): string | undefined {
   if (explain) return 'EXPLAIN'
   return ALLOWED.has(verb) ? undefined : verb.toUpperCase()

@@ -1,7 +1,7 @@
 /**
- * Finds out whether an offline write could mean something else under the caller's present claims. Any mention of a
- * claim in the SQL counts: whether a rule really evaluates it depends on hidden rows, which a rejection would then
- * reveal.
+ * Detects whether an offline write could behave differently under the caller's current claims. Any mention of a claim
+ * in the SQL counts. A more precise check would leak data, because whether a rule actually evaluates the claim depends
+ * on hidden rows.
  */
 import { namesIn, type RowCaller, wordsOf } from '../portable/index.ts'
 

@@ -1,7 +1,7 @@
 /**
- * Whether a caller that chooses the time or the random values of its statements, as sync clients do, could mislead a
- * rule, a view, a trigger, or the default of an unreadable table. Examples are a rule with `expires > unixepoch()`, and a
- * secret that a trigger generates. This must never miss a case, so any use of a name counts.
+ * Detects whether a rule, view, trigger, or column default of an unreadable table relies on the time or on random
+ * values. Sync clients choose both for their statements, so they could bypass a rule such as `expires > unixepoch()`,
+ * or predict a secret that a trigger generates. The check must never miss a case, so any use of a name counts.
  */
 import { foldCase, namesIn, wordsOf } from '../portable/index.ts'
 import { claimsReached } from './changed-claims.ts'
@@ -15,13 +15,16 @@ export interface Reliance {
   readonly random: boolean
   /** The claims that these statements can depend on, see `claimsReached`. */
   readonly claimsOf?: (texts: readonly string[]) => ReadonlySet<string | undefined>
-  /** Only statements that name one of these tables or views can reach the random values. Undefined: all can. */
+  /** The tables and views through which a statement can reach a use of random values. If undefined, any statement can. */
   readonly randomIn?: ReadonlySet<string> | undefined
 }
 
 type Rules = readonly { readonly table: string; readonly action: string; readonly allow: string }[]
 
-/** `schema`: see `RuleSet`. */
+/**
+ * Finds what the rules and schema rely on, such as the time or random values. `schema` has the format of
+ * `RuleSet.schema`.
+ */
 export function relianceOf(rules: Rules, schema: readonly (readonly string[])[]): Reliance {
   const readable = new Set(rules.flatMap(({ table, action }) => (action === 'read' ? foldCase(table) : [])))
   const objects = [...schema, ...rules.map(({ allow, table }) => ['rule', '', allow, table])].map(
@@ -44,7 +47,8 @@ export function relianceOf(rules: Rules, schema: readonly (readonly string[])[])
   // Also visits names added during the loop.
   for (const name of randomIn) {
     for (const { table, names } of triggers) if (names.has(name)) randomIn.add(table)
-    // The action of a foreign key fires the child's triggers, or sets its default.
+    // Include parent tables too: a foreign key action can fire the child table's triggers or evaluate its column
+    // default.
     const words = objects.flatMap(({ table, sql }) => (table === name ? wordsOf(sql) : []))
     const after = (keyword: string) => words.filter((_, i) => words[i - 1]?.word === keyword)
     if (triggers.some(({ table }) => table === name) || after('set').some(({ word }) => word === 'default'))

@@ -45,7 +45,7 @@ export class RowSecurity implements StatementJudge, Texts {
     this.#api._debros_trust(Number(isTrusting))
   }
 
-  /** Everything is denied until {@link allow}. */
+  /** Restricts the connection. Everything is denied until {@link allow} is called. */
   install(handle: number): void {
     this.#api._debros_restrict(handle)
   }
@@ -54,7 +54,7 @@ export class RowSecurity implements StatementJudge, Texts {
     this.#api._debros_restrict(0)
   }
 
-  /** Call this once for a new connection. */
+  /** Installs the rules. Call this once for each new connection. */
   allow(connection: Connection, rules: readonly Rule[]): void {
     this.#functions.define(connection, { isConstant: true })
     for (const rule of rules) {
@@ -65,14 +65,14 @@ export class RowSecurity implements StatementJudge, Texts {
     }
   }
 
-  /** Call this before a request. */
+  /** Sets the caller. Call this before each request. */
   begin(caller: RowCaller, _statements: readonly SqlStatement[], analyses: Texts): void {
     this.#functions.current = caller
     this.#analyses = analyses
   }
 
   get(sql: string): SqlText {
-    const text = (this.#analyses as Texts).get(sql) // the request has begun
+    const text = (this.#analyses as Texts).get(sql) // set by `begin`
     const refusal = callerRefusal(text)
     return refusal === text.refusal
       ? text
@@ -80,8 +80,8 @@ export class RowSecurity implements StatementJudge, Texts {
   }
 
   /**
-   * Runs a statement. If a rule reads a table that the statement changes, SQLite rolls the statement back, so that its rows
-   * can be tested against the state before it. If they pass, it runs again, with the same random numbers.
+   * Runs a statement. If it changes a table that a rule reads, SQLite rolls it back, so that the affected rows can be
+   * checked against the prior state. If they pass, the statement is rerun with the same random numbers.
    */
   verified<T>(connection: Connection, guard: ExecutionGuard | undefined, run: () => T): T {
     this.#api._debros_new_statement()

@@ -8,10 +8,10 @@ import type { SqlCommand } from '../types.ts'
 import { type Reliance, relianceOf } from './reliance.ts'
 
 const RULE_LENGTH_MAX = 10_000
-/** SQLite's result code. */
+/** SQLITE_NOMEM. */
 const NO_MEMORY = 7
 
-/** In the order of row-security.c. */
+/** The actions that a rule can allow. The order must match row-security.c. */
 export const ACTIONS = ['read', 'insert', 'update', 'delete'] as const
 export type RuleAction = (typeof ACTIONS)[number]
 
@@ -32,7 +32,7 @@ export interface Rule {
   readonly allow: string
 }
 
-/** Empty if there is no such table, or it has unexpected columns. */
+/** Reads all rules. Returns none if the rules table is missing or has unexpected columns. */
 export function rulesIn(connection: Connection): readonly Rule[] {
   if (connection.texts(HAS_RULES).length === 0) return []
   try {
@@ -45,7 +45,10 @@ export function rulesIn(connection: Connection): readonly Rule[] {
   }
 }
 
-/** Calls a function of row-security.c with a rule. Undefined for an unknown action, which allows nothing. */
+/**
+ * Passes a rule to a function of row-security.c. If the rule's action is unknown, the rule allows nothing, so this
+ * skips the call and returns undefined.
+ */
 export function passRule<T>(
   connection: Connection,
   { table, action, allow }: Rule,
@@ -53,13 +56,13 @@ export function passRule<T>(
 ): T | undefined {
   const number = (ACTIONS as readonly string[]).indexOf(action)
   if (number === -1 || table.includes('\0')) return undefined
-  // A NUL would cut the rule short. SQLite rejects the character that replaces it.
+  // A NUL would truncate the rule, so replace it with a character that SQLite rejects.
   const texts = [table, allow.replaceAll('\0', '\x01')]
   return connection.withTexts(texts, (handle, [name = 0, text = 0]) => call(handle, name, number, text))
 }
 
 export interface Pinned {
-  /** The rule with each column in a subquery qualified by its table. */
+  /** The rule's SQL, with every column in its subqueries qualified by table name. */
   readonly pinned: string
   /** What the rule's names resolve to. Contains a `?` if `pinned` cannot preserve every binding. */
   readonly bindings: string
@@ -107,7 +110,7 @@ const SCHEMA =
 /** The rules of a database for one version of its schema. It outlives the connections that need it. */
 export class RuleSet {
   readonly rules: readonly Rule[]
-  /** Type, name, CREATE statement and table of all tables, views and triggers. */
+  /** One row per table, view and trigger: its type, name, CREATE statement and table name. */
   readonly schema: readonly (readonly string[])[]
   readonly #version: string
   #reliesOn: Reliance | undefined
@@ -123,7 +126,7 @@ export class RuleSet {
     return this.#reliesOn
   }
 
-  /** Whether schema and rules are still the same. */
+  /** Whether the connection's schema and rules still match this rule set. */
   isOf(connection: Connection): boolean {
     const isSame = versionOf(connection) === this.#version
     return isSame && JSON.stringify(rulesIn(connection)) === JSON.stringify(this.rules)

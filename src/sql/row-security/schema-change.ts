@@ -1,9 +1,10 @@
 /**
- * Keeps the meaning of rules when the schema changes. A bare column name in a subquery binds to the outer table once its own
- * table lacks the column, which can turn a rule into one that is always true. So a rule whose names would bind differently
- * is rewritten with qualified column names: it then keeps its meaning, or fails closed. Where that is not enough, as
- * with NATURAL JOIN, it is made invalid. For renames, each rule
- * becomes a temporary view, which SQLite rewrites like any other.
+ * Preserves the meaning of row-level security rules across schema changes. If a subquery's table loses a column, an
+ * unqualified reference to that column binds to the outer table instead, which can make the rule always true.
+ *
+ * A rule whose names would bind differently is therefore rewritten with qualified column names, so that it keeps its
+ * meaning or fails closed. Where qualifying is not enough, as with NATURAL JOIN, the rule is invalidated. During a
+ * rename, each rule is wrapped in a temporary view, so that SQLite updates the names in it.
  */
 import { StatementError } from '../errors.ts'
 import { namesIn, quoteIdentifier, stringExpression, wordsOf } from '../portable/index.ts'
@@ -14,7 +15,7 @@ import { isSameName, type Pinned, pinnedRule, type Rule, rulesIn } from './rules
 /** Delimits a rule within a view's SQL. */
 const MARK = '\n/* debros_rule */'
 
-/** A nonexistent column, whose name then appears in the rule's error message. */
+/** A nonexistent column, used to invalidate a rule. Its name appears in the resulting error message as the explanation. */
 const INVALID = '[a schema change has altered the meaning of this rule: rewrite it]'
 
 type PinnedRule = Rule & Pinned
@@ -25,7 +26,8 @@ export function keepingRules<T>(connection: Connection, { verb, explain, sql }: 
   const rules = compiled.filter((rule) => 'pinned' in rule)
   const oldName = verb === 'alter' ? renamedBy(sql) : undefined
   const isRename = oldName !== undefined
-  // SQLite cannot rewrite a rule that does not compile, and the old name may later be reused.
+  // Find broken rules that mention the old name. SQLite cannot apply the rename to a rule that does not compile, so the
+  // rule could later bind to something else that reuses the name.
   const outdated = compiled.filter(
     (rule) =>
       isRename && 'problem' in rule && namesIn(`${quoteIdentifier(rule.table)} ${rule.allow}`).has(oldName),
@@ -38,11 +40,11 @@ export function keepingRules<T>(connection: Connection, { verb, explain, sql }: 
     const renamed = isRename ? rules.map((rule, i) => readView(connection, i, rule)) : rules
     for (const rule of outdated) store(connection, rule, { ...rule, allow: invalid(rule) })
     const moved = renamed.find(({ table }, i) => !isSameName(table, rules[i]?.table ?? table))
-    // Rules that a dropped table has left behind must not add to those of the table that takes its name.
+    // Delete rules left over from a dropped table with the new name, or they would apply to the renamed table.
     if (moved !== undefined)
       connection.run(`DELETE FROM main.${RULES_TABLE} WHERE on_table = ${stringExpression(moved.table)}`)
     for (const [i, after] of renamed.entries()) {
-      store(connection, rules[i] as Rule, { ...after, allow: textAfter(connection, after) }) // one for each
+      store(connection, rules[i] as Rule, { ...after, allow: textAfter(connection, after) }) // parallel arrays
     }
     connection.sticky = sticky
     return result
@@ -94,9 +96,12 @@ function readView(connection: Connection, i: number, rule: PinnedRule): PinnedRu
   return { ...rule, table: name.slice(1, -1).replaceAll('""', '"'), allow, pinned }
 }
 
-/** The original or the pinned text, whichever first preserves the rule's meaning. Otherwise a text that fails closed. */
+/**
+ * Chooses a rule's SQL after a schema change: the original if its meaning is unchanged, else the version with qualified
+ * columns (`pinned`) if that is safe, else SQL that fails closed.
+ */
 function textAfter(connection: Connection, rule: PinnedRule): string {
-  // SQLite quotes a new name only in some places.
+  // Ignore quotes when comparing, because SQLite quotes a renamed identifier only in some places.
   const meaningOf = ({ bindings, pinned }: Pinned): string => bindings + pinned.replaceAll('"', '')
   const [plain, pinned] = [rule.allow, rule.pinned].map((allow) => pinnedRule(connection, { ...rule, allow }))
   if (plain && 'pinned' in plain && meaningOf(plain) === meaningOf(rule)) return rule.allow

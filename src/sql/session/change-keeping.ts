@@ -24,7 +24,7 @@ export class ChangeKeeping {
     return this.#session.hasChangeHook
   }
 
-  /** Drops the changes since the mark after a rollback, and the cached schema with them. */
+  /** After a rollback, discards the changes recorded since position `mark`, and invalidates the cached schema. */
   undo(mark: number): void {
     this.recorder.undo(mark)
     this.#session.beforeSchema('alter')
@@ -62,7 +62,7 @@ export class ChangeKeeping {
 
   /** Runs the rebuild of a table, inside {@link around}. `run` returns whether any row has changed. */
   rebuilding(run: () => boolean): void {
-    this.#session.beforeSchema('drop') // the copied rows are not changes
+    this.#session.beforeSchema('drop') // copying the rows must not emit change events
     if (run() && this.#session.watchesSchema)
       this.recorder.note(EVENT.reset, 'ALTER COLUMN has converted stored values')
   }
@@ -81,13 +81,13 @@ interface Savepoint {
 }
 
 /**
- * Removes what a request rolls back from the captured changes, by remembering how much was recorded when its
- * transaction, and each savepoint in it, began.
+ * Discards captured changes that a request rolls back. To do so, it remembers the recorder's position at the start of
+ * the transaction and of each savepoint.
  */
 export class TransactionChanges {
   readonly #connection: Connection
   readonly #changes: ChangeKeeping
-  /** The position at which the open transaction began. */
+  /** The change recorder's position when the open transaction began. */
   #begin: number | undefined
   #savepoints: Savepoint[] = []
 
@@ -125,7 +125,7 @@ export class TransactionChanges {
       else this.#goBackTo(at)
     }
     if (isInTransaction) this.#begin ??= mark
-    // Only these statements commit a transaction. Some errors end a transaction, too.
+    // Only these statements commit. A transaction that ended any other way, including by an error, was rolled back.
     else if (isDone && (verb === 'commit' || verb === 'end' || verb === 'release')) this.#ended()
     else this.rolledBack()
   }

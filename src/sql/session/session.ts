@@ -1,6 +1,6 @@
 /**
- * An instance of SQLite that works on one file. Everything in a session can be restored from the file and its
- * sticky values. So it can be replaced at any time: after a trap, after a change of the schema, or when its
+ * A session is a SQLite instance working on one file. Its whole state can be restored from the file and the connection
+ * counters (`Sticky`), so it can be replaced at any time: after a WebAssembly trap, after a schema change, or when its
  * memory has grown too large.
  */
 import { assert } from '../../base/index.ts'
@@ -30,12 +30,13 @@ import type { SqlStatement } from '../types.ts'
 import { hasStoredSetting } from './stored-settings.ts'
 
 /**
- * An entry that succeeds in an instance with less memory than this also succeeds in a new one. An instance
- * can have 2 GiB, and rows that only some replicas read take no more than two values of the largest size.
+ * If a log entry succeeds in an instance with less memory than this, it also succeeds in a fresh instance. The margin
+ * up to the 2 GiB limit covers result rows that only some replicas read, which need at most the space of two
+ * maximum-size values.
  */
 const SESSION_BYTES_DETERMINISTIC = 1024 * 1024 * 1024
 
-/** A larger instance is not reused for another database, because its memory cannot shrink. */
+/** An instance larger than this is not reused for another database, because its memory cannot shrink. */
 const REUSED_BYTES_MAX = 64 * 1024 * 1024
 
 /** Creates sessions for one build of SQLite. */
@@ -52,7 +53,7 @@ export class SessionFactory {
     this.origins = new ColumnOrigins(binary)
   }
 
-  /** `isNew`: create a fresh SQLite instance, which is many times slower than reusing one. */
+  /** Opens a session on the file. `isNew` forces a fresh SQLite instance, which is many times slower than reusing one. */
   open(file: DatabaseFile, sticky: Sticky, { isNew = false } = {}): SqliteSession {
     const released = this.#released
     if (released !== undefined && !isNew) {
@@ -63,7 +64,7 @@ export class SessionFactory {
     return new SqliteSession(this.#binary.instantiate(), this.#options, { file, sticky })
   }
 
-  /** Closes a session. The next one may continue with its instance. */
+  /** Closes a session. The next session may reuse its SQLite instance. */
   release(session: SqliteSession): void {
     if (session.memoryBytes > REUSED_BYTES_MAX || session.vfs.failure !== undefined) return
     session.connection.close()
@@ -85,7 +86,7 @@ export class SqliteSession {
   readonly #generator: RandomGenerator
   readonly #authorizer: StatementAuthorizer | undefined
   readonly #options: SessionOptions
-  /** Undefined in builds before feature level 4. */
+  /** The SQL functions `caller()` and `claim()`. Undefined in builds before feature level 4. */
   readonly #functions: CallerFunctions | undefined
   /** The authorizer of restricted connections. */
   #restriction: RowSecurity | RowAuthorizer | undefined
@@ -131,7 +132,7 @@ export class SqliteSession {
     return this.#instance.memory.size
   }
 
-  /** Whether the results may depend on what the instance has done before. */
+  /** Whether the instance uses so much memory that results may depend on what it ran before. */
   get isLarge(): boolean {
     return this.memoryBytes > SESSION_BYTES_DETERMINISTIC
   }
@@ -145,14 +146,17 @@ export class SqliteSession {
     return this.#instance.api._debros_safe_drops !== undefined && hasStoredSetting(this.#file, name)
   }
 
-  /** Call this before each request, with the caller's setting. `safeDrops`: see packaging/sqlite/safe-drops.c. */
+  /**
+   * Configures foreign key enforcement. Call this before each request, with the caller's setting. For `safeDrops`, see
+   * packaging/sqlite/safe-drops.c.
+   */
   useForeignKeys(isOn: boolean | undefined, safeDrops = false): void {
     const isStored = this.hasSetting('debros_foreign_keys')
     this.#connection.enforceForeignKeys(isOn ?? (isStored || this.#options.foreignKeys))
     this.#instance.api._debros_safe_drops?.(this.#connection.handle, Number(safeDrops || isStored))
   }
 
-  /** See `InstanceMemory`. The session cannot be used afterwards. */
+  /** Tests whether the system lets the instance's memory grow to its maximum. The session cannot be used afterwards. */
   canGrowToMaximum(): boolean {
     return this.#instance.memory.canGrowToMaximum()
   }
@@ -174,7 +178,7 @@ export class SqliteSession {
     return this.#rows
   }
 
-  /** Undefined unless the connection is restricted, from feature level 5 on. */
+  /** The row-level security enforcer. Only defined for restricted connections at feature level 5 or later. */
   get rowSecurity(): RowSecurity | undefined {
     return this.#rows instanceof RowSecurity ? this.#rows : undefined
   }
@@ -186,7 +190,7 @@ export class SqliteSession {
     return this.#deviceHooks.bind(this.#connection, scope)
   }
 
-  /** See `RuleSet`. Call {@link admit} before. */
+  /** Whether the rules and schema rely on the time or on random values, see `RuleSet`. Call {@link admit} first. */
   get reliesOn(): RuleSet['reliesOn'] {
     this.#renewRules()
     return this.#ruleSet?.reliesOn ?? { time: true, random: true }
@@ -201,13 +205,13 @@ export class SqliteSession {
     this.#rowsVersion = version
   }
 
-  /** Drops SQLite's cache, above all the schema, which is then read from the file again. */
+  /** Reopens the connection to drop SQLite's caches, in particular the schema, which is then reread from the file. */
   reopen(sticky: Sticky): void {
     this.#connection.close()
     this.#connection = this.#connect(sticky)
   }
 
-  /** Continues with another file, after its connection was closed. */
+  /** Switches the session to another file. The previous connection must already be closed. */
   moveTo(file: DatabaseFile, sticky: Sticky): void {
     this.#file = file
     this.vfs.moveTo(file)
@@ -217,7 +221,7 @@ export class SqliteSession {
     this.#connection = this.#connect(sticky)
   }
 
-  /** Starts to watch these tables for changes. Undefined: stops. */
+  /** Sets the tables to watch for changes. Pass undefined to stop watching. */
   watch(watch: ChangeWatch | undefined): void {
     if (watch === this.#watch) return
     this.#watch = watch
@@ -249,7 +253,7 @@ export class SqliteSession {
     if (this.#watch !== undefined) this.#changes?.expectReplace(this.#connection)
   }
 
-  /** Whether errors may depend on earlier statements, see `ChangeSource`. */
+  /** Whether change capture may make the choice of reported error depend on earlier statements, see `ChangeSource`. */
   get misreports(): boolean {
     return this.watchesSchema && this.#changes?.misreports === true
   }
@@ -280,8 +284,8 @@ export class SqliteSession {
   }
 
   #connect(sticky: Sticky): Connection {
-    // Extensions generate random numbers when a connection opens. FTS5 marks values with them (`fts5_locale`), which
-    // can be stored.
+    // Use a fixed seed, because extensions generate random numbers when a connection opens, and these can reach the
+    // database: FTS5 tags `fts5_locale` values with them.
     this.#generator.seed(statementSeed(0, 0, 0))
     const isLimited = this.#access !== 'all'
     if (isLimited) this.#restriction ??= this.#newRestriction()
@@ -325,7 +329,10 @@ export class SqliteSession {
   }
 }
 
-/** The build for feature levels 0 to 3 has no preupdate hook. */
+/**
+ * Captures changes with the preupdate hook, or with triggers in the build for feature levels 0 to 3, which lacks the
+ * hook.
+ */
 function changeSourceOf(instance: SqliteInstance): ChangeSource {
   return instance.api._debros_watch === undefined ? new ChangeTriggers(instance) : new ChangeHook(instance)
 }
@@ -340,7 +347,10 @@ export function explained<T>(session: Pick<SqliteSession, 'vfs'>, run: () => T):
   }
 }
 
-/** The first error in a rule that is not among `before`. Schema changes may have broken older ones. */
+/**
+ * Validates the rules that are not in `before`, and returns the first error. Existing rules are skipped, because schema
+ * changes may have broken them.
+ */
 export function problemOfNew(connection: Connection, before: readonly Rule[]): string | undefined {
   const known = new Set(before.map((rule) => JSON.stringify(rule)))
   for (const rule of rulesIn(connection)) {

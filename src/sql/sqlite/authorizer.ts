@@ -1,7 +1,8 @@
 /**
- * Rejects what must not run in a replicated database while SQLite compiles it. The text of a request is checked before
- * it is logged (`sql-filter.ts`). This also covers views and triggers from a loaded file, and PRAGMAs that are read
- * like tables. Entries before feature level 4 replay without it, as they originally ran.
+ * The SQLite authorizer, which rejects at compile time what must not run in a replicated database. `sql-filter.ts`
+ * already checks a request's text before it is logged, but the authorizer also covers views and triggers from an
+ * imported file, and table-valued PRAGMAs. Entries before feature level 4 replay without an authorizer, as they
+ * originally ran.
  */
 import { isAllowedPragma, pragmaTableUse } from '../text/pragmas.ts'
 import type { SqliteInstance } from './sqlite-binary.ts'
@@ -32,11 +33,11 @@ const PRAGMA_TABLE = /^pragma_/i
 export interface StatementJudge {
   /** Why the last statement was rejected. */
   readonly reason: string
-  /** The `SqlReason` of its errors. */
+  /** The `SqlReason` reported for rejected statements. */
   readonly verdict: 'refused' | 'denied'
   /** Set while an internal statement runs, which may do anything. Undefined if the judge makes no such distinction. */
   isTrusting?: boolean
-  /** `handle`: the `sqlite3` pointer. */
+  /** Installs the authorizer on a connection, given its `sqlite3` pointer. */
   install(handle: number): void
   /** Called before the connection closes. */
   uninstall?(): void
@@ -69,7 +70,7 @@ export class StatementAuthorizer implements StatementJudge {
   #refusal(action: number, first: string | undefined, second: string | undefined): string | undefined {
     switch (action) {
       case AUTH_ACTION.attach:
-        // VACUUM writes into a database without a name.
+        // Allow an empty file name, because VACUUM attaches an unnamed database internally.
         return first === '' ? undefined : 'ATTACH is not supported: a namespace is one database'
       case AUTH_ACTION.detach:
         return 'DETACH is not supported: a namespace is one database'

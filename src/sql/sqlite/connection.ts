@@ -39,32 +39,36 @@ interface LastWrite {
 export const NOTHING_STICKY: Sticky = Object.freeze({ lastInsertId: 0n, changes: 0n, totalChanges: 0n })
 
 /**
- * `normal`: others write the file between statements, so SQLite checks for changes. Such connections only read, and may
- * read values that are too large to be written. `exclusive`: nobody else writes.
+ * The connection's locking mode. With `exclusive`, nobody else writes the file. With `normal`, others write it between
+ * statements, so SQLite checks for changes. A `normal` connection is read-only, and may read values that exceed the
+ * size limit for writes.
  */
 export type Locking = 'exclusive' | 'normal'
 
 interface ConnectionInit {
-  /** Undefined for entries before feature level 4. */
+  /** Checks statements as they are compiled. Undefined for log entries before feature level 4. */
   readonly authorizer: StatementJudge | undefined
   readonly foreignKeys: boolean
   readonly generator: RandomGenerator
   readonly locking: Locking
-  /** For local replicas, whose triggers must also fire for REPLACE and for each other. @default false */
+  /**
+   * Enables recursive triggers. Local replicas need them, so that REPLACE and other triggers also fire triggers.
+   * @default false
+   */
   readonly recurses?: boolean
   readonly sticky: Sticky
 }
 
 const PAGE_BYTES = 4096
 const VIRTUAL_TABLES = "SELECT name FROM sqlite_schema WHERE sql LIKE 'CREATE VIRTUAL%'"
-/** Also matches names and comments, which only costs speed. */
+/** Finds tables that may have deferred foreign keys. False matches in names and comments only cost speed. */
 const DEFERRED_KEYS = "SELECT name FROM sqlite_schema WHERE sql LIKE '%DEFERRED%'"
 
 const INTEGER_BYTES = 8
 /** The positions at which the C helper writes last_insert_rowid(), changes() and total_changes(). */
 const COUNTERS = [0, 1, 2] as const
 
-/** Indexes of SQLite's limits. */
+/** Limit categories for `sqlite3_limit`. */
 const LIMIT_LENGTH = 0
 const LIMIT_PATTERN_LENGTH = 8
 
@@ -73,16 +77,17 @@ const STATEMENTS = 64
 const STATEMENT_LENGTH_MAX = 4096
 
 /**
- * - The database is in memory: no syncing. Nobody else writes while it is open here: the VFS has no locks.
- * - The journal is a file, which is in the worker's memory, too, but outside of the 2 GiB that an instance
- *   can have. With `journal_mode` MEMORY, which is 15 % faster for single rows, a transaction too large for
- *   that would stop every replica. For the same reason sorts and VACUUM use files (`temp_store`).
- * - `secure_delete` overwrites deleted data with zeros. Without it, free space within pages would keep old
- *   data, and replicas with equal contents would not be equal byte for byte.
- * - Pages of 4 KiB (the default): a commit copies every page it touched into the file, most touch one row in
- *   each of a few pages. A cache of 4 MiB: a page outside of it costs a copy within memory, no I/O; larger
- *   caches measured no faster, and every namespace has its own.
- * - `max_page_count`: a database that grows beyond it is full, on every replica at the same statement.
+ * The PRAGMAs for every connection, and their reasons:
+ * - No fsync, because the database is in memory. The VFS has no locks, because nobody else writes while it is open.
+ * - The journal is a VFS file: still in the worker's memory, but outside the instance's 2 GiB limit. `journal_mode`
+ * MEMORY is 15 % faster for single rows, but a transaction beyond that limit would stop every replica. Sorts and VACUUM
+ * use files (`temp_store`) for the same reason.
+ * - `secure_delete` zeroes deleted data. Otherwise free space within pages would keep old data, and replicas with equal
+ * contents would not be byte-identical.
+ * - Pages are 4 KiB (the default), because a commit copies every touched page into the file, and most commits touch one
+ * row in each of a few pages.
+ * - The cache is 4 MiB per namespace. A miss costs only a memory copy, and larger caches measured no faster.
+ * - `max_page_count` makes the database report that it is full at the same statement on every replica.
  */
 const SETTINGS: readonly string[] = [
   'journal_mode = DELETE',
@@ -97,11 +102,12 @@ export class Connection extends RawConnection {
   readonly #generator: RandomGenerator
   readonly #statements = new Recent<Statement>(STATEMENTS, (statement) => statement.finalize())
   /**
-   * Set while SQLite compiles statements differently, for a sync client. They are cached separately, under this prefix.
+   * A cache key prefix, set while compiling for a sync client. SQLite compiles those statements differently, so they
+   * are cached separately.
    */
   variant: string | undefined
   readonly #variants = new Recent<Statement>(STATEMENTS, (statement) => statement.finalize())
-  /** Whether the database has virtual tables. The connection is closed when the schema changes. */
+  /** Whether the database has virtual tables. Safe to cache, because a schema change closes the connection. */
   #virtualTables: boolean | undefined
   #deferredKeys: boolean | undefined
   #foreignKeys: boolean
@@ -115,7 +121,7 @@ export class Connection extends RawConnection {
     this.#foreignKeys = foreignKeys
     this.run(`PRAGMA locking_mode = ${locking}`)
     for (const setting of SETTINGS) this.run(`PRAGMA ${setting}`)
-    // The build, and so the presence of an authorizer, identifies the feature level.
+    // Only builds before feature level 4 lack an authorizer, and they keep the original size limit.
     const bytesMax = authorizer === undefined ? SQL_FIRST_DATABASE_BYTES_MAX : SQL_DATABASE_BYTES_MAX
     this.run(`PRAGMA max_page_count = ${bytesMax / this.#pageBytes()}`)
     this.run(`PRAGMA foreign_keys = ${foreignKeys ? 'ON' : 'OFF'}`)
@@ -159,11 +165,12 @@ export class Connection extends RawConnection {
     return this.instance.api._sqlite3_get_autocommit(this.handle) === 0
   }
 
-  /** Has no effect in a transaction. Much faster than opening a connection. */
+  /** Turns foreign key enforcement on or off, much faster than reopening the connection. Has no effect in a transaction. */
   enforceForeignKeys(isOn: boolean): void {
     if (isOn === this.#foreignKeys || this.isInTransaction) return
     this.#foreignKeys = isOn
-    // SQLite would recompile cached statements when they run, so the first error reported would depend on the cache.
+    // Clear the caches. SQLite would recompile cached statements only when they run, so which error is reported first
+    // would depend on what was cached.
     for (const cache of [this.#statements, this.#variants]) cache.clear()
     this.run(`PRAGMA foreign_keys = ${Number(isOn)}`)
   }
@@ -175,12 +182,12 @@ export class Connection extends RawConnection {
     return this.#deferredKeys
   }
 
-  /** Sets the source of all random values from now on. */
+  /** Seeds SQLite's random number generator. */
   seed(words: Uint32Array): void {
     this.#generator.seed(words)
   }
 
-  /** See `RandomGenerator`. */
+  /** Generates omitted INTEGER PRIMARY KEY values from this seed, until the next call of {@link seed}. */
   drawKeys(words: Uint32Array): void {
     this.#generator.drawKeys(words)
   }
@@ -201,12 +208,15 @@ export class Connection extends RawConnection {
     }
   }
 
-  /** Whether its build of SQLite enforces rules itself. */
+  /** Whether this SQLite build has built-in row-level security (feature level 5 and later). */
   get hasRowSecurity(): boolean {
     return this.instance.api._debros_restrict !== undefined
   }
 
-  /** Calls a function of the instance with the `sqlite3` pointer, and with pointers to copies of these texts. */
+  /**
+   * Copies the strings into WebAssembly memory, then invokes `call` with the `sqlite3` pointer and pointers to the
+   * copies.
+   */
   withTexts<T>(texts: readonly string[], call: (handle: number, pointers: readonly number[]) => T): T {
     let at = this.reserve(texts.reduce((sum, text) => sum + maxBytes(text) + 1, 0))
     const pointers = texts.map((text) => {
@@ -217,7 +227,7 @@ export class Connection extends RawConnection {
     return call(this.handle, pointers)
   }
 
-  /** Runs a statement that starts or ends the transaction. There is only one at a time. */
+  /** Begins, commits or rolls back the transaction. Transactions do not nest. */
   control(sql: 'BEGIN' | 'COMMIT' | 'ROLLBACK', meter?: ExecutionGuard): void {
     this.use(sql, (statement) => statement.step(meter))
   }
@@ -239,7 +249,7 @@ export class Connection extends RawConnection {
     this.sticky = { ...this.sticky, changes: 0n }
   }
 
-  /** Passes a cached statement to `run`. Undefined if the text contains none. */
+  /** Passes the cached compiled statement to `run`. Returns undefined if `sql` contains no statement. */
   use<T>(sql: string, run: (statement: Statement) => T): T | undefined {
     return useAndRelease(this.prepareToKeep(sql), run)
   }
@@ -252,14 +262,14 @@ export class Connection extends RawConnection {
   /** Called with each text before it is compiled or reused. */
   onUse: ((sql: string) => void) | undefined
 
-  /** Compiles a statement. The caller has to release it. Undefined if the text contains none. */
+  /** Compiles a statement, which the caller must release. Returns undefined if `sql` contains no statement. */
   prepare(sql: string, meter?: ExecutionGuard): Statement | undefined {
     this.onUse?.(sql)
     const pointer = this.compile(sql, meter)
     return pointer === 0 ? undefined : new Statement(this, pointer)
   }
 
-  /** Like {@link prepare}, but the statement may have been used before, and may be used again. */
+  /** Like {@link prepare}, but uses the statement cache. */
   prepareToKeep(sql: string, meter?: ExecutionGuard): Statement | undefined {
     if (sql.length > STATEMENT_LENGTH_MAX) return this.prepare(sql, meter)
     const cache = this.variant === undefined ? this.#statements : this.#variants
@@ -276,7 +286,7 @@ export class Connection extends RawConnection {
     return statement
   }
 
-  /** Virtual tables keep state in memory that SQLite does not know about. */
+  /** Whether the database has virtual tables, which keep in-memory state that SQLite does not know about. */
   hasVirtualTables(): boolean {
     this.#virtualTables ??= this.column(VIRTUAL_TABLES).length > 0
     return this.#virtualTables
@@ -295,13 +305,13 @@ export class Connection extends RawConnection {
     })
   }
 
-  /** Rolls back the open transaction. The instance can open another connection afterwards. */
+  /** Closes the connection, rolling back any open transaction. The instance can then open another connection. */
   override close(): void {
     for (const cache of [this.#statements, this.#variants]) cache.clear()
     super.close()
   }
 
-  /** A loaded file may have another page size than ours. */
+  /** Queries the page size, because an imported file may not use our default. */
   #pageBytes(): number {
     return Number(this.column('PRAGMA page_size')[0] ?? PAGE_BYTES)
   }

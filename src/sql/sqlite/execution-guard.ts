@@ -39,7 +39,7 @@ interface Deadline extends Pick<SqlWriteLimits, 'valueBytesMax'> {
   readonly kind: 'deadline'
   /** Whether rows are streamed, so that their total size is not limited. */
   readonly isStreamed?: boolean
-  /** On the clock of {@link monotonicMs}. `Infinity`: never. */
+  /** The deadline, on the {@link monotonicMs} clock. `Infinity` means no deadline. */
   readonly atMs: number
   /** Whether the caller has cancelled, which has the same effect as a timeout. */
   readonly isAbandoned?: (() => boolean) | undefined
@@ -52,17 +52,17 @@ export function monotonicMs(): number {
 
 /** Instructions between two checks of the clock: about 50 µs. */
 const STEPS_PER_CLOCK_CHECK = 1_000
-/** Instructions between two calls for an estimate. */
+/** Instructions between two progress callbacks when the count is only estimated. */
 const STEPS_PER_ESTIMATE = 16
 /**
- * The safety factor for estimates. A statement can finish just before the next callback, so one callback is charged for
- * every run that this guard sees. Each such run causes at most a few internal runs in SQLite (for full-text tables and
- * table-valued PRAGMAs).
+ * The safety factor for estimated instruction counts. A statement can finish just before the next progress callback, so
+ * each run that this guard sees is charged one extra callback interval. The factor covers the runs it cannot see: at
+ * most a few per statement, inside SQLite (for full-text tables and table-valued PRAGMAs).
  */
 const ESTIMATE_FACTOR = 4
 const COUNTER_BYTES = 8
 
-/** Lower limits are counted exactly from the start, because an estimate would mean little. */
+/** Instruction budgets below this are counted exactly from the start, because an estimate would be too coarse. */
 const ESTIMATED_STEPS_MIN = 1_000_000
 /** If value sizes are limited, a read's results may be twice that limit, but at least this many bytes. */
 const RESULT_BYTES_MIN = 16 * 1024 * 1024
@@ -115,7 +115,10 @@ export class ExecutionGuard {
     this.#instance.memory.setInt64(this.#counter, BigInt(Math.floor(calls)))
   }
 
-  /** This guard if it is metered, and so also covers compiling and committing. Plain instruction counts do not. */
+  /**
+   * This guard if it uses the work meter inside SQLite, otherwise undefined. Unlike a plain instruction count, the
+   * meter also covers compiling and committing.
+   */
   get meter(): this | undefined {
     return this.#isMetered ? this : undefined
   }
@@ -143,7 +146,7 @@ export class ExecutionGuard {
     return isAbandoned?.() === true || (atMs !== Number.POSITIVE_INFINITY && monotonicMs() >= atMs)
   }
 
-  /** Sets the callback until `leave`. `handle` is the `sqlite3` pointer. */
+  /** Enforces the limit on a connection until `leave` is called. `handle` is the `sqlite3` pointer. */
   enter(handle: number): void {
     const isClock = this.#limit?.kind === 'deadline'
     if (this.isEstimate) this.#runs++
@@ -152,7 +155,7 @@ export class ExecutionGuard {
     else this.#instance.api._sqlite3_progress_handler(handle, this.#stepsPerCall, callback, this.#counter)
   }
 
-  /** Returns whether the meter is spent. SQLite may report that as any error. */
+  /** Stops enforcing the limit. Returns whether the metered budget is exhausted, which SQLite may report as any error. */
   leave(handle: number): boolean {
     if (this.#isMetered) this.#isMeterSpent = this.#instance.api._debros_meter_leave?.(handle) === 1
     else this.#instance.api._sqlite3_progress_handler(handle, 0, 0, 0)

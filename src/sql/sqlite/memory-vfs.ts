@@ -1,9 +1,8 @@
 /**
- * SQLite's access to the outside: a VFS (sqlite.org/c3ref/vfs.html) that keeps files in memory, and returns the given
- * time and entropy.
+ * A SQLite VFS (sqlite.org/c3ref/vfs.html) that keeps files in memory and supplies controlled time and entropy.
  *
- * The builds have a VFS without methods, which are set here. Databases cannot be reached by other connections (only one
- * name can be opened), snapshots cost nothing, and commits are cheap.
+ * Our SQLite builds contain an empty VFS, whose methods are filled in here. Only one database name can be opened, so a
+ * connection cannot reach other databases. Snapshots cost nothing, and commits are cheap.
  */
 import { assert, toError } from '../../base/index.ts'
 import { EngineFailure } from '../errors.ts'
@@ -23,7 +22,7 @@ const READONLY = 8
 const IOERR_SHORT_READ = IOERR | (2 << 8)
 const NOTFOUND = 12
 
-/** Offsets in `sqlite3_vfs`, in 32-bit words. */
+/** Byte offsets of the 32-bit fields of `sqlite3_vfs`. */
 const VFS = {
   fileSize: 4,
   open: 24,
@@ -34,11 +33,14 @@ const VFS = {
   currentTimeInt64: 72,
 } as const
 
-/** See {@link SQL_TEMPORARY_BYTES_MAX}. */
+/**
+ * Temporary files may grow to this multiple of the database size, or to {@link SQL_TEMPORARY_BYTES_MAX} if that is
+ * larger.
+ */
 const TEMPORARY_DATABASES = 2
 /**
- * The limit on temporary files while several commands share a transaction. Lower than all others: a command that needs
- * more runs alone.
+ * The size limit for temporary files while several commands share a transaction. It is lower than any single command's
+ * limit, so a command that needs more runs alone.
  */
 const SHARED_TEMPORARY_BYTES_MAX = 64 * 1024 * 1024
 
@@ -48,7 +50,7 @@ const FILE_NUMBER = 4
 const FILE_SIZE = 8
 const SECTOR_BYTES = 4096
 
-/** The clock counts milliseconds from noon in Greenwich on November 24, 4714 B.C. */
+/** The Unix epoch on SQLite's clock, which counts milliseconds from noon in Greenwich on November 24, 4714 B.C. */
 const UNIX_EPOCH_MS = 210_866_760_000_000n
 
 /**
@@ -60,7 +62,7 @@ const CHANGE_COUNTER = 24
 const VERSION_VALID_FOR = 92
 const VERSION_NUMBER = 96
 
-/** The header of a journal: the first of its eight magic bytes, and the position of its random number. */
+/** The journal header: the first of its eight magic bytes, and the offset of its random checksum nonce. */
 const JOURNAL = { magic: 0xd9, drawn: 12 } as const
 
 /** The file of a database. */
@@ -95,8 +97,8 @@ export class MemoryVfs {
    */
   #journalEnd = 0
   /**
-   * Called with the random word that SQLite has just generated for a journal's checksums. That happens at the first
-   * write of a transaction, so a statement's random numbers would depend on whether it is the first.
+   * Called with the checksum nonce that SQLite has just generated for a journal, at a transaction's first write. Unless
+   * the generator is rewound, a statement's random numbers would depend on whether it is the first to write.
    */
   onJournal: ((drawn: number) => void) | undefined
 
@@ -107,7 +109,7 @@ export class MemoryVfs {
     this.#install()
   }
 
-  /** Provides another database. Call this while no file is open. */
+  /** Switches to another database file. No file may be open. */
   moveTo(database: DatabaseFile): void {
     assert(!this.hasOpenFiles, 'the files of the previous database are closed')
     this.#database = database
@@ -116,8 +118,8 @@ export class MemoryVfs {
   }
 
   /**
-   * Sets the time that SQLite sees, in milliseconds since the epoch, and whether the database can be written.
-   * Call this between transactions only, except for shared ones.
+   * Sets the time that SQLite sees, in milliseconds since the epoch, and whether the database can be written. Only
+   * `shared write` may be set while a transaction is open.
    */
   begin(timeMs: number, access: 'read' | 'write' | 'shared write'): void {
     this.timeMs = timeMs
@@ -126,7 +128,7 @@ export class MemoryVfs {
       this.#temporaryBytesMax = SHARED_TEMPORARY_BYTES_MAX
       return
     }
-    // Within a transaction, the size would depend on SQLite's cache.
+    // Fix the limit now: within a transaction, the file size would depend on what SQLite has flushed from its cache.
     this.#temporaryBytesMax = Math.max(SQL_TEMPORARY_BYTES_MAX, TEMPORARY_DATABASES * this.#database.size)
   }
 
@@ -150,7 +152,7 @@ export class MemoryVfs {
     return this.#database.changeCounter
   }
 
-  /** How often the database was written. */
+  /** The number of writes to the database file. */
   get writes(): number {
     return this.#writes
   }
@@ -177,7 +179,7 @@ export class MemoryVfs {
       add('iii', (file: number, out: number) => this.#fileSize(file, out)),
       ok2, // lock
       ok2, // unlock
-      add('iii', (_file: number, out: number) => this.#setOutput(out, 0)), // is it locked by another?
+      add('iii', (_file: number, out: number) => this.#setOutput(out, 0)), // check reserved lock
       api.addFunction(() => NOTFOUND, 'iiii'), // file control
       api.addFunction(() => SECTOR_BYTES, 'ii'),
       api.addFunction(() => 0, 'ii'), // device characteristics
@@ -205,7 +207,7 @@ export class MemoryVfs {
     set(VFS.currentTimeInt64, 'iii', (_vfs: number, out: number) => this.#time(out))
   }
 
-  /** An exception must not pass through SQLite, which would leave its state half changed. */
+  /** Catches exceptions from a VFS method. Unwinding through SQLite would leave its state inconsistent. */
   #guard(method: () => number): number {
     try {
       return method()
@@ -290,7 +292,10 @@ export class MemoryVfs {
     return OK
   }
 
-  /** A journal begins with its header, which is overwritten with zeros at the end. */
+  /**
+   * Tracks a write to the journal. A header with the magic byte starts a new journal, unlike the zeros that overwrite
+   * the header when a transaction ends.
+   */
   #noteJournal(from: number, count: number, offset: number): void {
     const { view } = this.#instance.memory
     if (offset === 0 && view.getUint8(from) === JOURNAL.magic) {
@@ -306,8 +311,8 @@ export class MemoryVfs {
   }
 
   /**
-   * Returns false if the file would become too large. That is an error of the statement, the same on every
-   * replica.
+   * Reserves temporary file space. Returns false if that would exceed the limit, which fails the statement identically
+   * on every replica.
    */
   #takeTemporary(growth: number): boolean {
     if (growth <= 0) return true

@@ -8,7 +8,7 @@ import type { SqliteInstance } from './sqlite-binary.ts'
 const SEED_WORDS = 12
 const COUNTER = 8
 
-/** Reused, because every statement needs one. The words that are not set below stay 0. */
+/** The seed buffer, reused to avoid an allocation per statement. Words that are not set below stay 0. */
 const words = new Uint32Array(SEED_WORDS)
 const deviceWords = new Uint32Array(SEED_WORDS)
 export const DEVICE_SEED_BYTES = 16
@@ -30,7 +30,7 @@ export function statementSeed(seed: number, statement: number, segment: number, 
   return words
 }
 
-/** One character per byte. */
+/** Copies the salt, a binary string with one character per byte, into the seed buffer. */
 function setSalt(salt: string): void {
   for (let i = 0; i < SALT_WORDS; i++) {
     let word = 0
@@ -49,11 +49,11 @@ export function deviceStatementSeed(seed: Uint8Array, statement: number, segment
   return deviceWords
 }
 
-/** Buffered, because a system call for each read would take a fifth of a point read's time in SQLite. */
+/** A pool of random seeds. A system call per read would cost a fifth of a point read's time in SQLite. */
 const fresh = new Uint32Array(64 * SEED_WORDS)
 let freshUsed = fresh.length
 
-/** For reads that are not replicated. Valid until the next call. */
+/** Returns a random seed for a read that is not replicated. The array is valid until the next call. */
 export function freshSeed(): Uint32Array {
   if (freshUsed === fresh.length) {
     randomFillSync(fresh)
@@ -77,7 +77,7 @@ export class RandomGenerator {
     if (this.#words === 0) throw new EngineFailure('out of memory')
   }
 
-  /** Sets the source of all random values from now on. */
+  /** Seeds SQLite's random number generator. */
   seed(words: Uint32Array): void {
     this.#write(words)
     this.#instance.api._debros_seed(this.#words)

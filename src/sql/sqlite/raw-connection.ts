@@ -24,14 +24,15 @@ const TOO_BIG = 18
 const CONSTRAINT = 19
 const AUTH = 23
 /**
- * INTERNAL, IOERR, PROTOCOL, MISUSE, NOLFS, NOTADB: not the statement's fault. FULL is not among them: a
- * process without memory is an I/O error here. FULL means that a table has used its last rowid or that a
- * limit is reached, on every replica at the same statement. NOMEM depends: see {@link
+ * Result codes that are not the statement's fault: INTERNAL, IOERR, PROTOCOL, MISUSE, NOLFS and NOTADB.
+ *
+ * FULL is excluded because it is deterministic: it means that a table has used its last rowid or that a limit was
+ * reached. (The VFS reports a lack of process memory as IOERR.) NOMEM can be either kind, see {@link
  * RawConnection.blameStatements}.
  */
 const FATAL = new Set([2, 10, 15, 21, 22, 26])
 
-/** The other codes that a statement can cause, besides the generic one. */
+/** Names of the result codes that a statement can cause, other than the generic SQLITE_ERROR. */
 const CODE_NAMES: Readonly<Record<number, string>> = {
   4: 'SQLITE_ABORT',
   6: 'SQLITE_LOCKED',
@@ -54,7 +55,7 @@ const REASONS: readonly SqlReason[] = [
   'write-conflict',
 ]
 const FIRST_REASON = 128
-/** ERROR, CONSTRAINT and CONSTRAINT_TRIGGER. */
+/** Result codes that do not identify a specific cause: ERROR, CONSTRAINT and CONSTRAINT_TRIGGER. */
 const GENERIC = new Set([ERROR, CONSTRAINT, 1811])
 
 /** Arguments for registering a function: any number of parameters, and UTF-8 encoding. */
@@ -62,7 +63,7 @@ const ANY_NUMBER = -1
 const UTF8 = 1
 
 interface FunctionTraits {
-  /** @default any number */
+  /** The number of arguments that the function takes. @default any number */
   readonly parameters?: number
   /** SQLite's flags. @default 0 */
   readonly flags?: number
@@ -76,7 +77,7 @@ export class RawConnection {
   readonly instance: SqliteInstance
   /** The `sqlite3` pointer. */
   readonly handle: number
-  /** The instance trapped during a call. It must no longer be used. */
+  /** Set after a WebAssembly trap. The instance must no longer be used. */
   #broken = false
   protected readonly authorizer: StatementJudge | undefined
   #blamesStatements = false
@@ -101,8 +102,8 @@ export class RawConnection {
   }
 
   /**
-   * From now on, running out of memory is the statement's error. Only for cases where every replica has the
-   * same result: in an instance that has done nothing else before.
+   * From now on, reports running out of memory as a statement error. Only use this on a fresh instance, where every
+   * replica gets the same result.
    */
   blameStatements(): void {
     this.#blamesStatements = true
@@ -153,14 +154,15 @@ export class RawConnection {
   }
 
   /**
-   * SQLite may report an exhausted budget as almost any error. But a violated constraint is real, and OR FAIL has
+   * Whether the error may really mean an exhausted work budget, which SQLite can report as almost any error. From
+   * feature level 6 on, a constraint violation counts as genuine, because with OR FAIL the statement has already
    * committed.
    */
   #mayBeDueToMeter(code: number): boolean {
     return code !== OK && code < ROW && !FATAL.has(code) && !(code === CONSTRAINT && this.tracksChanges)
   }
 
-  /** Whether its build of SQLite has packaging/sqlite/failures.h, as those from feature level 6 on do. */
+  /** Whether this SQLite build has the change clock of packaging/sqlite/failures.h (feature level 6 and later). */
   get tracksChanges(): boolean {
     return this.instance.api._debros_change_clock !== undefined
   }
@@ -186,7 +188,7 @@ export class RawConnection {
   /** Ends a statement's run and clears its parameters. */
   reset(statement: number): void {
     if (this.#broken) return
-    this.instance.api._sqlite3_reset(statement) // repeats the known error of the last step
+    this.instance.api._sqlite3_reset(statement) // its result only repeats the last step's error
     this.instance.api._sqlite3_clear_bindings(statement)
   }
 
@@ -209,7 +211,7 @@ export class RawConnection {
     }
   }
 
-  /** Rolls back the open transaction. The instance can open another connection afterwards. */
+  /** Closes the connection, rolling back any open transaction. The instance can then open another connection. */
   close(): void {
     if (this.#broken) return
     this.authorizer?.uninstall?.()
@@ -225,7 +227,8 @@ export class RawConnection {
     const message = instance.memory.string(instance.api._sqlite3_errmsg(handle))
     const found = instance.api._sqlite3_extended_errcode(handle)
     const ownReason = code === ERROR ? REASONS[(found >> 8) - FIRST_REASON] : undefined
-    // Older builds have no reasons, and generic codes for rejected functions and for some constraints.
+    // Infer details from the message for older builds. They report no reasons, and use generic codes for rejected
+    // functions and some constraints.
     const guessed = this.tracksChanges ? undefined : legacyDetails(message)
     const reason = guessed?.reason ?? ownReason
     if (authorizer && (code === AUTH || reason === 'refused')) {
@@ -241,7 +244,8 @@ export class RawConnection {
       isOrFail,
     }
     if (code === TOO_BIG && authorizer) {
-      // Stored rows raise the limit for values, and a new connection may read more of them.
+      // Reading stored rows raises the value size limit, and a fresh connection may read more of them than this one
+      // did. So only an exact rerun can decide whether the value is too large.
       if (guard?.valueBytesMax !== undefined && guard.isEstimate) throw new StepsInDoubt()
       const bytesMax = Math.min(guard?.valueBytesMax ?? Infinity, SQL_VALUE_BYTES_MAX)
       throw new StatementError(`${message}: a value and a row can have at most ${bytesMax} bytes`, init)
@@ -287,7 +291,7 @@ export class RawConnection {
     return this.#scratch - this.#stagedFrom
   }
 
-  /** Memory in the instance, valid until the next call of this method. */
+  /** Returns a pointer to scratch memory in the instance, valid until the next call of this method. */
   reserve(bytes: number): number {
     this.#staged = undefined
     const { api } = this.instance

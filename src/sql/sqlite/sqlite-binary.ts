@@ -1,4 +1,4 @@
-/** An instance of SQLite: a WebAssembly module that was compiled once, and needs nothing from outside. */
+/** Creates SQLite instances from a self-contained WebAssembly module, which is compiled once. */
 import {
   BUILD_NAMES,
   type BuildFacts,
@@ -36,7 +36,7 @@ export interface SqliteApi {
   _sqlite3_extended_errcode(db: Handle): number
   _sqlite3_limit(db: Handle, limit: number, value: number): number
   _sqlite3_get_autocommit(db: Handle): number
-  /** `callback` returns a number other than 0 to end the statement. */
+  /** A nonzero result from `callback` interrupts the statement. */
   _sqlite3_progress_handler(db: Handle, instructions: number, callback: Pointer, argument: Pointer): void
   _sqlite3_complete(sql: Pointer): number
   _sqlite3_prepare_v2(
@@ -97,7 +97,7 @@ export interface SqliteApi {
   _sqlite3_result_double(context: Pointer, value: number): void
   _sqlite3_result_text(context: Pointer, text: Pointer, bytes: number, destructor: number): void
   _sqlite3_result_null(context: Pointer): void
-  /** `judge(data, action, a, b, database, by)`: see `RowAuthorizer`. */
+  /** Sets the authorizer callback, `judge(data, action, a, b, database, by)`. See `RowAuthorizer`. */
   _sqlite3_set_authorizer(db: Handle, judge: Pointer, data: Pointer): number
   _sqlite3_value_type(value: Pointer): number
   _sqlite3_value_int64(value: Pointer): bigint
@@ -113,17 +113,23 @@ export interface SqliteApi {
   _debros_set_counters(db: Handle, counters: Pointer): void
   _debros_keeps_changes(statement: Handle): number
   _debros_bind_integer(statement: Handle, index: number, value: number): number
-  /** `judge(action, a, b, database)` returns 0 to allow something, or 1. */
+  /** Sets an authorizer callback, `judge(action, a, b, database)`, which returns 0 to allow the action or 1 to deny it. */
   _debros_authorize(db: Handle, judge: Pointer): void
   /** The next four are only in builds with the preupdate hook. */
   _debros_watch?(db: Handle, identify: Pointer, tell: Pointer, withValues: number, textMax: number): void
   _debros_expect_schema?(isDrop: number): void
   _debros_column?(table: Pointer, column: number): Pointer
-  /** A SQL function, for triggers. */
+  /**
+   * A SQL function that reports whether the calling trigger was fired by the statement itself, rather than by another
+   * trigger or a foreign key.
+   */
   _debros_is_direct?(context: Pointer, count: number, values: Pointer): void
-  /** From feature level 4 on. */
+  /** Seeds the generation of omitted primary keys. Available from feature level 4 on. */
   _debros_draw_keys?(words: Pointer): void
-  /** From feature level 5 on. Also works inside a transaction. Returns the previous setting. */
+  /**
+   * Sets foreign key enforcement, even inside a transaction, and returns the previous setting. Available from feature
+   * level 5 on.
+   */
   _debros_foreign_keys?(db: Handle, isOn: number): number
   /** From feature level 6 on, see packaging/sqlite/safe-drops.c. */
   _debros_safe_drops?(db: Handle, isOn: number): void

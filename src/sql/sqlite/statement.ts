@@ -8,7 +8,10 @@ import type { ExecutionGuard } from './execution-guard.ts'
 import { maxBytes, type RawConnection } from './raw-connection.ts'
 
 const OK = 0
-/** Whether SQLite has to copy a value. With `STATIC`, it must not change until the parameters are cleared. */
+/**
+ * Destructor arguments for binding a value. TRANSIENT makes SQLite copy the value. With STATIC, the value must stay
+ * unchanged until the parameters are cleared.
+ */
 const TRANSIENT = -1
 const STATIC = 0
 const INTEGER = 1
@@ -21,11 +24,11 @@ const INT32_MAX = 0x7fff_ffff
 const INT32_MIN = -0x8000_0000
 const INT64_MAX = 0x7fff_ffff_ffff_ffffn
 const INT64_MIN = -0x8000_0000_0000_0000n
-/** The size of a value in a result, besides its text or bytes. */
+/** The overhead counted for each value in a result, in addition to its text or blob content. */
 const VALUE_BYTES = 8
 
 export class Statement {
-  /** Set for EXPLAIN, whose output contains replica-specific memory addresses of virtual tables. */
+  /** Whether to hide the memory addresses of virtual tables in EXPLAIN output, because they differ between replicas. */
   hidesAddresses = false
   readonly #connection: RawConnection
   readonly #pointer: number
@@ -44,7 +47,7 @@ export class Statement {
     return this.#parameterCount
   }
 
-  /** The names include their prefixes. Undefined for `?`. */
+  /** Returns each placeholder's name, including its prefix, or undefined for a bare `?`. */
   parameterNames(): (string | undefined)[] {
     const { api, memory } = this.#connection.instance
     return Array.from({ length: this.parameterCount }, (_, i) => {
@@ -53,14 +56,14 @@ export class Statement {
     })
   }
 
-  /** Columns of the result. 0 if the statement returns no rows. Reliable after the first step. */
+  /** The number of result columns, or 0 if the statement returns no rows. Only reliable after the first step. */
   get columnCount(): number {
     return this.#connection.instance.api._sqlite3_column_count(this.#pointer)
   }
 
   /**
-   * Binds named parameters to their placeholders. The other placeholders get the positional ones in order,
-   * starting at `from`. Returns how many of those were used. Placeholders without a value are NULL.
+   * Binds named parameters, then fills the remaining placeholders with positional parameters, starting at index `from`.
+   * Returns the number of positional parameters used. Placeholders without a value are NULL.
    */
   bind(statement: SqlStatement, from: number): number {
     const count = this.parameterCount
@@ -115,7 +118,8 @@ export class Statement {
     if (kind !== VALUE_FIELD.text && kind !== VALUE_FIELD.blob) {
       reader.back(start)
       const value = readParameter(reader)
-      // The value followed an unknown field from a later version. Binding it would overwrite the staged values.
+      // A string or blob only gets here after an unknown field from a later version. Binding it would overwrite the
+      // values already copied to scratch memory, so fall back to the slow path.
       if (typeof value === 'string' || value instanceof Uint8Array) return undefined
       return this.#bindValue(index, value)
     }
@@ -135,7 +139,7 @@ export class Statement {
     return Math.max(count, 0)
   }
 
-  /** The placeholders with one of the names, and their values. */
+  /** Maps the index of each placeholder that matches a named parameter to that parameter's value. */
   placeholdersOf(named: SqlStatement['named']): Map<number, SqlParameter> {
     const values = new Map<number, SqlParameter>()
     for (const [name, value] of Object.entries(named)) {
@@ -158,7 +162,7 @@ export class Statement {
     this.#isKept = true
   }
 
-  /** Ends its use, and clears its parameters. */
+  /** Resets a cached statement and clears its parameters, or finalizes an uncached one. */
   release(): void {
     if (this.#isKept) this.#connection.reset(this.#pointer)
     else this.finalize()
@@ -197,7 +201,7 @@ export class Statement {
     return this.#value(column, Number.POSITIVE_INFINITY)
   }
 
-  /** A text of the current row, as a view of its UTF-8 bytes. Do not keep it. */
+  /** Returns a text column of the current row as a view of its UTF-8 bytes in SQLite's memory. Do not retain the view. */
   textBytes(column: number): Buffer {
     const { api, memory } = this.#connection.instance
     const from = api._sqlite3_column_text(this.#pointer, column)
@@ -205,7 +209,10 @@ export class Statement {
     return memory.bytes.subarray(from, from + length)
   }
 
-  /** Values longer than `bytesMax` are not read, because SQLite would have to materialize some of them first. */
+  /**
+   * Reads the current row. Values longer than `bytesMax` are skipped, because SQLite might have to materialize them
+   * first.
+   */
   row(bytesMax = Number.POSITIVE_INFINITY): SqlValue[] {
     this.#rowBytes = 0
     return this.#columns((column) => this.#value(column, bytesMax))
@@ -237,7 +244,7 @@ export class Statement {
   measureRow(): number {
     const { api } = this.#connection.instance
     this.#rowBytes = 0
-    if (this.hidesAddresses) this.row() // even their lengths differ
+    if (this.hidesAddresses) this.row() // hide addresses first: even their lengths vary by replica
     const count = this.hidesAddresses ? 0 : this.columnCount
     for (let column = 0; column < count; column++) {
       const type = api._sqlite3_column_type(this.#pointer, column)
@@ -298,7 +305,7 @@ export class Statement {
     return text
   }
 
-  /** `n` stands for `:n`, `@n` and `$n`, each of which may occur. */
+  /** Returns the indexes of the placeholders for a parameter name: `n` matches any of `:n`, `@n` and `$n`. */
   #placeholders(name: string): number[] {
     if (!/^\p{L}/u.test(name)) throw new StatementError('name must begin with a letter')
     const { api, memory } = this.#connection.instance

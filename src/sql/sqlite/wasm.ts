@@ -49,7 +49,7 @@ const modules = new Map<Signature, WasmModule>()
 export function addCallback(table: WasmTable, callback: WasmCallback, signature: Signature): number {
   const place = table.grow(1)
   try {
-    table.set(place, callback) // from another module: called directly
+    table.set(place, callback) // a WebAssembly function needs no wrapper
   } catch (error) {
     if (!(error instanceof TypeError)) throw error
     table.set(place, wrapped(callback, signature))
@@ -66,7 +66,7 @@ function wrapped(callback: WasmCallback, signature: Signature): unknown {
   return new Wasm.Instance(module, { e: { f: callback } }).exports.f
 }
 
-/** A module that exports the function it imports. That turns it into a WebAssembly function. */
+/** Builds a module that re-exports its one import, which turns a JavaScript function into a WebAssembly function. */
 function moduleFor(signature: Signature): Uint8Array {
   const [result = 'v', ...parameters] = signature
   const type = [
@@ -94,15 +94,15 @@ function typeOf(letter: string): number {
 }
 
 const PAGE_BYTES = 64 * 1024
-/** The limit with which SQLite is built. */
+/** The memory limit that SQLite is compiled with. */
 const INSTANCE_BYTES_MAX = 2 * 1024 * 1024 * 1024
 
 /** Up to this length, a loop is faster than a native call. */
 const SHORT_TEXT = 48
 
 /**
- * Reads and writes an instance's memory. When it grows, the existing views become empty and have to be
- * renewed. Checking for that is faster than asking the memory for its buffer.
+ * Reads and writes an instance's memory. Growing the memory detaches existing views, so they are recreated when their
+ * length is 0. That check is faster than fetching the memory's `buffer` on each access.
  */
 export class InstanceMemory {
   readonly #memory: WasmMemory
@@ -137,8 +137,8 @@ export class InstanceMemory {
   }
 
   /**
-   * Whether an instance that ran out of memory had reached its maximum. If not, the system denied an allocation that
-   * may succeed on another machine.
+   * Tries to grow the memory to its maximum, to diagnose an out-of-memory error. True means that the instance had hit
+   * its own limit. False means that the system denied an allocation that may succeed on another machine.
    */
   canGrowToMaximum(): boolean {
     try {
@@ -176,7 +176,7 @@ export class InstanceMemory {
     return this.view.getBigInt64(pointer, true)
   }
 
-  /** 64 bits, as a number if it is a safe integer. */
+  /** Reads a 64-bit integer: a number if it is a safe integer, otherwise a bigint. */
   getInteger(pointer: number): number | bigint {
     const { view } = this
     const number = view.getInt32(pointer + 4, true) * 2 ** 32 + view.getUint32(pointer, true)

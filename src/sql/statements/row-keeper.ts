@@ -1,10 +1,9 @@
 /**
- * Decides which rows of a request to collect: all if a caller wants them, otherwise those that are stored for request
- * deduplication. The others are only stepped over.
+ * Decides which result rows of a request to collect: all of them if a caller is waiting, otherwise only those stored
+ * for request deduplication. Other rows are stepped over.
  *
- * Whether a request's rows are few enough to be stored is replicated state, and must not depend on
- * whether a caller on this node wants them. So they are counted in the same way in both cases, including the
- * rows of statements that failed later.
+ * Whether a result is small enough to store is replicated state, so it must not depend on whether a caller on this node
+ * is waiting. Rows are therefore counted identically in both cases, including those of statements that later fail.
  */
 export class RowKeeper {
   readonly isWanted: boolean
@@ -12,7 +11,10 @@ export class RowKeeper {
   #bytesLeft: number
   #isAgain = false
 
-  /** `rememberBytesMax`: in the units of `Statement.rowBytes`. By default, nothing is remembered. */
+  /**
+   * `rememberBytesMax` is the largest result to store for deduplication, as measured by `Statement.rowBytes`. By
+   * default, nothing is stored.
+   */
   constructor({
     isWanted,
     rememberBytesMax = -1,

@@ -43,7 +43,7 @@ import type { RowKeeper } from './row-keeper.ts'
  */
 const OPTIMIZE = 'PRAGMA optimize = 0x10002'
 
-/** Does not match `defer_foreign_keys`, which is meant for use in transactions. */
+/** Matches the `foreign_keys` PRAGMA, but not `defer_foreign_keys`, which is meant for use in transactions. */
 const FOREIGN_KEYS = /\bforeign_keys\b/i
 
 /** The size of a chunk of streamed rows. Small enough for the receiver to do other work between chunks. */
@@ -53,11 +53,11 @@ export const RESULTS_TOO_LARGE = `the results of a request must not exceed ${SQL
 
 export interface StatementRunnerInit {
   readonly mode: SqlMode
-  /** Reject single statements that use the session, as the first feature level requires. @default false */
+  /** Individually reject statements that use session state (such as BEGIN), as feature level 0 requires. @default false */
   readonly refusesSession?: boolean
   /**
-   * Decides which rows to collect. The others are still read, because whether a statement fails must not
-   * depend on who waits for its result. The values of a result are then incomplete.
+   * Decides which rows to collect, so a result's values may be incomplete. Uncollected rows are still stepped through,
+   * because whether a statement fails must not depend on who waits for its result.
    */
   readonly keeper: RowKeeper
   /**
@@ -71,23 +71,27 @@ export interface StatementRunnerInit {
   readonly keys?: ((statement: number, segment: number) => Uint32Array) | undefined
   /** The clock for timing statements. */
   readonly elapsedMs: () => number
-  /** Stops statements that take too long. Already started. @default nothing is stopped */
+  /** Stops statements that take too long. Its `begin` must already have been called. @default no limit */
   readonly guard?: ExecutionGuard | undefined
-  /** Whether statements run in a transaction of the request. @default autocommit */
+  /** Whether the whole request runs as one transaction. @default autocommit */
   readonly isTransaction?: boolean
-  /** How often the database file was written, for builds before feature level 6. Undefined if a failure undoes everything. */
+  /**
+   * Returns the number of writes to the database file, from which builds before feature level 6 infer whether a failed
+   * statement left changes. Undefined if a failure rolls everything back.
+   */
   readonly writes?: (() => number) | undefined
   /** The table that each column of a statement comes from, if known. @default unknown */
   readonly origins?: ((sql: string) => readonly (string | undefined)[]) | undefined
   /** The remaining memory for the request's results. */
   readonly budget: ResultBudget
   /**
-   * Receives rows when many have accumulated. The result contains the rest. @default the result contains all
+   * Receives rows in chunks as they accumulate. The result then contains only the remaining rows. @default the result
+   * contains all rows
    */
   readonly handOver?: ((values: SqlValue[][], columns: Columns) => void) | undefined
-  /** For writes of a restricted caller. */
+  /** Enforces row-level security on a restricted caller's writes. */
   readonly rowSecurity?: RowSecurity | undefined
-  /** For statements of a sync client. */
+  /** Confines a sync client's statements to the data that it replicates. */
   readonly scope?: BoundScope | undefined
   /** Notified of rollbacks, if changes are captured. */
   readonly changes?: ChangeKeeping | undefined
@@ -100,14 +104,14 @@ export interface StatementRunnerInit {
 }
 
 /**
- * Results are built in memory. Exceeding the budget is an error of the statement on every replica, so rows
- * that nobody receives count, too. Rows of RETURNING do not count, because the statement has already done its
- * work when they arrive.
+ * Limits the memory for a request's results. Exceeding it must fail the statement on every replica, so even rows that
+ * nobody receives count. RETURNING rows do not count, because the statement has already made its changes when they
+ * arrive.
  */
 export class ResultBudget {
   #bytesLeft: number
 
-  /** `bytes`: overrides the default budget, for streamed rows. */
+  /** `bytes` overrides the default budget when rows are streamed. */
   constructor(bytes = SQL_RESULT_BYTES_MAX) {
     this.#bytesLeft = bytes
   }
@@ -128,12 +132,15 @@ export class StatementRunner {
   readonly #init: StatementRunnerInit
   /** When the last statement ended, unless it failed. */
   #endedMs: number | undefined
-  /** The last text if {@link #runAgain} can run it. */
+  /** The previous SQL text, if it qualifies for the fast path {@link #runAgain}. */
   #repeatable: string | undefined
-  /** The connection's `changeClock` when the last text began, and when its last statement did. */
+  /**
+   * The connection's `changeClock` at the start of the latest SQL text, and at the start of the latest statement in
+   * that text.
+   */
   #textBegun = 0
   #segmentBegun = 0
-  /** `writes` when the last text began. */
+  /** The number of writes to the database file before the latest SQL text began. */
   #writesBefore: number | undefined
 
   constructor(connection: Connection, analyses: Texts, init: StatementRunnerInit) {
@@ -182,7 +189,7 @@ export class StatementRunner {
     return resultOfError(error, keptChanges || mayBePending, isPartial ? error.message + KEPT : error.message)
   }
 
-  /** As in rqlite, the message depends on whether the statement reads or writes. */
+  /** Builds the result for a timeout. As in rqlite, the message depends on whether the statement reads or writes. */
   #timeout({ sql }: SqlStatement): SqlResult {
     const { guard, mode } = this.#init
     if (guard?.isEstimate) throw new StepsInDoubt()
@@ -218,7 +225,7 @@ export class StatementRunner {
     return isSimple && needsNothing && keepStatements && isTransaction === true && mode !== 'query'
   }
 
-  /** Usually a statement starts when the previous one ends, which saves reading the clock again. */
+  /** Returns the statement's start time. Usually reuses the previous statement's end time, to save a clock read. */
   #startedMs(): number {
     if (!this.#init.keeper.isWanted) return 0
     const startedMs = this.#endedMs ?? this.#init.elapsedMs()
@@ -254,12 +261,12 @@ export class StatementRunner {
     }
     this.#repeatable = this.#isRepeatable(text, outcome) ? statement.sql : undefined
     outcome.time = this.#secondsSince(startedMs)
-    return outcome as SqlResult // with its time
+    return outcome as SqlResult // `time` has been set
   }
 
   /**
-   * Ends a segment of a sync client's write. If `total_changes()` is unchanged, `changes()` is left over from an
-   * earlier statement.
+   * Checks the effects of one statement of a sync client's write. If `total_changes()` is unchanged, the statement
+   * changed no rows, and `changes()` is left over from an earlier one.
    */
   #check({ segment, at, i }: Place, totalBefore: bigint): void {
     const { guard, scope } = this.#init
@@ -271,7 +278,7 @@ export class StatementRunner {
       const query = this.#connection.prepare(sql, guard?.meter)
       try {
         let rows = 0
-        while (query?.step(guard)) rows++ // the client chooses the values, so they are never decoded
+        while (query?.step(guard)) rows++ // only count: never decode client-chosen values
         return rows
       } finally {
         query?.release()
@@ -332,11 +339,15 @@ export class StatementRunner {
     }
   }
 
-  /** Drops what a failed statement has recorded. (In a transaction, everything is undone anyway.) */
+  /**
+   * Discards the changes captured for a failed statement, unless they remain in the database. (In a transaction,
+   * everything is undone anyway.)
+   */
   #undoFailed(recorder: ChangeRecorder, mark: number, error: unknown): void {
     if (recorder.mark <= mark) return
     const connection = this.#connection
-    // Older builds guess, and miss rows that SQLite had no journal to undo. The guess is part of their snapshots.
+    // Older builds must guess whether changes remain, and miss rows that SQLite could not undo for lack of a journal.
+    // The guess must not change, because it affects their snapshots.
     const guess = (): boolean =>
       (error instanceof StatementError ? error.isOrFail : undefined) ?? connection.sticky.changes !== 0n
     if (!(connection.tracksChanges ? connection.hasChangedSince(this.#segmentBegun) : guess()))
@@ -363,14 +374,14 @@ export class StatementRunner {
       alterColumn(this.#connection, change, this.#init)
       return written(this.#connection)
     }
-    // A PRAGMA may take effect while it is compiled. EXPLAIN is not worth caching.
+    // PRAGMAs cannot be cached, because they may take effect at compile time. EXPLAIN is not worth caching.
     const isRepeatable = keepStatements && !segment.explain && segment.verb !== 'pragma'
     const compiled = isRepeatable
       ? this.#connection.prepareToKeep(segment.sql, guard?.meter)
       : this.#connection.prepare(segment.sql, guard?.meter)
     if (compiled === undefined) return undefined
-    // An entry's results are replicated state, so addresses are hidden. Entries before feature level 5 replay
-    // unchanged.
+    // Hide memory addresses in EXPLAIN output, because a log entry's results are replicated state. Entries before
+    // feature level 5 replay unchanged.
     compiled.hidesAddresses = segment.explain && mode !== 'query' && this.#connection.hasRowSecurity
     try {
       if (mode === 'query' && !isReadOnly(segment, compiled)) throw writeInQuery()
@@ -397,8 +408,9 @@ export class StatementRunner {
   }
 
   /**
-   * Only the meter knows not to stop a statement that has committed. So nothing else stops VACUUM, which cannot run in a
-   * transaction, nor COMMIT and RELEASE from feature level 5 on.
+   * Returns the guard that may interrupt this statement. A statement must not be interrupted after it has committed,
+   * which only the meter inside SQLite guarantees. So only the meter guards VACUUM (which cannot run in a transaction)
+   * and, from feature level 5 on, COMMIT and RELEASE.
    */
   guardFor(segment: SqlSegment): ExecutionGuard | undefined {
     const commits =
@@ -406,7 +418,10 @@ export class StatementRunner {
     return commits ? this.#init.guard?.meter : this.#init.guard
   }
 
-  /** See `standAlone`. From feature level 6 on, SQLite alone begins, commits and rolls back such a statement. */
+  /**
+   * Whether an autocommit write must be wrapped in an explicit transaction, see `standAlone`. Unnecessary from feature
+   * level 6 on, where SQLite itself begins, commits and rolls back.
+   */
   #needsOwnTransaction(segment: SqlSegment): boolean {
     const { guard, mode, isTransaction } = this.#init
     if (guard === undefined || guard.isEstimate || isTransaction || mode === 'query') return false
@@ -423,7 +438,8 @@ export class StatementRunner {
       return written(this.#connection)
     }
     const changesNothing = isReadOnly(segment, compiled)
-    // One step is enough if no rows are wanted. RETURNING is never read-only.
+    // `execute` returns no rows for a read, so one step is enough. This never drops RETURNING rows, because such
+    // statements are not read-only.
     if (mode === 'execute' && changesNothing) return written(this.#connection)
     if (isLast) return this.#rows(compiled, isRow, segment, changesNothing)
     while (isRow) isRow = compiled.step(guard)
@@ -477,7 +493,7 @@ export function actsOnConnection({ session }: SqlSegment): boolean {
   return session === 'transaction' || session === 'savepoint' || session === 'setting' || session === 'tuning'
 }
 
-/** A statement's place in the request: the string `at`, and the segment `i` in it. */
+/** A statement's position in the request: `at` indexes the SQL strings, and `i` the statements within that string. */
 interface Place {
   readonly segment: SqlSegment
   readonly at: number
@@ -506,7 +522,10 @@ function lengthOf(texts: readonly string[]): number {
   return texts.reduce((sum, { length }) => sum + length, 0)
 }
 
-/** A request statement's parameters, consumed from left to right by the statements of its string. */
+/**
+ * The parameters of one SQL string. If the string has several statements, they consume the parameters from left to
+ * right.
+ */
 class Parameters {
   readonly statement: SqlStatement
   readonly #given: number
@@ -519,7 +538,10 @@ class Parameters {
     this.#given = given
   }
 
-  /** As in rqlite, the error reports the total number of arguments for writes, and the remaining number for reads. */
+  /**
+   * Binds the next parameters, or throws if there are too few. As in rqlite, the error reports the total number of
+   * arguments for writes, and the remaining number for reads.
+   */
   bind(compiled: Statement, reportsTotal: boolean): void {
     const want = compiled.parameterCount
     const left = this.#given - this.taken
@@ -530,7 +552,10 @@ class Parameters {
     this.taken += compiled.bind(this.statement, this.taken)
   }
 
-  /** One name can stand for several placeholders, and for those of every statement of the string. */
+  /**
+   * Whether every placeholder has a value. A named parameter can fill several placeholders, across all statements of
+   * the SQL string.
+   */
   #areEnough(compiled: Statement): boolean {
     const { positional, named } = this.statement
     const unnamed = compiled.parameterCount - compiled.placeholdersOf(named).size

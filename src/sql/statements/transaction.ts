@@ -46,8 +46,8 @@ export function runSession(
 }
 
 /**
- * The results of a request that left a transaction open. `keptChanges`: whether changes of its last SQL text survive
- * the rollback.
+ * Makes the last result an error, for a request that left a transaction open. `keptChanges` says whether changes of its
+ * last SQL text survive the rollback.
  */
 export function withOpenEnd(results: readonly SqlResult[], keptChanges: boolean): SqlResult[] {
   const last = results.at(-1)
@@ -59,13 +59,13 @@ export function withOpenEnd(results: readonly SqlResult[], keptChanges: boolean)
 interface TransactionOptions {
   /** Whether a statement only changes a setting of the connection, which has to happen before the transaction begins. */
   readonly isSetting?: (statement: SqlStatement) => boolean
-  /** Runs at the end of the transaction, and belongs to it. */
+  /** Runs inside the transaction, just before the commit. */
   readonly close?: (() => void) | undefined
   /** Meters the commit, which writes full-text indexes. */
   readonly meter?: ExecutionGuard | undefined
 }
 
-/** All or nothing. The list ends with the first error. */
+/** Runs the statements in one transaction. The first error rolls it back and is the last result. */
 export function runAtomically(
   connection: Connection,
   runner: StatementRunner,
@@ -86,7 +86,7 @@ export function runAtomically(
     results.push(result)
     if (result.kind !== 'error') continue
     recorder?.rewind(mark)
-    connection.tryControl('ROLLBACK') // unless a statement has already rolled back
+    connection.tryControl('ROLLBACK') // a statement may already have rolled back
     return results.with(-1, { ...result, details: { ...result.details, keptChanges: false } })
   }
   try {

@@ -6,7 +6,7 @@ import type { DeviceBatch } from '../types.ts'
 
 type Write = DeviceBatch['writes'][number]
 
-/** A field's number and its wire type, as in `entry-codec.ts`. */
+/** Protobuf tags (field number and wire type), as in `entry-codec.ts`. */
 const DEVICE = { id: 0x0a, owner: 0x12, known: 0x18, write: 0x22 } as const
 const WRITE = { number: 0x08, after: 0x10, timeMs: 0x18, seed: 0x22, count: 0x28, effects: 0x32 } as const
 

@@ -1,7 +1,8 @@
 /**
- * Keeps a migration from moving an offline write's values into other columns. The write records the columns that its tables
- * had on the device. SQLite's columns have no identity, so swapped names look like a rebuild in another order, and both
- * are conflicts. Replicas run this when they apply an entry: its results must not change within a feature level.
+ * Prevents an offline write's values from landing in the wrong columns after a migration. Each write records the
+ * columns that its tables had on the client. SQLite's columns have no stable ids, so swapping two names is
+ * indistinguishable from reordering the columns, and both count as conflicts. Replicas run this check when they apply a
+ * log entry, so its results must not change within a feature level.
  */
 import { foldCase, type SqlStatement, type SqlWord, wordsOf } from '../portable/index.ts'
 
@@ -31,12 +32,12 @@ export function layoutConflict(
   return undefined
 }
 
-/** The names that may stand for another column now, or for none. */
+/** Returns the column names that may now refer to a different column, or to none. */
 function movedColumns(before: readonly string[], now: readonly string[]): ReadonlySet<string> {
   const [old, present] = [new Set(before), new Set(now)]
   const [wasKept, isKept] = [before.filter((name) => present.has(name)), now.filter((name) => old.has(name))]
   const reordered = new Set(wasKept.filter((name, i) => name !== isKept[i]))
-  // A new name in a column's place may be that column, renamed.
+  // A new name at an old column's position may mean that the column was renamed.
   const moved = before.filter(
     (name, i) => now[i] !== name && (reordered.has(name) || !old.has(now[i] ?? name)),
   )
@@ -49,7 +50,7 @@ interface ColumnUse {
   readonly references: ReadonlySet<string>
   /** Whether the statement uses all columns, through `SELECT *` or NATURAL JOIN. */
   readonly expandsAll: boolean
-  /** The targets of INSERT without a column list, and the tables of `IN table`. */
+  /** Tables whose columns are used by position: in an INSERT without a column list, or in `IN table`. */
   readonly byPosition: ReadonlySet<string>
 }
 
@@ -70,7 +71,7 @@ function useIn(words: readonly SqlWord[]): ColumnUse {
   return { names: namesOf(words), references, expandsAll, byPosition }
 }
 
-/** RETURNING stores nothing. */
+/** Strips RETURNING clauses, which do not affect what is stored. */
 function withoutReturning(words: readonly SqlWord[]): readonly SqlWord[] {
   let isInside = false
   return words.filter(({ word, symbol }) => {

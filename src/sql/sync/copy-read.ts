@@ -1,29 +1,26 @@
-/**
- * The request and the response pieces with which a reader thread reads tables for a local replica, see
- * `copy-reader.ts`.
- */
+/** The request and streamed response with which a reader thread reads tables for a local replica, see `copy-reader.ts`. */
 import type { RowCaller, RowCondition } from '../portable/index.ts'
 
 export interface CopyRead {
   /** The sync client whose row of `debros_devices` to read. */
   readonly device: string
-  /** Set for a restricted caller. */
+  /** The caller, if row-level security applies. */
   readonly caller?: RowCaller | undefined
   readonly tables: readonly CopyReadTable[]
   /** Also return the digests of the rows, for the next comparison. @default false */
   readonly tellsDigests?: boolean
-  /** Read no rows. @default false */
+  /** Only describe the tables, without reading rows. @default false */
   readonly onlyDescribes?: boolean
-  /** See `CopyRequest.acceptsClosed`. @default false */
+  /** Report tables that cannot be synced and continue with the others, instead of failing. @default false */
   readonly acceptsClosed?: boolean | undefined
-  /** See `CopyRequest.acceptsVectors`. @default false */
+  /** Whether to include vector indexes, see `CopyRequest.acceptsVectors`. @default false */
   readonly acceptsVectors?: boolean | undefined
 }
 
 export interface CopyReadTable {
   readonly name: string
   readonly where?: readonly RowCondition[]
-  /** See `CopiedTable.columns`. @default all */
+  /** The columns to sync, see `CopiedTable.columns`. @default all */
   readonly columns?: readonly string[] | undefined
   /** The `digest` of the {@link CopyTable} that the client has. @default none */
   readonly schema?: Uint8Array | undefined
@@ -32,42 +29,48 @@ export interface CopyReadTable {
 }
 
 export interface TableDigests {
-  /** See `partsFor`. */
+  /** The number of hash buckets that the rows are divided into, see `partsFor`. */
   readonly parts: number
-  /** 16 bytes for each part, see `RowParts`. */
+  /** The concatenated digests, 16 bytes per hash bucket, see `RowParts`. */
   readonly digests: Uint8Array
-  /** After an interrupted download: the digests cover this many of the first rows. @default 0: the whole table */
+  /**
+   * The number of leading rows that the digests cover, when resuming an interrupted download. @default 0: the whole
+   * table
+   */
   readonly rows?: number
 }
 
-/** A table that can be copied. */
+/** A table that can be synced to a local replica. */
 export interface CopyTable {
   readonly name: string
   /** The CREATE TABLE statement, and then those of its indexes. */
   readonly sql: readonly string[]
   /** Column names, excluding generated columns. */
   readonly columns: readonly string[]
-  /** See `CopiedSchema.omitted`. */
+  /** Columns that are not synced, and generated columns that depend on them. */
   readonly omitted: readonly string[]
   readonly enforcesForeignKeys: boolean
   /** The columns of the primary key. */
   readonly key: readonly string[]
-  /** The first half covers the table, the second its indexes and foreign keys. */
+  /** A digest of the schema. The first half covers the table definition, the second its indexes and foreign keys. */
   readonly digest: Uint8Array
 }
 
-/** `schema` comes first and `end` last. In between, each table's pieces come in the order listed here. */
+/**
+ * One message of a streamed sync read. `schema` comes first and `end` last. In between, each table's messages come in
+ * the order listed here.
+ */
 export type CopyPiece =
   | {
       readonly type: 'schema'
-      /** The readable tables. `isNew`: the client has no rows with this table definition. */
+      /** The readable tables. `isNew` means that the client has no rows under the table's current definition. */
       readonly tables: readonly (CopyTable & { readonly isNew: boolean })[]
-      /** The requested tables that cannot be read. Later pieces empty them on the client. */
+      /** The requested tables that cannot be read. Later messages tell the client to empty them. */
       readonly closed: readonly { readonly table: string; readonly reason: string }[]
       /** The table and the text of each read rule. Undefined for unrestricted callers. */
       readonly rules: readonly (readonly string[])[] | undefined
     }
-  /** About this many rows follow, in all tables together. */
+  /** An estimate of the number of rows that follow, across all tables. */
   | { readonly type: 'size'; readonly rows: number }
   | {
       readonly type: 'parts'
@@ -75,7 +78,7 @@ export type CopyPiece =
       readonly parts: number
       readonly differing: readonly number[]
     }
-  /** `bytes`: see `RowEncoder`. A piece without rows is a heartbeat. */
+  /** A chunk of rows, encoded by `RowEncoder`. An empty chunk is a heartbeat. */
   | {
       readonly type: 'rows'
       readonly table: string
@@ -92,14 +95,17 @@ export type CopyPiece =
       readonly costMs: number
     }
 
-/** The part of its row in `debros_devices` that a sync client needs. */
+/** The fields that a sync client needs from its row in `debros_devices`. */
 export type CopyDevice = Omit<DeviceRow, 'device'>
 
 export interface RefusalRecord {
   readonly number: number
   readonly code: string
   readonly message: string
-  /** As in `SqlErrorDetails`, from feature level 6 on. A record with details has this code, which may be 0. */
+  /**
+   * SQLite's extended result code, as in `SqlErrorDetails`. Always present, possibly as 0, if the record has error
+   * details (feature level 6 and later).
+   */
   readonly extendedCode?: number
   readonly reason?: string | undefined
 }
@@ -111,10 +117,13 @@ export interface DeviceRow {
   readonly owner: string
   /** The number of the last write that was applied or rejected. */
   readonly last: number
-  /** A prefix of that write's seed, in hex. Detects a cloned client that sends a different write with the same number. */
+  /**
+   * A prefix of the last write's seed, in hex. Detects a cloned client that sends a different write with the same
+   * number.
+   */
   readonly mark: string
   /** Rejected writes that the client may not know about yet. */
   readonly refused: readonly RefusalRecord[]
-  /** See `DeviceState.counts`. */
+  /** Recent writes whose affected-row counts in the cluster differ from those on the client. */
   readonly counts?: readonly { readonly number: number; readonly counts: readonly number[] }[]
 }

@@ -1,6 +1,6 @@
 /**
- * Reads tables for a local replica, at one version of the database. If the client sends its digests, only the parts
- * that differ are returned. Rows are encoded here, so no other thread has to process them.
+ * Reads tables for a local replica, at one version of the database. If the client sends its digests, only rows in the
+ * hash buckets that differ are returned. Rows are encoded here, so no other thread has to process them.
  */
 import { createHash } from 'node:crypto'
 import { DebrosError, errorMessage, hasErrorCode } from '../../base/index.ts'
@@ -33,7 +33,7 @@ import { findDevice } from './devices-table.ts'
 import { withoutColumns } from './omitted-columns.ts'
 
 export interface CopyReading {
-  /** Receives the pieces. May block for backpressure. */
+  /** Receives each response message. May block for backpressure. */
   readonly emit: (piece: CopyPiece) => void
   /** Index of the last log entry in the database. */
   readonly index: number
@@ -50,7 +50,10 @@ const ROWS_PER_CLOCK_CHECK = 256
 /** The heartbeat interval. */
 const HEARTBEAT_MS = 1_000
 
-/** Throws `FEED_FILTER_INVALID`, and the same errors as `SqlMachine.stream`. */
+/**
+ * Streams the requested tables for a local replica. Throws `FEED_FILTER_INVALID`, and the same errors as
+ * `SqlMachine.stream`.
+ */
 export function readCopy(
   database: OpenDatabase<DatabaseFile>,
   read: CopyRead,
@@ -98,7 +101,10 @@ class CopyReader {
   readonly #elapsedMs: () => number
   readonly #beganMs: number
   #waitedMs = 0
-  /** Starts small, so that a link that drops often still completes pieces, after which it can resume. */
+  /**
+   * The current chunk size. It starts small, so that a client on a flaky link still receives whole chunks and can
+   * resume after them.
+   */
   #pieceBytes = PIECE_BYTES / 16
   #progressMs: number
   #emittedMs: number
@@ -143,7 +149,8 @@ class CopyReader {
         planners.push(() => this.#plan(table, this.#allowed(table, rows, wanted.have !== undefined), wanted))
       } catch (error) {
         if (!acceptsClosed || !hasErrorCode(error, 'FEED_FILTER_INVALID')) throw error
-        // A new cluster may be waiting for its backup. Until then, devices keep their rows and their writes.
+        // An empty database may belong to a new cluster that has yet to be restored from backup. Fail the read, so that
+        // clients keep their rows and pending writes.
         if (this.#session.connection.texts('SELECT 1 FROM main.sqlite_schema LIMIT 1').length === 0)
           throw error
         closed.push({ table: wanted.name, reason: errorMessage(error) })
@@ -178,7 +185,7 @@ class CopyReader {
     this.#waitedMs += this.#progressMs - readyMs
   }
 
-  /** Removes the rows of a closed table from the local replica, unless it is known to have none. */
+  /** Tells the local replica to empty a table that can no longer be synced, unless it is known to be empty already. */
   #empty({ name: table, schema, have }: CopyReadTable): void {
     if (schema === undefined || have?.digests.every((byte) => byte === 0) === true) return
     this.#emit({ type: 'parts', table, parts: 1, differing: [0] })
@@ -186,7 +193,10 @@ class CopyReader {
     if (this.#read.tellsDigests === true) this.#emit({ type: 'digests', table, parts: 1, digests })
   }
 
-  /** Compares the rows that the client has. All rows after those are sent without a comparison. */
+  /**
+   * Plans which rows to send, by comparing digests with the client's. Rows beyond the range that its digests cover are
+   * always sent.
+   */
   #plan(
     table: CopyTable & { readonly isNew: boolean },
     rows: string | undefined,
@@ -255,8 +265,8 @@ class CopyReader {
   }
 
   /**
-   * Undefined if the caller has lost access to the table, which empties its local replica. Throws the reason if it
-   * never had access.
+   * Returns the query `rows` if the caller may read the table. Returns undefined if the caller has lost access, so that
+   * its local copy of the table is emptied. Throws if it never had access.
    */
   #allowed({ name }: CopyTable, rows: string, hadAccess: boolean): string | undefined {
     if (this.#read.caller === undefined) return rows
@@ -278,7 +288,7 @@ class CopyReader {
     return limited.segments[0]?.sql ?? sql
   }
 
-  /** Counts the rows that the caller may read. Hidden rows must not influence anything, even the number of parts. */
+  /** Counts only the rows that the caller may read, so that not even the number of hash buckets reveals hidden rows. */
   #count(rows: string | undefined): number {
     let count = 0
     this.#each(rows && `SELECT count(*) FROM (${rows})`, ([found]) => {
@@ -325,7 +335,7 @@ function isSameTable(have: Uint8Array | undefined, digest: Uint8Array): boolean 
   )
 }
 
-/** Half of a table's digest. */
+/** The size of each half of a table's schema digest. */
 const SCHEMA_DIGEST_BYTES = 16
 
 /**
@@ -355,7 +365,7 @@ function describeCopied(
   const all = info.map(([, column = '']) => column)
   const isIn = (list: readonly string[]) => (column: string) =>
     list.some((other) => foldCase(other) === foldCase(column))
-  // Changes do not contain generated columns.
+  // Filters cannot use generated columns, because change events do not contain them.
   const compared = checkConditions(where).find(
     (column) =>
       !isIn(isIn(all)(column) || isWithoutRowId === '1' ? columns : ['rowid', 'oid', '_rowid_'])(column),
@@ -389,7 +399,7 @@ function digestOf(what: unknown): Buffer {
   return createHash('sha256').update(JSON.stringify(what)).digest().subarray(0, SCHEMA_DIGEST_BYTES)
 }
 
-/** Reads the rows in the order in which both sides compute their digests. */
+/** Builds the query that returns rows in the order in which client and cluster both compute their digests. */
 export function rowsInOrder(
   { name, columns, key }: Pick<CopyTable, 'name' | 'columns' | 'key'>,
   where: CopyReadTable['where'] = [],

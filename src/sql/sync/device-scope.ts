@@ -1,10 +1,13 @@
-/** Runs a sync client's statements on its part of the tables. SQLite enforces that, see packaging/sqlite/device-writes.c. */
+/**
+ * Confines a sync client's statements to the rows and columns that it replicates. SQLite enforces this, see
+ * packaging/sqlite/device-writes.c.
+ */
 import type { CallerFunctions } from '../row-security/caller-functions.ts'
 import type { Connection } from '../sqlite/connection.ts'
 import type { SqliteApi, SqliteInstance } from '../sqlite/sqlite-binary.ts'
 import type { DeviceScope, TablePart, WriteRun } from './write-run.ts'
 
-/** A `DeviceScope` in one session. */
+/** A sync client's `DeviceScope`, bound to one SQLite session. */
 export interface BoundScope extends Pick<DeviceScope, 'write'> {
   within<T>(run: () => T): T
 }
@@ -16,7 +19,7 @@ export class DeviceHooks {
   readonly #functions: CallerFunctions
   readonly #onRowEvent: number
   #write: WriteRun | undefined
-  /** The table parts installed in SQLite, as JSON, and a counter of their changes. */
+  /** The row and column filters currently installed in SQLite, as JSON. `#version` counts changes to them. */
   #parts = '[]'
   #version = 0
 
@@ -31,7 +34,7 @@ export class DeviceHooks {
     )
   }
 
-  /** Valid until the next call. */
+  /** Installs a sync client's scope on the connection. The result is valid until the next call. */
   bind(connection: Connection, { parts, caller, write }: DeviceScope): BoundScope {
     this.#install(connection, parts)
     this.#write = write
@@ -52,7 +55,7 @@ export class DeviceHooks {
   }
 
   #install(connection: Connection, parts: readonly TablePart[]): void {
-    const json = JSON.stringify(parts, ['table', 'where', 'omitted']) // other fields may be nested without limit
+    const json = JSON.stringify(parts, ['table', 'where', 'omitted']) // other fields may nest without limit
     if (json === this.#parts) return
     this.#version++
     this.#parts = ''

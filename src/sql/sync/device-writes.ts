@@ -43,10 +43,10 @@ export interface DeviceTarget {
 }
 
 /**
- * Why a batch ended early. Nothing was done with the rest of it.
+ * Why a batch ended early, leaving its remaining writes unprocessed.
  * - `unknown`: the client is not registered;
- * - `taken`: another caller uses its id, or a clone of the client does;
- * - `gap`: writes are missing before the next one;
+ * - `taken`: another caller, or a clone of the client, uses the client's id;
+ * - `gap`: earlier writes are missing;
  * - `full`: the client has to acknowledge earlier rejections first.
  */
 export type DeviceProblem = 'unknown' | 'taken' | 'gap' | 'full'
@@ -70,15 +70,18 @@ interface Problem extends Omit<RefusalRecord, 'number'> {
   readonly at?: number
 }
 
-/** Only for the request log. The client learns of rejections from its row in `debros_devices`. */
+/** A rejection as reported in the request log. The client itself learns of rejections from its row in `debros_devices`. */
 type RejectedWrite = RefusalRecord & Pick<SqlErrorDetails, 'reason'> & { readonly at: number }
 const REPORTED_MAX = 5
 
 const INVALID = { code: 'SQL_REFUSED', message: 'the effects of this write are invalid' }
 const MARK_BYTES = 8
-/** See `StoredDevice`. */
+/** The maximum number of rejected writes that `StoredDevice.lost` remembers per client. */
 const LOST_MAX = 200
-/** Looking up columns is not metered. A replica has at most 100 tables at a time. */
+/**
+ * The maximum number of table layouts to check, because column lookups are not charged to the work budget. A local
+ * replica has at most 100 tables at a time.
+ */
 const LAYOUTS_MAX = 200
 const TIMEOUT = 'execute timeout'
 const TOO_SLOW: Problem = {
@@ -87,13 +90,19 @@ const TOO_SLOW: Problem = {
   details: { reason: 'timeout', keptChanges: false },
 }
 const TOO_BIG = 18
-/** The minimum budget per write. A lower one would be counted exactly, which needs a new connection for each write. */
+/**
+ * The minimum instruction budget per write. A lower budget would require exact counting, which needs a new connection
+ * for each write.
+ */
 const SHARE_STEPS_MIN = 1_000_000
 /** The minimum budget per write with `countsWork`, where exact counts are rarely needed. */
 export const SHARE_WORK_MIN = 100_000
 const RAISE = 'see `debros namespace show`, and ask an administrator to raise it'
 
-/** How many writes one entry applies at most, so that their shares add up to its budget. */
+/**
+ * The maximum number of writes that one log entry applies, so that their individual budgets fit within the entry's
+ * budget.
+ */
 export function deviceWritesMax({
   stepsMax = 0,
   countsWork,
@@ -109,7 +118,8 @@ export function applyDeviceWrites(
   try {
     const writes = new DeviceWrites(target, command, recorder)
     const answer = writes.apply()
-    // A stopped trial must leave no trace, so a trial that has already applied or rejected writes returns its result.
+    // A trial (`isTrial`) that runs out of budget may only be discarded if it left no trace. If it has already applied
+    // or rejected a write, return its result.
     const isUndecided = answer.problem === undefined && answer.last < (command.device.writes[0]?.number ?? 0)
     const rejected = (command.featureLevel ?? 0) >= FAILURES_LEVEL ? writes.rejected : []
     return command.isTrial === true && isUndecided ? undefined : [resultOf(answer, rejected)]
@@ -153,7 +163,8 @@ class DeviceWrites {
       const statements = this.#command.statements.slice(from, from + write.count)
       from += write.count
       if (row === undefined) {
-        // The whole batch must be empty, so that an evicted client cannot register and replay a write in one step.
+        // Registration requires a batch without statements. Otherwise an evicted client could re-register and replay a
+        // write in one step.
         if (write.number !== 1 || this.#command.statements.length > 0) {
           return { problem: 'unknown', last: 0 }
         }
@@ -165,7 +176,8 @@ class DeviceWrites {
       if (row.owner !== owner || isCopy) return { problem: 'taken', last }
       if (write.number <= last) continue
       if (write.after !== last) return { problem: 'gap', last }
-      // A rejection beyond `last` stands for the writes that a restore undid.
+      // Drop the outcomes that the client has acknowledged. Keep a rejection numbered above `last`, because it marks
+      // the writes that a restore undid.
       const isNew = ({ number }: { number: number }) =>
         number > (this.#isChecked ? Math.min(known, last) : known)
       const { counts = [], lost = [] }: Partial<StoredDevice> = this.#isChecked ? row : {}
@@ -192,9 +204,10 @@ class DeviceWrites {
   }
 
   /**
-   * Applies the write, or records why it was rejected. Only the first of a batch gets the full instruction budget,
-   * because the batch blocks other writers. If a later one exceeds its share, nothing changes and this returns
-   * undefined. With `countsWork`, the first write also starts with its share, and ends the batch if it needs more.
+   * Applies the write, or records why it was rejected. A batch blocks other writers, so only its first write may use
+   * the full instruction budget, and later writes get a fraction. If a later write exceeds that fraction, nothing
+   * changes and this returns undefined. With `countsWork`, the first write also starts with a fraction, and ends the
+   * batch if it needs more.
    */
   #write(
     before: StoredDevice,
@@ -237,7 +250,8 @@ class DeviceWrites {
         closing: () => saving(applied(), timeMs),
       })
     if (problem === undefined) return applied()
-    // Before feature level 6, the reason also covers longer messages that a trigger has raised.
+    // Compare the message too: before feature level 6, a longer message raised by a trigger can also be classified as
+    // `timeout`.
     const isSlow = problem.details?.reason === 'timeout' && problem.message === TIMEOUT
     if (isSlow && stepsMax < allMax) {
       this.#sharesLeft = -1
@@ -345,8 +359,9 @@ class DeviceWrites {
   }
 
   /**
-   * A write uses the client's time and random values, unless those could mislead a rule, trigger or hidden default.
-   * Generated primary keys always come from the client's seed, since a caller could choose them anyway.
+   * Chooses a write's time and random seed. The client's values are used unless a rule, a trigger or an unreadable
+   * table's default relies on them. Generated primary keys always come from the client's seed, since a caller could
+   * choose its keys anyway.
    */
   #timeAndSeedOf(
     { number, timeMs, seed }: Write,

@@ -10,7 +10,7 @@ import type { DeviceRow, RefusalRecord } from './copy-read.ts'
 
 export const DEVICES_TABLE = 'debros_devices'
 
-/** See {@link isFull}. */
+/** The size of a client's unacknowledged outcomes above which it cannot write, see {@link isFull}. */
 const REFUSED_BYTES_MAX = 32 * 1024
 const MESSAGE_LENGTH_MAX = 500
 /** The maximum number of clients that one statement evicts. */
@@ -32,8 +32,8 @@ const CREATE: readonly string[] = [
 const EXISTS = `SELECT 1 FROM main.sqlite_schema WHERE name = '${DEVICES_TABLE}' COLLATE NOCASE`
 
 /**
- * `counts` and `lost` share the column `refused`, where released versions skip them. `lost`: the last rejected writes
- * that had added rows, which later writes may still refer to.
+ * A sync client's full stored row. `lost` lists recently rejected writes that had inserted rows, which later writes may
+ * still refer to. `counts` and `lost` are stored inside the `refused` column, where released versions ignore them.
  */
 export interface StoredDevice extends DeviceRow {
   readonly lost?: readonly string[]
@@ -47,7 +47,10 @@ export function deviceRowOf(values: Readonly<Record<string, SqlValue>>): DeviceR
   return { device, owner, last, mark, ...outcomesIn(refused) }
 }
 
-/** Undefined if the device is not registered. Throws `StatementError` if the table has unexpected columns. */
+/**
+ * Reads a sync client's row, or returns undefined if it is not registered. Throws `StatementError` if the table has
+ * unexpected columns.
+ */
 export function findDevice(connection: Connection, device: string): StoredDevice | undefined {
   if (connection.texts(EXISTS).length === 0) return undefined
   const columns = 'owner, last, mark, refused'
@@ -59,7 +62,7 @@ export function findDevice(connection: Connection, device: string): StoredDevice
   return { device, owner, last: Number(last), mark, ...outcomesIn(refused) }
 }
 
-/** Statements that register a device, and remove old ones. */
+/** Returns the statements that register a sync client and evict old clients. */
 export function registration(connection: Connection, row: DeviceRow, timeMs: number): readonly string[] {
   const day = dayOf(timeMs)
   const owner = quoteString(row.owner)
@@ -93,7 +96,7 @@ export function isFull({ refused, counts = [] }: DeviceRow): boolean {
   return JSON.stringify([...refused, ...counts]).length > REFUSED_BYTES_MAX
 }
 
-/** Tolerates any content, because the owner of the database can write to the table. */
+/** Parses the `refused` column. Tolerates any content, because the owner of the database can write to the table. */
 function outcomesIn(text: string): Pick<StoredDevice, 'refused' | 'counts' | 'lost'> {
   try {
     const list: unknown = JSON.parse(text)

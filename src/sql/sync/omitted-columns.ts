@@ -1,11 +1,14 @@
 /**
- * The definition of a table for a local replica that omits some of its columns. They keep their places and hold NULL, so
- * constraints, generated columns and indexes that depend on them are left to the cluster. SQLite has no interface to
- * these expressions, but in its grammar each is the parenthesis after CHECK or AS.
+ * Rewrites a table definition for a local replica that omits some columns. Omitted columns keep their positions but
+ * hold NULL, so only the cluster maintains the constraints, generated columns and indexes that depend on them. SQLite
+ * has no API for these expressions, so they are found by syntax: each is in parentheses after CHECK or AS.
  */
 import { type SqlWord, wordsOf } from '../portable/index.ts'
 
-/** `columns`: all columns, in order. The result's `omitted` also has the generated columns that depend on `unsynced`. */
+/**
+ * Rewrites the CREATE statements so that the `unsynced` columns can be NULL. `columns` lists all columns in order. The
+ * returned `omitted` also includes generated columns that depend on unsynced ones.
+ */
 export function withoutColumns(
   [table = '', ...indexes]: readonly string[],
   columns: readonly string[],
@@ -36,8 +39,8 @@ export function withoutColumns(
 }
 
 /**
- * Each `NOT NULL`, and the parenthesis after each CHECK and AS. `place`: the position of the column or table
- * constraint.
+ * Finds each `NOT NULL`, and the parenthesized expression after each CHECK and AS. `place` is the index of the
+ * enclosing column definition or table constraint.
  */
 function clausesOf(table: string): { keyword: string; words: SqlWord[]; place: number }[] {
   const clauses: ReturnType<typeof clausesOf> = []

@@ -1,10 +1,11 @@
 /**
- * Keeps sync clients from undoing an in-place restore. A client that finds its row of `debros_devices` rewound resends
- * the writes after it, including the DELETE that the operator wanted to undo. So the entry that replaces a database also
- * records each client's last write number, and writes up to that number are rejected.
+ * Prevents sync clients from undoing an in-place restore. A restore rewinds a client's row in `debros_devices`, so the
+ * client would resend its later writes, including the DELETE that the operator wanted to undo. The log entry that
+ * replaces the database therefore records each client's last write number as a high-water mark, and resent writes up to
+ * that number are rejected.
  *
- * The record is the rejection of the client's last write, stored in advance in its row. A rejection beyond `last` stands
- * for all writes up to its number. As part of the row, it is in snapshots and backups, and expires with the row.
+ * The high-water mark is stored in the client's row, as a rejection numbered above `last`. So it is included in
+ * snapshots and backups, and expires with the row.
  */
 import { StatementError } from '../errors.ts'
 import type { Connection } from '../sqlite/connection.ts'
@@ -13,9 +14,9 @@ import type { DeviceRow, RefusalRecord } from './copy-read.ts'
 import { DEVICES_TABLE, deviceRowOf, registration, saving } from './devices-table.ts'
 
 const UNDONE = { code: 'WRITE_UNDONE', message: 'a restore of the database undid this write' }
-/** A client's row after its first write, whose seed is all zeros. */
+/** A newly registered client's row. Registration is write number 1, with an all-zero seed. */
 const REGISTERED = { last: 1, mark: '0'.repeat(16), refused: [] }
-/** The budget for saving one row. It only stops triggers that came with the restored file. */
+/** The instruction budget for saving one row. Only a trigger from the restored file could exceed it. */
 const STEPS_PER_ROW = 100_000
 
 /** The rejection for a write beyond the row's `last`, if a restore undid that write. */
@@ -42,8 +43,9 @@ export function devicesIn(connection: Connection): DeviceRow[] {
 }
 
 /**
- * The transaction that records, in a restored database, each client's last write `before` the restore. `registers`:
- * also add missing clients, so that they learn which writes were undone, and cannot register again and replay them.
+ * Builds the transaction that records, in a restored database, each client's last write from `before` the restore. With
+ * `registers`, it also adds missing clients, so that they learn which writes were undone and cannot re-register and
+ * replay them.
  */
 export function recordingUndone(
   restored: Connection,
@@ -53,7 +55,7 @@ export function recordingUndone(
   const present = new Map(devicesIn(restored).map((row) => [row.device, row]))
   const texts: string[] = []
   for (const { device, owner, last, refused } of before) {
-    // The client may not have reconnected since an earlier restore.
+    // Carry over the high-water mark of an earlier restore, since the client may not have reconnected yet.
     const number = refused.reduce((most, one) => Math.max(most, one.number), last)
     const row = present.get(device) ?? { ...REGISTERED, device, owner }
     if (number <= row.last || undoneRefusal(row, number) || !(registers || present.has(device))) continue

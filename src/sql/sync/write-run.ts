@@ -1,6 +1,7 @@
 /**
- * One run of a sync client's write. The first, on the device, records what the user saw. Later runs, in a rebase or in
- * the cluster, fail with a conflict if a statement no longer changes anything, or if its rows get other keys.
+ * One execution of a sync client's write. The first execution, on the client, records the effects that the user saw.
+ * Later ones, in a rebase or in the cluster, fail with a conflict if a statement no longer changes anything, or if its
+ * rows get different primary keys.
  */
 
 import { FAILURES_LEVEL } from '../../base/index.ts'
@@ -13,7 +14,7 @@ import type { ColumnLayout } from './column-layouts.ts'
 export interface WriteEffects {
   /** The number of rows that each statement changed. */
   readonly counts: readonly number[]
-  /** Indexed by statement, then by segment within the statement's SQL text. */
+  /** The effects of each statement, indexed by SQL string and then by position within that string. */
   readonly segments?: readonly (readonly SegmentEffects[])[]
   /** The tables that the client replicated only partially. */
   readonly parts?: readonly TablePart[]
@@ -27,14 +28,17 @@ export interface WriteEffects {
 
 interface SegmentEffects {
   readonly count?: number
-  /** Hashes of the rows that were assigned a key. If there are too many, only `sum` is set. */
+  /** Hashes of the rows that were assigned a primary key. If there are too many, only their checksum `sum` is set. */
   readonly keys?: readonly number[]
   readonly sum?: number
   /** Hashes of the keys of updated or deleted rows. Absent if there are too many. */
   readonly found?: readonly number[]
-  /** A FROM clause that selects whichever of the new or deleted rows currently exist. */
+  /** A FROM clause for checking which of the inserted or deleted rows currently exist. */
   readonly probe?: string
-  /** The pending writes that inserted the rows that this segment changed, or their parent rows. */
+  /**
+   * The pending writes that this statement depends on, because they inserted the rows it changed or those rows'
+   * parents.
+   */
   readonly needs?: readonly string[]
 }
 
@@ -49,34 +53,40 @@ export interface DeviceScope {
   readonly parts: readonly TablePart[]
   /** What `caller()` and `claim()` return on the device, where no rules apply. */
   readonly caller?: RowCaller | undefined
-  /** Undefined for queries. */
+  /** Records or checks the write's effects. Undefined for queries. */
   readonly write?: WriteRun | undefined
 }
 
-/** The beginning of the error, as in device-writes.c. */
+/** The prefix of conflict error messages. Must match device-writes.c. */
 const CONFLICT_PREFIX = 'write conflict: '
 
-/** In the order of device-writes.c. */
+/** Row event codes. Must match device-writes.c. */
 const EVENT = { keyed: 0, found: 1, reset: 2, parent: 3 } as const
 /**
  * The maximum number of keys recorded per statement. Beyond it, new keys are compared by checksum, and deleted keys are
  * sampled.
  */
 const KEYS_MAX = 1_000
-/** The space for the keys of all statements of a write, in characters. */
+/** The limit on the total size of the primary keys recorded for one write, in characters. */
 const KEY_ROOM = 256 * 1024
-/** The maximum size of `found` per statement. Statements that pick the wrong rows, as with LIMIT, usually pick few. */
+/**
+ * The maximum number of updated or deleted keys (`found`) recorded per statement. A few suffice: statements that can
+ * pick the wrong rows, such as those with LIMIT, usually affect few.
+ */
 const FOUND_MAX = 32
 const HASH_LENGTH = 12
 /** The maximum number of tables and omitted columns of a write. SQLite's hash tables take quadratic time for many more. */
 const NAMES_MAX = 10_000
 
 interface WriteRunInit {
-  /** Undefined in the first run, and for writes of released clients. */
+  /** The effects that the first run recorded. Undefined during that run, and for writes from released clients. */
   readonly expected?: Pick<WriteEffects, 'segments'> | undefined
-  /** Only for the first run: the pending write that gave a row its key, by the hash of that key. */
+  /** Maps a primary key's hash to the pending write that assigned the key. Only set for the first run. */
   readonly origins?: ReadonlyMap<number, string>
-  /** See `layoutConflict`. SQLite's own error, such as a missing column, takes precedence. */
+  /**
+   * A conflict message to fail with, see `layoutConflict`. SQLite's own error, such as a missing column, takes
+   * precedence.
+   */
   readonly conflict?: string | undefined
   /** Recently rejected writes, see {@link tagOf}. */
   readonly lost?: readonly string[] | undefined
@@ -116,12 +126,12 @@ export class WriteRun {
     return { segments, counts: segments.map((all) => all.reduce((sum, { count = 0 }) => sum + count, 0)) }
   }
 
-  /** Call this before each attempt at a segment. */
+  /** Resets the recorded rows. Call this before each attempt to run a statement. */
   begin(): void {
     this.#rows = new Rows()
   }
 
-  /** See `devTell` in device-writes.c. Returns whether there is room for the values of more keys. */
+  /** Records a row event from `devTell` in device-writes.c. Returns whether there is room for more key values. */
   add(event: number, key: number, row: number, [values = '', from = '']: readonly string[]): boolean {
     const rows = this.#rows
     if (event === EVENT.reset) rows.reset = from
@@ -143,7 +153,7 @@ export class WriteRun {
     return rows.values.push(`(${values})`) < KEYS_MAX
   }
 
-  /** Segment `i` of statement `at` has changed `count` rows. `countRows` runs a query as the caller. */
+  /** Call this after statement `i` of SQL string `at` has changed `count` rows. `countRows` runs a query as the caller. */
   end(at: number, i: number, count: number, countRows: (sql: string) => number): void {
     const { conflict } = this.#init
     if (conflict !== undefined)
@@ -167,7 +177,7 @@ export class WriteRun {
   #recorded(count: number): SegmentEffects {
     const { found, hashes, keyed, sum, values, from, length, needs } = this.#rows
     const isListed = keyed === 1 || keyed === values.length
-    // A single new row is either written or not, so it needs no probe.
+    // A single-row insert cannot be partly applied, so it needs no existence check (`probe`).
     const isProbed = values.length > 0 && (keyed === 0 || (keyed > 1 && isListed))
     if (isProbed) this.#room -= length
     return {
@@ -195,13 +205,13 @@ export class WriteRun {
       return 'changes only other rows in the cluster than on the device. Check the current rows, and select them by key'
     const [shown, written] = [new Set(keys), new Set(this.#rows.hashes)]
     if (sum === undefined ? shown.isSubsetOf(written) : sum === this.#rows.sum) return undefined
-    // Rows that were skipped because their keys exist are fine, unless there are other new rows in their place.
+    // Skipping rows whose keys already exist is not a conflict, as long as no unexpected rows were inserted instead.
     if (written.isSubsetOf(shown) && existing() === keys?.length) return undefined
     return 'gives its rows other keys in the cluster than on the device. Generate keys in the app, upsert on the primary key, and give INSERT … SELECT an ORDER BY'
   }
 }
 
-/** Names a write independently of its number, which changes when the client registers again. */
+/** Returns a stable id for a write. Its number cannot serve, because that changes when the client re-registers. */
 export function tagOf(seed: Uint8Array): string {
   return Buffer.from(seed.subarray(-4)).toString('hex') // the first bytes are the time
 }
@@ -214,7 +224,10 @@ const SHAPE_AT_5 = {
 }
 const SHAPE: Required<WriteEffects> = { ...SHAPE_AT_5, claims: [['']], layouts: [['']] }
 
-/** Undefined if the client's JSON is invalid or has the wrong shape. Any field may be missing. */
+/**
+ * Parses the effects that a client sent. Returns undefined if the JSON is invalid or has the wrong shape. Any field may
+ * be missing.
+ */
 export function parseEffects(json: string, featureLevel: number): Partial<WriteEffects> | undefined {
   try {
     const effects: Partial<WriteEffects> = JSON.parse(json)

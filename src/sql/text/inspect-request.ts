@@ -10,8 +10,8 @@ export interface RequestInspection {
   /** Why the request may not run. */
   readonly refusal: string | undefined
   /**
-   * Whether it needs session state. `perhaps`: there is too much text to inspect here, so that is decided
-   * where the request is applied.
+   * Whether the request needs session state. `perhaps` means that its SQL is too long to inspect here, so this is
+   * decided when the request is applied.
    */
   readonly usesSession: boolean | 'perhaps'
   /** The settings that the request's PRAGMAs change, if the request has no other statements for them to affect. */
@@ -31,10 +31,7 @@ const PLAIN: RequestInspection = Object.freeze({
   settings: [],
 })
 
-/**
- * A text without any of these words is harmless. Searching for them takes a fraction of the time for
- * splitting the text into tokens.
- */
+/** A prefilter: SQL without any of these words needs no inspection. Searching for them is much faster than tokenizing. */
 const NOTABLE_WORDS = new RegExp(
   `\\b(?:begin|commit|end|rollback|savepoint|release|attach|detach|vacuum|temp|temporary)\\b|pragma|load_extension|fts3_tokenizer|sqlite_stat|${CHANGE_FUNCTION}|\\0`,
   'i',
@@ -45,7 +42,7 @@ const INSPECTED_MAX = 64 * 1024
 
 const analyses = new AnalysisCache()
 
-/** The last harmless text, because the same text often comes again. */
+/** Caches the last SQL text found to be harmless, because the same text is often repeated. */
 let plain = ''
 
 export function inspectRequest(
@@ -135,13 +132,13 @@ function settingOf(sql: string): Setting {
   return { name, isOn: /^(?:on|yes|true|0*[1-9]\d*)$/.test(value) }
 }
 
-/** Also matches writes that begin with WITH, since they contain one of these words. */
+/** Matches SQL that may change rows, including writes that begin with WITH. */
 const CHANGES = /\b(?:insert|replace|update|delete)\b/i
 
 /**
- * SQLite keeps the counts of the last statement that changed rows, and so does rqlite: after three rows were inserted,
- * CREATE TABLE "affects" three rows. Other callers expect a statement's own counts, or none. `results` are the results
- * of the first statements.
+ * Removes stale write counts from results. SQLite and rqlite report the counts of the last statement that changed rows:
+ * after inserting three rows, CREATE TABLE "affects" three rows. Callers of other APIs expect a statement's own counts,
+ * or none. `results` may cover only a prefix of `statements`.
  */
 export function withOwnCounts(
   statements: readonly { readonly sql: string }[],

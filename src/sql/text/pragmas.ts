@@ -1,11 +1,10 @@
 /**
- * Which PRAGMAs clients may use. Most change their connection only, which lasts as long as its request (see
- * `SessionUse` in sql-filter.ts), and their effect must not make replicas differ. So everything that is not listed
- * here is rejected.
+ * The allowlist of PRAGMAs for clients. All others are rejected, because a PRAGMA must not make replicas diverge. Most
+ * affect only the connection, whose state lasts for one request (see `SessionUse` in sql-filter.ts).
  */
 
 type Trait =
-  /** Allowed without a value, which changes nothing. */
+  /** The PRAGMA may be queried, that is, used without a value. */
   | 'readable'
   /** Also allowed with an argument that selects what to report, and as a table. */
   | 'inspecting'
@@ -14,18 +13,27 @@ type Trait =
   /** Changes how later statements of the same request behave, on every replica alike. */
   | 'setting'
   /**
-   * Tunes a connection to a shared file on a disk. That does not apply here, and replicas with different settings would
-   * run out of memory at different statements. So it is accepted and has no effect.
+   * The PRAGMA is accepted but ignored. It tunes access to a shared file on disk, which does not apply here, and
+   * replicas with different settings would run out of memory at different statements.
    */
   | 'tuning'
-  /** Its table `pragma_<name>` is the same on every replica, so it may be stored, and no argument changes a setting. */
+  /**
+   * The table `pragma_<name>` is safe to use, even in writes: it is the same on every replica, and no argument changes
+   * a setting.
+   */
   | 'stable table'
-  /** Its table is only harmless without an argument: `pragma_page_size(8192)` and `WHERE arg = …` set the page size. */
+  /**
+   * The table `pragma_<name>` is only safe without an argument: `pragma_page_size(8192)` and `WHERE arg = …` would set
+   * the page size.
+   */
   | 'argumentless table'
   /** SQLite does not offer it as a table. */
   | 'no table'
 
-/** Includes every PRAGMA that SQLite offers as a table. Other names with the prefix `pragma_` belong to the client. */
+/**
+ * The traits of each PRAGMA. Every table-valued PRAGMA is listed, so any other `pragma_` name is the client's own
+ * identifier.
+ */
 const PRAGMAS: Readonly<Record<string, readonly Trait[]>> = {
   analysis_limit: ['readable', 'tuning'],
   application_id: ['readable', 'stored', 'stable table'],
@@ -101,7 +109,7 @@ function is(name: string, trait: Trait): boolean {
   return Object.hasOwn(PRAGMAS, name) && PRAGMAS[name]?.includes(trait) === true
 }
 
-/** rqlite's list: a request with one of these is rejected as a whole, as is one with `wal_checkpoint`. */
+/** As in rqlite, setting one of these PRAGMAs, or using `wal_checkpoint`, rejects the whole request. */
 const DISALLOWED_WITH_VALUE = new Set(['journal_mode', 'query_only', 'synchronous', 'wal_autocheckpoint'])
 
 export function pragmaUse(name: string, hasValue: boolean): 'read' | 'write' | 'refused' {
@@ -121,7 +129,7 @@ export function pragmaTableUse(name: string): 'free' | 'argumentless' | 'refused
   return is(name, 'argumentless table') ? 'argumentless' : 'refused'
 }
 
-/** How a PRAGMA uses the session of its request. Undefined if it does not, or may not. */
+/** How a PRAGMA uses its request's session. Undefined if it uses no session state, or is not allowed. */
 export function pragmaSessionUse(
   name: string,
   hasValue: boolean,
@@ -132,7 +140,7 @@ export function pragmaSessionUse(
   return is(name, 'tuning') ? 'tuning' : undefined
 }
 
-/** Whether the PRAGMA is allowed in any role. */
+/** Whether the PRAGMA is allowed, whether as a read, a write or a use of the session. */
 export function isAllowedPragma(name: string, hasValue: boolean): boolean {
   return pragmaUse(name, hasValue) !== 'refused' || pragmaSessionUse(name, hasValue) !== undefined
 }

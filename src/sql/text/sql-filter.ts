@@ -31,11 +31,11 @@ export interface SqlSegment {
   /** The first keyword, in lower case. After EXPLAIN, the one that follows. */
   readonly verb: string
   readonly explain: boolean
-  /** `ask`: only SQLite can decide (WITH). */
+  /** Whether the statement reads or writes. `ask` means that only SQLite can tell, as for WITH. */
   readonly effect: 'read' | 'write' | 'ask'
   /**
-   * Whether it changes what SQLite keeps in memory while a connection is open, above all the schema.
-   * Compiling CREATE INDEX is enough: it corrects the planner's estimate of the table's size.
+   * Whether the statement changes SQLite's per-connection state, in particular the cached schema. Even compiling CREATE
+   * INDEX does, because it updates the planner's estimate of the table's size.
    */
   readonly reshapes: boolean
   readonly session: SessionUse | undefined
@@ -62,7 +62,7 @@ export interface SqlText {
   readonly isDenied?: boolean
   /** Why feature level 0 rejects this text. The other texts of the request still run. */
   readonly refusalAtFirstLevel: string | undefined
-  /** Some of its statements use the session. */
+  /** Whether any statement in the text uses session state. */
   readonly usesSession: boolean
   /** A PRAGMA for which rqlite rejects a whole request. */
   readonly disallowedPragma: string | undefined
@@ -78,7 +78,7 @@ export function reportsOnConnection({ effect, explain, pragma = '' }: SqlSegment
 }
 
 export const RULES_TABLE = 'debros_rules'
-/** Also matches longer names, strings and comments. */
+/** Matches any mention of the rules table, even within longer names, strings and comments. */
 const RULES = new RegExp(RULES_TABLE, 'i')
 
 /**
@@ -108,10 +108,7 @@ function isPlain({ verb, explain, reshapes }: SqlSegment): boolean {
   return DATA_VERBS.has(verb) && !explain && !reshapes
 }
 
-/**
- * A statement of a text that is being loaded, or the reason why the text may not run, as soon as that is
- * known.
- */
+/** A statement of an imported SQL script, or the reason for rejecting the script, reported as soon as it is known. */
 type LoadedSegment = (
   | { readonly segment: SqlSegment; readonly refusal: undefined }
   | { readonly segment: undefined; readonly refusal: string }
@@ -121,9 +118,9 @@ type LoadedSegment = (
 }
 
 /**
- * Splits a text that is loaded as a whole into its statements. There may be very many, and the text comes in
- * parts. The same statements are allowed as in a request, and also those with which a dump starts and ends
- * its transaction and turns off foreign keys.
+ * Lazily splits an imported SQL script, which arrives in chunks and may be very long, into statements. It allows the
+ * same statements as a request, plus those with which a dump begins and ends its transaction and turns off foreign
+ * keys.
  */
 export function* loadedSegments(parts: Iterable<string>, dialect: Dialect): Generator<LoadedSegment> {
   const way = { source: 'load', dialect } as const
@@ -138,7 +135,10 @@ export function* loadedSegments(parts: Iterable<string>, dialect: Dialect): Gene
   yield* loadedFrom(rest, before, way)
 }
 
-/** Returns the position of the unfinished last statement. `before`: the offset of `text` in the whole input. */
+/**
+ * Yields the complete statements, and returns the position of the unfinished last one. `before` is the offset of `text`
+ * in the whole input.
+ */
 function* loadedFrom(text: string, before: number, way: ScanOptions): Generator<LoadedSegment, number> {
   const judged = judgedSegments(text, way)
   for (;;) {
@@ -157,19 +157,22 @@ type Source = 'request' | 'load'
 interface ScanOptions {
   readonly source: Source
   readonly dialect: Dialect
-  /** Whether this is the final part of the input. @default true */
+  /** Whether this is the final chunk of the input. @default true */
   readonly isLast?: boolean
 }
 
 interface JudgedSegment {
-  /** Undefined if the verdict is about the text as a whole. */
+  /** The statement that was checked. Undefined if the verdict is about the text as a whole. */
   readonly segment: SqlSegment | undefined
   readonly verdict: Omit<Verdict, 'traits'>
   /** Where the statement begins. */
   readonly at: number
 }
 
-/** Returns the position of the last statement if it may continue in the next part. */
+/**
+ * Yields each statement with its verdict. Returns the position of the last statement if it may continue in the next
+ * chunk.
+ */
 function* judgedSegments(
   sql: string,
   { source, dialect, isLast = true }: ScanOptions,
@@ -187,7 +190,7 @@ function* judgedSegments(
   const ends = dialect !== 'old' ? new StatementEnd() : undefined
   let end = ends?.find(sql, 0)
   for (let more = true; more; ) {
-    if (end === -1 && !isLast) break // read again when the rest is there
+    if (end === -1 && !isLast) break // rescanned with the next chunk
     more = tokens.next()
     if (more) {
       names.see(tokens)
@@ -202,7 +205,7 @@ function* judgedSegments(
     if (!more && !isLast) break
     if (!scan.isEmpty) {
       const verdict = scan.judge(names.takeStatistics())
-      // A loaded statement runs before the text after it is inspected.
+      // Report forbidden names now, because an imported statement runs before the rest of the script is inspected.
       if (source === 'load') yield { segment: undefined, verdict: { refusal: names.refusal() }, at }
       yield { segment: { sql: sql.slice(from, tokens.end), ...verdict.traits }, verdict, at }
     }
@@ -222,14 +225,14 @@ const READ_VERBS = new Set(['select', 'values'])
 const DATA_VERBS = new Set(['insert', 'replace', 'update', 'delete'])
 
 /**
- * The longest beginning that is inspected: `EXPLAIN QUERY PLAN CREATE UNIQUE INDEX IF NOT EXISTS schema .
- * name`.
+ * The number of leading tokens to inspect. The longest prefix needed is
+ * `EXPLAIN QUERY PLAN CREATE UNIQUE INDEX IF NOT EXISTS schema . name`.
  */
 const HEAD_LENGTH = 12
 
 interface Verdict {
   readonly refusal?: string | undefined
-  /** The reason at feature level 0, if it differs. */
+  /** The reason for rejection at feature level 0, if it differs from `refusal`. */
   readonly refusalAtFirstLevel?: string | undefined
   readonly disallowedPragma?: string | undefined
   readonly traits: Omit<SqlSegment, 'sql'>
@@ -242,7 +245,10 @@ class SegmentScan {
   readonly #kinds: TokenKind[] = []
   readonly #names: string[] = []
   #trigger = false
-  /** Within a trigger, whose body contains semicolons. It ends with the one after `; END`. */
+  /**
+   * How much of `; END` has just been seen. A trigger's body contains semicolons, so only the one after `; END` ends
+   * the statement.
+   */
   #bodyEnd: 'no' | 'semicolon' | 'end' = 'no'
 
   constructor(source: Source, dialect: Dialect) {
@@ -295,7 +301,8 @@ class SegmentScan {
     })
 
     if (READ_VERBS.has(verb)) return { traits: traits('read', false) }
-    // The planner reads its statistics from these tables once per connection.
+    // A write to the statistics tables counts as a schema change, because the planner reads them only once per
+    // connection.
     if (DATA_VERBS.has(verb)) return { traits: traits('write', mentionsStatistics && !explain) }
     if (verb === 'pragma') return this.#judgePragma(at + 1, traits)
     if (TRANSACTION_VERBS.has(verb)) {
@@ -354,7 +361,7 @@ class SegmentScan {
     }
   }
 
-  /** EXPLAIN [QUERY PLAN] may come first. */
+  /** Returns the position of the statement's first keyword after any EXPLAIN [QUERY PLAN]. */
   #verbAt(): number {
     if (this.#word(0) !== 'explain') return 0
     return this.#word(1) === 'query' && this.#word(2) === 'plan' ? 3 : 1
@@ -369,7 +376,7 @@ class SegmentScan {
     )
   }
 
-  /** CREATE TEMP …, and CREATE TABLE temp.… */
+  /** Whether the statement creates a temporary object: `CREATE TEMP …` or `CREATE TABLE temp.…`. */
   #isTemporary(at: number): boolean {
     const first = this.#word(at)
     if (first === 'temp' || first === 'temporary') return true
@@ -400,12 +407,12 @@ const NAME_LENGTH_MAX = 48
 /** A function that must not be called, or a table that must not get an argument. */
 type Expectation = 'function' | 'own function' | 'argumentless' | 'argumentless('
 
-/** Looks for names that matter wherever they appear. */
+/** Detects special function and table names anywhere in the SQL. */
 class NameWatch {
   readonly #sql: string
   #refusal: string | undefined
   #statistics = false
-  /** The kind of the previous token. */
+  /** The restriction that the previous token puts on the next one, if any. */
   #before: Expectation | undefined
   #argumentless = false
   #namesArgument: boolean | undefined

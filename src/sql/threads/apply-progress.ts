@@ -9,7 +9,10 @@ import { monotonicMs } from '../sqlite/execution-guard.ts'
 import type { ApplyingEntry, SqlApplyItem, SqlEntryItem } from '../types.ts'
 
 export class ApplyProgress {
-  /** The index, and when the entry began. Not atomic: a race at worst shows an entry as younger than it is. */
+  /**
+   * The log index of the entry being applied, and its start time. Updates are not atomic, but a race at worst
+   * understates the elapsed time.
+   */
   readonly shared: Float64Array
 
   constructor(
@@ -18,13 +21,13 @@ export class ApplyProgress {
     this.shared = shared
   }
 
-  /** For the SQL thread. */
+  /** Called by the SQL thread when it starts to apply an entry. */
   readonly begin = (index: number): void => {
     this.shared[1] = monotonicMs()
     this.shared[0] = index
   }
 
-  /** For the main thread. `items`: the batch whose outcomes it is waiting for. */
+  /** Called by the main thread to find which entry of the in-flight batch `items` is being applied. */
   find(items: readonly (SqlApplyItem | SqlEntryItem)[]): ApplyingEntry | undefined {
     const [index = 0, beganMs = 0] = this.shared
     const item = items.find((one) => one.index === index)

@@ -1,9 +1,10 @@
 /**
- * The SQLite reader of an I/O worker. A round trip to a reader thread takes longer than most queries of an app, so the worker
- * tries every read itself. It also serves connections, so it gives up on a read that exceeds a small budget, and on one that
- * fails. Those start again in the reader pool, which alone reports errors.
+ * The SQLite reader of an I/O worker. A round trip to a reader thread takes longer than most application queries, so
+ * the worker first tries every read itself. To keep its connections responsive, it abandons a read that exceeds a small
+ * budget. Abandoned and failed reads are retried in the reader pool, and only the pool reports errors.
  *
- * The budget counts work, because a thread on a busy machine can lose any amount of time. The clock is only a backstop.
+ * The budget counts work rather than time, because a thread on a busy machine can be descheduled for any length of
+ * time. The clock is only a backstop.
  */
 import { stepsOfTexts } from '../limits.ts'
 import { PageFile, type SharedPageFile } from '../pages/page-disk.ts'
@@ -16,23 +17,30 @@ import { ReadEngine } from './reader-host.ts'
 import { FEED, type VersionUpdate } from './version-feed.ts'
 
 export const READ_BUDGET = Object.freeze({
-  /** Calls from SQLite's meter, each after about 50 µs of work. */
+  /** The maximum number of callbacks from SQLite's work meter, which calls back after about every 50 µs of work. */
   slices: 64,
-  /** Also bounds what the meter does not see, such as parsing a large schema. */
+  /** The maximum number of page reads. This also bounds unmetered work, such as parsing a large schema. */
   pages: 512,
-  /** Limits the results and each single value, because a function cannot be interrupted while it builds one. */
+  /**
+   * The size limit for the results, and also for each value, because a SQL function cannot be interrupted while it
+   * builds a value.
+   */
   bytes: 128 * 1024,
-  /** About 5,000 characters, see `stepsOfTexts`. */
+  /** The limit on the cost of the SQL text itself: about 5,000 characters, see `stepsOfTexts`. */
   textSteps: 80_000,
   ms: 50,
 })
-/** Each session has an instance of SQLite, with a cache of up to 4 MiB. */
+/** The maximum number of open sessions. Each has its own SQLite instance, with a cache of up to 4 MiB. */
 const SESSIONS_MAX = 16
-/** Backoff for a statement that failed here: the number of reads that skip this reader doubles up to this limit. */
+/**
+ * The cap on exponential backoff: after a statement fails here, up to this many of its next executions go straight to
+ * the reader pool.
+ */
 const SKIPS_MAX = 1_024
 /**
- * Denying a page read destroys the SQLite instance, and a new one costs as much as dozens of reads. With a database on
- * disk, that can happen to any statement, so the whole namespace then skips this many reads.
+ * How many of a namespace's reads go straight to the reader pool after the budget has denied a page read. A denial
+ * destroys the SQLite instance, and a new one costs as much as dozens of reads. The backoff covers the whole namespace,
+ * because with a database on disk, any statement can be affected.
  */
 const COLD_SKIPS = 128
 const TEXTS = 128
@@ -40,7 +48,7 @@ const TEXTS = 128
 /** Sent by the main thread. */
 export interface BudgetedReaderInit {
   readonly sqlite: SqliteCode
-  /** See {@link FEED}. */
+  /** Shared memory for coordinating versions with the main thread, see {@link FEED}. */
   readonly words: SharedArrayBuffer
   readonly pageFile: SharedPageFile | undefined
 }
@@ -55,10 +63,13 @@ export class BudgetedReader {
   readonly #budget: Budget
   readonly #engine: ReadEngine
   readonly #backoffs = new Recent<{ skips: number; left: number }>(TEXTS)
-  /** How many reads each namespace still skips. */
+  /** The remaining backoff per namespace: how many more reads go straight to the reader pool. */
   readonly #cold = new Recent<{ left: number }>(TEXTS)
   #place = 0
-  /** An update has failed halfway. Later ones build on it, so the reader would mix pages of different versions. */
+  /**
+   * Set if a version update failed halfway. Updates are incremental, so further reads would mix pages of different
+   * versions.
+   */
   #isBroken = false
 
   constructor({ sqlite, words, pageFile }: BudgetedReaderInit) {
@@ -68,10 +79,13 @@ export class BudgetedReader {
     this.#engine = new ReadEngine(compileSqlite(sqlite), init)
   }
 
-  /** Moves to the next version, which `read` can query. Call this for every update, in order. */
+  /**
+   * Advances to the next database version, then calls `read`, which may run queries. Call this for every update, in
+   * order.
+   */
   move({ place, publications }: VersionUpdate, read: () => void): void {
     this.#place = place
-    this.#budget.renew(0) // a new schema is parsed immediately
+    this.#budget.renew(0) // the update may read pages to parse a new schema
     try {
       this.#follow(publications)
       read()
@@ -88,9 +102,10 @@ export class BudgetedReader {
     }
   }
 
-  /** Calls `read`, which can query, unless the update with this stamp has expired. */
+  /** Calls `read`, which may run queries, unless the version update with this stamp has expired. */
   ifCurrent<Result>(stamp: number, read: () => Result): Result | undefined {
-    // Pinned before the check: either this thread sees the new stamp, or the main thread sees the pin.
+    // Pin the version before checking the stamp. In a race, either this thread sees the new stamp, or the main thread
+    // sees the pin.
     Atomics.store(this.#words, FEED.finished, this.#place - 1)
     try {
       return Atomics.load(this.#words, FEED.stamp) === stamp ? read() : undefined
@@ -108,7 +123,7 @@ export class BudgetedReader {
     return backoff === undefined || backoff.left-- <= 0
   }
 
-  /** Undefined if the reader pool has to run it. */
+  /** Runs the read on this thread. Returns undefined if it must go to the reader pool instead. */
   query(read: BudgetedRead): readonly SqlResult[] | undefined {
     if (this.#isBroken) return undefined
     const results = this.#tryQuery(read)
@@ -150,7 +165,10 @@ class Budget extends Pages {
   #pages = 0
   #endsMs = 0
 
-  /** Resets the budget, with an extra slice per statement because the engine calls {@link isSpent} before each. */
+  /**
+   * Resets the budget. Each statement gets one extra meter callback, because the engine also calls {@link isSpent}
+   * before every statement.
+   */
   renew(statements: number): void {
     this.#slices = READ_BUDGET.slices + statements
     this.#pages = READ_BUDGET.pages
@@ -166,7 +184,8 @@ class Budget extends Pages {
   override read(table: Int32Array, size: number, target: Uint8Array, offset: number): number {
     const end = Math.min(offset + target.length, size)
     for (let at = Math.floor(offset / SLOT_BYTES); at * SLOT_BYTES < end; at++) {
-      // Disk I/O could block the thread. Pages that the reader pool reads often move into memory.
+      // A page on disk exhausts the budget, because I/O could block this thread. The reader pool reads it instead, and
+      // frequently read pages move into memory.
       this.#pages = this.isInMemory(table[at] as number) ? this.#pages - 1 : -1
     }
     if (this.#pages < 0) throw new Error('the read has exceeded its budget')

@@ -1,7 +1,8 @@
 /**
- * Runs drafts on a few shared threads, separate from the reader and engine threads. A draft is its pinned version and
- * its recorded steps, which are kept here; a thread only caches its connection. So if a slow statement blocks that
- * thread, or the thread ends, the other drafts continue elsewhere by replaying their steps.
+ * Runs drafts (open interactive transactions) on a few shared threads, separate from the reader and engine threads. The
+ * pool holds each draft's state: its pinned version and its recorded steps. A thread only caches the draft's
+ * connection. So if a thread exits or is blocked by a slow statement, its other drafts continue elsewhere by replaying
+ * their steps.
  */
 import { randomBytes, randomInt } from 'node:crypto'
 import { setTimeout } from 'node:timers/promises'
@@ -17,12 +18,12 @@ import { type DraftConnection, DraftThread } from './draft-thread.ts'
 import { isUntrusted, WAIT_MS } from './read-shares.ts'
 import type { ReaderPool } from './reader-pool.ts'
 
-/** Open drafts share this much memory and disk space, in units of what a new draft may take. */
+/** Open drafts share a memory and disk budget of {@link UNITS} units of this size. A new draft starts with one unit. */
 const UNIT_BYTES = 4 * 1024 * 1024
 const UNITS = 512
-/** How long a statement may keep a thread before other drafts go to another. */
+/** How long a statement may block a thread before other drafts move to another thread. */
 const PATIENCE_MS = 20
-/** Shared by all drafts, because a stack trace for each would be slow. */
+/** One error object for all closed drafts, because capturing a stack trace for each would be slow. */
 const CLOSED = new DebrosError('CALL_ABORTED', 'the transaction has ended')
 
 interface OpenDraft {
@@ -31,10 +32,13 @@ interface OpenDraft {
   readonly init: DraftSessionInit
   /** Aborted with the reason why the draft has ended. */
   readonly closed: AbortController
-  /** One release function for each unit that the draft holds. */
+  /** One release function for each unit of the memory and disk budget that the draft holds. */
   readonly releases: (() => void)[]
   pin: ReturnType<typeof pinOf>
-  /** `workedMs`: about how long it would take to rebuild the connection. */
+  /**
+   * The thread that caches the draft's connection. `workedMs` estimates how long rebuilding the connection elsewhere
+   * would take.
+   */
   home?: { readonly thread: DraftThread; readonly connection: DraftConnection; workedMs: number } | undefined
 }
 
@@ -53,10 +57,16 @@ export class DraftPool {
   readonly #spawn: () => Worker
   readonly #limits: SqlLimits & SqlReadLimits
   readonly #drafts = new Set<OpenDraft>()
-  /** A thread stays here until it has ended, because it may read pinned versions until then. */
+  /**
+   * All threads that have not exited yet. A terminating thread stays in the set, because it may still read pinned
+   * versions.
+   */
   readonly #threads = new Set<DraftThread>()
   readonly #units = new FairSlots(UNITS)
-  /** Each turn occupies a thread, so this also limits the thread count. Namespaces act as the scheduler's callers. */
+  /**
+   * Schedules draft calls fairly, treating each namespace as one caller. Each running call occupies a thread, so this
+   * also limits the thread count.
+   */
   readonly #turns: FairScheduler
 
   constructor(readers: ReaderPool, spawn: () => Worker, limits: SqlLimits & SqlReadLimits) {
@@ -108,7 +118,8 @@ export class DraftPool {
     for (const thread of this.#threads) thread.publish(publication, freesMemory)
     if (!publication.isReset && !publication.databases.some(({ change }) => change?.isWhole)) return
     for (const draft of this.#drafts) {
-      // The first write of a namespace also makes a new file.
+      // Close drafts whose database file was replaced. Drafts on an empty database are exempt, because a namespace's
+      // first write also creates a new file.
       if (!draft.pin.file?.size || draft.pin.view === this.#readers.published.file(draft.namespace)) continue
       this.#close(draft, draftConflict('the database was loaded, restored or deleted'))
     }
@@ -132,14 +143,17 @@ export class DraftPool {
     })
   }
 
-  /** Waits for the draft's turn and a thread, and opens its connection there if necessary. Any error closes the draft. */
+  /**
+   * Waits for a scheduler slot and a thread, opens the draft's connection there if necessary, and runs `work`. Any
+   * error closes the draft.
+   */
   async #call<T extends { heldBytes: number }>(draft: OpenDraft, work: (at: DraftConnection) => Promise<T>) {
     const { holder, namespace, init, pin } = draft
     const { signal } = draft.closed
     let endTurn: ((usedMs: number) => void) | undefined
     let usedMs = 0
     try {
-      // Untrusted callers have one share of the CPU for reads and drafts together.
+      // Untrusted callers use the read scheduler, so that one CPU quota covers both their reads and their drafts.
       endTurn = await (isUntrusted(holder)
         ? this.#readers.shares.takeTurn(holder, signal)
         : this.#turns.take({ share: holder.share, caller: namespace }, { timeoutMs: WAIT_MS, signal }))
@@ -170,7 +184,10 @@ export class DraftPool {
     }
   }
 
-  /** Returns a busy thread only if waiting for it is likely to be faster than moving. Throws if the draft is closed. */
+  /**
+   * Picks a thread for the draft. A busy thread is chosen only if waiting is likely to be faster than moving to
+   * another. Throws if the draft is closed.
+   */
   #choose({ home, closed }: OpenDraft): DraftThread {
     closed.signal.throwIfAborted()
     if (home?.thread.isAlive && home.thread.busyForMs < PATIENCE_MS + home.workedMs) return home.thread
@@ -188,7 +205,7 @@ export class DraftPool {
     draft.home = undefined
   }
 
-  /** Throws if the draft's share has no room for that much. */
+  /** Grows the draft's reservation to cover `heldBytes`. Throws if that exceeds its holder's fair share. */
   #reserve({ holder, releases }: OpenDraft, heldBytes: number): void {
     while (releases.length * UNIT_BYTES <= heldBytes) {
       const release = this.#units.take(holder)
@@ -198,7 +215,10 @@ export class DraftPool {
     }
   }
 
-  /** The first reason wins. A call that was still running closes the draft again, in case it has opened a connection. */
+  /**
+   * Closes the draft. Repeated calls keep the first reason. An in-flight call repeats this when it finishes, in case it
+   * has opened a connection.
+   */
   #close(draft: OpenDraft, reason: unknown): void {
     this.#drafts.delete(draft)
     draft.closed.abort(reason)

@@ -24,8 +24,8 @@ type DraftCalls = ReturnType<typeof draftCalls>
 export type DraftConnection = Remote<ReturnType<DraftCalls['open']>>
 
 /**
- * Each draft has the slot table of its own version. All drafts share one view of the slabs, which tracks the newest
- * version.
+ * The methods that a draft thread serves. Each draft has its own page-to-slot table, for its pinned version. All drafts
+ * share one view of the page memory (slabs), which tracks the newest version.
  */
 export function draftCalls(binary: SqliteBinary, init: Extract<WorkerInit, { role: 'draft' }>) {
   const pages = new Pages(init.pageFile && new PageFile(init.pageFile))
@@ -35,7 +35,7 @@ export function draftCalls(binary: SqliteBinary, init: Extract<WorkerInit, { rol
     follow(changes: readonly PagesChange[]): void {
       for (const change of changes) pages.apply(change)
     },
-    /** `file`: undefined if the namespace has no database. */
+    /** Opens a draft's connection. `file` is undefined if the namespace has no database. */
     open({ file, ...opening }: DraftSessionInit & { readonly file: FileChange | undefined }) {
       const view = new FileView(pages)
       if (file !== undefined) view.apply(file)
@@ -60,7 +60,10 @@ export function draftCalls(binary: SqliteBinary, init: Extract<WorkerInit, { rol
 export class DraftThread {
   readonly remote: Remote<DraftCalls>
   readonly ended: Promise<unknown>
-  /** The current work. Its versions stay pinned until the thread has responded or ended, even if its draft is closed. */
+  /**
+   * The call in flight. Its database versions stay pinned until the thread responds or exits, even if the draft is
+   * closed.
+   */
   busy: { readonly sinceMs: number; readonly versions: number[]; readonly done: Promise<void> } | undefined
   readonly #worker: Worker
   readonly #state: ReaderPool['published']
@@ -69,7 +72,7 @@ export class DraftThread {
   #startedMs = Number.POSITIVE_INFINITY
   #failure: Error | undefined
 
-  /** An additional thread ends when it has not been used for a while. */
+  /** With `isAdditional`, the thread exits after an idle timeout. */
   constructor(worker: Worker, state: ReaderPool['published'], isAdditional: boolean) {
     this.#worker = worker
     this.#state = state
@@ -85,14 +88,14 @@ export class DraftThread {
     return this.#failure === undefined
   }
 
-  /** Excludes the thread's startup time, or every burst of drafts would start more threads. */
+  /** How long the current call has run. Thread startup is excluded, or every burst of drafts would start more threads. */
   get busyForMs(): number {
     return this.busy === undefined ? 0 : performance.now() - Math.max(this.#startedMs, this.busy.sinceMs)
   }
 
   /**
-   * Terminates the thread if the work times out or outlasts the abort signal: an instruction budget does not bound
-   * time.
+   * Runs work on the thread, and terminates the thread if the work times out or keeps running after an abort. An
+   * instruction budget alone does not bound time.
    */
   async occupy<T>(
     version: number,
@@ -122,7 +125,7 @@ export class DraftThread {
     if (this.#backlog.keepsMemory && this.busy === undefined) this.#follow()
   }
 
-  /** Pending calls reject with `reason` once the thread has ended. */
+  /** Terminates the thread. Pending calls reject with `reason` once it has exited. */
   end(reason: Error): void {
     this.#failure ??= reason
     void this.#worker.terminate()

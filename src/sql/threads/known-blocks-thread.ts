@@ -6,14 +6,20 @@ import { spawnWorker } from '../spawn-worker.ts'
 import { callWorker } from './protocol.ts'
 import type { KnownBlocksCalls } from './worker.ts'
 
-/** For one caller, one call at a time. After an error, nothing more is found. */
+/**
+ * Looks up blocks in the local checkpoint. Supports one caller and one call at a time. After an error, no more blocks
+ * are found.
+ */
 export interface SqlKnownBlocks {
-  /** The bytes of each wanted block, in the same order. Undefined if it is not here. */
+  /** Returns the bytes of each wanted block, in order, with undefined for blocks that the checkpoint lacks. */
   find(wanted: readonly WantedBlock[]): Promise<readonly (Uint8Array<ArrayBuffer> | undefined)[]>
   end(): Promise<void>
 }
 
-/** `checkpoint`: what `SqlMachine.checkpoint` returned. `directory`: where the file with its pages is. */
+/**
+ * Starts a thread that looks up blocks in `checkpoint`, the output of `SqlMachine.checkpoint`. `directory` contains the
+ * page file.
+ */
 export function findKnownBlocks(checkpoint: AsyncIterable<Uint8Array>, directory: string): SqlKnownBlocks {
   const worker = spawnWorker({ role: 'known-blocks', path: join(directory, 'pages') })
   const { call } = callWorker<KnownBlocksCalls>(worker, (cause) =>

@@ -12,7 +12,7 @@ import type { ReaderWorkerInit } from './reader-protocol.ts'
 
 export interface ApplyArgs {
   readonly items: PackedItems
-  /** The versions that readers use now. */
+  /** The database versions that readers currently have pinned. */
   readonly readers: ReaderVersions
 }
 
@@ -23,7 +23,7 @@ export type EngineResponse =
   | { readonly failed: CallError }
   | CallAnswer
 
-/** The role of a worker. `scratch.ts` and `known-blocks.ts` describe the last two. */
+/** A worker's role and startup options. For the last two roles, see `scratch.ts` and `known-blocks.ts`. */
 export type WorkerInit =
   | {
       readonly role: 'engine'
@@ -31,13 +31,13 @@ export type WorkerInit =
       readonly outcomeLimits: OutcomeLimits | undefined
       readonly pageFile: SharedPageFile | undefined
       readonly cacheBytes: number
-      /** See `ApplyProgress`. */
+      /** Shared memory that reports which log entry is being applied, see `ApplyProgress`. */
       readonly progress: Float64Array
     }
   | ReaderWorkerInit
   | (Pick<ReaderWorkerInit, 'pageFile'> & { role: 'draft'; featureLevel: number; foreignKeys: boolean })
   | { readonly role: 'scratch'; readonly featureLevel: number; readonly directory: string | undefined }
-  /** `path`: the path of the page file. */
+  /** Looks up checkpoint blocks in the page file at `path`. */
   | { readonly role: 'known-blocks'; readonly path: string }
 
 export type WorkerData = WorkerInit & {
@@ -45,7 +45,10 @@ export type WorkerData = WorkerInit & {
   readonly sqlite: readonly SqliteCode[]
 }
 
-/** The methods that the machine forwards to its engine. After a write, callers cannot share a digest in progress. */
+/**
+ * The methods that the state machine forwards to its engine. After a method marked `writes`, new digest requests cannot
+ * reuse a digest that is already in progress.
+ */
 export const OPERATIONS: Readonly<Record<keyof SqlOperations, 'reads' | 'writes'>> = {
   configureChanges: 'writes',
   trimChanges: 'writes',
@@ -58,7 +61,10 @@ export const OPERATIONS: Readonly<Record<keyof SqlOperations, 'reads' | 'writes'
   changeNamespace: 'writes',
 }
 
-/** Calls a worker with one message per call. `failed` creates the error for calls after it has died or was terminated. */
+/**
+ * Creates an RPC client that sends the worker one message per call. `failed` creates the error with which calls reject
+ * once the worker has died or been terminated.
+ */
 export function callWorker<Calls extends Callable<Calls>>(
   worker: Worker,
   failed: (cause: unknown) => Error,
@@ -70,15 +76,15 @@ export function callWorker<Calls extends Callable<Calls>>(
   return client.root()
 }
 
-/** The chunks that a worker returns in groups, the last of which is empty. */
+/** Yields the chunks from repeated calls of `next`, until it returns an empty batch. */
 export async function* untilEmpty(next: () => Promise<readonly Uint8Array[]>): AsyncGenerator<Uint8Array> {
   for (let chunks = await next(); chunks.length > 0; chunks = await next()) yield* chunks
 }
 
-/** Smaller buffers are cloned, which is faster. */
+/** The minimum size for transferring a buffer between threads. Cloning is faster for smaller ones. */
 export const TRANSFER_BYTES_MIN = 32 * 1024
 
-/** The buffers in these responses that can be moved to the other thread, because this one no longer needs them. */
+/** Builds the `postMessage` transfer list for these responses: the buffers that this thread no longer needs. */
 export function transferable(responses: readonly object[]): ArrayBuffer[] {
   const buffers: ArrayBuffer[] = []
   for (const response of responses) {
@@ -89,7 +95,10 @@ export function transferable(responses: readonly object[]): ArrayBuffer[] {
   return buffers
 }
 
-/** `part`: a chunk, a result, a list of either, an outcome with such a list, or a value without bytes. */
+/**
+ * Adds the transferable buffers in `part` to `buffers`. `part` may be a chunk, a result, a list of either, an outcome
+ * with such a list, or a value without bytes.
+ */
 function collect(part: unknown, buffers: ArrayBuffer[]): void {
   if (part instanceof Uint8Array)
     buffers.push(part.buffer as ArrayBuffer) // created here, not shared memory

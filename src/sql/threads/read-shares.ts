@@ -1,16 +1,20 @@
 /**
- * Fair shares of the reader threads. The cost of a read is unknown until it has run, so shares are kept apart: a thread
- * takes the reads of a second share only while it keeps up, and keeps an untrusted caller's reads apart from all others.
+ * Schedules reads fairly on the reader threads. Each read counts against a fair share (see `Holder`). A read's cost is
+ * unknown until it has run, so shares are isolated: a thread mixes reads of different shares only while it has no
+ * backlog, and keeps an untrusted caller's reads apart from all others.
  *
- * Once slow reads occupy all threads of a share, one more thread runs its other reads as trials, with a small budget. So short
- * reads and health checks still pass. A read that exceeds the budget waits for one of the other threads, and starts again.
- * Reads that have waited for a thread to start are trials, too. Otherwise, a short one would wait for a start per slow one.
+ * A trial is an attempt to run a read within a small budget. If it exceeds the budget, the read waits for a regular
+ * thread and restarts. Once slow reads occupy all of a share's threads, one extra thread runs its other reads as
+ * trials, so that short reads and health checks still pass. Reads that have waited for a thread to start also run as
+ * trials, or a short read would wait for one thread startup per slow read ahead of it.
  *
- * Untrusted callers also take turns, one read each, and are charged its time. While other shares are active, they get an
- * eighth of the cores: a share that has used more pauses between its reads, and long reads pause while they run.
+ * Untrusted callers also need a scheduler slot (a turn) for each read, and are charged for its running time. While
+ * other shares are active, they get an eighth of the cores: a share that has used more pauses between reads, and long
+ * reads are throttled as they run.
  *
- * One wake-up per read would halve the throughput of an app's end users. So while no other share is active, a statement that was
- * quick the last time takes a light turn: it is a trial, and shares its thread with other light turns of its namespace.
+ * One thread wake-up per read would halve the throughput of an app's end users. So while no other share is active, a
+ * statement that was fast last time takes a light turn: it runs as a trial, on the same thread as other light turns of
+ * its namespace.
  */
 import { availableParallelism } from 'node:os'
 import { FairScheduler, type Holder } from '../../base/index.ts'
@@ -24,7 +28,7 @@ const CORES = availableParallelism() / 8
 const WAITING_MAX = 16_384
 export const WAIT_MS = 60_000
 
-/** About the budget of a trial. */
+/** The approximate running time that the work budget of a trial read allows. */
 export const TRIAL_MS = 10
 const QUICK_MS = 2
 const LIGHT_WEIGHT = 1 / 16
@@ -37,7 +41,7 @@ export function isUntrusted(holder: Holder | undefined): holder is Holder & { re
 
 export class ReadShares {
   readonly #readersMax: number
-  /** How many full turns, and how many threads, the untrusted callers of a share get. */
+  /** The limit on full scheduler slots, and on threads, for all untrusted callers of one fair share. */
   readonly #shareCapacity: number
   readonly #threads: ReadonlySet<ReaderThread>
   readonly #turns: FairScheduler
@@ -50,14 +54,14 @@ export class ReadShares {
     this.#turns = new FairScheduler({
       capacity: 2 * readersMax,
       shareCapacity: this.#shareCapacity,
-      callerCapacity: LIGHT_WEIGHT, // any one turn fills it
+      callerCapacity: LIGHT_WEIGHT, // one read at a time per caller
       dutyCycle: CORES,
       waitingMax: WAITING_MAX,
       busy: tooManyReads,
     })
   }
 
-  /** See `FairScheduler.take`. */
+  /** Waits for a scheduler slot, see `FairScheduler.take`. With `isLight`, the read takes only a fraction of a slot. */
   takeTurn(holder: Holder & { readonly caller: string }, signal: AbortSignal | undefined, isLight = false) {
     if (holder.isContended?.() === true) this.#turns.noteOther()
     return this.#turns.take(holder, { timeoutMs: WAIT_MS, signal }, isLight ? LIGHT_WEIGHT : 1)
@@ -70,8 +74,8 @@ export class ReadShares {
   }
 
   /**
-   * Call this when a read has ended, or has exceeded its trial budget. A trial is judged by its work, because a busy
-   * machine inflates its time.
+   * Records whether a statement was fast. Call this when a read finishes or exceeds its trial budget. Trial reads are
+   * judged by work done rather than by time, which a busy machine inflates.
    */
   noteCost(read: Read, usedMs: number): void {
     const key = statementKey(read)
@@ -82,7 +86,10 @@ export class ReadShares {
     else known.isQuick = isQuick
   }
 
-  /** Returns a test for the reads that the thread may get now. `first`: the one that would start its batch. */
+  /**
+   * Returns a predicate for whether a read may be assigned to the thread now. Its `first` argument is the first read of
+   * the batch being assembled.
+   */
   admission(thread: ReaderThread, nowMs: number): (read: Read, first: Read | undefined) => boolean {
     const { owner } = thread
     const isBehind = thread.behindMs(nowMs) >= LONG_MS
@@ -90,7 +97,10 @@ export class ReadShares {
     const others = [...this.#threads].flatMap(
       (other) => (other !== thread && !other.isStreaming && other.owner) || [],
     )
-    /** Light reads could otherwise keep the thread busy forever, and overtake one that needs it for itself. */
+    /**
+     * Set once a read is waiting to have the thread to itself. Mixing of fast (`isLight`) reads then stops, or they
+     * could starve that read.
+     */
     let hasWaiter = false
     return (read, first) => {
       if (isUntrusted(read.holder) && countInShare(others, read) >= this.#shareCapacity) return false
@@ -107,7 +117,10 @@ export class ReadShares {
     }
   }
 
-  /** Call this before the thread gets the reads. Moves trials to the front. */
+  /**
+   * Marks the reads that must run as trials, with a small work budget, and moves them to the front. Call this before
+   * sending the reads to the thread.
+   */
   markTrials(thread: ReaderThread, reads: Read[], nowMs: number): void {
     let hasTrials = false
     for (const read of reads) {
@@ -119,8 +132,8 @@ export class ReadShares {
   }
 
   /**
-   * Whether the read's group already uses its full thread quota, not counting this thread. Any read but a trial may
-   * turn out to be slow.
+   * Whether the read's group already uses its full thread quota, not counting this thread. Every read without a trial
+   * budget counts, because it may turn out to be slow.
    */
   #isSpare(thread: ReaderThread, read: Read, nowMs: number): boolean {
     if (this.#threads.size <= this.#readersMax) return false
@@ -137,18 +150,18 @@ export class ReadShares {
     return this.#readersMax + (mayTry(read) ? 1 : 0)
   }
 
-  /** Whether reads wait in the thread behind those of another share. */
+  /** Whether the thread has a backlog in which one fair share's reads delay another's. */
   delaysOthers(thread: ReaderThread, nowMs: number): boolean {
     const { owner } = thread
     return !!owner && thread.behindMs(nowMs) >= LONG_MS && thread.has((read) => !isSameGroup(owner, read))
   }
 
-  /** Whether a thread should be started, even beyond `readersMax`, because other shares occupy all. */
+  /** Whether to start a thread, even beyond `readersMax`, because other fair shares occupy all existing threads. */
   needsThread(waiting: readonly Read[], nowMs: number): boolean {
     const working = [...this.#threads].filter(({ isStreaming }) => !isStreaming)
     if (waiting.length === 0 || working.some(({ isBusy }) => !isBusy)) return false
     return waiting.some((read) => {
-      // The node's own reads always get a thread.
+      // The node's internal reads are exempt from this cap.
       if (read.holder !== undefined && working.length > 3 * this.#readersMax) return false
       const own = working.filter(({ owner }) => owner !== undefined && isSameGroup(owner, read))
       return own.length < this.#threadsMax(read) && own.every((thread) => thread.ranForMs(nowMs) >= LONG_MS)
@@ -173,12 +186,18 @@ export class ReadShares {
   }
 }
 
-/** A stream cannot start again, because its consumer may already have rows. */
+/**
+ * Whether the read may run as a trial, which restarts if it exceeds a small budget. Streams cannot restart, because the
+ * consumer may already have rows.
+ */
 function mayTry({ isSlow, take }: Read): boolean {
   return isSlow !== true && take === undefined
 }
 
-/** Undefined for reads that never take a light turn. Only restricted callers are confined to metered functions. */
+/**
+ * The key under which a statement is remembered as fast. Undefined if the read never qualifies for a lightweight
+ * scheduler slot. Only restricted callers qualify, because others can call SQL functions whose work is not metered.
+ */
 function statementKey({ request }: Read): string | undefined {
   const { kind, namespace, statements } = request
   const isRestricted = kind === 'query' && request.options.caller !== undefined
@@ -194,7 +213,10 @@ function countInGroup(reads: readonly Read[], read: Read): number {
   return reads.filter((other) => isSameGroup(other, read)).length
 }
 
-/** All trusted callers of a share are one group, and so are the node's own reads. */
+/**
+ * Whether two reads are in the same scheduling group. All trusted callers of a fair share form one group, as do the
+ * node's internal reads.
+ */
 function isSameGroup({ holder: a }: Read, { holder: b }: Read): boolean {
   return a?.share === b?.share && a?.caller === b?.caller
 }

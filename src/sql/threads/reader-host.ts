@@ -39,9 +39,9 @@ interface ReadEngineInit {
    * @default everything is in memory
    */
   readonly pageFile?: SharedPageFile | undefined
-  /** @default the pages of `pageFile` */
+  /** The page store to read from. @default the pages of `pageFile` */
   readonly pages?: Pages
-  /** As in `SqlEngineInit`. */
+  /** The maximum number of open SQLite sessions, as in `SqlEngineInit`. */
   readonly sessionsMax?: number | undefined
 }
 
@@ -56,7 +56,7 @@ type Streaming = Pausing & Required<Pick<EngineReadOptions, 'handOver'>>
 interface Moved {
   readonly namespace: string
   readonly sticky: Sticky
-  /** The schema's cookie at that version. */
+  /** SQLite's schema cookie at the session's old version. */
   readonly schema: number
 }
 
@@ -70,10 +70,7 @@ export class ReadEngine {
   readonly #binary: SqliteBinary
   #sessions: SessionFactory
   #foreignKeys = false
-  /**
-   * The same databases for restricted callers, which need connections of their own. Each is opened when it is first
-   * used.
-   */
+  /** Separate database handles for restricted callers, who need their own connections. Each is opened on first use. */
   readonly #restricted = new Map<string, Database<FileView>>()
   /** Index of the last log entry in this version. */
   #index = 0
@@ -91,8 +88,8 @@ export class ReadEngine {
   }
 
   /**
-   * Moves to a newer version. Nothing is read in between, because memory of versions before the last may
-   * already be reused.
+   * Advances to a newer version. Intermediate versions are never read, because their memory may already have been
+   * reused.
    */
   follow(publications: readonly Publication[]): void {
     const moved = new Map<Database<FileView>, Moved>()
@@ -166,8 +163,8 @@ export class ReadEngine {
   }
 
   /**
-   * Streams the rows of a result of any size. The time limit is for each part, and does not run while `handOver`
-   * waits for the consumer. Throws like {@link query}.
+   * Streams the rows of a result of any size. The time limit applies to each chunk, and excludes the time that
+   * `handOver` waits for the consumer. Throws like {@link query}.
    */
   stream(
     namespace: string,
@@ -201,7 +198,7 @@ export class ReadEngine {
     return results
   }
 
-  /** See `copy-reader.ts`. */
+  /** Reads tables for a local replica, see `copy-reader.ts`. */
   copy(namespace: string, read: CopyRead, handing: Pick<CopyReading, 'emit' | 'isAbandoned'>): void {
     if (handing.isAbandoned?.() === true) throw readAbandoned()
     const reading = { ...handing, index: this.#index, timeBudgetMs: this.#timeBudgetMs }
@@ -244,7 +241,7 @@ function isTimeout(result: SqlResult): boolean {
   return result.kind === 'error' && result.details?.reason === 'timeout'
 }
 
-/** Responses are batched, unless the first has waited for this long. */
+/** Batched responses are flushed once the oldest has waited this long. */
 const RESPONSE_DELAY_MS = 2
 const NO_COLUMNS: Columns = { columns: [], types: [] }
 /** How often to check for an abort while waiting for the consumer of a result. */
@@ -252,7 +249,7 @@ const WAIT_MS = 50
 /** How long a throttled read runs between pauses, and its longest pause. */
 const SLICE_MS = 10
 const REST_MS_MAX = 500
-/** The budget of a trial, in calls from SQLite's meter: about 10 ms of work, however busy the machine is. */
+/** The budget of a trial read, in callbacks from SQLite's work meter: about 10 ms of work, however busy the machine is. */
 const TRIAL_CHECKS = 200
 
 export type ReaderHostInit = Pick<ReaderWorkerInit, 'readFlags' | 'control'>
@@ -262,7 +259,7 @@ export class ReaderHost {
   readonly #post: (message: ReaderMessage, transfer: ArrayBuffer[]) => void
   readonly #control: Int32Array
   readonly #isRaised: (flag: number) => boolean
-  /** Number of pieces sent, in 32 bits. */
+  /** The number of result chunks sent, as a wrapping 32-bit counter. */
   #pieces = 0
   /** The current read's total pause time, and the start of its current time slice while throttled. */
   #pausedMs = 0
@@ -291,7 +288,8 @@ export class ReaderHost {
     for (const [at, { id, request }] of reads.entries()) {
       const place = (first + at) | 0
       Atomics.store(this.#control, CONTROL.position, place)
-      // Checked after publishing the position, because another thread takes over the reads after it.
+      // Skip reads that were reassigned to another thread. The position must be published first, because the pool only
+      // reassigns reads beyond that position.
       if (isThrough(place, Atomics.load(this.#control, CONTROL.skipThrough))) continue
       this.#checksLeft = request.isTrial === true ? TRIAL_CHECKS : Number.POSITIVE_INFINITY
       const response = this.#respond(id, request)
@@ -344,8 +342,8 @@ export class ReaderHost {
     const { kind, namespace, statements, flag } = request
     if (kind === 'classify' || kind === 'parse') return this.#engine[kind](namespace, statements)
     const isAbandoned = (): boolean => {
-      if (this.#held.length > 0) this.#reportIfDue() // this read may never end
-      this.#restIfThrottled() // nothing else is called while a statement runs
+      if (this.#held.length > 0) this.#reportIfDue() // flush, since this read may never end
+      this.#restIfThrottled() // the only chance to pause while a statement runs
       return --this.#checksLeft < 0 || (flag !== undefined && this.#isRaised(flag))
     }
     if (kind === 'copy') {
@@ -370,7 +368,7 @@ export class ReaderHost {
     this.#post({ piece }, transfer)
   }
 
-  /** Waits until some of the sent pieces were received, or the caller has aborted. */
+  /** Applies backpressure: blocks until there is room for another chunk in flight, or the caller aborts. */
   #waitForRoom(isAbandoned: (() => boolean) | undefined): void {
     for (;;) {
       const taken = Atomics.load(this.#control, CONTROL.taken)

@@ -1,11 +1,12 @@
 /**
- * The pool of reader threads. One does all the reads, in batches, as long as they are quick. If a read takes long, the
- * reads after it go to another thread, which is started if necessary, so quick reads do not wait for long ones
- * (`read-shares.ts` says who gets which). A thread that does not stop a read after a timeout or abort is terminated and
- * replaced. (A progress callback stops most reads, but a single instruction of SQLite can take forever.)
+ * The pool of reader threads. A single thread runs all reads, in batches, as long as they are fast. Reads queued behind
+ * a slow one move to another thread, which is started if necessary (`read-shares.ts` decides the assignment). A thread
+ * that does not stop a read after a timeout or abort is terminated and replaced: the progress callback stops most
+ * reads, but a single SQLite instruction can take arbitrarily long.
  *
- * Every batch reads the newest version that is known when it is sent: the state after the last completed call. Readers
- * with databases of their own, which follow the log, would take twice the memory and do every write again.
+ * Each batch reads the newest version known when it is sent, which is the state after the last completed engine call.
+ * Readers share the engine's pages, because separate databases that apply the log would double the memory and repeat
+ * every write.
  */
 import type { Worker } from 'node:worker_threads'
 import { fromCallError, type Holder, type Logger, SharedLimit, toError } from '../../base/index.ts'
@@ -46,7 +47,7 @@ interface ReaderPoolComponents extends Pick<SqlMachine, 'holderOf'> {
 }
 
 interface ReaderPoolInit {
-  /** The most threads for the slow reads of one share. */
+  /** The maximum number of threads that the slow reads of one fair share may occupy. */
   readonly readersMax: number
   /** How long a read may run, in milliseconds. 0: without limit. */
   readonly timeBudgetMs: number
@@ -68,7 +69,7 @@ interface ReaderPoolInit {
 const CHECK_MS = 25
 /** How long a read may overrun its timeout or abort before its thread is terminated. */
 export const GRACE_MS = 2_000
-/** An additional thread ends after it was idle for this long. */
+/** The idle timeout for every thread but the last. */
 export const THREAD_IDLE_MS = 30_000
 
 type VersionUser = Pick<VersionFeed, 'publish' | 'addVersions'> & Partial<Pick<VersionFeed, 'expire'>>
@@ -92,17 +93,14 @@ export class ReaderPool implements SqlActivity {
   /** Other threads that read the newest version themselves. */
   readonly #feeds = new Set<VersionUser>()
   readonly #threads = new Set<ReaderThread>()
-  /** Large results that are being read. */
+  /** Limits the number of concurrently streamed results. */
   readonly #streams: SharedLimit
   readonly #holderOf: SqlMachine['holderOf']
-  /**
-   * Reads that were overdue at the last check. They may be finished, and only their responses may not have
-   * arrived yet.
-   */
+  /** Threads whose read was overdue at the last check. The read may have finished, with its response still in flight. */
   readonly #overdue = new Set<ReaderThread>()
   readonly #abandonedSince = new WeakMap<Read, number>()
   #queue: Read[] = []
-  /** Some thread has started. */
+  /** Whether any thread has ever finished starting. */
   #wasReady = false
   #lastId = 0
   #isScheduled = false
@@ -157,7 +155,7 @@ export class ReaderPool implements SqlActivity {
     return this.#threads.size
   }
 
-  /** The version that reads use from now on. */
+  /** Makes a new database version visible to subsequent reads. */
   publish(publication: Publication): void {
     const freesMemory = this.#state.apply(publication)
     for (const feed of this.#feeds) feed.publish(publication, freesMemory)
@@ -167,14 +165,14 @@ export class ReaderPool implements SqlActivity {
     }
   }
 
-  /** See `SqlMachine.share`. */
+  /** Creates a feed of database versions for a thread that runs reads itself, see `SqlMachine.share`. */
   follow(words: SharedArrayBuffer): VersionFeed {
     const feed = new VersionFeed(this.#state, words, () => this.#feeds.delete(feed))
     this.#feeds.add(feed)
     return feed
   }
 
-  /** Tells `user` about each new version, and keeps the versions that it reports. */
+  /** Notifies `user` of each new version, and keeps the versions that it reports as in use pinned. */
   attach(user: VersionUser): void {
     this.#feeds.add(user)
   }
@@ -183,7 +181,7 @@ export class ReaderPool implements SqlActivity {
     thread.updateIfIdle(this.#state.version, () => this.#state.whole())
   }
 
-  /** Rejects as `SqlMachine.query` does. When the signal aborts, the read ends soon. */
+  /** Runs a read on a reader thread. Rejects like `SqlMachine.query`. Aborting the signal stops the read promptly. */
   ask<K extends ReadRequest['kind']>(
     request: Extract<ReadRequest, { kind: K }>,
     signal?: AbortSignal,
@@ -197,7 +195,7 @@ export class ReaderPool implements SqlActivity {
     return this.#holderOf?.(request.namespace, of.caller ?? of.publicCaller)
   }
 
-  /** Also returns the index of the last log entry that the read saw. */
+  /** Like {@link ask}, but also returns the index of the last log entry that the read saw. */
   askAt<K extends ReadRequest['kind'] = 'query'>(
     request: Extract<ReadRequest, { kind: K }>,
     signal?: AbortSignal,
@@ -239,7 +237,7 @@ export class ReaderPool implements SqlActivity {
     for await (const { copied } of this.#pieces<'copy'>(request, signal)) if (copied) yield copied
   }
 
-  /** The pieces that the thread sends before its response. */
+  /** Runs a streaming read, and yields the chunks that the thread sends before its final response. */
   async *#pieces<K extends 'stream' | 'copy'>(
     request: Extract<ReadRequest, { kind: K }>,
     signal: AbortSignal | undefined,
@@ -302,7 +300,7 @@ export class ReaderPool implements SqlActivity {
       askedMs: performance.now(),
       signal,
       isSettled: false,
-      // A stream keeps its thread, but no longer its turn: its consumer may take any time.
+      // A stream keeps its thread but releases its scheduler slot, because the consumer may be arbitrarily slow.
       take:
         take &&
         ((piece, next) => {
@@ -310,7 +308,7 @@ export class ReaderPool implements SqlActivity {
           take(piece, next)
         }),
       settle(response, index = 0) {
-        if (read.isSettled) return // it ran twice, because another thread had started it, too
+        if (read.isSettled) return // a reassigned read can finish on both threads
         read.isSettled = true
         flag?.release()
         const usedMs = response instanceof Error ? turn && performance.now() - turn.beganMs : response.ms
@@ -339,7 +337,7 @@ export class ReaderPool implements SqlActivity {
           turn = { end, beganMs: performance.now() }
           postpone(read, sinceMs)
           if (read.isSettled)
-            endTurn(0) // by a thread from which it was withdrawn
+            endTurn(0) // its previous thread finished it after all
           else if (this.#stopped === undefined) enqueue()
           else read.settle(this.#stopped)
         },
@@ -352,13 +350,13 @@ export class ReaderPool implements SqlActivity {
     read.takeFullTurn = () => {
       const sinceMs = turn?.beganMs
       if (read.isSlow) shares.noteCost(read, TRIAL_MS)
-      endTurn(read.isSlow ? TRIAL_MS : 0) // it does not pay for the reads that were ahead of it
+      endTurn(read.isSlow ? TRIAL_MS : 0) // time spent queued behind other reads is not charged
       takeTurn(false, sinceMs)
     }
     takeTurn(this.shares.mayTakeLightTurn(read))
   }
 
-  /** `reason`: the error for pending and later reads. */
+  /** Stops the pool. Pending and later reads reject with `reason`. */
   async stop(reason: Error = notRunning()): Promise<void> {
     this.#stopped ??= reason
     for (const feed of this.#feeds) feed.expire?.()
@@ -384,7 +382,10 @@ export class ReaderPool implements SqlActivity {
     else queueMicrotask(dispatch)
   }
 
-  /** The first thread without a long read gets the reads. Others get those that it may not take, or has no room for. */
+  /**
+   * Assigns queued reads to the first thread that is not running a long read. Reads that it may not take, or has no
+   * room for, go to other threads.
+   */
   #dispatch(): void {
     const now = performance.now()
     for (const thread of this.#threads) {
@@ -425,7 +426,8 @@ export class ReaderPool implements SqlActivity {
   #ready(thread: ReaderThread, left: readonly Read[]): void {
     this.#overdue.delete(thread)
     this.#requeue(left)
-    // Otherwise, each failed trial would overtake the slow reads that already wait.
+    // Restore FIFO order, or reads requeued for exceeding their trial budget would overtake slow reads that are already
+    // waiting.
     if (left.length > 0) this.#queue.sort((a, b) => a.id - b.id)
     if (!this.#wasReady) for (const read of this.#queue) postpone(read)
     this.#wasReady = true
@@ -434,7 +436,7 @@ export class ReaderPool implements SqlActivity {
     this.#updateIdle(thread)
   }
 
-  /** The thread ended by itself: because of an internal error, or a lack of memory. */
+  /** Handles a thread that crashed because of an internal error or a lack of memory. */
   #lost(thread: ReaderThread, error: Error): void {
     this.#logger.warn(
       { error: error.message },
@@ -464,7 +466,10 @@ export class ReaderPool implements SqlActivity {
     this.#requeue(left.filter(({ isSettled }) => !isSettled))
   }
 
-  /** A light turn is good for one thread. Otherwise, the many light turns of a share could occupy all threads. */
+  /**
+   * Requeues reads. Those with a lightweight scheduler slot must first acquire a full one, or one fair share's many
+   * lightweight reads could spread over all threads.
+   */
   #requeue(reads: readonly Read[]): void {
     this.#queue.unshift(...reads.filter(({ isLight }) => !isLight))
     for (const read of reads) if (read.isLight) read.takeFullTurn?.()
@@ -531,7 +536,10 @@ export class ReaderPool implements SqlActivity {
   }
 }
 
-/** The time limit of a read includes neither the start of the first thread nor the wait for a turn. */
+/**
+ * Extends a read's deadline by the time since `sinceMs`, so that waiting for the first thread to start, or for a
+ * scheduler slot, does not count.
+ */
 function postpone(read: Read, sinceMs = read.askedMs): void {
   const { request } = read
   if (request.kind !== 'query' || request.options.deadlineMs === undefined) return

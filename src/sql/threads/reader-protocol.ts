@@ -12,9 +12,9 @@ import type { SqlQueryOptions, SqlResult, SqlStatement, SqlStreamOptions, SqlVal
 
 export interface ReaderWorkerInit {
   readonly role: 'reader'
-  /** See {@link ReadFlags}. */
+  /** Shared memory for the reads' abort flags, see {@link ReadFlags}. */
   readonly readFlags: SharedArrayBuffer
-  /** See {@link CONTROL}. */
+  /** Shared memory for the thread's control words, see {@link CONTROL}. */
   readonly control: SharedArrayBuffer
   /** How long a read may run, in milliseconds. 0: without limit. */
   readonly timeBudgetMs: number
@@ -22,16 +22,16 @@ export interface ReaderWorkerInit {
 }
 
 /**
- * Words of memory that both sides share. A read's place is its sequence number. Reads are numbered as the thread
- * gets them, from 1 on, in 32 bits that wrap around.
- * - `position`: the place of the current or last read;
- * - `skipThrough`: reads up to this place must not be started;
- * - `taken`: received pieces of results, counted in 32 bits that wrap around;
- * - `restPercent`: how long the current read must pause, relative to the time that it runs.
+ * Indexes of the control words that the pool and a reader thread share. Reads get sequence numbers (`place`) from 1, in
+ * the order in which the thread receives them. Sequence numbers and counts wrap at 32 bits.
+ * - `position`: the sequence number of the current or last read;
+ * - `skipThrough`: reads up to this sequence number must not be started;
+ * - `taken`: the number of result chunks received;
+ * - `restPercent`: how long the current read must pause, as a percentage of its running time.
  */
 export const CONTROL = { position: 0, skipThrough: 1, taken: 2, restPercent: 3, words: 4 } as const
 
-/** The maximum number of pieces in flight. More would starve the receiver's other work. */
+/** The maximum number of result chunks in flight. More would starve the receiver's other work. */
 export const PIECES_MAX = 2
 
 /** `place <= through`, for 32-bit sequence numbers that wrap around. */
@@ -42,7 +42,7 @@ export function isThrough(place: number, through: number): boolean {
 export type ReadRequest = {
   readonly namespace: string
   readonly statements: readonly SqlStatement[]
-  /** An index in `ReaderWorkerInit.readFlags`. Raised when the caller aborts. */
+  /** The index of the read's abort flag in `ReaderWorkerInit.readFlags`. */
   readonly flag?: number | undefined
   /** The thread abandons the read, without a response, once it exceeds a small budget. */
   readonly isTrial?: boolean
@@ -59,9 +59,9 @@ export type ReadRequest = {
 /** The result of each kind of read. */
 export interface ReadResults {
   query: readonly SqlResult[]
-  /** The last rows. */
+  /** The final rows, which were not sent in earlier chunks. */
   stream: readonly SqlResult[]
-  /** Everything comes in pieces. */
+  /** Empty, because all data is streamed in chunks. */
   copy: readonly []
   classify: readonly boolean[]
   parse: readonly (string | undefined)[]
@@ -71,25 +71,25 @@ export interface ReadResults {
 export interface ReadBatch {
   /** The sequence number of the first read. */
   readonly first: number
-  /** The publications that lead to that version, in order. */
+  /** The updates that bring the thread to the batch's version, in order. */
   readonly publications: readonly Publication[]
   readonly reads: readonly { readonly id: number; readonly request: ReadRequest }[]
 }
 
-/** `ms`: how long the read ran, without pauses. */
+/** A read's result or error. `ms` is its running time, excluding pauses. */
 export type ReadResponse = { readonly id: number; readonly ms: number } & (
   | { readonly result: ReadResults[keyof ReadResults] }
   | { readonly error: CallError }
 )
 
-/** The first rows of a large result. More rows, or the result with the last ones, follow. */
+/** A chunk of rows from a large result. The final rows arrive with the read's response. */
 export interface ResultPiece {
   readonly id: number
-  /** The result's position in the read. */
+  /** The index of the result that this chunk belongs to. */
   readonly result: number
   readonly values: readonly (readonly SqlValue[])[]
   readonly columns: Columns
-  /** A piece for offline sync, in place of rows. */
+  /** The payload of an offline sync read, sent instead of `values`. */
   readonly copied?: CopyPiece
 }
 
@@ -97,13 +97,13 @@ export type ReaderMessage = { readonly piece: ResultPiece } | ReaderProgress
 
 /** A reader thread's progress report. The first one signals that it has started. */
 export interface ReaderProgress {
-  /** In the order of the reads. */
+  /** The responses, in the order of their reads. */
   readonly responses: readonly ReadResponse[]
   /** Reads up to this sequence number are finished, or were skipped if they have no response. */
   readonly through: number
 }
 
-/** The maximum number of concurrent reads with an abort flag. Further reads run to completion. */
+/** The maximum number of concurrent reads with an abort flag. Any further reads cannot be cancelled through a flag. */
 export const READ_FLAGS = 8_192
 
 interface ReadFlag {
@@ -137,7 +137,7 @@ export class ReadFlags {
     return { number, release }
   }
 
-  /** Takes a lowered flag. Undefined if there is none left. */
+  /** Allocates a cleared flag. Returns undefined if all are in use. */
   take(): number | undefined {
     const flag = this.#free.pop() ?? (this.#used < READ_FLAGS ? this.#used++ : undefined)
     if (flag !== undefined) Atomics.store(this.#words, flag, 0)

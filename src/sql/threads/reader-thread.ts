@@ -18,22 +18,25 @@ import { Backlog } from './version-feed.ts'
 export interface Read {
   readonly id: number
   request: ReadRequest
-  /** Undefined for the node's own reads. */
+  /** The fair share that the read counts against. Undefined for the node's internal reads. */
   readonly holder: Holder | undefined
   readonly askedMs: number
   readonly signal: AbortSignal | undefined
-  /** `index`: the last log index that the read saw. */
+  /** Completes the read. `index` is the last log index that it saw. */
   readonly settle: (response: ReadResponse | Error, index?: number) => void
   isSettled: boolean
-  /** The read has exceeded the budget of a trial. */
+  /** Set once the read has exceeded the small work budget of a trial run. */
   isSlow?: boolean
-  /** The read has waited with others for an additional thread to start. */
+  /** Set if the read was one of several waiting for an additional thread to start. */
   isDelayed?: boolean
-  /** The read has a light turn, see `read-shares.ts`. */
+  /** Whether the read is expected to be fast and holds only a fraction of a scheduler slot, see `read-shares.ts`. */
   isLight?: boolean
-  /** Ends its turn, and queues it for a full one. */
+  /** Releases the read's lightweight scheduler slot, and queues the read for a full one. */
   takeFullTurn?: () => void
-  /** Takes the rows of a stream. Call `next` for another piece. @default they are collected for the response */
+  /**
+   * Consumes a chunk of a streamed result, and calls `next` to request another. @default chunks are collected into the
+   * response
+   */
   readonly take?: ((piece: ResultPiece, next: () => void) => void) | undefined
 }
 
@@ -44,16 +47,16 @@ interface AssignedRead {
   readonly version: number
   readonly index: number
   readonly givenMs: number
-  /** The read was taken back, and belongs to another thread now. */
+  /** Whether the read was reassigned to another thread. */
   isWithdrawn: boolean
-  /** The first rows of large results, by the position of the result. */
+  /** The rows received so far for each large result, by result index. */
   readonly rows: Map<number, (readonly SqlValue[])[]>
-  /** Pieces of a stream that its consumer has not taken yet. Undefined until the first one. */
+  /** The number of streamed chunks that the consumer has not taken yet. Undefined until the first chunk arrives. */
   untaken: number | undefined
 }
 
 interface ReaderThreadEvents {
-  /** Called when the thread can take more. `left`: reads that it did not run. */
+  /** Called when the thread can accept more reads. `left` lists the reads that it did not complete. */
   readonly onReady: (left: readonly Read[]) => void
   /** Called when the thread has ended. */
   readonly onEnd: (error: Error) => void
@@ -67,16 +70,16 @@ export class ReaderThread {
   readonly #control: Int32Array
   readonly #events: ReaderThreadEvents
   readonly #backlog = new Backlog()
-  /** In order. The thread is running the first, or has finished some and not reported it yet. */
+  /** The assigned reads, in FIFO order. The first is running, or has finished without being reported yet. */
   #given: AssignedRead[] = []
   #lastPlace = 0
   #isStarted = false
   #isEnded = false
-  /** The thread's position at the last check, and since when it has been there. */
+  /** The sequence number of the thread's current read at the last check, and when that number was first seen. */
   #position = 0
   #positionSinceMs = 0
   #idleSinceMs = 0
-  /** When the consumer of a stream last took a piece. */
+  /** When the consumer of a stream last took a chunk. */
   #takenAtMs = 0
 
   constructor(worker: Worker, control: SharedArrayBuffer, events: ReaderThreadEvents) {
@@ -97,12 +100,12 @@ export class ReaderThread {
     return this.#given.length > 0
   }
 
-  /** How many more reads it can take. */
+  /** How many more reads the thread can accept. */
   get room(): number {
     return this.#isStarted ? READS_MAX - this.#given.length : 0
   }
 
-  /** Since when it has been idle. */
+  /** When the thread became idle. */
   get idleSinceMs(): number {
     return this.#idleSinceMs
   }
@@ -118,7 +121,7 @@ export class ReaderThread {
     return this.#given.find(({ place }) => place === this.#position)?.read ?? this.#given[0]?.read
   }
 
-  /** The oldest read that it has not responded to. */
+  /** The thread's oldest pending read. */
   get owner(): Read | undefined {
     return this.#given[0]?.read
   }
@@ -132,12 +135,15 @@ export class ReaderThread {
     return this.#given.some(({ read, isWithdrawn }) => !isWithdrawn && test(read))
   }
 
-  /** Makes the current read pause for this many times as long as it runs. */
+  /** Makes the current read pause for `restFactor` times its running time. */
   throttle(restFactor: number): void {
     Atomics.store(this.#control, CONTROL.restPercent, Math.round(100 * restFactor))
   }
 
-  /** `freesMemory`: some memory of the previous version is unused now. */
+  /**
+   * Queues a new version for the thread. `freesMemory` says whether it leaves some memory of the previous version
+   * unused.
+   */
   publish(publication: Publication, freesMemory: boolean): void {
     this.#backlog.add(publication, freesMemory)
   }
@@ -148,7 +154,10 @@ export class ReaderThread {
       this.give([], { version, index: 0 }, whole)
   }
 
-  /** Sends the thread reads at the newest version. `whole` returns the complete version. */
+  /**
+   * Sends the thread a batch of reads to run at the newest version. `whole` supplies the full version if a delta is not
+   * enough.
+   */
   give(
     reads: readonly Read[],
     { version, index }: Pick<Publication, 'version' | 'index'>,
@@ -183,22 +192,21 @@ export class ReaderThread {
     return nowMs - this.#positionSinceMs
   }
 
-  /** Whether it is sending a large result, at the pace of its consumer. */
+  /** Whether the thread is streaming a result, subject to its consumer's backpressure. */
   get isStreaming(): boolean {
     return this.#given.some(({ untaken }) => untaken !== undefined)
   }
 
-  /**
-   * Like {@link ranForMs}, but for a stream the clock restarts with each piece, and is 0 while the consumer is behind.
-   */
+  /** Like {@link ranForMs}, but for a stream the clock restarts with each chunk, and is 0 while the consumer is behind. */
   workedForMs(nowMs: number): number {
     if (this.#given.some(({ untaken = 0 }) => untaken > 0)) return 0
     return Math.min(this.ranForMs(nowMs), nowMs - this.#takenAtMs)
   }
 
   /**
-   * Takes back the reads queued behind a running read. If none has started, the thread may just be receiving large
-   * parameters. That would take as long in any thread, so the reads would be passed around forever.
+   * Takes back the reads queued behind a running read, for reassignment. Takes none if no read has started: the thread
+   * may just be receiving large parameters, which is equally slow on any thread, so the reads would be reassigned
+   * forever.
    */
   withdraw(): readonly Read[] {
     this.#pollPosition(performance.now())
@@ -234,7 +242,7 @@ export class ReaderThread {
     else this.#progress(message)
   }
 
-  /** The next piece is requested after other work had its turn. */
+  /** Handles a result chunk. The next chunk is requested only after other work has had a chance to run. */
   #takePiece(piece: ResultPiece): void {
     const given = this.#given.find(({ read }) => read.id === piece.id)
     const next = (): void => {
@@ -277,7 +285,10 @@ export class ReaderThread {
     this.#events.onReady(left)
   }
 
-  /** Keeps `skipThrough` near the position: if it fell 2^31 behind, wraparound would make it look ahead. */
+  /**
+   * Advances `skipThrough` past finished reads. If it fell 2^31 behind, wraparound would make it appear to be ahead,
+   * and new reads would be skipped.
+   */
   #skipDone(through: number): void {
     const skipped = Atomics.load(this.#control, CONTROL.skipThrough) // no other thread writes it
     if (!isThrough(through, skipped)) Atomics.store(this.#control, CONTROL.skipThrough, through)
@@ -296,10 +307,10 @@ function addRows(rows: AssignedRead['rows'], { result, values }: ResultPiece): v
   else for (const row of values) known.push(row)
 }
 
-/** Assembles a result from its pieces. */
+/** Reassembles results from their earlier chunks and the final response. */
 function withRows(response: ReadResponse, rows: AssignedRead['rows']): ReadResponse {
   if (rows.size === 0 || !('result' in response)) return response
-  const results = response.result as readonly SqlResult[] // only rows come in pieces
+  const results = response.result as readonly SqlResult[] // only query results are chunked
   const whole = results.map((result, at) => {
     const first = rows.get(at)
     if (first === undefined || result.kind !== 'rows') return result
@@ -310,8 +321,8 @@ function withRows(response: ReadResponse, rows: AssignedRead['rows']): ReadRespo
 }
 
 /**
- * The rows of a large result on their way from a reader thread to their consumer. The thread waits while two pieces are
- * here, so a result of any size takes little memory. It does nothing else meanwhile, and other reads get other threads.
+ * Buffers the chunks of a large result between a reader thread and the consumer. The thread blocks while two chunks are
+ * buffered, so a result of any size takes little memory. Other reads go to other threads meanwhile.
  */
 export class PieceStream<Piece> {
   readonly #pieces: { readonly piece: Piece; readonly next: () => void }[] = []
@@ -326,13 +337,13 @@ export class PieceStream<Piece> {
     this.#waker.wake()
   }
 
-  /** There are no more pieces. */
+  /** Marks the end of the stream. */
   end(): void {
     this.#hasEnded = true
     this.#waker.wake()
   }
 
-  /** Pieces that were not taken yet are dropped. */
+  /** Fails the stream, dropping any buffered chunks. */
   fail(error: Error): void {
     this.#failure ??= error
     this.#close()
@@ -355,14 +366,14 @@ export class PieceStream<Piece> {
     }
   }
 
-  /** Discards all pieces, so that the thread can finish the read. */
+  /** Discards all buffered chunks, so that the thread can finish the read. */
   #close(): void {
     this.#isOver = true
     for (const { next } of this.#pieces.splice(0)) next()
   }
 }
 
-/** The rows that come with the end of a result. `isBegun`: there were others before. */
+/** Yields the final rows of a streamed result. `isBegun` says whether earlier chunks were yielded. */
 export function* lastRows(result: SqlResult, isBegun: boolean): Generator<SqlRows> {
   if (result.kind === 'error') throw sqlFailed(result)
   const { columns, types, values } = result.kind === 'rows' ? result : { columns: [], types: [], values: [] }

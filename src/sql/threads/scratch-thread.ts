@@ -1,5 +1,6 @@
 /**
- * A copy of a database in its own thread. The thread ends with the copy. See `scratch.ts` for what it can do.
+ * A scratch database in a dedicated thread, which exits when the database is disposed of. See `scratch.ts` for its
+ * operations.
  */
 import { NEWEST_LEVEL } from '../../base/index.ts'
 import type { TableSize } from '../dump/scratch.ts'
@@ -9,8 +10,8 @@ import { callWorker, untilEmpty } from './protocol.ts'
 import type { ScratchCalls } from './worker.ts'
 
 /**
- * For one caller, one call at a time. Rejections: `SQL_IMAGE_INVALID` if the file cannot become a database
- * here, `SQL_SCRATCH_FAILED` if the work failed (also if the thread died or was ended).
+ * A handle to a scratch database, for one caller and one call at a time. Calls reject with `SQL_IMAGE_INVALID` if the
+ * file cannot be used as a database here, or with `SQL_SCRATCH_FAILED` if the work failed or the thread exited.
  */
 export interface SqlScratch extends AsyncDisposable {
   /** Appends to the file. */
@@ -25,8 +26,8 @@ export interface SqlScratch extends AsyncDisposable {
   /** The current file, with zeros in its free pages. */
   file(): AsyncIterable<Uint8Array>
   /**
-   * Converts the file, which is a SQL text, for replication. Rejects with `LOAD_INVALID` if it cannot be
-   * loaded, because it creates tables that nobody could write to.
+   * Converts the file, a SQL script, for replication. Rejects with `LOAD_INVALID` if the script creates tables that
+   * nobody could write to.
    */
   text(): Promise<AsyncIterable<Uint8Array>>
   /**
@@ -42,8 +43,8 @@ interface SqlScratchInit {
   /** Selects the build of SQLite. @default the newest */
   readonly featureLevel?: number
   /**
-   * Where to keep a large copy, in an unlinked file.
-   * @default it is in memory
+   * The directory in which a large scratch database is stored, as an unlinked file.
+   * @default it stays in memory
    */
   readonly directory?: string | undefined
   readonly worker?: URL

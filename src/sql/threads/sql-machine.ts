@@ -61,14 +61,14 @@ export interface SqlMachineInit {
    * @default OUTCOME_LIMITS
    */
   readonly outcomeLimits?: OutcomeLimits
-  /** For `query` and `classify`. Writes were checked before they were proposed. */
+  /** Size limits for `query` and `classify`. Writes are checked before they are proposed. */
   readonly limits?: Partial<SqlLimits>
   /** Path of the workers' module. @default the one beside this module */
   readonly worker?: URL
   readonly reads?: Partial<SqlReadLimits>
   /**
-   * Up to `bytes` of the databases' pages are in memory (0: a quarter of the memory), and the others in an unlinked
-   * file in that directory.
+   * The page cache. Up to `bytes` of pages stay in memory (0 means a quarter of the memory). The rest are in an
+   * unlinked file in `directory`.
    * @default everything is in memory
    */
   readonly cache?: { readonly directory: string; readonly bytes: number } | undefined
@@ -115,7 +115,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
   readonly #init: SqlMachineInit
   readonly #limits: SqlLimits
   #starting: Promise<void> | undefined
-  /** Counts the stops, so that a start notices if it was interrupted by one. */
+  /** Counts calls of `stop`, so that `start` can detect that it was interrupted. */
   #stops = 0
   #stopping: Promise<void> | undefined
   #worker: Worker | undefined
@@ -123,7 +123,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
   #drafts: DraftPool | undefined
   #pageFile: OpenPageFile | undefined
   #failure: Error | undefined
-  /** Calls the current worker. Closed while there is none, or after its failure. */
+  /** The RPC client for the current worker. It is closed if there is no worker, or the worker has failed. */
   #client = new CallClient(() => {})
   #engine = this.#client.root<EngineCalls>()
   holderOf: SqlMachine['holderOf']
@@ -171,7 +171,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
       this.#build = build
       if (!sharesTransactions) this.#logger.warn({}, UNSHARED)
     } catch (error) {
-      const isOurs = this.#worker === worker // `stop` has not ended it
+      const isOurs = this.#worker === worker // false if `stop` has already taken the worker
       if (isOurs) this.#worker = undefined
       await worker.terminate()
       if (isOurs) this.#closePageFile()
@@ -271,7 +271,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
       const applied = await this.#engine.call('apply', { items: packed, readers }, undefined, transfer)
       return unpackOutcomes(applied, timesMs)
     } catch (error) {
-      // Changes made before the failure may have been published.
+      // A fatal error must also stop reads, because changes made before the failure may already have been published.
       const isFatal = error instanceof DebrosError && FAILURES.includes(error.code)
       if (worker !== undefined && isFatal) this.#fail(worker, error)
       throw error
@@ -343,7 +343,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
       init: { words, sqlite: sqliteCode(), pageFile: this.#pageFile?.shared } satisfies BudgetedReaderInit,
       next: async (): Promise<() => VersionUpdate> => {
         const reading = await this.#reading()
-        if (isClosed) throw notRunning() // nobody would release the version
+        if (isClosed) throw notRunning() // a version pinned now would never be released
         if (pool !== reading) {
           pool = reading
           feed = pool.follow(words)
@@ -403,7 +403,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
       async *chunks() {
         for (let bytes = await persist(); bytes !== undefined; bytes = await persist()) {
           writtenBytes += bytes
-          yield new Uint8Array(0) // so that the reader can pause
+          yield new Uint8Array(0) // an empty chunk lets the consumer apply backpressure
         }
         yield* reader.chunks()
       },
@@ -483,7 +483,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
     for await (const chunk of chunks) {
       const copy = new Uint8Array(chunk) // the chunk belongs to the caller, and may be part of a larger buffer
       const pushed = this.#engine.call('pushRestore', copy, undefined, copy.buffer)
-      pushed.catch(() => {}) // handled when its turn comes
+      pushed.catch(() => {}) // awaited later, in order
       sent.push({ bytes: chunk.byteLength, pushed })
       bytes += chunk.byteLength
       while (bytes > RESTORE_WINDOW_BYTES) {

@@ -3,30 +3,36 @@ import type { Publication, PublishedDatabase, PublishedState } from '../engine/p
 import type { FileChange } from '../pages/block-file.ts'
 import { type PagesChange, SLOT_BYTES } from '../pages/pages.ts'
 
-/** A thread that has missed changes of more pages than this receives the complete version instead. */
+/** If a thread has missed more page changes than this, it receives the full version instead of a delta. */
 const PAGES_MAX = 64 * 1024
 
 /**
- * The publications that another thread has missed, merged into one. So a thread that seldom reads only gets the difference,
- * however many versions there were.
+ * The version updates that another thread has missed, merged into one. A thread that seldom reads thus gets a single
+ * delta, however many versions it missed.
  */
 export class Backlog {
-  /** Undefined: the thread has no version, or too much is missing. */
+  /** The merged delta. Undefined if the thread needs a full version, because it has none or has missed too much. */
   #missed: Missed | undefined
   #keepsMemory = false
 
-  /** The thread still refers to unused memory. */
+  /** Whether the thread's old version keeps otherwise unused memory alive. */
   get keepsMemory(): boolean {
     return this.#keepsMemory
   }
 
-  /** `freesMemory`: some memory of the previous version is unused now. */
+  /**
+   * Merges a new version into the backlog. `freesMemory` says whether it leaves some memory of the previous version
+   * unused.
+   */
   add(publication: Publication, freesMemory: boolean): void {
     this.#keepsMemory ||= freesMemory
     if (publication.isReset || this.#missed?.add(publication) === false) this.#missed = undefined
   }
 
-  /** The publications that lead to the newest version. `whole` returns that version as a complete one. */
+  /**
+   * Drains the backlog, returning the updates that lead to the newest version. `whole` supplies the full version if
+   * there is no usable delta.
+   */
   take(whole: () => Publication): readonly Publication[] {
     const publications = this.#missed?.merged() ?? [whole()]
     if (publications.length > 0) this.#missed = new Missed()
@@ -79,7 +85,7 @@ class Missed {
     this.#pages += file.slots.size
   }
 
-  /** None if nothing was missed. */
+  /** Returns the missed updates as a single publication, or an empty array if nothing was missed. */
   merged(): Publication[] {
     if (this.#last === undefined) return []
     const pages = this.#sums && { isWhole: false, slabs: [...this.#slabs.values()], sums: this.#sums }
@@ -91,7 +97,10 @@ class Missed {
   }
 }
 
-/** Truncated pages are left out. If a file grows again, its changes list all new pages. */
+/**
+ * Builds a file's merged delta. Pages beyond the file's end can be omitted, because a later change that grows the file
+ * lists all new pages.
+ */
 function changeOf({ isWhole, base, last, slots }: MissedFile): FileChange {
   const moved: number[] = []
   for (const [at, slot] of slots) if (at * SLOT_BYTES < last.size) moved.push(at, slot)
@@ -99,10 +108,12 @@ function changeOf({ isWhole, base, last, slots }: MissedFile): FileChange {
 }
 
 /**
- * Words of memory that a feed shares with its I/O worker, in 32 bits that wrap around.
- * - `finished`: the worker is not reading the updates up to this place. It steps back to read the last one again;
- * - `stamp`: changes when all updates so far have expired, above all because there is a newer version;
- * - `given`: the place of the last update. It outlasts a restart of the engine, whose updates may still be on their way.
+ * Indexes of the wrapping 32-bit words that a version feed shares with its I/O worker.
+ * - `finished`: the worker has released all updates up to this sequence number. It decrements the word to pin the last
+ * update again;
+ * - `stamp`: changes when all updates so far expire, usually because there is a newer version;
+ * - `given`: the sequence number of the last update sent. It survives an engine restart, because the old engine's
+ * updates may still be in flight.
  */
 export const FEED = { finished: 0, stamp: 1, given: 2, words: 3 } as const
 
@@ -114,8 +125,8 @@ export interface VersionUpdate {
 }
 
 /**
- * Lets an I/O worker read the newest version itself. A version is pinned on its way to the worker, and while the worker
- * reads it, so an idle worker keeps no pages from being reused.
+ * Lets an I/O worker read the newest version itself. A version is pinned only while it is in flight to the worker or
+ * being read, so an idle worker never blocks page reuse.
  */
 export class VersionFeed {
   readonly #state: PublishedState
@@ -125,14 +136,14 @@ export class VersionFeed {
   /** Versions that the thread may be reading, or may read again. */
   #given: { readonly place: number; readonly version: number }[] = []
 
-  /** `words`: see {@link FEED}. */
+  /** `words` is the memory shared with the I/O worker, see {@link FEED}. */
   constructor(state: PublishedState, words: SharedArrayBuffer, onClose: () => void) {
     this.#state = state
     this.#words = new Int32Array(words)
     this.#onClose = onClose
   }
 
-  /** The newest version. Send it to the thread immediately. */
+  /** Pins the newest version and returns its update, which must be sent to the thread immediately. */
   next(): VersionUpdate {
     this.#forgetFinished()
     const place = (Atomics.add(this.#words, FEED.given, 1) + 1) | 0
@@ -141,7 +152,7 @@ export class VersionFeed {
     return { place, stamp, publications: this.#backlog.take(() => this.#state.whole()) }
   }
 
-  /** Whether the thread still refers to unused memory, and should get the newest version. */
+  /** Whether the thread should be sent the newest version, because its old one keeps otherwise unused memory alive. */
   get isStale(): boolean {
     return this.#backlog.keepsMemory
   }
@@ -161,7 +172,10 @@ export class VersionFeed {
     for (const { place, version } of this.#given) if (place !== finished) versions.add(version)
   }
 
-  /** Drops the updates before the last finished one, and returns that one's sequence number. */
+  /**
+   * Drops the updates older than the last one that the thread has finished. Returns the sequence number of that
+   * finished update.
+   */
   #forgetFinished(): number {
     const finished = Atomics.load(this.#words, FEED.finished)
     this.#given = this.#given.filter(({ place }) => ((place - finished) | 0) >= 0)

@@ -23,7 +23,7 @@ import { OPERATIONS, transferable } from './protocol.ts'
 /** One snapshot read returns up to 1 MiB, usually in about a millisecond, and stops early at the time limit. */
 const SNAPSHOT_CHUNKS_PER_READ = 16
 const SNAPSHOT_READ_MS = 2
-/** Responses are batched, unless the first has waited for this long. */
+/** Batched responses are flushed once the oldest has waited this long. */
 const RESPONSE_DELAY_MS = 2
 
 /** The methods that the machine calls. Snapshots and checkpoints are identified by numbers. */
@@ -73,7 +73,7 @@ function engineCalls(engine: SqlEngine, digests: DigestQueue) {
     snapshot: () => keep(engine.snapshot()),
     snapshotDatabase: (namespace: string) => keep(engine.snapshotDatabase(namespace)),
     checkpoint: (readers: ReaderVersions | undefined) => keep(engine.checkpoint(readers)),
-    /** The next chunks, and none after the last. */
+    /** Returns the snapshot's next chunks, or an empty array at the end. */
     readSnapshot(id: number): Uint8Array[] {
       const snapshot = snapshots.get(id)
       if (snapshot === undefined) throw engineFailed('a snapshot was read after its release')
@@ -155,8 +155,9 @@ export class WorkerHost {
   }
 
   /**
-   * The new version goes first: when a caller receives a response, the state that it refers to must be readable.
-   * `hadFailed`: the engine failed before or during these calls, so their responses already report it.
+   * Sends the responses, preceded by the new version, so that a caller can read the state that its response refers to.
+   * `hadFailed` means that the engine failed before or during these calls, so their responses already report the
+   * failure.
    */
   #send(batch: EngineResponse[], hadFailed = this.#engine.failure !== undefined): void {
     const published = this.#engine.publish()
@@ -168,16 +169,16 @@ export class WorkerHost {
 }
 
 /**
- * The first digest after an import reads everything, which takes minutes. While there are writes, it pauses for this
- * many times as long as it runs.
+ * While writes are ongoing, digest computation pauses for this multiple of its running time. This matters for the first
+ * digest after an import, which reads everything and takes minutes.
  */
 const WRITERS_PARTS = 3
 /** Writes count as ongoing for this long after the last one. */
 const WRITING_MS = 100
-/** Shorter pauses are accumulated, because timers are not that precise. */
+/** The minimum pause. Shorter ones are accumulated, because timers are too imprecise for them. */
 const PAUSE_MS_MIN = 5
 
-/** Runs a function after a pause. Without one, it runs after the calls that have arrived meanwhile. */
+/** Runs a function after `pauseMs`. With 0, it only yields to the event loop, so that pending calls run first. */
 function afterPause(run: () => void, pauseMs: number): void {
   if (pauseMs === 0) setImmediate(run)
   else setTimeout(run, pauseMs)
@@ -189,15 +190,15 @@ type Task = PromiseWithResolvers<string> & { readonly digest: EngineDigest }
 export class DigestQueue {
   readonly #later: typeof afterPause
   readonly #now: () => number
-  /** Oldest first. */
+  /** The pending digests, oldest first. */
   readonly #tasks: Task[] = []
   /** The digest of the current state, which new requests can share. */
   #current: Task | undefined
   #changedMs = Number.NEGATIVE_INFINITY
-  /** The pause that is owed to writers. */
+  /** Accumulated pause time that digest computation has yet to yield to writes. */
   #owedMs = 0
 
-  /** `now`: milliseconds on a monotonic clock. */
+  /** `now` returns milliseconds on a monotonic clock. */
   constructor(later = afterPause, now = () => performance.now()) {
     this.#later = later
     this.#now = now

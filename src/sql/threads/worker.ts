@@ -54,7 +54,7 @@ function serveEngine(init: Extract<WorkerData, { role: 'engine' }>): void {
   reclaim()
 }
 
-/** The other end of `callWorker`. */
+/** Serves the calls that the main thread makes through `callWorker`. */
 function serve(calls: object, unexpected = engineFailed): void {
   const post = (response: CallAnswer): void => port.postMessage(response, transferable([response]))
   const server = new CallServer(calls, post, unexpected)
@@ -63,7 +63,7 @@ function serve(calls: object, unexpected = engineFailed): void {
 
 export type KnownBlocksCalls = ReturnType<typeof knownBlocksCalls>
 
-/** `path`: the page file, which is opened read-only. */
+/** The methods of a thread that looks up checkpoint blocks. `path` is the page file, which is opened read-only. */
 function knownBlocksCalls(path: string) {
   const fd = openSync(path, 'r') // closed with the thread
   const unused = new SharedArrayBuffer(Uint32Array.BYTES_PER_ELEMENT)
@@ -77,7 +77,10 @@ function knownBlocksCalls(path: string) {
 
 export type ScratchCalls = ReturnType<typeof scratchCalls>
 
-/** `contents`, `file`, `text` and `dump` begin a read, whose chunks `next` returns. */
+/**
+ * The methods of a scratch thread. `contents`, `file`, `text` and `dump` each start a stream, whose chunks are fetched
+ * with `next`.
+ */
 function scratchCalls(scratch: Scratch) {
   let reading: Iterator<Uint8Array> = [].values()
   const begin = (chunks: Iterator<Uint8Array>): void => {

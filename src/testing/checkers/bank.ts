@@ -39,10 +39,10 @@ export interface BankAnomaly extends Anomaly {
 export interface BankOptions {
   /** Balances before the first operation. */
   readonly initial: Readonly<Record<string, number>>
-  /** @default false */
+  /** Whether accounts may be overdrawn. @default false */
   readonly mayBeNegative?: boolean
   /**
-   * How many sums of unknown transfers to try before returning `undecided`.
+   * How many subset sums of transfers with unknown outcomes to try before returning `undecided`.
    * @default 200_000
    */
   readonly sumsMax?: number
@@ -54,7 +54,7 @@ type Transfer = BankOperation & { readonly input: { readonly type: 'transfer' } 
 
 const SUMS_MAX = 200_000
 
-/** Checks the reads of a bank whose accounts never change. */
+/** Checks the reads of a bank with a fixed set of accounts. */
 export function checkBank(
   history: History<BankInput, BankOutput>,
   options: BankOptions,
@@ -182,8 +182,8 @@ function partition<T>(items: readonly T[], isFirst: (item: T) => boolean): [T[],
 }
 
 /**
- * Whether `target` is the sum of some of the vectors, each used at most once. Combines all sums of one half
- * with all sums of the other, merging equal ones. Returns undefined if there are more than `sumsMax`.
+ * Whether some subset of the vectors sums to `target`, by a meet-in-the-middle search that merges equal sums. Returns
+ * undefined if either half has more than `sumsMax` sums.
  */
 function isSumOfSome(
   target: readonly number[],
@@ -217,7 +217,7 @@ function sumsOf(
   return sums
 }
 
-/** `-0` and `0` result in the same string. */
+/** A map key for the vector. `-0` and `0` produce the same key. */
 function keyOf(vector: readonly number[]): string {
   return vector.join()
 }

@@ -1,6 +1,6 @@
 /**
- * The bounds of a sum while it was being read: everything that had certainly been added before the read, and everything
- * that may have been added by its end. Each operation counts at most once.
+ * Computes the range of values that a read of a sum may return, from what had certainly been added before the read
+ * began and what may have been added by its end. Each operation counts at most once.
  */
 import { type AnyOperation, effectEndsAt } from './history.ts'
 
@@ -15,7 +15,10 @@ export interface Bounds {
   readonly high: number
 }
 
-/** The bounds for any read, each found in logarithmic time. `changes` must not contain failed operations. */
+/**
+ * Returns a function that finds the bounds for a read in logarithmic time. `changes` must not contain failed
+ * operations.
+ */
 export function boundsOf(
   initial: number,
   changes: readonly Change[],

@@ -62,7 +62,7 @@ function outOfBounds(
   })
 }
 
-/** Only valid if nothing is subtracted. */
+/** Finds reads that returned less than an earlier read. This is only an anomaly if nothing is subtracted. */
 function backwards(
   additions: History<CounterInput, CounterOutput>,
   reads: readonly Read[],
@@ -81,7 +81,7 @@ function backwards(
   })
 }
 
-/** Without a later read, an addition is not confirmed. */
+/** Reports acknowledged additions that cannot be verified, because no read follows them. */
 function unreadDoubts(additions: History<CounterInput, CounterOutput>, reads: readonly Read[]): string[] {
   const lastRead = reads.at(-1)
   const unread = additions.filter((addition) => isOk(addition) && !(lastRead && precedes(addition, lastRead)))

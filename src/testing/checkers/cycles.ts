@@ -10,8 +10,8 @@ export interface Edge<Kind extends string> {
 export type Graph<E extends Edge<string>> = readonly (readonly E[])[]
 
 /**
- * The strongly connected components of more than one node, using only edges of these kinds: exactly
- * the nodes on cycles (Tarjan 1972, without recursion). No node may have an edge to itself.
+ * Finds the strongly connected components with more than one node, using only edges of the given kinds (Tarjan 1972,
+ * iterative). These contain exactly the nodes on cycles. The graph must have no self-loops.
  */
 export function cyclicComponents<E extends Edge<string>>(
   graph: Graph<E>,
@@ -57,7 +57,7 @@ export function cyclicComponents<E extends Edge<string>>(
   return components
 }
 
-/** After visiting this many edges, a cycle is no longer certain to be the shortest. */
+/** The search budget, in edge visits. Beyond it, the reported cycle may not be the shortest. */
 const VISITS_MAX = 3_000_000
 
 /**
@@ -92,7 +92,7 @@ interface PathOptions {
   readonly budget: { visits: number }
 }
 
-/** Breadth first. */
+/** Finds a shortest path by breadth-first search. */
 function shortestPath<E extends Edge<string>>(
   graph: Graph<E>,
   from: number,

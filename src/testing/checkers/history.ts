@@ -53,7 +53,7 @@ export function effectEndsAt(operation: AnyOperation): number {
   return operation.kind === 'unknown' ? Number.POSITIVE_INFINITY : operation.completedAt
 }
 
-/** Whether `first` was over before `second` began. */
+/** Whether `first` completed before `second` began. */
 export function precedes(first: AnyOperation, second: AnyOperation): boolean {
   return effectEndsAt(first) < second.invokedAt
 }
@@ -69,7 +69,7 @@ export function historyProblems(history: History<unknown, unknown>): string[] {
   const problems: string[] = []
   const busyUntil = new Map<string, AnyOperation>()
   const endOf = ({ completedAt }: AnyOperation): number => completedAt ?? Number.MAX_VALUE
-  // Operations without duration come before those that begin at the same moment and continue.
+  // Break ties by end time, so that a zero-length operation precedes a longer one with the same start.
   for (const operation of [...history].sort((a, b) => a.invokedAt - b.invokedAt || endOf(a) - endOf(b))) {
     const say = (what: string): number => problems.push(`${describeOperation(operation)}: ${what}`)
     const { client, invokedAt, completedAt } = operation
@@ -94,7 +94,7 @@ export function assertWellFormed(history: History<unknown, unknown>): void {
   assert(problems.length === 0, `not a history: ${problems.slice(0, 5).join('; ')}`)
 }
 
-/** One line: `b 3..7 get x = 1`, `a 2..? put x 1 (unknown)`. */
+/** Formats an operation as one line, such as `b 3..7 get x = 1` or `a 2..? put x 1 (unknown)`. */
 export function describeOperation(operation: AnyOperation): string {
   const { client, invokedAt, completedAt, kind, input } = operation
   const asked = `${client} ${invokedAt}..${completedAt ?? '?'} ${describeValue(input)}`
@@ -102,7 +102,7 @@ export function describeOperation(operation: AnyOperation): string {
   return operation.output === null ? asked : `${asked} = ${describeValue(operation.output)}`
 }
 
-/** The values without their field names. */
+/** Formats a value compactly, omitting field names. */
 function describeValue(value: unknown): string {
   if (value === null || value === undefined) return '-'
   if (Array.isArray(value)) return `[${value.map(describeValue).join(', ')}]`
@@ -152,7 +152,7 @@ export class HistoryRecorder<Input, Output> {
     }
   }
 
-  /** All operations so far, by invocation. Those that have not ended are unknown. */
+  /** All operations so far, sorted by invocation time. Those still in flight have the outcome `unknown`. */
   history(): History<Input, Output> {
     const open = [...this.#open].map((asked) => ({ ...asked, kind: 'unknown' as const }))
     return [...this.#finished, ...open].sort((a, b) => a.invokedAt - b.invokedAt)
@@ -160,7 +160,7 @@ export class HistoryRecorder<Input, Output> {
 
   #stamp(): number {
     const now = this.#now === undefined ? this.#last + 1 : this.#now()
-    // The step must be large enough to change a number of this size.
+    // Scale the increment with the timestamp, or floating-point rounding would lose it.
     const least = this.#last + Math.max(1e-6, Math.abs(this.#last) * 2 ** -51)
     this.#last = this.#last === -1 ? now : Math.max(now, least)
     return this.#last
@@ -185,7 +185,7 @@ export type CheckResult<A extends Anomaly = Anomaly> =
   | { readonly verdict: 'violated'; readonly anomalies: readonly A[] }
   | { readonly verdict: 'undecided'; readonly reason: string }
 
-/** Combines results: an anomaly takes precedence over `undecided`, and that over `ok`. */
+/** Builds the verdict: `violated` if there are anomalies, else `undecided` if there are doubts, else `ok`. */
 export function resultOf<A extends Anomaly>(
   anomalies: readonly A[],
   doubts: readonly string[],

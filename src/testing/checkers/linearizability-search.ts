@@ -26,7 +26,7 @@ export type SearchResult<Input, Output> =
       readonly found: false
       /** Whether every order was tried. If not, the budget ran out. */
       readonly exhausted: boolean
-      /** The largest number of completed operations, counted in order of return, that could be placed together. */
+      /** The length of the longest linearizable prefix of the completed operations, sorted by return time. */
       readonly placeable: number
     }
   | {
@@ -39,11 +39,11 @@ export type SearchResult<Input, Output> =
 interface Item<Input, Output> {
   readonly operation: Operation<Input, Output>
   readonly output: Output | undefined
-  /** Position among the completed operations by time of return. -1 if unknown. */
+  /** The index among the completed operations, sorted by return time. -1 if the outcome is unknown. */
   readonly rank: number
-  /** The bit that represents an unknown operation in a set. */
+  /** The operation's bit in bitsets of operations with unknown outcomes. */
   readonly bit: bigint
-  /** Equal for unknown operations that are interchangeable. */
+  /** An equivalence key: operations with unknown outcomes and equal keys are interchangeable. */
   readonly alike: string
 }
 
@@ -58,19 +58,25 @@ interface Entry<Input, Output> extends Link<Input, Output> {
   previous: Link<Input, Output>
 }
 
-/** A state of the model. Equal states are the same object, found by its key. */
+/** An interned model state: states with equal keys share one object. */
 interface Known<State, Input, Output> {
   readonly state: State
   readonly key: string
   readonly number: number
-  /** The state after each operation tried here. Undefined if the operation is impossible. */
+  /**
+   * Memoized transitions: the state after each operation tried from this one, or undefined if the operation is
+   * impossible.
+   */
   readonly after: Map<Item<Input, Output>, Known<State, Input, Output> | undefined>
 }
 
 interface Move<State, Input, Output> {
   readonly call: Entry<Input, Output>
   readonly state: Known<State, Input, Output>
-  /** The state without the last unknown operation. Undefined once that operation has proved necessary. */
+  /**
+   * What the state would be had the last unknown-outcome operation been skipped. Undefined once that operation has
+   * proved necessary.
+   */
   readonly without: Known<State, Input, Output> | undefined
   /** Whether no alternatives need to be tried. */
   readonly isForced: boolean
@@ -79,17 +85,17 @@ interface Move<State, Input, Output> {
 interface Configuration<State, Input, Output> {
   readonly state: Known<State, Input, Output>
   readonly without: Known<State, Input, Output> | undefined
-  /** All completed operations of a lower rank are placed. */
+  /** The rank (in return order) of the first completed operation that is not linearized yet. */
   readonly target: number
-  /** Placed ranks above the target, ascending. */
+  /** The ranks above `target` that are already linearized, in ascending order. */
   readonly ahead: readonly number[]
   readonly unknownPlaced: bigint
-  /** The call that was placed to get here. Undefined for the first configuration. */
+  /** The call that was linearized to reach this configuration. Undefined for the initial configuration. */
   readonly placed: Entry<Input, Output> | undefined
   /** The next moves, and how many of them have been tried. */
   moves: readonly Move<State, Input, Output>[]
   movesTried: number
-  /** Whether the moves of unknown operations, which are tried last, have not been determined yet. */
+  /** Whether the moves for unknown-outcome operations still have to be generated. They are tried last. */
   unknownsLeft: boolean
 }
 
@@ -100,7 +106,7 @@ type Untried<State, Input, Output> = Omit<
 >
 
 export interface SearchOptions {
-  /** The most steps of the model before giving up. */
+  /** The maximum number of model steps before giving up. */
   readonly stepsMax: number
   /** Approximate memory limit in bytes before giving up. */
   readonly bytesMax: number
@@ -120,7 +126,10 @@ export class LinearizationSearch<State extends object | Value, Input, Output> {
   readonly #bytesMax: number
   readonly #stopAt: number
   readonly #states = new Map<string, Known<State, Input, Output>>()
-  /** By completed operations and state: the sets of unknown operations seen with them. */
+  /**
+   * The visited configurations. Maps linearized completed operations and model state to the bitsets of unknown-outcome
+   * operations seen with them.
+   */
   readonly #seen = new Map<string, bigint[]>()
   #steps = 0
   #bytes = 0
@@ -189,7 +198,7 @@ export class LinearizationSearch<State extends object | Value, Input, Output> {
       if (move?.isForced) return [move]
       if (move !== undefined) moves.push(move)
     }
-    // The operation that must be placed soonest goes first.
+    // Try the operation with the earliest return first.
     return moves.sort((a, b) => a.call.item.rank - b.call.item.rank)
   }
 
@@ -220,7 +229,7 @@ export class LinearizationSearch<State extends object | Value, Input, Output> {
     return { call, state: next, without: nextWithout, isForced }
   }
 
-  /** Whether the model may still allow every completed operation that is a candidate. */
+  /** Whether every completed candidate operation may still become possible from this state. */
   #isViable(state: State): boolean {
     if (this.#model.mayFollow === undefined) return true
     for (let entry = this.#head.next; entry?.isCall; entry = entry.next) {
@@ -337,12 +346,12 @@ function itemsOf<State extends object | Value, Input, Output>(
   return items
 }
 
-/** Unlike subtraction, this also works for two infinities. */
+/** A numeric comparator that, unlike subtraction, also works for two infinities. */
 function compare(a: number, b: number): number {
   return a < b ? -1 : a > b ? 1 : 0
 }
 
-/** Marks the operation of this rank as placed. -1 means none. */
+/** Marks the operation with this rank as linearized. Rank -1 (an unknown outcome) changes nothing. */
 function advance(
   target: number,
   ahead: readonly number[],

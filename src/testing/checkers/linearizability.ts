@@ -1,4 +1,4 @@
-/** Checks whether a history is linearizable, part by part if the model can be split. */
+/** Checks whether a history is linearizable, one partition at a time if the model can be partitioned. */
 import {
   type Anomaly,
   type AnyOperation,
@@ -11,7 +11,7 @@ import {
 import { LinearizationSearch } from './linearizability-search.ts'
 import type { Model, Value } from './models.ts'
 
-/** A part of the object whose operations fit no order. */
+/** A partition of the object whose operations have no valid linearization. */
 export interface NotLinearizable extends Anomaly {
   readonly kind: 'not-linearizable'
   /** The part, as named by the model's `partition`. Undefined for the whole object. */
@@ -24,22 +24,22 @@ export interface NotLinearizable extends Anomaly {
   /** The model's key of the state after the prefix. */
   readonly state: string
   /**
-   * The first operation, by completion time, that cannot be placed, or only in a way that rules out a completed
-   * operation of `pending`.
+   * The first operation, by completion time, that cannot be linearized, or only in a way that makes a completed
+   * operation in `pending` impossible.
    */
   readonly blocked: AnyOperation
-  /** Unplaced operations that overlap with `blocked`. Placing them first does not help. */
+  /** Operations outside the prefix that overlap with `blocked`. Linearizing them first does not help. */
   readonly pending: readonly AnyOperation[]
 }
 
 export interface LinearizabilityOptions {
   /**
-   * Steps of the model, for each part, before returning `undecided`.
+   * The maximum number of model steps per partition before returning `undecided`.
    * @default 50_000_000, which takes some seconds
    */
   readonly stepsMax?: number
   /**
-   * Approximate bytes of memory, for each part, before returning `undecided`.
+   * The approximate memory limit in bytes, per partition, before returning `undecided`.
    * @default 500_000_000
    */
   readonly bytesMax?: number
@@ -93,7 +93,7 @@ function explain<State extends object | Value, Input, Output>(
   const reached = search.run()
   if (reached.found !== 'placed') throw new TypeError('a search found another way than before')
   const { prefix, state } = reached
-  // Among the pending operations, the first to return had to be placed.
+  // The search was blocked on the pending operation that returned first.
   const [blocked, ...pending] = [...reached.pending].sort((a, b) => endsAt(a) - endsAt(b))
   if (blocked === undefined) throw new TypeError('nothing is pending where the search was blocked')
   const shown = prefix.slice(-PREFIX_SHOWN).map(describeOperation)

@@ -161,7 +161,7 @@ function lostAppends(unseen: readonly Append[], reads: readonly ListRead[]): Lis
   })
 }
 
-/** The longest list defines the order. Every other one must be a prefix of it. */
+/** Derives a key's append order from the longest list that was read. Every other read must be a prefix of that list. */
 function versionOrder(
   reads: readonly ListRead[],
   appends: ReadonlyMap<number, Append>,

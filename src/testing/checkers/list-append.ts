@@ -57,7 +57,7 @@ export type ListAppendKind =
   | 'lost-append'
 
 export interface ListAppendAnomaly extends Anomaly {
-  /** For a cycle, the operations are in its order. */
+  /** The kind of anomaly. For a cycle, `operations` lists the transactions in cycle order. */
   readonly kind: ListAppendKind
 }
 
@@ -70,7 +70,7 @@ export interface ListAppendOptions {
   readonly realtime?: boolean
 }
 
-/** Checks a history. For each group of connected cycles, it reports the most serious kind, by its shortest cycle. */
+/** Checks a history. For each strongly connected component, reports the shortest cycle of the most serious kind. */
 export function checkListAppend(
   history: ListAppendHistory,
   options: ListAppendOptions = {},
@@ -83,7 +83,10 @@ export function checkListAppend(
   return resultOf([...observations.anomalies, ...cycles], [])
 }
 
-/** Most serious first: the kinds of edges to search, and the kind that at least one edge must have. */
+/**
+ * The cycle searches, most serious anomaly first. `path` lists the allowed edge kinds, and at least one edge must be of
+ * kind `closing`.
+ */
 const SEARCHES: readonly { readonly path: readonly DependencyKind[]; readonly closing: DependencyKind }[] = [
   { path: ['ww'], closing: 'ww' },
   { path: ['ww', 'wr'], closing: 'wr' },
@@ -186,8 +189,8 @@ function dependenciesOf({ keys, committed }: Observations, realtime: boolean): D
 }
 
 /**
- * Pairs of transactions of which the first had ended before the second began, without those that follow from others. At
- * any time, only ended transactions without a successor need to be linked.
+ * Returns the transitive reduction of the real-time order: pairs in which the first transaction ended before the second
+ * began. A new transaction only needs edges from ended transactions that have no successor yet.
  */
 function realtimeOrder(transactions: readonly Transaction[]): [Transaction, Transaction][] {
   const events = transactions
@@ -196,7 +199,7 @@ function realtimeOrder(transactions: readonly Transaction[]): [Transaction, Tran
       { at: effectEndsAt(transaction), isCall: false, transaction },
     ])
     .filter(({ at }) => at !== Number.POSITIVE_INFINITY)
-    // Calls first, because events at the same moment overlap.
+    // On ties, sort calls before returns, so that the transactions count as concurrent.
     .sort((a, b) => a.at - b.at || Number(b.isCall) - Number(a.isCall))
   const pairs: [Transaction, Transaction][] = []
   const before = new Map<Transaction, readonly Transaction[]>()

@@ -27,8 +27,8 @@ export interface Model<State extends object | Value, Input, Output> {
   /** A string that is equal for two states if and only if the states are equal. */
   key(state: State): string
   /**
-   * The part of the object that the operation touches. Undefined for the whole object. Parts must not influence each
-   * other: a history is then linearizable exactly if each part's is (Herlihy & Wing 1990).
+   * The partition of the object that the operation touches, or undefined for the whole object. Partitions must be
+   * independent. A history is then linearizable if and only if each partition's history is (Herlihy & Wing 1990).
    */
   partition?(input: Input): string | undefined
 }
@@ -62,7 +62,7 @@ export type KvInput =
   | { readonly type: 'delete'; readonly key: string }
   | { readonly type: 'cas'; readonly key: string; readonly expected: Value; readonly value: Value }
 
-/** As for the register, and `null` for a deletion. */
+/** A read's value, whether a compare-and-set succeeded, or `null` for a write or deletion. */
 export type KvOutput = Value
 
 /** A map of registers. A missing key reads as `null`. */
@@ -88,10 +88,10 @@ export type SetInput =
   | { readonly type: 'contains'; readonly element: string }
   | { readonly type: 'read' }
 
-/** All elements for `read`, whether it is there for `contains`, or `null` for `add`. */
+/** All elements for `read`, whether the element is present for `contains`, or `null` for `add`. */
 export type SetOutput = boolean | null | readonly string[]
 
-/** A set that only grows. Operations that read all of it connect the elements, so the set cannot be split then. */
+/** A grow-only set. A history that reads the whole set cannot be partitioned by element. */
 export const growOnlySet: Model<ReadonlySet<string>, SetInput, SetOutput> = {
   name: 'set',
   init: new Set(),
@@ -145,13 +145,13 @@ function cellInput(input: KvInput): RegisterInput {
   }
 }
 
-/** A read that returns an element twice fits no state. */
+/** Whether the read returned exactly the set's elements, without duplicates. */
 function holdsExactly(state: ReadonlySet<string>, output: SetOutput): boolean {
   if (!Array.isArray(output) || output.length !== state.size) return false
   return isSubset(state, output)
 }
 
-/** If both have the same size, a subset is also equal. */
+/** Whether `output` contains every element of `state`. With equal sizes, that implies equality. */
 function isSubset(state: ReadonlySet<string>, output: readonly string[]): boolean {
   const elements = new Set(output)
   return [...state].every((element) => elements.has(element))

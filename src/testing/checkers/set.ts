@@ -75,7 +75,7 @@ function unexpectedElements(read: Read, additions: ReadonlyMap<string, AnyOperat
 
 /** Elements that later reads should have returned, each reported once. */
 function missing(reads: readonly Read[], additions: ReadonlyMap<string, AnyOperation>): SetAnomaly[] {
-  // The earliest end of an operation that proves the presence of each element.
+  // For each element, the earliest-ending operation that proves its presence.
   const proofs = new Map<string, AnyOperation>()
   for (const [element, addition] of additions) if (isOk(addition)) proofs.set(element, addition)
   for (const read of reads) {

@@ -11,10 +11,13 @@ import { IncomingMessage, OutgoingMessage, OutgoingStream, TurnSender } from './
 /** The most bytes of error responses that a peer may leave unread. */
 const UNREAD_BYTES_MAX = 1024 * 1024
 
-/** Callers of all versions ignore a frame for a call that does not exist, but count its bytes as a sign of life. */
+/**
+ * A keepalive frame, addressed to a nonexistent call. Callers of all versions ignore it, but count its bytes as
+ * activity.
+ */
 const PROGRESS = RpcFrame.encode({ call: 0, responsePart: new Uint8Array() })
 
-/** The resources that calls use here. */
+/** The server resources that in-flight calls use. */
 export interface CallLoad {
   readonly calls: number
   readonly requestBytes: number
@@ -34,7 +37,7 @@ export function addLoads(a: CallLoad, b: CallLoad): CallLoad {
 export interface IncomingCall extends CallHead {
   readonly method: string
   readonly sizeBytes: number
-  /** Who makes the call. For the stream's owner to set. */
+  /** The caller's identity, set by the stream's owner. */
   caller?: object | undefined
 }
 
@@ -53,7 +56,7 @@ export interface AnswererInit {
   readonly admit: (call: IncomingCall) => CallHandler | DebrosError
   /** Reports how the load changes when a call begins, is answered or ends. */
   readonly onLoad: (change: CallLoad) => void
-  /** Whether a response of this size may wait to be sent. */
+  /** Whether there is room to queue a response of this size. */
   readonly hasRoom: (responseBytes: number) => boolean
   readonly onClosed: (error: Error | undefined) => void
   /** How long the reader of a stream may pause. @default forever */
@@ -64,10 +67,13 @@ export interface AnswererInit {
 
 /** A second server for calls on the same stream. It sends its frames with `Answerer.send`. */
 export interface OtherAnswerer {
-  /** Whether the other thread serves this call. It also gets all frames of calls that are unknown here. */
+  /**
+   * Whether the other thread serves this call. That thread also receives all frames for calls that this thread does not
+   * know.
+   */
   answers(call: number, request: RpcRequest): boolean
   receive(frame: Uint8Array): void
-  /** Called when everything has been passed to the connection. */
+  /** Called when the send queue has drained. */
   onDrained(): void
 }
 
@@ -78,7 +84,7 @@ interface Call {
   readonly request: IncomingMessage
   readonly requestBytes: number
   readonly abort: AbortController
-  /** The handler is running. The call counts until it has finished, even if it was cancelled. */
+  /** Whether the handler is running. Until it finishes, the call counts towards the load, even if it was cancelled. */
   running: boolean
   response: OutgoingMessage | undefined
   responseBytes: number
@@ -91,7 +97,7 @@ export class Answerer {
   readonly #calls = new TransitMap<number, Call>()
   readonly #stream: FrameStream
   readonly #sender: TurnSender
-  /** When bytes were last sent or received, and the total at that time. */
+  /** The time of the last activity, and the total bytes sent and received at that time. */
   #activity = { ms: performance.now(), bytes: 0 }
   #reportedBytes = 0
 
@@ -135,9 +141,9 @@ export class Answerer {
   }
 
   /**
-   * Call this regularly. Sends a keepalive while a long request is arriving, because buffers hide the progress from the
-   * caller, and its pings queue behind the request. Complete requests trigger none, or a node that has stopped handling
-   * them would seem alive.
+   * Sends a keepalive while a large request is arriving. Call this regularly. The caller cannot otherwise see progress,
+   * because buffers hide it and pings queue behind the request. No keepalive is sent for complete requests, or a node
+   * that has stopped handling them would seem alive.
    */
   reportProgress(): void {
     const { bytesReceived, queuedBytes, isWithinFrame } = this.#stream
@@ -146,7 +152,7 @@ export class Answerer {
     this.#reportedBytes = bytesReceived
   }
 
-  /** Sends a frame of the other answerer. Returns false if the sender should wait for `onDrained`. */
+  /** Sends a frame on behalf of the `OtherAnswerer` thread. Returns false to signal backpressure, until `onDrained`. */
   send(frame: Uint8Array): boolean {
     this.#stream.send(frame)
     return this.#stream.queuedBytes < RPC_PART_BYTES
@@ -160,7 +166,7 @@ export class Answerer {
     this.#stream.abort(new Error(why))
   }
 
-  /** Whether such a call is in progress. */
+  /** Whether any in-flight call matches the predicate. */
   has(concerns: (call: IncomingCall) => boolean): boolean {
     return [...this.#calls.values()].some(({ incoming }) => concerns(incoming))
   }
@@ -197,7 +203,7 @@ export class Answerer {
       const sizeBytes = checkInteger(frame.request.sizeBytes, 'request size')
       this.#begin(id, { method, sizeBytes, namespace, timeoutMs, requestId, caller: undefined }, data)
     } else if (frame.requestPart !== undefined) {
-      // Parts of a rejected call may still be in flight. They are ignored.
+      // Ignore chunks for unknown calls, since chunks of a rejected call may still be in flight.
       if (call !== undefined) this.#take(call, frame.requestPart)
     } else if (frame.cancel !== undefined) {
       if (call !== undefined) this.#end(call, new Error('the caller cancelled'))
@@ -277,7 +283,7 @@ export class Answerer {
     this.#sender.add(call.response)
   }
 
-  /** Also ends the source if the caller gives up. */
+  /** Streams a response. Closes the `chunks` iterator if the caller cancels. */
   async #respondInParts(call: Call, chunks: AsyncIterable<Uint8Array>): Promise<void> {
     const { pauseMsMax = Infinity } = this.#init
     const stream = new OutgoingStream(this.#sender, { call: call.id, signal: call.abort.signal, pauseMsMax })
@@ -287,7 +293,7 @@ export class Answerer {
     this.#end(call, undefined)
   }
 
-  /** Removes a call. With a reason, its caller has left, and the handler is aborted. */
+  /** Removes a call. A `reason` means that the caller is gone, and aborts the handler. */
   #end(call: Call, reason: Error | undefined): void {
     if (!this.#calls.delete(call.id)) return
     if (reason !== undefined) call.abort.abort(reason)

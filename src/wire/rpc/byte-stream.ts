@@ -9,7 +9,10 @@ interface ByteTransport {
   close(): void
 }
 
-/** The transport's owner calls `onData`, `onMuxerDrain` and `onTransportClosed`. */
+/**
+ * Adapts a transport to a libp2p stream. The transport's owner must call `onData`, `onMuxerDrain` and
+ * `onTransportClosed`.
+ */
 export class ByteStream extends AbstractStream {
   readonly #transport: ByteTransport
 
@@ -30,7 +33,7 @@ export class ByteStream extends AbstractStream {
     this.#transport.close()
   }
 
-  // `FrameStream` never stops reading.
+  // These are no-ops, because `FrameStream` never stops reading.
   async sendCloseRead(): Promise<void> {}
   sendPause(): void {}
   sendResume(): void {}

@@ -1,6 +1,6 @@
 /**
- * The calls to one peer. Their stream is opened with the first call, and kept. A response is a message, or a stream of
- * bytes that the caller reads at its own pace.
+ * The RPC client for one peer. It opens a stream on the first call and reuses it. A response is either a message or a
+ * byte stream with backpressure.
  */
 import {
   callTimeout,
@@ -38,21 +38,24 @@ export interface CallInit {
 export interface RpcCallerInit {
   /** Opens a stream for frames. Gives up when the signal aborts. */
   readonly open: (init: FrameStreamInit, signal: AbortSignal) => Promise<FrameStream>
-  /** The first call on every stream. Others follow immediately, without waiting for its response. @default none */
+  /**
+   * The handshake call that starts every stream. Other calls are pipelined behind it, without waiting for its response.
+   * @default none
+   */
   readonly greeting?: () => Pick<CallInit, 'method' | 'request'>
   readonly onGreeted?: (response: Uint8Array) => void
   /** Called when there are no more calls and no stream. */
   readonly onIdle?: () => void
-  /** The stream is open. */
+  /** Called when the stream has opened. */
   readonly onOpened?: () => void
-  /** The stream was lost. */
+  /** Called when the stream has been lost. */
   readonly onLost?: () => void
 }
 
 interface Call {
   readonly id: number
   readonly request: OutgoingMessage
-  /** The connection has the complete request. From now on, it may be handled. */
+  /** Whether the whole request has been written to the connection, so that the peer may have handled it. */
   sent: boolean
   response: IncomingMessage | undefined
   chunks: ReceivedStream | undefined
@@ -75,7 +78,7 @@ export class RpcCaller {
     this.#init = init
   }
 
-  /** Calls that are waiting for a response, or for the end of one. */
+  /** The number of calls in flight, including those with a partly received response. */
   get calls(): number {
     return this.#calls.size
   }
@@ -85,7 +88,7 @@ export class RpcCaller {
     return this.#session?.stream.bytesReceived
   }
 
-  /** Errors: `PEER_UNREACHABLE`, `PEER_CALL_LOST`, `PEER_CALL_TIMEOUT`, and those of the other side. */
+  /** Makes a unary call. Rejects with `PEER_UNREACHABLE`, `PEER_CALL_LOST`, `PEER_CALL_TIMEOUT`, or the peer's error. */
   async call(init: CallInit): Promise<Uint8Array> {
     const response = await this.#start(init)
     if (response instanceof Uint8Array) return response
@@ -94,8 +97,8 @@ export class RpcCaller {
   }
 
   /**
-   * Makes a call that is answered by a stream. Resolves when the stream begins, which also ends the time limit. The
-   * stream can be read once; ending the iteration ends the call.
+   * Makes a call with a streamed response. Resolves when the stream begins, after which the timeout no longer applies.
+   * The stream can be read once, and ending the iteration ends the call.
    */
   async stream(init: CallInit): Promise<AsyncIterable<Uint8Array>> {
     const response = await this.#start(init)
@@ -154,7 +157,7 @@ export class RpcCaller {
     return call
   }
 
-  /** Ends the stream and all calls. Later ones fail. */
+  /** Closes the stream, and fails all pending and future calls. */
   close(why = 'this node stops'): void {
     this.#closed = true
     for (const call of [...this.#calls.values()]) this.#end(call, lost(call, why))
@@ -197,7 +200,7 @@ export class RpcCaller {
     }
   }
 
-  /** If the greeting fails, the other side fails every call with the same error. */
+  /** Sends the handshake call. If it fails, the peer fails every call with the same error. */
   #greet(sender: TurnSender): void {
     const greeting = this.#init.greeting?.()
     if (greeting === undefined) return
@@ -289,10 +292,10 @@ export class RpcCaller {
   }
 }
 
-/** Credit is granted in pieces of this size, so that there are few frames for it. */
+/** Flow-control credit is granted in increments of this size, to keep the number of credit frames low. */
 const GRANT_BYTES = STREAM_WINDOW_BYTES / 2
 
-/** The received data of a stream, for one reader. At most one window of it waits here. */
+/** Buffers a streamed response for a single reader, up to one flow-control window. */
 class ReceivedStream implements AsyncIterable<Uint8Array> {
   readonly cancel: () => void
   readonly #chunks: ChunkQueue
@@ -339,7 +342,7 @@ class ReceivedStream implements AsyncIterable<Uint8Array> {
   }
 }
 
-/** The request was certainly not handled. */
+/** Creates the error for a request that was certainly not handled. */
 export function unreachable(why: string, cause?: unknown): DebrosError {
   return new DebrosError('PEER_UNREACHABLE', `the request was not sent: ${why}`, { retryable: true, cause })
 }
@@ -350,7 +353,8 @@ function lost(call: Call, why: string): DebrosError {
 }
 
 function timedOut(method: string, call: Call, timeoutMs: number, isOpen: boolean): DebrosError {
-  // On an open stream, an unsent request was queued behind other calls. `cause` distinguishes that from a dead peer.
+  // If the stream is open, an unsent request timed out while queued behind other calls. Set `cause` to distinguish that
+  // from a dead peer.
   const cause = isOpen ? callTimeout(timeoutMs, 'not-applied') : undefined
   if (!call.sent) return unreachable(`not within ${timeoutMs} ms`, cause)
   const message = `${method} was not answered within ${timeoutMs} ms`

@@ -22,7 +22,7 @@ export class ChunkQueue implements AsyncIterable<Uint8Array> {
     this.#changed.resolve()
   }
 
-  /** No more chunks follow: the reader gets those pushed so far. */
+  /** Ends the queue. The reader still drains the chunks already pushed. */
   end(): void {
     this.#end ??= { error: undefined }
     this.#changed.resolve()
@@ -36,7 +36,7 @@ export class ChunkQueue implements AsyncIterable<Uint8Array> {
     this.#changed.resolve()
   }
 
-  /** A generator would take several times as long for each chunk. */
+  /** Implemented without an async generator, which would be several times slower per chunk. */
   [Symbol.asyncIterator](): AsyncIterator<Uint8Array> {
     return { next: () => this.#next() }
   }
@@ -63,11 +63,11 @@ export class ChunkQueue implements AsyncIterable<Uint8Array> {
 let waiting = 0
 let timer: NodeJS.Timeout | undefined
 
-/** Waits, and keeps the process alive. The socket below may not do so. */
+/** Awaits the promise while keeping the event loop alive, which the underlying socket may not do. */
 async function awake(promise: Promise<void>): Promise<void> {
   timer ??= setInterval(() => {}, TIMER_MS_MAX)
   waiting += 1
-  // In browsers, timers are numbers.
+  // `ref` is missing in browsers, where timers are numbers.
   if (waiting === 1) timer.ref?.()
   await promise
   waiting -= 1

@@ -12,20 +12,21 @@ import { takeShortcuts } from './libp2p/shortcuts.ts'
 const WRITE_BYTES = 128 * 1024
 
 /**
- * A receiver sees nothing of a write until all of it has arrived, so on a slow link a large one looks like silence.
- * Therefore each second begins with small writes, and flow control keeps a slow link from getting past those.
+ * The first `bytesPerSecond` bytes of each second are sent in writes of at most `bytes`. A receiver sees nothing of a
+ * write until all of it has arrived, so on a slow link a large write would look like silence. Flow control keeps a slow
+ * link below this rate, so it only gets small writes.
  */
 const SMALL_WRITES = { bytes: 16 * 1024, bytesPerSecond: 512 * 1024 }
 
-/** A write of this size need not wait for more data. */
+/** Once this much is queued, it is written without waiting to batch more. */
 const LARGE_BYTES = 16 * 1024
 
-/** Less than this is copied before it is passed on. */
+/** Writes smaller than this are copied into one buffer, instead of being passed as a buffer list. */
 const COPIED_BYTES = 4 * 1024
 
 const CLOSE_TIMEOUT_MS = 1_000
 
-/** Browsers have no `setImmediate`. */
+/** Runs a callback after the event loop has polled for I/O. Falls back to `setTimeout` in browsers. */
 const afterReads: (callback: () => void) => void = globalThis.setImmediate ?? setTimeout
 
 export interface FrameStreamComponents {
@@ -40,22 +41,22 @@ export interface FrameStreamInit {
   readonly onFrame: (frame: Uint8Array) => void
   /** Called once, whichever side has ended the stream. `error` is undefined after an orderly end. */
   readonly onClosed: (error: Error | undefined) => void
-  /** Called whenever libp2p has taken everything and accepts more. */
+  /** Called whenever the send queue has drained and libp2p accepts more. */
   readonly onDrained?: () => void
   /**
-   * Small frames wait until the event loop has read all sockets, so that those sent for many callers leave in
-   * one write. @default false: they leave when the current callback has ended
+   * Delay small frames until the event loop has read all sockets, so that frames for many callers are coalesced into
+   * one write. @default false: flush when the current callback ends
    */
   readonly waitsForTurn?: boolean
 }
 
 /**
- * Length-prefixed frames over a libp2p stream. Frames sent together leave in as few writes as possible. While libp2p
- * accepts no more, they wait here, and the sender has to keep `queuedBytes` within limits.
+ * Length-prefixed frames over a libp2p stream. Frames sent together are coalesced into as few writes as possible. Under
+ * backpressure they queue here without limit, so the sender must keep `queuedBytes` bounded.
  */
 export class FrameStream {
   onFrame: (frame: Uint8Array) => void
-  /** For a frame that the fault hook blocks: drop it, or end the stream if gaps are not allowed. */
+  /** What to do when fault injection blocks a frame: drop the frame, or abort the stream if gaps are not allowed. */
   onBlocked: 'abort' | 'drop' = 'abort'
 
   readonly #stream: Stream
@@ -87,7 +88,8 @@ export class FrameStream {
     this.#stream.addEventListener('drain', this.#scheduleWrite)
     this.#stream.addEventListener('close', this.#onStreamClosed)
     this.#stream.addEventListener('remoteCloseWrite', this.#onRemoteEnd)
-    // Both may have happened before we listened. Data received until then is delivered first.
+    // The stream may have been closed or half-closed before the listeners were added. Handle that in a microtask, so
+    // that data already received is delivered first.
     if (this.#stream.status !== 'open' || this.#stream.remoteWriteStatus === 'closed') {
       queueMicrotask(this.#onRemoteEnd)
     }
@@ -114,7 +116,7 @@ export class FrameStream {
     return this.#closed
   }
 
-  /** Like `onClosed`. Never called for a stream that is already closed. */
+  /** Adds a listener that is called like `onClosed`. It is never called if the stream is already closed. */
   addCloseListener(listener: (error: Error | undefined) => void): void {
     this.#closeListeners.push(listener)
   }
@@ -189,7 +191,7 @@ export class FrameStream {
     else queueMicrotask(this.#write)
   }
 
-  /** Called when libp2p has sent its own queue. */
+  /** Called when libp2p's write buffer has drained. */
   readonly #onIdle = (): void => {
     this.#stream.removeEventListener('idle', this.#onIdle)
     if (!this.#writing && this.#queuedBytes > 0) this.#scheduleWrite()
@@ -198,7 +200,7 @@ export class FrameStream {
   readonly #write = (): void => {
     this.#writeScheduled = false
     if (!this.#closed && this.#queuedBytes > 0) {
-      // libp2p still has earlier bytes. Its 'drain' or 'idle' event continues this.
+      // libp2p's write buffer has not drained yet. Its 'drain' or 'idle' event resumes writing.
       if (this.#stream.writableNeedsDrain || this.#stream.writeBufferLength > 0) {
         this.#stream.addEventListener('idle', this.#onIdle)
         return

@@ -1,4 +1,4 @@
-/** Splits requests, responses and response streams into parts for sending, and reassembles them. */
+/** Splits requests, responses and response streams into chunks for sending, and reassembles them. */
 import { concat } from 'uint8arrays/concat'
 import { DebrosError, Waker } from '../../base/index.ts'
 import { framePrefix } from '../framing.ts'
@@ -7,7 +7,7 @@ import { RPC_PART_BYTES, RPC_PART_BYTES_MAX, STREAM_WINDOW_BYTES } from '../limi
 import { malformed } from '../malformed.ts'
 import type { FrameStream } from './frame-stream.ts'
 
-/** Data that is sent on a stream, part by part. */
+/** Outgoing data that is sent one chunk at a time, interleaved with other messages on the stream. */
 interface Turn {
   readonly finished: boolean
   /** Sends the next part. */
@@ -56,7 +56,7 @@ export interface OutgoingMessageInit {
   readonly onSent: () => void
 }
 
-/** Less than this is copied, because a piece of its own costs more. */
+/** Payloads smaller than this are copied into the frame, which is cheaper than sending a separate buffer. */
 const COPIED_BYTES = 1024
 
 /** Tags of RpcFrame, RpcRequest and RpcResponse for fields that contain bytes or a message. */
@@ -66,7 +66,7 @@ const TAGS = {
   streamPart: (8 << 3) | 2,
 }
 
-/** Encodes a message's first frame as pieces. Large data is the last piece, and is not copied. */
+/** Encodes a message's first frame as a list of buffers. A large payload becomes the last buffer, without being copied. */
 function beginningOf(call: number, head: MessageHead, data: Uint8Array): readonly Uint8Array[] {
   if (data.length < COPIED_BYTES) {
     if ('request' in head) return [RpcFrame.encode({ call, request: { ...head.request, data } })]
@@ -83,12 +83,12 @@ function partOf(call: number, head: MessageHead, data: Uint8Array): readonly Uin
   return [bytesHead(call, ('request' in head ? TAGS.request : TAGS.response).part, data.length), data]
 }
 
-/** The beginning of a frame that ends with a field of this many bytes. */
+/** Encodes a frame up to the content of its last field, which is `bytes` long. */
 function bytesHead(call: number, tag: number, bytes: number): Uint8Array {
   return concat([RpcFrame.encode({ call }), Uint8Array.of(tag), framePrefix(bytes)])
 }
 
-/** Sends the messages of one stream in turns, one part each, as fast as the stream accepts them. */
+/** Sends a stream's messages round-robin, one chunk each, as fast as the stream accepts them. */
 export class TurnSender {
   readonly #stream: FrameStream
   #messages: Turn[] = []
@@ -121,7 +121,10 @@ export class TurnSender {
 /** A message that is being received. Its size was announced and accepted. */
 export class IncomingMessage {
   readonly #sizeBytes: number
-  /** The data so far, if it did not arrive in one part. The parts are copied, because each may be a single byte. */
+  /**
+   * The reassembly buffer for a message that spans several chunks. Chunks are copied rather than retained, because each
+   * may be as small as one byte.
+   */
   #partial: Uint8Array | undefined
   #receivedBytes = 0
 
@@ -156,15 +159,12 @@ interface OutgoingStreamInit {
   readonly pauseMsMax: number
 }
 
-/**
- * A response that is sent as a stream of bytes, as fast as its reader takes them. At most one window is on the way, and
- * one part waits here.
- */
+/** A streamed response with credit-based flow control. At most one window is in flight, and one chunk is queued here. */
 export class OutgoingStream {
   readonly #sender: TurnSender
   readonly #init: OutgoingStreamInit
   #credit = STREAM_WINDOW_BYTES
-  /** Continues `send` or `end`, if it waits. */
+  /** Wakes a blocked `send` or `end`. */
   readonly #waker = new Waker()
 
   constructor(sender: TurnSender, init: OutgoingStreamInit) {
@@ -173,7 +173,7 @@ export class OutgoingStream {
     init.signal.addEventListener('abort', () => this.#waker.wake())
   }
 
-  /** Call this when the reader takes more. Throws `WIRE_MALFORMED` if that would exceed a window. */
+  /** Adds flow-control credit from the reader. Throws `WIRE_MALFORMED` if the total would exceed the window. */
   grant(bytes: number): void {
     this.#credit += bytes
     if (this.#credit > STREAM_WINDOW_BYTES) throw malformed(`credit for ${this.#credit} bytes`)
@@ -214,7 +214,7 @@ export class OutgoingStream {
     }
   }
 
-  /** Waits for its turn among the other responses. */
+  /** Queues a frame among the other responses, and waits until it is sent. */
   async #pass(...frame: readonly Uint8Array[]): Promise<void> {
     this.#init.signal.throwIfAborted()
     let sent = false
@@ -226,7 +226,7 @@ export class OutgoingStream {
         this.#waker.wake()
       },
     }
-    // Usually sends it immediately.
+    // This usually sends the frame synchronously.
     this.#sender.add(turn)
     try {
       while (!sent) await this.#woken()

@@ -1,2 +1,5 @@
-/** The plans and outcomes of batches. The SQL threads need no other messages, and clients do not need these. */
+/**
+ * The wire messages for batch plans and outcomes. They are separate because SQL threads need only these, and clients do
+ * not need them.
+ */
 export * from '../generated/steps.ts'

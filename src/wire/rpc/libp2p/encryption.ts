@@ -1,4 +1,4 @@
-/** Encrypts connections with Noise, without the overhead that costs more than the encryption itself. */
+/** Speeds up Noise connections by removing library overhead that costs more than the encryption itself. */
 
 import type * as NodeCrypto from 'node:crypto'
 import { type ICryptoInterface, noise } from '@chainsafe/libp2p-noise'
@@ -18,17 +18,18 @@ export interface Cipher {
   readonly decrypt: ICryptoInterface['chaCha20Poly1305Decrypt']
 }
 
-/** For shorter data, the WebAssembly that comes with Noise is faster. */
+/** The minimum size for using Node's native cipher. Noise's WebAssembly cipher is faster for shorter data. */
 const NATIVE_FROM_BYTES = 600
 
 const TAG = { authTagLength: 16 }
 
 /**
- * Replaces the cipher of `noise`, except in browsers. If a later version of Noise has a different structure, this has no
- * effect except that it is slower.
+ * Replaces Noise's cipher with Node's native one, except in browsers. Does nothing if Noise's internals change, which
+ * only costs speed.
  *
- * Noise also exports the cipher that it would use, but from a module that imports `node:crypto`. In a bundle for
- * browsers, Noise replaces that module, but esbuild does so only for imports inside of Noise's own package.
+ * The original cipher is taken from the instance, because the module that exports it imports `node:crypto`. Noise
+ * substitutes that module in browser bundles, but esbuild applies the substitution only to imports within Noise's own
+ * package.
  */
 export function withNativeCipher(noise: ConnectionEncrypter): ConnectionEncrypter {
   const node = globalThis.process?.getBuiltinModule?.('node:crypto')
@@ -62,7 +63,8 @@ function nativeCipher(crypto: Cipher, node: typeof NodeCrypto): Cipher {
       if (ad.length > 0) cipher.setAAD(ad, { plaintextLength: plaintext.byteLength })
       const encrypted = cipher.update(plaintext.subarray())
       cipher.final()
-      // A list avoids a copy until the write. Noise has another version of this class, but accepts ours.
+      // A buffer list defers copying until the write. Noise depends on a different version of `Uint8ArrayList`, but
+      // accepts ours.
       return new Uint8ArrayList(encrypted, cipher.getAuthTag()) as unknown as ReturnType<Cipher['encrypt']>
     },
     decrypt(ciphertext, nonce, ad, key, into) {
@@ -92,9 +94,9 @@ interface NoiseStream {
 }
 
 /**
- * The same encrypter, but its streams check the length before they look for a record. Noise's own decoder looks for
- * another record after the last one and learns from an exception that there is none, once for every piece of data that
- * arrives. That takes longer than decrypting a small record.
+ * Patches the encrypter's streams to check the buffered length before decoding a record. Noise's own decoder reads past
+ * the last record and catches the exception, once per incoming chunk, which takes longer than decrypting a small
+ * record.
  *
  * Remove this once `LengthPrefixedDecoder` of `@libp2p/utils` checks the length of its buffer first.
  */
@@ -112,7 +114,10 @@ export function readingCheaply(encrypter: ConnectionEncrypter): ConnectionEncryp
   return encrypter
 }
 
-/** If a later version of Noise has a different structure, this has no effect except that it is slower. */
+/**
+ * Replaces Noise's record decoder with one that checks lengths instead of throwing. Does nothing if Noise's internals
+ * change, which only costs speed.
+ */
 function lookBeforeReading({ decoder }: NoiseStream): void {
   const buffer = decoder?.buffer
   if (decoder?.decode === undefined || !(buffer instanceof Uint8ArrayList)) return
@@ -154,7 +159,7 @@ function skipLists(stream: NoiseStream): void {
       : decrypt(record)
 }
 
-/** The complete records, and the beginning of the next one. */
+/** Splits data into complete Noise records and the incomplete remainder. */
 function recordsIn(data: Uint8Array): { readonly records: Uint8Array[]; readonly rest: Uint8Array } {
   const records: Uint8Array[] = []
   let at = 0

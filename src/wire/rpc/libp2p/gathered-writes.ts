@@ -1,7 +1,7 @@
 /**
- * Reduces the number of writes to a socket. libp2p makes one for every piece it is given: two for each Noise
- * record, a record for each yamux frame, and for each frame received, a frame that grants the sender new
- * credit. Each of them is a system call here, and a packet and a wakeup at the other end.
+ * Coalesces socket writes. libp2p writes every buffer separately: each yamux frame becomes a Noise record, each record
+ * takes two writes, and each received frame triggers a window update frame. Every write costs a system call here, and a
+ * packet and a wakeup at the other end.
  *
  * So all data that a connection gets in one turn of the event loop is encrypted and written together. Small window
  * updates cause no write: they are piggybacked on the next data.
@@ -18,15 +18,15 @@ import { takeShortcuts } from './shortcuts.ts'
 const GATHERED_BYTES_MAX = 64 * 1024
 
 /**
- * Far below a stream's smallest window (256 KiB), so no sender ever waits for credit that is held back here,
- * however long that is.
+ * The maximum flow-control credit to hold back for piggybacking. It is far below a stream's smallest window (256 KiB),
+ * so no sender stalls, however long the credit is held.
  */
 const CREDIT_HELD_MAX = 32 * 1024
 
 const YAMUX_HEADER_BYTES = 12
 const YAMUX_WINDOW_UPDATE = 1
 
-/** The same encrypter, but its connections collect their writes. */
+/** Patches the encrypter so that its connections coalesce their writes. */
 export function gatheringWrites(encrypter: ConnectionEncrypter): ConnectionEncrypter {
   const gathering = (secure: ConnectionEncrypter['secureInbound']): ConnectionEncrypter['secureInbound'] => {
     const original = secure.bind(encrypter)
@@ -44,13 +44,13 @@ export function gatheringWrites(encrypter: ConnectionEncrypter): ConnectionEncry
   return encrypter
 }
 
-/** One write for each call of `send`, instead of one for each piece of its data. */
+/** Makes each `send` a single write, instead of one write per buffer in its list. */
 function joinPieces(connection: MessageStream): void {
   const send = connection.send.bind(connection)
   connection.send = (data) => send(data.subarray())
 }
 
-/** Makes `secured` collect its writes. `transport` is the connection below it. */
+/** Makes `secured` coalesce its writes. `transport` is the underlying connection. */
 export function gatherWrites(secured: MessageStream, transport: Pick<MessageStream, 'status'>): void {
   const writes = new GatheredWrites(secured, transport)
   secured.send = (data) => writes.send(data)
@@ -81,8 +81,8 @@ class GatheredWrites {
   }
 
   /**
-   * Writing to a closed connection throws. Yamux opens streams where nobody would catch that, and the process would
-   * end. Users of the streams learn of the end from the streams themselves.
+   * Sends data, swallowing the error from a closed connection. Yamux opens streams in places where nothing would catch
+   * that error, so it would crash the process. The streams themselves still report the closure to their users.
    */
   #sendIgnoringErrors(data: Uint8Array | Uint8ArrayList): boolean {
     try {
@@ -105,7 +105,7 @@ class GatheredWrites {
     try {
       return this.#send(joinInScratch(gathered))
     } finally {
-      // The stream still refers to the buffer.
+      // If the stream has queued the data, it still references the scratch buffer, so allocate a new one.
       if (this.#secured.writeBufferLength > 0) scratch = new Uint8Array(SCRATCH_BYTES)
     }
   }
@@ -119,7 +119,7 @@ class GatheredWrites {
     })
   }
 
-  /** When the connection ends, the remaining data cannot be delivered. */
+  /** Flushes the buffered data, unless the connection has closed and can no longer deliver it. */
   #flushIfOpen(): void {
     if (this.#gathered.byteLength === 0 || !this.#open) return
     try {
@@ -131,9 +131,9 @@ class GatheredWrites {
 }
 
 /**
- * The buffer in which pieces are joined. They are encrypted into other memory immediately, so it can be reused.
- * Otherwise large messages would soon fill the memory outside of the heap, which takes a major garbage collection to
- * empty.
+ * The size of the scratch buffer for coalescing writes. The buffer can be reused, because its contents are immediately
+ * encrypted into other memory. Without reuse, large messages would pile up off-heap memory that only a major garbage
+ * collection frees.
  */
 const SCRATCH_BYTES = 2 * GATHERED_BYTES_MAX
 let scratch = new Uint8Array(SCRATCH_BYTES)
@@ -148,7 +148,7 @@ function joinInScratch(pieces: Uint8ArrayList): Uint8Array {
   return scratch.subarray(0, at)
 }
 
-/** The credit that a yamux frame grants, if it does nothing else. 0 for all other frames. */
+/** Returns the credit granted by a yamux frame that is purely a window update, or 0 for any other frame. */
 function creditIn(data: Uint8Array | Uint8ArrayList): number {
   if (!(data instanceof Uint8Array) || data.byteLength !== YAMUX_HEADER_BYTES) return 0
   const isUpdate = data[1] === YAMUX_WINDOW_UPDATE && data[2] === 0 && data[3] === 0

@@ -7,5 +7,5 @@ const SILENT: Logger = Object.assign(() => {}, {
   newScope: () => SILENT,
 })
 
-/** For parts of libp2p that are used without the rest. Their errors reach the caller. */
+/** A silent logger for libp2p components that are used standalone. Their errors still reach the caller. */
 export const NO_LOGS: ComponentLogger = { forComponent: () => SILENT }

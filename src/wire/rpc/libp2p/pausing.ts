@@ -9,8 +9,9 @@ import type { Stream } from '@libp2p/interface'
 const PAUSING = new WeakSet<Stream>()
 
 /**
- * Pauses in a microtask, because this may be called while `resume` delivers buffered data. Yamux would then keep
- * granting credit, until the read buffer overflows and the stream is reset.
+ * Pauses the stream in a microtask, because this may be called while `resume` delivers buffered data. A synchronous
+ * pause would go unnoticed then, and yamux would keep granting credit until the read buffer overflows and the stream is
+ * reset.
  */
 export function pauseReading(stream: Stream): void {
   PAUSING.add(stream)

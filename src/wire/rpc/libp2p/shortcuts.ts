@@ -1,8 +1,8 @@
 /**
- * Faster paths through libp2p's streams. Data passes through four of them on each side: socket, Noise, yamux, and the
- * stream itself. Each puts it into a list of buffers, takes it out again, and creates an event for it, which for a
- * small message costs far more than its encryption. If nothing is waiting and there is one listener, this simply calls
- * it. In every other case, such as a paused or full stream, libp2p's own path is used.
+ * Fast paths through libp2p's streams. Data passes through four layers on each side: socket, Noise, yamux, and the
+ * stream itself. Each layer queues the data, dequeues it and dispatches an event, which for a small message costs far
+ * more than encryption. If nothing is queued and there is a single listener, the fast path calls that listener
+ * directly. All other cases, such as a paused or full stream, use libp2p's own path.
  *
  * Remove this once `AbstractMessageStream` of `@libp2p/utils` skips its buffers while they are empty, and yamux's
  * streams grant credit only after a part of the window has been used.
@@ -27,7 +27,7 @@ interface Internals extends Pick<AbstractMessageStream, Public> {
   readonly readBuffer: Uint8ArrayList
   readonly writeBuffer: Uint8ArrayList
   sendingData: boolean
-  /** Only in yamux. */
+  /** The members from here to `sendWindowUpdate` exist only on yamux streams. */
   readonly state?: number
   readonly recvWindow?: number
   readonly recvWindowCapacity?: number
@@ -40,7 +40,7 @@ interface Internals extends Pick<AbstractMessageStream, Public> {
   removeEventListener(type: string, listener: unknown, options?: unknown): void
 }
 
-/** If a later version of libp2p has a different structure, this has no effect except that it is slower. */
+/** Installs the fast paths on a stream. Does nothing if libp2p's internals change, which only costs speed. */
 export function takeShortcuts(stream: MessageStream): void {
   const inside = stream as unknown as Internals
   if (!isKnown(inside)) return
@@ -119,7 +119,7 @@ function sendDirectly(stream: Internals): void {
   }
 }
 
-/** Yamux cuts data into frames with several more lists, even if it fits in one. */
+/** Sends data that fits in one yamux frame directly, avoiding the buffer lists that yamux allocates to split it. */
 function sendData(stream: Internals, data: Data): ReturnType<Internals['sendData']> {
   const { state, streamId: streamID, sendWindowCapacity = 0 } = stream
   const length = data.byteLength
