@@ -1,4 +1,4 @@
-/** The permissions for the paths of a node's HTTP API, so that clients can say what is missing. */
+/** The permission that each path of a node's HTTP API requires, so that clients can tell users which one they lack. */
 const PATH_PERMISSIONS: Readonly<Record<string, string>> = {
   'db/query': 'query',
   'db/execute': 'execute',
@@ -24,7 +24,7 @@ const PATH_PERMISSIONS: Readonly<Record<string, string>> = {
   remove: 'remove',
 }
 
-/** `path` may have a leading slash and a query. Undefined for paths that need none. */
+/** The permission that `path` requires, or undefined if none. `path` may have a leading slash and a query string. */
 export function permissionFor(path: string): string | undefined {
   return PATH_PERMISSIONS[/^\/?(db\/\w+|\w+)/.exec(path)?.[1] ?? '']
 }

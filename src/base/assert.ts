@@ -6,7 +6,7 @@ export class AssertionError extends Error {
   override name = 'AssertionError'
 }
 
-/** Throws {@link AssertionError} unless `condition` holds. On in production, by design. */
+/** Throws {@link AssertionError} unless `condition` holds. Assertions deliberately stay enabled in production. */
 export function assert(condition: unknown, message: string): asserts condition {
   if (!condition) throw new AssertionError(message)
 }

@@ -1,9 +1,9 @@
 export interface BackoffInit {
   readonly delayMs: number
   readonly delayMaxMs: number
-  /** A number in `[0, 1)`. @default Math.random */
+  /** Returns a random number in `[0, 1)`, for the jitter. @default Math.random */
   readonly random?: (() => number) | undefined
-  /** False for delays that are documented, or where no peers compete. @default true */
+  /** Whether to randomize delays. Disable it if the exact delays are documented, or no peers compete. @default true */
   readonly jitter?: boolean
 }
 

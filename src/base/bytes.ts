@@ -2,7 +2,7 @@ export function viewOf(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }
 
-/** The same memory as a plain `Uint8Array`. Stores and decoders return Buffers, whose methods behave differently. */
+/** Returns a plain `Uint8Array` view of the bytes. Stores and decoders return Buffers, whose methods behave differently. */
 export function plainBytes(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }

@@ -40,18 +40,18 @@ export function withinLimits<T>(
 }
 
 /**
- * Waits for work that makes no changes on the caller's behalf. The work continues after a timeout or abort, because
- * others may share it.
+ * Waits for `work` until the caller's timeout or abort. The work itself is not cancelled, because other callers may
+ * share it, so it must make no changes on this caller's behalf.
  */
 export function waitWithin<T>(limits: CallLimits, work: Promise<T>): Promise<T> {
-  work.catch(() => {}) // nobody waits if the signal is already aborted
+  work.catch(() => {}) // avoids an unhandled rejection if the signal is already aborted
   return withinLimits<void>(limits, 'not-applied', (done) => {
     const settled = (): void => done(undefined)
     work.then(settled, settled)
   }).then(() => work)
 }
 
-/** Returns a function that gives the limits with the remaining timeout. */
+/** Starts the timeout. The returned function gives the same limits, with `timeoutMs` reduced to the time remaining. */
 export function countdown({ timeoutMs, signal }: CallLimits): () => CallLimits {
   const deadlineMs = performance.now() + timeoutMs
   return () => ({ timeoutMs: Math.max(1, Math.ceil(deadlineMs - performance.now())), signal })

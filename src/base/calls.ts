@@ -6,7 +6,7 @@ import { DebrosError, errorMessage, type Outcome } from './errors.ts'
 import type { SqlErrorDetails } from './sql-errors.ts'
 import { TransitMap } from './transit-collections.ts'
 
-/** `signal` is undefined if the caller has none. */
+/** A method that another thread can call. `signal` is undefined if the caller passed none. */
 type Method = (args: never, signal: AbortSignal | undefined) => unknown
 
 /** An object that another thread can call. Its `close` is called when that thread releases it, or ends. */
@@ -18,14 +18,20 @@ type Opened<Of> = ResultOf<Of> extends Callable<ResultOf<Of>> ? Remote<ResultOf<
 
 /** A handle to an object in another thread. Errors keep their code, but not their class. */
 export interface Remote<Type extends Callable<Type>> {
-  /** `transfer`: memory in `args` that is moved to the other thread instead of being cloned. */
+  /**
+   * Calls a method of the remote object. `transfer` is a buffer in `args` to move to the other thread instead of
+   * cloning it.
+   */
   call<Name extends keyof Type & string>(
     method: Name,
     args: ArgsOf<Type[Name]>,
     signal?: AbortSignal,
     transfer?: ArrayBuffer,
   ): Promise<ResultOf<Type[Name]>>
-  /** Like `call`, but the result stays in the other thread until it is closed. The signal applies until then. */
+  /**
+   * Like `call`, but returns a handle to the result, which stays in the other thread. `signal` remains in effect until
+   * the handle is closed.
+   */
   open<Name extends keyof Type & string>(
     method: Name,
     args: ArgsOf<Type[Name]>,
@@ -37,10 +43,13 @@ export interface Remote<Type extends Callable<Type>> {
 }
 
 export interface CallRequest {
-  /** `open`: the server keeps the result as an object with this id. `tell`: there is no response. */
+  /**
+   * For `open`, the server keeps the result as a remote object under the request's `id`. For `tell`, it sends no
+   * response.
+   */
   readonly kind: 'call' | 'open' | 'tell'
   readonly id: number
-  /** The id of the object. 0 is the server's root. */
+  /** The id of the target object. 0 is the server's root object. */
   readonly on: number
   readonly method: string
   readonly args: unknown
@@ -49,7 +58,7 @@ export interface CallRequest {
 
 export type CallMessage =
   | CallRequest
-  /** Aborts the signal of a call, or the one with which an object was opened. */
+  /** Aborts the signal that was passed to the `call` or `open` with this id. */
   | { readonly kind: 'abort'; readonly id: number; readonly reason: CallError }
   | { readonly kind: 'close'; readonly id: number }
 
@@ -80,7 +89,7 @@ export function fromCallError({ message, code, ...options }: CallError): Error {
 
 type Post = (message: CallMessage, ...transfer: ArrayBuffer[]) => void
 
-/** The caller's end. Pass the responses of the {@link CallServer} to `receive`. */
+/** The calling side of cross-thread calls. Pass the responses of the {@link CallServer} to `receive`. */
 export class CallClient {
   readonly #post: Post
   readonly #pending = new TransitMap<number, Omit<PromiseWithResolvers<unknown>, 'promise'>>()
@@ -91,12 +100,12 @@ export class CallClient {
     this.#post = post
   }
 
-  /** The object with which the server was created. */
+  /** Returns a handle to the root object that the {@link CallServer} was created with. */
   root<Type extends Callable<Type>>(): Remote<Type> {
     return this.#remote(0, () => {})
   }
 
-  /** Promises settle in the order of their responses. */
+  /** Settles the pending call that a response belongs to. Calls settle in the order in which their responses arrive. */
   receive({ id, result, error }: CallAnswer): void {
     const pending = this.#pending.get(id)
     this.#pending.delete(id)
@@ -164,11 +173,11 @@ export class CallServer {
   readonly #post: (response: CallAnswer) => void
   readonly #unexpected: ((message: string) => DebrosError) | undefined
   readonly #objects = new Map<number, Served>()
-  /** For calls in progress, and for open objects. */
+  /** The abort controllers of in-flight calls and open objects, by id. */
   readonly #controllers = new TransitMap<number, AbortController>()
   #isClosed = false
 
-  /** `root`: see {@link Callable}. `unexpected` gives a code to errors that have none. */
+  /** `root` is the {@link Callable} object to serve. `unexpected` converts errors that have no code to a `DebrosError`. */
   constructor(
     root: object,
     post: (response: CallAnswer) => void,
@@ -186,8 +195,8 @@ export class CallServer {
   }
 
   /**
-   * The response of a synchronous method is posted before this returns. Otherwise, the returned promise resolves once it
-   * has been posted.
+   * Runs a request and posts its response. For a synchronous method, the response is posted before this returns.
+   * Otherwise, returns a promise that resolves once the response is posted.
    */
   serve(request: CallRequest): Promise<void> | undefined {
     const { id, on, method, args, hasSignal } = request

@@ -10,7 +10,7 @@ export class ChunkReader {
     this.#truncated = truncated
   }
 
-  /** Returns a copy, which has its own buffer. */
+  /** Reads the next `length` bytes into a new buffer. */
   async take(length: number): Promise<Uint8Array<ArrayBuffer>> {
     const bytes = new Uint8Array(length)
     for (let filled = 0; filled < length; ) {

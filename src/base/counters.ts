@@ -1,5 +1,5 @@
 /**
- * Counts events since the process started, by name, for `/debug/vars`. Counters have rqlite's groups, so that
+ * Counts events since the process started, by name, for `/debug/vars`. Counters are grouped as in rqlite, so that
  * clients find `store.num_snapshots` where they expect it.
  */
 export class Counters {

@@ -1,6 +1,6 @@
 /**
- * Decodes text that people or programs have saved or sent. The default is UTF-8. A byte-order mark is removed, and may
- * indicate UTF-16, which editors and shells of Windows use.
+ * Decodes text from files and requests, as UTF-8 by default. A byte-order mark is stripped, and may select UTF-16,
+ * which Windows editors and shells write.
  */
 
 const UTF8 = new TextDecoder('utf-8', { fatal: true })
@@ -8,8 +8,9 @@ const UTF8 = new TextDecoder('utf-8', { fatal: true })
 const BLOCK_BYTES = 64 * 1024
 
 /**
- * `charset`: as in a Content-Type. All text read here begins with an ASCII character, so UTF-16 can also be recognised
- * by its zero bytes. Throws an error with the position of the first invalid byte. Nothing is replaced or guessed.
+ * Decodes strictly: invalid bytes are never replaced or guessed at, and the error gives the position of the first one.
+ * `charset` is a Content-Type charset. All expected input starts with an ASCII character, so UTF-16 can also be
+ * recognised by its zero bytes.
  */
 export function decodeText(bytes: Uint8Array, charset?: string): string {
   const utf16 = utf16Of(bytes, charset)
@@ -25,7 +26,10 @@ export function decodeText(bytes: Uint8Array, charset?: string): string {
   }
 }
 
-/** For keys, passwords and PEM files, in UTF-8 or UTF-16. Never throws: a PEM file's comments may have any encoding. */
+/**
+ * Decodes a key, password or PEM file as UTF-8 or UTF-16. Never throws, because a PEM file's comments may have any
+ * encoding.
+ */
 export function decodeKeyFile(bytes: Uint8Array): string {
   return new TextDecoder(utf16Of(bytes)).decode(bytes)
 }
@@ -42,7 +46,7 @@ function decodeAs(charset: string, bytes: Uint8Array): string {
   try {
     return new TextDecoder(charset, { fatal: true }).decode(bytes)
   } catch (error) {
-    // A RangeError is about the charset, and any other error about the bytes.
+    // A RangeError means an unknown charset. Any other error means invalid bytes.
     if (error instanceof RangeError) throw new Error(`its charset ${charset} is not known; use UTF-8`)
     throw new Error(`it is not ${charset.toUpperCase()}`)
   }
@@ -57,11 +61,12 @@ function firstBad(bytes: Uint8Array): number {
       decoder.decode(bytes.subarray(start, start + BLOCK_BYTES), { stream: true })
     }
   } catch {
-    // It is in this block, or the last character of the previous one is incomplete.
+    // The invalid byte is in the block at `start`, or the previous block ends with an incomplete character.
   }
   let at = Math.max(0, Math.min(start, bytes.length) - 1)
   while (at > 0 && isContinuation(bytes[at])) at--
-  // Re-encoding changes nothing up to the first invalid sequence, which becomes a replacement character.
+  // Decode and re-encode, then find the first difference: valid bytes round-trip, but an invalid sequence becomes a
+  // replacement character.
   const window = bytes.subarray(at, at + 2 * BLOCK_BYTES)
   const repaired = new TextEncoder().encode(new TextDecoder('utf-8', { ignoreBOM: true }).decode(window))
   let offset = repaired.findIndex((byte, i) => byte !== window[i])

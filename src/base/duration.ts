@@ -17,7 +17,7 @@ const UNIT_MS: Readonly<Record<string, number>> = {
 const DURATION = /^[-+]?(?:0|(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|µs|μs|ms|s|m|h))+)$/
 const PART = /(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|μs|ms|s|m|h)/g
 
-/** Go stores a duration as 64 bits of nanoseconds, and also rejects longer ones. */
+/** The longest duration accepted. It matches Go, which stores durations as 64-bit nanoseconds. */
 const DURATION_MAX_MS = 9_223_372_036_854
 
 /** Milliseconds, or undefined if `text` is not a duration. */
@@ -30,7 +30,7 @@ export function parseDuration(text: string): number | undefined {
   return text.startsWith('-') ? -ms : ms
 }
 
-/** The shortest usual form: `100ms`, `1.5s`, `1m0s`, `24h0m0s`; `0s` for 0. */
+/** Formats a duration as Go does: `100ms`, `1.5s`, `1m0s`, `24h0m0s`; `0s` for 0. */
 export function formatDuration(ms: number): string {
   if (ms === 0) return '0s'
   const sign = ms < 0 ? '-' : ''

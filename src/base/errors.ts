@@ -3,7 +3,7 @@ import type { SqlErrorDetails, SqlFailure } from './sql-errors.ts'
 
 export type SqlCode = 'denied' | 'rule-broken' | 'unique' | 'not-null' | 'check' | 'foreign-key' | 'other'
 
-/** By SQLite's extended code. */
+/** Maps SQLite's extended result codes to the kind of constraint that was violated. */
 const CONSTRAINTS: Readonly<Record<number, SqlCode>> = {
   275: 'check',
   787: 'foreign-key',
@@ -13,7 +13,7 @@ const CONSTRAINTS: Readonly<Record<number, SqlCode>> = {
   2579: 'unique', // a rowid
 }
 
-/** The primary codes with which a statement can fail. */
+/** The names of SQLite's primary result codes that a statement can fail with. */
 const SQLITE_CODES: Readonly<Record<number, string>> = {
   1: 'SQLITE_ERROR',
   4: 'SQLITE_ABORT',
@@ -32,9 +32,10 @@ const STATEMENT_ERRORS = new Set(['SQL_FAILED', 'SQL_ERROR', 'SQL_REFUSED'])
 
 export type SqlCodes = Pick<DebrosError, 'sqlCode' | 'sqliteCode' | 'sqliteExtendedCode'>
 
-/** The fields that describe a failed statement. Undefined for other errors. */
+/** Derives the SQL code fields of an error. Returns undefined if the error is not a statement failure. */
 export function sqlCodesFor(code: string, message: string, details?: SqlErrorDetails): SqlCodes | undefined {
-  // Conflicts and limits can have details, too. They get no SQL codes, which applications would blame on the statement.
+  // Conflict and limit errors can carry `details` too. They get no SQL codes, or applications would take the statement
+  // to be at fault.
   if (!STATEMENT_ERRORS.has(code) && !(details && code === 'FEED_QUERY_FAILED')) return undefined
   const { extendedCode = 0, reason } = details ?? legacyDetails(message)
   const constraint = CONSTRAINTS[extendedCode]
@@ -42,7 +43,7 @@ export function sqlCodesFor(code: string, message: string, details?: SqlErrorDet
   return {
     sqlCode: reason === 'denied' || reason === 'rule-broken' ? reason : (constraint ?? 'other'),
     ...(sqliteCode && { sqliteCode }),
-    // Not guessed from a message, because codes share messages.
+    // The extended code is never guessed from the message, because several codes share the same message.
     ...(details?.extendedCode && { sqliteExtendedCode: extendedCode }),
   }
 }
@@ -62,7 +63,7 @@ export interface DebrosErrorOptions {
   /** @default 'not-applied' */
   readonly outcome?: Outcome
   readonly cause?: unknown
-  /** Details of a failed statement. Without them, its codes are guessed from the message, as for nodes up to 0.2.0. */
+  /** Details of a failed statement. If absent, as from nodes up to 0.2.0, the SQL codes are guessed from the message. */
   readonly details?: SqlErrorDetails | undefined
 }
 
@@ -75,7 +76,7 @@ export class DebrosError extends Error {
   readonly code: string
   readonly retryable: boolean
   readonly outcome: Outcome
-  /** Why a SQL statement failed. Other errors have none. */
+  /** Why a SQL statement failed. Only set for statement failures. */
   declare readonly sqlCode?: SqlCode
   /** SQLite's primary result code, such as `SQLITE_CONSTRAINT`, if SQLite rejected the statement. */
   declare readonly sqliteCode?: string
@@ -109,7 +110,7 @@ export function toError(thrown: unknown): Error {
   return thrown instanceof Error ? thrown : new Error(String(thrown))
 }
 
-/** Whether the error has this `code`, which the system or a library has given it: `ENOENT`, `EADDRINUSE`. */
+/** Whether a system or library error has the given `code`, such as `ENOENT` or `EADDRINUSE`. */
 export function hasErrorCode(error: unknown, code: string): boolean {
   return error instanceof Error && 'code' in error && error.code === code
 }

@@ -1,9 +1,9 @@
 /**
- * Events in the order in which they happened. They can be read once: in batches with `read`, or one by one by iterating
- * over them, which closes the stream at the end.
+ * An ordered stream of events that can be consumed once: in batches with `read`, or one by one by iterating. The stream
+ * closes when the iteration ends.
  */
 export interface Events<Event> extends AsyncIterable<Event>, AsyncDisposable {
-  /** Returns all events that have arrived, at least one. Returns none when the stream has been closed. */
+  /** Waits for at least one event, and returns all that have arrived. Returns an empty array once the stream is closed. */
   read(): Promise<readonly Event[]>
   /**
    * Like `read`, but preserves batch boundaries. Readers may share the same arrays, so a batch can be encoded once for
@@ -39,7 +39,7 @@ export abstract class EventStream<Event> implements Events<Event> {
     return false
   }
 
-  /** The same as iterating, in a fraction of the time. The next event waits until `receive` resolves. */
+  /** Calls `receive` for each event, and awaits it before the next. Much faster than iterating with `for await`. */
   async forEach(receive: (event: Event) => void | Promise<void>): Promise<void> {
     try {
       for (let events = await this.read(); events.length > 0; events = await this.read()) {

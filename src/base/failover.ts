@@ -1,7 +1,7 @@
 /**
- * The failover policy of all HTTP clients. They pass in their transport, and word their own errors. Two rules hold:
+ * The failover policy of all HTTP clients. Each client supplies its own transport and error messages. Two rules hold:
  *
- * - A write that may have been applied is only sent again if it has a request ID, by which nodes deduplicate it.
+ * - A write that may have been applied is only retried if it has a request ID, by which nodes deduplicate it.
  * - Such a write stays in doubt: a later attempt that fails says nothing about the earlier one.
  */
 
@@ -39,13 +39,13 @@ export interface FailoverRequest<Node, Result> {
   /** A keyed write carries the same request ID in every attempt. */
   readonly kind: 'read' | 'keyed-write' | 'unkeyed-write'
   /**
-   * The transport. Errors other than {@link AttemptFailure} end the request as they are. `isInDoubt`: an earlier attempt
-   * may have applied the write.
+   * Sends the request to one node. `isInDoubt` is true if an earlier attempt may have applied the write. Errors other
+   * than {@link AttemptFailure} are rethrown without a retry.
    */
   readonly attempt: (node: Node, isInDoubt: boolean) => Promise<Result>
-  /** Makes the error for the caller. `all` ends with `last`. */
+  /** Creates the error to throw when retrying stops. `all` lists every failed attempt, ending with `last`. */
   readonly giveUp: (last: AttemptFailure, isInDoubt: boolean, all: readonly FailedAttempt<Node>[]) => unknown
-  /** How often each node is tried, and the pause between two rounds. @default once */
+  /** How many rounds to make through the nodes, and the pause between rounds. @default one round */
   readonly rounds?: { readonly count: number; readonly pauseMs: number }
 }
 
@@ -60,16 +60,16 @@ export class Failover<Node> {
     this.#nodes = nodes
   }
 
-  /** The node at which requests start. */
+  /** The node that requests try first. */
   get current(): Node {
-    return this.#nodes[this.#at] as Node // there is at least one
+    return this.#nodes[this.#at] as Node // the list is never empty
   }
 
   get nodes(): readonly Node[] {
     return this.#nodes
   }
 
-  /** The first of them becomes the current node. */
+  /** Replaces the node list, and makes its first node the current one. */
   set nodes(nodes: readonly Node[]) {
     this.#nodes = nodes
     this.#at = 0
@@ -80,7 +80,8 @@ export class Failover<Node> {
     const all: FailedAttempt<Node>[] = []
     let isInDoubt = false
     for (let round = 1; ; round++) {
-      // Each request keeps its own position, so that concurrent ones do not make it skip a node.
+      // Each request tracks its own position in the node list, so that a concurrent failover cannot make it skip a
+      // node.
       const nodes = this.#nodes
       for (let at = this.#at, left = nodes.length - 1; left >= 0; left--) {
         const node = nodes[at % nodes.length] as Node
@@ -110,7 +111,7 @@ export class Failover<Node> {
   }
 }
 
-/** 128 random bits, hexadecimal. `crypto.randomUUID` only exists on secure pages. */
+/** Returns 128 random bits as hex. Avoids `crypto.randomUUID`, which browsers provide only in secure contexts. */
 export function randomRequestId(): string {
   const bytes = crypto.getRandomValues(new Uint8Array(16))
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('')

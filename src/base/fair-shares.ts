@@ -1,6 +1,7 @@
 /**
- * Divides a resource among shares, and within each share among its callers. {@link FairSlots} counts things that are
- * held for long; {@link FairScheduler} orders work by the time that it was measured to take.
+ * Divides a resource fairly at two levels: among shares (groups of callers, typically one per tenant), then among each
+ * share's callers. {@link FairSlots} limits long-held resources by count; {@link FairScheduler} orders work by measured
+ * time used.
  */
 import { type CallLimits, withinLimits } from './call-limits.ts'
 
@@ -12,17 +13,20 @@ export interface Sharer {
 /** Identifies the fair share that a request's threads, streams and connections count against. */
 export interface Holder {
   readonly share: string
-  /** Undefined for trusted callers, who may use all of their share. */
+  /** The caller within the fair share. Undefined for trusted callers, who may use the whole share. */
   readonly caller?: string | undefined
-  /** Whether another share has just made a request. */
+  /** Whether a caller from another fair share has just made a request. */
   readonly isContended?: () => boolean
   readonly count?: (counter: 'readTimeMs' | 'rejections', amount: number) => void
 }
 
 /**
- * A slot cannot be taken back, so some must stay free for latecomers. A share gets another only while it holds fewer than
- * are free, and a caller only while it holds fewer than its share could still get (dynamic thresholds, as in the shared
- * buffers of switches). So a share holds at most half of the slots, and a caller a quarter.
+ * Divides a fixed number of slots among shares (groups of callers). Slots cannot be preempted, so some must stay free
+ * for latecomers.
+ *
+ * A share gets another slot only while it holds fewer slots than are free. A caller gets one only while it holds fewer
+ * than its share could still acquire. So a share holds at most half of the slots, and a caller a quarter. Network
+ * switches use the same dynamic thresholds for shared buffers.
  */
 export class FairSlots {
   #free: number
@@ -33,8 +37,9 @@ export class FairSlots {
   }
 
   /**
-   * Returns an idempotent release function, or undefined if `who` has used up its share. Without `who`, any free slot
-   * is taken. Admission ignores `count`, so that large requests do not starve.
+   * Acquires `count` slots. Returns an idempotent release function, or undefined if `who` has used up its fair share.
+   * Without `who`, any free slot may be taken. The admission check ignores `count`, so that large requests do not
+   * starve.
    */
   take(who?: Holder, count = 1): (() => void) | undefined {
     const share = who && this.#shares.get(who.share)
@@ -61,7 +66,10 @@ export class FairSlots {
   }
 }
 
-/** One share may hold up to `max` slots, and an untrusted caller half as many. Another `max` remain for other shares. */
+/**
+ * A concurrency limit with twice `max` slots. One fair share may hold up to `max`, which leaves the rest for other
+ * shares. An untrusted caller may hold half of `max`.
+ */
 export class SharedLimit {
   readonly #slots: FairSlots
   readonly #busy: () => Error
@@ -72,8 +80,8 @@ export class SharedLimit {
   }
 
   /**
-   * Returns an idempotent release function, or throws `busy`. Without `holder`, the slot counts against the node's own
-   * share.
+   * Acquires a slot and returns an idempotent release function, or throws the `busy` error. Without `holder`, the slot
+   * counts against the node's own fair share.
    */
   take(holder: Holder = { share: '' }): () => void {
     const release = this.#slots.take(holder)
@@ -84,35 +92,41 @@ export class SharedLimit {
 }
 
 interface FairSchedulerInit {
-  /** The total weight that may run concurrently: of all shares, and of one. A heavier turn runs alone. */
+  /**
+   * The maximum total weight of concurrent work; `shareCapacity` is the same limit per fair share. Work that is heavier
+   * than the limit runs alone.
+   */
   readonly capacity: number
   readonly shareCapacity: number
-  /** The capacity of one caller. @default that of its share */
+  /** The maximum total weight of one caller's concurrent work. @default `shareCapacity` */
   readonly callerCapacity?: number
-  /** The fraction of the time that a share may use while others are active; a caller gets half. @default no pauses */
+  /**
+   * The fraction of time that a fair share may use while other shares are active. A single caller gets half that
+   * fraction. @default no throttling
+   */
   readonly dutyCycle?: number
-  /** Places in the queue, divided by {@link FairSlots}. */
+  /** The capacity of the wait queue, which {@link FairSlots} divides among callers. */
   readonly waitingMax: number
   /** Creates the error for a caller that finds the queue full. */
   readonly busy: () => Error
 }
 
-/** Ends a turn, and charges the time that it used. Call it exactly once. */
+/** Reports that scheduled work has finished, and charges its caller for the time used. Call it exactly once. */
 type EndTurn = (usedMs: number) => void
 
-/** Usage decays with this time constant, so it is about the time used in the last second. */
+/** The time constant of the exponential decay of usage. Recorded usage is thus roughly the time used in the last second. */
 const WINDOW_MS = 1_000
-/** How soon paused callers are considered again. */
+/** How often to check whether throttled callers may run again. */
 const RECHECK_MS = 10
 /**
- * Weights are multiples of this, so that their sums are exact. A rounding error would count as running work forever,
- * and block heavy turns.
+ * Weights are rounded up to multiples of this, so that their floating-point sums are exact. A leftover rounding error
+ * would count as running work forever, and block heavy work that must run alone.
  */
 const WEIGHT_UNIT = 2 ** -10
 
 /** The recent usage of a share or a caller. */
 class Account<Member> {
-  /** Callers of a share; waiting turns of a caller, in order. */
+  /** For a fair share, its waiting callers. For a caller, its queued requests in FIFO order. */
   readonly waiting = new Set<Member>()
   running = 0
   activeMs = 0
@@ -152,19 +166,22 @@ export class FairScheduler {
   #sweptMs = 0
   #timer: ReturnType<typeof setTimeout> | undefined
 
-  /** `now` in milliseconds on a monotonic clock. */
+  /** `now` returns monotonic time in milliseconds. */
   constructor(init: FairSchedulerInit, now: () => number = () => performance.now()) {
     this.#init = init
     this.#now = now
     this.#places = new FairSlots(init.waitingMax)
   }
 
-  /** Notes work that uses the resource without taking turns. It counts as another active share. */
+  /** Records that work outside this scheduler is using the resource. Such work counts as a competing fair share. */
   noteOther(): void {
     this.#hasOthers = true
   }
 
-  /** Resolves when the turn starts. Rejects with `busy`, `CALL_TIMEOUT` or `CALL_ABORTED`; nothing was done then. */
+  /**
+   * Waits for the caller's turn to run. Rejects with the `busy` error, `CALL_TIMEOUT` or `CALL_ABORTED`, in which case
+   * no work was done.
+   */
   async take(who: Sharer, limits: CallLimits, wanted = 1): Promise<EndTurn> {
     const weight = Math.ceil(wanted / WEIGHT_UNIT) * WEIGHT_UNIT
     const release = this.#places.take(who)
@@ -205,7 +222,7 @@ export class FairScheduler {
       })
     } catch (error) {
       leave()
-      // The turn may have started between the rejection and this handler.
+      // The turn may have been granted between the rejection and this handler. If so, release it.
       if (isStarted) end(0)
       else this.#dispatch()
       throw error
@@ -218,7 +235,7 @@ export class FairScheduler {
     for (;;) {
       const share = leastUsed(this.#waiting, now, (waiting) => this.#nextOf(waiting, now) !== undefined)
       const turn = share && this.#nextOf(share, now)
-      // Lighter turns do not overtake one that does not fit, or it could wait forever.
+      // Stop if the next request exceeds the free capacity. Letting lighter requests overtake it could starve it.
       if (turn === undefined || !fits(this.#running, turn.weight, this.#init.capacity)) break
       turn.start()
     }
@@ -229,7 +246,7 @@ export class FairScheduler {
     }, RECHECK_MS)
   }
 
-  /** The turn that the share may start now. */
+  /** The queued request of this fair share that may start now, if any. */
   #nextOf(share: Share, now: number) {
     const { dutyCycle, shareCapacity, callerCapacity = Number.POSITIVE_INFINITY } = this.#init
     const isContended = this.#hasOthers || this.#hadOthers || this.#shares.size > 1

@@ -37,15 +37,18 @@ export const FIRST_LEVEL = 0
 export const NEWEST_LEVEL = 6
 
 /**
- * The revision of the newest feature level. While that is unreleased, increase this with every change to what its
- * entries do.
+ * The revision of the newest feature level. While that level is unreleased, increment this whenever the behaviour of
+ * its entries changes.
  *
- * A replica only reaches a level through the entry that raises it or through a snapshot. Both record the
- * revision, so no build ever applies entries of another one.
+ * A replica reaches a level only through the entry that raises the level, or through a snapshot. Both record the
+ * revision, so a build never applies entries from a different revision.
  */
 export const REVISION = 8
 
-/** By level. Nodes of 0.2.0 only accept level 5 with its last revision, and earlier levels had none. */
+/**
+ * The revision of each feature level. Level 5 stays listed because 0.2.0 nodes accept it only with its final revision.
+ * Earlier levels had no revisions.
+ */
 const REVISIONS: Readonly<Record<number, number>> = { 5: 5, [NEWEST_LEVEL]: REVISION }
 
 /** A feature level as entries, snapshots and members report it. */
@@ -55,8 +58,8 @@ interface RevisedLevel {
 }
 
 /**
- * Later levels take effect when an operator finalizes an upgrade, and immediately in new clusters. Levels up to this one
- * do so automatically, as in the versions that introduced them.
+ * The highest feature level that is activated automatically, as it was in the version that introduced it. Higher levels
+ * take effect when an operator finalizes an upgrade, or immediately in a new cluster.
  */
 export const AUTO_UPGRADE_LEVEL_MAX = 2
 
@@ -72,7 +75,7 @@ export const SPLIT_REQUESTS_LEVEL = 1
 /** The feature level that added transactions, savepoints and temporary objects within a request. */
 export const SESSION_LEVEL = 1
 
-/** The feature level that added snapshots that refer to the page store, from which older versions cannot start. */
+/** The feature level from which snapshots refer to the page store. Older versions cannot start from such a snapshot. */
 export const OWN_SNAPSHOT_LEVEL = 4
 
 /** The feature level that added TTLs and counters. */
@@ -93,7 +96,7 @@ export const RESTRICTED_CALLERS_LEVEL = 4
 /** The feature level that added offline sync. */
 export const OFFLINE_SYNC_LEVEL = 4
 
-/** The feature level from which random values of SQL also come from the id of their request. */
+/** The feature level from which the request id is part of the seed for random values in SQL. */
 export const SALT_LEVEL = 4
 
 /** The feature level from which the off-site archive has timelines. */
@@ -111,16 +114,22 @@ export const ROW_SECURITY_LEVEL = 5
 /** The feature level that added the limits and the deletion of namespaces, and budgets of work for SQL. */
 export const TENANT_LEVEL = 5
 
-/** The feature level from which offline writes are checked against what they did on the device, and against restores. */
+/**
+ * The feature level from which an offline write is checked for having the same effects as on the sync client, and for
+ * an intervening restore.
+ */
 export const WRITE_EFFECTS_LEVEL = 5
 
 /** The feature level that added batches, interactive transactions and ALTER COLUMN. */
 export const BATCH_LEVEL = 5
 
-/** The feature level from which statements fail as in plain SQLite, and their errors are remembered with details. */
+/** The feature level from which statements fail as in plain SQLite, and deduplication records include error details. */
 export const FAILURES_LEVEL = 6
 
-/** The leader limits growth by its free disk space, and the limits of `*` are the defaults of all namespaces. */
+/**
+ * The feature level from which the leader limits data growth by its free disk space, and the limits set for `*` are the
+ * defaults for all namespaces.
+ */
 export const CLUSTER_LIMITS_LEVEL = 6
 
 /** The feature level that added the database of deployments. */
@@ -140,14 +149,14 @@ export function revised(featureLevel: number): RevisedLevel {
   return revision === undefined ? { featureLevel } : { featureLevel, revision }
 }
 
-/** Describes the difference if this build has another revision of the feature level. */
+/** Describes the mismatch if the given revision of a feature level differs from this build's. */
 export function otherRevision({ featureLevel, revision = 0 }: RevisedLevel): string | undefined {
   const own = REVISIONS[featureLevel]
   if (own === undefined || revision === own) return undefined
   return `revision ${revision} of feature level ${featureLevel} instead of revision ${own}`
 }
 
-/** Like {@link checkLevel}, and also throws for data of another revision. */
+/** Like {@link checkLevel}, but also throws if the data's revision differs from this build's. */
 export function checkRevised(found: RevisedLevel): number {
   const other = otherRevision(found)
   if (other === undefined) return checkLevel(found.featureLevel)

@@ -14,13 +14,13 @@ const OCTET = '(?:25[0-5]|2[0-4]\\d|1\\d\\d|[1-9]?\\d)'
 const IP4 = new RegExp(`^${OCTET}(?:\\.${OCTET}){3}$`)
 
 /**
- * RFC 1123 labels, as resolvers accept them, and `_`, which occurs in names of containers. At most 253
- * characters.
+ * Matches a DNS name of at most 253 characters: RFC 1123 labels as resolvers accept them, plus `_`, which occurs in
+ * container names.
  */
 const DNS_NAME =
   /^(?=.{1,253}$)[a-z0-9_](?:[a-z0-9_-]{0,61}[a-z0-9])?(?:\.[a-z0-9_](?:[a-z0-9_-]{0,61}[a-z0-9])?)*\.?$/i
 
-/** The type of a host. Undefined if it is invalid. IPv6 addresses have neither brackets nor a zone here. */
+/** Classifies a host, or returns undefined if it is invalid. An IPv6 address must have neither brackets nor a zone. */
 export function hostKind(host: string): HostKind | undefined {
   if (IP4.test(host)) return 'ip4'
   if (/^[\d.]+$/.test(host)) return undefined // looks like an IPv4 address, but is not a valid one
@@ -55,12 +55,17 @@ export function formatHostPort({ host, port }: HostPort): string {
 }
 
 /**
- * A name can have several addresses, for example one for IPv4 and one for IPv6. Node tries them one after another, and
- * by default gives up each but the last after 250 ms. So if a round trip takes longer, only the last can be reached.
- * Sockets and HTTP agents take these options. `fetch` and `WebSocket` use the default of the process, which the
- * programs of this package set, and a library must leave alone.
+ * Connection options for sockets and HTTP agents. A host name can resolve to several addresses, such as IPv4 and IPv6.
+ * Node tries them in order, and by default abandons each but the last after 250 ms, so with a longer round trip only
+ * the last is reachable.
+ *
+ * `fetch` and `WebSocket` use the process-wide default instead. This package's executables set that default; library
+ * code must not.
  */
 export const CONNECTING = Object.freeze({
-  /** Longer than any usual round trip, and short enough to try a second address within the limits for connecting. */
+  /**
+   * The timeout per address: longer than any usual round trip, but short enough to try a second address before the
+   * connect timeout.
+   */
   autoSelectFamilyAttemptTimeout: 1_000,
 })

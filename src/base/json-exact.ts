@@ -1,7 +1,7 @@
 /**
  * Parses JSON without losing what a double cannot represent: digits beyond 2^53, and the difference between `1` and
- * `1.0`, which bind as INTEGER and REAL. The engine can provide the text of each number, but that takes ten times as
- * long as a plain parse. Scanning the text finds the few bodies that need it.
+ * `1.0`, which bind as INTEGER and REAL. `JSON.parse` can provide each number's source text, but is then ten times
+ * slower, so a quick scan first checks whether the input needs that.
  */
 
 /** A number in its original notation. */
@@ -14,12 +14,13 @@ export class NumberText {
 }
 
 /**
- * Matches wherever a JSON number could be (after `[`, `,`, `:` or a space): sixteen digits and more, which a
- * double may round; a fraction of zeros; an exponent. It may also match inside strings, which does no harm.
+ * Matches JSON numbers whose source text must be preserved: those with sixteen or more digits (a double may round
+ * them), an all-zero fraction, or an exponent. It looks after `[`, `,`, `:` or whitespace, so it may also match inside
+ * strings, which is harmless.
  */
 const NEEDS_TEXT = /[[,:\s]-?(?:\d[\d.]{15}|\d+\.0+(?!\d)|\d[\d.]*[eE])/
 
-// The third argument of a reviver is newer than the library's types (ECMAScript 2026).
+// TypeScript's built-in types lack the reviver's third argument (ECMAScript 2026).
 const parseWithSource = JSON.parse as (
   text: string,
   reviver: (key: string, value: unknown, context: { readonly source: string }) => unknown,
@@ -46,7 +47,7 @@ function parseKeepingNumbers(text: string): unknown {
   )
 }
 
-// Newer than the library's types, too (ECMAScript 2026).
+// TypeScript's built-in types lack `JSON.rawJSON` (ECMAScript 2026).
 const { rawJSON } = JSON as unknown as { rawJSON: (text: string) => object }
 
 /** Makes `JSON.stringify` write this integer with all its digits. */

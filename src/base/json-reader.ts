@@ -1,6 +1,6 @@
 /**
- * Reads JSON token by token, for texts that are too large to parse at once, and to find where a text stops being JSON.
- * Accepts the same as `JSON.parse`, except for absurdly deep nesting.
+ * Reads JSON token by token, to handle input too large to parse in one step, and to locate syntax errors. Accepts the
+ * same input as `JSON.parse`, except for extremely deep nesting.
  */
 import { endOfString } from './json-exact.ts'
 
@@ -10,7 +10,10 @@ const NUMBER = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y
 const LITERAL = /true|false|null/y
 const BLANKS = /[ \t\n\r]*/y
 
-/** Names the position and what was expected, but does not quote the text, which may contain a password. */
+/**
+ * A JSON syntax error. It gives the position and what was expected, but never quotes the input, which may contain a
+ * password.
+ */
 export class JsonFault extends SyntaxError {
   override name = 'JsonFault'
 
@@ -24,7 +27,7 @@ export class JsonFault extends SyntaxError {
   }
 }
 
-/** Counted from 1, as in editors. */
+/** The line and column of `offset`, counted from 1 as in editors. */
 function placeOf(text: string, offset: number): string {
   let line = 1
   let lineStart = 0
@@ -47,7 +50,7 @@ export function findJsonFault(text: string): JsonFault | undefined {
   }
 }
 
-/** `JSON.parse` for texts written by people: its error names line and column, and quotes nothing. */
+/** `JSON.parse` for hand-written input. Errors give the line and column, and never quote the input. */
 export function parseWrittenJson(text: string): unknown {
   try {
     return JSON.parse(text)
@@ -56,28 +59,31 @@ export function parseWrittenJson(text: string): unknown {
   }
 }
 
-/** Every method starts at the next token and ends after what it has read, or throws a {@link JsonFault}. */
+/**
+ * A pull parser for JSON. Each method starts at the next token and advances past what it reads, or throws a {@link
+ * JsonFault}.
+ */
 export class JsonReader {
   readonly #text: string
   readonly #sliceLength: number
   #at = 0
   #sliceEnd: number
 
-  /** `sliceLength`: the number of characters after which other work should run; see `isDue`. */
+  /** `sliceLength` is the number of characters to read before yielding to other work; see `isDue`. */
   constructor(text: string, sliceLength = Number.POSITIVE_INFINITY) {
     this.#text = text
     this.#sliceLength = sliceLength
     this.#sliceEnd = sliceLength
   }
 
-  /** True once for each slice. */
+  /** Whether it is time to yield to other work. Returns true once per `sliceLength` characters read. */
   get isDue(): boolean {
     if (this.#at < this.#sliceEnd) return false
     this.#sliceEnd = this.#at + this.#sliceLength
     return true
   }
 
-  /** The next character that is not a space. The position stays there. "" at the end. */
+  /** Skips whitespace and returns the next character without consuming it, or "" at the end of the input. */
   peek(): string {
     const code = this.#text.charCodeAt(this.#at)
     if (code === 32 || (code >= 9 && code <= 13)) this.#skipBlanks()
@@ -92,7 +98,7 @@ export class JsonReader {
     return false
   }
 
-  /** Moves past the comma to the next member, or leaves the array or object. */
+  /** Consumes a comma and returns true, or consumes the closing bracket and returns false. */
   next(closer: string): boolean {
     const character = this.peek()
     if (character !== ',' && character !== closer) throw this.#fault(`"," or "${closer}"`)
@@ -100,7 +106,7 @@ export class JsonReader {
     return character === ','
   }
 
-  /** The name of a member of an object. */
+  /** Reads the name of an object's field. */
   key(): string {
     if (this.peek() !== '"') throw this.#fault('a name in double quotes')
     const key = this.string()
@@ -134,7 +140,7 @@ export class JsonReader {
     return /[-\d]/.test(this.peek())
   }
 
-  /** Skips a value of any type. Yields after every slice. */
+  /** Skips a value of any type. Yields every `sliceLength` characters, so that other work can run. */
   *skip(): Generator<undefined> {
     const closers: string[] = []
     do {
@@ -156,7 +162,7 @@ export class JsonReader {
           continue
         }
       }
-      // Closes everything that ends here.
+      // Leave every array and object that ends here.
       while (closers.length > 0 && !this.next(closers.at(-1) as string)) closers.pop()
       if (closers.at(-1) === '}') this.key()
     } while (closers.length > 0)
@@ -183,7 +189,7 @@ export class JsonReader {
     return matched
   }
 
-  /** Detects frequent mistakes in place of a value. */
+  /** Describes what was expected instead of an invalid value, with hints for common mistakes. */
   #expectedValue(): string {
     const found = this.#text[this.#at] ?? ''
     if (/['`´‘’‚“”„«»]/.test(found)) return 'a text in straight double quotes (")'

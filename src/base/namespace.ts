@@ -1,17 +1,20 @@
 import { DebrosError } from './errors.ts'
 
-/** No separator can be part of a name, so prefixes and topics built from names never overlap. */
+/**
+ * Valid namespace names. They contain no separator characters, so prefixes and topics built from different names never
+ * overlap.
+ */
 const NAMESPACE_PATTERN = /^[A-Za-z0-9][A-Za-z0-9_-]{0,62}$/
 
 export const DEFAULT_NAMESPACE = 'default'
 
 /**
- * The database with API keys and owners. It is replicated like any other, but its name does not fit the
- * grammar, so no caller can ask for it. Only `src/auth` uses it.
+ * The database with API keys and owners. It is replicated like any other, but its name is not a valid namespace name,
+ * so no caller can request it. Only `src/auth` uses it.
  */
 export const SYSTEM_NAMESPACE = '_system'
 
-/** The database of deployed apps. No caller can name it either. */
+/** The database of deployed apps. Its name is not a valid namespace name, so no caller can request it. */
 export const DEPLOYMENTS_NAMESPACE = '_deployments'
 
 export function isNamespace(name: string): boolean {

@@ -1,7 +1,7 @@
 /**
- * Runs long background work for a fraction of the time. Reading a whole database competes with every write for the CPU
- * and the disk. The pauses depend on how long the work took, not on a fixed rate: that way it slows down when others
- * are busy, and is not needlessly slow on an idle machine.
+ * Throttles long background work, such as reading a whole database, which competes with writes for the CPU and the
+ * disk. Pauses scale with how long the work took, instead of enforcing a fixed rate, so the work slows down on a busy
+ * machine and is not needlessly slow on an idle one.
  */
 
 /** How long to work without a pause. */
@@ -20,7 +20,7 @@ interface PacedInit {
   readonly isUrgent?: () => boolean
 }
 
-/** Returns the same chunks, more slowly. */
+/** Passes the chunks through, with pauses to keep to the duty cycle. */
 export async function* paced<T>(
   chunks: AsyncIterable<T>,
   { parts, usingIsWork, isUrgent = () => false }: PacedInit,

@@ -3,15 +3,15 @@
  * text.
  */
 
-/** The reasons that SQLite's result codes do not tell apart. Later versions may add more. */
+/** Failure reasons that SQLite's result codes do not distinguish. Later versions may add more. */
 export type SqlReason =
-  /** The statement exceeded its time or budget, or did not start because an earlier statement had. */
+  /** The statement exceeded its time limit or work budget, or was skipped because an earlier statement had done so. */
   | 'timeout'
-  /** The namespace's quota of stored bytes. */
+  /** The namespace's storage quota was exceeded. */
   | 'database-full'
   | 'results-too-large'
   | 'out-of-memory'
-  /** Another write has changed what an interactive transaction saw. */
+  /** Another write has changed data that an interactive transaction read. */
   | 'conflict'
   /** An offline write no longer has the effects that it had on the device. */
   | 'write-conflict'

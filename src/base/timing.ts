@@ -1,19 +1,22 @@
 /**
- * The clock and the time limits that are short enough for a stalled process to change a result. Tests replace them
- * through the option `timing` of a node or a client, which is not part of the public types.
+ * The clock, and those timeouts that are so short that a process stall could change an outcome. Tests override them
+ * through the `timing` option of a node or client, which is not in the public types.
  */
 export interface Timing {
-  /** The monotonic clock by which the request rates of namespaces and their callers refill. */
+  /** The monotonic clock that refills the rate limiters of namespaces and their callers. */
   readonly nowMs: () => number
   /** How long a node waits to catch up on credentials, such as an API key that it does not know yet. */
   readonly credentialsWaitMs: number
   /** How long a node waits to catch up before it reports the sizes of namespaces. */
   readonly sizesWaitMs: number
-  /** The default read time of restricted callers, and of namespaces that wallets have claimed. */
+  /** The default time limit for reads by restricted callers, and for reads in namespaces that wallets have claimed. */
   readonly readTimeMs: number
-  /** A write lease is lost after being `idle`, or after `contended` if others wait. See write-leases.ts. */
+  /**
+   * Write lease timeouts. A lease expires after being unused for `idle` ms, or after `contended` ms if other writers
+   * are waiting. See write-leases.ts.
+   */
   readonly leaseMs: { readonly idle: number; readonly contended: number; readonly renewal: number }
-  /** The minimum time for a client's attempt to connect, even if its timeout is shorter. */
+  /** The minimum time that a client allows for a connection attempt, even if its timeout is shorter. */
   readonly connectMsMin?: number
 }
 

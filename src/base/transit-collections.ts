@@ -1,13 +1,14 @@
 /** Collections for short-lived items, which a plain Map or Set would keep alive for too long. */
 
 /**
- * A Map for entries that are soon deleted again, such as calls waiting for their responses.
+ * A Map for short-lived entries, such as in-flight calls, that lets deleted values be garbage-collected promptly.
  *
- * V8 replaces a Map's table after a number of deletions, and the old table refers to the new one. Once one of them has
- * reached the old generation, it keeps all later tables alive until the next full collection, each with everything that
- * it contained when it was replaced: requests, promises, buffers. On a busy server half of all allocations survive that
- * way, and each collection of young objects takes many times as long. (`node --trace-gc` shows it: the heap after a
- * Scavenge keeps growing.) Here the table contains boxes, and a box is emptied when its entry is deleted.
+ * V8 replaces a Map's hash table after a number of deletions, and the old table points to the new one. Once any table
+ * reaches the old generation, it keeps all later tables alive until the next full GC, along with the requests, promises
+ * and buffers that they held when replaced. On a busy server, half of all allocations survive that way, and each minor
+ * GC takes many times as long. (In `node --trace-gc`, the heap after a Scavenge keeps growing.)
+ *
+ * To avoid this, each value is stored in a box, which is emptied when the entry is deleted.
  */
 export class TransitMap<K, V> {
   readonly #boxes = new Map<K, { value: V | undefined }>()
@@ -51,28 +52,28 @@ export class TransitMap<K, V> {
 }
 
 /**
- * An item of an intrusive linked list, with constant-time removal. For short-lived items that a long-lived object has
- * to find, such as requests in progress. A Map or Set would keep many of them alive long after they were deleted, see
- * {@link TransitMap}.
+ * An item of an intrusive linked list, with constant-time removal. Use it when a long-lived object tracks short-lived
+ * items, such as in-flight requests. A Map or Set would keep many items alive long after their deletion; see {@link
+ * TransitMap}.
  */
 export class Linked {
-  /** The neighbours in the list. Undefined at its ends, and outside of a list. */
+  /** The item's neighbours. Undefined at the ends of the list, or if the item is not in a list. */
   before: Linked | undefined
   after: Linked | undefined
   isLinked = false
 }
 
-/** An item can only be in one list at a time. */
+/** An intrusive doubly linked list. An item can only be in one list at a time. */
 export class LinkedList<T extends Linked> {
   #first: Linked | undefined
   #last: Linked | undefined
 
   get first(): T | undefined {
-    return this.#first as T | undefined // only items of this list have neighbours
+    return this.#first as T | undefined // only items of type T are added
   }
 
   get last(): T | undefined {
-    return this.#last as T | undefined // as above
+    return this.#last as T | undefined // only items of type T are added
   }
 
   /** Adds the item at the end. */
@@ -84,7 +85,7 @@ export class LinkedList<T extends Linked> {
     this.#last = item
   }
 
-  /** Returns false if it was not in the list. */
+  /** Removes the item. Returns false if it was not in the list. */
   delete(item: T): boolean {
     if (!item.isLinked) return false
     const { before, after } = item
@@ -99,7 +100,7 @@ export class LinkedList<T extends Linked> {
     return true
   }
 
-  /** The current items. Any of them may be removed during the iteration. */
+  /** Returns the items as a new array, so that the caller may remove items while iterating. */
   all(): T[] {
     const items: T[] = []
     for (let item = this.#first; item !== undefined; item = item.after) items.push(item as T) // only items of type T are added

@@ -3,7 +3,7 @@ export class Waker {
   #count = 0
   readonly #waiting = new Set<() => void>()
 
-  /** How often it has been woken. Read this before you check for changes. */
+  /** The number of wake-ups so far. Read it before checking for changes, then pass it to `woken`. */
   get count(): number {
     return this.#count
   }
@@ -16,12 +16,15 @@ export class Waker {
     for (const resume of waiting) resume()
   }
 
-  /** Resolves at the next wake-up. For callers that have checked their condition without an `await` in between. */
+  /**
+   * Resolves at the next wake-up. To avoid a lost wake-up, do not `await` between checking the condition and calling
+   * this.
+   */
   next(): Promise<void> {
     return new Promise((resolve) => this.#waiting.add(resolve))
   }
 
-  /** Resolves once it has been woken more often than `seen`, or the signal is aborted. */
+  /** Resolves once the wake-up count exceeds `seen`, or the signal is aborted. */
   async woken(seen: number, signal: AbortSignal): Promise<void> {
     if (this.#count !== seen || signal.aborted) return
     const { promise, resolve } = Promise.withResolvers<void>()

@@ -1,12 +1,12 @@
 /**
- * Origins of web pages, and of apps and extensions made of pages, as settings name them: `https://app.example.org`,
- * `capacitor://localhost`, `chrome-extension://…`. `https://*.example.org` stands for all subdomains, and
- * `http://localhost:*` for any port.
+ * Origin patterns in settings, for web pages, web-based apps and browser extensions: `https://app.example.org`,
+ * `capacitor://localhost`, `chrome-extension://…`. `https://*.example.org` matches all subdomains, and
+ * `http://localhost:*` any port.
  */
 interface Origin {
   readonly scheme: string
   readonly host: string
-  /** Empty: the default one. */
+  /** Empty for the scheme's default port. */
   readonly port: string
   readonly subdomains: boolean
 }
@@ -38,17 +38,17 @@ export function singleOrigin(text: string): string | undefined {
 }
 
 export class OriginList {
-  /** `*` is on the list. */
+  /** Whether the list contains `*`, which allows every origin. */
   readonly isOpen: boolean
   readonly #listed: readonly Origin[]
 
-  /** Ignores text that {@link isOriginPattern} rejects. */
+  /** Ignores entries that {@link isOriginPattern} rejects. */
   constructor(listed: readonly string[]) {
     this.isOpen = listed.includes('*')
     this.#listed = listed.map(parse).filter((origin) => origin !== undefined)
   }
 
-  /** Whether the list names this origin, other than by `*`. */
+  /** Whether the origin matches a list entry other than the catch-all `*`. */
   names(text: string): boolean {
     const origin = parse(text)
     if (origin === undefined) return false
@@ -61,7 +61,7 @@ export class OriginList {
 
 const HEADER = /^(?:forwarded|via|x-real-ip|x-client-ip|x-forwarded-.+)$/
 
-/** Whether the headers show that a proxy has forwarded the request. Its sender may then be anywhere. */
+/** Whether the headers show that a proxy forwarded the request, in which case the real client could be anywhere. */
 export function isProxied(headers: Readonly<Record<string, unknown>>): boolean {
   return Object.keys(headers).some((name) => HEADER.test(name) && headers[name] !== undefined)
 }

@@ -5,7 +5,7 @@ import { embeddedFile } from '../base/index.ts'
 export interface BuildInfo {
   readonly version: string
   readonly commit: string
-  /** RFC 3339; "" if the program was not built. */
+  /** The build time in RFC 3339 format, or "" when running from source. */
   readonly buildTime: string
   /** Versions of the program's parts, by name. */
   readonly parts?: Readonly<Record<string, string>>
@@ -14,7 +14,7 @@ export interface BuildInfo {
 }
 
 /**
- * Written by the build next to the compiled code. Without it (when run from source), only the version is
+ * Reads the metadata that the build writes next to the compiled code. When running from source, only the version is
  * known.
  */
 export function readBuildInfo(): BuildInfo {
@@ -31,13 +31,13 @@ export function readBuildInfo(): BuildInfo {
 
 function readJson(path: string): Record<string, unknown> {
   try {
-    return JSON.parse(readOwn(path)) as Record<string, unknown> // checked by use
+    return JSON.parse(readOwn(path)) as Record<string, unknown> // the caller checks the fields that it uses
   } catch {
     return {}
   }
 }
 
-/** The single executable contains these files. */
+/** Reads a file that ships with the program, from the single executable or else from disk. */
 function readOwn(path: string): string {
   const inside = embeddedFile(basename(path))
   return inside?.toString() ?? readFileSync(new URL(path, import.meta.url), 'utf8')
@@ -52,7 +52,7 @@ function readLicenses(): string {
     try {
       return readOwn(path)
     } catch {
-      // Try the next one: this build may have been replaced, or the program runs from source.
+      // Try the next path. The file can be missing if this build was replaced, or when running from source.
     }
   }
   return 'MIT\n'

@@ -13,7 +13,7 @@ export interface CommandContext {
   readonly clientOptions: (command: Command) => Command
 }
 
-/** In the order of the help text. */
+/** The function that registers each command, in the order in which help lists them. */
 const COMMANDS: Readonly<Record<string, (context: CommandContext) => unknown>> = {
   node: async (context) => (await import('./node/command-node.ts')).addNodeCommand(context),
   rqlited: async ({ program }) => {

@@ -8,7 +8,7 @@ import type { CommandContext } from './commands.ts'
 const SHELLS = ['bash', 'zsh', 'fish'] as const
 type Shell = (typeof SHELLS)[number]
 
-/** If there are no suggestions, each shell completes file names. */
+/** The completion script for each shell. All fall back to file names if there are no suggestions. */
 const SCRIPTS: Readonly<Record<Shell, string>> = {
   bash: `_debros() {
   local IFS=$'\\n' word=\${COMP_WORDS[COMP_CWORD]}
@@ -40,7 +40,7 @@ Examples:
   $ debros completion fish > ~/.config/fish/completions/debros.fish
 `
 
-/** `load` returns a program with the command of this name, or with all commands if there is none. */
+/** `load(name)` returns a program with just that command registered, or with all commands if the name is unknown. */
 export function addCompletionCommand(
   { program, io }: CommandContext,
   load: (name: string | undefined) => Promise<Command>,

@@ -12,7 +12,7 @@ export const EXIT_NO = 3
 /** It is unknown whether a write was applied. */
 export const EXIT_UNKNOWN = 4
 
-/** An argument, an option, a variable or a settings file has a value that cannot be used. */
+/** The error codes that count as usage errors: an invalid argument, option, environment variable or settings file. */
 const USAGE_ERRORS = new Set([
   'CLIENT_CONFIG_INVALID',
   'CONFIG_INVALID',

@@ -1,4 +1,4 @@
-/** The environment of commands, which tests can replace. */
+/** The I/O and environment variables that commands use, so that tests can replace them. */
 import type { Readable, Writable } from 'node:stream'
 import { styleText } from 'node:util'
 import type { Environment } from '../base/system/index.ts'
@@ -13,7 +13,7 @@ export interface Io {
   readonly colors: boolean
   /** Width of the terminal; undefined if standard output is not a terminal. */
   readonly terminalColumns?: number | undefined
-  /** For interactive commands. @default those of the process */
+  /** The standard streams, for interactive commands. @default the process's streams */
   readonly streams?: Streams
 }
 
@@ -51,7 +51,7 @@ export function prettyJson(value: unknown): string {
   return JSON.stringify(value, undefined, 2)
 }
 
-/** `1 key`, `1,000 keys`. */
+/** Formats a count with its noun: `1 key`, `1,000 keys`. */
 export function formatCount(count: number, noun: string): string {
   return `${count.toLocaleString('en')} ${noun}${count === 1 ? '' : 's'}`
 }

@@ -36,7 +36,7 @@ const SECRET_FIELDS = [
 const STREAMS = { stdout: 1, stderr: 2 } as const
 
 /**
- * Logs to the stream, unless the settings name a file. Error `LOG_FILE_UNUSABLE` if that cannot be opened for
+ * Logs to the stream, unless the settings name a file. Throws `LOG_FILE_UNUSABLE` if the file cannot be opened for
  * writing.
  */
 export function openLogging(
@@ -73,7 +73,7 @@ export function openLogging(
       logger.error({ error }, 'failed to reopen the log file; still writing to the old one')
     }
   }
-  // On a terminal, SIGHUP means that the terminal has been closed.
+  // SIGHUP reopens the log file, except on a terminal, where it means that the terminal was closed.
   const signals = file === undefined || process.stdout.isTTY ? [] : ['SIGHUP']
   for (const signal of signals) process.on(signal, reopen)
   return {
@@ -102,7 +102,7 @@ async function closeDestination(destination: Destination): Promise<void> {
     for (const event of ['close', 'error']) destination.once(event, () => resolve())
   })
   destination.end()
-  // The reader may be gone, so wait only for a limited time.
+  // The log's reader may be gone, so limit the wait for the flush.
   const timer = new AbortController()
   const { signal } = timer
   await Promise.race([over, setTimeout(CLOSE_TIMEOUT_MS, undefined, { signal }).catch(() => {})])
@@ -176,7 +176,7 @@ export function formatLogLine(line: string, colors: boolean): string {
     printable(String(msg)),
     ...Object.entries(fields).map(([key, value]) => paint(io, 'gray', `${key}=`) + formatValue(value)),
   ]
-  // Stacks are only logged on request, so they are shown in full.
+  // Stack traces are only logged on request, so show any that are present in full.
   const stacks = Object.values(fields).flatMap((value) =>
     isError(value) && value.stack ? [value.stack] : [],
   )
@@ -191,7 +191,10 @@ function localTime(ms: number): string {
   return `${day} ${clock}.${String(date.getMilliseconds()).padStart(3, '0')}`
 }
 
-/** Unquoted if that is unambiguous. Errors show their message, code and cause. */
+/**
+ * Formats a log field's value. Strings are quoted only if they would be ambiguous. Errors show their message, code and
+ * cause.
+ */
 function formatValue(value: unknown): string {
   if (typeof value === 'string') return /^[^\s"=\p{Cc}]+$/u.test(value) ? value : quoted(value)
   if (!isError(value)) return quoted(value)
@@ -218,7 +221,7 @@ function quoted(value: unknown): string {
   return printable(String(JSON.stringify(value)))
 }
 
-/** Control characters could overwrite earlier lines on a terminal. */
+/** Escapes control characters, which could overwrite earlier lines on a terminal. */
 function printable(text: string): string {
   return text.replace(/\p{Cc}/gu, (character) =>
     character === '\n' ? ' ' : `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,

@@ -1,6 +1,6 @@
 /**
- * `bin/network-cli`: the client commands with the flags, output and exit codes of the original network's command line,
- * for scripts written for it. Options may be anywhere. `query` can also write.
+ * `bin/network-cli`: the client commands with the flags, output and exit codes of the original DeBros CLI, for existing
+ * scripts. Options may appear in any position. `query` can also write.
  */
 import { type Command, Option } from 'commander'
 import { formatDuration, suggest } from '../base/index.ts'
@@ -26,7 +26,7 @@ const CELL_WIDTH = 15
 /** How long `pubsub subscribe` listens by default. */
 const LISTEN_MS = 30_000
 
-/** Adds all commands to the program, whose options then apply to all of them. */
+/** Adds all commands to the program. The program's global options apply to every command. */
 export function addNetworkCli(init: Omit<CommandContext, 'clientOptions'>): void {
   const { program, io, build, finish } = init
   program.description('Command-line client for a cluster.').showHelpAfterError(true)

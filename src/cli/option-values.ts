@@ -26,14 +26,14 @@ export function wholeNumber(from: number, to: number): (value: string) => number
 
 export const positiveNumber = wholeNumber(1, Number.MAX_SAFE_INTEGER)
 
-/** Error `CONFIG_INVALID` unless the text is `name:password`. */
+/** Parses `name:password`. Throws `CONFIG_INVALID` for any other format. */
 export function toCredentials(text: string): ClientCredentials {
   const colon = text.indexOf(':')
   if (colon < 1) throw new DebrosError('CONFIG_INVALID', 'a user is given as name:password')
   return { username: text.slice(0, colon), password: text.slice(colon + 1) }
 }
 
-/** Error `CONFIG_INVALID` if the file cannot be read. */
+/** Reads a file that the user named. Throws `CONFIG_INVALID` if it cannot be read. */
 export function readGivenFile(file: string): Buffer {
   try {
     return readFileSync(file)
@@ -42,17 +42,17 @@ export function readGivenFile(file: string): Buffer {
   }
 }
 
-/** Reads a key, a password or a certificate. Error `CONFIG_INVALID` if the file cannot be read. */
+/** Reads a key, password or certificate file. Throws `CONFIG_INVALID` if it cannot be read. */
 export function readGivenText(file: string): string {
   return decodeKeyFile(readGivenFile(file))
 }
 
-/** Nodes reject far smaller values. This prevents an endless input from filling the memory. */
+/** The maximum input size, so that an endless stream cannot exhaust memory. The nodes' own size limits are far lower. */
 const READ_MIB_MAX = 16
 
 /**
- * Reads a file or an argument. Standard input is only read for `-`, because in a shell's loop it contains the lines of the
- * loop. Error `CONFIG_INVALID` if a file cannot be read.
+ * Reads a value from a file or an argument. Standard input is read only for an explicit `-`, so that the command does
+ * not consume the input of an enclosing shell loop. Throws `CONFIG_INVALID` if the file cannot be read.
  */
 export async function readValue(
   value: string | undefined,

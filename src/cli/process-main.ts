@@ -14,18 +14,21 @@ export async function runProcess(run: (io: Io) => Promise<number>): Promise<void
     stream.on('error', (error) => {
       // The reader closed the pipe (`| head`), which is not an error.
       if (hasErrorCode(error, 'EPIPE')) process.exit()
-      // Usually a full disk.
+      // Any other write error usually means a full disk.
       if (stream === process.stdout)
         process.stderr.write(`debros: cannot write the output: ${error.message}\n`)
       process.exit(EXIT_FAILURE)
     })
   }
   process.exitCode = await run(processIo())
-  // Open handles of a library must not keep a finished command running.
+  // Force an exit if a library's open handles keep the process alive after the command has finished.
   setTimeout(() => process.exit(), 1_000).unref()
 }
 
-/** `withOutput` prepares a command, `parse` runs it and returns the exit code, and actions set that with `finish`. */
+/**
+ * Returns helpers to run a command: `withOutput` prepares it, and `parse` runs it and returns the exit code. Actions
+ * set the exit code with `finish`.
+ */
 export function commandRunner(io: Io) {
   let exitCode = EXIT_OK
   const finish = (code: number) => {
@@ -51,7 +54,7 @@ export function commandRunner(io: Io) {
   return { finish, withOutput, parse }
 }
 
-/** The list of all commands only shows their names. */
+/** A subcommand's label in help. The top-level list shows only names, without arguments. */
 function subcommandTerm(command: Command): string {
   if (command.parent?.parent === null) return command.name()
   const args = command.registeredArguments.map((argument) => {
@@ -69,7 +72,7 @@ function formatItem(term: string, termWidth: number, description: string, helper
   return `  ${term}\n${helper.boxWrap(description, width - 6).replace(/^/gm, '      ')}`
 }
 
-/** Prints only the message, and the stack on request. */
+/** Prints an error's message, and returns the exit code. The stack trace is printed only at the debug log level. */
 export function report(error: unknown, io: Io): number {
   if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT_OK : EXIT_USAGE
   const debug = io.env.LOG_LEVEL?.toLowerCase() === 'debug'

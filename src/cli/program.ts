@@ -6,7 +6,7 @@ import { EXIT_FAILURE, EXIT_OK } from './exit-codes.ts'
 import type { Io } from './io.ts'
 import { commandRunner, runProcess } from './process-main.ts'
 
-/** Started by `debros lock`. */
+/** The hidden command that `debros lock` starts as its guard process. */
 const GUARD_COMMAND = 'lock-guard'
 
 const HELP = `
@@ -27,10 +27,10 @@ export async function main(args: readonly string[]): Promise<void> {
 /** Runs one command line (without the program's own name) and returns the exit code. */
 export async function run(args: readonly string[], io: Io): Promise<number> {
   const [first, ...rest] = args
-  // Its flags are Go's, which commander would parse differently.
+  // rqlited bypasses commander, which would parse its Go-style flags differently.
   if (first === 'rqlited') return await (await import('./rqlited/run.ts')).runRqlited(rest, io)
   if (first === 'rqlite') return await (await import('./shell/command-shell.ts')).runRqlite(rest, io)
-  // Started by a node.
+  // An internal command with which a node starts an app's process.
   if (first === 'app-process') return await (await import('../deploy/process/index.ts')).runAppProcess()
   const build = readBuildInfo()
   const { finish, withOutput, parse } = commandRunner(io)
@@ -39,7 +39,7 @@ export async function run(args: readonly string[], io: Io): Promise<number> {
     const { addNetworkCli } = await import('./network-cli.ts')
     const program = withOutput(new Command('network-cli'))
     addNetworkCli({ program, io, build, finish })
-    // Scripts for the original program expect a 1 for every error.
+    // Scripts written for the original DeBros CLI expect exit code 1 for every error.
     return Math.min(EXIT_FAILURE, await parse(program, rest.length === 0 ? ['--help'] : rest))
   }
   const program = new Command('debros')

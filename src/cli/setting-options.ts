@@ -3,7 +3,7 @@ import { type Command, Option } from 'commander'
 import { type FlagValues, SETTING_PATHS, type SettingDefinition, settingAt } from '../node/config/index.ts'
 
 export interface ConfigFlags {
-  /** `--config` */
+  /** The value of `--config`. */
   readonly file: string | undefined
   readonly flags: FlagValues
 }
@@ -14,7 +14,7 @@ export function addSettingOptions(command: Command): Command {
   return command
 }
 
-/** Returns the values given on the command line. Others are left out, so that the other sources apply. */
+/** Returns only the settings given on the command line, so that other configuration sources apply to the rest. */
 export function configFlags(command: Command): ConfigFlags {
   const given = command.opts<Record<string, string | boolean | string[] | undefined>>()
   const flags = Object.fromEntries(

@@ -1,4 +1,4 @@
-/** SIGINT and SIGTERM: the first stops gracefully, the second immediately. */
+/** Handles SIGINT and SIGTERM. The first signal received starts a graceful shutdown; a second exits immediately. */
 import { EXIT_FAILURE } from './exit-codes.ts'
 
 /** The exit code that shells report for a process ended by a signal. */
@@ -14,7 +14,7 @@ export interface SignalSource {
   on(event: string, listener: () => void): unknown
   off(event: string, listener: () => void): unknown
   exit(code: number): void
-  /** True for a child process whose parent keeps a channel open. It stops when its parent has ended. */
+  /** True if this process has an IPC channel to its parent. Such a process stops when the parent exits. */
   readonly connected?: boolean
 }
 

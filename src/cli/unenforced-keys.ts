@@ -1,4 +1,4 @@
-/** The warning of several commands about foreign keys that are declared, but not enforced. */
+/** The warning that several commands print when foreign keys are declared but not enforced. */
 import type { NetworkClient } from '../client/index.ts'
 import type { SqlResult } from '../sql/index.ts'
 import { hasUnenforcedKeys, unenforcedKeysWarning } from '../sql/portable/index.ts'
@@ -10,7 +10,10 @@ export function queryOf(
   return async (statements) => (await client.services().database.query(statements)).results
 }
 
-/** Never rejects, because the command's own work is done by then. */
+/**
+ * Warns if foreign keys are declared but not enforced. Never rejects, so that it cannot fail a command whose work is
+ * already done.
+ */
 export async function warnOfUnenforcedKeys(client: NetworkClient, io: Io): Promise<void> {
   if (!(await hasUnenforcedKeys(queryOf(client)).catch(() => false))) return
   const { problem, next } = unenforcedKeysWarning(client.config().namespace)

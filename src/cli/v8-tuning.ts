@@ -1,4 +1,4 @@
-/** V8 flags and collections that make the process safer or smaller. */
+/** V8 flags and forced garbage collections that avoid crashes or save memory. */
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 
@@ -7,16 +7,15 @@ const GROWTH_PERCENT = { min: 30, max: 200 }
 const ADJUST_MS = 1_000
 
 /**
- * Lets a small heap grow to three times its size before the next full collection. A large heap grows by about
- * `heapGrowthBytes`. Otherwise garbage takes more than a gigabyte while large files are loaded.
+ * Sets how far the heap may grow between full GCs. A small heap may triple. A large heap may only grow by about
+ * `heapGrowthBytes`, or garbage would exceed a gigabyte during large imports.
  *
- * By default V8 derives that factor from how fast the program allocates. It ignores buffers there but counts
- * them towards the limit, and most of a node's data is in buffers. During bulk writes, it collected a heap of
- * 30 MB every 100 ms because of 8 MB of buffers. In return, a node takes 40 to 90 MB more memory during such
- * writes.
+ * By default, V8 derives the growth factor from the allocation rate. That rate excludes buffers, yet buffers count
+ * towards the limit, and they hold most of a node's data. During bulk writes, 8 MB of buffers made V8 collect a 30 MB
+ * heap every 100 ms. Overriding the factor costs 40 to 90 MB more memory during such writes.
  *
- * Buffers also count as part of the heap here. Counted separately, every 64 MB of new ones would trigger a
- * full collection: several a second, and useless, since buffers are not what is marked.
+ * This also makes V8 count buffers as part of the heap. Counted separately, every 64 MB of new buffers would trigger a
+ * full GC. That would be several a second, all wasted, since marking does not visit buffer contents.
  */
 export function growHeapBeforeCollecting(heapGrowthBytes: number): void {
   let percent = 0
@@ -37,18 +36,25 @@ export function growHeapBeforeCollecting(heapGrowthBytes: number): void {
 /** The semi-space size that bin/debros sets. */
 const SEMI_SPACE_MB = 16
 
-/** On a small machine, shrinks the young generations of threads that start later. The flag overrides their own limits. */
+/**
+ * On a small machine, shrinks the young generation of threads that start later. The V8 flag overrides their per-thread
+ * limits.
+ */
 export function limitYoungGenerations(semiSpaceMb: number): void {
   if (semiSpaceMb < SEMI_SPACE_MB) setFlagsFromString(`--max-semi-space-size=${semiSpaceMb}`)
 }
 
-/** V8's measure is roughly the bytes of machine code that a function has run through. Its default is 13 million. */
+/**
+ * How much a WebAssembly function must run before V8 optimizes it, roughly in bytes of machine code executed. V8's
+ * default is 13 million.
+ */
 const WASM_TIERING_BUDGET = 400_000_000
 
 /**
- * Lets V8 optimize SQLite later. SQLite's two largest functions reach the default within the first hundred statements,
- * while a node starts. Optimizing them takes a quarter of a second of CPU time and 20 MB, which the process keeps.
- * Under load, the new limit is reached within a few seconds. Call this before SQLite is compiled.
+ * Delays V8's optimization of SQLite's WebAssembly. With the default tiering budget, SQLite's two largest functions are
+ * optimized within the first hundred statements, during node startup. That costs a quarter of a second of CPU time, and
+ * 20 MB that the process never releases. Under load, the higher budget is still reached within seconds. Call this
+ * before SQLite is compiled.
  */
 export function optimizeSqliteLater(): void {
   setFlagsFromString(`--wasm-tiering-budget=${WASM_TIERING_BUDGET}`)
@@ -69,14 +75,13 @@ export function avoidBaselineCrash(): void {
 }
 
 /**
- * Frees memory that was only needed while the program was being loaded: sources and compiler data. V8 would
- * keep it, together with a large young generation, until the heap has grown by as much again, which takes
- * hours on an idle node. Call this while no other thread runs JavaScript, because this kind of collection
- * waits for them.
+ * Forces a GC to free the sources and compiler data that were only needed to load the program. Otherwise V8 would keep
+ * them, and a large young generation, until the heap has doubled, which takes hours on an idle node. Call this while no
+ * other thread runs JavaScript, because this kind of GC waits for such threads.
  */
 export function releaseStartupMemory(): void {
   setFlagsFromString('--expose-gc')
-  // The flag applies to contexts created from now on.
+  // `--expose-gc` only affects new contexts, so get `gc` from a new one.
   const collect: unknown = runInNewContext('gc')
   setFlagsFromString('--no-expose-gc')
   // Only this type of collection also returns free pages to the system.

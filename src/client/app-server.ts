@@ -3,7 +3,7 @@ import type { RowCaller } from '../sql/portable/index.ts'
 import type { NetworkClient } from './network-client.ts'
 
 export interface AppEnv {
-  /** For the app's namespace. Row-level security only applies to calls with a `caller`. */
+  /** A client for the app's namespace. Row-level security only applies to calls that pass a `caller`. */
   readonly client: NetworkClient
   /** The app's origin, such as `https://example.org`. */
   readonly url: string
@@ -14,12 +14,15 @@ export interface AppEnv {
 
 export interface ScheduledEvent {
   readonly cron: string
-  /** Milliseconds since the epoch. A retry has the same time. */
+  /** The time that the run was scheduled for, in milliseconds since the epoch. It stays the same on a retry. */
   readonly scheduledTime: number
 }
 
 export interface AppContext {
-  /** A scheduled run waits for this work. After a response, the work continues unless the process ends. */
+  /**
+   * Registers background work. A scheduled run is not finished until the work is. In a request handler, the work
+   * continues after the response, unless the process exits.
+   */
   waitUntil(work: Promise<unknown>): void
 }
 

@@ -21,7 +21,8 @@ export interface ClientConfig {
    */
   readonly bootstrapPeers?: readonly string[]
   /**
-   * An API key. With `anonymous:NAMESPACE`, the client acts as a visitor while no end user is logged in. @default none
+   * An API key. With the special key `anonymous:NAMESPACE`, the client acts as an anonymous visitor while no end user
+   * is logged in. @default none
    */
   readonly apiKey?: string
   /** An access token, instead of an API key. Tokens are short-lived: pass new ones to `renew`. @default none */
@@ -53,14 +54,14 @@ export interface ResolvedClientConfig {
 
 const DEFAULT_TIMEOUT_MS = 30_000
 
-/** The defaults of `newClient`. You may change the result. */
+/** Returns the default configuration of `newClient`, as a copy that you may modify. */
 export function defaultClientConfig(appName: string): {
   -readonly [Key in keyof ClientConfig]: ClientConfig[Key]
 } {
   return { appName, bootstrapPeers: defaultBootstrapPeers(), timeoutMs: DEFAULT_TIMEOUT_MS }
 }
 
-/** Throws `CLIENT_CONFIG_INVALID` or `NAMESPACE_INVALID`. */
+/** Validates the configuration, and fills in defaults. Throws `CLIENT_CONFIG_INVALID` or `NAMESPACE_INVALID`. */
 export function resolveClientConfig(config: ClientConfig): ResolvedClientConfig {
   const { appName, apiKey, accessToken, timeoutMs = DEFAULT_TIMEOUT_MS, waitsForLeader = true } = config
   if (!appName) throw invalid('a client needs an appName')
@@ -88,11 +89,14 @@ export function jwtClaimsOf(accessToken: string): Readonly<Record<string, unknow
   }
 }
 
-/** Identifies the visitor, or the end user of a login provider. Undefined for credentials that the cluster has issued. */
+/**
+ * A string that identifies whom the credential belongs to: an anonymous visitor, or an end user of a login provider.
+ * Undefined for credentials issued by the cluster itself.
+ */
 export function personOf({ apiKey = '', accessToken = '' }: ClientCredential): string | undefined {
   if (visitedNamespace(apiKey) !== undefined) return apiKey
   const { iss, sub } = jwtClaimsOf(accessToken) ?? {}
-  // Google spells its issuer with and without a scheme.
+  // Strip the scheme, because Google's tokens give the issuer both with and without it.
   return typeof iss === 'string' && iss !== 'debros-gateway'
     ? `${iss.replace('https://', '')} ${sub}`
     : undefined
@@ -105,7 +109,7 @@ export function hasCredential({ apiKey, accessToken, credentials }: ClientCreden
   return apiKey !== undefined || accessToken !== undefined || credentials !== undefined
 }
 
-/** The credential that the client presents when it connects. */
+/** Encodes the handshake message in which the client presents its credential. */
 export function greetingOf(
   agent: string,
   { apiKey, accessToken, credentials }: ClientCredential,
@@ -115,12 +119,15 @@ export function greetingOf(
   return ClientHello.encode({ agent, ...(credentials !== undefined && { user: { ...credentials } }) })
 }
 
-/** The credential of a client that has none yet, and is about to log in. */
+/** Encodes the handshake message of a client that has no credential yet, and is about to log in. */
 export function loginGreetingOf(agent: string): Uint8Array {
   return ClientHello.encode({ agent, login: true })
 }
 
-/** Only checks the beginning. The rest is checked when the client connects. Throws `CLIENT_CONFIG_INVALID`. */
+/**
+ * Converts a node's address to a multiaddr, or throws `CLIENT_CONFIG_INVALID`. Only the prefix is validated here; the
+ * rest is checked when the client connects.
+ */
 export function checkAddress(address: string): string {
   if (typeof address === 'string') {
     const multiaddr = address.startsWith('/') ? address : tcpMultiaddr(address)
@@ -152,7 +159,7 @@ function invalid(message: string): DebrosError {
 
 const HTTP_PORT = 5001
 const PEER_PORT = 4001
-/** The port for WebSockets. */
+/** The default WebSocket port, which browsers connect to. */
 const PAGE_PORT = 4101
 
 /** Multiaddrs of the nodes that `debros dev` starts on this machine. A single node listens at the first. */
@@ -160,7 +167,7 @@ const LOCAL_PEERS: readonly string[] = Object.freeze(
   [PEER_PORT, PEER_PORT + 1, PEER_PORT + 2].map((port) => `/ip4/127.0.0.1/tcp/${port}`),
 )
 
-/** The WebSocket addresses of those nodes, for browsers. */
+/** The WebSocket multiaddrs of the nodes that `debros dev` starts, for browsers. */
 const LOCAL_PAGE_PEERS: readonly string[] = Object.freeze(
   [PAGE_PORT, PAGE_PORT + 1, PAGE_PORT + 2].map((port) => `/ip4/127.0.0.1/tcp/${port}/ws`),
 )
@@ -217,12 +224,12 @@ function listOf(text = ''): readonly string[] {
   return text.split(',').flatMap((item) => item.trim() || [])
 }
 
-/** Bundlers may define their own `process` in web pages. */
+/** Checks for Node's version, not just for `process`, because bundlers may polyfill `process` in browsers. */
 export function isBrowser(): boolean {
   return globalThis.process?.versions?.node === undefined
 }
 
-/** Empty in browsers. */
+/** The environment variables, or an empty object in browsers. */
 function environment(): Readonly<Record<string, string | undefined>> {
   return globalThis.process?.env ?? {}
 }

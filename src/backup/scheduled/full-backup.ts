@@ -4,7 +4,10 @@ import { CheckedCopy, encrypted, gzipped, type Lock } from '../format/index.ts'
 
 export const FULL_BACKUP_SUFFIX = '.cluster.tar.gz.age'
 
-/** Checks the backup before encrypting it, because afterwards even this node may be unable to read it. */
+/**
+ * Takes a backup of the whole cluster. It is verified before encryption, because even this node may be unable to
+ * decrypt it.
+ */
 export async function fullBackup(
   cluster: Pick<ClusterService, 'backup'>,
   lock: Lock,

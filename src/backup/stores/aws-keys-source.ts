@@ -10,7 +10,7 @@ import type { Environment } from '../../base/system/index.ts'
 /** The standard sources of AWS credentials. */
 export type AwsKeysSource =
   | { readonly kind: 'file'; readonly path: string; readonly profile: string }
-  /** Role credentials, in exchange for the token in a file; used in Kubernetes. */
+  /** Role credentials obtained by exchanging a web identity token, which is read from a file. Used in Kubernetes. */
   | {
       readonly kind: 'web-identity'
       /**
@@ -38,7 +38,7 @@ export const KEYS_MISSING =
 
 export const INSTANCE_VARIABLE = 'AWS_EC2_METADATA_SERVICE_ENDPOINT'
 
-/** Addresses on this machine or its host. */
+/** Loopback and link-local addresses, which belong to this machine or its host. */
 const LOCAL_ADDRESSES = new BlockList()
 LOCAL_ADDRESSES.addSubnet('127.0.0.0', 8, 'ipv4')
 LOCAL_ADDRESSES.addSubnet('169.254.0.0', 16, 'ipv4')
@@ -46,8 +46,8 @@ LOCAL_ADDRESSES.addAddress('::1', 'ipv6')
 LOCAL_ADDRESSES.addSubnet('fd00:ec2::', 32, 'ipv6')
 
 /**
- * Checks the variables in the same order as Amazon's tools. Returns an error message if they are invalid or none is
- * set.
+ * Picks the credentials source from the environment variables, in the same order as Amazon's tools. Returns an error
+ * message if the variables are invalid or none is set.
  */
 export function awsKeysSource(env: Environment, region: string): AwsKeysSource | string {
   const { AWS_WEB_IDENTITY_TOKEN_FILE: tokenPath, AWS_ROLE_ARN: roleArn } = env

@@ -24,15 +24,18 @@ import {
 } from './object-store.ts'
 import { withStagingFile, writeDurably } from './staging.ts'
 
-/** The object with which a node tests its permissions. */
+/** The name of the test object that a node uses to check its permissions on the bucket. */
 export const PROBE = 'probe'
 
-/** Separates the backup id from the cluster id. rqlite expects only the former, so it just makes a new backup. */
+/**
+ * Separates the backup id from the cluster id in a backup's label. rqlite expects a bare backup id, so it sees a
+ * mismatch and simply makes a new backup.
+ */
 const OF_CLUSTER = ' of '
 
 export interface BucketInit extends BucketConnection {
   readonly stagingDirectory: string
-  /** Names are relative to this. @default the root of the bucket */
+  /** The folder that object names are relative to. @default the root of the bucket */
   readonly folder?: string
   /** The initial delay before retrying a download. It doubles with each retry. */
   readonly pauseMs?: number
@@ -44,11 +47,11 @@ export class BucketStore implements ObjectStore {
   readonly #load: () => Promise<StorageLibrary>
   readonly #init: BucketInit
   #loaded: Promise<StorageLibrary> | undefined
-  /** The bucket did not reveal whether there is a backup. */
+  /** True if the bucket rejected the lookup of the newest backup, so it is unknown whether one exists. */
   #isHidden = false
   readonly #stagingSlots = new Set<number>()
 
-  /** The libraries are large, so `load` is called on first use, and does not delay the node's start. */
+  /** `load` imports the vendor's SDK. The SDKs are large, so it is called on first use, to keep node startup fast. */
   constructor(url: string, load: () => Promise<StorageLibrary>, init: BucketInit) {
     this.url = url
     this.stagingDirectory = init.stagingDirectory
@@ -86,7 +89,7 @@ export class BucketStore implements ObjectStore {
       const file = { path, bytes: await writeDurably(path, chunks) }
       const put = (condition?: Precondition) => this.upload(name, file, { expected: condition }, signal)
       if (expected === undefined) return await put()
-      // For a bucket that ignores or rejects conditions, this check is the only protection.
+      // Check the version first: if the bucket does not support conditional writes, nothing else detects a conflict.
       if ((await this.versionOf(name, signal)) !== expected) throw new WriteConflict()
       return await put(expected === '' ? undefined : expected).catch(async (error: unknown) => {
         if (hasStatus(error, 501) || /NotImplemented/.test(String(error))) return await put()
@@ -137,14 +140,15 @@ export class BucketStore implements ObjectStore {
       return id === undefined ? undefined : { id, cluster, timeMs }
     } catch (error) {
       if (!(error instanceof StorageRejection) || error.status >= 500) throw error
-      // Credentials that may not list the bucket get 403 even if there is no object. The conditional upload settles
-      // that. It also reports the reason for other rejections, which a HEAD response lacks.
+      // Credentials without list permission get 403 even for a missing object, so leave it to the conditional upload to
+      // find out whether a backup exists. The upload also reports the reason for any other rejection, which a HEAD
+      // response lacks.
       this.#isHidden = error.status !== 404
       return undefined
     }
   }
 
-  /** Returns the new version. */
+  /** Uploads the file, and returns the object's new version. */
   upload(name: string, file: StagedFile, options: UploadOptions, signal: AbortSignal): Promise<string> {
     return this.#call(name, signal, (library, key) => library.upload(key, file, options, signal))
   }

@@ -1,4 +1,4 @@
-/** How rqlite's configuration files describe where backups are. */
+/** Backup locations, in the format of rqlite's configuration files. */
 import { posix } from 'node:path'
 import { z } from 'zod'
 import { type Environment, invalid } from '../../base/system/index.ts'
@@ -47,7 +47,7 @@ export interface StoreLocation {
   readonly storage?: StorageConfig | undefined
 }
 
-/** rqlite treats a missing value, null and "" alike. */
+/** The schema of an optional string. As in rqlite, null and "" count as missing. */
 const optionalText = () =>
   z
     .string({ error: 'must be a string' })
@@ -90,7 +90,10 @@ const GCS_SUB = z.object(
   { error: 'must be an object with "bucket", "name" and "credentials_path"' },
 )
 
-/** A document whose `type` determines the content of `sub`: the schema `file`, or a bucket with these other `fields`. */
+/**
+ * Builds the schema of a configuration document whose `type` is file, s3 or gcs, and determines the shape of `sub`.
+ * `file` is the whole schema for the file type; `fields` are added to the two bucket schemas.
+ */
 export function fileOrBucket<
   File extends z.ZodObject<{ type: z.ZodLiteral<'file'> }>,
   Fields extends z.ZodRawShape,
@@ -110,7 +113,7 @@ type BucketDocument =
   | { readonly type: 's3'; readonly sub: z.output<typeof S3_SUB> }
   | { readonly type: 'gcs'; readonly sub: z.output<typeof GCS_SUB> }
 
-/** Throws `SERVICE_CONFIG_INVALID`; `what` names the document. */
+/** The bucket location in a configuration document. Throws `SERVICE_CONFIG_INVALID`, naming the document as `what`. */
 export function bucketIn(what: string, { type, sub }: BucketDocument, env: Environment): StoreLocation {
   if (type === 's3') return { directory: '', name: sub.path, storage: s3Config(what, sub, env) }
   const { bucket, name, credentials_path: credentialsPath, endpoint } = sub
@@ -146,7 +149,10 @@ export function objectNameOf(storage: StorageConfig): string {
   return storage.type === 's3' ? storage.path : storage.name
 }
 
-/** The location next to a SQLite backup: with `.archive`, `db.sqlite.gz` becomes `db.archive`. */
+/**
+ * Derives a sibling location from that of a SQLite backup: with the suffix `.archive`, `db.sqlite.gz` becomes
+ * `db.archive`.
+ */
 export function withSuffix(
   { directory, name: backup, storage }: StoreLocation,
   suffix: string,

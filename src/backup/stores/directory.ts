@@ -21,7 +21,7 @@ import {
 import { withStagingFile, writeDurably } from './staging.ts'
 
 const METADATA_NAME = 'METADATA.json'
-/** A lock is held for one rename. An older one was left by a crash. */
+/** The age at which a lock is stale. A lock is held for only one rename, so an older lock was left by a crash. */
 const LOCK_MS = 10_000
 
 export class DirectoryStore implements ObjectStore {
@@ -32,14 +32,15 @@ export class DirectoryStore implements ObjectStore {
 
   constructor(directory: string, metadataName = METADATA_NAME) {
     this.url = `dir:${directory}`
-    this.stagingDirectory = directory // so that a rename is atomic
+    this.stagingDirectory = directory // same file system, so that the rename is atomic
     this.#directory = directory
     this.#metadataName = metadataName
   }
 
   async versionOf(name: string): Promise<string | null> {
     const path = join(this.#directory, name)
-    // Only JSON files are replaced conditionally. File times are too coarse to tell their versions apart.
+    // Only JSON files are written conditionally, so only they need a version. The version is a content hash, because
+    // modification times are too coarse.
     if (!name.endsWith('.json')) return await stat(path).then(() => '', nullIfMissing)
     return await readFile(path).then(digestOf, nullIfMissing)
   }
@@ -82,7 +83,7 @@ export class DirectoryStore implements ObjectStore {
     await syncDirectory(this.#directory)
   }
 
-  /** Unreadable metadata do not prevent a backup. */
+  /** Treats unreadable metadata as "no backup yet", so that it does not block the next backup. */
   async newestBackup(): Promise<StoredBackup | undefined> {
     const newest = await this.readMetadata().catch(() => undefined)
     if (newest === undefined) return undefined
@@ -91,8 +92,8 @@ export class DirectoryStore implements ObjectStore {
   }
 
   /**
-   * The label of the newest backup, and its path even if the directory has been moved since. Undefined if there is none.
-   * Throws `BACKUP_DIRECTORY_INVALID`, or the system's error.
+   * Returns the label and path of the newest backup, or undefined if there is no backup. The path is correct even if
+   * the directory has been moved. Throws `BACKUP_DIRECTORY_INVALID`, or a file system error.
    */
   async readMetadata(): Promise<(BackupLabel & { readonly path: string }) | undefined> {
     const text = await readFile(join(this.#directory, this.#metadataName), 'utf8').catch(nullIfMissing)

@@ -21,12 +21,12 @@ import {
 } from './library.ts'
 import { type StagedFile, StorageRejection } from './object-store.ts'
 
-/** The same field as rqlite uses, so that either program recognises the other's backups. */
+/** The metadata key for the backup id. rqlite uses the same key, so each program recognises the other's backups. */
 const ID_KEY = 'rqlite-auto-backup-id'
 const SCOPE = 'https://www.googleapis.com/auth/devstorage.read_write'
 const TOKEN_URL = 'https://oauth2.googleapis.com/token'
 
-/** Errors of uploads have only `code` and `errors`. */
+/** An error thrown by Google's library. Upload errors have only `code` and `errors`. */
 interface LibraryError {
   readonly message?: string
   readonly response?: { readonly status?: number; readonly data?: unknown }
@@ -50,7 +50,7 @@ export class GcsLibrary implements StorageLibrary {
 
   async head(name: string, signal: AbortSignal): Promise<ObjectHead> {
     const file = await this.#file(name)
-    // The library cannot abort such a request. It ends with the connection.
+    // The library cannot abort a metadata request. An abort only stops the wait; the request ends with its connection.
     const [{ metadata, updated, generation = '' }] = await abortable(file.getMetadata(), signal)
     const id = metadata?.[ID_KEY]
     return {
@@ -90,11 +90,11 @@ export class GcsLibrary implements StorageLibrary {
     const { response, code, errors, message = '' } = error as LibraryError
     const status = response?.status ?? code
     if (typeof status !== 'number') return undefined
-    if (status === 400 || status === 401) this.#storage = undefined // reads the key again, which may be replaced
+    if (status === 400 || status === 401) this.#storage = undefined // reload the key, which may have been rotated
     const { error: reason, error_description: why } = Object(response?.data ?? errors?.[0])
     if (why !== undefined)
       return new Error(`Google gave no access to ${this.#config.credentialsPath}: ${why}`)
-    // For a download, the message is the whole response.
+    // In a download error, `message` holds the whole response body.
     const { message: words = message } = Object(reason ?? objectOf(message).error)
     return new StorageRejection(status, words)
   }
@@ -113,14 +113,15 @@ export class GcsLibrary implements StorageLibrary {
     const { endpoint, credentialsPath } = this.#config
     return new Storage({
       authClient: await googleClient(credentialsPath, this.#agents),
-      // Only needed to create buckets. Without one, the library would ask a metadata service.
+      // A project id is only needed to create buckets, but without this placeholder the library would query a metadata
+      // service.
       projectId: 'none',
       ...(endpoint !== undefined && { apiEndpoint: endpointOf(endpoint) ?? endpoint }),
       useAuthWithCustomEndpoint: true,
       retryOptions: {
         maxRetries: STORAGE_ATTEMPTS - 1,
         idempotencyStrategy: IdempotencyStrategy.RetryAlways,
-        // Version 9.0.0 does not count the attempts of requests other than uploads.
+        // Enforce the retry limit here, because version 9.0.0 of the library counts attempts only for uploads.
         retryableErrorFn: (error) =>
           (error.config?.retryConfig?.currentRetryAttempt ?? 0) < STORAGE_ATTEMPTS - 1 &&
           RETRYABLE_ERR_FN_DEFAULT(error),
@@ -139,7 +140,7 @@ async function googleClient(credentialsPath: string, { http, https }: Agents): P
     additionalClaims: { aud: tokenUrl },
     transporterOptions: { agent: ({ protocol }: URL) => (protocol === 'https:' ? https : http) },
   })
-  // The library always asks Google for tokens. The key may name another server, as for emulators.
+  // The library always requests tokens from Google. Redirect it to the key file's token URL, which may be an emulator.
   client.transporter.interceptors.request.add({
     resolved: async (options) =>
       options.url.href === TOKEN_URL ? Object.assign(options, { url: new URL(tokenUrl) }) : options,
@@ -157,13 +158,16 @@ async function readAccount(path: string): Promise<{ email: string; key: string; 
   try {
     createPrivateKey(key)
   } catch {
-    // The original error could contain parts of the key.
+    // Drop the original error, which could leak parts of the private key.
     throw new Error(`the private_key of ${email} cannot be used: it must be an RSA key in PEM`)
   }
   return { email, key, tokenUrl: String(tokenUrl) }
 }
 
-/** Returns `{}` for anything that is not a JSON object. The parser's errors could contain parts of the key. */
+/**
+ * Parses a JSON object, and returns `{}` for anything else. Parse errors are dropped, because they could leak parts of
+ * the private key.
+ */
 function objectOf(text: string): Record<string, unknown> {
   try {
     return Object(JSON.parse(text))

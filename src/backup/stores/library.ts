@@ -1,4 +1,4 @@
-/** Shared by the adapters of the vendors' libraries: their interface, limits and connections. */
+/** The interface, limits and HTTP connections that the S3 and Google Cloud Storage adapters share. */
 import { once } from 'node:events'
 import { type Agent, Agent as HttpAgent } from 'node:http'
 import { Agent as HttpsAgent } from 'node:https'
@@ -10,12 +10,12 @@ import { type SocksProxy, throughProxy } from '../../base/system/index.ts'
 import type { Precondition, StagedFile } from './object-store.ts'
 
 /**
- * Larger files are uploaded in parts of this size, of which one or two are in memory at a time. S3 wants at least 5 MiB;
- * Google wants a multiple of 256 KiB.
+ * The part size for uploading large files. One or two parts are in memory at a time. S3 requires at least 5 MiB; Google
+ * requires a multiple of 256 KiB.
  */
 export const STORAGE_PART_BYTES = 8 * 1024 * 1024
 
-/** S3 takes no more parts than this. */
+/** S3's limit on the number of parts in a multipart upload. */
 export const STORAGE_PARTS_MAX = 10_000
 
 /** Maximum attempts for a request that fails transiently. */
@@ -24,24 +24,24 @@ export const STORAGE_ATTEMPTS = 3
 /** A request fails if nothing was sent or received for this long. */
 const STORAGE_SILENCE_MS = 60_000
 
-/** Methods reject with the library's own errors. */
+/** An adapter for a vendor's storage library. Methods reject with the library's errors, untranslated. */
 export interface StorageLibrary {
   /** Rejects if there is no object. */
   head(key: string, signal: AbortSignal): Promise<ObjectHead>
-  /** Returns the new version. */
+  /** Uploads the file, and returns the object's new version. */
   upload(key: string, file: StagedFile, options: UploadOptions, signal: AbortSignal): Promise<string>
   remove(key: string, signal: AbortSignal): Promise<void>
   /** Resolves once the contents begin to arrive. */
   download(key: string, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>>
-  /** Translates an error of the library. Undefined: it is not about the bucket's response. */
+  /** Translates an error thrown by the library. Returns undefined if the error is not about the bucket's response. */
   explain(error: unknown): Error | undefined
   close(): void
 }
 
 export interface ObjectHead {
-  /** The `id` of its upload. */
+  /** The `id` option that the object was uploaded with. */
   readonly id: string | undefined
-  /** When it was stored, by the bucket's clock, in milliseconds since the epoch. */
+  /** When the object was stored, by the bucket's clock, in milliseconds since the epoch. */
   readonly timeMs: number | undefined
   /** The ETag or generation; '' if the bucket reports none. */
   readonly version: string
@@ -90,7 +90,7 @@ let trusted: Promise<tls.SecureContext> | undefined
 /** Trusts both Node's bundled CAs and the system's. */
 async function trustSystem(): Promise<tls.SecureContext> {
   if (tls.getCACertificates === undefined) return tls.createSecureContext() // before Node 22.15
-  // In a thread of its own, because reading them takes 0.1 s.
+  // Read the system's CA certificates in a worker thread, because it would block the event loop for 0.1 s.
   const script = `require('node:worker_threads').parentPort.postMessage(require('node:tls').getCACertificates('system'))`
   const [system] = (await once(new Worker(script, { eval: true, execArgv: [] }), 'message')) as [string[]]
   return tls.createSecureContext({ ca: [...new Set([...tls.getCACertificates(), ...system])] })
@@ -101,7 +101,7 @@ function withIdleTimeout<Used extends Agent>(agent: Used, silenceMs: number): Us
   const watched = <Given>(socket: Given, host: unknown): Given => {
     const end = (): void => {
       const silent = new Error(`${host} was silent for ${silenceMs / 1_000} s`)
-      ;(socket as Socket).destroy(Object.assign(silent, { code: 'ETIMEDOUT' })) // libraries retry such errors
+      ;(socket as Socket).destroy(Object.assign(silent, { code: 'ETIMEDOUT' })) // the SDKs retry on this code
     }
     ;(socket as Socket | undefined)?.on('timeout', end)
     return socket

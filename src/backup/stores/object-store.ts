@@ -1,27 +1,45 @@
 /** Where scheduled backups and the off-site archive go: a directory, or a bucket of S3 or Google Cloud Storage. */
 import { hasErrorCode } from '../../base/index.ts'
 
-/** Methods reject with an Error that has the store's response, or the reason why there was none, but no secrets. */
+/**
+ * A directory or bucket of named objects. Errors include the store's response, or the reason why it did not respond,
+ * but never secrets.
+ */
 export interface ObjectStore {
-  /** For display. */
+  /** The store's location, for display. */
   readonly url: string
   /** Where to prepare a file for {@link putBackup}. */
   readonly stagingDirectory: string
-  /** Changes with the content; '' if unknown. Null if the object is missing, or seems so: see {@link checkReadable}. */
+  /**
+   * Returns the object's version, which changes with its content, or '' if the version is unknown. Returns null if the
+   * object is missing, or appears missing because access is denied: see {@link checkReadable}.
+   */
   versionOf(name: string, signal: AbortSignal): Promise<string | null>
-  /** Rejects unless this node can read what it writes. Until then, a missing object may just be forbidden. */
+  /**
+   * Rejects unless this node can read back what it writes. Until this check passes, an object that appears missing may
+   * exist but be unreadable.
+   */
   checkReadable(signal: AbortSignal): Promise<void>
-  /** If the connection breaks, calls `save` again from the beginning. */
+  /** Streams the object to `save`. If the connection breaks, calls `save` again, starting from the first byte. */
   read(name: string, save: SaveChunks, signal: AbortSignal): Promise<void>
-  /** Atomic. With `expected`, returns the new version, or rejects with {@link WriteConflict}. */
+  /**
+   * Writes the object atomically. With `expected`, the write is conditional: it returns the new version, or rejects
+   * with {@link WriteConflict}.
+   */
   write(name: string, chunks: Chunks, signal: AbortSignal, expected?: Precondition): Promise<string>
-  /** False if the credentials may not delete. The object need not exist. */
+  /** Deletes the object if it exists. Returns false if the credentials lack delete permission. */
   remove(name: string, signal: AbortSignal): Promise<boolean>
-  /** Buckets lack this, because credentials need not be allowed to list. */
+  /** Lists the object names. Buckets do not implement this, so that their credentials need no list permission. */
   list?(): Promise<readonly string[]>
-  /** Stores a file, with its label where rqlite looks for it. May move the file. The old object stays until then. */
+  /**
+   * Stores a backup file, and records its label where rqlite looks for it. May move the file. The previous backup stays
+   * in place until the new one is stored.
+   */
   putBackup(name: string, file: StagedFile, label: BackupLabel, signal: AbortSignal): Promise<void>
-  /** The label of the last {@link putBackup} of any node. Only a store that can {@link list} finds it under another name. */
+  /**
+   * Returns the label from the latest {@link putBackup} by any node. If that backup was not stored as `name`, only a
+   * store with {@link list} finds it.
+   */
   newestBackup(name: string, signal: AbortSignal): Promise<StoredBackup | undefined>
   close(): void
 }
@@ -42,14 +60,14 @@ export interface StagedFile {
 export interface BackupLabel {
   /** Identifies the contents: the index of the last log entry that changed the database. */
   readonly id: string
-  /** When it was made, in milliseconds since the epoch. Undefined: unknown. */
+  /** When the backup was made, in milliseconds since the epoch, if known. */
   readonly timeMs?: number | undefined
-  /** The id of the cluster that made it. Undefined: an earlier version or rqlite made it. */
+  /** The id of the cluster that made the backup. Undefined for backups made by rqlite or an earlier version. */
   readonly cluster?: string | undefined
 }
 
 export interface StoredBackup extends BackupLabel {
-  /** Only the label is left: the file is missing or empty. */
+  /** True if the backup file is missing or empty, although its label still exists. */
   readonly isLost?: boolean
 }
 

@@ -5,7 +5,7 @@ import { isAmazon, type StorageConfig, type StoreLocation, withSuffix } from './
 import { DirectoryStore } from './directory.ts'
 import type { ObjectStore } from './object-store.ts'
 
-/** The store that contains this backup. `metadataName`: the file with its label, in a directory. */
+/** Opens the store at a backup location. A directory store keeps the backup's label in the file `metadataName`. */
 export function openStore(
   { storage, directory }: Omit<StoreLocation, 'name'>,
   init: BucketInit,

@@ -28,7 +28,7 @@ import {
 } from './library.ts'
 import { type StagedFile, StorageRejection } from './object-store.ts'
 
-/** The same field as rqlite uses, so that either program recognises the other's backups. */
+/** The metadata key for the backup id. rqlite uses the same key, so each program recognises the other's backups. */
 const ID_KEY = 'x-rqlite-auto-backup-id'
 
 /** How long deleting the parts of a failed upload may take. */
@@ -53,7 +53,7 @@ export class S3Library implements StorageLibrary {
     return { id: Metadata?.[ID_KEY], timeMs: LastModified?.getTime(), version: ETag }
   }
 
-  /** Large files are sent in parts, and the object appears when all are there. */
+  /** Uses a multipart upload for large files. The object becomes visible only when the upload completes. */
   async upload(name: string, file: StagedFile, options: UploadOptions, signal: AbortSignal): Promise<string> {
     const { id, expected } = options
     const Body = createReadStream(file.path)
@@ -106,7 +106,7 @@ export class S3Library implements StorageLibrary {
   }
 }
 
-/** Sets everything that the library would otherwise ask a metadata service for. */
+/** Creates the S3 client. Every option that the SDK would otherwise fetch from a metadata service is set explicitly. */
 export function createClient(config: S3Config, { http, https }: Agents): S3Client {
   const { region, endpoint, forcePathStyle = false } = config
   const { accessKeyId = '', secretAccessKey = '', sessionToken, keysFrom } = config
@@ -145,13 +145,16 @@ function addMd5(client: S3Client): void {
   )
 }
 
-/** `Upload` takes no signal. The request that deletes the parts of a failed upload must not be aborted with it. */
+/**
+ * Wraps the client so that `signal` aborts its requests, because `Upload` takes no signal. The cleanup request for a
+ * failed multipart upload is exempt, since it must still run after an abort.
+ */
 function abortable(client: S3Client, signal: AbortSignal): S3Client {
   const send = async (command: Parameters<S3Client['send']>[0]): Promise<unknown> => {
     if (!(command instanceof AbortMultipartUploadCommand))
       return await client.send(command, { abortSignal: signal })
     const abortSignal = AbortSignal.timeout(CLEANING_MS)
-    return await client.send(command, { abortSignal }).catch(() => {}) // the upload error matters more
+    return await client.send(command, { abortSignal }).catch(() => {}) // must not mask the upload error
   }
   return Object.create(client, { send: { value: send } }) as S3Client
 }
@@ -183,7 +186,8 @@ function providerFor(source: AwsKeysSource, requestHandler: RequestHandler): () 
       return async () => {
         const clientConfig = { requestHandler }
         const keys = await fromIni({ filepath, profile, ignoreCache: true, clientConfig, logger })()
-        // Static credentials expire immediately, so the file is read each time and rotation needs no restart.
+        // Mark static credentials as already expired, so that the file is reread each time and rotation needs no
+        // restart.
         return { ...keys, expiration: keys.expiration ?? new Date() }
       }
     }
@@ -194,7 +198,7 @@ function providerFor(source: AwsKeysSource, requestHandler: RequestHandler): () 
     }
     case 'container':
       return fromHttp({
-        awsContainerCredentialsRelativeUri: '', // would take precedence over the full URI
+        awsContainerCredentialsRelativeUri: '', // if set, it would override the full URI
         awsContainerCredentialsFullUri: source.url,
         awsContainerAuthorizationToken: source.token ?? '',
         awsContainerAuthorizationTokenFile: source.tokenPath ?? '',
@@ -203,7 +207,8 @@ function providerFor(source: AwsKeysSource, requestHandler: RequestHandler): () 
     case 'instance': {
       const provider = fromInstanceMetadata({ logger })
       return async () => {
-        // The SDK reads this variable itself, and would otherwise fall back to its built-in address.
+        // The SDK reads this variable directly from `process.env`. If it were missing there, the SDK would use its
+        // built-in metadata address.
         if (process.env[INSTANCE_VARIABLE] !== source.url)
           throw new Error(`${INSTANCE_VARIABLE} must be in the environment of this process`)
         return await provider()

@@ -1,4 +1,4 @@
-/** Files on their way to or from an object store. */
+/** Temporary local files for uploads to and downloads from an object store. */
 import { mkdir, open, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import type { Chunks } from './object-store.ts'
@@ -20,7 +20,7 @@ export async function withStagingFile<T>(
   }
 }
 
-/** Returns the number of bytes. */
+/** Writes and fsyncs the file. Returns the number of bytes written. */
 export async function writeDurably(path: string, chunks: Chunks): Promise<number> {
   // A backup contains all data, so it is as private as the data directory.
   await using file = await open(path, 'w', 0o600)

@@ -1,7 +1,7 @@
 /**
  * Classifies errors that have only a message: from nodes up to 0.2.0, from SQLite builds before feature level 6, and
  * from stored responses of entries before that level. Replicas use this to replay old entries, so neither the reasons
- * nor the set of messages with code 18 may change.
+ * nor the set of messages that map to code 18 (SQLITE_TOOBIG) may change.
  */
 import type { SqlErrorDetails, SqlFailure, SqlReason } from '../sql-errors.ts'
 
@@ -11,7 +11,7 @@ import type { SqlErrorDetails, SqlFailure, SqlReason } from '../sql-errors.ts'
  */
 export const KEPT = '; what it changed before that remains'
 
-/** Where several extended codes share a message, one stands for all. */
+/** Maps error messages to SQLite's extended result codes. If several codes share a message, only one of them is listed. */
 const CODES: readonly (readonly [RegExp, number])[] = [
   [/^string or blob too big/, 18],
   [/^UNIQUE constraint failed/, 2067],
@@ -38,18 +38,18 @@ const REASONS: readonly (readonly [RegExp, SqlReason])[] = [
   [/^PRAGMA foreign_keys has no effect in a transaction: /, 'late-foreign-keys'],
   [/^the transaction was still open at the end /, 'left-open'],
   [/^the rule for \w+ on .* is wrong: /s, 'rule-broken'],
-  // SQLite quotes the values in its messages, and a quoted value must not match. The last phrase is from feature level
-  // 4.
+  // `[^']*` keeps the phrases from matching inside a value that SQLite quotes in its message. The last phrase is the
+  // wording of feature level 4.
   [/^(?:the rules of |no rule allows |[^']*(?:restricted callers|callers whom rules limit))/, 'denied'],
 ]
 
 /**
- * Conservatively matches SQL that can apply partially: several statements, or OR FAIL, whose error did not always say
- * so.
+ * Conservatively matches SQL that can leave partial changes when it fails: multiple statements, or OR FAIL, whose error
+ * message did not always mention those changes.
  */
 const MAY_APPLY_IN_PART = /;\s*\S|\bor\s+fail\b/i
 
-/** `text`: the SQL that failed, unless it was rolled back as a whole. */
+/** Infers error details from the message. `text` is the SQL that failed; omit it if it was rolled back completely. */
 export function legacyDetails(message: string, text = ''): SqlErrorDetails {
   const reason = REASONS.find(([pattern]) => pattern.test(message))?.[1]
   const extendedCode = CODES.find(([pattern]) => pattern.test(message))?.[1]

@@ -11,7 +11,7 @@ import { errorMessage } from '../errors.ts'
 import type { Logger } from '../logger.ts'
 
 export interface CertificatePaths {
-  /** In PEM format, with the chain. */
+  /** The path of the certificate and its chain, in PEM format. */
   readonly certFile: string
   readonly keyFile: string
   /** @default the root certificates of Node */
@@ -31,7 +31,7 @@ interface CertificateFilesInit extends CertificatePaths {
   readonly pollMs: number
 }
 
-/** How often the log warns of a certificate that expires. */
+/** How often to repeat the warning about an expiring certificate. */
 const REMIND_MS = 86_400_000
 
 /** The certificates that this process watches. */
@@ -39,7 +39,7 @@ const inUse = new Set<CertificateFiles>()
 
 interface CertificateInUse extends Validity {
   readonly file: string
-  /** See {@link describeValidity}. */
+  /** A warning if the certificate is not valid now, or expires soon. See {@link describeValidity}. */
   readonly problem: string | undefined
 }
 
@@ -50,20 +50,21 @@ export function certificatesInUse(): readonly CertificateInUse[] {
 }
 
 /**
- * Unusable files, such as a new certificate whose key has not been written yet, are ignored: the material stays as it
- * is until the next change. An expired or not yet valid certificate is also ignored while the current one is valid.
+ * Reloads TLS material when its files change. If the files are unusable, such as a new certificate whose key has not
+ * been written yet, the current material stays in use until they change again. An expired or not yet valid certificate
+ * is also ignored while the current one is valid.
  */
 export class CertificateFiles {
-  /** Called with the new material. */
+  /** Called with the new TLS material after a reload. */
   onChange: (material: TlsMaterial) => void = () => {}
 
   readonly #logger: Logger
   readonly #init: CertificateFilesInit
   #material: TlsMaterial
   #validity: Validity
-  /** The signature taken before the files were last read. */
+  /** The files' metadata fingerprint ({@link signatureOf}) from just before they were last read. */
   #seen: string
-  /** When to read unchanged files again, because the certificate in them was not valid yet. */
+  /** When to reload the files even if unchanged. Set if their certificate was not yet valid. */
   #retryAtMs = Number.POSITIVE_INFINITY
   #remindedMs = Number.NEGATIVE_INFINITY
   #timer: NodeJS.Timeout | undefined
@@ -201,12 +202,12 @@ function checkCertificate(pem: Buffer, file: string): void {
   }
 }
 
-/** Whether every user of the machine may read the file. Access for a group is common. */
+/** Whether the file is world-readable. Group access is common, so it does not count. */
 async function isExposed(file: string): Promise<boolean> {
   return process.platform !== 'win32' && ((await stat(file)).mode & 0o004) !== 0
 }
 
-/** Changes with every change of a file, including its permissions. */
+/** A fingerprint of the files' metadata, which changes whenever a file or its permissions change. */
 async function signatureOf({ certFile, keyFile, caFile }: CertificatePaths): Promise<string> {
   const files = [certFile, keyFile, ...(caFile === undefined ? [] : [caFile])]
   const signatures = files.map((file) =>
@@ -219,7 +220,10 @@ async function signatureOf({ certFile, keyFile, caFile }: CertificatePaths): Pro
 }
 
 const DAY_MS = 86_400_000
-/** How long before expiry warnings begin. Most certificates are renewed earlier, and never cause one. */
+/**
+ * Warnings begin this long before a certificate expires. Most certificates are renewed earlier, so they never trigger
+ * one.
+ */
 const SOON_MS = 21 * DAY_MS
 /** For short-lived certificates, warnings begin when this fraction of the validity period is left. */
 const SOON_PART = 1 / 4
@@ -231,8 +235,8 @@ interface Validity {
 }
 
 /**
- * The validity of the first certificate. Others in the file may have expired without harm: clients often know a newer one of the
- * same authority.
+ * The validity period of the first certificate in the file. The rest of the chain is ignored: an expired CA certificate
+ * can be harmless, because clients often have a newer one for the same CA.
  */
 function validityOf(pem: Buffer): Validity {
   const { validFromDate, validToDate } = new X509Certificate(pem)

@@ -1,7 +1,10 @@
 import { statfs } from 'node:fs/promises'
 
 const MIB = 1024 * 1024
-/** The minimum reserve holds a few segments of the log, and the pages that a deletion changes. */
+/**
+ * Disk space to keep free: a fraction of the disk, within bounds. The minimum fits a few log segments, plus the pages
+ * written when data is deleted.
+ */
 const RESERVE = { share: 1 / 10, bytesMin: 48 * MIB, bytesMax: 512 * MIB }
 
 /** The space on a directory's file system. Data must not grow into the last `reserveBytes`. */

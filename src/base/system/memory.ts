@@ -1,5 +1,5 @@
 /**
- * Divides a node's memory among caches, heaps and threads. From 2 GB on, only the cache depends on it.
+ * Divides a node's memory among caches, heaps and threads. From 2 GB upwards, only the cache grows with the memory.
  *
  * These sizes differ between nodes, so they may only affect speed, and never what a log entry does.
  */
@@ -8,22 +8,25 @@ import { totalmem } from 'node:os'
 const MIB = 1024 * 1024
 /** The memory that a busy node needs besides its cache and I/O workers, with the smallest heaps. */
 const BASE_BYTES = 448 * MIB
-/** An I/O worker under load, with its share of garbage and cache. */
+/** The memory that one I/O worker needs under load, including its garbage and cache. */
 const IO_WORKER_BYTES = 160 * MIB
-/** A machine that is sold with 2 GB reports somewhat less. */
+/**
+ * The memory at which a node uses full-size heaps. Just under 2 GB, because a nominal 2 GB machine reports somewhat
+ * less.
+ */
 const AMPLE_BYTES = 1_750 * MIB
 
 export interface MemoryPlan {
-  /** The default page cache. The system's own cache uses what is left for the pages on disk. */
+  /** The default size of the page cache. The operating system uses the remaining memory to cache the files on disk. */
   readonly cacheBytes: number
-  /** A third of each thread's young generation, in MiB. */
+  /** V8's semi-space size in MiB, which is a third of each thread's young generation. */
   readonly semiSpaceMb: number
   /** Roughly the garbage that the main thread may accumulate between full collections. */
   readonly heapGrowthBytes: number
   readonly ioWorkersMax: number
   /** The default of `database.readers`. */
   readonly readersMax: number
-  /** The factor for the sizes of the Raft log in memory, at most 1. */
+  /** The scale factor, at most 1, for the size limits of the in-memory Raft log. */
   readonly logScale: number
 }
 

@@ -1,6 +1,6 @@
 /**
- * Random bytes from the operating system, fetched in advance. Fetching them separately for every write would
- * cost more than everything else done to a command.
+ * A pool of random bytes, prefetched from the operating system. Fetching them for each write would cost more than all
+ * other processing of the command.
  */
 import { randomFillSync } from 'node:crypto'
 
@@ -9,9 +9,7 @@ const POOL_BYTES = 4096
 const pool = Buffer.alloc(POOL_BYTES)
 let used = POOL_BYTES
 
-/**
- * Returns the next bytes; no byte is returned twice. The result is a view, to be read before the next call.
- */
+/** Takes `count` unused bytes from the pool. The result is a view that the next call may overwrite. */
 function take(count: number): Buffer {
   if (used + count > POOL_BYTES) {
     randomFillSync(pool)
@@ -21,7 +19,7 @@ function take(count: number): Buffer {
   return pool.subarray(used - count, used)
 }
 
-/** Returns a string with one character (0 to 255) for each byte. At most 4096 bytes. */
+/** Returns up to 4096 random bytes as a Latin-1 string, one character per byte. */
 export function randomLatin1(bytes: number): string {
   return take(bytes).toString('latin1')
 }

@@ -1,8 +1,8 @@
-/** Waits, loops and background jobs that end when a signal aborts. */
+/** Helpers for sleeps, loops and background jobs that end when a signal aborts. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { TIMER_MS_MAX } from '../duration.ts'
 
-/** Never rejects: resolves with false as soon as the signal aborts. */
+/** Sleeps for `ms` and resolves with true, or with false as soon as the signal aborts. Never rejects. */
 export function pause(ms: number, signal: AbortSignal): Promise<boolean> {
   return sleep(Math.min(ms, TIMER_MS_MAX), true, { signal }).catch(() => false)
 }
@@ -36,7 +36,7 @@ export abstract class BackgroundJob {
   protected readonly signal: AbortSignal = this.#lifetime.signal
   #running: Promise<void> | undefined
 
-  /** Must return soon after `signal` aborts, and must not reject. */
+  /** The job's loop. It must return soon after `signal` aborts, and must not reject. */
   protected abstract run(): Promise<void>
 
   start(): void {

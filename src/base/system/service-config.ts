@@ -12,8 +12,8 @@ const DURATION_WANTED = 'must be a duration such as "300ms", "15s" or "1h30m", o
 const NANOSECONDS_PER_MS = 1e6
 
 /**
- * A Go duration, as text or in nanoseconds. The result is in whole milliseconds, and short enough for a
- * timer.
+ * The schema of a Go duration, given as a string or as a number of nanoseconds. It yields whole milliseconds, within
+ * the range of a timer.
  */
 export const duration = () =>
   z.union([z.string(), z.number()], { error: DURATION_WANTED }).transform((value, context) => {
@@ -23,10 +23,10 @@ export const duration = () =>
     return z.NEVER
   })
 
-/** There is only version 1, which is also the default. */
+/** The schema of the `version` field. Only version 1 exists, which is also the default. */
 export const version = () => z.literal([0, 1], { error: 'must be 1' }).optional()
 
-/** Throws `SERVICE_CONFIG_INVALID`. `what` names the file in messages. */
+/** Reads a configuration file as text. Throws `SERVICE_CONFIG_INVALID`, naming the file as `what`. */
 export async function readServiceFile(what: string, path: string): Promise<string> {
   try {
     return decodeText(await readFile(path))

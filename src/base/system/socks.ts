@@ -1,6 +1,6 @@
 /**
- * A node's SOCKS5 proxy (RFC 1928, without a password), for all outgoing connections except to local addresses. If it does
- * not respond, such connections fail instead of bypassing it.
+ * A node's SOCKS5 proxy (RFC 1928, without a password), used for all outgoing connections except to local addresses. If
+ * the proxy is down, those connections fail instead of bypassing it.
  */
 import type { Agent } from 'node:http'
 import { Agent as HttpsAgent } from 'node:https'
@@ -10,7 +10,10 @@ import { CONNECTING, formatHostPort, type HostPort } from '../host-port.ts'
 import type { Logger } from '../logger.ts'
 import { Waker } from '../waker.ts'
 
-/** The proxy may be on another machine. If it is down, the connection is usually refused immediately. */
+/**
+ * The timeout for probing the proxy, which may be on another machine. A proxy that is down usually refuses the
+ * connection immediately.
+ */
 const PROBE_TIMEOUT_MS = 1_000
 const HTTP_TIMEOUT_MS = 30_000
 
@@ -28,7 +31,10 @@ for (const [network, bits] of [
   LOCAL.addSubnet(network, bits, isIPv4(network) ? 'ipv4' : 'ipv6')
 }
 
-/** Loopback, private and link-local addresses, and names without a dot, which only exist in a local network. */
+/**
+ * Whether the host is local: a loopback, private or link-local address, or a name that only a local network resolves,
+ * such as one without a dot.
+ */
 export function isLocalHost(host: string): boolean {
   const kind = isIP(host)
   if (kind === 0) return !host.replace(/\.$/, '').includes('.') || /\.local(?:host)?\.?$/i.test(host)
@@ -83,7 +89,7 @@ export class SocksProxy {
       this.#note(undefined)
       return socket
     } catch (error) {
-      // Any other error means that the target cannot be reached.
+      // Only `ProxyUnreachable` marks the proxy as down. Other errors mean that the target cannot be reached.
       if (error instanceof ProxyUnreachable) this.#note(error.message)
       throw error
     }
@@ -115,7 +121,7 @@ export function throughProxy<Used extends Agent>(agent: Used, proxy: SocksProxy 
     if (!proxy.takes(host)) return direct(options, callback)
     proxy.connect({ host, port: Number(port) }, AbortSignal.timeout(HTTP_TIMEOUT_MS)).then(
       (socket) => {
-        // TLS starts on the existing connection.
+        // For HTTPS, start TLS over the proxied socket.
         const secured =
           agent instanceof HttpsAgent ? direct({ ...options, socket } as typeof options) : socket
         callback?.(null, secured ?? socket)
@@ -127,7 +133,7 @@ export function throughProxy<Used extends Agent>(agent: Used, proxy: SocksProxy 
   return agent
 }
 
-/** The proxy's reasons for a failed connection. */
+/** The message for each SOCKS5 reply code. */
 const REASONS: readonly string[] = [
   '',
   'it failed',
@@ -144,7 +150,10 @@ export class ProxyUnreachable extends Error {
   override name = 'ProxyUnreachable'
 }
 
-/** The proxy looks up `target.host` if it is a name. Rejects with {@link ProxyUnreachable} if the proxy itself does not respond. */
+/**
+ * Connects to `target` through the proxy, which also resolves the host name. Rejects with {@link ProxyUnreachable} if
+ * the proxy itself does not respond.
+ */
 export async function connectThrough(
   proxy: HostPort,
   target: HostPort,
@@ -192,7 +201,7 @@ function nameBytes(name: string): Uint8Array {
   return Buffer.concat([Uint8Array.of(bytes.length), bytes])
 }
 
-/** The URL parser converts an IPv6 address to groups, but does not expand `::`. */
+/** Converts an IP address to bytes. The URL parser normalizes IPv6 to hex groups, but leaves `::` to be expanded here. */
 function bytesOf(address: string): Uint8Array {
   if (isIPv4(address)) return Uint8Array.from(address.split('.').map(Number))
   const [head = '', tail] = address.split('::')
@@ -203,7 +212,7 @@ function bytesOf(address: string): Uint8Array {
   return Uint8Array.from([...before, ...zeros, ...after].flatMap((group) => [group >> 8, group & 255]))
 }
 
-/** Reads exactly the bytes of the protocol, and leaves the rest in the socket for its user. */
+/** Reads only the bytes of the SOCKS handshake, and leaves any later data in the socket for the caller. */
 class Reader {
   readonly #socket: Socket
   readonly #waker = new Waker()

@@ -34,7 +34,7 @@ export function addGrantCommand(context: CommandContext): void {
     if (rights.length === 0) {
       throw new DebrosError('GRANT_INVALID', `which rights? Any of ${RIGHTS.join(', ')}, or "${NOTHING}"`)
     }
-    // The node checks the names of rights.
+    // The cast is unchecked, because the node validates the names of rights.
     const given = rights.flatMap((right) => right.split(',')).filter((right) => right !== NOTHING) as Right[]
     await call.client.logins().grant(who, given)
     const shown = given.length === 0 ? 'nothing' : given.join(', ')

@@ -89,7 +89,7 @@ function commaList(text: string): readonly string[] {
   return parts
 }
 
-/** The node checks the names of rights. */
+/** Converts command-line options to the settings of a new API key. Validating the rights is left to the node. */
 function keyInit({ name, rights, keys, topics, tables, expires }: IssueOptions): KeyInit {
   const patterns: Patterns = { ...(keys && { keys }), ...(topics && { topics }), ...(tables && { tables }) }
   return { name, rights, ...(Object.keys(patterns).length > 0 && { patterns }), lifetimeMs: expires }
@@ -122,7 +122,7 @@ async function issueAndPrint(
   else io.out(out === undefined ? key.text : `Wrote key ${key.id} to ${out}`)
 }
 
-/** Never uses an existing file, because others may be able to read it. */
+/** Creates a private file for an API key. Fails if the file exists, because other users may be able to read it. */
 function createKeyFile(path: string): number {
   try {
     return openSync(path, 'wx', 0o600)

@@ -82,7 +82,10 @@ async function limit({ client, options, json, io }: Call, name: string): Promise
   io.out(json ? prettyJson(limits) : formatLimits(limits))
 }
 
-/** An empty namespace can be limited and erased, but its name may also be a typo. */
+/**
+ * Prints a note if the namespace is unknown, because the name may be a typo. It is not an error: setting limits on an
+ * empty namespace, or erasing one, is allowed.
+ */
 async function noteIfUnknown({ client, io }: Pick<Call, 'client' | 'io'>, name: string): Promise<void> {
   try {
     await client.namespaces().show(name)

@@ -35,7 +35,7 @@ export function addRulesCommand(context: CommandContext): void {
     )
     .option('--claim <name=value...>', "claims from the end user's sign-in")
   onCluster(check, context, async (call: CommandCall<CheckOptions>, id?: string) => {
-    // Imported here, so that help and invalid command lines do not wait for the servers.
+    // Imported lazily, so that help and usage errors do not wait for the server modules to load.
     const { checkRules, readClaim } = await import('../../auth/index.ts')
     const caller = { id: id ?? '', claims: Object.assign({}, ...(call.options.claim ?? []).map(readClaim)) }
     const checked = await checkRules(call.client.services().database, caller)

@@ -16,8 +16,8 @@ import { withTemporaryDirectory } from './temporary-directory.ts'
 
 const NOT_FOUND = 404
 /**
- * An archive deletes a file that proves corrupt while being sent, so a retry uses an earlier base snapshot or another
- * node.
+ * The maximum attempts to rebuild a restore point. Retrying helps because an archive deletes any file that it finds
+ * corrupt while sending it, so the next attempt uses an earlier base snapshot or another node.
  */
 const REPLAY_ATTEMPTS = 5
 
@@ -25,19 +25,22 @@ const REPLAY_ATTEMPTS = 5
 export type RestorePoint = Pick<FoundMoment, 'index'> & Partial<FoundMoment>
 
 export interface ArchiveSource {
-  /** Finds the log entry for a time. Error `ARCHIVE_MOMENT_MISSING`. */
+  /** Finds the log entry for a time. Throws `ARCHIVE_MOMENT_MISSING` if the archive does not cover that time. */
   find(given: GivenRestorePoint): Promise<RestorePoint>
-  /** The archive frames that rebuild the state after a log entry. Error `ARCHIVE_MOMENT_MISSING`. */
+  /**
+   * Streams the archive frames needed to rebuild the state as of a log index. Throws `ARCHIVE_MOMENT_MISSING` if the
+   * archive does not cover that index.
+   */
   open(index: number): Promise<{ readonly chunks: AsyncIterable<Buffer>; readonly close: () => void }>
 }
 
-/** The archives of the nodes. */
+/** An archive source that reads from the archives of the running nodes. */
 export function nodeArchives(call: BackupCall): ArchiveSource {
   return {
     find: async (given) => {
       if ('index' in given) return given
       const response = await fetchFromArchives(call, { at: new Date(given.atMs).toISOString() })
-      return asObject(await readJson(response)) as unknown as FoundMoment // as the node sends it
+      return asObject(await readJson(response)) as unknown as FoundMoment // the node responds with this type
     },
     open: async (index) => {
       const response = await fetchFromArchives(call, { index: String(index) })
@@ -81,7 +84,7 @@ export async function withOfflineArchive<T>(
   })
 }
 
-/** Needs neither a key nor a node, because only the catalog is read. */
+/** Lists the timelines of an off-site archive. Only the catalog is read, so no decryption key or node is needed. */
 export async function listTimelines(from: string, io: Io): Promise<void> {
   const { openOffSiteArchive } = await import('../../backup/index.ts')
   const { signal } = new AbortController()
@@ -100,7 +103,10 @@ async function* buffersOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Buf
     yield Buffer.from(buffer, byteOffset, byteLength)
 }
 
-/** Rejects a time in the future, and warns if the time is ambiguous because clocks were set back. */
+/**
+ * Resolves a restore point to a log index. Rejects a time in the future, and warns if the time is ambiguous because
+ * clocks were set back.
+ */
 export async function resolveRestorePoint(
   source: ArchiveSource,
   given: GivenRestorePoint,

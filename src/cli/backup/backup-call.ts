@@ -11,7 +11,7 @@ export interface BackupCall {
   readonly showProgress: ((text: string) => void) | undefined
 }
 
-/** Ctrl-C aborts the signal. */
+/** Runs a backup command against a node's HTTP API, with a signal that Ctrl-C aborts. */
 export async function withEndpoint(
   options: ApiOptions,
   io: Io,

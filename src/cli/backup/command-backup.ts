@@ -162,7 +162,7 @@ async function saveAll(call: BackupCall, file: string, options: BackupOptions, i
 async function saveBackup(backup: AsyncIterable<Buffer>, file: string, io: Io): Promise<void> {
   const checked = new CheckedCopy()
   const chunks = checked.of(backup)
-  // `CheckedCopy` already verifies the stream before the file is renamed into place.
+  // A no-op check, because `CheckedCopy` already verifies the stream before the file is renamed into place.
   const check = { add: () => {}, problem: () => undefined }
   await saveWhole(file, file.endsWith('.gz') ? gzipped(chunks) : chunks, check, { mode: 0o600 })
   const { namespaces } = checked.summary as BackupSummary // set once the stream has ended
@@ -189,7 +189,7 @@ function describeSummary({ about, namespaces, apiKeys, owners, signingKeys }: Ba
   ].join('\n')
 }
 
-/** `bytes`: the size of the database or the SQL text, before compression. */
+/** Downloads a database to `file`. The returned `bytes` is the size of the database or SQL dump before compression. */
 async function saveDatabase(
   { endpoint, signal, showProgress }: BackupCall,
   file: string,
@@ -212,7 +212,7 @@ async function saveDatabase(
       yield chunk
     }
   }
-  // The check sees the content, not the compressed file.
+  // `check` is already fed the uncompressed content, so `saveWhole` must not also feed it the file's bytes.
   await saveWhole(file, file.endsWith('.gz') ? gzipped(counted()) : counted(), { ...check, add: () => {} })
   return { bytes, leftOut: describeLeftOut(response) }
 }

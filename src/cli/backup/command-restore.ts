@@ -121,7 +121,7 @@ async function opened(file: string, keyFile: string | undefined) {
   return (await openLayers(createReadStream(file), readKey(keyFile))).chunks
 }
 
-/** The result's `beforeIndex` is a log entry before the restore. */
+/** Uploads a backup file to be restored. The result's `beforeIndex` is a log index from before the restore. */
 async function sendBackup(
   { endpoint, signal }: BackupCall,
   file: string,
@@ -187,7 +187,7 @@ async function checkEmpty(call: BackupCall, namespace: string | undefined): Prom
 
 /** SQL that empties the database, to prepend to a dump. It has no line breaks, so line numbers in errors stay correct. */
 async function dropAll(call: BackupCall, namespace: string | undefined): Promise<string> {
-  // Virtual tables are dropped before ordinary ones, because that also drops their shadow tables.
+  // Drop virtual tables first, because dropping a virtual table also drops its shadow tables.
   const rows = await rowsOf(
     call,
     `SELECT type, name FROM sqlite_schema WHERE type IN ('table', 'view') AND name NOT LIKE 'sqlite~_%' ESCAPE '~'

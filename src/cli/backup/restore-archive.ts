@@ -39,7 +39,7 @@ interface Restoring {
   readonly restoreFile: (file: string, options: { readonly replace: boolean }) => Promise<number>
 }
 
-/** `key`: decrypts an off-site archive, see `openLayers`. */
+/** Runs a point-in-time recovery. `key` decrypts an off-site archive; see `openLayers`. */
 export async function restoreFromArchive(restoring: Restoring, key: string | undefined): Promise<void> {
   const { call, io } = restoring
   const { at, before, from, timeline } = restoring.options
@@ -98,8 +98,8 @@ async function restoreNamespace(
   if (!(await replayed.replay.hasData(namespace))) {
     const similar = suggest(namespace, await replayed.replay.databases())
     const nothing = `the namespace ${namespace} had no data after ${when}`
-    // Restoring to before the first write is only allowed in place, on an existing namespace, so a typo destroys
-    // nothing.
+    // The namespace was empty at the restore point, so its name may be a typo. To be sure that a typo destroys nothing,
+    // allow this only for an in-place restore of an existing namespace.
     if (as !== undefined || (await isUnknownNamespace(call, namespace))) {
       const hint = similar === undefined ? 'Check --namespace and the time' : `Did you mean ${similar}?`
       throw new DebrosError('NAMESPACE_NOT_FOUND', `${nothing}, so nothing was changed. ${hint}`)

@@ -7,7 +7,10 @@ export type GivenRestorePoint = { readonly index: number } | { readonly atMs: nu
 const FORMAT_HINT =
   'Use a time such as "2026-12-24 09:41", 09:41 or 2026-12-24T09:41:30Z, or the index of a log entry.'
 
-/** See {@link parseTime}. A number with a leading zero, such as 0941, is a mistyped time rather than an index. */
+/**
+ * Parses a log index or a time (see {@link parseTime}). A number with a leading zero, such as 0941, counts as a
+ * mistyped time, not an index.
+ */
 export function parseRestorePoint(text: string, now = new Date()): GivenRestorePoint {
   if (/^(?:0|[1-9]\d{0,14})$/.test(text)) return { index: Number(text) }
   const atMs = parseTime(text, now.getTime())

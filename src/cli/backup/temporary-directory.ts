@@ -3,7 +3,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { DebrosError, errorMessage } from '../../base/index.ts'
 
-/** Node, LevelDB and SQLite each report a full disk differently, and only an error's message survives crossing threads. */
+/**
+ * Matches the "disk full" messages of Node, LevelDB and SQLite. An error from another thread keeps only its message, so
+ * codes cannot be used.
+ */
 const NO_SPACE = /ENOSPC|EDQUOT|no space left|not enough space|quota exceeded|disk is full/i
 
 /** Runs `use` with a directory that only this user can read. If it cannot be made or fills up, the error says what to do. */
@@ -21,7 +24,7 @@ export async function withTemporaryDirectory<T>(use: (directory: string) => Prom
 }
 
 function isFull(error: unknown): boolean {
-  // `SHELL_*` errors concern other disks: a node's, or the one with the user's output file.
+  // `SHELL_*` errors are not about the temporary directory, but about a node's disk or the user's output file.
   if (!(error instanceof Error) || (error instanceof DebrosError && error.code.startsWith('SHELL_')))
     return false
   return NO_SPACE.test(error.message) || isFull(error.cause)

@@ -95,7 +95,7 @@ export function describeQuorum(members: readonly ClusterMember[], io: Pick<Io, '
   return `${count}; ${spare === 0 ? 'none' : spare} can fail without losing quorum`
 }
 
-/** Throws `RAFT_NO_LEADER` if there is no quorum, which membership changes need too. */
+/** Throws `RAFT_NO_LEADER` if there is no quorum, because even a membership change needs one. */
 export function requireMajority(members: readonly ClusterMember[]): void {
   const voters = members.filter(({ voter }) => voter)
   const silent = voters.filter(({ reachable }) => !reachable).map(({ id }) => id)
@@ -120,7 +120,7 @@ export function memberNamed(id: string, members: readonly ClusterMember[]): Clus
   )
 }
 
-/** Throws `RAFT_NO_LEADER`. */
+/** Finds the leader among the members. Throws `RAFT_NO_LEADER` if there is none. */
 export function leaderOf(members: readonly ClusterMember[], url: string): ClusterMember {
   const found = members.find(({ leader }) => leader)
   if (found !== undefined) return found
@@ -141,7 +141,7 @@ export async function awaitView(
   timeoutMs: number,
   holds: (members: readonly ClusterMember[]) => boolean,
 ): Promise<readonly ClusterMember[]> {
-  // Credentials that were sent encrypted must not be sent again unencrypted.
+  // If the given URL is HTTPS, skip plain HTTP members, so that the credentials are never sent unencrypted.
   const mayAsk = (other: string): boolean => other !== '' && !(isHttps(url) && !isHttps(other))
   const urls = new Set([url, ...members.map(({ apiUrl }) => apiUrl).filter(mayAsk)])
   const deadlineMs = performance.now() + timeoutMs

@@ -177,8 +177,8 @@ function addFinalize(parent: Command, io: Io): void {
 }
 
 /**
- * Returns the feature level reached. Success alone is not enough: an older node reports success at the highest level it
- * knows.
+ * Finalizes an upgrade, and returns the feature level reached. Callers must check that level, because an older node
+ * reports success once it reaches the highest level that it knows.
  */
 async function finalize(init: ClusterClientInit): Promise<number> {
   let level = 0

@@ -47,7 +47,7 @@ export function addDoctorCommand({ program, io, finish, clientOptions }: Command
     const options = command.optsWithGlobals<DoctorOptions>()
     const { findings, leftOut = [], notes = [] } = await examine(options, io)
     io.out(wantsJson(options) ? prettyJson(findings) : formatFindings(findings, io))
-    // A script would mistake notes on standard output for findings.
+    // With JSON output, notes go to standard error, so that a script does not mistake them for findings.
     const note = wantsJson(options) ? io.error : io.out
     for (const one of notes) note(`${visible(one)}.`)
     if (leftOut.length > 0) note(`Without "--all", backups do not contain: ${visible(leftOut.join(', '))}`)
@@ -66,12 +66,13 @@ interface Examined {
 async function examine(options: DoctorOptions, io: Io): Promise<Examined> {
   const settings = settingsOf(options, io)
   const isInvalid = 'kind' in settings
-  // Without --config, invalid settings may be client variables: clients accept addresses that nodes reject.
+  // Stop at invalid settings only if --config was given. Otherwise they may come from environment variables meant for
+  // clients, which accept addresses that nodes reject.
   if (isInvalid && options.config !== undefined) return { findings: [settings] }
-  // Imported here, so that help and invalid command lines do not wait for the servers.
+  // Imported lazily, so that help and usage errors do not wait for the server modules to load.
   const { backupNotes, diagnose, leftOutOfBackups } = await import('../../cluster/doctor/index.ts')
   const given = clientConfig(options, io)
-  // Without --peers, the file determines which node to examine.
+  // Without --peers, the configuration file determines which node to examine.
   const usesConfigFile =
     !isInvalid && options.config !== undefined && (options.peers ?? given.url) === undefined
   await using client = await openClient(
@@ -95,7 +96,7 @@ async function examine(options: DoctorOptions, io: Io): Promise<Examined> {
       findings: [{ kind: 'silent', problem, next }],
     })
     if (slow.length > 0) return silent(`${slow.join(', ')} ${NO_RESPONSE}`, NO_RESPONSE_ADVICE)
-    // The default settings say nothing about a node at an address that the user gave.
+    // Skip the settings if the user gave an address but no --config: the defaults say nothing about that node.
     if (options.config !== undefined || (options.peers ?? given.url) === undefined) {
       const found = isInvalid ? [settings] : await examineSettings(settings, { isRunning, env: io.env })
       if (found.length > 0) return { findings: found }
@@ -112,7 +113,10 @@ async function examine(options: DoctorOptions, io: Io): Promise<Examined> {
   }
 }
 
-/** Retries with the full timeout if a node accepts connections, because it may just be slow. */
+/**
+ * Connects with a short timeout first. If a node accepts connections, it may just be slow, so retries with the full
+ * timeout.
+ */
 async function connect(client: NetworkClient): Promise<void> {
   const { bootstrapPeers, timeoutMs } = client.config()
   try {
@@ -151,7 +155,10 @@ function formatFindings(findings: readonly Finding[], io: Io): string {
 /** Timeout for probing a local HTTP server. */
 const RESPONSE_MS = 2_000
 
-/** Finds out why a node does not run or join. `isRunning`: it already uses its ports, but is not a member yet. */
+/**
+ * Finds out why a node does not start or join. `isRunning` means that the node is already listening, but is not a
+ * member yet.
+ */
 async function examineSettings(
   config: NodeConfig,
   { isRunning, env }: { readonly isRunning: boolean; readonly env: Io['env'] },

@@ -50,7 +50,7 @@ export function addRecoverCommand({ program, io }: CommandContext): void {
       command.error('error: --confirm needs --peers, which lists the new members')
     }
     const logger = errorLogger(io)
-    // Imported here, so that other commands do not wait for libp2p and the engine.
+    // Imported lazily, so that other commands do not wait for libp2p and the engine to load.
     const { inspectDataDir, previewRecovery, recoverDataDir } = await import('../../node/index.ts')
     const text = peers === undefined ? undefined : { text: await readPeers(peers), where: peers }
     if (text === undefined) {

@@ -40,14 +40,14 @@ export function addStatusCommand({ program, io }: CommandContext): void {
 interface StatusReport {
   readonly url: string
   readonly ready: boolean
-  /** The lines of `/readyz`. */
+  /** The response body of `/readyz`. */
   readonly readiness: string
   readonly status: Record<string, unknown>
   /** Members as described by `/nodes`. Empty if the node does not know them. */
   readonly nodes: readonly Record<string, unknown>[]
 }
 
-/** Errors: `NODE_UNREACHABLE` if no node responds at `url`; `NODE_ACCESS_DENIED`. */
+/** Fetches a node's status. Throws `NODE_UNREACHABLE` if no node responds at `url`, or `NODE_ACCESS_DENIED`. */
 async function fetchStatus(
   url: string,
   timeoutMs: number,
@@ -73,7 +73,7 @@ async function fetchStatus(
       throw new DebrosError('NODE_ACCESS_DENIED', message)
     }
     if (status.status === 404) throw unreachable(base, new Error('the server is not the HTTP API of a node'))
-    // Before a node is open, it responds with 503 and a partial status.
+    // A node that is still starting responds with 503 and a partial status.
     if (!status.ok && !(status.status === 503 && status.text.startsWith('{'))) {
       const why = `responds with an error: HTTP ${status.status} ${text(status.text.slice(0, 200))}`
       throw unreachable(base, new Error(why.trim()))
@@ -124,7 +124,7 @@ function formatStatus(report: StatusReport, io: Pick<Io, 'colors' | 'terminalCol
     const members = report.nodes.map(memberOf)
     lines.push('', formatMembers(members, io), '', describeQuorum(members, io))
   }
-  const busiest = asArray(at('store.usage')).slice(0, -1).slice(0, BUSIEST_MAX) // the last one is `_other`
+  const busiest = asArray(at('store.usage')).slice(0, -1).slice(0, BUSIEST_MAX) // drop the `_other` row
   if (busiest.length > 0) lines.push('', formatTable(USAGE_COLUMNS, busiest.map(asObject).map(usageRow)))
   return lines.join('\n')
 }
@@ -149,7 +149,7 @@ function applyingLine({ index, namespace, caller, elapsed }: Readonly<Record<str
     : `entry ${text(index)} for ${text(elapsed)}: namespace ${text(namespace)}${by}`
 }
 
-/** '' for versions that do not report their level. */
+/** The status line for the feature level, or '' if the node is too old to report it. */
 function featuresLine({ in_force: inForce, supported }: Readonly<Record<string, unknown>>): string {
   return typeof inForce === 'number' ? describeFeatureLevel(inForce, Number(supported)) : ''
 }
@@ -163,7 +163,7 @@ function raftLine(at: (path: string) => unknown): string {
   return `${state}, term ${term}, committed ${commit}, applied ${applied}`
 }
 
-/** '' unless this node uploads the archive. */
+/** The status line for the off-site archive, or '' if this node does not upload it. */
 function offSiteLine(
   { destination, behind, last_error: error }: Readonly<Record<string, unknown>>,
   io: Pick<Io, 'colors'>,
@@ -172,7 +172,7 @@ function offSiteLine(
   return destination === undefined ? '' : `${text(destination)}, ${text(behind)} behind${failure}`
 }
 
-/** '' if there are no automatic backups, or another node makes them. */
+/** The status line for automatic backups, or '' if they are off or another node makes them. */
 function backupLine(at: (path: string) => unknown, io: Pick<Io, 'colors'>): string {
   const error = text(at('auto_backups.last_error'))
   if (error !== '') {

@@ -76,7 +76,7 @@ export function withApi(command: Command): Command {
     .option('--insecure', 'accept any certificate from the node')
 }
 
-/** Error `CONFIG_INVALID` if a file cannot be read, or options contradict each other. */
+/** Builds connection settings from the options. Throws `CONFIG_INVALID` if a file cannot be read, or options conflict. */
 export function connectionInit(
   options: ConnectionOptions & Partial<ApiOptions>,
   env: Readonly<Record<string, string | undefined>>,
@@ -101,7 +101,10 @@ export function connectionInit(
   }
 }
 
-/** The local node's operator credentials are only sent to the default address, never to one given by the user. */
+/**
+ * The credentials to use if no option gives any. The local node's operator credentials are only sent to the default
+ * address, never to an address given by the user.
+ */
 export function defaultUser(api: readonly string[] | undefined, env: Environment): string | undefined {
   return env.DEBROS_USER ?? (api === LOCAL_API_URLS && ownsDefaultApi() ? localOperator() : undefined)
 }

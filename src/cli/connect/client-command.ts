@@ -10,7 +10,7 @@ import { openClient } from './open-client.ts'
 import { NO_RESPONSE, NO_RESPONSE_ADVICE, probePeers } from './probe.ts'
 
 export interface CommandCall<Options> {
-  /** Already connected. */
+  /** A client that is already connected. */
   readonly client: NetworkClient
   readonly options: Options
   /** Whether to print JSON. */
@@ -20,7 +20,10 @@ export interface CommandCall<Options> {
 }
 
 interface ClientActionInit<Options> {
-  /** Runs instead if no node can be reached. Returns the exit code, or undefined to report the failure. */
+  /**
+   * A fallback action for when no node can be reached. Returns the exit code, or undefined to report the connection
+   * failure.
+   */
   readonly offline?: (call: CommandCall<Options>, why: string) => number | undefined
   /** Whether to keep retrying while there is no leader, even without an explicit timeout. @default false */
   readonly waitsForLeader?: boolean
@@ -31,8 +34,8 @@ const LISTENER_TIMEOUT_MS = 1_000
 const CONNECT_TIMEOUT_MS = 10_000
 
 /**
- * Makes `command` run `act` with a connected client and its arguments, and adds the options for the connection. `act`
- * resolves with the exit code, or with nothing if it succeeded. Check options that exclude each other in a `preAction`
+ * Adds the connection options to `command`, and makes it run `act` with a connected client and the command's arguments.
+ * `act` resolves with the exit code, or with nothing on success. Check mutually exclusive options in a `preAction`
  * hook, which runs before any node is called.
  */
 export function onCluster<Options, Arguments extends readonly unknown[]>(
@@ -44,7 +47,7 @@ export function onCluster<Options, Arguments extends readonly unknown[]>(
   return clientOptions(command).action(async () => {
     const options = command.optsWithGlobals<Options & ClientOptions>()
     const config = clientConfig(options, io)
-    // With an explicit time limit, the caller may be waiting for a node to start.
+    // A user who passes --timeout may be waiting for a node to start, so do not fail fast.
     const hasExplicitTimeout = command.getOptionValueSourceWithGlobals('timeout') === 'cli'
     await using client = await openClient({ ...config, waitsForLeader: waitsForLeader || hasExplicitTimeout })
     const call = { client, options, json: wantsJson(options), io, streams: io.streams ?? processStreams() }
@@ -90,7 +93,7 @@ const NEXT_STEPS: Readonly<Record<string, string>> = {
 /** Node error messages that add nothing to the error code. */
 const SHORT = /^(?:leader not found|no leader)$/
 
-/** The errors of libp2p if the other side speaks another protocol, such as HTTP. */
+/** Matches the errors that libp2p reports when the peer speaks another protocol, such as HTTP. */
 const OTHER_PROTOCOL = /missing newline|multistream|ended before|unexpected end|negotiat/i
 
 /** Explains a failed call, and suggests what to do next. */

@@ -63,7 +63,7 @@ class BootstrapOption extends Option {
   }
 }
 
-/** For commands that read keys and values. */
+/** Adds `--level`, the read consistency level, to a command that reads keys and values. */
 export function withLevel(command: Command): Command {
   const levels = new Option(
     '--level <level>',
@@ -72,7 +72,7 @@ export function withLevel(command: Command): Command {
   return command.addOption(levels.choices(['linearizable', 'weak', 'none']).default('linearizable'))
 }
 
-/** For commands that write once. */
+/** Adds `--request-id` to a command that makes a single write. */
 export function withRequestId(command: Command): Command {
   return command.option('--request-id <id>', 'idempotency key: a retried write is applied only once')
 }
@@ -81,7 +81,7 @@ export function wantsJson({ json, format }: Pick<ClientOptions, 'json' | 'format
   return json === true || format === 'json'
 }
 
-/** Error `CONFIG_INVALID` if a file cannot be read. */
+/** Builds the client configuration from the options. Throws `CONFIG_INVALID` if a file cannot be read. */
 export function clientConfig(options: ClientOptions, io: Pick<Io, 'env' | 'error'>): ClientConfig {
   const { peers, timeout: timeoutMs } = options
   const apiKey =

@@ -4,12 +4,12 @@ import { dirname, join } from 'node:path'
 import type { ClientConfig, NetworkClient } from '../../client/index.ts'
 import { toCredentials } from '../option-values.ts'
 
-/** `others`: more addresses to try if the user gave none. */
+/** Creates a client. If the user gave no address, `others` are tried in addition to the default addresses. */
 export async function openClient(
   config: ClientConfig,
   others: readonly string[] = [],
 ): Promise<NetworkClient> {
-  // Imported here, so that a wrong command line is rejected without waiting for libp2p.
+  // Imported lazily, so that usage errors do not wait for libp2p to load.
   const { defaultBootstrapPeers, newClient } = await import('../../client/index.ts')
   if ((config.url ?? config.bootstrapPeers) !== undefined) return newClient(config)
   const operator = localOperator()
@@ -20,22 +20,22 @@ export async function openClient(
     return newClient({ ...config, credentials, bootstrapPeers: localAddresses().toReversed() })
   }
   const usual = defaultBootstrapPeers()
-  // The local node may be bound only to a non-loopback address.
+  // Also try the local node's recorded addresses, because it may not listen on loopback.
   const local = [...others, ...localAddresses()]
   const unusual = local.filter((address) => !usual.includes(address.replace(/\/p2p\/\w+$/, '')))
   return newClient({ ...config, bootstrapPeers: [...new Set([...usual, ...unusual])] })
 }
 
 /**
- * The local node's addresses. The default Raft address on loopback, which also accepts clients, comes first, because
- * callers at non-loopback addresses need an API key.
+ * The local node's addresses. The default Raft port on loopback (which also accepts clients) comes first, because
+ * connecting through a non-loopback address requires an API key.
  */
 function localAddresses(): readonly string[] {
   const found = findLocalPeer()
   return found === undefined ? [] : [`/ip4/127.0.0.1/tcp/7001/p2p/${found.peerId}`, ...found.addresses]
 }
 
-/** The operator's credentials, in the data directory of a node that hosts an app. */
+/** The file with the operator's credentials, in the data directory of a node that hosts an app. */
 export const OPERATOR_FILE = 'operator.user'
 
 /** The operator's `name:password` for the local node, if it hosts an app. */
@@ -44,10 +44,13 @@ export function localOperator(): string | undefined {
   return (found && contentOf(join(dirname(found.source), OPERATOR_FILE)).trim()) || undefined
 }
 
-/** A file in the same directory, with the node's process id and HTTP API address. */
+/** The file in a node's data directory that holds its process id and HTTP API address. */
 export const LISTENER_FILE = 'api.info'
 
-/** Whether the local node is running and owns the default HTTP port. Unlike libp2p, HTTP cannot authenticate the node. */
+/**
+ * Whether the local node is running and owns the default HTTP port. Check this before sending credentials there: unlike
+ * libp2p, HTTP cannot authenticate the node.
+ */
 export function ownsDefaultApi(): boolean {
   const found = findLocalPeer()
   const text = found ? contentOf(join(dirname(found.source), LISTENER_FILE)) : ''
@@ -93,6 +96,6 @@ function contentOf(file: string): string {
   try {
     return readFileSync(file, 'utf8')
   } catch {
-    return '' // no node has run here, or it belongs to another user
+    return '' // no node has run here, or the file belongs to another user
   }
 }

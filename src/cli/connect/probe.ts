@@ -2,7 +2,10 @@
 import { connect } from 'node:net'
 import type { DebrosError } from '../../base/index.ts'
 
-/** `unreachable`: nothing accepts connections. `silent`: something does, but sends nothing. */
+/**
+ * The result of a probe. `unreachable` means that the connection failed; `silent`, that it was accepted but no data
+ * came back.
+ */
 type ListenerState = 'unreachable' | 'silent' | 'libp2p' | 'other'
 
 const PROBE_MS = 500
@@ -13,7 +16,7 @@ export const NO_RESPONSE = 'accepts connections, but does not respond in time'
 export const NO_RESPONSE_ADVICE =
   'the process is overloaded or frozen: check its log, CPU, memory and disk, or try a longer --timeout'
 
-/** `address`: a URL or a multiaddr. */
+/** Finds out what is listening at `address`, which is a URL or a multiaddr. */
 export function probe(address: string): Promise<ListenerState> {
   const place = placeOf(address)
   if (place === undefined) return Promise.resolve('unreachable')

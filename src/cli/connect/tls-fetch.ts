@@ -1,15 +1,15 @@
-/** A `fetch` with custom certificates, which Node's does not support. */
+/** A `fetch` that takes custom certificates, which Node's built-in `fetch` does not. */
 import http from 'node:http'
 import https from 'node:https'
 import type { Fetch } from '../../client/index.ts'
 
 export interface TlsFetchInit {
-  /** Trusted instead of Node's default roots. */
+  /** The CA certificates to trust instead of Node's default roots. */
   readonly ca?: Buffer | string
   /** Sent to nodes that require a client certificate. */
   readonly cert?: Buffer | string
   readonly key?: Buffer | string
-  /** The name that the certificate must be for. @default the host */
+  /** The host name to verify the node's certificate against. @default the URL's host */
   readonly servername?: string
   /** Accept any certificate from the node. */
   readonly insecure: boolean
@@ -28,7 +28,7 @@ export function createTlsFetch({ insecure, ...material }: TlsFetchInit): Fetch {
         response.on('end', () => {
           const { statusCode: status = 500 } = response
           const content = Buffer.concat(chunks)
-          // Responses with these statuses have no body.
+          // Convert to a fetch `Response`, whose body must be null for the statuses 204 and 304.
           const fields = new Headers()
           for (const [name, values = []] of Object.entries(response.headersDistinct))
             for (const value of values) fields.append(name, value)

@@ -13,7 +13,7 @@ const RETRY_MS = 1_000
 /** Long enough for the slowest call, which starts the new version on all nodes. */
 const CALL_MS = 120_000
 const READ_MS = 20_000
-/** Retrying these calls could roll back twice, or undo somebody else's change. */
+/** Calls that are not idempotent: a retry could roll back twice, or undo somebody else's change. */
 const NOT_RETRIED: ReadonlySet<keyof DeployCalls> = new Set(['deploy', 'rollback', 'activate', 'secret'])
 
 export interface DeployTarget {
@@ -37,7 +37,8 @@ export class DeployClient {
     if (dev) {
       if (!existsSync(DEV_SECRET))
         throw deployFailed('this project has no development cluster yet; run "npm run dev"')
-      // The key is only valid for this project's cluster, so another cluster on that port rejects it.
+      // If another cluster is listening on this port, it rejects the deploy key, which is valid only for this project's
+      // cluster.
       this.url = `http://127.0.0.1:${devPortsOf(project).gatewayPort}`
       this.#key = deployKeyOf(readGivenText(DEV_SECRET).trim(), project.namespace, 1)
       return

@@ -12,7 +12,10 @@ import { type AppPackage, packageOf } from './package.ts'
 const UPLOAD_CONCURRENCY = 8
 const HASHES_PER_CALL = 10_000
 
-/** Returns undefined if the migration rehearsal stopped the deployment. Prints progress to `io`. */
+/**
+ * Deploys the project, and prints progress to `io`. Returns undefined if the dry run of the migrations stopped the
+ * deployment.
+ */
 export async function deployProject(
   client: DeployClient,
   options: DeployTarget & MigrateOptions,
@@ -75,6 +78,6 @@ async function migrate(
     await client
       .keys()
       .revoke(key.id, { timeoutMs: 5_000 })
-      .catch(() => {}) // it expires soon anyway
+      .catch(() => {}) // the key expires soon anyway
   }
 }

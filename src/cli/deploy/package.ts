@@ -18,7 +18,7 @@ const COMPRESS_BYTES_MIN = 1_024
 
 export interface AppPackage {
   readonly manifest: Content
-  /** By hash. */
+  /** The contents of the chunks, keyed by hash. */
   readonly chunks: ReadonlyMap<string, Buffer>
 }
 

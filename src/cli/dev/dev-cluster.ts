@@ -22,7 +22,7 @@ interface DevClusterComponents {
   readonly io: Io
   /** The command that runs this program: interpreter and script. */
   readonly program: readonly [string, ...string[]]
-  /** That command as users type it. */
+  /** The command that runs this program, as shown to users. */
   readonly shownProgram: readonly string[]
   /** Aborted to stop the cluster. */
   readonly signal: AbortSignal
@@ -36,8 +36,8 @@ interface Member {
 }
 
 /**
- * Starts the nodes, waits until they are ready, prints example commands, and stops the nodes at the end.
- * Returns the exit code: a failure if all nodes have ended by themselves. Error `PORT_IN_USE`.
+ * Starts the nodes, waits until they are ready, prints example commands, and stops the nodes at the end. The exit code
+ * is a failure if all nodes exited on their own. Throws `PORT_IN_USE` if a port is taken.
  */
 export class DevCluster {
   readonly #io: Io
@@ -76,7 +76,7 @@ export class DevCluster {
     return EXIT_OK
   }
 
-  /** Ends all nodes without waiting for them. */
+  /** Kills all nodes without waiting for them to exit. */
   kill(): void {
     for (const { child, isRunning } of this.#members) if (isRunning) child.kill('SIGKILL')
   }
@@ -84,8 +84,8 @@ export class DevCluster {
   #start(node: DevNode, prefix: string): Member {
     const [command, ...scriptArgs] = this.#components.program
     const child = spawn(command, [...scriptArgs, ...node.args], {
-      // A separate process group, so that Ctrl-C only reaches this process, which then stops the nodes in order. The
-      // channel shows a node when this process has ended, even if it was killed.
+      // Use a separate process group, so that Ctrl-C only reaches this process, which then stops the nodes in order.
+      // The IPC channel lets a node detect that this process has exited, even if it was killed.
       detached: true,
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
       env: { LOG_LEVEL: this.#init.verbose ? 'info' : 'warn', ...childEnvironment(this.#io) },
@@ -154,7 +154,7 @@ async function isReady(node: DevNode): Promise<boolean> {
   }
 }
 
-/** Settings that may be the same for all nodes. */
+/** Environment variables that the nodes inherit, because one value suits them all. */
 const COMMON_SETTINGS: ReadonlySet<string> = new Set([
   ...[
     'LOG_LEVEL',
@@ -168,7 +168,10 @@ const COMMON_SETTINGS: ReadonlySet<string> = new Set([
   ...['ANYONE_SOCKS5', 'ANYONE_DISABLE'],
 ])
 
-/** Removes other settings from the environment, because they are meant for a single node. */
+/**
+ * The environment for a node process. Settings not in {@link COMMON_SETTINGS} are removed, because they are specific to
+ * a single node.
+ */
 function childEnvironment({ env, colors }: Io): Environment {
   const dropped = new Set(
     SETTING_PATHS.flatMap((path) => settingAt(path).env ?? []).filter((name) => !COMMON_SETTINGS.has(name)),

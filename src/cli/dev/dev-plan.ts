@@ -6,13 +6,13 @@ import { DebrosError } from '../../base/index.ts'
 export interface DevClusterInit {
   readonly nodes: number
   readonly dataDir: string
-  /** Ports of the first node. Each further node uses the next ones. */
+  /** The first node's ports. Each further node adds one to every port. */
   readonly httpPort: number
   readonly raftPort: number
   readonly p2pPort: number
-  /** Undefined: no gateways. */
+  /** The first node's gateway port. If undefined, no gateways run. */
   readonly gatewayPort?: number | undefined
-  /** Undefined: web pages cannot connect. */
+  /** The first node's WebSocket port. If undefined, browsers cannot connect. */
   readonly wsPort?: number | undefined
   readonly publicDir?: string | undefined
   readonly verbose?: boolean
@@ -33,7 +33,7 @@ export interface DevNode {
 }
 
 const HOST = '127.0.0.1'
-/** Trusts pages from this machine like programs on it. */
+/** The origins of web pages served from this machine. They get the same trust as local processes. */
 const LOCAL_PAGES = `http://localhost:*,http://${HOST}:*`
 
 export function httpUrl(node: DevNode): string {
@@ -41,8 +41,9 @@ export function httpUrl(node: DevNode): string {
 }
 
 /**
- * `hasData`: whether a node has run before. The first node bootstraps the cluster and the others join through it.
- * If the first node has lost its data, it joins the others, who still have theirs.
+ * Plans the nodes of a development cluster. The first node bootstraps it, and the others join through that node. If the
+ * first node has lost its data but others have not, it joins them instead. `hasData` tells whether a node has run
+ * before.
  */
 export function planDevCluster(
   init: DevClusterInit,
@@ -73,7 +74,7 @@ export function planDevCluster(
   })
 }
 
-/** The addresses for web pages. */
+/** The WebSocket multiaddrs that browsers connect to. */
 export function webAddresses({ wsPort }: Pick<DevNode, 'wsPort'>): string[] {
   return wsPort === undefined ? [] : [`/ip4/${HOST}/tcp/${wsPort}/ws`]
 }
@@ -100,7 +101,7 @@ export function commandLine(words: readonly string[]): string {
     .join(' ')
 }
 
-/** Checks the ports before anything is started. Error `PORT_IN_USE`, naming all ports that are taken. */
+/** Checks the ports before anything is started. Throws `PORT_IN_USE`, listing all ports that are taken. */
 export async function checkPorts(nodes: readonly DevNode[], setting?: string): Promise<void> {
   const uses = nodes.flatMap(({ name, httpPort, raftPort, p2pPort, gatewayPort, wsPort }) => [
     { port: httpPort, what: `HTTP API of ${name}`, option: '--http-port' },
@@ -133,7 +134,10 @@ export async function checkPorts(nodes: readonly DevNode[], setting?: string): P
 export const GATEWAY_PORT = 6001
 export const WS_PORT = 4101
 
-/** The default port of an optional listener. Undefined if a port in its range is taken. */
+/**
+ * Returns the default port `usual` for an optional listener, or undefined if any of the consecutive ports that the
+ * nodes need is taken.
+ */
 export async function usualPort(
   usual: number,
   { nodes, httpPort, raftPort, p2pPort, gatewayPort = httpPort }: DevClusterInit,

@@ -4,12 +4,12 @@ import { commandLine, type DevNode, httpUrl, webAddresses } from './dev-plan.ts'
 
 const NODE_STYLES: readonly Style[] = ['green', 'yellow', 'blue', 'magenta', 'cyan']
 
-/** `node1 │ `, in the node's colour. */
+/** The prefix for a node's output lines, such as `node1 │ `, in the node's colour. */
 export function linePrefix(io: Pick<Io, 'colors'>, name: string, index: number, width: number): string {
   return paint(io, NODE_STYLES[index % NODE_STYLES.length] ?? 'white', `${name.padEnd(width)} │ `)
 }
 
-/** Splits a stream of chunks into complete lines. `end` returns an unfinished last one. */
+/** Splits a stream of chunks into lines. `end` flushes a final unterminated line. */
 export class LineSplitter {
   readonly #onLine: (line: string) => void
   #rest = ''
@@ -87,10 +87,10 @@ export function readyText(
   ]
 }
 
-/** The longest rule that fits in a narrow terminal. */
+/** The maximum width of a horizontal rule, so that it fits in a narrow terminal. */
 const RULE_COLUMNS_MAX = 80
 
-/** Lines with a rule above and below, but nothing beside them, so that whole lines can be copied. */
+/** Frames the lines with a horizontal rule above and below. There are no side borders, so whole lines can be copied. */
 export function boxed(lines: readonly string[]): string {
   const rule = '─'.repeat(Math.min(RULE_COLUMNS_MAX, Math.max(...lines.map((line) => line.length))))
   return [rule, ...lines, rule].join('\n')

@@ -17,8 +17,8 @@ import {
 import type { GatewayServices } from '../../server/gateway/index.ts'
 
 /**
- * Maximum connections for callers with credentials; nodes of the previous version accept 64 per machine. Beyond this,
- * the least recently used connection without subscriptions is closed.
+ * The maximum number of connections for callers with credentials. At the limit, the least recently used connection
+ * without subscriptions is evicted. Nodes of the previous version accept only 64 per machine.
  */
 const CLIENTS_MAX = 60
 
@@ -30,9 +30,9 @@ const IDENTITY_TTL_MS = 1_000
 
 export class CallerServices implements GatewayServices {
   readonly #config: ClientConfig
-  /** For callers without a credential, and for the gateway itself. */
+  /** The client for the gateway's own requests, and for callers without a credential. */
   readonly #own: NetworkClient
-  /** By a digest of the credential, least recently used first. */
+  /** One client per credential, keyed by the credential's digest, least recently used first. */
   readonly #clients = new Map<string, NetworkClient>()
   readonly #clientsByPrincipal = new WeakMap<Principal, NetworkClient>()
   readonly #identities = new WeakMap<
@@ -88,7 +88,7 @@ export class CallerServices implements GatewayServices {
   #clientFor(credential: ClientCredential): NetworkClient {
     const id = hash('sha256', JSON.stringify(credential))
     const { apiKey: _apiKey, credentials: _credentials, namespace, ...config } = this.#config
-    // Tokens and most keys contain their namespace.
+    // Access tokens and most API keys already name their namespace.
     const hasNamespace = credential.accessToken !== undefined || credential.apiKey?.includes(':') === true
     const where = namespace === undefined || hasNamespace ? {} : { namespace }
     const client = this.#clients.get(id) ?? newClient({ ...config, ...where, ...credential })
@@ -121,7 +121,7 @@ export class CallerServices implements GatewayServices {
       this.#clientsByPrincipal.set(principal, client)
       return principal
     },
-    // The node that receives the call decides.
+    // Allow everything here: the node that receives the call authorizes it.
     decide: () => ({ allowed: true }),
     watch: (principal, ended) => {
       if (principal.kind === 'anonymous') return () => {}
@@ -181,7 +181,8 @@ class CredentialWatch {
     try {
       await client.keys().whoAmI()
     } catch (error) {
-      // If no node responds, the credential may still be valid.
+      // Only `AUTH_INVALID` ends the watch. After other errors, such as no node responding, the credential may still be
+      // valid.
       if (!hasErrorCode(error, 'AUTH_INVALID')) return
       this.#watched.delete(client)
       for (const ended of callbacks) ended(error as Error)

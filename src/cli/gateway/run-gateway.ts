@@ -20,7 +20,7 @@ interface RunGatewayComponents {
   readonly build: BuildInfo
   /** Aborted to stop the gateway. */
   readonly signal: AbortSignal
-  /** The gateway's own key, for its own requests and those of callers without one. */
+  /** The API key for the gateway's own requests, and for callers that present no key. */
   readonly apiKey: string | undefined
 }
 
@@ -60,8 +60,8 @@ export async function runGateway(
 }
 
 /**
- * Logs when nodes become unavailable, and why, because callers only see that nothing works. `ask` rejects if no node can
- * be used. Resolves when the signal is aborted.
+ * Polls the nodes, and logs when and why they become unavailable, since the gateway's callers only see failures. `ask`
+ * must reject if no node is usable. Resolves when the signal is aborted.
  */
 export async function watchNodes(
   ask: (signal: AbortSignal) => Promise<unknown>,

@@ -32,7 +32,7 @@ export function addInitCommand({ program, io }: CommandContext): void {
     })
 }
 
-/** Removes what it has created if a file cannot be written. */
+/** Writes the files into `dir`. If any write fails, removes everything created so far. */
 function writeAll(dir: string, files: readonly (readonly [string, string | Uint8Array])[]): void {
   const created: (string | undefined)[] = []
   try {

@@ -6,7 +6,10 @@ import { DEFAULT_NAMESPACE } from '../../base/index.ts'
 import { isFree } from '../dev/dev-plan.ts'
 import { readTemplate } from './template.ts'
 
-/** Above the ports that browsers block, and below the ephemeral ones. */
+/**
+ * The port blocks from which a project gets its development ports: above the ports that browsers block, and below the
+ * ephemeral range.
+ */
 const PORT_BLOCKS = { first: 11_000, size: 50, count: 400 }
 
 export async function projectFiles(dir: string): Promise<[path: string, text: string][]> {
@@ -19,7 +22,10 @@ export async function projectFiles(dir: string): Promise<[path: string, text: st
   ])
 }
 
-/** The namespace also names the login provider, whose grammar is stricter. */
+/**
+ * Derives a namespace from the directory name. It doubles as the login provider's name, so it must meet the stricter
+ * rules for those names.
+ */
 async function namespaceOf(dir: string): Promise<string> {
   const { isProviderName } = await import('../../auth/index.ts')
   const words = basename(dir).normalize('NFKD').replace(/\p{M}/gu, '').toLowerCase().match(/\w+/g) ?? ['app']
@@ -27,7 +33,10 @@ async function namespaceOf(dir: string): Promise<string> {
   return isProviderName(name) && name !== DEFAULT_NAMESPACE ? name : `app-${name}`.slice(0, 32)
 }
 
-/** Starts from a hash of the path, and skips the ports of running programs and of neighbouring projects. */
+/**
+ * Picks a block of development ports. The search starts at a hash of the path, and skips ports used by running
+ * processes or sibling projects.
+ */
 async function devPortOf(dir: string): Promise<number> {
   const { first, size, count } = PORT_BLOCKS
   const cwd = dirname(dir)
@@ -38,7 +47,7 @@ async function devPortOf(dir: string): Promise<number> {
     const free = await Promise.all(Array.from({ length: size }, (_, offset) => isFree(port + offset)))
     if (free.every(Boolean)) return port
   }
-  return first // `debros dev` names the ports that are in use
+  return first // no free block; `debros dev` will report the conflict
 }
 
 function devPortIn(file: string): number {

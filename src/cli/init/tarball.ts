@@ -8,7 +8,10 @@ import { filesIn, packageRoot, templatePaths } from './template.ts'
 
 const ADVICE = 'run "npm pack" in a checkout of debros, and pass the tarball with --package'
 
-/** Packs this installation. A path dependency would break: npx runs it from a cache, and servers lack the checkout. */
+/**
+ * Packs this installation of debros into a tarball. A path dependency on it would break, because npx runs debros from a
+ * cache, and deployment servers lack the checkout.
+ */
 export async function ownTarball(): Promise<Uint8Array> {
   const root = isSingleExecutable() ? undefined : packageRoot()
   if (root === undefined || !existsSync(join(root, 'dist/index.js')))

@@ -6,16 +6,19 @@ import { assert, embeddedFile } from '../../base/index.ts'
 
 const TEMPLATE = 'examples/board'
 export const TEMPLATE_ASSET = 'template.json'
-/** Left behind by running the example in place. */
+/** Matches generated files and folders that running the example in place leaves behind. */
 const GENERATED = /^(?:node_modules|dist|data|vendor|package-lock\.json|\..*)$/
 
-/** The checkout or installed package. Sources and bundles are at different depths in it. */
+/**
+ * Finds the root of the checkout or installed package. It searches upwards, because sources and bundles are at
+ * different depths.
+ */
 export function packageRoot(from = dirname(fileURLToPath(import.meta.url))): string {
   assert(from !== dirname(from), `${TEMPLATE} is part of the package`)
   return existsSync(join(from, TEMPLATE)) ? from : packageRoot(dirname(from))
 }
 
-/** Paths relative to `root`. Skipped directories are not entered. */
+/** Lists files recursively, as paths relative to `root`. Skipped directories are not entered. */
 export function filesIn(root: string, isSkipped: (path: string) => boolean, folder = ''): string[] {
   return readdirSync(join(root, folder), { withFileTypes: true }).flatMap((entry) => {
     const path = posix.join(folder, entry.name)

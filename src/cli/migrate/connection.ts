@@ -1,6 +1,7 @@
 /**
- * Runs the statements of migrations, on a draft or through the log. Foreign keys are off before a transaction begins, and
- * SQLite ignores a file's own `PRAGMA foreign_keys` within it. So the DROP TABLE of a rebuild never cascades.
+ * Runs the statements of migrations, either as a dry run on a draft (an uncommitted transaction) or through the log.
+ * Foreign keys are turned off before the transaction begins, and SQLite ignores a file's `PRAGMA foreign_keys` inside a
+ * transaction. So the DROP TABLE in a table rebuild never cascades.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
@@ -24,12 +25,15 @@ import {
 
 export interface MigrationStep {
   readonly sql: string
-  /** The file and line, for errors. Only steps without a `place` return rows. */
+  /** The step's file and line, for error messages. Rows are returned only for steps without a `place`. */
   readonly place?: string
 }
 
 const IN_TRANSACTION: StepCondition = { type: 'not', cond: { type: 'is_autocommit' } }
-/** Retryable errors: the draft's node failed, or has too many drafts because many runners started together. */
+/**
+ * Errors after which a dry run is retried: its node failed, or has too many open transactions because many migration
+ * runners started together.
+ */
 const RERUN = new Set(['TRANSACTION_EXPIRED', 'TRANSACTION_BUSY', 'SQL_BUSY'])
 const ATTEMPTS_MAX = 8
 const BACKOFF = { delayMs: 150, delayMaxMs: 10_000 }
@@ -39,21 +43,27 @@ export class MigrationConnection {
   readonly #initial: SessionState
   #last: Omit<BatchResponse, 'results'>
 
-  /** Without `strictQuotes`, a rebuild that copies a missing "column" fills every row with that name. */
+  /**
+   * `strictQuotes` stops SQLite from treating an unknown double-quoted "column" as a string. Without it, a table
+   * rebuild that copies a missing column fills every row with the column's name.
+   */
   constructor(batches: BatchService, strictQuotes: boolean) {
     this.#batches = batches
     this.#initial = { ...NEW_SESSION, settings: { foreign_keys: 0, strict_quotes: Number(strictQuotes) } }
     this.#last = { state: this.#initial }
   }
 
-  /** The calls of `work` run on a draft, which is then discarded. If the draft is lost, `work` runs again. */
+  /**
+   * Runs `work` as a dry run, on a draft transaction that is then discarded. If the node loses the draft, `work` is
+   * retried.
+   */
   async onDraft<T>(work: () => Promise<T>, attempt = 1, backoff = new Backoff(BACKOFF)): Promise<T> {
     try {
       await this.rows(BEGIN_REHEARSAL)
       return await work()
     } catch (cause) {
       if (!(cause instanceof DebrosError)) throw cause
-      // Nothing can have been applied, even if a response was lost.
+      // Rethrow with the outcome `not-applied`: a dry run commits nothing, even if a response was lost.
       if (!RERUN.has(cause.code) || attempt === ATTEMPTS_MAX)
         throw new DebrosError(cause.code, cause.message, { details: cause.details, cause })
     } finally {
@@ -70,7 +80,10 @@ export class MigrationConnection {
     return queryResultOfStep(result).rows as Row[] // the caller knows its columns
   }
 
-  /** Returns the number that each query selects, or SQLite's reason for not compiling it. */
+  /**
+   * Runs queries that each select one number. Returns that number, or SQLite's error message if the query does not
+   * compile.
+   */
   async counts(queries: readonly string[]): Promise<(number | string)[]> {
     return (await this.#send(queries.map((sql) => toStatement(sql)))).map((result) => {
       if (result.kind !== 'error') return Number(queryResultOfStep(result).values[0]?.[0])
@@ -79,17 +92,20 @@ export class MigrationConnection {
     })
   }
 
-  /** Runs steps on the draft, and throws the first error. */
+  /** Runs steps in the dry-run transaction, and throws the first error. */
   async run(steps: readonly MigrationStep[]): Promise<readonly StepResult[]> {
     return checked(steps, await this.#send(chained(steps, IN_TRANSACTION)))
   }
 
-  /** Removes the settings and temporary objects that a file has left on the draft, as its commit will. */
+  /**
+   * Resets the PRAGMA settings and temporary objects that a migration left in the dry-run transaction, because a real
+   * commit would also discard them.
+   */
   async reset(): Promise<void> {
     const temporary = await this.rows<{ type: string; name: string }>(
       "SELECT type, name FROM sqlite_temp_schema WHERE name NOT GLOB 'sqlite_*'",
     )
-    // The state lists only settings that differ from their defaults.
+    // The session state lists only non-default settings, so flipping each one restores its default.
     const changed = Object.entries(this.#last.state.settings).filter(
       ([name]) => !(name in this.#initial.settings),
     )
@@ -99,7 +115,10 @@ export class MigrationConnection {
     ])
   }
 
-  /** Applies all steps or none, as one log entry. Unlike a draft's commit, it cannot conflict with other writes. */
+  /**
+   * Applies the steps atomically, as one log entry. Unlike the commit of an interactive transaction, this cannot
+   * conflict with other writes.
+   */
   async commit(body: readonly MigrationStep[], place: string, timeoutMs: number): Promise<void> {
     const all = [{ sql: 'BEGIN', place }, ...body, { sql: 'COMMIT', place }]
     const steps = [...chained(all), { ...toStatement('ROLLBACK'), condition: IN_TRANSACTION }]
@@ -114,7 +133,10 @@ export class MigrationConnection {
   }
 }
 
-/** Each later step runs only if the one before it succeeded, and left the transaction open. */
+/**
+ * Builds a batch in which each step after the first runs only if the previous step succeeded and left the transaction
+ * open.
+ */
 function chained(steps: readonly MigrationStep[], first?: StepCondition): BatchStep[] {
   return steps.map(({ sql, place }, at) => ({
     ...toStatement(sql),

@@ -11,11 +11,11 @@ export interface MigrationFile {
   readonly path: string
   readonly text: string
   /**
-   * SHA-256 of the file with LF, CRLF and its actual line endings. Git converts line endings, and other tools hash the
-   * raw file.
+   * SHA-256 hashes of the file with LF, with CRLF, and with its actual line endings. A recorded checksum may be any of
+   * these, because Git converts line endings and other tools hash the raw file.
    */
   readonly checksums: readonly [string, ...string[]]
-  /** When drizzle-kit generated it, according to the journal. */
+  /** When drizzle-kit generated the migration, according to drizzle-kit's journal. */
   readonly when: number | undefined
   readonly isDbmate: boolean
 }
@@ -36,7 +36,8 @@ export function readMigrations(folder: string, warn: (message: string) => void):
   const found = hasJournal ? listedIn(journal, folder) : entries.flatMap((entry) => fileAt(folder, entry))
   const isDbmate = found.some((file) => file.isDbmate)
   const files = found.filter(({ name }) => !isDbmate || NUMBERED.test(name))
-  // Prisma and dbmate sort by bytes, so 20260101120000_a comes before 20260102_b.
+  // Sort numerically, except for tools with their own order. Prisma and dbmate sort bytewise, so 20260101120000_a comes
+  // before 20260102_b.
   if (!hasJournal && !isDbmate && !entries.includes('migration_lock.toml'))
     files.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }))
   for (const path of entries.filter((entry) => SQL.test(entry)).map((entry) => join(folder, entry))) {

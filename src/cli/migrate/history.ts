@@ -1,4 +1,4 @@
-/** Which migrations a database has, according to `debros_migrations` and the tables of other tools. */
+/** Finds out which migrations have been applied, from `debros_migrations` and the history tables of other tools. */
 import type { RowValues } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import { quoteIdentifier, quoteString } from '../../sql/portable/index.ts'
@@ -9,7 +9,7 @@ import type { MigrationFile } from './folder.ts'
 const TABLE = 'debros_migrations'
 const CREATE = `CREATE TABLE IF NOT EXISTS ${TABLE} (name TEXT NOT NULL PRIMARY KEY, checksum TEXT NOT NULL, applied_at TEXT NOT NULL)`
 const NOW = "strftime('%Y-%m-%dT%H:%M:%fZ')"
-/** How goose, Flyway, Atlas, sqlx, Knex and others name their tables. */
+/** Matches the migration history tables of goose, Flyway, Atlas, sqlx, Knex and others. */
 const HISTORY_TABLE = /migrations?$|^goose_db_version$|schema_(?:history|revisions)$/i
 
 type Files = readonly MigrationFile[]
@@ -17,7 +17,7 @@ type Files = readonly MigrationFile[]
 interface Applied {
   readonly name: string
   readonly checksum?: string
-  /** For tools that do not record names. */
+  /** Whether this history row refers to the file. Used for tools that do not record migration names. */
   readonly matches?: (file: MigrationFile) => boolean
 }
 
@@ -25,7 +25,7 @@ const READERS: Readonly<Record<string, (row: RowValues, files: Files) => Applied
   [TABLE]: ({ name, checksum }) => ({ name: String(name), checksum: String(checksum) }),
   __drizzle_migrations({ name, hash, created_at }) {
     const when = Number(created_at)
-    // Without a journal, a folder's name begins with this time, to the second.
+    // In Drizzle's layout without a journal, a migration's folder name begins with `created_at` as YYYYMMDDhhmmss.
     const stamp = (new Date(when).toJSON() ?? '').replaceAll(/\D/g, '').slice(0, 14)
     const matches = (file: MigrationFile) =>
       !name && (file.when === when || file.name.startsWith(`${stamp}_`))
@@ -41,7 +41,8 @@ const READERS: Readonly<Record<string, (row: RowValues, files: Files) => Applied
     if (version === undefined) return []
     if (dirty) throw halfApplied(version, 'correct version and dirty in schema_migrations')
     const distance = ({ name }: MigrationFile): number => Number.parseInt(name, 10) - Number(version)
-    // golang-migrate, which has the column `dirty`, records only the latest version.
+    // golang-migrate (recognised by its `dirty` column) records only the latest version, so all earlier files count as
+    // applied.
     const earlier = files.filter((file) => dirty !== undefined && distance(file) < 0)
     return [...earlier, { name: String(version), matches: (file) => distance(file) === 0 }]
   },
@@ -77,7 +78,8 @@ export async function readMigrationHistory(
         findings.push({ check: 'missing', migration: name, message: `it is in ${table}, but has no file` })
         continue
       }
-      // Our table is read first, and has the checksums of accepted edits.
+      // The first record of a file wins. `debros_migrations` is read first, and holds the updated checksum if an edit
+      // was accepted.
       if (done.has(file)) continue
       done.add(file)
       if (file.name !== name && !matches?.(file))
@@ -131,8 +133,8 @@ export function acceptingSteps({ name, checksums, path }: MigrationFile): Migrat
 }
 
 /**
- * The first steps of a migration's transaction. They fail unless exactly `recorded` migrations came before, so concurrent
- * runners and retries need no lock.
+ * The steps that record a migration, at the start of its transaction. They fail unless the history has exactly
+ * `recorded` rows, so concurrent runners and retries need no lock.
  */
 export function recordingSteps({ name, checksums, path }: MigrationFile, recorded: number): MigrationStep[] {
   return [

@@ -1,4 +1,4 @@
-/** Brings a database up to date: compares its history with the files, rehearses the pending ones, and applies them. */
+/** Brings a database up to date: compares its history with the files, dry-runs the pending ones, and applies them. */
 import { DebrosError, TIMER_MS_MAX } from '../../base/index.ts'
 import type { NetworkClient } from '../../client/index.ts'
 import { MigrationConnection } from './connection.ts'
@@ -16,19 +16,22 @@ export interface MigrateOptions {
   readonly baseline?: string
 }
 
-/** Applying takes longer than rehearsing, and giving up early would only make the outcome unknown. */
+/**
+ * A migration's timeout is extended by this multiple of its dry-run time. Applying is slower than the dry run, and
+ * timing out early would only leave the outcome unknown.
+ */
 const SLOWDOWN_MAX = 5
 
 type Services = Pick<ReturnType<NetworkClient['services']>, 'batches' | 'database'>
 
-/** Resolves with false if a finding stopped the migration. */
+/** Applies the pending migrations. Resolves with false if a safety check stopped them. */
 export async function migrateDatabase(
   { batches, database }: Services,
   files: readonly MigrationFile[],
   { timeout, allow = [], dryRun = false, baseline }: MigrateOptions,
   observer: Omit<MigrationReport, 'end'>,
 ): Promise<boolean> {
-  // dbmate's SQLite accepts strings in double quotes, so its files may have them.
+  // Turn off strict quotes for dbmate files, because dbmate's SQLite accepts double-quoted strings.
   const connection = new MigrationConnection(batches, !files.some(({ isDbmate }) => isDbmate))
   const last = files.findIndex(({ name }) => name === baseline || `${name}.sql` === baseline)
   if (baseline !== undefined && last < 0)
@@ -73,7 +76,8 @@ export async function migrateDatabase(
       ({ check, migration }) =>
         (check !== 'out-of-order' && check !== 'unknown-history') || !baselined.has(migration),
     )
-    // During a rollout, an application's previous version must still start.
+    // If nothing is pending, tolerate applied migrations that have no file. During a rollout, the application's
+    // previous version lacks the newest files, but must still start.
     if (!passes(findings, pending.length === 0 ? [...allow, 'missing'] : allow)) return undefined
     const edited = files.filter(({ name }) =>
       findings.some(({ check, migration }) => check === 'changed' && migration === name),
@@ -85,18 +89,22 @@ export async function migrateDatabase(
     const { migrations, findings: damage } = await rehearse(connection, parsed, recorded)
     for (const { name, rehearsalMs: ms } of migrations)
       if (!baselined.has(name)) observer.progress({ name, status: 'rehearsed', ms })
-    // Generators remove indexes by rebuilding, and an ordinary one can always be created again.
+    // Losing an ordinary index is always allowed: migration generators remove indexes by rebuilding the table, and such
+    // an index can always be recreated.
     if (!passes(damage, [...allow, 'lost-indexes'])) return undefined
     return { migrations, recorded, edited, next: pending[migrations.length] }
   }
 
-  /** Resolves with false if another runner applied a different migration, which invalidates the rehearsal. */
+  /**
+   * Applies one migration. Resolves with false if another runner applied a different migration first, which invalidates
+   * the dry run.
+   */
   async function apply(migration: Migration & { rehearsalMs: number }, recorded: number): Promise<boolean> {
     const { name, path, statements, rehearsalMs } = migration
     const timeoutMs = Math.min(timeout + SLOWDOWN_MAX * rehearsalMs, TIMER_MS_MAX)
     // A strong read goes through the log, so its index serves as a restore point.
     const { raftIndex: restorePoint } = await database.query(['SELECT 1'], { level: 'strong' })
-    // Printed first, because a migration continues if the command is interrupted.
+    // Print the restore point before applying, because the migration continues even if this command is interrupted.
     if (!baselined.has(name)) observer.say(`Applying ${name} (restore point ${restorePoint})`)
     const startedMs = performance.now()
     try {

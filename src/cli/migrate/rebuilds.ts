@@ -1,4 +1,7 @@
-/** Adds the steps that generators omit when they rebuild a table: create a new one, copy, drop the old one, rename. */
+/**
+ * Adds the steps that migration generators omit from a table rebuild. (A rebuild creates a new table, copies the rows,
+ * drops the old table, and renames the new one.)
+ */
 import { namesIn, quoteString, wordsOf } from '../../sql/portable/index.ts'
 import type { Migration } from './script.ts'
 
@@ -11,8 +14,9 @@ const RESTORE = [
 ]
 
 /**
- * SQLite rejects the rename while a view or trigger uses the dropped table. A legacy rename does not look at them, but
- * updates no references either, so it is used only for a new table that nothing else refers to.
+ * Lets a table be rebuilt while a view or trigger refers to it. SQLite would reject the final rename, so it is run with
+ * `legacy_alter_table`, which skips that check. Legacy mode does not update references either, so it is used only if
+ * nothing else refers to the new table's temporary name.
  */
 export function keepingViews(statements: Statements): Statements {
   if (statements.some(({ sql }) => namesIn(sql).has('legacy_alter_table'))) return statements
@@ -40,7 +44,10 @@ export function keepingViews(statements: Statements): Statements {
   })
 }
 
-/** Makes a CREATE TABLE valid under its final name. For example, drizzle-kit writes `CHECK("__new_users"."age" > 0)`. */
+/**
+ * Rewrites a CREATE TABLE's references to its own temporary name, so that it stays valid after the rename. For example,
+ * drizzle-kit writes `CHECK("__new_users"."age" > 0)`.
+ */
 function withoutSelfReferences(sql: string, table: string, finalName: string): string {
   const words = wordsOf(sql)
   if (words.some(({ word }) => word === 'select')) return sql
@@ -55,8 +62,9 @@ function withoutSelfReferences(sql: string, table: string, finalName: string): s
 }
 
 /**
- * Passes a dropped table's AUTOINCREMENT counter to the table that takes its name, so that ids of deleted rows are not
- * reused. Counters are read in the transaction, because they move on after the rehearsal. Needs `sqlite_sequence`.
+ * Carries a dropped table's AUTOINCREMENT counter over to the table that takes its name, so that ids of deleted rows
+ * are not reused. Counters are read inside the migration's transaction, because they may advance after the dry run.
+ * `sqlite_sequence` must exist.
  */
 export function keepingCounters(statements: Statements, path: string): Statements {
   if (!statements.some(({ sql }) => tableChangeOf(sql).verb === 'drop')) return statements
@@ -68,7 +76,7 @@ export function keepingCounters(statements: Statements, path: string): Statement
       formerNames.set(to, table)
       return [statement, ...added(...RESTORE)]
     }
-    // Restore first, so that a counter set by the migration itself takes precedence.
+    // Restore the saved counters before this statement, so that a value set by the migration itself takes precedence.
     if (namesIn(statement.sql).has('sqlite_sequence')) return [...added(...RESTORE), statement]
     if (verb !== 'drop') return statement
     const saves = [table, formerNames.get(table) ?? []].flat().map(
@@ -77,12 +85,12 @@ export function keepingCounters(statements: Statements, path: string): Statement
     )
     return [...added(...saves), statement, ...added(...RESTORE)]
   })
-  // WITHOUT ROWID leaves last_insert_rowid() alone.
+  // Use WITHOUT ROWID, so that inserts into this helper table do not change last_insert_rowid().
   const create = `CREATE TABLE ${SAVED} (owner, last, PRIMARY KEY (owner, last)) WITHOUT ROWID`
   return [...added(create), ...body, ...added(...RESTORE, `DROP TABLE ${SAVED}`)]
 }
 
-/** `verb` is set for CREATE, DROP and ALTER TABLE, and `to` if the table is renamed. */
+/** Parses CREATE, DROP or ALTER TABLE; for other statements, `verb` is undefined. `to` is the new name in a rename. */
 function tableChangeOf(sql: string): { verb?: string | undefined; table: string; to?: string | undefined } {
   const [first, second, ...rest] = wordsOf(sql)
   if (second?.word !== 'table') return { table: '' }

@@ -1,7 +1,7 @@
 /**
- * Runs migrations on a draft, and finds the damage that each does. Pre-existing problems are ignored. So are problems
- * that a later migration repairs, unless existing rows or triggers are lost. This lets a folder's whole history be
- * applied to a new database.
+ * Dry-runs migrations, and finds the damage that each would do. Pre-existing problems are ignored. Problems that a
+ * later migration repairs are ignored too, unless existing rows or triggers are lost. This lets a folder's whole
+ * history be applied to a new database.
  */
 import { queryResultOfStep } from '../../api/index.ts'
 import { hasErrorCode } from '../../base/index.ts'
@@ -15,7 +15,10 @@ import type { Migration } from './script.ts'
 import { type DatabaseSurvey, surveyDatabase } from './survey.ts'
 
 interface Rehearsed {
-  /** The migrations that were rehearsed: only the first ones if all together exceed the limits of a draft. */
+  /**
+   * The migrations that were dry-run. If they do not all fit within the limits of one draft transaction, only the first
+   * ones are included.
+   */
   readonly migrations: readonly (Migration & { readonly rehearsalMs: number })[]
   readonly findings: readonly MigrationFinding[]
 }
@@ -25,7 +28,7 @@ interface Change {
   readonly after: DatabaseSurvey
   /** Maps each table's old name to its new name, or to undefined if it was dropped and not rebuilt. */
   readonly successors: ReadonlyMap<string, string | undefined>
-  /** Named by DROP TRIGGER or DROP INDEX, so their removal is intended. */
+  /** The triggers and indexes that the migration drops explicitly, whose removal is therefore intended. */
   readonly dropped: ReadonlySet<string | undefined>
   readonly namesRules: boolean
 }
@@ -38,7 +41,7 @@ interface Damage extends Omit<MigrationFinding, 'migration'> {
 
 type Rename = readonly [from: string, to: string]
 
-/** A renamed table keeps its row in the catalog. */
+/** Lists the tables with their catalog rowids. A rename preserves the rowid, which is how renames are detected. */
 const CATALOG: MigrationStep = { sql: "SELECT rowid, lower(name) FROM sqlite_schema WHERE type = 'table'" }
 
 export async function rehearse(
@@ -104,14 +107,20 @@ async function runFile(
   return { before, after, successors, dropped, namesRules, rehearsalMs }
 }
 
-/** The last of a table's names that still exists, because some rebuilds rename the old table before they drop it. */
+/**
+ * A table's name after a migration: the latest name in its chain of renames that still exists. The final name may be
+ * gone, because some rebuilds rename the old table and then drop it.
+ */
 function successorOf(table: string, renames: readonly Rename[], after: DatabaseSurvey): string | undefined {
   const names = [table]
   for (const [from, to] of renames) if (names.includes(from)) names.splice(names.lastIndexOf(from) + 1, 0, to)
   return names.findLast((name) => after.rows.has(name))
 }
 
-/** `existing`: the tables that the real database has. */
+/**
+ * Finds what a migration loses, such as rows and triggers. `existing` lists the tables that the database had before the
+ * dry run.
+ */
 function* losses(
   { before, after, successors, dropped }: Change,
   existing: readonly string[],
@@ -128,7 +137,8 @@ function* losses(
     const table = successors.get(owner)
     if (table === undefined || after.triggers.has(name) || dropped.has(name.toLowerCase())) continue
     const message = `${table} loses the trigger ${name}; create it again at the end of this migration`
-    // Writes between two migrations would miss the trigger.
+    // For an existing table, recreating the trigger in a later migration is no repair: writes between the two
+    // migrations would not fire it.
     const isRepaired = (later: Change, now: string): boolean =>
       later.dropped.has(name.toLowerCase()) ||
       !later.after.rows.has(now) ||
@@ -137,7 +147,10 @@ function* losses(
   }
 }
 
-/** Compares columns, because a rebuild may rename an index, or turn it into a constraint. */
+/**
+ * Finds the indexes that a migration loses. They are matched by their columns, because a table rebuild may rename an
+ * index, or turn it into a constraint.
+ */
 function* lostIndexes(change: Change, existing: readonly string[]): Generator<Damage> {
   for (const { table: owner, name, origin, unique, partial, columns } of change.before.indexes) {
     const table = change.successors.get(owner)
@@ -175,13 +188,13 @@ function* brokenRules(change: Change): Generator<Damage> {
   for (const { table, action, problem } of change.after.brokenRules) {
     const isBroken = (survey: DatabaseSurvey, name: string): boolean =>
       survey.brokenRules.some((rule) => rule.table === name && rule.action === action)
-    // A dropped table leaves its rules behind, where they do no harm.
+    // Dropping the table counts as a repair: its row-level security rules remain, but do no harm.
     const isRepaired = ({ after, successors }: Change, now: string): boolean =>
       successors.has(now) && successors.get(now) === undefined
         ? true
         : !isBroken(after, now) && !isBroken(after, table)
     if (isBroken(change.before, table) || isRepaired(change, table)) continue
-    // A commit that writes an invalid rule is rejected, whatever follows.
+    // If the migration itself writes an invalid rule, its commit is rejected, so no later migration can repair it.
     yield { check: 'broken-rules', table, message: problem, ...(!change.namesRules && { isRepaired }) }
   }
 }

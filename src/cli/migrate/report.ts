@@ -5,7 +5,10 @@ import type { MigrationFinding } from './findings.ts'
 
 interface MigrationProgress {
   readonly name: string
-  /** `recorded`: by `--baseline`, without running it. `skipped`: another runner was faster. */
+  /**
+   * `recorded` means that `--baseline` marked the migration as applied without running it. `skipped` means that another
+   * runner applied it first.
+   */
   readonly status: 'rehearsed' | 'applied' | 'recorded' | 'skipped' | 'unknown'
   readonly ms?: number
   /** A log index shortly before the migration. */
@@ -30,7 +33,7 @@ export class MigrationReport {
 
   found({ check, migration, message }: MigrationFinding, allowed: boolean): void {
     const text = `${migration}: ${message} (${check})`
-    this.#findings.set(text, { check, migration, message, allowed }) // another rehearsal finds it again
+    this.#findings.set(text, { check, migration, message, allowed }) // deduplicates across repeated dry runs
     if (allowed) this.warn(text)
     else this.#io.error(`debros: ${visible(text)}`)
   }

@@ -9,16 +9,19 @@ import {
 import { invalidMigration, type MigrationFile } from './folder.ts'
 
 export interface Migration extends MigrationFile {
-  /** `place`: the file and line, for errors. */
+  /** The migration's statements, each with its file and line (`place`) for error messages. */
   readonly statements: readonly { readonly sql: string; readonly place: string }[]
 }
 
-/** The markers of dbmate, goose and sql-migrate, or a bare `-- Down`. Like those tools, this looks only at lines. */
+/**
+ * Matches the up and down section markers of dbmate, goose and sql-migrate, or a bare `-- Down`. As in those tools,
+ * matching is line by line, without parsing the SQL.
+ */
 const SECTION =
   /^\s*--\s*(?:migrate:\s*|\+goose\s+|\+migrate\s+|(?=\w+(?: migration)?\s*$))(up|down)(?![\w-])/i
-/** Drizzle ends a statement here, even without a semicolon. */
+/** Drizzle's statement separator, which ends a statement even without a semicolon. */
 const BREAKPOINT = /^--> statement-breakpoint/
-/** These maintain a local database file, and cannot run in a transaction. */
+/** PRAGMAs that only concern a local database file, and cannot run in a transaction. */
 const MAINTENANCE = new Set(['journal_mode', 'synchronous', 'wal_checkpoint', 'wal_autocheckpoint'])
 
 export function parseMigration(file: MigrationFile, warn: (message: string) => void): Migration {
@@ -58,7 +61,8 @@ function upSections({ text, path }: MigrationFile): string {
     .map((line, at) => {
       const [, direction] = SECTION.exec(line) ?? []
       if (direction === undefined) return isUp === false ? '' : line
-      // It may be an ordinary comment, so neither running nor skipping the rest is safe.
+      // A down marker with no up marker before it may be an ordinary comment, so it is unsafe either to run or to skip
+      // the rest of the file.
       if (isUp === undefined && /down/i.test(direction))
         throw invalidMigration(`${path}:${at + 1}: reword this comment, or mark the up section before it`)
       isUp = direction.toLowerCase() === 'up'

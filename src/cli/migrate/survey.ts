@@ -1,16 +1,22 @@
-/** Reads the facts that a rehearsal compares before and after each migration. All names are in lower case. */
+/**
+ * Reads the facts about a database that a dry run compares before and after each migration. All names are in lower
+ * case.
+ */
 import { foldCase, quoteIdentifier, quoteString, RULE_CHECK } from '../../sql/portable/index.ts'
 import type { MigrationConnection } from './connection.ts'
 
 export interface DatabaseSurvey {
   /** The row count of each table. Views have 0. */
   readonly rows: ReadonlyMap<string, number>
-  /** By table: the number of violated foreign keys, or why they cannot be checked. */
+  /** For each table, the number of foreign key violations, or the error that prevented the check. */
   readonly violations: ReadonlyMap<string, number | string>
   /** The table of each trigger. */
   readonly triggers: ReadonlyMap<string, string>
   readonly brokenRules: readonly Record<'table' | 'action' | 'problem', string>[]
-  /** Statements that do not compile: SELECT because of a view, the others because of a trigger. */
+  /**
+   * The probe statements that do not compile. A failing SELECT indicates a broken view; any other verb, a broken
+   * trigger.
+   */
   readonly failures: readonly Record<'table' | 'verb' | 'problem', string>[]
   readonly columns: ReadonlyMap<string, readonly string[]>
   readonly indexes: readonly SurveyedIndex[]
@@ -20,7 +26,7 @@ export interface DatabaseSurvey {
 interface SurveyedIndex extends Readonly<Record<'table' | 'name' | 'origin', string>> {
   readonly unique: number
   readonly partial: number
-  /** Null stands for an expression. */
+  /** The indexed columns, with null for an indexed expression. */
   readonly columns: readonly (string | null)[]
 }
 
@@ -53,7 +59,7 @@ export async function surveyDatabase(connection: MigrationConnection): Promise<D
   )
   const indexes = await connection.rows<Omit<SurveyedIndex, 'columns'> & { list: string }>(INDEXES)
   return {
-    // A virtual table that can no longer be read has lost its rows.
+    // A virtual table that can no longer be read counts as having lost all its rows.
     rows: new Map(all.map(({ name }) => [name, Number(rows.get(name)) || 0])),
     violations: await count((table) => `pragma_foreign_key_check(${quoteString(table)})`),
     triggers: new Map(triggers.map(({ name, owner }) => [name, owner])),
@@ -65,7 +71,7 @@ export async function surveyDatabase(connection: MigrationConnection): Promise<D
   }
 }
 
-/** SQLite resolves the names in a view or trigger only when it compiles a statement that uses it. */
+/** Finds broken views and triggers by compiling statements that use them, because SQLite resolves their names only then. */
 async function failuresOf(
   connection: MigrationConnection,
   views: readonly string[],
@@ -78,7 +84,7 @@ async function failuresOf(
     )
     for (const [at, verb] of Object.keys(statements).entries()) {
       const problem = results[at]
-      // A view need not have a trigger for every verb.
+      // Ignore "cannot modify": a view need not have an INSTEAD OF trigger for every kind of write.
       if (typeof problem === 'string' && foldCase(problem) !== `cannot modify ${table} because it is a view`)
         failures.push({ table, verb, problem })
     }

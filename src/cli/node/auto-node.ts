@@ -24,7 +24,7 @@ import { isFree } from '../dev/dev-plan.ts'
 
 const SLOTS = 9
 const HOST = '127.0.0.1'
-/** A file in the data directory with the ports of the last start, where others find the node. */
+/** The file in the data directory that records the ports from the node's last start, so that other nodes can find it. */
 const PORTS_FILE = 'ports.json'
 const TURN_DIRECTORY = 'starting'
 
@@ -41,7 +41,7 @@ interface AutoNodePlan {
   readonly resolved: ResolvedConfig
   /** The startup lock. Released once the node is listening, or by the caller if startup fails. */
   readonly turn: StartTurn
-  /** Says what will happen, for the user. */
+  /** A description of the plan, to show to the user. */
   readonly message: string
 }
 
@@ -81,12 +81,12 @@ async function planLocked(init: AutoNodeInit): Promise<Omit<AutoNodePlan, 'turn'
   const slots = Array.from({ length: SLOTS }, (_, i) => slotAt(i, init))
   const running = await Promise.all(slots.map(({ config }) => isInUse(config.node.dataDir)))
   const i = Math.max(0, running.indexOf(false))
-  const slot = slots[i] as Slot // there are some
+  const slot = slots[i] as Slot // the list is never empty
   const others = slots.filter((other) => other !== slot && other.hasData)
   const { dataDir, joinAddresses } = slot.config.node
   const joins = others.length > 0 && (i > 0 || !slot.hasData)
   const secretFile = joins ? secretFileFor(slot, others) : undefined
-  // Nodes that are not running keep their ports.
+  // Avoid the ports that other nodes last used, even if those nodes are stopped.
   const ports = await freePorts(
     slot.ports,
     new Set(others.flatMap((other) => Object.values(lastPortsOf(other)))),
@@ -100,7 +100,7 @@ async function planLocked(init: AutoNodeInit): Promise<Omit<AutoNodePlan, 'turn'
       'rqlite-join-address': others.map((other) => `${HOST}:${lastPortsOf(other).raft}`).join(','),
     }),
     ...(secretFile !== undefined && { 'cluster-secret-file': secretFile }),
-    // Otherwise a two-node cluster would lose its quorum when this node stops.
+    // Leave the cluster on shutdown by default. Otherwise, stopping this node would cost a two-node cluster its quorum.
     ...(joins && i > 0 && { 'remove-on-shutdown': init.flags['remove-on-shutdown'] ?? true }),
   }
   await mkdir(dataDir, { recursive: true, mode: 0o700 })
@@ -144,10 +144,10 @@ function portsOf({ http, raft, node }: NodeConfig, offset: number): Ports {
   return { http: http.port + offset, raft: raft.port + offset, p2p: p2p + offset }
 }
 
-/** The ports of the node's last start. A node that was started without --auto has the configured ones. */
+/** The ports from the node's last start, or its configured ports if it was started without --auto. */
 function lastPortsOf({ config, ports }: Slot): Ports {
   try {
-    return JSON.parse(readFileSync(join(config.node.dataDir, PORTS_FILE), 'utf8')) as Ports // written above
+    return JSON.parse(readFileSync(join(config.node.dataDir, PORTS_FILE), 'utf8')) as Ports // this module writes the file
   } catch {
     return ports
   }
@@ -161,7 +161,7 @@ async function freePorts(wanted: Ports, reserved: ReadonlySet<number>): Promise<
   return { http, raft, p2p }
 }
 
-/** A running node holds LevelDB's lock in its data directory. */
+/** Whether a node is running in this data directory, judging by LevelDB's lock. */
 async function isInUse(dataDir: string): Promise<boolean> {
   const path = join(dataDir, 'raft')
   if (!existsSync(path)) return false
@@ -175,7 +175,7 @@ async function isInUse(dataDir: string): Promise<boolean> {
   }
 }
 
-/** The secret file of another node, for a node that neither has a copy nor is given the secret. */
+/** The path of another node's cluster secret file, to use if this node has no secret on disk or in its settings. */
 function secretFileFor({ config }: Slot, others: readonly Slot[]): string | undefined {
   const { value, file } = config.clusterSecret
   const secretOf = ({ node }: NodeConfig): string => join(node.dataDir, CLUSTER_SECRET_FILE_NAME)
@@ -184,7 +184,7 @@ function secretFileFor({ config }: Slot, others: readonly Slot[]): string | unde
 }
 
 const POLL_MS = 50
-/** The lock is released after this long, even if the node is not listening yet. */
+/** The startup lock is released after this long, even if the node is not listening yet. */
 const LISTENING_MS_MAX = 60_000
 /** How long to wait for the lock before telling the user. */
 const WAIT_NOTICE_MS = 1_000
@@ -199,8 +199,8 @@ export class StartTurn {
   }
 
   /**
-   * Waits for the other nodes. The directory is only used for the lock. `onWaiting` is called once if this takes longer
-   * than usual.
+   * Acquires the startup lock, waiting for other nodes to release it. `directory` holds only the lock. `onWaiting` is
+   * called once if the wait is longer than usual.
    */
   static async take(directory: string, onWaiting: () => void): Promise<StartTurn> {
     await mkdir(directory, { recursive: true, mode: 0o700 })
@@ -222,7 +222,10 @@ export class StartTurn {
     }
   }
 
-  /** Releases the lock once the node is listening. By then its data directory is locked, so its slot shows as taken. */
+  /**
+   * Releases the startup lock once the node is listening. By then the node has locked its data directory, so the next
+   * node will pick a different one.
+   */
   endOnceListening(address: HostPort): void {
     this.#waitFor(address)
       .then(() => this.end())

@@ -74,7 +74,10 @@ export async function checkFiles(
   return problems
 }
 
-/** The node creates what is missing. It may run as another user, so a missing permission is only a warning. */
+/**
+ * Checks that the path is writable or, if it is missing, that the node could create it. Lack of permission is only a
+ * warning, because the node may run as another user.
+ */
 async function checkWritable(
   path: string,
   kind: 'file' | 'directory',

@@ -96,7 +96,7 @@ function addValidate(parent: Command, io: Io, finish: (code: number) => void): v
         const { config, warnings } = readConfig({ file, env: io.env })
         const warn = (warning: string): void => io.error(`warning: ${warning}`)
         warnings.forEach(warn)
-        // Imported here, so that help and invalid command lines do not wait for the servers.
+        // Imported lazily, so that help and usage errors do not wait for the server modules to load.
         const { checkFiles } = await import('./check-files.ts')
         const problems = await checkFiles(config, io.env, warn)
         if (problems.length === 0) return io.out(`${file}: valid`)
@@ -133,12 +133,12 @@ function settingText({ path, value, source }: ConfigEntry, flags: FlagValues): s
   const name = path.slice(path.indexOf('.') + 1)
   const comment = wrapped(`${help}.`).map((line) => `  # ${line}\n`)
   if (source !== 'flag') return `${comment.join('')}  # ${name}: ${yamlValue(fallback)}\n`
-  // `value` is for display, and secrets are masked in it.
+  // Take secrets from the flag itself, because `value` is masked for display.
   const given = secret && flag !== undefined ? flags[flag] : value
   return `${comment.join('')}  ${name}: ${yamlValue(given)}\n`
 }
 
-/** JSON is also YAML. Quotes are left out where they are not needed. */
+/** Formats a value for YAML, using JSON syntax (which is valid YAML) without unnecessary quotes. */
 function yamlValue(value: unknown): string {
   if (value === undefined || value === '') return ''
   if (Array.isArray(value)) return `[${value.map(yamlValue).join(', ')}]`

@@ -39,11 +39,11 @@ export function addNodeCommand({ program, io, build, finish }: CommandContext): 
     .description('Runs a node. The node joins a cluster, or bootstraps a new one if it has no join address.')
     .addHelpText('after', HELP)
   const run = async (resolved: ResolvedConfig, reread?: () => ResolvedConfig): Promise<void> => {
-    // Imported here, so that help and invalid command lines do not wait for the servers.
+    // Imported lazily, so that help and usage errors do not wait for the server modules to load.
     const { runNode } = await import('./run-node.ts')
     const { withNodeProcess } = await import('./serve-node.ts')
     const logging = openLogging(resolved.config.logging, io.colors)
-    // On a terminal, SIGHUP means that the terminal has been closed.
+    // SIGHUP reloads the configuration, except on a terminal, where it means that the terminal was closed.
     const reloads = reread !== undefined && !process.stdout.isTTY
     let reload = (): void => {}
     const onHangUp = (): void => reload()
@@ -76,7 +76,7 @@ export function addNodeCommand({ program, io, build, finish }: CommandContext): 
     })
 }
 
-/** Another program may have taken a port at the same moment. */
+/** Startup errors that `--auto` retries, because another process may have raced it for the port or data directory. */
 const TAKEN = ['DATA_DIR_IN_USE', 'HTTP_ADDRESS_IN_USE', 'P2P_ADDRESS_IN_USE']
 const ATTEMPTS = 5
 const PAUSE_MS = 1_000

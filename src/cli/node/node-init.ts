@@ -20,7 +20,10 @@ import { type GatewayInit, parseConfiguredKeys } from '../../server/gateway/inde
 import type { RqliteLimits, RqliteServerInit } from '../../server/rqlite/index.ts'
 import type { BuildInfo } from '../build-info.ts'
 
-/** Maximum Raft tick: fine enough for election timers. A shorter heartbeat interval lowers the tick. */
+/**
+ * The longest Raft tick interval, which is still precise enough for election timers. A shorter heartbeat interval
+ * shortens the tick.
+ */
 export const TICK_MS_MAX = 20
 
 interface NodeInitContext {
@@ -60,7 +63,7 @@ export function toHttpInit({ http }: NodeConfig, build: BuildInfo): RqliteServer
   }
 }
 
-/** Throws `NAMESPACE_INVALID` for an API key with an impossible namespace. */
+/** Converts settings to gateway options. Throws `NAMESPACE_INVALID` if an API key names an invalid namespace. */
 export function toGatewayInit(settings: GatewaySection, build: BuildInfo): GatewayInit {
   const { listen, apiKeys, socksProxy, tls } = settings
   const options: Checked<typeof settings.options, GatewayInit> = settings.options
@@ -86,7 +89,10 @@ export async function withOwnAddress({ config, entries }: ResolvedConfig): Promi
   return config
 }
 
-/** Sends nothing: connecting a datagram socket only chooses a route. Undefined if there is none. */
+/**
+ * The local address that routes to `host`, or undefined if there is no route. No packet is sent: connecting a UDP
+ * socket only selects a route.
+ */
 async function addressTowards(host: string): Promise<string | undefined> {
   try {
     const { address, family } = await lookup(host)
@@ -99,7 +105,7 @@ async function addressTowards(host: string): Promise<string | undefined> {
       socket.close()
     }
   } catch {
-    return undefined // the name may resolve later; the leader then reports an unusable address
+    return undefined // the host may resolve later; if our address is then unusable, the leader reports it
   }
 }
 
@@ -127,7 +133,7 @@ export async function readOutboundInit(
   const autoBackup = backupIntervalMs > 0 ? plain : undefined
   if ([autoBackupFile, autoRestoreFile, changeCapture].every((one) => one === undefined))
     return { autoBackup }
-  // Imported here, so that commands without a node do not wait for libp2p and the engine.
+  // Imported lazily, so that commands that run no node do not wait for libp2p and the engine to load.
   const backup = await import('../../backup/index.ts')
   const { readChangeCaptureConfig } = await import('../../feeds/index.ts')
   const read = async <T>(
@@ -142,7 +148,10 @@ export async function readOutboundInit(
   }
 }
 
-/** Unset variables expand to nothing, as in rqlite. If the file is then invalid, the error names them. */
+/**
+ * Reads a configuration file with environment variables expanded. As in rqlite, unset variables become empty. If the
+ * result is invalid, the error lists the unset variables.
+ */
 async function readExpanded<T>(
   file: string,
   env: Environment,
@@ -160,7 +169,7 @@ async function readExpanded<T>(
 /** Lists the unset variables that a file uses. Undefined if there are none, or the file cannot be read. */
 export async function describeUnsetVariables(file: string, env: Environment): Promise<string | undefined> {
   const text = await readServiceFile(file, file).catch(() => '')
-  // A dollar sign within a word may be part of a password, which must not be logged.
+  // Ignore a dollar sign in the middle of a word: it may be part of a password, which must not be logged.
   const names = text.match(/(?<=\$\{)\w+(?=\})|(?<=\W\$)[A-Z][A-Z\d_]*\b/g) ?? []
   const unset = [...new Set(names)].filter((name) => !env[name]).map((name) => `$${name}`)
   if (unset.length === 0) return undefined
@@ -170,8 +179,8 @@ export async function describeUnsetVariables(file: string, env: Environment): Pr
 type Authorization = Pick<NodeInit, 'authorizer' | 'joinCredentials' | 'loginProviders'>
 
 /**
- * Errors: `CREDENTIALS_FILE_*`; `CONFIG_INVALID` if the file does not contain the user to join as;
- * `SERVICE_CONFIG_INVALID` for login providers.
+ * Reads the credentials file and the login providers. Throws `CREDENTIALS_FILE_*` for a bad credentials file,
+ * `CONFIG_INVALID` if it lacks the user to join as, and `SERVICE_CONFIG_INVALID` for invalid login providers.
  */
 export async function readAuthorization(
   config: NodeConfig,
@@ -183,7 +192,7 @@ export async function readAuthorization(
     new DebrosError('CONFIG_INVALID', `cluster.join_as: ${joinAs} is not a user in ${authFile}`)
   const users = await readUsers(config, logger, unknown)
   if (config.loginProvidersFile === undefined) return users
-  // Imported here, so that commands without a node do not wait for libp2p and the engine.
+  // Imported lazily, so that commands that run no node do not wait for libp2p and the engine to load.
   const { readLoginProviders } = await import('../../auth/index.ts')
   return { ...users, loginProviders: await readExpanded(config.loginProvidersFile, env, readLoginProviders) }
 }

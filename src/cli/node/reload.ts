@@ -15,7 +15,7 @@ export const RELOADED: readonly SettingPath[] = [
   'node.max_connections',
 ]
 
-/** Returns the function that reloads. `read` returns the configuration as it would be at a new start. */
+/** Returns a function that reloads the configuration. `read` must return the configuration that a restart would use. */
 export function createReload(
   node: Pick<DebrosNode, 'adjust'>,
   logging: Pick<Logging, 'setLevel' | 'logger'>,
@@ -46,7 +46,7 @@ export function createReload(
     const later = changed.filter((path) => !RELOADED.includes(path))
     logger.info({ changed: now }, 'reloaded the configuration')
     if (later.length > 0) logger.warn({ settings: later }, 'these changed settings require a restart')
-    // Settings that wait for a restart are listed again next time.
+    // Keep the old values of settings that need a restart, so that the next reload lists them again.
     const entries = next.entries.map((entry, i) =>
       later.includes(entry.path) ? (current.entries[i] ?? entry) : entry,
     )

@@ -65,7 +65,10 @@ async function writePeerInfo(
   await writeFile(join(dataDir, 'peer.info'), lines.join(''), { mode: 0o644 })
 }
 
-/** Every node has all data, so this warns whenever fewer than `database.replication_factor` nodes respond. */
+/**
+ * Warns whenever fewer than `database.replication_factor` nodes respond. Every node holds all the data, so each counts
+ * as one replica.
+ */
 function watchReplicationFactor(
   { node, logger, signal }: { node: Pick<DebrosNode, 'cluster'>; logger: Logger; signal: AbortSignal },
   { wanted, intervalMs = 60_000 }: { readonly wanted: number; readonly intervalMs?: number },
@@ -82,7 +85,7 @@ function watchReplicationFactor(
     }
     isShort = copies < wanted
   }
-  // The check fails while the node is stopping.
+  // Errors are ignored, because the check fails while the node is stopping.
   const timer = setInterval(() => void check().catch(() => {}), intervalMs)
   signal.addEventListener('abort', () => clearInterval(timer))
 }

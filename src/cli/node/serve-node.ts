@@ -29,7 +29,7 @@ export interface ServeNodeComponents {
 
 export interface ServeNodeInit {
   readonly node: Omit<NodeInit, 'servers' | 'logger'>
-  /** The node's authorizer also checks HTTP callers, unless the API has its own. */
+  /** Options of the HTTP API. Without an authorizer here, the node's authorizer checks HTTP callers. */
   readonly http: RqliteServerInit
   /** @default none */
   readonly gateway?: GatewayInit | undefined
@@ -85,7 +85,7 @@ export async function serveNode(components: ServeNodeComponents, init: ServeNode
     servers: redirects ? [api, redirects] : [api],
     gateway: apps,
   }
-  // The logger has no component, because the parts add their own.
+  // Pass the root logger, because each subsystem adds its own `component` field.
   const node = await startNode({ ...init.node, ...servers, counters, logger: components.logger }, components)
   if (node === undefined) {
     logger.info({}, 'stopped during startup')
@@ -108,7 +108,7 @@ async function startNode(
   init: NodeInit,
   { createNode, signal }: ServeNodeComponents,
 ): Promise<DebrosNode | undefined> {
-  // A separate signal for the start: a running node is stopped gracefully instead.
+  // This signal aborts only the startup. Once the node is running, it is stopped gracefully instead.
   const starting = new AbortController()
   const abort = () => starting.abort(signal.reason)
   if (signal.aborted) abort()
@@ -134,8 +134,8 @@ async function failureOf(stopped: Promise<void>): Promise<Error> {
 }
 
 /**
- * Sets up the process for a node: tunes V8, aborts the signal when the process is told to stop, and closes the log at
- * the end. Returns and rejects as `run` does.
+ * Calls `run` in a process set up for a node, and returns its result. Tunes V8, aborts the signal when the process is
+ * told to stop, and closes the log at the end.
  */
 export async function withNodeProcess<T>(
   logging: Logging,
@@ -150,7 +150,7 @@ export async function withNodeProcess<T>(
     await logging.close()
   })
   try {
-    // Imported here, so that an invalid command line is rejected without waiting for libp2p and the engine.
+    // Imported lazily, so that usage errors do not wait for libp2p and the engine to load.
     const { createNode } = await import('../../node/index.ts')
     releaseStartupMemory()
     const { heapGrowthBytes, semiSpaceMb } = planMemory()

@@ -27,7 +27,11 @@ export async function withApps(init: ServeNodeInit, config: NodeConfig): Promise
   }
 }
 
-/** Server code can be tricked into calling loopback, so commands must prove that they can read the data directory. */
+/**
+ * Creates an authorizer that requires the operator's credentials, and writes them to the data directory for CLI
+ * commands to read. Loopback callers cannot be trusted, because an app's server code can be tricked into calling
+ * loopback (SSRF).
+ */
 async function operatorOnly(config: NodeConfig, given: string | undefined) {
   const { dataDir, joinAddresses } = config.node
   if (given === undefined && joinAddresses.length === 0)
@@ -43,7 +47,7 @@ async function operatorOnly(config: NodeConfig, given: string | undefined) {
   await writeFile(join(dataDir, OPERATOR_FILE), `${operator.username}:${operator.password}\n`, {
     mode: 0o600,
   })
-  // Joining still needs the secret.
+  // Granting `join` to everybody is safe, because joining still requires the cluster secret.
   const everybody = { username: '*', perms: ['ready', 'join', 'join-read-only'] }
   return createAuthorizer(JSON.stringify([{ ...operator, perms: ['all'] }, everybody]))
 }

@@ -11,7 +11,7 @@ export interface RqlitedCommandLine {
   readonly isGiven: (name: FlagName) => boolean
   /** Absolute path. */
   readonly dataDir: string
-  /** Flags that have no effect here, one sentence each. */
+  /** One sentence for each given flag that has no effect in debros. */
   readonly notes: readonly string[]
 }
 
@@ -76,14 +76,14 @@ export function rejectFlags(message: string): DebrosError {
 }
 
 /**
- * `host:port`. Without a host, as Go allows, it means every IPv4 interface. Port 0 takes any free one.
- * Undefined if it is invalid.
+ * Parses `host:port`, or returns undefined if it is invalid. As in Go, the host may be omitted; that means every IPv4
+ * interface. Port 0 means any free port.
  */
 export function parseListenAddress(text: string): HostPort | undefined {
   return parseHostPort(text.startsWith(':') ? `0.0.0.0${text}` : text, 0)
 }
 
-/** Returns the same string for all ways to write an address, which must be valid. */
+/** Normalizes a valid address, so that equivalent spellings compare equal. */
 function normalAddress(text: string): string {
   const address = parseListenAddress(text)
   return address === undefined ? text : formatHostPort(address)
@@ -94,7 +94,7 @@ export function addressList(text: string): readonly string[] {
   return text.split(',').flatMap((address) => address.trim() || [])
 }
 
-/** A shorter timeout would trigger an election whenever a process is briefly busy. */
+/** The lowest heartbeat timeout accepted. A shorter one would trigger an election whenever a process is briefly busy. */
 const HEARTBEAT_TIMEOUT_MIN_MS = 50
 
 const NOT_NEGATIVE = [
@@ -153,7 +153,10 @@ function equal(one: string, other: string, what: string): string | undefined {
   return `${what} must differ; both are ${one}`
 }
 
-/** A certificate needs its key, and a node that requires certificates from others needs its own. */
+/**
+ * Checks that each certificate comes with its key, and that a node that requires client certificates has a certificate
+ * itself.
+ */
 function checkTls(values: RqlitedFlagValues): string | undefined {
   for (const kind of ['http', 'node'] as const) {
     if ((values[`${kind}-cert`] === '') !== (values[`${kind}-key`] === '')) {

@@ -34,7 +34,7 @@ export interface Resolver {
 export interface JoinDiscovery {
   /** `host:port` of the current nodes. Rejects if the name cannot be resolved. */
   lookUp(): Promise<readonly string[]>
-  /** For `/status`. */
+  /** Describes the discovery state for `/status`. */
   describe(): object
 }
 
@@ -45,7 +45,7 @@ const SYSTEM_RESOLVER: Resolver = {
   services: (name) => resolveSrv(name),
 }
 
-/** Errors: `RQLITED_REFUSED` for an invalid configuration. */
+/** Sets up DNS discovery. Throws `RQLITED_REFUSED` if the configuration is invalid. */
 export async function createDiscovery(
   init: DiscoveryInit,
   resolver: Resolver = SYSTEM_RESOLVER,
@@ -54,7 +54,7 @@ export async function createDiscovery(
   const { name, service } = settings
   if (init.mode === 'dns') {
     const port = settings.port || init.raftPort
-    // Replaces the lookup: comma-separated addresses.
+    // If set, this comma-separated list of addresses is used instead of a DNS lookup.
     const hosts = init.env.RQLITE_DISCO_DNS_HOSTS ?? ''
     return nameDiscovery({ mode: 'dns', name, port }, async () =>
       hosts === ''
@@ -114,7 +114,7 @@ async function readConfig(text: string): Promise<string> {
   try {
     return decodeText(await readFile(text))
   } catch (error) {
-    // There is no such file, or the text cannot be a path, so it is the configuration itself.
+    // The text does not name a file, so treat it as inline configuration.
     if (hasErrorCode(error, 'ENOENT') || hasErrorCode(error, 'ENAMETOOLONG')) return text
     throw invalidDiscoConfig(errorMessage(error))
   }

@@ -22,7 +22,7 @@ function bool(group: string, usage: string, details: Details & { readonly fallba
   return { kind: 'bool', group, usage, fallback: false as boolean, ...details } as const
 }
 
-/** Durations are in milliseconds. */
+/** Returns a function that defines numeric flags of this kind. Durations are in milliseconds. */
 function numeric<Kind extends GoFlagKind>(kind: Kind) {
   return (group: string, usage: string, fallback: number, details: Details = {}) =>
     ({ kind, group, usage, fallback, ...details }) as const
@@ -232,7 +232,7 @@ function flagText(flag: RqlitedFlag): string {
   return `${head}\n      ${flag.usage}${notes.length > 0 ? ` (${notes.join('; ')})` : ''}\n`
 }
 
-/** "" for values that need not be shown. */
+/** A flag's default value as help shows it, or "" if it need not be shown. */
 function shownFallback({ kind, fallback }: RqlitedFlag): string {
   if (kind === 'duration') return formatDuration(Number(fallback))
   if (kind === 'bool') return fallback === true ? 'true' : ''

@@ -12,7 +12,7 @@ export type GoFlagValue = string | boolean | number
 export interface GoFlag {
   readonly name: string
   readonly kind: GoFlagKind
-  /** For a duration, in milliseconds. */
+  /** The default value. Durations are in milliseconds. */
   readonly fallback: GoFlagValue
   readonly usage: string
 }
@@ -29,7 +29,7 @@ export interface GoCommandLine {
 const TRUE = new Set(['1', 't', 'T', 'TRUE', 'true', 'True'])
 const FALSE = new Set(['0', 'f', 'F', 'FALSE', 'false', 'False'])
 
-/** Go's 64-bit integers, if a JavaScript number can represent them. */
+/** Go's integer syntax. Go allows 64 bits, but only values that a JavaScript number can represent are accepted here. */
 const INTEGER = /^[-+]?(?:0[xX][\da-fA-F]+|0[bB][01]+|0[oO]?[0-7]*|[1-9]\d*)$/
 
 /** Throws `COMMAND_LINE_INVALID` with Go's messages. */

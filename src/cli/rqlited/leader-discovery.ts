@@ -1,7 +1,7 @@
 /**
- * `-disco-mode consul-kv` and `etcd-kv`: a store contains the leader's name. The first node finds no name there, writes
- * its own, and bootstraps the cluster. The others join through the named node. From then on, the leader keeps the name up
- * to date.
+ * `-disco-mode consul-kv` and `etcd-kv`: discovery through a leader record in Consul or etcd. The first node finds no
+ * record, writes its own, and bootstraps the cluster. The others join through the node in the record. From then on, the
+ * leader keeps the record up to date.
  */
 import { hostname } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -13,7 +13,7 @@ import type { LeaderRecord, LeaderStore } from './leader-stores.ts'
 
 const REPORT_INTERVAL_MS = 5_000
 
-/** The parts of a record that say where the node is. */
+/** The address fields of a leader record. A loopback address is qualified with the machine's host name. */
 export function whereIs(addr: string): Pick<LeaderRecord, 'addr' | 'host'> {
   return isLoopbackHost(parseHostPort(addr)?.host ?? '') ? { addr, host: hostname() } : { addr }
 }
@@ -38,8 +38,8 @@ export class LeaderDiscovery implements JoinDiscovery {
   }
 
   /**
-   * Whether this node claimed the leader record, or is already named in it. Retries if the store fails. With `hasData`,
-   * the node is only resuming its cluster, so a changed host name is ignored.
+   * Tries to claim the leader record. Returns true if that succeeds, or the record already names this node. Retries on
+   * store errors. A node that `hasData` is only restarting, so a different host name in the record is ignored.
    */
   async isFirst(options: { attempts: number; intervalMs: number; hasData?: boolean }): Promise<boolean> {
     const { attempts, intervalMs, hasData = false } = options
@@ -68,7 +68,10 @@ export class LeaderDiscovery implements JoinDiscovery {
     return leader === undefined || leader.addr === this.#init.self.addr ? [] : [leader.addr]
   }
 
-  /** Reads the leader record. Throws if it has another machine's loopback address, which may equal this node's own. */
+  /**
+   * Reads the leader record. Throws if it holds a loopback address of another machine, which this node could mistake
+   * for its own.
+   */
   async #leader(): Promise<LeaderRecord | undefined> {
     const leader = await this.#store.read()
     if (leader?.host === undefined || leader.host === hostname()) return leader

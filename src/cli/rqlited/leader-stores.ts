@@ -76,10 +76,10 @@ export async function consulStore(key: string, settings: Settings): Promise<Lead
   }
 }
 
-/** Go's own TLS settings, as far as a JSON file can contain them. */
+/** The fields of Go's `tls.Config` that a JSON file can set. */
 const GO_TLS = ['ServerName', 'InsecureSkipVerify']
 
-/** Settings of the Go client for its persistent connections, which this client does not have. */
+/** Settings that tune the persistent connections of etcd's Go client. This client has no such connections. */
 const ETCD_TUNING = [
   ...['auto-sync-interval', 'dial-timeout', 'dial-keep-alive-time', 'dial-keep-alive-timeout'],
   ...['max-call-send-msg-size', 'max-call-recv-msg-size', 'reject-old-cluster', 'permit-without-stream'],
@@ -208,7 +208,7 @@ async function contentOf(file: string): Promise<Buffer | undefined> {
   return file === '' ? undefined : await readFile(file)
 }
 
-/** Reads settings, and rejects unknown ones, because a typing error would otherwise go unnoticed. */
+/** Reads settings, and rejects unknown ones, so that typos do not go unnoticed. */
 class SettingsReader {
   readonly #settings: Settings
 

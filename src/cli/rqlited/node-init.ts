@@ -13,12 +13,15 @@ import type { RqlitedFlagValues } from './flags.ts'
 const HEARTBEATS_PER_TIMEOUT = 10
 
 /**
- * Publicly known, on purpose: rqlite has no secret, so anyone who can reach a node's Raft address may join. A
- * node with a secret of its own does not accept this one.
+ * The default cluster secret of rqlited. It is deliberately public: rqlite has no secret, so anyone who can reach a
+ * node's Raft address may join. A node configured with its own secret does not accept this one.
  */
 export const OPEN_CLUSTER_SECRET = 'debros rqlited: whoever reaches the Raft address may join'
 
-/** Trailing log entries as a multiple of the snapshot threshold, as in rqlite. Followers within them need no snapshot. */
+/**
+ * How many log entries to retain after a snapshot, as a multiple of the snapshot threshold, as in rqlite. A follower
+ * that lags by less can catch up without a snapshot.
+ */
 const TRAILING_PER_SNAPSHOT = 1.25
 
 interface RqlitedContext {
@@ -44,7 +47,7 @@ export function rqlitedNodeInit(
     raftAdvertise: raft.advertise,
     joinAddresses,
     discoverAddresses: discovery && (() => discovery.lookUp()),
-    // Without other nodes to bootstrap a cluster with, a node bootstraps its own.
+    // With no join addresses and no discovery, the node bootstraps a cluster alone.
     bootstrapExpect: joinAddresses.length === 0 && discovery === undefined ? 0 : values['bootstrap-expect'],
     bootstrapExpectTimeoutMs: values['bootstrap-expect-timeout'],
     joinAttempts: joinAttempts(values),
@@ -82,7 +85,7 @@ function joinAttempts(values: RqlitedFlagValues): number {
 }
 
 function raftSettings(values: RqlitedFlagValues): NonNullable<NodeInit['raft']> {
-  // rqlite's heartbeat timeout is the time after which a follower loses its leader.
+  // What rqlite calls the heartbeat timeout is our election timeout: how long a follower waits to hear from its leader.
   const electionTimeoutMs = Math.ceil(values['raft-heartbeat-timeout'])
   const heartbeatMs = Math.floor(electionTimeoutMs / HEARTBEATS_PER_TIMEOUT)
   const snapshotEntries = values['raft-snap']
@@ -140,11 +143,11 @@ function nodeCertificate(values: RqlitedFlagValues): NodeInit['certificate'] {
 
 interface ListenerAddresses {
   readonly bind: HostPort
-  /** The given address. Undefined if it is the listen address, which is only known later. */
+  /** The address to advertise. Undefined means the listen address, whose port is only known after binding. */
   readonly advertise: string | undefined
 }
 
-/** Both addresses have already been validated. */
+/** Parses a listener's bind and advertise addresses, which have already been validated. */
 function listener(bindText: string, advertiseText: string): ListenerAddresses {
   const bind = parseListenAddress(bindText) as HostPort
   const advertise = advertiseText || (bind.port === 0 ? undefined : bindText)

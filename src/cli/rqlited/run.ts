@@ -20,7 +20,7 @@ import { LeaderDiscovery, whereIs } from './leader-discovery.ts'
 import { consulStore, etcdStore } from './leader-stores.ts'
 import { OPEN_CLUSTER_SECRET, rqlitedHttpInit, rqlitedNodeInit } from './node-init.ts'
 
-/** Settings without a flag in rqlite. They mean the same as for `debros node`. */
+/** Environment variables for settings that rqlite has no flag for. They mean the same as for `debros node`. */
 const ENVIRONMENT = [
   'LOG_LEVEL',
   'LOG_FORMAT',
@@ -126,7 +126,7 @@ async function discoveryOf(
   return await createDiscovery({ mode, config: values['disco-config'], raftPort, env })
 }
 
-/** Like Go: the error, followed by how to get help. */
+/** Parses the command line. On failure, prints the error and how to get help, as Go programs do. */
 function readCommandLine(args: readonly string[], io: Io): ReturnType<typeof parseCommandLine> | undefined {
   try {
     return parseCommandLine(args)
@@ -137,7 +137,7 @@ function readCommandLine(args: readonly string[], io: Io): ReturnType<typeof par
   }
 }
 
-/** The logging settings and the secret. Throws `CONFIG_INVALID`. */
+/** Reads the logging settings and the cluster secret from the environment. Throws `CONFIG_INVALID`. */
 function readEnvironment(
   { dataDir, values }: RqlitedCommandLine,
   env: Environment,
@@ -150,8 +150,8 @@ function readEnvironment(
 }
 
 /**
- * Warns if anyone may join. `certified`: only nodes with a certificate from the cluster's authority may join. Errors:
- * `CLUSTER_SECRET_INVALID`.
+ * Returns the cluster secret, and warns if anyone may join. `certified` means that joining requires a certificate from
+ * the cluster's CA. Throws `CLUSTER_SECRET_INVALID`.
  */
 export async function joinSecret(
   place: SecretPlace,
@@ -172,7 +172,10 @@ export async function joinSecret(
   return OPEN_CLUSTER_SECRET
 }
 
-/** rqlite's log. Every version has this file, and debros never creates one. */
+/**
+ * rqlite's Raft log file, which identifies its data directories: every rqlite version creates it, and debros never
+ * does.
+ */
 const RQLITE_LOG_FILE = 'raft.db'
 
 /** Throws `RQLITED_REFUSED` if rqlite created the directory. Call this before anything is written to it. */

@@ -53,7 +53,7 @@ async function subscribe(call: CommandCall<ChangesOptions>, tables: readonly str
   })
 }
 
-/** A table may be created later, but its name may also be misspelt. */
+/** Prints a note about tables that do not exist. They may be created later, but a name may also be misspelt. */
 async function noteMissing(
   { client, io }: CommandCall<ChangesOptions>,
   tables: readonly string[],
@@ -105,7 +105,10 @@ const BLOB = /^x'((?:[\da-f]{2})*)'$/iu
 const BEGINS_QUOTED = /^x?['"]/iu
 const HAS_MORE = /\s(?:and|or)\s+\S+\s*(?:[=!<>]|is\s)/iu
 
-/** Parses a condition as SQL would write it, for an option that can be repeated. Throws `InvalidArgumentError`. */
+/**
+ * Parses a condition in SQL syntax, and appends it to those from earlier uses of the option. Throws
+ * `InvalidArgumentError`.
+ */
 export function conditionsOf(
   text: string,
   before: readonly ColumnCondition[] = [],
@@ -124,7 +127,7 @@ export function conditionsOf(
 function parseValue(text: string): ColumnCondition['value'] {
   if (text === '') throw new InvalidArgumentError("The value is missing. An empty string is ''.")
   const [isQuoted, single, double] = QUOTED.exec(text) ?? []
-  // SQLite also treats a double-quoted name as a string if no such column exists.
+  // Accept double quotes for strings too, as SQLite does when no column has that name.
   if (isQuoted !== undefined) return single?.replaceAll("''", "'") ?? double?.replaceAll('""', '"') ?? ''
   const hex = BLOB.exec(text)?.[1]
   if (hex !== undefined) return new Uint8Array(Buffer.from(hex, 'hex'))

@@ -22,7 +22,7 @@ const TTL_MS_MIN = 3_000
 /** Fractions of the lock's TTL that remain when the command gets SIGTERM and SIGKILL, respectively. */
 const END_EARLY = 1 / 4
 const KILL_EARLY = 1 / 20
-/** How many times per TTL to tell the guard that the lock is still held. */
+/** How many times per TTL to tell the guard process that the lock is still held. */
 const REPORTS = 12
 
 const HELP = `
@@ -101,7 +101,7 @@ class Signals implements Disposable {
     process.on(name, listener)
     return [name, listener] as const
   })
-  /** The exit code for the first signal. */
+  /** The exit code that corresponds to the first signal received. */
   code: number | undefined
   passOn: ((signal: NodeJS.Signals) => void) | undefined
 
@@ -120,7 +120,10 @@ class Signals implements Disposable {
   }
 }
 
-/** `isLate`: the command was terminated because the lock could not be renewed. */
+/**
+ * Runs the command under a guard process. In the result, `isLate` means that the command was terminated because the
+ * lock could not be renewed.
+ */
 async function runGuarded(
   lock: NetworkLock,
   ttlMs: number,
@@ -132,7 +135,7 @@ async function runGuarded(
     stdio: ['inherit', 'inherit', 'inherit', 'ipc'],
   })
   const { promise, resolve, reject } = Promise.withResolvers<{ code: number; isLate: boolean }>()
-  /** The target for `process.kill`. */
+  /** The command's process or process group, as `process.kill` takes it. */
   let target: number | undefined
   guard.on('message', (message: FromGuard) => {
     if (message.kind === 'started') target = message.target
@@ -141,7 +144,7 @@ async function runGuarded(
   })
   guard.on('error', reject)
   guard.on('exit', () => {
-    // Without its guard, the command would continue if this process were killed.
+    // The guard has exited, so kill the command. Otherwise nothing would stop it if this process were killed too.
     if (target !== undefined) signalTo(target, 'SIGKILL')
     resolve({ code: EXIT_FAILURE, isLate: false }) // no effect if the guard already reported an exit code
   })
@@ -155,7 +158,7 @@ async function runGuarded(
   tell({ kind: 'start', ...start, until: until() })
   const reports = setInterval(() => tell({ kind: 'held', until: until() }), ttlMs / REPORTS)
   signals.passOn = (signal) => {
-    // A terminal sends the signal to all of its processes.
+    // Do not forward Ctrl-C on a terminal, which has already sent SIGINT to the command.
     if (signal !== 'SIGINT' || process.stdin.isTTY !== true) tell({ kind: 'signal', signal })
   }
   try {

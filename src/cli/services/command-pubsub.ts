@@ -155,7 +155,7 @@ async function publishMessages(
     io.out(json ? JSON.stringify({ topic, published: 1 }) : `Published message to topic: ${topic}`)
     return
   }
-  // Messages arrive in the order in which they are published.
+  // Publishes can be pipelined, because messages are delivered in publishing order.
   const inFlight: Promise<void>[] = []
   let published = 0
   try {
@@ -207,11 +207,11 @@ async function listen(
     }
     if (event.type === 'message' && ++messages === count) break
     if (isFlushing) continue
-    // Messages that have arrived together are written together.
+    // Flush once per event loop turn, so that messages that arrive together share one write.
     isFlushing = true
     setImmediate(() => {
       isFlushing = false
-      output.flush().catch(() => {}) // the next write rejects, too
+      output.flush().catch(() => {}) // the next write reports the error
     })
   }
   clearTimeout(timer)
@@ -272,7 +272,7 @@ function memberToJson({ id, meta, joinedMs }: TopicMember): object {
 
 const LINE_FEED = 10
 
-/** The longest possible message. */
+/** The maximum line length, which equals the maximum message size. */
 const LINE_BYTES_MAX = 1024 * 1024
 
 /** Yields lines as they arrive, without their line feeds. Rejects with `INPUT_INVALID` if one is too long. */

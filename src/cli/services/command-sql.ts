@@ -151,7 +151,10 @@ function rejectedWrite(error: unknown): unknown {
   return new DebrosError('SQL_FAILED', 'this statement writes; "debros exec" runs it', { cause: error })
 }
 
-/** Replaces the error if the script has its own BEGIN and COMMIT, as dumps do, because such a script can never succeed. */
+/**
+ * Substitutes a more helpful error if the script has its own BEGIN and COMMIT, as dumps do. Such a script can never
+ * succeed in `debros exec`.
+ */
 function ownTransaction(error: unknown, statements: readonly string[]): unknown {
   if (!(error instanceof DebrosError) || error.code !== 'SQL_FAILED') return error
   const isOwn = statements.some((sql) =>
@@ -188,12 +191,12 @@ async function exec(
   } else if (statements.length === 1 && countsRows(text)) {
     io.out(`${formatCount(rowsAffected, 'row')} changed`)
   } else {
-    // SQLite's change count would be left over from an earlier statement.
+    // Print no row count, because SQLite's change count could be left over from an earlier statement.
     io.out('Done')
   }
 }
 
-/** Tables look the same as in the shell. */
+/** Rendering options that make tables look the same as in the shell. */
 function styleOf(io: Io, terminal: boolean): RenderOptions {
   return { terminal, heading: (text) => paint(io, 'bold', text) }
 }
@@ -252,8 +255,8 @@ function tableOf(rows: readonly NetworkRow[], io: Io, terminal: boolean): Iterab
 }
 
 /**
- * Reads SQL, and counts its statements. `-` stands for standard input. Error `CONFIG_INVALID` if there is no statement, or
- * a parameter without a placeholder.
+ * Reads SQL, from standard input if it is `-`, and counts its statements. Throws `CONFIG_INVALID` if there is no
+ * statement, or a parameter has no placeholder.
  */
 async function readSql(sql: string, parameters: readonly string[], input: Readable) {
   const bytes = Buffer.from(await readValue(sql, undefined, input))

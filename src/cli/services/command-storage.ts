@@ -54,7 +54,7 @@ export function addStorageCommand(context: CommandContext): void {
     .hook('preAction', () => {
       const { prefix, all } = remove.opts<DeleteOptions>()
       exactlyOne(remove, { keys: remove.args[0], '--prefix': prefix, '--all': all })
-      // Usually caused by a script variable that is not set.
+      // An empty prefix usually comes from an unset variable in a script.
       if (prefix === '') remove.error('error: every key begins with ""; --all deletes them all')
     })
   onCluster(remove, context, deleteKeys)
@@ -97,7 +97,7 @@ export function addStorageCommand(context: CommandContext): void {
   onCluster(imported, context, importEntries)
 }
 
-/** Adds a command for an operation that describes its own arguments. */
+/** Adds a subcommand for a key-value operation, with the arguments that `offer` describes. */
 function addOffered(context: CommandContext, storage: Command, kind: string, offer: Offer): void {
   const { summary, numbers = {}, takesValue = false, lifetime: detail, count } = offer
   const command = storage
@@ -179,7 +179,7 @@ async function get({ client, options, json, io, streams }: CommandCall<ReadOptio
   }
   const output = new BufferedOutput(streams.output)
   await output.write(entry.value)
-  // Otherwise the terminal's prompt would follow on the same line.
+  // End with a newline on a terminal, so that the prompt starts on its own line.
   if (streams.output.isTTY === true && entry.value.at(-1) !== 10) await output.write('\n')
   await output.flush()
   return undefined

@@ -20,7 +20,7 @@ Examples:
 const TABLES = `SELECT name, type FROM pragma_table_list WHERE schema = 'main' AND type <> 'shadow'
   AND name NOT GLOB 'sqlite_*' AND name NOT GLOB 'debros_*' ORDER BY name`
 
-/** Every primary key has an index, except an alias of the rowid. */
+/** Lists a table's columns. A primary key without an index must be a rowid alias, because all others have one. */
 const COLUMNS = `SELECT name, type, "notnull" AS "notNull", hidden > 1 AS isGenerated,
   upper(coalesce(dflt_value, 'NULL')) <> 'NULL' AS hasDefault,
   pk AND NOT EXISTS (SELECT 1 FROM pragma_index_list(?1) WHERE origin = 'pk') AS isRowid

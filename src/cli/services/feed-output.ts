@@ -14,12 +14,15 @@ export interface FeedOptions {
 export interface FeedStyle<Item, Change> {
   readonly itemToJson: (item: Item) => object
   readonly changeToJson: (change: Change) => object
-  /** One line without its line feed. */
+  /** Formats an item as one line, without a line feed. */
   readonly itemToText: (item: Item) => string
   readonly changeToText: (change: Change) => string
 }
 
-/** `state`: help text for `--state`, or undefined to omit that option. `when`: a note on when the options apply. */
+/**
+ * Adds the change feed options. `state` is the help text for `--state`, or undefined to omit that option. `when` is a
+ * help note on when the options apply.
+ */
 export function withFeedOptions(
   command: Command,
   { state, when }: { readonly state: string | undefined; readonly when?: string },

@@ -1,7 +1,8 @@
 /**
- * A process between `debros lock` and its command. It ends the command in time if `debros lock` is killed or paused,
- * and therefore no longer renews the lock. If the guard itself is killed, `debros lock` ends the command. Only if both
- * are stopped, for example with the whole machine, can the command outlive the lock. The fencing token protects against that.
+ * The guard process between `debros lock` and its command. If `debros lock` is killed or paused and stops renewing the
+ * lock, the guard terminates the command before the lock expires. If the guard is killed, `debros lock` terminates the
+ * command. The command can outlive the lock only if both are stopped, for example with the whole machine. The fencing
+ * token protects against that.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { constants } from 'node:os'
@@ -30,7 +31,7 @@ export interface Until {
 
 export type FromGuard =
   | { readonly kind: 'started'; readonly target: number }
-  /** `isLate`: the command was terminated because the lock could not be renewed. */
+  /** The command has exited. `isLate` means that it was terminated because the lock could not be renewed. */
   | { readonly kind: 'ended'; readonly code: number; readonly isLate: boolean }
   | { readonly kind: 'failed'; readonly message: string }
 
@@ -43,13 +44,13 @@ export function signalTo(target: number, signal: NodeJS.Signals): void {
   try {
     process.kill(target, signal)
   } catch {
-    // It has already ended.
+    // The process has already exited.
   }
 }
 
 export async function runGuard(): Promise<number> {
   if (process.send === undefined) return EXIT_FAILURE
-  // Ctrl-C reaches all processes of a terminal. This one has to wait until the command has ended.
+  // Ignore stop signals: Ctrl-C reaches all processes of a terminal, but the guard must outlive the command.
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => {})
   const guard = new Guard()
   process.on('message', (message: ToGuard) => guard.receive(message))
@@ -113,7 +114,7 @@ class Guard {
   }
 
   #finish(message: FromGuard): void {
-    // Processes that the command has left behind in its group would run without the lock.
+    // Kill any processes left in the command's group, which would otherwise keep running without the lock.
     if (this.#target < 0) this.#signal('SIGKILL')
     this.#child = undefined
     for (const timer of this.#timers) clearTimeout(timer)

@@ -4,7 +4,7 @@ import type { Writable } from 'node:stream'
 
 const BUFFER_BYTES = 64 * 1024
 
-/** Collects small pieces, because each write is a system call. */
+/** Buffers small writes, to save system calls. */
 export class BufferedOutput {
   readonly #stream: Writable
   #pieces: Buffer[] = []
@@ -66,7 +66,7 @@ export class ItemProgress implements Disposable {
     this.#terminal.write(`\r\x1b[K${this.#count.toLocaleString('en')} ${this.#what}`)
   }
 
-  /** Removes the display before other output. Returns the count. */
+  /** Clears the progress line, to make way for other output. Returns the item count. */
   end(): number {
     if (this.#shown) this.#terminal?.write('\r\x1b[K')
     this.#shown = false

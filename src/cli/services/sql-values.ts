@@ -17,7 +17,7 @@ export function parameterOf(text: string): string | number | bigint {
   return /^-?\d+\.\d+$/.test(text) && String(Number(text)) === text ? Number(text) : text
 }
 
-/** Integers keep all their digits. BLOBs are written as `{"base64":"…"}`. */
+/** Converts a SQL value for JSON output. Integers keep all their digits, and BLOBs become `{"base64":"…"}`. */
 export function sqlValueToJson(value: NetworkRow[string]): unknown {
   if (typeof value === 'bigint') return exactInteger(value)
   if (value instanceof Uint8Array) return { base64: Buffer.from(value).toString('base64') }

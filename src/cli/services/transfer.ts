@@ -7,7 +7,10 @@ import type { CommandCall } from '../connect/client-command.ts'
 import { formatCount } from '../io.ts'
 import { BufferedOutput, ItemProgress } from './output.ts'
 
-/** Below the limits for one request (docs/reference/limits.md), with room for each operation's overhead. */
+/**
+ * Batch size limits. They stay below the limits for one request (docs/reference/limits.md), with room for each
+ * operation's overhead.
+ */
 const BATCH_OPERATIONS = 1_000
 const BATCH_BYTES = 640 * 1024
 
@@ -30,7 +33,7 @@ export async function writeInBatches(
   }
   for await (const operation of operations) {
     const size = operation === undefined ? 0 : sizeOf(operation)
-    // Undefined means that the next operation may take a while.
+    // An undefined operation means that the input may stall, so flush the batch now.
     if (operation === undefined || batch.length === BATCH_OPERATIONS || bytes + size > BATCH_BYTES)
       await write()
     if (operation === undefined) continue
@@ -45,7 +48,7 @@ function sizeOf(operation: NetworkOperation): number {
   return buffers.reduce((sum, { length }) => sum + length, 0)
 }
 
-/** Longer than the longest key and value in base64. */
+/** The maximum line length: more than the largest key and value need in base64. */
 const LINE_CHARS_MAX = 2 * 1024 * 1024
 
 export async function exportEntries(
@@ -84,7 +87,10 @@ export async function importEntries(
   io.out(json ? JSON.stringify({ stored: count }) : `Stored ${formatCount(count, 'key')}`)
 }
 
-/** Yields undefined where the input may pause, so that slow input is stored as it arrives. */
+/**
+ * Parses the input into put operations. Yields undefined as a flush hint wherever the input may stall, so that slow
+ * input is stored as it arrives.
+ */
 async function* putsOf(input: AsyncIterable<Buffer>): AsyncGenerator<NetworkOperation | undefined> {
   let rest = ''
   let number = 0
@@ -110,7 +116,7 @@ async function* chunksOf(file: string): AsyncGenerator<Buffer> {
   }
 }
 
-/** Rejects with `INPUT_INVALID` if it is not UTF-8. */
+/** Decodes the input as UTF-8. Rejects with `INPUT_INVALID` if it has invalid bytes. */
 async function* textOf(input: AsyncIterable<Buffer>): AsyncGenerator<string> {
   const decoder = new TextDecoder('utf-8', { fatal: true })
   for await (const chunk of input) {

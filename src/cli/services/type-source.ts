@@ -18,7 +18,10 @@ export interface TypeOptions {
 }
 
 const ANY = 'string | number | bigint | Uint8Array'
-/** SQLite's rules for affinity, in their order. Other types are NUMERIC, which keeps strings such as dates. */
+/**
+ * Maps declared column types to TypeScript types, following SQLite's affinity rules in order. Any other type has
+ * NUMERIC affinity, which can also hold strings such as dates.
+ */
 const AFFINITIES: readonly (readonly [declared: RegExp, type: string])[] = [
   [/INT/i, 'number | bigint'],
   [/CHAR|CLOB|TEXT/i, 'string'],
@@ -55,14 +58,14 @@ export function typeSource(tables: readonly CatalogTable[], options: TypeOptions
 interface Field {
   readonly key: string
   readonly read: string
-  /** Missing if the column is read-only. */
+  /** The TypeScript type that writes accept. Absent if the column is read-only. */
   readonly write?: string
   readonly isOptional?: boolean
 }
 
 function fieldOf(table: CatalogTable, column: CatalogColumn, { kysely, bigint }: TypeOptions): Field {
   const isView = table.type === 'view'
-  // A view also reports BLOB for a column without a type, and for a UNION of different types.
+  // Do not trust BLOB in a view: SQLite also reports it for an untyped column, and for a UNION of different types.
   const declared = isView && /BLOB/i.test(column.type) ? '' : column.type
   const type = AFFINITIES.find(([pattern]) => pattern.test(declared))?.[1] ?? 'string | number | bigint'
   const isNullable = !column.notNull && !column.isRowid
@@ -78,7 +81,10 @@ function fieldOf(table: CatalogTable, column: CatalogColumn, { kysely, bigint }:
   return { ...field, isOptional, write: kysely ? write.replace('Uint8Array', '$& | ArrayBuffer') : write }
 }
 
-/** Maps unique PascalCase names to tables. Suffixes such as `Row` later prevent clashes with keywords and globals. */
+/**
+ * Gives each table a unique PascalCase name. Keywords and globals cannot clash, because a suffix such as `Row` is added
+ * later.
+ */
 function byTypeName(tables: readonly CatalogTable[]): ReadonlyMap<string, CatalogTable> {
   const named = new Map<string, CatalogTable>()
   for (const table of tables) {

@@ -25,7 +25,7 @@ export function addShellCommand(program: Command, io: Io, finish: (code: number)
   configure(command, 'debros shell', io, finish).addHelpText('after', HELP)
 }
 
-/** The same shell with the name, the port and the version flag that users of rqlite expect. */
+/** Creates the shell command with the name, default port and version flag that rqlite users expect. */
 export function createRqliteCommand(io: Io, build: BuildInfo, finish: (code: number) => void): Command {
   const command = new Command('rqlite')
     .description(
@@ -47,7 +47,7 @@ export async function runRqlite(args: readonly string[], io: Io): Promise<number
 function configure(command: Command, name: ShellName, io: Io, finish: (code: number) => void): Command {
   return addShellOptions(command, name).action(async () => {
     const options = resolveShellOptions(command, io.env)
-    // Imported here, so that other commands need not wait for it.
+    // Imported lazily, so that other commands do not wait for the shell to load.
     const { runShell } = await import('./shell.ts')
     using stop = watchStopSignals(process)
     finish(await runShell(name, options, io, io.streams ?? processStreams(), stop.signal))

@@ -139,7 +139,7 @@ async function printTree(session: ShellSession, document: Readonly<Record<string
   await session.print([renderTree(document)])
 }
 
-/** A key may contain dots for nested values. */
+/** Prints the JSON document at an API path, or only the given key. A dotted key selects a nested value. */
 async function showDocument(
   session: ShellSession,
   path: string,
@@ -157,7 +157,7 @@ async function showDocument(
 
 const DIAGNOSTICS = ['status?pretty', 'nodes?pretty', 'readyz', 'debug/vars'] as const
 
-/** Unreachable nodes are noted in the file, and the other nodes are still included. */
+/** Writes the diagnostics of all nodes to a file. An unreachable node is noted there, and does not stop the rest. */
 async function writeDiagnostics(session: ShellSession, path: string): Promise<void> {
   const nodes = Object.values(asObject(await ask(session, 'nodes', { nonvoters: '' }))).map(asObject)
   await using file = await open(path, 'w')

@@ -100,7 +100,7 @@ async function restore(session: ShellSession, path: string): Promise<void> {
 type Transfer = Pick<ShellSession, 'endpoint' | 'signal' | 'showProgress'>
 
 interface LoadFileOptions {
-  /** @default default */
+  /** The namespace to import into. @default 'default' */
   readonly namespace?: string | undefined
   /** Returns one line of SQL to run before the file's statements. May reject, in which case nothing is sent. */
   readonly prepare?: (kind: Upload['kind']) => Promise<string | undefined>
@@ -108,7 +108,7 @@ interface LoadFileOptions {
 
 export interface Loaded {
   readonly kind: Upload['kind']
-  /** Undefined: the text has no statements. */
+  /** The result of the import. Undefined if the SQL file has no statements. */
   readonly result: ShellResult | undefined
 }
 
@@ -195,10 +195,10 @@ interface Upload {
   chunks(): AsyncIterable<Buffer>
 }
 
-/** Enough to tell what kind of file it is. */
+/** How many bytes to read to detect a file's type. */
 const START_BYTES = 512
 
-/** Error `SHELL_FILE_INVALID` if the file is empty, or an incomplete SQLite database. */
+/** Opens a file for upload. Throws `SHELL_FILE_INVALID` if it is empty, or a truncated SQLite database. */
 async function openUpload(path: string): Promise<Upload> {
   const zipped = await isGzip(path)
   const beginning = await readBeginning(path, zipped)
@@ -217,7 +217,7 @@ async function openUpload(path: string): Promise<Upload> {
   return { kind, isZipped: zipped, size, chunks }
 }
 
-/** Reads the file while it is being sent. gzip is decompressed, because servers do not accept it. */
+/** Streams the file as a request body. A gzipped file is decompressed, because servers do not accept gzip. */
 async function* bodyOf(
   { chunks, isZipped, size }: Upload,
   { prefix = '', suffix = '' }: SendOptions,
@@ -249,7 +249,7 @@ async function readBeginning(path: string, zipped: boolean): Promise<Buffer> {
   return beginning
 }
 
-/** An error in either stream destroys the returned stream. */
+/** Gunzips a stream. A read or decompression error destroys the returned stream. */
 function unpacked(source: Readable): Readable {
   return pipeline(source, createGunzip(), () => {})
 }

@@ -1,4 +1,4 @@
-/** `.import`, which puts the rows of a CSV file into a table: all of them, or none. */
+/** `.import`, which atomically inserts the rows of a CSV file into a table. */
 
 import { createReadStream } from 'node:fs'
 import { pipeline, Readable } from 'node:stream'
@@ -40,7 +40,7 @@ interface ImportOptions extends CsvFormat, Pick<ImportTarget, 'nullText' | 'isEx
   readonly skip: number | undefined
 }
 
-/** The options of SQLite's shell, with one hyphen or two. */
+/** Parses the same `.import` options as SQLite's shell, with one hyphen or two. */
 function optionsOf({ words }: CommandArguments): ImportOptions {
   const names: string[] = []
   const given = new Map<string, string>()
@@ -98,7 +98,7 @@ async function importCsv(session: ShellSession, options: ImportOptions): Promise
   for (const note of notes) await session.explain(note)
 }
 
-/** Reads the file again while it is sent, so it can have any size. */
+/** Imports a CSV file of any size, by reopening it and streaming its rows. */
 async function importLarge(
   session: ShellSession,
   open: () => Promise<CsvImport>,
@@ -161,15 +161,15 @@ function describe(
 }
 
 export interface CsvFormat {
-  /** @default detected */
+  /** The field separator. @default detected from the file */
   readonly separator?: string | undefined
-  /** Such as `windows-1252`. @default UTF-8, or UTF-16 if detected */
+  /** The character encoding, such as `windows-1252`. @default UTF-8, or UTF-16 if detected */
   readonly encoding?: string | undefined
 }
 
 interface CsvFile {
   readonly separator: string
-  /** Can be read more than once. */
+  /** Iterates over the rows. May be called more than once. */
   rows(): AsyncGenerator<CsvRow>
 }
 
@@ -201,7 +201,7 @@ async function* rowsOf(
     record_delimiter: [...CSV_OPTIONS.record_delimiter],
     delimiter: separator,
   })
-  const records = pipeline(Readable.from(texts), parser, () => {}) // the reader gets the error
+  const records = pipeline(Readable.from(texts), parser, () => {}) // errors surface in the loop below
   let line = 1
   try {
     for await (const { info, record } of records as AsyncIterable<{ info: Info; record: CsvCell[] }>) {

@@ -51,7 +51,10 @@ export const SETTING_COMMANDS: readonly DotCommand[] = [
   },
 ]
 
-/** Switches even if the checks then fail: scripts continue after errors, and must not write to the previous namespace. */
+/**
+ * Switches to another namespace. The switch holds even if the checks after it fail, because scripts continue after
+ * errors, and must not write to the previous namespace.
+ */
 export async function useNamespace(
   { endpoint, transaction, signal, place }: ShellSession,
   name: string,

@@ -55,7 +55,7 @@ export const COMMANDS: readonly DotCommand[] = [
   ...ENDS,
 ].sort((a, b) => (a.name < b.name ? -1 : 1))
 
-/** Commands that users know from other shells. */
+/** Matches a bare `quit` or `exit`, which users know from other shells. */
 const END_WORDS = /^(?:quit|exit)\s*;?\s*$/i
 
 /** Whether a line outside of a statement is a command for the shell, not SQL. */
@@ -63,7 +63,7 @@ export function isCommand(line: string): boolean {
   return /^\s*\./.test(line) || END_WORDS.test(line.trim())
 }
 
-/** Error `SHELL_INPUT_INVALID` if the command does not exist, or not in this form. */
+/** Runs a dot command. Throws `SHELL_INPUT_INVALID` if it is unknown, or its arguments are invalid. */
 export async function runCommand(session: ShellSession, line: string): Promise<void> {
   const text = line.trim()
   const [, word = '', rest = ''] = /^(\S+)(.*)$/s.exec(text) ?? []

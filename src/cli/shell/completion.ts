@@ -109,7 +109,7 @@ async function completeCommand(line: string): Promise<[string[], string]> {
 }
 
 async function filesBeginningWith(path: string): Promise<string[]> {
-  // Only the last part is completed; the rest stays as it was typed.
+  // Complete only the last path segment; the directory stays as it was typed.
   const typed = path.slice(0, path.lastIndexOf('/') + 1)
   const prefix = path.slice(typed.length)
   const directory = expandHome(typed === '' ? '.' : join(dirname(`${typed}x`), '.'))

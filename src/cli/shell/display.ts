@@ -6,7 +6,7 @@ const WIDE =
   /^(?:[\u1100-\u115f\u2e80-\u303e\u3041-\ua4cf\ua960-\ua97f\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6\u{20000}-\u{3fffd}]|\p{Emoji_Presentation}|\p{Emoji}\ufe0f)/u
 const INVISIBLE = /^[\p{M}\p{Cf}\p{Cc}]+$/u
 
-/** Created lazily, because constructing it takes longer than many commands do. */
+/** Created lazily, because constructing a segmenter takes longer than many commands take to run. */
 let graphemes: Intl.Segmenter | undefined
 
 /** The width of `text`, a single line, in columns. */
@@ -20,8 +20,8 @@ export function displayWidth(text: string): number {
 }
 
 /**
- * Replaces control characters other than line feeds with their Unicode pictures, so that data cannot control
- * the terminal, and tabs by spaces.
+ * Makes text safe to print on a terminal. Tabs become spaces, and other control characters except line feeds become
+ * their Unicode control pictures.
  */
 export function visible(text: string): string {
   if (PRINTABLE_ASCII.test(text)) return text

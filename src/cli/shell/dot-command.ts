@@ -6,12 +6,12 @@ import { homeOf } from '../../node/config/index.ts'
 import type { ShellSession } from './session.ts'
 
 export interface DotCommand {
-  /** With its dot, in lower case. */
+  /** The command's name in lower case, including the leading dot. */
   readonly name: string
-  /** Its arguments, as shown by the help. */
+  /** The command's arguments, as help shows them. */
   readonly usage?: string
   readonly summary: string
-  /** Completions of its argument: these words, or file names. */
+  /** Tab completions for the command's argument: file names, or a list of words. */
   readonly completes?: 'files' | readonly string[]
   readonly run: (session: ShellSession, args: CommandArguments) => Promise<void>
 }
@@ -24,7 +24,7 @@ export class CommandArguments {
     this.text = text.trim()
   }
 
-  /** Split at spaces outside of quotes. The quotes are removed. */
+  /** The arguments, split at spaces outside quotes, with the quotes removed. */
   get words(): readonly string[] {
     return [...this.text.matchAll(/'([^']*)'|"([^"]*)"|\S+/g)].map(
       ([word, single, double]) => single ?? double ?? word,
@@ -55,7 +55,7 @@ export function usageError(message: string): DebrosError {
   return new DebrosError('SHELL_INPUT_INVALID', message)
 }
 
-/** `~/` is the home directory, as on a command line. */
+/** Expands a leading `~` to the home directory, as shells do. */
 export function expandHome(path: string): string {
   if (path !== '~' && !path.startsWith('~/')) return path
   const home = homeOf(process.env)

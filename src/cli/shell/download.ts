@@ -7,14 +7,16 @@ import { checkSqliteFile, SQLITE_HEADER_BYTES } from './sqlite-file.ts'
 /** Checks whether a file has arrived completely. */
 export interface CompletenessCheck {
   add(chunk: Buffer): void
-  /** The error. Undefined if the file is complete. */
+  /** Returns an error message, or undefined if the file is complete. */
   problem(): string | undefined
 }
 
 /**
- * Writes a new file next to `path` and renames it at the end, so that an incomplete backup never replaces a
- * good one. Anything that is not a regular file (a pipe, a device) is written directly. Error
- * `SHELL_FILE_INVALID` if the download is incomplete. `mode`: the permissions of the file. @default those of the old one
+ * Saves a download atomically, through a temporary file next to `path`, so that an incomplete backup never replaces a
+ * good one. If `path` is not a regular file (a pipe, a device), it is written directly. Throws `SHELL_FILE_INVALID` if
+ * the download is incomplete.
+ *
+ * `mode` sets the file's permissions. @default the permissions of the file being replaced
  */
 export async function saveWhole(
   path: string,
@@ -62,14 +64,17 @@ async function fill(
     throw new DebrosError('SHELL_FILE_INVALID', `the server's response ${problem}; ${path} was not written`)
 }
 
-/** The system's message for a full disk names no file. */
+/**
+ * Returns a handler that rethrows an error with the path, because the system's "disk full" message does not name the
+ * file.
+ */
 function cannotWrite(path: string): (cause: unknown) => never {
   return (cause) => {
     throw new DebrosError('SHELL_FILE_INVALID', `cannot write ${path}: ${errorMessage(cause)}`, { cause })
   }
 }
 
-/** For a SQLite file: its header, and the size that the header states. */
+/** Checks that a SQLite file is complete: it has a valid header, and the size that the header states. */
 export function sqliteCheck(): CompletenessCheck {
   let header = Buffer.alloc(0)
   let size = 0
@@ -85,7 +90,7 @@ export function sqliteCheck(): CompletenessCheck {
 
 const DUMP_END = 'COMMIT;'
 
-/** For a SQL dump: its last statement. */
+/** Checks that a SQL dump is complete, by looking at its last statement. */
 export function dumpCheck(): CompletenessCheck {
   let tail = ''
   return {

@@ -17,7 +17,7 @@ import {
 } from '../../base/index.ts'
 import { adviseOnApi, describeConnectionError } from '../connect/connection-errors.ts'
 
-/** As in rqlite's shell. */
+/** The same redirect limit as in rqlite's shell. */
 const REDIRECTS_MAX = 21
 /** Idle timeout for connections. Shorter than the servers' timeout, so that no request is sent on a closing connection. */
 const IDLE_CONNECTION_MS = 2_000
@@ -31,7 +31,7 @@ export interface EndpointInit {
   /** `user:password`, for HTTP Basic. */
   readonly credentials?: string
   readonly tls?: TlsOptions
-  /** Time limit for a whole request. For a download, the longest time without data. 0: none. */
+  /** The timeout for a whole request or, for a download, the idle timeout. 0 disables it. */
   readonly timeoutMs: number
   /** Whether the hosts come from `--api`. If so, connection errors include advice about that option. @default false */
   readonly isChosenByApi?: boolean
@@ -39,7 +39,7 @@ export interface EndpointInit {
 
 export interface TlsOptions {
   readonly insecure: boolean
-  /** PEM texts. */
+  /** The CA certificates, client certificate and private key, as PEM strings. */
   readonly ca?: string
   readonly cert?: string
   readonly key?: string
@@ -64,13 +64,14 @@ export interface EndpointCall {
 
 export interface NodeResponse {
   readonly status: number
-  /** `503 Service Unavailable`. */
+  /** The status code and reason phrase, such as `503 Service Unavailable`. */
   readonly statusLine: string
   readonly headers: http.IncomingHttpHeaders
   /** The permission that debros requires for the request. Undefined for other servers. */
   readonly permission?: string | undefined
   /**
-   * Read or discard it. Error `REQUEST_CONNECTION_LOST` if the connection ends before everything has arrived.
+   * The response body, which the caller must read or discard. Reading throws `REQUEST_CONNECTION_LOST` if the
+   * connection closes early.
    */
   readonly body: AsyncIterable<Buffer>
   discard(): void
@@ -92,7 +93,7 @@ export class Endpoint {
     this.#failover = new Failover(init.hosts)
     const options = { keepAlive: true, timeout: IDLE_CONNECTION_MS }
     const { insecure = false, ...pems } = init.tls ?? {}
-    // A redirect may lead from one protocol to the other.
+    // Create both agents, because a redirect may change the protocol.
     this.#agents = {
       'http:': new http.Agent(options),
       'https:': new https.Agent({ ...options, ...pems, rejectUnauthorized: !insecure }),
@@ -130,7 +131,7 @@ export class Endpoint {
           throw error
         })
         if (!isInDoubt || response.status === 200) return response
-        // This response says nothing about the outcome of the previous attempt.
+        // An earlier attempt may have applied the write, so this error response must not be reported as its outcome.
         response.discard()
         throw new AttemptFailure(response.statusLine, { outcome: 'not-applied', retryAt: 'nowhere' })
       },
@@ -149,7 +150,7 @@ export class Endpoint {
     })
   }
 
-  /** GET of a complete URL, for nodes that the cluster itself has listed. */
+  /** Sends a GET to an absolute URL, such as that of a node in the cluster's member list. */
   async get(url: URL, signal?: AbortSignal): Promise<NodeResponse> {
     return await this.#follow(url, { path: '', ...(signal && { signal }) })
   }
@@ -250,7 +251,10 @@ async function* wholeBody(
 /** How long to wait for `100 Continue` before sending the body anyway, as in curl. */
 const CONTINUE_WAIT_MS = 1_000
 
-/** Until `connected` is called, no server can have received any part of the request. */
+/**
+ * Calls `connected` once the request's socket is connected. Until then, no server can have received any part of the
+ * request.
+ */
 function whenConnected(request: ClientRequest, connected: () => void): void {
   request.on('socket', (socket) => {
     const event = 'encrypted' in socket ? 'secureConnect' : 'connect'
@@ -260,8 +264,8 @@ function whenConnected(request: ClientRequest, connected: () => void): void {
 }
 
 /**
- * Sends a large body once the server asks for it (`100 Continue`), or after a while, because some servers do
- * not support that. A server that rejects the request responds immediately instead.
+ * Streams a large body after the server's `100 Continue`, so that the server can reject the request before the upload.
+ * Some servers never send that status, so the body is sent anyway after a short wait.
  */
 function sendStream(
   request: ClientRequest,

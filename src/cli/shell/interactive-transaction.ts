@@ -1,4 +1,7 @@
-/** A transaction that is open on a node while the user types. rqlite's API has none, so this uses the console's. */
+/**
+ * A transaction that stays open on a node while the user types. rqlite's API has no interactive transactions, so this
+ * uses the web console's API.
+ */
 import { plainValue } from '../../api/index.ts'
 import { parseJson } from '../../base/index.ts'
 import type { Result, TransactionAnswer, TransactionRequest } from '../../server/console/index.ts'
@@ -8,20 +11,20 @@ import { asArray, requestFailed, responseText, type ShellResult, succeeded } fro
 import type { ShellSession } from './session.ts'
 import { showResult } from './statements.ts'
 
-/** Well within the time after which a node ends an idle transaction. */
+/** The keep-alive interval, well below a node's idle timeout for transactions. */
 const KEEP_ALIVE_MS = 10_000
 
 export class InteractiveTransaction {
   readonly #session: ShellSession
   readonly #timer = setInterval(() => this.#call({}).catch(() => {}), KEEP_ALIVE_MS).unref()
-  /** Undefined unless the transaction is open. */
+  /** The node's handle for the transaction. Undefined unless the transaction is open. */
   handle: string | undefined
 
   constructor(session: ShellSession) {
     this.#session = session
   }
 
-  /** Undefined if the server cannot keep a transaction open, for whatever reason. */
+  /** Begins the transaction. Returns undefined if the server cannot keep one open, for whatever reason. */
   async begin(sql: string): Promise<this | undefined> {
     const { connection, signal } = this.#session
     const answer = await this.#call({ statements: [...connection.statements, sql] }, signal).catch(() => {})
@@ -55,7 +58,7 @@ export class InteractiveTransaction {
   }
 }
 
-/** Values look as they do outside of a transaction. */
+/** Converts a result from the console's API, so that values are displayed as they are outside a transaction. */
 function shellResultOf(result: Result | undefined, blobArray: boolean): ShellResult {
   if (result?.kind === 'error') return result
   if (result?.kind !== 'rows') {

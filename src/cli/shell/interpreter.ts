@@ -56,12 +56,12 @@ export class Interpreter {
   }
 
   /**
-   * Reads a line. Completed statements run in order once nothing on the line is unfinished. So Ctrl-C drops
-   * everything that was typed, and after an error, the rest of the line is dropped, because it probably
-   * relies on the failed part. Errors are reported, not thrown.
+   * Processes a line of input. Its statements run, in order, only once all of them are complete, so until then Ctrl-C
+   * discards them all. After an error, the rest of the line is skipped, because it probably depends on the failed
+   * statement. Errors are reported, not thrown.
    */
   async line(text: string): Promise<void> {
-    // A file with CR line ends arrives as one line. Within an open quote, CR is data.
+    // Split at CR too, because a file with CR line endings arrives as one line. Inside an open quote, CR is data.
     for (const line of this.#collector.enclosed ? [text] : withLineFeeds(text).split('\n')) {
       await this.#line(line)
       if (this.#session.ended) return
@@ -116,8 +116,9 @@ export class Interpreter {
   }
 
   /**
-   * Whether a line that begins a new statement ends the previous one, because scripts for rqlite's shell need no
-   * semicolons. Never at a terminal, where a statement would not run until the next one was typed.
+   * Whether a line that begins a new statement also ends the previous one. Scripts for rqlite's shell need this,
+   * because they omit semicolons. It is off at a terminal, where a statement would not run until the next one was
+   * typed.
    */
   get #linesEndStatements(): boolean {
     return this.#session.actsAsRqlite && !this.#isTyped
@@ -140,7 +141,8 @@ export class Interpreter {
       await this.#session.attempt(async () => {
         isDone = await this.#takeStatement(statement)
       })
-      // After a failed statement, a buffered transaction is not committed.
+      // In a buffered transaction it is safe to continue after a failure, because the transaction will not be
+      // committed.
       if (isDone || (this.#transaction.isBuffered && !this.#session.ended)) continue
       const left = statements.length - at - 1
       if (left > 0) await this.#session.explain(`the rest of the line was not run: ${left} more`)
@@ -175,7 +177,10 @@ export class Interpreter {
     await this.#session.reportSqlError(message)
   }
 
-  /** rqlite's shell does not print the position. */
+  /**
+   * Records the script position for error messages. It is omitted for typed input, and when imitating rqlite's shell,
+   * which prints none.
+   */
   #place(line: number): void {
     const { file } = this.#origin
     const isOmitted = this.#isTyped || this.#session.actsAsRqlite
@@ -200,7 +205,7 @@ async function readFile(
     }
     await interpreter.endText()
   } catch (error) {
-    // The part that was read must not be committed.
+    // The file was only partly read, so the open transaction must not be committed.
     transaction.markRollbackOnly()
     throw error
   } finally {
@@ -210,8 +215,8 @@ async function readFile(
 }
 
 /**
- * A part of a script for another database, recognized by its beginning. Some do not end with a semicolon, and would
- * swallow the next statement. Others are data, which must not be read as statements.
+ * A construct from another database's SQL scripts, recognized by how it begins. It must be skipped: some such
+ * constructs lack a semicolon and would swallow the next statement, and others contain data that must not run as SQL.
  */
 interface Foreign {
   readonly message: string
@@ -259,22 +264,22 @@ const BEGINNINGS = new Set(
   `ALTER ANALYZE ATTACH BEGIN COMMIT CREATE DELETE DETACH DROP END EXPLAIN INSERT PRAGMA REINDEX RELEASE REPLACE
   ROLLBACK SAVEPOINT SELECT UPDATE VACUUM VALUES WITH`.split(/\s+/),
 )
-/** No statement ends with one of these, or with an operator. */
+/** Keywords that, like operators, cannot be the last token of a statement. */
 const UNENDED = new Set(
   `ALL AND AS BETWEEN BY CASE COLLATE DISTINCT DO ELSE ESCAPE EXCEPT EXISTS FROM GLOB HAVING IN INTERSECT INTO IS
   JOIN LIKE LIMIT NOT OFFSET ON OR REGEXP RELEASE RETURNING SAVEPOINT SELECT SET THEN TO UNION USING VALUES WHEN
   WHERE WITH`.split(/\s+/),
 )
-/** Excludes `*`, which can end a statement (`RETURNING *`). */
+/** Matches an operator that cannot end a statement. `*` is excluded, because of `RETURNING *`. */
 const OPERATOR = /^[^\p{L}\p{N}_"'`[\])*?$]$/u
 
 /**
- * Whether `line` begins another statement, rather than continue the current one, in which no quote or
- * parenthesis is open. The current statement is only inspected if the line is ambiguous, because it may have
- * very many lines.
+ * Whether `line` begins a new statement instead of continuing the current one. The current statement must have no open
+ * quote or parenthesis. Its text (`soFar`) may be very long, so it is only inspected if the line is ambiguous.
  *
- * Scripts for rqlite's shell omit semicolons, because it runs each line by itself. If in doubt, the statement continues,
- * and the server rejects all of it: a part, such as a DELETE whose WHERE is on the next line, must never run by itself.
+ * Scripts for rqlite's shell omit semicolons, because that shell runs each line by itself. If in doubt, this returns
+ * false, and at worst the server rejects the joined statement. A fragment, such as a DELETE whose WHERE is on the next
+ * line, must never run by itself.
  */
 export function beginsAnother(line: string, soFar: () => string): boolean {
   const [first = '', second] = headOf(line, 2)
@@ -300,7 +305,7 @@ function canEnd(statement: string): boolean {
   )
 }
 
-/** Whether one of `others` follows the last `word`, if there is one. */
+/** Whether the last occurrence of `word` is followed somewhere by one of `others`. True if `word` does not occur. */
 function isFollowed(words: readonly string[], word: string, others: readonly string[]): boolean {
   const at = words.lastIndexOf(word)
   return at === -1 || words.slice(at + 1).some((one) => others.includes(one))

@@ -7,7 +7,7 @@ import { headOf, tokenName } from '../../sql/portable/index.ts'
 import { parseResult, readJson, resultsOf, type ShellResult } from './responses.ts'
 import { type PlacedStatement, type ShellSession, settingOf } from './session.ts'
 
-/** A smaller transaction always fits in one request. */
+/** A transaction within these limits always fits in one request. */
 const STATEMENTS_MAX = 5_000
 const CHARS_MAX = 4 * 1024 * 1024
 
@@ -28,7 +28,10 @@ export class TransactionSize {
 
 const LOADABLE = new Set(['ALTER', 'ANALYZE', 'CREATE', 'DELETE', 'DROP', 'INSERT', 'REPLACE', 'UPDATE'])
 
-/** Returns undefined if the transaction is unsuitable for `/db/load`, or the user lacks the permission. */
+/**
+ * Sends a large transaction to `/db/load`. Returns undefined if that endpoint cannot run it, or the user lacks
+ * permission.
+ */
 export async function loadLargeTransaction(
   session: ShellSession,
   statements: readonly PlacedStatement[],
@@ -65,12 +68,12 @@ function isLoadable(sql: string): boolean {
 type Statements = Iterable<PlacedStatement> | AsyncIterable<PlacedStatement>
 
 const CHUNK_CHARS = 64 * 1024
-/** The line number in an error. Nodes include it once all members run a version that supports it. */
+/** Matches the line number in an import error. Nodes report line numbers only once all members support them. */
 const LINE = /^line (\d+): /
 
 /**
- * The server runs all of the statements or none. They are read again if the request is retried, and once more to find
- * the `place` of the one that failed. Undefined if the user lacks the permission.
+ * Runs the statements atomically through `/db/load`. Returns undefined if the user lacks permission. `statements` is
+ * called again for each retry, and once more to locate a failed statement.
  */
 export async function loadStatements(
   session: ShellSession,

@@ -19,19 +19,19 @@ export interface LineSource {
   close(): Promise<void>
 }
 
-/** A pipe or file, without prompts. */
+/** Reads lines from a pipe or file, without prompts. */
 export function pipeSource(input: Readable): LineSource {
   const lines = readLines(input)
   return {
     next: async () => (await lines.next()).value ?? undefined,
     close: async () => {
-      // Not lines.return(), which would wait for a read that waits for input.
+      // Destroy the stream instead of calling lines.return(), which would hang on a pending read.
       input.destroy()
     },
   }
 }
 
-/** How many lines can be typed or pasted in advance. After that, the terminal waits. */
+/** The maximum number of typed or pasted lines to queue. Beyond this, input is paused. */
 const LINES_AHEAD_MAX = 1_000
 
 interface TerminalSourceInit {
@@ -68,16 +68,17 @@ class TerminalSource implements LineSource {
       completer: (line: string, done: (error: null, result: [string[], string]) => void) =>
         void init.complete(line).then((found) => done(null, found)),
     })
-    // A tab by itself is a key press. Among other characters, it was pasted and is part of the text.
+    // Complete only on a tab that arrives alone, as a key press. A tab among other characters was pasted, and is part
+    // of the text.
     init.input.prependListener('data', (chunk: Buffer | string) => {
-      // A member of readline that is missing from its types.
+      // `isCompletionEnabled` exists in readline, but is missing from its types.
       Object.assign(this.#interface, { isCompletionEnabled: chunk.length === 1 })
     })
     this.#interface.on('line', (line) => this.#onLine(line))
     this.#interface.on('SIGINT', () => this.#onInterrupt())
     this.#interface.on('close', () => {
       this.#closed = true
-      // Ctrl-D leaves the cursor after the prompt.
+      // Start a new line, because Ctrl-D leaves the cursor after the prompt.
       if (this.#wake !== undefined) init.output.write('\n')
       this.#wake?.(undefined)
     })
@@ -135,7 +136,7 @@ export interface HistoryFile {
   readonly size: number
 }
 
-/** Oldest first. Empty if the file is missing or unreadable, which must not prevent the start. */
+/** Reads the history, oldest line first. A missing or unreadable file counts as empty, so that the shell still starts. */
 export async function readHistory({ path, size }: HistoryFile): Promise<string[]> {
   if (size === 0) return []
   try {
@@ -147,8 +148,8 @@ export async function readHistory({ path, size }: HistoryFile): Promise<string[]
 }
 
 /**
- * Appends the lines of this session to those that other sessions may have written meanwhile. Only its owner
- * can read the file, because statements contain data.
+ * Appends this session's lines to the history file, preserving any that other sessions have added. The file is readable
+ * only by its owner, because statements contain data.
  */
 export async function addToHistory(file: HistoryFile, lines: readonly string[]): Promise<void> {
   if (file.size === 0) return await rm(file.path, { force: true })
@@ -165,7 +166,7 @@ export async function addToHistory(file: HistoryFile, lines: readonly string[]):
   }
 }
 
-/** A line that was typed several times in a row is kept once. */
+/** Removes consecutive duplicate lines. */
 function withoutRepeats(lines: readonly string[]): string[] {
   return lines.filter((line, i) => line !== lines[i - 1])
 }

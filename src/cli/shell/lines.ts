@@ -1,11 +1,11 @@
-/** Splits a stream of bytes into lines, as fast as they are consumed. */
+/** Splits a byte stream into lines, with backpressure. */
 import { isUtf8 } from 'node:buffer'
 import { DebrosError } from '../../base/index.ts'
 
-/** The longest possible statement. */
+/** The maximum line length, which is that of the longest possible statement. */
 const LINE_BYTES_MAX = 64 * 1024 * 1024
 const NEWLINE = 0x0a
-/** Byte-order marks. PowerShell writes the second one by default. */
+/** Maps UTF-16 byte-order marks to encodings. PowerShell writes UTF-16LE by default. */
 const UTF_16 = { feff: 'utf-16be', fffe: 'utf-16le' } as const
 const UTF_8_MARK = '\ufeff'
 

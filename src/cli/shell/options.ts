@@ -1,6 +1,6 @@
 /**
- * The flags of the shell. `debros shell` names the node with `--api`, like all commands of debros; `rqlite`
- * has the flags of rqlite's shell. Each accepts those of the other, but lists only its own.
+ * The flags of the shell. `debros shell` selects the node with `--api`, like all debros commands; `rqlite` uses the
+ * flags of rqlite's shell. Both commands accept both sets of flags, but each lists only its own in help.
  */
 import { readFileSync } from 'node:fs'
 import { type Command, InvalidArgumentError, Option } from 'commander'
@@ -30,7 +30,7 @@ const DEFAULT_PORTS: Readonly<Record<ShellName, number>> = { 'debros shell': 500
 const TIMEOUT_MS = 30_000
 
 export interface ShellOptions {
-  /** URLs that replace the four options below. */
+  /** Node URLs from `--api`. They override `host`, `port`, `scheme` and `prefix`. */
   readonly api?: readonly string[]
   readonly host: string
   readonly port: number
@@ -116,7 +116,7 @@ export function resolveShellOptions(command: Command, env: Environment): ShellOp
   if (options.api !== undefined && given.length > 0)
     command.error(`error: --api and --${given[0]} cannot be used together`)
   const isNodeNamed = options.api !== undefined || given.some((name) => name !== 'prefix')
-  // Users of rqlite expect a single node.
+  // Only `debros shell` tries all local nodes by default, because users of `rqlite` expect a single node.
   const triesLocalNodes =
     !isNodeNamed && !env.RQLITE_HOST && command.name() === 'shell' && options.alternatives === undefined
   const api = options.api ?? (triesLocalNodes ? LOCAL_API_URLS : undefined)
@@ -145,7 +145,7 @@ export function createEndpoint(options: ShellOptions): Endpoint {
   })
 }
 
-/** For commands with the options of `withApi`. */
+/** Creates an endpoint from the options that `withApi` adds to a command. */
 export function endpointAt({ api, ...options }: ApiOptions, env: Environment): Endpoint {
   return createEndpoint({
     ...options,
@@ -195,11 +195,11 @@ function hostFromEnvironment(text: string): Partial<ShellOptions> {
   return {
     host,
     ...(withPort && { port: withPort.port }),
-    ...(scheme && { scheme: scheme as ShellOptions['scheme'] }), // the pattern has no other groups
+    ...(scheme && { scheme: scheme as ShellOptions['scheme'] }), // the pattern matches only valid schemes
   }
 }
 
-/** rqlite's flags also accept `-p=4001`. */
+/** Strips a leading `=` from an option's value, because rqlite's shell also accepts `-p=4001`. */
 function plain(value: string): string {
   return value.replace(/^=/, '')
 }

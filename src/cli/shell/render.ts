@@ -7,11 +7,11 @@ export const OUTPUT_MODES = ['column', 'csv', 'json', 'line'] as const
 export type Mode = (typeof OUTPUT_MODES)[number]
 
 export interface RenderOptions {
-  /** For a terminal: control characters are made visible. */
+  /** Whether the output is a terminal, in which case control characters are made visible. */
   readonly terminal: boolean
   /** Colours the name of a column. */
   readonly heading: (text: string) => string
-  /** Whether these are the first and the last rows of the result. @default both */
+  /** For a result rendered in batches, whether this batch is the first and whether it is the last. @default both true */
   readonly isFirst?: boolean
   readonly isLast?: boolean
 }
@@ -23,7 +23,7 @@ const RENDERERS: Readonly<Record<Mode, (rows: ResultRows, options: RenderOptions
   line: renderLines,
 }
 
-/** Yields pieces of complete lines. */
+/** Formats rows in an output mode. Each chunk yielded consists of whole lines. */
 export function renderRows(rows: ResultRows, mode: Mode, options: RenderOptions): Iterable<string> {
   return RENDERERS[mode](rows, options)
 }
@@ -35,16 +35,14 @@ function cellText(value: unknown, terminal: boolean): string {
   return jsonText(value)
 }
 
-/** Exact numbers are written as they were received. */
+/** Serializes a value as JSON. A {@link NumberText} keeps its original digits. */
 function jsonText(value: unknown): string {
   if (value instanceof NumberText) return value.text
   if (Array.isArray(value)) return `[${value.map(jsonText).join(',')}]`
   return JSON.stringify(value ?? null)
 }
 
-/**
- * A frame of `+`, `-` and `|`, like that of rqlite's shell. Cells may have several lines, as for `.schema`.
- */
+/** Renders a table with `+`, `-` and `|` borders, like rqlite's shell. A cell may span several lines, as in `.schema`. */
 function* renderColumns(
   { columns, rows }: ResultRows,
   { terminal, heading }: RenderOptions,
@@ -75,7 +73,10 @@ function* renderColumns(
   }
 }
 
-/** RFC 4180 with a header. NULL is written as `NULL`, as in rqlite's shell, so the strings "" and "NULL" are quoted. */
+/**
+ * Renders CSV (RFC 4180) with a header. NULL is written as `NULL`, as in rqlite's shell. The strings "" and "NULL" are
+ * quoted, so that they are not mistaken for it.
+ */
 function* renderCsv({ columns, rows }: ResultRows, { isFirst = true }: RenderOptions): Generator<string> {
   if (columns.length === 0) return
   if (isFirst) yield `${columns.map(csvField).join(',')}\n`

@@ -3,7 +3,7 @@ import { DebrosError, NumberText, parseJson } from '../../base/index.ts'
 import { visible } from './display.ts'
 import type { Endpoint, EndpointCall, NodeResponse } from './endpoint.ts'
 
-/** The largest response to be displayed, because the shell keeps it in memory. */
+/** The maximum size of a response to display, because the shell holds it in memory. */
 const RESPONSE_BYTES_MAX = 256 * 1024 * 1024
 /** How much of a server's message is shown. */
 const MESSAGE_CHARS_MAX = 2_000
@@ -39,13 +39,13 @@ export async function askJson(endpoint: Endpoint, call: EndpointCall): Promise<u
   return await readJson(await endpoint.call(call))
 }
 
-/** The data that a backup lacks, according to the node. Undefined if it has everything, or the node is rqlite. */
+/** Describes the data that the node says a backup omits. Undefined if nothing is omitted, or the server is rqlite. */
 export function describeLeftOut({ headers }: Pick<NodeResponse, 'headers'>): string | undefined {
   const leftOut = headers['x-debros-left-out']
   return leftOut === undefined ? undefined : `not in the backup: ${visible(String(leftOut))}`
 }
 
-/** The document of a successful response. */
+/** Parses the body of a successful response as JSON, and throws for an error response. */
 export async function readJson(response: NodeResponse): Promise<unknown> {
   const text = await responseText(await succeeded(response))
   try {
@@ -102,13 +102,13 @@ export type ShellResult =
   | { readonly kind: 'rows'; readonly rows: ResultRows; readonly seconds: number }
   | {
       readonly kind: 'write'
-      /** Decimal digits, because a double may not be able to represent the number. */
+      /** A decimal string, because the number may be too large for a double. */
       readonly rowsAffected: string
       readonly lastInsertId: string
       readonly seconds: number
     }
 
-/** Throws if the request failed as a whole. */
+/** Extracts the per-statement results from a response. Throws if the request failed as a whole. */
 export function resultsOf(document: unknown): readonly unknown[] {
   const { error, results } = asObject(document)
   if (typeof error === 'string' && error !== '') throw requestFailed(error)

@@ -25,7 +25,7 @@ export interface ShellSettings {
 /** A statement with its origin, for error messages. */
 export interface PlacedStatement {
   readonly sql: string
-  /** Such as `line 3`. Missing if it was typed. */
+  /** The statement's position in a script, such as `line 3`. Absent for typed statements. */
   readonly place?: string | undefined
 }
 
@@ -36,7 +36,7 @@ interface SessionInit {
   readonly errors: Writable
   /** Whether the shell was started as `rqlite`. It must then match rqlite's output and streams, which scripts rely on. */
   readonly actsAsRqlite: boolean
-  /** Whether it runs at a terminal. */
+  /** Whether the shell runs at a terminal. */
   readonly interactive: boolean
   readonly paint: (style: Style, text: string) => string
   /** Whether to exit at the first error. */
@@ -51,8 +51,8 @@ export class ShellSession {
   readonly interactive: boolean
   readonly actsAsRqlite: boolean
   /**
-   * True for debros, which keeps no connection state between requests, whereas rqlite shares one connection among all
-   * clients. Set after the first response.
+   * Whether the server is debros; set after the first response. debros keeps no SQLite connection state between
+   * requests, whereas rqlite shares one connection among all clients.
    */
   isDebrosServer = false
   readonly connection = new ConnectionSettings()
@@ -67,7 +67,7 @@ export class ShellSession {
   readonly showProgress: ((text: string) => void) | undefined
   /** Runs a file as if it were typed. Set by the interpreter, which is built on the session. */
   readFile: (path: string) => Promise<void> = async () => {}
-  /** The current transaction. Also set by the interpreter. */
+  /** The current transaction. Set by the interpreter. */
   transaction: { readonly open: boolean; readonly isBuffered: boolean; markRollbackOnly(): void } | undefined
   /** Set by `.quit`. */
   quit = false
@@ -142,7 +142,7 @@ export class ShellSession {
     await this.output.write([`${line}\n`])
   }
 
-  /** `part`: which rows of the result these are. @default all */
+  /** Prints rows. For a result printed in batches, `part` says whether this is the first or last batch. @default both */
   async printRows(rows: ResultRows, part: Pick<RenderOptions, 'isFirst' | 'isLast'> = {}): Promise<void> {
     const terminal = this.interactive && !this.output.toFile
     const heading = (text: string): string => (terminal ? this.#init.paint('cyan', text) : text)
@@ -150,8 +150,8 @@ export class ShellSession {
   }
 
   /**
-   * Reports the outcome of a statement without rows. In CSV and JSON, it would look like data, so it is only
-   * shown at a terminal.
+   * Prints the status message of a statement that returns no rows. In CSV and JSON modes the message would look like
+   * data, so there it is only shown at a terminal.
    */
   async remark(line: string): Promise<void> {
     const { mode } = this.settings
@@ -163,7 +163,7 @@ export class ShellSession {
     if (this.interactive) await this.output.say(`${line}\n`)
   }
 
-  /** Prints the consequence of an error. */
+  /** Prints a follow-up note to an error, such as that the transaction was rolled back. */
   async explain(line: string): Promise<void> {
     if (this.interactive || !this.actsAsRqlite) await writeText(this.#init.errors, `${line}\n`)
   }
@@ -173,7 +173,7 @@ export class ShellSession {
     await this.#fail(`Error: ${message}`, place)
   }
 
-  /** Reports any other error. */
+  /** Reports an error other than a rejected SQL statement. */
   async reportError(message: string): Promise<void> {
     await this.#fail(`${this.#init.paint('red', 'ERR!')} ${message}`, this.place)
   }
@@ -187,12 +187,12 @@ export class ShellSession {
 /** A message for the user. File errors name the file and the problem, without codes and system calls. */
 export function describeFailure(error: unknown): string {
   if (!(error instanceof Error)) return errorMessage(error)
-  const { errno, path } = error as NodeJS.ErrnoException // members that may be missing
+  const { errno, path } = error as NodeJS.ErrnoException // both fields may be undefined
   const reason = typeof errno === 'number' ? getSystemErrorMap().get(errno)?.[1] : undefined
   return path !== undefined && reason !== undefined ? `${path}: ${reason}` : errorMessage(error)
 }
 
-/** Small pieces are combined up to this size. */
+/** Small writes are coalesced into chunks of this size. */
 const CHUNK_CHARS = 64 * 1024
 
 /** Writes results to the terminal or pipe, or to the file given by `.output`. */
@@ -231,7 +231,7 @@ export class ShellOutput {
     await writeText(this.#stream, text)
   }
 
-  /** Writes to this file from now on, replacing its contents. Undefined returns to the terminal or pipe. */
+  /** Redirects results to a file, replacing its contents. Pass undefined to switch back to standard output. */
   async redirect(file: { readonly path: string; readonly name: string } | undefined): Promise<void> {
     const next = file && (await open(file.path, 'w'))
     await this.close()
@@ -274,22 +274,22 @@ const SESSION_PRAGMAS = new Set([
   'recursive_triggers',
   'reverse_unordered_selects',
 ])
-/** SQLite turns it off at the end of each transaction. */
+/** The session PRAGMA that SQLite resets at the end of each transaction. */
 const UNTIL_COMMIT = 'defer_foreign_keys'
 
 /**
- * The PRAGMAs of this session. To the user, the shell is one connection, but a node gives each request its own. So the
- * shell sends them again with every request.
+ * The PRAGMAs set in this session. The user sees the shell as one SQLite connection, but a node gives each request a
+ * fresh one, so the shell resends the PRAGMAs with every request.
  */
 class ConnectionSettings {
   readonly #settings = new Map<string, string>()
 
-  /** The statements to put before those of a request. */
+  /** The PRAGMA statements to prepend to each request. */
   get statements(): readonly string[] {
     return [...this.#settings.values()]
   }
 
-  /** Call this after a statement has run. */
+  /** Updates the remembered PRAGMAs. Call this after each statement has run. */
   ran(sql: string): void {
     const name = settingOf(sql)
     if (name === undefined) this.#settings.delete(UNTIL_COMMIT)

@@ -1,4 +1,4 @@
-/** Runs the shell, from the welcome to `bye~`. */
+/** Runs a shell session, from the welcome message to the exit message. */
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { DEFAULT_NAMESPACE, DebrosError } from '../../base/index.ts'
@@ -28,8 +28,8 @@ const WELCOME: Readonly<Record<ShellName, string>> = {
 }
 
 /**
- * Returns the exit code: 0 at a terminal, where the user has seen the errors, and 1 if any part of a script failed. When
- * started as `rqlite`, the shell only fails with `--bail`.
+ * Runs the shell, and returns the exit code: 1 if any part of a script failed, but 0 at a terminal, where the user has
+ * seen the errors. When started as `rqlite`, a failed script returns 1 only with `--bail`.
  */
 export async function runShell(
   name: ShellName,
@@ -94,11 +94,11 @@ export async function runShell(
 async function connect(session: ShellSession, name: ShellName, namespace: string | undefined): Promise<void> {
   const { endpoint, output, signal } = session
   const response = await endpoint.call({ path: 'status', signal })
-  // A user without access to the status may still use everything else.
+  // Tolerate a denied request: a user who may not read `/status` can still use the rest of the API.
   const text = await responseText(response)
   if (response.status === 404) throw invalidResponse(`${endpoint.host} has no such API under this prefix`)
   const version = response.status === 200 ? versionOfDebros(text) : undefined
-  // Treat an unidentified server as debros. That is safe for rqlite, as long as writes are not retried.
+  // Treat an unidentified server as debros. That is safe even if it is rqlite, as long as writes are not retried.
   session.isDebrosServer = version !== undefined || response.status !== 200
   endpoint.knowsKeys = version !== undefined
   if (namespace !== undefined) await useNamespace(session, namespace)
@@ -117,7 +117,7 @@ async function connect(session: ShellSession, name: ShellName, namespace: string
 function versionOfDebros(status: string): string | undefined {
   try {
     const { build, http } = asObject(JSON.parse(status))
-    // rqlite does not deduplicate writes, and has no such field.
+    // Only debros reports `idempotent_writes`, because rqlite does not deduplicate writes.
     return asObject(http).idempotent_writes === true ? String(asObject(build).version) : undefined
   } catch {
     return undefined
@@ -148,7 +148,7 @@ async function runRepl(
     }
     if (!stop.aborted) await interpreter.finish()
   } catch (error) {
-    // Closing the input while it is being read makes the read fail.
+    // A stop signal closes the input, which fails the pending read. That error is expected.
     if (!stop.aborted) throw error
   } finally {
     stop.removeEventListener('abort', close)
@@ -156,7 +156,7 @@ async function runRepl(
   }
 }
 
-/** Unreadable input ends the session, and the statement or transaction that was open. */
+/** Reads the next line. Unreadable input ends the session, discarding any open statement or transaction. */
 async function nextLine(session: ShellSession, source: LineSource, interpreter: Interpreter) {
   try {
     return await source.next(promptOf(session, interpreter))

@@ -1,13 +1,14 @@
 /**
- * Reads a user's SQLite file as SQLite would (https://sqlite.org/fileformat2.html): including its write-ahead log, and
- * not in the middle of a change. SQLite's locks are not available here, so the file is watched for changes instead.
+ * Reads a consistent image of a user's SQLite file, including its write-ahead log, as SQLite would
+ * (https://sqlite.org/fileformat2.html). SQLite's file locks are not available here, so concurrent changes are detected
+ * instead.
  */
 
 import { type FileHandle, open, realpath, stat } from 'node:fs/promises'
 import { DebrosError, ifExists } from '../../base/index.ts'
 
 export const SQLITE_HEADER_BYTES = 100
-/** rqlite uses the same criterion. */
+/** The prefix that identifies a SQLite file. rqlite checks for the same prefix. */
 const MAGIC = 'SQLite format'
 
 /** Whether a file that begins with these bytes is meant to be a SQLite database. */
@@ -37,11 +38,14 @@ const JOURNAL_MAGIC = 'd9d505f920a163d7'
 
 interface SqliteReading {
   readonly size: number
-  /** Rejects with `SHELL_FILE_INVALID` at the end if another program has changed the file meanwhile. */
+  /**
+   * Streams the database. Rejects at the end with `SHELL_FILE_INVALID` if another process changed the file during the
+   * read.
+   */
   chunks(): AsyncGenerator<Buffer, void, undefined>
 }
 
-/** Error `SHELL_FILE_INVALID` if it is not a complete database. */
+/** Opens a SQLite file for reading. Throws `SHELL_FILE_INVALID` if it is not a complete database. */
 export async function openSqliteReading(named: string): Promise<SqliteReading> {
   // Resolve symlinks, because the WAL is next to the real file.
   const path = await realpath(named)
@@ -76,7 +80,7 @@ async function* pagesOf(
   await using file = await open(path, 'r')
   await using logFile = log && (await open(`${path}-wal`, 'r'))
   for (let at = 0; at < size; at += CHUNK_BYTES) {
-    // Pages after the end of the file are in the log.
+    // This may read past the end of the main file; those pages are filled in from the WAL.
     const chunk = Buffer.alloc(Math.min(CHUNK_BYTES, size - at))
     await file.read(chunk, 0, chunk.length, at)
     if (log !== undefined && logFile !== undefined) await overwrite(chunk, at, log, logFile)
@@ -84,7 +88,7 @@ async function* pagesOf(
   }
 }
 
-/** Replaces pages in a part of the file with newer ones from the log. */
+/** Overwrites the pages in a chunk of the database file with their newer versions from the WAL. */
 async function overwrite(
   chunk: Buffer,
   at: number,
@@ -97,7 +101,10 @@ async function overwrite(
   }
 }
 
-/** Changes whenever the file does, or the log is restarted. Does not change if the log only grows. */
+/**
+ * A fingerprint that changes when the database file is modified or its WAL is reset, but not when the WAL is appended
+ * to.
+ */
 async function fingerprint(path: string): Promise<string> {
   const { ino, size, mtimeNs } = await stat(path, { bigint: true })
   return [ino, size, mtimeNs, await beginningOf(`${path}-wal`, LOG_HEADER_BYTES)].join()
@@ -122,22 +129,22 @@ function invalid(message: string): DebrosError {
 
 const LOG_HEADER_BYTES = 32
 const FRAME_HEADER_BYTES = 24
-/** The last bit says that checksums are computed over big-endian words. */
+/** The WAL's magic number. A file sets the lowest bit if its checksums use big-endian words. */
 const LOG_MAGIC = 0x377f0682
 const LOG_FORMAT = 3_007_000
 const READ_BYTES = 1024 * 1024
 
 interface WriteAheadLog {
   readonly pageBytes: number
-  /** Size of the database with all committed pages. */
+  /** The database's size in pages, as of the last commit in the WAL. */
   readonly pageCount: number
-  /** Position of a page's newest version in the log. Pages are counted from 1. */
+  /** Maps each page number (from 1) to the offset of the page's newest version in the WAL. */
   readonly pages: ReadonlyMap<number, number>
 }
 
 /**
- * Like SQLite's recovery: committed frames count, up to the first that is corrupt or left over from before the log was
- * restarted. Undefined if there is no log, or nothing is committed in it.
+ * Indexes the committed frames of a WAL. Like SQLite's recovery, it stops at the first frame that is corrupt, or left
+ * over from before the WAL was reset. Returns undefined if there is no WAL, or it has no commits.
  */
 async function readWriteAheadLog(path: string): Promise<WriteAheadLog | undefined> {
   await using file = await ifExists(open(path, 'r'))
@@ -181,7 +188,7 @@ async function readWriteAheadLog(path: string): Promise<WriteAheadLog | undefine
   }
 }
 
-/** Each frame's checksum continues that of the previous one. */
+/** The WAL's cumulative checksum: each frame's checksum continues from the previous frame's. */
 class Checksum {
   readonly #isLittleEndian: boolean
   #first = 0

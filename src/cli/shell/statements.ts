@@ -21,7 +21,7 @@ import { type PlacedStatement, type ShellSession, settingOf } from './session.ts
 
 const READS = new Set(['SELECT', 'VALUES', 'WITH', 'EXPLAIN', 'PRAGMA'])
 
-/** Returns whether it succeeded. A SQL error is printed with `Error:`. Other errors are thrown. */
+/** Runs a statement, and returns whether it succeeded. SQL errors are printed with `Error:`; other errors are thrown. */
 export async function runStatement(session: ShellSession, { sql }: PlacedStatement): Promise<boolean> {
   if (isStreamable(session, sql)) {
     const failure = await printLargeResult(session, sql)
@@ -37,7 +37,7 @@ export async function runStatement(session: ShellSession, { sql }: PlacedStateme
   return await showResult(session, sql, result)
 }
 
-/** Returns whether the statement succeeded. */
+/** Prints a statement's result or error, and returns whether the statement succeeded. */
 export async function showResult(session: ShellSession, sql: string, result: ShellResult): Promise<boolean> {
   if (result.kind === 'error') {
     await session.reportSqlError(result.message)
@@ -45,7 +45,7 @@ export async function showResult(session: ShellSession, sql: string, result: She
   }
   if (result.kind === 'rows') await showRows(session, result)
   else if (countsRows(sql)) await showWrite(session, result)
-  // rqlite's shell counts the rows of every statement.
+  // rqlite's shell prints a row count for every kind of statement.
   else if (session.actsAsRqlite) await showWrite(session, { ...result, rowsAffected: '0' })
   else await session.confirm('ok')
   return true
@@ -53,18 +53,19 @@ export async function showResult(session: ShellSession, sql: string, result: She
 
 async function trySetting(session: ShellSession, sql: string): Promise<ShellResult> {
   try {
-    // A node rejects a PRAGMA that no later statement in the request uses, hence the SELECT.
+    // Append a dummy SELECT, because a node rejects a PRAGMA that no later statement in the request uses.
     return first(await post(session, [sql, 'SELECT 1']), 2)
   } catch (error) {
-    // Keep the setting even though the request failed: later statements may rely on it, e.g. to drop a parent table.
+    // Remember the PRAGMA even though the request failed, because later statements may rely on it: for example, on
+    // foreign keys being off when they drop a parent table.
     session.connection.ran(sql)
     throw error
   }
 }
 
 /**
- * Runs the statements atomically in one request. `rollback` shows their results without applying them. Returns whether
- * they succeeded.
+ * Runs the statements atomically in one request, and returns whether they succeeded. If `end` is `rollback`, their
+ * results are shown but nothing is applied.
  */
 export async function sendTransaction(
   session: ShellSession,
@@ -82,7 +83,7 @@ export async function sendTransaction(
     await session.confirm('ok')
     return true
   }
-  // ROLLBACK is not allowed in a transactional request, so it fails, which rolls everything back.
+  // Force a rollback by making the request fail: ROLLBACK is an error inside a transactional request.
   const sent = end === 'rollback' ? [...sql, 'ROLLBACK'] : sql
   const results = (await post(session, sent, { transaction: '' })).map(parseResult)
   const failure = results.findIndex(({ kind }) => kind === 'error')
@@ -163,7 +164,7 @@ function withoutPragmaResults(own: readonly string[], results: readonly unknown[
   return results.slice(own.length)
 }
 
-/** An internal read, at the configured level. */
+/** Runs a query that the shell itself generated, at the configured consistency level, and prints the result. */
 export async function runQuery(session: ShellSession, sql: string): Promise<void> {
   const result = await ask(session, sql)
   if (result.kind === 'rows') await showRows(session, result)
@@ -237,8 +238,8 @@ function isStreamable(session: ShellSession, sql: string): boolean {
 }
 
 /**
- * Prints a result of any size, as it arrives. Returns the error of the statement, undefined if it succeeded, or false
- * if the server is too old and did nothing.
+ * Streams a result of any size to the output. Returns undefined on success, the error message if the statement failed,
+ * or false if the server is too old to stream and ran nothing.
  */
 async function printLargeResult(session: ShellSession, sql: string): Promise<string | false | undefined> {
   const { endpoint, settings, signal } = session

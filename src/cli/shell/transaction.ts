@@ -1,7 +1,8 @@
 /**
- * At a terminal, BEGIN opens an interactive transaction. Otherwise, statements are buffered until COMMIT and sent as one
- * atomic request. That suits scripts, which can be any size and must not continue after a failure, and servers without
- * interactive transactions. An outermost SAVEPOINT is likewise buffered until its RELEASE.
+ * Transactions in the shell. At a terminal, BEGIN opens an interactive transaction. Otherwise, statements are buffered
+ * until COMMIT and sent as one atomic request. Buffering suits scripts, which can be any size and must not continue
+ * after a failure. It is also the fallback for servers without interactive transactions. An outermost SAVEPOINT is
+ * likewise buffered until its RELEASE.
  */
 
 import { DebrosError } from '../../base/index.ts'
@@ -28,7 +29,7 @@ interface OpenTransaction {
   /** Names of the open savepoints. */
   readonly savepoints: string[]
   readonly byBegin: boolean
-  /** If set, statements run immediately. */
+  /** The transaction on the node, if interactive. Statements then run immediately instead of being buffered. */
   interactive?: InteractiveTransaction | undefined
   chars: number
   /** Whether the shell itself has rejected one of the statements. */
@@ -51,7 +52,7 @@ export class TransactionBuffer {
     return this.open && this.#current?.interactive === undefined
   }
 
-  /** Runs a statement, or keeps it for later. Returns whether it succeeded. */
+  /** Runs a statement, or buffers it until COMMIT. Returns whether it succeeded. */
   async take(statement: PlacedStatement): Promise<boolean> {
     const step = transactionStepOf(statement.sql)
     const current = this.#current
@@ -99,12 +100,13 @@ export class TransactionBuffer {
   async #runIn(transaction: InteractiveTransaction, sql: string, step: TransactionStep): Promise<boolean> {
     try {
       const isDone = await transaction.run(sql)
-      // SQLite ignores PRAGMA foreign_keys inside a transaction.
+      // Do not remember PRAGMA foreign_keys for later requests, because SQLite ignores it inside a transaction.
       if (isDone && settingOf(sql) !== 'foreign_keys') this.#session.connection.ran(sql)
       if (!isDone && !transaction.handle) await this.#session.explain('the transaction was rolled back')
       return isDone
     } catch (error) {
-      // Keep a lost transaction open in the shell. Otherwise, the remaining pasted statements would autocommit.
+      // Even if the node has lost the transaction, keep it open in the shell. Otherwise, any remaining pasted
+      // statements would autocommit.
       if (step.kind === 'commit') await this.drop()
       else if (error instanceof DebrosError) {
         const isLost = error.code === 'REQUEST_CONNECTION_LOST'
@@ -126,7 +128,8 @@ export class TransactionBuffer {
       case 'release':
         return await this.#reject(`no such savepoint: ${step.name}`)
       case 'none':
-        // rqlite shares one connection among all clients, so temporary objects outlive a request there.
+        // Reject temporary objects only on debros, where they vanish after the request. On rqlite they persist, because
+        // all clients share one connection.
         if (!this.#session.isDebrosServer || !makesTemporary(sql))
           return await runStatement(this.#session, statement)
         return await this.#reject(
@@ -177,7 +180,7 @@ export class TransactionBuffer {
 
   async #rollBack({ statements, isRollbackOnly }: OpenTransaction): Promise<boolean> {
     await this.drop()
-    // If no rows have to be shown, there is no need to run statements that are rolled back.
+    // The buffered statements are being rolled back, so run them only if they return rows to show.
     const shows = this.#session.isDebrosServer && statements.some(({ sql }) => returnsRows(sql))
     const done = isRollbackOnly || !shows || (await sendTransaction(this.#session, statements, 'rollback'))
     if (done) await this.#session.confirm('the transaction was rolled back')

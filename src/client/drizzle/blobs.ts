@@ -1,4 +1,7 @@
-/** Drizzle's blob columns need Node's `Buffer`. Where there is none, this replaces the three methods that would throw. */
+/**
+ * Drizzle's blob columns need Node's `Buffer`. In runtimes without it, this module patches the three methods that would
+ * throw.
+ */
 import { SQLiteBigInt, SQLiteBlobBuffer, SQLiteBlobJson } from 'drizzle-orm/sqlite-core'
 
 export function supportBlobsWithoutBuffer(): void {

@@ -19,7 +19,7 @@ export type ClusterSource = LiveSource &
     transaction(statements: readonly SqlStatement[]): Promise<readonly QueryResult[]>
   }
 
-/** The local result of a write, and the cluster's `outcome`. */
+/** The result of a write on the local replica, plus its eventual `outcome` in the cluster. */
 export type ReplicaRunResult = QueryResult & Omit<LocalWrite, 'results'>
 
 /** A `DrizzleStatement`, or Drizzle's raw query, which has a `method`. */
@@ -39,7 +39,7 @@ abstract class Drizzle<Client extends LiveSource, Result, Schema extends Tables>
 
   constructor(setup: DrizzleSetup, client: Client, connection: DrizzleConnection) {
     const session = new DrizzleSession(setup, connection, client)
-    super('async', setup.dialect, session as never, setup.schema as never) // the same for every `Schema`
+    super('async', setup.dialect, session as never, setup.schema as never) // neither depends on `Schema`
     this.$client = client
     this.#session = session
   }
@@ -86,18 +86,22 @@ export class ReplicaDrizzle<Schema extends Tables = Record<string, never>> exten
     })
   }
 
-  /** Runs all queries or none, both here and in the cluster. */
+  /** Runs the queries atomically, both on the local replica and in the cluster. */
   async batch<const T extends Queries>(queries: T): Promise<BatchResponse<T>> {
     const { statements, isWrite, map } = this.prepareBatch(queries)
     if (isWrite)
       return await this.$client.write(statements).then((write) => map((i) => runResultOf(write, i)))
-    // Reads are not queued for the cluster. One call gives them one snapshot.
+    // A read-only batch is not queued for the cluster. Run it in one call, so that all its queries see the same
+    // snapshot.
     checkParameters(statements)
     const results = queryResultsOf(await (this.$client as ChannelReplica).ask('read', statements), undefined)
     return map((i) => results[i])
   }
 
-  /** Like `batch`, but also returns the `outcome`, which the rows of `returning()` cannot carry. */
+  /**
+   * Like `batch`, but also returns the write's `outcome` in the cluster. Use it with `returning()`, whose results are
+   * plain rows without an `outcome`.
+   */
   async write<const T extends Queries>(
     queries: T,
   ): Promise<Omit<LocalWrite, 'results'> & { readonly results: BatchResponse<T> }> {
@@ -119,7 +123,7 @@ function withOutcome<T extends object>(fields: T, write: LocalWrite): T & Omit<L
   return {
     ...fields,
     id: write.id,
-    // Stays lazy, because waiting for an outcome keeps a process alive.
+    // Use a getter, so that nothing waits for the outcome unless the caller asks: waiting keeps the process alive.
     get outcome() {
       return write.outcome
     },

@@ -1,5 +1,5 @@
 /** `debros/drizzle`: Drizzle ORM for the cluster and for local replicas (docs/drizzle-react.md). */
-import * as orm from 'drizzle-orm' // named imports would fail before the version is checked
+import * as orm from 'drizzle-orm' // with named imports, an unsupported Drizzle would fail before our version check
 import {
   getTableConfig,
   SQLiteAsyncDialect,
@@ -20,7 +20,10 @@ type Tables = Record<string, unknown>
 type Config<Schema extends Tables> = Omit<orm.DrizzleConfig<Schema>, 'cache'>
 
 class Dialect extends SQLiteAsyncDialect {
-  /** SQLite reads "name" as a string if there is no such column, as before a migration. With backticks, it fails. */
+  /**
+   * Quotes identifiers with backticks, so that a missing column (say, before a migration) is an error. SQLite would
+   * silently read a double-quoted "name" as a string.
+   */
   override escapeName(name: string): string {
     return sql.identifier(name).sql
   }
@@ -34,7 +37,10 @@ class Dialect extends SQLiteAsyncDialect {
   }
 }
 
-/** Our SQLite lacks SQLITE_ENABLE_UPDATE_DELETE_LIMIT, so this does the rewrite that the option would. */
+/**
+ * Moves the ORDER BY and LIMIT of an UPDATE or DELETE into a subquery, because our SQLite is built without
+ * SQLITE_ENABLE_UPDATE_DELETE_LIMIT.
+ */
 function withLimitInSubquery<Write extends SQLiteDeleteConfig & { from?: unknown }>(write: Write): Write {
   const { table, where, limit, orderBy = [], from } = write
   if (limit === undefined && orderBy.length === 0) return write
@@ -43,7 +49,8 @@ function withLimitInSubquery<Write extends SQLiteDeleteConfig & { from?: unknown
       'REQUEST_INVALID',
       'in a write, orderBy() needs limit(), and neither works with from()',
     )
-  // A replica's writes cannot use the rowid, but a key that contains NULL would match nothing.
+  // Match rows by primary key, because writes on a local replica cannot use the rowid. Fall back to the rowid if the
+  // key is missing or nullable, since NULL would match nothing.
   const { columns, primaryKeys } = getTableConfig(table)
   const parts = primaryKeys[0]?.columns ?? columns.filter(({ primary }) => primary)
   const hasKey = parts.length > 0 && parts.every(({ notNull }) => notNull)

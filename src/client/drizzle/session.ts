@@ -1,6 +1,7 @@
 /**
- * Drizzle's driver interface. Its generic `sqlite-proxy` driver is unsuitable: it sends BEGIN and COMMIT as independent
- * statements, and does not tell a read from a write with RETURNING, which a local replica must queue.
+ * Implements Drizzle's driver interface. Drizzle's generic `sqlite-proxy` driver is unsuitable: it sends BEGIN and
+ * COMMIT as independent statements, and cannot distinguish a read from a write with RETURNING, which a local replica
+ * must queue.
  */
 import {
   fillPlaceholders,
@@ -36,7 +37,7 @@ export type DriverRows = Pick<QueryResult, 'rows' | 'values'>
 
 export interface DrizzleConnection extends Pick<SqlTransaction, 'transaction'> {
   query(statement: SqlStatement): Promise<DriverRows>
-  /** Only local replicas treat writes differently. @default query */
+  /** Runs a write. Only local replicas need to treat writes differently from reads. @default the `query` method */
   write?(statement: SqlStatement): Promise<DriverRows>
 }
 
@@ -63,7 +64,7 @@ export class DrizzleSession extends SQLiteSession<'async', unknown, Values, Tabl
     return new DrizzleStatement(this, preparation)
   }
 
-  /** Inside a transaction, the connection is that transaction, so this nests. */
+  /** Runs `work` in a transaction. If `connection` is itself a transaction, the new one is nested in it. */
   transaction<T>(work: (tx: Transaction) => Promise<T>): Promise<T> {
     const { dialect, schema } = this.setup
     return this.connection.transaction((tx) =>
@@ -71,7 +72,7 @@ export class DrizzleSession extends SQLiteSession<'async', unknown, Values, Tabl
     )
   }
 
-  /** The statement to send. Logs it. */
+  /** Fills in a query's placeholders, logs the query, and returns the statement to send. */
   bind({ sql, params: given }: Query, placeholders: Values = {}): SqlStatement {
     const params = fillPlaceholders(given, placeholders)
     this.setup.logger?.logQuery(sql, params)
@@ -146,7 +147,8 @@ export class DrizzleStatement extends SQLitePreparedQuery<PreparedQueryConfig & 
     let ordered: string[] | undefined
     const map = async (rows: readonly RowValues[]): Promise<unknown[]> => {
       const keys = Object.keys(rows[0] ?? {})
-      // Drizzle maps by position, but objects list numeric keys first, as for `SELECT name, 1`.
+      // Drizzle maps columns by position, but JavaScript objects list numeric keys first. If there is one, as in
+      // `SELECT name, 1`, run the query to get the real column order.
       if (/^\d+$/.test(keys[0] ?? '')) ordered ??= uniqueNames((await source.query(statement)).columns)
       return rows.map((row) => {
         if (!mapped.has(row)) mapped.set(row, this.#mapRow((ordered ?? keys).map((key) => row[key])))

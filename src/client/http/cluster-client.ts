@@ -28,9 +28,9 @@ export interface ClusterClientInit extends ConnectionInit {
 }
 
 /**
- * Rejects with `NODE_UNREACHABLE` (not-applied) if no node responds, `NODE_ACCESS_DENIED` (not-applied) if the user
- * lacks the permission, and `CLUSTER_REQUEST_FAILED` with the node's message if the node rejected the request. If the
- * connection broke, the change may have been made.
+ * Manages a cluster through a node's HTTP API. Methods reject with `NODE_UNREACHABLE` (not-applied) if no node
+ * responds, `NODE_ACCESS_DENIED` (not-applied) if the user lacks permission, and `CLUSTER_REQUEST_FAILED` with the
+ * node's message if the node rejected the request. If the connection broke, the change may have been made.
  */
 export interface ClusterClient {
   /** Every member, learners included, as this node sees them. */
@@ -47,12 +47,15 @@ export function createClusterClient(init: ClusterClientInit): ClusterClient {
   return new HttpClusterClient(init)
 }
 
-/** The node uses the caller's timeout too, so allow this much extra time for its response. */
+/**
+ * Extra time to wait for a response. The node applies the caller's timeout too, so its response may arrive just after
+ * that.
+ */
 const RESPONSE_SLACK_MS = 1_000
 
 interface Call {
   readonly method: 'GET' | 'POST' | 'DELETE'
-  /** Including its query. */
+  /** The URL path, including the query string. */
   readonly path: string
   readonly body?: object
 }

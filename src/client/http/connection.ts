@@ -6,7 +6,7 @@ export interface ClientCredentials {
   readonly password: string
 }
 
-/** The part of a request that clients use. */
+/** The subset of `fetch` options that the HTTP clients use. */
 export interface FetchInit {
   readonly method?: string
   readonly headers?: Readonly<Record<string, string>>
@@ -39,7 +39,10 @@ function basicAuth({ username, password }: ClientCredentials): string {
   return `Basic ${btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''))}`
 }
 
-/** One attempt at one node. Throws `AttemptFailure` without a complete response, or the reason of `caller`. */
+/**
+ * Sends one request to one node, and reads the body. Throws `AttemptFailure` if no complete response arrives, or the
+ * abort reason if the `caller` signal aborts before the response begins.
+ */
 export async function fetchText(
   fetch: Fetch,
   url: string,
@@ -63,7 +66,7 @@ export async function fetchText(
   }
 }
 
-/** `fetch` wraps the error of the connection in one of its own. */
+/** Returns the underlying connection error, which `fetch` wraps in a generic error. */
 export function unwrapped(error: unknown): unknown {
   return error instanceof Error && error.cause instanceof Error ? error.cause : error
 }

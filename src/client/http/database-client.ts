@@ -43,7 +43,10 @@ export type StatementResult =
   | { readonly last_insert_id?: number | bigint; readonly rows_affected?: number }
   | { readonly error: string }
 
-/** Like the client library's results, but the API converts columns declared as booleans or dates. */
+/**
+ * A query result like the client library's, except that the HTTP API converts the values of columns declared as
+ * booleans or dates.
+ */
 export type HttpQueryResult<
   Row = Readonly<Record<string, unknown>>,
   Values extends readonly unknown[] = readonly unknown[],
@@ -73,8 +76,8 @@ export interface QueryCallOptions extends WriteCallOptions {
 }
 
 /**
- * Thrown when a whole request fails, or a statement of `query('…')` or `transaction`. Check `outcome`: a `not-applied`
- * request is safe to retry, and an `unknown` request may have been applied.
+ * Thrown when a whole request fails, or when a statement fails in `query('…')` or `transaction`. Check `outcome`: a
+ * `not-applied` request is safe to retry, and an `unknown` request may have been applied.
  */
 export class DatabaseClientError extends Error {
   override name = 'DatabaseClientError'
@@ -94,8 +97,8 @@ export class DatabaseClientError extends Error {
 }
 
 /**
- * `query` with one statement, and `transaction`, reject and change nothing if a statement fails. Methods that take a
- * list of statements behave like rqlite instead: they resolve, so check each result for an `error`.
+ * A SQL client over HTTP. If a statement fails, `transaction` and single-statement `query` reject and change nothing.
+ * Other methods that take a list of statements behave like rqlite: they resolve, so check each result for an `error`.
  */
 export interface DatabaseClient {
   /** Runs one read or write. Several statements in one string run atomically and return the last result. */
@@ -131,15 +134,15 @@ const NOTHING_HAPPENED = new Set([
   'not leader',
 ])
 
-/** Flags that make results like those of the client protocol. rqlite only knows the first. */
+/** Query flags that make HTTP results match those of the native client protocol. rqlite only supports `blob_array`. */
 const EXACT_RESULTS = ['blob_array', 'own_counts', 'whole_text', 'error_details']
 
 interface Call {
-  /** Including its query. */
+  /** The URL path, including the query string. */
   readonly path: string
-  /** Makes it a POST. */
+  /** The request body. If set, the request is a POST. */
   readonly body?: string
-  /** Only writes have one. Nodes apply a write once, however many of them receive it. */
+  /** The idempotency key, set only for writes. A write is applied once, however many nodes receive it. */
   readonly requestId?: string | undefined
   readonly signal: AbortSignal | undefined
 }
@@ -186,7 +189,7 @@ class HttpDatabaseClient implements DatabaseClient {
     second?: StatementParameters | QueryCallOptions,
     options: QueryCallOptions = {},
   ): Promise<HttpQueryResult | readonly StatementResult[]> {
-    // The overloads say which arguments belong together.
+    // The casts are safe, because the overloads tie the other arguments' types to that of the first.
     if (Array.isArray(input)) {
       return await this.#statements('/db/query', input, (second ?? {}) as QueryCallOptions, true)
     }
@@ -278,7 +281,7 @@ function sqlResultOf(result: StatementResult & { readonly error_details?: SqlErr
     const { rows_affected: rowsAffected = 0, last_insert_id: lastInsertId } = result
     return { kind: 'write', rowsAffected, lastInsertId, time: 0 } as SqlResult // the ID stays undefined if omitted
   }
-  // With `blob_array`, the only lists are blobs. Booleans pass through.
+  // With `blob_array`, every array value is a BLOB. Other values, including booleans, are left unchanged.
   const toValue = (value: unknown) => (Array.isArray(value) ? new Uint8Array(value) : value) as SqlValue
   return { ...result, kind: 'rows', values: (result.values ?? []).map((row) => row.map(toValue)), time: 0 }
 }
@@ -287,7 +290,10 @@ const NO_PARAMETERS = { positional: [], named: {} }
 
 type Named = Readonly<Record<string, StatementParameter>>
 
-/** JSON in which integers keep all digits. Throws `REQUEST_INVALID`, because callers may not use TypeScript. */
+/**
+ * Encodes statements as JSON, without rounding large integers. Throws `REQUEST_INVALID` for wrong types, because
+ * callers may not use TypeScript.
+ */
 function encodeStatements(inputs: Statements): string {
   if (!Array.isArray(inputs)) throw invalid('statements are an array')
   const statements = inputs.map((input) => (typeof input?.sql === 'string' ? toStatement(input) : input))
@@ -326,12 +332,13 @@ function namesOf<Value>(named: Readonly<Record<string, Value>>, encoded: (value:
 function encode(value: StatementParameter): string {
   if (typeof value === 'bigint') return value.toString()
   if (value instanceof Uint8Array) return `[${value.join(',')}]`
-  // JSON has no infinite numbers. The node rejects this literal, instead of storing NULL.
+  // `JSON.stringify` would turn Infinity into null, which would be stored as NULL. Send a literal that the node rejects
+  // instead.
   if (value === Infinity || value === -Infinity) return value > 0 ? '9e999' : '-9e999'
   return JSON.stringify(value)
 }
 
-/** As everywhere else, numbers that are not safe integers are REAL. */
+/** Encodes a parameter as JSON. As in the other APIs, a number that is not a safe integer binds as REAL. */
 function encodeTyped(value: SqlParameter): string {
   if (typeof value === 'object' && value !== null && 'real' in value) return encodeReal(value.real)
   return typeof value === 'number' && !Number.isSafeInteger(value) ? encodeReal(value) : encode(value)
@@ -343,7 +350,7 @@ function encodeReal(value: number): string {
   return /^-?\d+$/.test(text) ? `${text}.0` : text
 }
 
-/** `Array.isArray` does not narrow readonly arrays. */
+/** A type guard, needed because `Array.isArray` does not narrow readonly arrays. */
 function isTuple(input: StatementInput | SqlStatement): input is Exclude<StatementInput, string> {
   return Array.isArray(input)
 }
@@ -354,12 +361,12 @@ function isNamed(value: StatementParameter | Named): value is Named {
 
 type Reviver = (this: unknown, key: string, value: unknown, context: { readonly source?: string }) => unknown
 
-/** Integers beyond 2^53 become `bigint`. */
+/** Parses JSON, turning integers beyond 2^53 into `bigint`. */
 function parseExact(text: string): unknown {
   const exact: Reviver = (_key, value, context) =>
     typeof value === 'number' && !Number.isSafeInteger(value) && /^-?\d{16,}$/.test(context.source ?? '')
       ? BigInt(context.source as string)
       : value
-  // The compiler's library does not know the third argument of a reviver yet.
+  // TypeScript's built-in types do not have the reviver's third argument yet.
   return JSON.parse(text, exact as (key: string, value: unknown) => unknown)
 }

@@ -5,7 +5,7 @@ export class Outbox<Message> {
   #messages: Message[] = []
   #transfer: ArrayBuffer[] = []
 
-  /** `schedule` decides when a batch ends. */
+  /** `schedule` decides when a batch is flushed. */
   constructor(
     post: (messages: readonly Message[], transfer: ArrayBuffer[]) => void,
     schedule = (flush: () => void): void => void setImmediate(flush),
@@ -14,7 +14,7 @@ export class Outbox<Message> {
     this.#schedule = schedule
   }
 
-  /** `transfer`: buffers whose ownership moves to the other thread. */
+  /** Queues a message for the next batch. Ownership of the `transfer` buffers moves to the other thread. */
   readonly add = (message: Message, ...transfer: readonly ArrayBuffer[]): void => {
     if (this.#messages.length === 0) this.#schedule(() => this.flush())
     this.#messages.push(message)

@@ -1,22 +1,34 @@
-/** Decides how many I/O workers a node may have, and for which load. */
+/** Decides how many I/O workers a node may have, and under what kind of load it uses them. */
 import { availableParallelism } from 'node:os'
 import { planMemory } from '../memory.ts'
 
-/** Writes keep the main thread, the SQL thread and the log thread busy. With fewer cores, I/O workers compete with them. */
+/**
+ * The core count from which a machine has cores to spare for I/O workers. With fewer, workers compete with the main,
+ * SQL and log threads, which writes keep busy.
+ */
 const PROCESSORS_TO_SPARE = 4
-/** A worker costs tens of megabytes, and two extra wake-ups per relayed message. With few clients, it does not pay off. */
+/**
+ * The number of connections that justifies an I/O worker. Each worker costs tens of megabytes, and two extra wake-ups
+ * per relayed message.
+ */
 const CONNECTIONS_PER_THREAD = 32
-/** All workers start together, and all writes pass the main thread, so more would mostly take memory. */
+/**
+ * The default cap on I/O workers. More would mostly waste memory, because all workers start together and every write
+ * still goes through the main thread.
+ */
 const DEFAULT_COUNT_MAX = 8
 
 export interface IoWorkerPlan {
-  /** The most threads that serve a port, besides the main thread. */
+  /** The maximum number of I/O workers that serve a port, in addition to the main thread. */
   readonly count: number
   /** When workers accept connections. `for any load` needs spare cores. */
   readonly when: 'always' | 'for any load' | 'for reads'
 }
 
-/** `given`: the setting `http.threads`. Undefined if the main thread does everything. */
+/**
+ * Plans the I/O workers; `given` is the `http.threads` setting. Returns undefined if the main thread should handle all
+ * I/O.
+ */
 export function planIoWorkers(
   given: number | undefined,
   processors = availableParallelism(),
@@ -38,8 +50,8 @@ export function planLastingIoWorkers(given: number | undefined): IoWorkerPlan | 
 }
 
 /**
- * How many threads should listen on a port with this many long-lived connections. These cannot move to another thread,
- * so the threads have to start before the load arrives.
+ * How many threads should listen on a port with this many long-lived connections. A connection cannot move to another
+ * thread later, so the threads have to start before the load arrives.
  */
 export function threadsForConnections({ count, when }: IoWorkerPlan, connections: number): number {
   if (when === 'always') return count

@@ -1,15 +1,16 @@
 /**
- * The I/O workers of a node. Each runs a part for every port that it serves, with a channel of its own to the main
- * thread. A thread starts with its first part, and ends with its last.
+ * The pool of a node's I/O workers. A worker runs one server, called a part, for each port that it serves. Each part
+ * has its own channel to the main thread. A worker starts when its first part opens, and exits when its last part
+ * closes.
  */
 import { MessageChannel, type MessagePort, type Worker } from 'node:worker_threads'
 import { assert } from '../../assert.ts'
 import { Backoff } from '../../backoff.ts'
 import { toError } from '../../errors.ts'
 
-/** Each kind of part extends this with its own fields. */
+/** Startup data for a part: the server that an I/O worker runs for one port. Each kind of server adds its own fields. */
 export interface PartData {
-  /** Names the function that runs the part; see {@link serveParts}. */
+  /** The name of the server function that the worker should run; see {@link serveParts}. */
   readonly part: string
   /** The worker's number, starting at 1. */
   readonly thread: number
@@ -17,14 +18,14 @@ export interface PartData {
 
 export interface WorkerListener {
   readonly onMessage: (message: unknown) => void
-  /** Called once, when the part was closed or its thread has ended. */
+  /** Called once, when the worker's server has been closed or its thread has exited. */
   readonly onEnded: (failure: Error | undefined) => void
 }
 
-/** The main thread's end of a part's channel. */
+/** The main thread's end of the channel to one server in an I/O worker. */
 export interface WorkerLink {
   post(message: unknown, transfer?: readonly ArrayBuffer[]): void
-  /** Call this when the part has no connections. */
+  /** Stops the server in the worker. Call this once it has no connections left. */
   close(): void
   /** Terminates the whole thread. Use it when the thread is unresponsive. */
   terminate(): void
@@ -97,7 +98,10 @@ class PoolThread {
   }
 }
 
-/** In an I/O worker: runs the parts that the main thread opens. A part has to stop when its port is closed. */
+/**
+ * Runs in an I/O worker, and starts a server from `parts` whenever the main thread asks for one. Each server must stop
+ * when its message port closes.
+ */
 export function serveParts(
   parent: MessagePort,
   parts: Readonly<Record<string, (port: MessagePort, data: never) => void>>,
@@ -105,7 +109,7 @@ export function serveParts(
   parent.on('message', ({ data, port }: Opening) => {
     const serve = parts[data.part]
     assert(serve !== undefined, `there is a part "${data.part}"`)
-    serve(port, data as never) // whoever opens a part knows its data
+    serve(port, data as never) // the main thread sends the data type that this server expects
   })
 }
 
@@ -118,7 +122,10 @@ export class Replacements {
   readonly #timers = new Set<NodeJS.Timeout>()
   readonly #backoff = new Backoff(BACKOFF)
 
-  /** `sinceMs`: when the thread began, on the monotonic clock. Returns the delay. */
+  /**
+   * Schedules `replace` after a backoff, and returns the delay. `sinceMs` is the dead thread's start time on the
+   * monotonic clock.
+   */
   schedule(sinceMs: number, replace: () => void): number {
     if (performance.now() - sinceMs > LONG_LIFE_MS) this.#backoff.reset()
     const delayMs = this.#backoff.next()

@@ -1,9 +1,9 @@
 /**
- * Carries the bytes of many connections or streams between two threads. Sockets cannot be sent to another thread, so an
- * I/O worker keeps them, with their encryption, and the main thread gets the plaintext.
+ * Multiplexes many connections or streams between two threads. Sockets cannot be sent to another thread, so an I/O
+ * worker owns them and handles encryption, and the main thread gets the plaintext.
  *
- * Everything written in one turn of the event loop shares a packet, which wakes the other thread once. Each connection
- * has a window of its own in each direction, so a slow reader holds up only its own writer.
+ * All writes in one turn of the event loop are batched into one packet, which wakes the other thread once. Each
+ * connection has a flow control window per direction, so a slow reader applies backpressure only to its own writer.
  */
 
 /** The flow control window: a writer should wait when this many bytes are unacknowledged. */
@@ -11,31 +11,37 @@ const WINDOW_BYTES = 128 * 1024
 /** Consumed bytes are acknowledged in steps of this size. */
 const CREDIT_BYTES = WINDOW_BYTES / 4
 const PACKET_BYTES = 128 * 1024
-/** Kind (1 byte), connection (4) and a count (4): of the bytes that follow, or of the credit. */
+/** A frame header holds the kind (1 byte), the connection id (4), and the payload length or flow control credit (4). */
 const HEADER_BYTES = 9
 const KIND = { data: 0, credit: 1, close: 2, end: 3 } as const
 const NOTHING = new Uint8Array(0)
 
 export interface RelayListener {
-  /** Called even while paused, until the writer has used up its window. */
+  /** Receives data. After a pause, data keeps arriving until the writer has used up its flow control window. */
   readonly onData: (bytes: Uint8Array) => void
-  /** The writer need not wait any longer. */
+  /** Called when backpressure ends and writing may resume. */
   readonly onDrain: () => void
   /** The other end has half-closed: it has stopped writing, but still reads. */
   readonly onEnd?: () => void
-  /** The other end was closed, after all its data. An error keeps its `code`. Not called after `close`. */
+  /**
+   * Called when the other end has closed, after all its data has been delivered. The error's `code` is preserved. Not
+   * called after a local `close`.
+   */
   readonly onClosed: (error: Error | undefined) => void
 }
 
 /** One thread's end of a connection. */
 export interface RelayEnd {
-  /** Copies the bytes. Returns false if the writer should wait for `onDrain`. Does nothing after the end. */
+  /**
+   * Sends a copy of the bytes. Returns false if the writer should wait for `onDrain`. Does nothing once the connection
+   * is closed.
+   */
   write(bytes: Uint8Array): boolean
   pause(): void
   resume(): void
-  /** Ends this direction only. */
+  /** Half-closes the connection: this end stops writing, but still reads. */
   end(): void
-  /** Ends both directions. What was written still arrives. */
+  /** Closes both directions. Data already written is still delivered. */
   close(error?: Error): void
 }
 
@@ -49,16 +55,19 @@ interface Flow {
 export class Relay {
   readonly #post: (packet: Uint8Array<ArrayBuffer>) => void
   readonly #flows = new Map<number, Flow>()
-  /** Allocated with the first connection. */
+  /** The buffer for the outgoing packet, allocated once there is a connection. */
   #packet: Buffer | undefined
   #length = 0
 
-  /** `post` may transfer the packet's memory. The other thread passes it to `receive`. */
+  /** `post` sends a packet to the other thread, which must pass it to `receive`. It may transfer the packet's buffer. */
   constructor(post: (packet: Uint8Array<ArrayBuffer>) => void) {
     this.#post = post
   }
 
-  /** `id` has 32 bits. The other thread has to open it before it receives the next packet. */
+  /**
+   * Opens this thread's end of the connection with the 32-bit `id`. The other thread must open the same id before it
+   * receives the next packet.
+   */
   open(id: number, listener: RelayListener): RelayEnd {
     const flow: Flow = { listener, unconfirmedBytes: 0, owedBytes: 0, isPaused: false }
     this.#flows.set(id, flow)
@@ -91,7 +100,7 @@ export class Relay {
       const from = at + HEADER_BYTES
       at = kind === KIND.credit ? from : from + count
       const flow = this.#flows.get(id)
-      if (flow === undefined) continue // closed here meanwhile
+      if (flow === undefined) continue // this end has already closed
       if (kind === KIND.credit) credit(flow, count)
       else if (kind === KIND.end) flow.listener.onEnd?.()
       else if (kind === KIND.close) this.#closed(id, flow, packet.subarray(from, at))
@@ -105,7 +114,7 @@ export class Relay {
     }
   }
 
-  /** Sends what has been written without waiting for the end of the turn. */
+  /** Sends buffered writes now, instead of at the end of this event loop turn. */
   flush(): void {
     if (this.#packet === undefined || this.#length === 0) return
     const packet = new Uint8Array(this.#packet.subarray(0, this.#length))

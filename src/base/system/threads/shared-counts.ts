@@ -1,15 +1,15 @@
 /**
- * Counters behind the limits of a server, such as its connections. Each thread writes its own numbers, and a limit holds for the sum.
- * Threads that count at the same moment may exceed it by one request each.
+ * Cross-thread counters for a server's limits, such as its number of connections. Each thread writes only its own
+ * counters, and a limit applies to their sum. Threads that race may exceed the limit by one request each.
  */
 
 /** Counts saturate at this value. */
 const COUNT_MAX = 2 ** 31 - 1
 
-/** Can be sent to other threads. */
+/** The counters in shared memory, in a form that can be sent to other threads. */
 export interface CountsTable<Name extends string> {
   readonly names: readonly Name[]
-  /** One row for each thread. */
+  /** The counter values, in one row per thread. */
   readonly words: Int32Array
 }
 
@@ -17,7 +17,7 @@ export class SharedCounts<Name extends string> {
   readonly table: CountsTable<Name>
   readonly #own: number
 
-  /** `thread`: 0 is the main thread. */
+  /** `thread` is the number of this thread; the main thread is 0. */
   constructor(table: CountsTable<Name>, thread: number) {
     this.table = table
     this.#own = thread * table.names.length
@@ -34,12 +34,12 @@ export class SharedCounts<Name extends string> {
     Atomics.store(words, this.#own + names.indexOf(what), Math.min(count, COUNT_MAX))
   }
 
-  /** The sum of the other threads. */
+  /** The sum of a counter over all other threads. */
   others(what: Name): number {
     return this.#fold(what, (sum, count) => sum + count)
   }
 
-  /** The highest count of another thread. */
+  /** The maximum of a counter over all other threads. */
   highest(what: Name): number {
     return this.#fold(what, Math.max)
   }

@@ -2,9 +2,9 @@ import { type AddressInfo, createServer, type ListenOptions } from 'node:net'
 import { hasErrorCode } from '../../errors.ts'
 
 /**
- * Finds out whether several threads can share a port: only on Linux does the system spread connections over all that
- * listen on it. Returns the port, which is a free one for 0, or undefined if it cannot be shared. Rejects if anybody else
- * listens on it, because two programs that share ports would not notice each other.
+ * Checks whether several threads can listen on the same port; only Linux balances connections among them. Returns the
+ * port (a free one if 0 was given), or undefined if it cannot be shared. Rejects if the port is already in use, because
+ * two processes that both enable port sharing would not notice the conflict.
  */
 export async function sharePort(
   address: Pick<ListenOptions, 'host' | 'port' | 'ipv6Only'>,
