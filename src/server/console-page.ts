@@ -9,14 +9,14 @@ const FILE = 'console.html'
 interface ConsolePage {
   readonly html: Uint8Array
   readonly packed: Uint8Array
-  /** For a Content-Security-Policy that only allows the page's own script. */
+  /** The Content-Security-Policy source expression that allows only the page's own script. */
   readonly scriptSource: string
   readonly styleSource: string
 }
 
 let read: ConsolePage | undefined
 
-/** Undefined when the program runs from source. */
+/** Returns the bundled console page, or undefined when the program runs from source. */
 export function readConsolePage(): ConsolePage | undefined {
   read ??= load()
   return read

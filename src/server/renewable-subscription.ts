@@ -23,7 +23,7 @@ export class RenewableSubscription {
   readonly #subscribe: (options: RenewableOptions) => Promise<Source>
   readonly #options: RenewableOptions
   #source: Source
-  /** The read of the source that is in progress. */
+  /** The pending read on the current source subscription. */
   #reading: Promise<readonly ReplayEvent[]> | undefined
   /** The new subscription, which takes over once the current source is drained. */
   #next: { readonly source: Source; readonly done: () => void } | undefined
@@ -76,7 +76,10 @@ export class RenewableSubscription {
     }
   }
 
-  /** Resolves once the subscription has switched to this caller, which needs a pending `read`. Calls must not overlap. */
+  /**
+   * Switches to this caller's credential, and resolves when done. The switch happens only while a `read` is pending.
+   * Calls must not overlap.
+   */
   async renew(caller: CallOptions): Promise<void> {
     this.#delivered = new DeliveredEvents()
     const from = this.#source.cursor ?? this.#options.from
@@ -88,7 +91,10 @@ export class RenewableSubscription {
     })
   }
 
-  /** Switches sources if a read is still pending after a turn of the event loop, which means that the old one is drained. */
+  /**
+   * Switches to the new subscription once the old one is drained. It counts as drained if a read is still pending after
+   * one event loop iteration.
+   */
   #switchIfDrained(): void {
     const reading = this.#reading
     if (this.#next === undefined || reading === undefined) return
@@ -115,13 +121,19 @@ export class RenewableSubscription {
 
 /** Deduplicates events while the old and the new subscription overlap. */
 class DeliveredEvents {
-  /** Events of a non-durable topic, compared by identity, because all its subscribers get the same objects. */
+  /**
+   * Delivered events of a non-durable topic. They are compared by identity, because all subscribers get the same
+   * objects.
+   */
   readonly #events = new WeakSet<ReplayEvent>()
   /** Cursors of a durable topic's messages. */
   #cursors: Set<string> | undefined = new Set()
   #isOver = false
 
-  /** Call this when the other subscription has taken over. Messages come in order, so all are new after the first new one. */
+  /**
+   * Call this when the new subscription has taken over. Deduplication by cursor then ends at the first unseen message:
+   * messages arrive in order, so no duplicate can follow it.
+   */
   end(): void {
     this.#isOver = true
   }

@@ -9,7 +9,10 @@ export function resultBytes(results: readonly SqlResult[]): number {
   return bytes
 }
 
-/** The exact value of a signed 64-bit integer in a request, as a `number` if that is safe. Undefined for other text. */
+/**
+ * Parses a signed 64-bit integer exactly, returning a `number` if it is in the safe range. Returns undefined for other
+ * text.
+ */
 export function int64Of(text: string): number | bigint | undefined {
   const integer = /^-?\d{1,19}$/.test(text) ? BigInt(text) : undefined
   if (integer === undefined || BigInt.asIntN(64, integer) !== integer) return undefined

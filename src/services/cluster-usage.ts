@@ -1,14 +1,17 @@
-/** Collects usage from all members: the leader counts the time of writes, and each node its own requests and reads. */
+/**
+ * Collects namespace usage from all members. The leader accounts for write time, and each node for the requests and
+ * reads that it serves.
+ */
 import type { NamespaceUsage } from '../api/index.ts'
 import type { Identity } from '../auth/index.ts'
 import { decodeText } from '../base/index.ts'
 import { type Consensus, NODE_INFO_TIMEOUT_MS } from '../cluster/index.ts'
 import type { Rpc } from '../p2p/index.ts'
 
-/** The request is a JSON list of names, and the response has the usage of each. */
+/** The RPC method that takes a JSON list of namespaces, and returns the usage of each. */
 const METHOD = 'namespaces/usage'
 
-/** For each name, the usage on every member that responds. */
+/** Returns each namespace's usage on every member that responds. */
 export type ClusterUsage = (names: readonly string[]) => Promise<ReadonlyMap<string, NamespaceUsage[]>>
 
 export function clusterUsage(

@@ -1,6 +1,7 @@
 /**
- * The reserved database of deployments, which no caller can name: content-addressed chunks, and versioned records that
- * `src/deploy` encrypts. It is here because backups need it on nodes without an app, too.
+ * Stores deployments in a reserved database that callers cannot address. It holds content-addressed chunks, and
+ * versioned records that `src/deploy` encrypts. This module is outside `src/deploy` because backups need it even on
+ * nodes that run no app.
  */
 import { hash } from 'node:crypto'
 import {
@@ -15,11 +16,11 @@ import type { SqlMachine, SqlValue } from '../sql/index.ts'
 const SCHEMA = [
   'records (app TEXT, name TEXT, version INTEGER NOT NULL, value BLOB NOT NULL, PRIMARY KEY (app, name))',
   'chunks (app TEXT, hash TEXT, data BLOB NOT NULL, PRIMARY KEY (app, hash))',
-  // Separate, because an UPDATE would rewrite the chunk.
+  // Last-use times have their own table, because updating a row of `chunks` would rewrite its data.
   'uses (app TEXT, hash TEXT, time INTEGER NOT NULL, PRIMARY KEY (app, hash))',
 ].map((table) => ({ sql: `CREATE TABLE IF NOT EXISTS ${table} STRICT`, named: {} }))
 
-/** Unused chunks stay this long, for uploads, downloads and backups in progress. */
+/** The grace period before unused chunks are deleted, which protects uploads, downloads and backups in progress. */
 const UNUSED_SECONDS = 3_600
 const HASHES_PER_ENTRY = 10_000
 const LIMITS = { timeoutMs: 30_000 }
@@ -27,19 +28,19 @@ const LIMITS = { timeoutMs: 30_000 }
 export interface StoredRecord {
   readonly app: string
   readonly name: string
-  /** 0 stands for a record that does not exist. */
+  /** The record's version, or 0 if it does not exist. */
   readonly version: number
   readonly value: Uint8Array
 }
 
-/** The part of an app that is in backups. */
+/** One item of a deployed app in a backup: a chunk, or the app's state. */
 export interface DeploymentItem {
   readonly app: string
   readonly kind: 'chunk' | 'state'
   readonly data: Uint8Array
 }
 
-/** Reads what this node has applied. */
+/** Reads deployments from this node's locally applied state. */
 export class DeploymentReader {
   readonly #sql: Pick<SqlMachine, 'query' | 'stats'>
 
@@ -53,7 +54,7 @@ export class DeploymentReader {
   ): Promise<readonly Row[]> {
     const [result] = (await readSystem(this.#sql, [{ sql, named }], DEPLOYMENTS_NAMESPACE)) ?? []
     if (result?.kind === 'error') throw new Error(`the deployments cannot be read: ${result.message}`)
-    return result?.kind === 'rows' ? (result.values as unknown as Row[]) : [] // the tables are STRICT
+    return result?.kind === 'rows' ? (result.values as unknown as Row[]) : [] // STRICT tables guarantee the types
   }
 
   async records(app: string): Promise<readonly StoredRecord[]> {
@@ -80,10 +81,13 @@ export class DeploymentReader {
     )
   }
 
-  /** Call this while no entry is applied. Chunks never change, so they are read later, one at a time. */
+  /**
+   * Captures the deployments for a backup. Call this while applying of log entries is paused. Chunks are immutable, so
+   * their data is read later, one at a time.
+   */
   async capture(): Promise<AsyncIterable<DeploymentItem>> {
     const chunks = await this.#rows<[string, string]>('SELECT app, hash FROM chunks')
-    // Includes restored states, so that an app which has not been activated yet survives a second restore.
+    // Include states that were restored but not yet activated, so that such an app survives another backup and restore.
     const states = await this.#rows<[string, Uint8Array]>(
       "SELECT app, value, max(name) FROM records WHERE name IN ('restored', 'state') GROUP BY app",
     )
@@ -124,7 +128,10 @@ export class DeploymentStore extends DeploymentReader {
     throw new DebrosError('DEPLOY_FAILED', 'the result of a write was lost', { outcome: 'unknown' })
   }
 
-  /** The hash is computed here, so that nobody can store other content under a known one. */
+  /**
+   * Stores a chunk under its hash. The hash is computed here, so that nobody can store different content under a known
+   * hash.
+   */
   async putChunk(app: string, data: Uint8Array): Promise<void> {
     const named = { app, hash: hash('sha256', data) }
     await this.#write(
@@ -144,7 +151,10 @@ export class DeploymentStore extends DeploymentReader {
       })
   }
 
-  /** Deletes chunks last used long before those in `used`. Compares stored times, in case the clock jumps. */
+  /**
+   * Garbage-collects chunks: marks those in `used` as just used, then deletes those last used over {@link
+   * UNUSED_SECONDS} earlier. Compares stored times rather than the current time, in case the clock jumps.
+   */
   async collect(app: string, used: readonly string[]): Promise<void> {
     await this.touch(app, used)
     const named = { app, first: used[0] ?? '' }
@@ -158,7 +168,10 @@ export class DeploymentStore extends DeploymentReader {
     )
   }
 
-  /** A backup never decides what runs: its state is set aside until a deploy key activates it. */
+  /**
+   * Restores one item of a backup. An app's state stays inactive until it is activated with a deploy key, so a backup
+   * alone cannot change what code runs.
+   */
   async restore({ app, kind, data }: DeploymentItem): Promise<void> {
     if (kind === 'chunk') return await this.putChunk(app, data)
     const sql = `INSERT INTO records VALUES (:app, 'restored', 1, :data) ON CONFLICT DO UPDATE SET version = version + 1, value = :data`

@@ -69,7 +69,7 @@ export function embeddedQueue(queue: GuardedWriteQueue): WriteQueue {
   }
 }
 
-/** Adds calls that reject if a statement fails. */
+/** The database service for embedding applications, with extra methods that reject if a statement fails. */
 export class EmbeddedDatabase implements NodeDatabase {
   readonly #service: GuardedDatabase
   readonly #batches: BatchService
@@ -114,7 +114,7 @@ export class EmbeddedDatabase implements NodeDatabase {
     second?: StatementParameters | (ReadOptions & CountOptions),
     options?: ReadOptions,
   ): Promise<QueryResult | DatabaseResponse> {
-    // The overloads say which arguments belong together.
+    // The casts are safe, because the overloads tie the type of `second` to that of `input`.
     if (isList(input)) return await this.#service.query(input, asNode(second as ReadOptions & CountOptions))
     return await this.#calls.query(input, second as StatementParameters, { ...options, wholeText: true })
   }
@@ -130,7 +130,7 @@ export class EmbeddedDatabase implements NodeDatabase {
     return this.#calls.transaction(input, options)
   }
 
-  // The caller declares the types of the columns.
+  // `Row` is declared by the caller, and is not checked against the columns.
 
   async live<Row = RowValues>(
     statement: StatementInput,

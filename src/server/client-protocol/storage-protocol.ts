@@ -20,7 +20,7 @@ import { CLIENT_LIMITS } from './limits.ts'
 const STORAGE_PROTOCOL = '/network/storage/1.0.0'
 
 const STREAMS_MAX = 16
-/** Covers the request and its response. */
+/** Timeout for the whole exchange: reading the request and sending its response. */
 const TIMEOUT_MS = 30_000
 const PAGE_KEYS = 1_000
 
@@ -59,7 +59,7 @@ const OPERATIONS: ReadonlyMap<unknown, Operation> = new Map<unknown, Operation>(
   ['exists', { failure: 'failed to check key', run: exists }],
 ])
 
-/** A failure whose message is returned unchanged. */
+/** An error whose message is sent to the caller unchanged, without a prefix. */
 class Refusal extends Error {}
 
 async function put({ storage, key, request, options }: Call): Promise<Omit<Reply, 'success'>> {
@@ -143,7 +143,7 @@ export class StorageProtocol {
     await Promise.all(this.#exchanges)
   }
 
-  /** Never rejects. */
+  /** Serves the stream's single request. Never rejects. */
   async #exchange(stream: Stream, connection: Connection): Promise<void> {
     const signal = AbortSignal.any([this.#lifetime.signal, AbortSignal.timeout(TIMEOUT_MS)])
     const abort = (): void => stream.abort(new Error('not complete in time'))
@@ -190,7 +190,7 @@ export class StorageProtocol {
 }
 
 interface Caller {
-  /** See {@link callerAddress}. */
+  /** The caller's address; see {@link callerAddress}. */
   readonly host: string
   readonly signal: AbortSignal
 }

@@ -5,17 +5,23 @@ import { COPY_INFLATED_BYTES_MAX } from '../../api/index.ts'
 import { ClientCopyEvent, framePrefix } from '../../wire/index.ts'
 
 const BYTES_MIN = 4 * 1024
-/** Twice as fast as the default level, and compresses nearly as well. */
+/** The compression level. Twice as fast as the default, and compresses nearly as well. */
 const LEVEL = 4
-/** Beyond this backlog, CPU time is scarcer than bandwidth. */
+/** When more bytes than this await compression, new frames are sent uncompressed, because CPU is then the bottleneck. */
 const QUEUED_BYTES_MAX = 8 * 1024 * 1024
 
 const compressed = new WeakMap<Uint8Array, Promise<Uint8Array>>()
-/** Frames are compressed one at a time, because Raft's log writes need the same thread pool. */
+/**
+ * The tail of the compression queue. Frames are compressed one at a time, because Raft's log writes need the same
+ * thread pool.
+ */
 let last: Promise<unknown> = Promise.resolve()
 let queuedBytes = 0
 
-/** Returns the frame itself if compressing it does not pay. Subscribers that share a frame share the result. */
+/**
+ * Compresses a frame, or returns it unchanged if compression is not worthwhile. A frame that goes to several
+ * subscribers is compressed only once.
+ */
 export function compressFrame(frame: Uint8Array): Uint8Array | Promise<Uint8Array> {
   if (frame.length < BYTES_MIN || frame.length > COPY_INFLATED_BYTES_MAX) return frame
   const known = compressed.get(frame)

@@ -1,7 +1,7 @@
 /**
- * Connects a gateway's client to a node. A node's own gateway passes the bytes in memory. A standalone gateway opens a
- * connection for each client, and sends the client's address first. That is a separate protocol, so that a node of an
- * earlier version rejects it, instead of mistaking the client for the gateway.
+ * Connects a gateway's client to a node. A gateway that runs inside a node passes the bytes in memory. A standalone
+ * gateway relays them: it opens a connection for each client, and sends the client's address first. Relaying uses a
+ * separate protocol, so that an older node rejects it instead of mistaking the client for the gateway.
  */
 import type { Stream } from '@libp2p/interface'
 import { tcp } from '@libp2p/tcp'
@@ -22,7 +22,7 @@ import {
 } from '../../wire/rpc/index.ts'
 
 export const RELAY_PROTOCOL = '/debros/client-relay/1.0.0'
-/** Clients wait five seconds for a connection, which leaves time for a second node. */
+/** Timeout for opening a relay to one node. Clients wait five seconds, so there is time left to try a second node. */
 const RELAY_OPEN_MS = 3_000
 const HEADER = { maxDataLength: 512 }
 
@@ -32,7 +32,7 @@ export function localTunnel(serve: (stream: Stream) => void): ClientTunnel {
   const stream = new ByteStream({
     write: (bytes) => {
       chunks.push(bytes)
-      return false // further responses wait in the session, which limits them
+      return false // backpressure: further responses wait in the session's bounded queue
     },
     close: () => chunks.end(),
   })
@@ -66,7 +66,10 @@ function tunnelOf(stream: Stream, chunks: ChunkQueue, write: ClientTunnel['write
   }
 }
 
-/** The node's side of the relay's handshake. Returns what the gateway claims: its client's address, and its own namespace. */
+/**
+ * Performs the node's side of the relay handshake. Returns the client's address and the gateway's namespace, both as
+ * claimed by the gateway.
+ */
 export async function readRelayHeader(stream: Stream): Promise<TunnelCaller> {
   const [frames, signal] = [lpStream(stream, HEADER), AbortSignal.timeout(RELAY_OPEN_MS)]
   const header = new TextDecoder().decode((await frames.read({ signal })).subarray())
@@ -91,7 +94,8 @@ export async function createRelay(addresses: readonly string[], logger: Logger) 
     streamMuxers: [muxer],
     connectionManager: { maxConnections: Number.POSITIVE_INFINITY },
     connectionMonitor: { enabled: false },
-    // `libp2p.dial` would give concurrent clients the same connection.
+    // Expose the transport manager to dial directly, because `libp2p.dial` would give concurrent clients the same
+    // connection.
     services: {
       direct: ({ transportManager }: { transportManager: Pick<Libp2p, 'dial'> }) => ({ transportManager }),
     },
@@ -116,7 +120,8 @@ export async function createRelay(addresses: readonly string[], logger: Logger) 
       const header = `${caller.gatewayNamespace} ${withoutPrefix(caller.address)}`
       const first = turn++ % addresses.length
       for (const address of [...addresses.slice(first), ...addresses.slice(0, first)]) {
-        // The socket keeps the signal, which therefore must not fire once the tunnel is open.
+        // The socket keeps listening to this signal after connecting, so the timeout must not fire once the tunnel is
+        // open.
         const late = new AbortController()
         const timer = setTimeout(
           () => late.abort(new Error('the node did not respond in time')),

@@ -4,7 +4,7 @@ import { ClientUpload, ClientUploaded, decodeFrame, malformed } from '../../wire
 import { type ClientMethod, NO_RESULT } from './client-call.ts'
 import { CLIENT_LIMITS } from './limits.ts'
 
-/** Smaller uploads count as this much, which bounds their number. */
+/** The minimum that an upload is charged against the memory budget, which bounds the number of small uploads. */
 const COUNTED_BYTES_MIN = 16 * 1024
 
 /** The memory budget, shared by all nodes in this process. */
@@ -23,13 +23,13 @@ export function uploadMethod(methodOf: (name: string) => ClientMethod | undefine
     let upload = uploads.get(key)
     if (method !== undefined) {
       const run = methodOf(method)
-      // One call at a time, because each decodes its own copy.
+      // Only one call may use an upload at a time, because each call decodes the request into another copy in memory.
       if (!run || !upload || upload.offset < upload.request.length || upload.isRunning)
         throw new DebrosError('RPC_STREAM_EXPIRED', 'the upload is not ready on this node; send it again')
       upload.isRunning = true
       try {
         const response = await run(components, upload.request, call)
-        upload.forget() // only now, so that a retry after a failure need not send it again
+        upload.forget() // only on success, so that a retry need not upload the request again
         return response
       } finally {
         upload.isRunning = false

@@ -32,7 +32,7 @@ export interface ConsoleCall<Body = unknown> extends CallerRights {
 }
 
 export interface ConsoleRoute {
-  /** Undefined: the body is not JSON. The handler may read it. */
+  /** The schema of the JSON body. Undefined if the call takes no JSON; the handler may then read the raw body. */
   readonly body: z.ZodType | undefined
   /** Whether the call is open to callers who have not logged in. @default false */
   readonly isPublic?: boolean
@@ -48,7 +48,7 @@ export function rawCall<Body>(
   body: z.ZodType<Body> | undefined,
   handle: Handle<Body, HttpReply>,
 ): ConsoleRoute {
-  return { body, handle: handle as ConsoleRoute['handle'] } // it only gets the schema's result
+  return { body, handle: handle as ConsoleRoute['handle'] } // safe: `handle` only gets a parsed body
 }
 
 /** A call whose result is sent as JSON. */
@@ -60,7 +60,7 @@ export function publicCall<Body>(body: z.ZodType<Body>, answer: Handle<Body, obj
   return { ...call(body, answer), isPublic: true }
 }
 
-/** Keys, wallets and users have the same rights in the console as elsewhere. */
+/** The caller of a console API call. API keys, wallets and users have the same rights in the console as elsewhere. */
 interface ConsoleCaller {
   readonly principal: Principal
   readonly namespace: string
@@ -89,7 +89,7 @@ export const CLUSTER_ABILITIES = Object.keys(CLUSTER) as readonly Ability[]
 interface CallerInit {
   readonly headers: IncomingHttpHeaders
   readonly remoteAddress: string
-  /** The namespace that the page requests. Keys and wallets can only use their own. */
+  /** The namespace that the web page requests. API keys and wallets can only use the namespace they belong to. */
   readonly namespace: string | undefined
   readonly authorizer: Authorizer
   /** Whether even local callers need a credential. */
@@ -103,7 +103,7 @@ export const STRANGER: ConsoleCaller = {
   may: () => 'log in first',
 }
 
-/** Rejects with `AUTH_*` like `IdentityService.authenticate`. */
+/** Authenticates the caller. Rejects with the same `AUTH_*` errors as `IdentityService.authenticate`. */
 export async function identify(node: NodeServices, init: CallerInit): Promise<ConsoleCaller> {
   const { headers, remoteAddress, authorizer, requireAuth } = init
   const isBehindProxy = isLoopback(remoteAddress) && isProxied(headers)
@@ -139,8 +139,8 @@ function judge(
   }
   const needed = CLUSTER[ability]
   if (needed === undefined) {
-    const right = ability as Right // all others are rights
-    // A key may be limited to some topics or keys, so each call also checks its own resource.
+    const right = ability as Right // every ability that is not in CLUSTER is a namespace right
+    // An API key that is limited to certain topics or KV keys passes here. Each call then checks the specific resource.
     if (principal.kind === 'key' && principal.patterns && principal.rights.includes(right)) return true
     return decide(right)
   }

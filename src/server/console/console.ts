@@ -43,7 +43,7 @@ export const CALLS: ReadonlyMap<string, ConsoleRoute> = new Map(
 )
 
 export interface ConsoleInit {
-  /** @default everything is allowed */
+  /** Checks the users' permissions. @default everything is allowed */
   readonly authorizer?: Authorizer | undefined
   /** An additional origin that may call the API, or `*` for any. @default none */
   readonly allowOrigin?: string | undefined
@@ -133,7 +133,7 @@ class Console implements HttpPart {
 
   async #refreshMembers(): Promise<void> {
     const node = this.#components.node()
-    // The page works even without the members' addresses.
+    // Ignore failures, because the page works even without the members' addresses.
     if (node !== undefined) await this.#state.members.refresh(node.cluster).catch(() => {})
   }
 
@@ -206,7 +206,7 @@ const STATUS: Readonly<Record<string, number>> = {
 
 const INVALID = 'REQUEST_INVALID'
 
-/** Rethrows bugs, so that the server logs them. */
+/** Converts an expected error to an HTTP response. Rethrows unexpected errors, so that the server logs them. */
 function failureReply(error: unknown): HttpReply {
   const reply = (status: number, failure: Failure): HttpReply => json(failure, status)
   if (error instanceof DebrosError) {

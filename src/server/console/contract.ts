@@ -1,6 +1,6 @@
 /**
- * The types of the console API (`POST /console/api/<call>` with JSON), shared with the page. Released pages call newer
- * nodes and vice versa, so field names must not change.
+ * The types of the console API (`POST /console/api/<call>` with JSON), shared with the web page. The page and the node
+ * may be of different versions, so field names must not change.
  */
 
 import type { Right } from '../../api/access/index.ts'
@@ -28,7 +28,7 @@ export type { Cell, TableAccess }
 
 export type Allowed = true | string
 
-/** The current login and its abilities. A denied ability maps to the reason. */
+/** The current login and what it may do. In `may`, each denied ability maps to the reason for the denial. */
 export interface Session {
   readonly kind: 'anonymous' | 'user' | 'key' | 'wallet' | 'person' | 'node'
   readonly name: string
@@ -44,7 +44,7 @@ export interface Session {
 
 /** The addresses at which applications can reach the node. */
 export interface Places {
-  /** URL of its HTTP API. */
+  /** URL of the node's HTTP API. */
   readonly api?: string
   readonly gateway?: string
   /** `host:port` for the client library. */
@@ -65,19 +65,19 @@ export type Ability =
   | 'end'
 
 export interface Health {
-  /** One sentence. */
+  /** The state of the cluster in one sentence. */
   readonly summary: string
-  /** `down`: writes are not possible. */
+  /** The overall state. `down` means that the cluster cannot accept writes. */
   readonly state: 'good' | 'warning' | 'down'
   readonly findings: readonly { readonly problem: string; readonly next: string }[]
-  /** Sentences about backups. */
+  /** The backup status, as sentences for display. */
   readonly backups: readonly string[]
-  /** A sentence about the feature level. Nodes of released versions do not send it. */
+  /** A sentence that describes the cluster's feature level. Older nodes omit it. */
   readonly features?: string
   readonly members: readonly MemberHealth[]
 }
 
-/** The findings are absent if the member does not respond. */
+/** The health of one member. The version, lag and timings are absent if the member does not respond. */
 export interface MemberHealth
   extends Omit<Checkup, 'found'>,
     Partial<Pick<CheckupFindings, 'version' | 'behind' | 'diskMs' | 'answerMs'>> {}
@@ -91,15 +91,18 @@ export interface SqlAnswer {
   readonly ms: number
 }
 
-/** A request without statements keeps the transaction alive or, with `ends`, rolls it back. */
+/** A request in an interactive transaction. Without statements, it is a keep-alive or, if `ends` is set, a rollback. */
 export interface TransactionRequest {
-  /** Statements run until one fails. A transaction that began in the same request is then rolled back. */
+  /**
+   * The statements to run, stopping at the first failure. A failure rolls the transaction back if this request began
+   * it.
+   */
   readonly statements?: readonly string[]
   readonly transaction?: string | undefined
   readonly ends?: boolean
 }
 
-/** `transaction`: the handle for the next request, if a transaction is open. */
+/** The results and, if a transaction is still open, its handle (`transaction`) for the next request. */
 export type TransactionAnswer = SqlAnswer & Pick<TransactionRequest, 'transaction'>
 
 export type Result =
@@ -135,21 +138,24 @@ export interface NodeActivity {
 }
 
 export interface Access {
-  /** `patterns`: the resources to which the API key is limited. Empty: no limit. */
+  /**
+   * The namespace's API keys. `patterns` lists the resources that a key is limited to, and is empty if it is
+   * unrestricted.
+   */
   readonly keys: readonly (Omit<ApiKey, 'patterns'> & { readonly patterns: readonly string[] })[]
-  /** `*`: all wallets. */
+  /** The rights granted to wallets. The wallet `*` stands for all wallets. */
   readonly wallets: readonly { readonly wallet: string; readonly rights: readonly Right[] }[]
-  /** Absent in responses from nodes of released versions. */
+  /** The sign-in providers. Older nodes omit this field. */
   readonly providers?: readonly ProviderSummary[]
-  /** The audit log. Pages of released versions know it by this name. */
+  /** The audit log. The field keeps this name for compatibility with older console pages. */
   readonly deeds: readonly AuditEntry[]
 }
 
 /** The restricted caller whom the console impersonates. */
 export interface ActingUser {
-  /** The result of `caller()`, or `anonymous` for a visitor. */
+  /** The value that the SQL function `caller()` returns, or `anonymous` for a visitor who is not signed in. */
   readonly caller: string
-  /** Each is `name=value`. */
+  /** The user's claims, each as `name=value`. */
   readonly claims: readonly string[]
 }
 
@@ -163,7 +169,7 @@ export interface Sample {
   readonly applied: number
   readonly entriesPerSecond: number
   readonly requestsPerSecond: number
-  /** The average. Null if there were no requests. */
+  /** The average request latency, or null if there were no requests. */
   readonly latencyMs: number | null
 }
 
@@ -178,7 +184,7 @@ export interface NodeEvent {
 export interface NodeHistory {
   readonly node: string
   readonly samples: readonly Sample[]
-  /** Pages of released versions know the events by this name. */
+  /** The node's events. The field keeps this name for compatibility with older console pages. */
   readonly happenings: readonly NodeEvent[]
 }
 
@@ -189,7 +195,7 @@ export type ChangeEvent =
       readonly type: 'changes'
       readonly cursor: string
       readonly timeMs: number
-      /** The number of rows that the transaction changed. Only the first ones are sent. */
+      /** The total number of rows that the transaction changed. `changes` may hold only the first of them. */
       readonly count: number
       readonly changes: readonly ChangedRow[]
     }

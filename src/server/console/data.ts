@@ -1,6 +1,6 @@
 /**
- * The console's calls for data: SQL, keys, row changes and topics. They use the same services as the gateway's routes,
- * but an exact format, because the page edits what it shows: typed cells, and keys and values in base64.
+ * The console's calls for data: SQL, keys, row changes and topics. They use the same services as the gateway's routes.
+ * Because users edit the values shown, the format is lossless: cells are typed, and keys and values are in base64.
  */
 
 import { z } from 'zod'
@@ -25,7 +25,7 @@ import { resultBytes } from '../sql-values.ts'
 import { type ConsoleCall, type ConsoleRoutes, call, rawCall } from './call.ts'
 import type { ChangedRow, Result, SqlAnswer, TopicLine } from './contract.ts'
 
-/** Statements in one request. */
+/** The maximum number of statements in one request. */
 const STATEMENTS_MAX = 1_000
 export const SQL_TIMEOUT_MS = 300_000
 /** Keys per page, and how many bytes of each value the list shows. */
@@ -76,7 +76,7 @@ const PUT = KEY.extend({
   ttlMs: z.int().positive().optional(),
 })
 
-/** `from`: continue after the event with this cursor. */
+/** A request for row changes. With the cursor `from`, the feed resumes after that event. */
 const CHANGES = z.object({ tables: z.array(z.string()).optional(), from: z.string().optional() })
 const TOPIC = z.object({ topic: z.string() })
 
@@ -141,7 +141,7 @@ export const DATA_CALLS: ConsoleRoutes = {
   }),
 }
 
-/** See `TransactionRequest`. The shell calls this, too. */
+/** Handles a `TransactionRequest`, from the console or from the SQL shell. */
 async function runInTransaction(given: ConsoleCall<z.infer<typeof TRANSACTION>>): Promise<HttpReply> {
   const [{ batches, id }, { statements, transaction, ends }] = [given.node, given.body]
   const [began, options] = [performance.now(), { ...given.options, timeoutMs: SQL_TIMEOUT_MS }]
@@ -199,7 +199,10 @@ function toEntry({ key, value, revision }: KvEntry, bytesMax = value.length): ob
   return { key: toBase64(key), value: toBase64(value.subarray(0, bytesMax)), size: value.length, revision }
 }
 
-/** There are no `state` events, because the page does not ask for them. */
+/**
+ * Converts a feed event to a line of the response stream. `state` events never occur, because the page does not request
+ * them.
+ */
 function changeLine(event: FeedEvent<TableRow, RowChange>): object {
   if (event.type !== 'changes') return event
   const { changes, ...rest } = event

@@ -12,7 +12,7 @@ import type { ActingUser, RulesAnswer, SqlAnswer } from './contract.ts'
 import { SQL, SQL_TIMEOUT_MS, STATEMENTS, toResult } from './data.ts'
 
 const USER = z.object({ caller: z.string().default(''), claims: z.array(z.string()).default([]) })
-/** `setup` runs first, unrestricted, and is discarded with the rest. */
+/** A dry-run request. The `setup` statements run first, without row-level security, and their changes are discarded too. */
 const DRY_RUN = SQL.extend({ user: USER.prefault({}), setup: STATEMENTS.optional() })
 const CURSORS = z.object({ cursors: z.record(z.string(), z.number()).default({}) })
 
@@ -23,7 +23,10 @@ export const INSPECTION_CALLS: ConsoleRoutes = {
     const { unlogged } = node.activity.inspection
     return { tables: await checkRules(unlogged, callerOf(body), { ...options, timeoutMs: SQL_TIMEOUT_MS }) }
   }),
-  /** Not an option of `sql`: after a failover, an older node would ignore the option and apply the write. */
+  /**
+   * Runs statements without applying their writes. This is a separate call rather than an option of `sql`, because
+   * after a failover an older node would ignore the option and apply the writes.
+   */
   'dry-run': rawCall(DRY_RUN, async ({ node, body, options: given, check }) => {
     check('read', { kind: 'database' })
     const { inspection } = node.activity

@@ -43,7 +43,7 @@ export const OPERATION_CALLS: ConsoleRoutes = {
     if (!host.closeConnection(body.id)) throw over('connection')
     return {}
   }),
-  // The service authorizes these, and validates the limits.
+  // The namespace service itself authorizes the namespace calls and validates the limits.
   namespaces: call(undefined, ({ node, options }) => node.namespaces.list(options)),
   'namespace-limit': call(NAMESPACE, ({ node, body: { name, changes }, options }) =>
     node.namespaces.limit(name, changes, options),
@@ -72,7 +72,7 @@ export const OPERATION_CALLS: ConsoleRoutes = {
   }),
 }
 
-/** Needs the same permission as `/archive` and `/restore`. */
+/** Returns the archive service, after checking the permission that `/archive` and `/restore` also require. */
 function archiveOf({ node, caller }: ConsoleCall): ArchiveService {
   check(caller, 'pitr')
   if (node.cluster.archive !== undefined) return node.cluster.archive
@@ -142,7 +142,7 @@ function describeHealth(checkups: readonly Checkup[]): Health {
   }
 }
 
-/** Lag in log entries. Less than this is normal while a node applies recent entries. */
+/** The replication lag, in log entries, that is worth reporting. Less is normal while a node applies recent entries. */
 const LAG_THRESHOLD = 1_000
 
 function summarize(checkups: readonly Checkup[]): string {

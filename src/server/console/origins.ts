@@ -6,14 +6,17 @@ import type { IncomingHttpHeaders } from 'node:http'
 import type { ClusterService, NodeDescription } from '../../api/index.ts'
 import { checkHost, HttpError, type HttpHost } from '../http/index.ts'
 
-/** How often to refresh the members' addresses. An unreachable member keeps its old ones, so its pages still work. */
+/**
+ * How often to refresh the members' addresses. An unreachable member's last known addresses are retained, so that pages
+ * loaded from it still work.
+ */
 const REFRESH_MS = 5_000
 
 /** A node's addresses. Both its HTTP API and its gateway may serve the console. */
 interface Places {
   readonly api?: string
   readonly gateway?: string
-  /** Port of its libp2p listener. */
+  /** Port of the node's libp2p listener. */
   readonly peerPort?: number
 }
 
@@ -78,12 +81,12 @@ function placesOf({ apiAddress, gatewayAddress = '', registration }: NodeDescrip
   return { api, gateway, ...(port !== undefined && { peerPort: Number(port) }) }
 }
 
-/** Excludes the WebSocket listener for browsers. */
+/** Whether this is a plain TCP multiaddr, as opposed to that of the WebSocket listener for browsers. */
 function isTcp(multiaddr: string): boolean {
   return /\/tcp\/\d+(?:\/p2p\/|$)/.test(multiaddr)
 }
 
-/** A wildcard host is replaced with the host of `beside`. */
+/** Returns the origin of a URL. A wildcard host such as 0.0.0.0 is replaced with the host of the URL `beside`. */
 function originOf(address: string, beside?: string): string | undefined {
   if (!URL.canParse(address)) return undefined
   const url = new URL(address)
@@ -98,7 +101,7 @@ interface PageRequest {
   readonly headers: IncomingHttpHeaders
   readonly host: HttpHost
   readonly allowOrigin: string | undefined
-  /** Whether the request came through a known proxy, behind which everybody needs a credential. */
+  /** Whether the request came through a known proxy. Such requests always need a credential. */
   readonly isProxied: boolean
 }
 

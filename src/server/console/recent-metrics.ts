@@ -10,10 +10,10 @@ import type { NodeEvent, Sample } from './contract.ts'
 const SAMPLE_MS = 5_000
 /** An hour of samples. */
 const SAMPLES_MAX = 720
-/** Elections, restarts and similar events. */
+/** The maximum number of events retained, such as elections and restarts. */
 const NODE_EVENTS_MAX = 500
 
-/** Counters in the group `db`. */
+/** The names of the counters of rejected requests, in the counter group `db`. */
 const REFUSED = ['refused_reads', 'refused_writes'] as const
 
 /** The polling interval. State changes that last less than this may be missed. */

@@ -21,7 +21,7 @@ export const SESSION_CALLS: ConsoleRoutes = {
     ({ node, body: { wallet, chain, namespace }, request, options: { signal } }) =>
       node.login.challenge({ wallet, chain, site: siteOf(request.headers.origin) }, { signal, namespace }),
   ),
-  /** The page gets a token that expires, not the wallet's API key. */
+  /** Logs in with a wallet signature. The page gets a token that expires, not the wallet's API key. */
   'log-in': publicCall(
     PROOF,
     async ({ node, body: { namespace, ...proof }, request, remoteAddress, options }) => {
@@ -37,7 +37,7 @@ export const SESSION_CALLS: ConsoleRoutes = {
       return { token: login.accessToken.text, refresh: login.refreshToken }
     },
   ),
-  /** Returns a new token, because each is only valid for minutes. */
+  /** Exchanges a refresh token for a new access token. Access tokens are valid for only a few minutes. */
   refresh: publicCall(
     TOKEN.extend({ namespace: z.string() }),
     async ({ node, body, options: { signal } }) => {

@@ -18,11 +18,14 @@ const PATH = '/console'
 interface ConsolePlace {
   /** The node's id. */
   readonly id: string
-  /** URL of its HTTP API. */
+  /** URL of the node's HTTP API. */
   readonly url: string
 }
 
-/** `places` is only called for callers on this machine, because others may not learn the addresses of nodes. */
+/**
+ * Creates the page that links to the nodes' consoles. `places` is called only for local callers, because remote callers
+ * must not learn the nodes' addresses.
+ */
 export function createSignpost(places: () => Promise<readonly ConsolePlace[]>): HttpPart {
   return {
     path: PATH,
@@ -31,7 +34,7 @@ export function createSignpost(places: () => Promise<readonly ConsolePlace[]>): 
     answer: async (request, host, remoteAddress) => {
       request.route = PATH
       const [path] = request.url.split('?', 1)
-      if (path === PATH) return emptyReply(308, { location: 'console/' }) // relative, as in console.ts
+      if (path === PATH) return emptyReply(308, { location: 'console/' }) // relative: a proxy may add a path prefix
       if (path !== `${PATH}/`) return errorReply(404, 'the console is on the nodes, not on this gateway')
       if (request.method !== 'GET' && request.method !== 'HEAD')
         return errorReply(405, 'this page accepts only GET and HEAD', { allow: 'GET, HEAD' })

@@ -61,8 +61,9 @@ interface ApplicationParts
   readonly publicDir?: string | undefined
   readonly console?: HttpPart | undefined
   /**
-   * Fetches authorization decisions in an I/O worker, which cannot make them synchronously. @default the identity
-   * service
+   * Prefetches a caller's authorization decisions. Needed in I/O workers, which cannot make those decisions
+   * synchronously.
+   * @default the identity service decides
    */
   readonly deciderFor?: (principal: Principal, namespace: string) => Decider | Promise<Decider>
 }
@@ -269,7 +270,8 @@ export class GatewayApplication implements HttpApplication {
     await this.#admit(remoteAddress, headers)
     const [path = '', search = ''] = splitUrl(url)
     if (path === CLIENT_PATH) {
-      // The client library sends a plain request to diagnose a failed handshake. If a tunnel opens, the proxy is at fault.
+      // After a failed WebSocket handshake, the client library sends a plain HTTP request to learn why. If a tunnel to
+      // a node opens, the node is fine, so the error blames a proxy for dropping the upgrade.
       const tunnel = await this.#parts.openTunnel({
         address: this.#addressOf(source, headers),
         gatewayNamespace: this.#context.namespace,
@@ -331,9 +333,9 @@ export class GatewayApplication implements HttpApplication {
       options: route.isLasting
         ? { ...options, signal: AbortSignal.any([request.signal, this.#lifetime.signal]) }
         : options,
-      services: services as GatewayServices, // or else replaced below
+      services: services as GatewayServices, // if undefined, replaced below by a getter that throws
     }
-    // A getter in the object literal would deoptimize the object for all requests.
+    // Add the getter only when needed: in the object literal, it would deoptimize the object for all requests.
     if (services === undefined) Object.defineProperty(call, 'services', { get: () => connected(services) })
     return await route.handle(call)
   }

@@ -11,14 +11,15 @@ import type { NodeWide } from './node-wide.ts'
 import type { GatewayServices, GatewaySettings } from './types.ts'
 
 /**
- * - `public`: open to everybody. Credentials are not even read.
- * - `caller`: needs a credential if the gateway requires one. One that is not valid is always rejected.
- * - `owner`: also accesses the data of a namespace, so handlers check rights.
+ * Who may call a route:
+ * - `public`: everybody. Credentials are not even read.
+ * - `caller`: needs a credential if the gateway requires one. An invalid credential is always rejected.
+ * - `owner`: like `caller`, but the route accesses a namespace's data, so its handler checks rights.
  */
 export type RouteAccess = 'public' | 'caller' | 'owner'
 
 export interface GatewayCaller {
-  /** Pass it to every call of the services. */
+  /** The caller's identity. Pass it to every service call. */
   readonly principal: Principal
   /** The namespace of the credential, or else the gateway's. */
   readonly namespace: string
@@ -31,8 +32,8 @@ interface AuthenticationRequest {
   readonly headers: IncomingHttpHeaders
   readonly query: URLSearchParams
   /**
-   * Whether the credential may be in the query, because browsers cannot send headers with WebSockets and event sources.
-   * Other requests must not put it there, because URLs end up in logs.
+   * Whether this is a WebSocket or EventSource request. Browsers cannot set headers on those, so the credential may be
+   * in the query string. Other requests must not put it there, because URLs end up in logs.
    */
   readonly isLasting: boolean
   /** The address for `IdentityService.authenticate`, tagged if the caller is an untrusted page or behind a proxy. */
@@ -58,13 +59,13 @@ export class Authentication {
     }
   }
 
-  /** Throws a 401, or a 429 after too many wrong passwords. */
+  /** Authenticates the request's caller. Throws a 401 on failure, or a 429 after too many wrong passwords. */
   async identify(services: GatewayServices, request: AuthenticationRequest): Promise<GatewayCaller> {
     const known = await this.recognize(services, request)
     if (known !== undefined) return known
     const { requireAuth } = this.#settings
     if (requireAuth === true) throw missingKey()
-    // If an operator turns authentication off, that applies to all callers.
+    // By default, anonymous access depends on the caller's address. An explicit `requireAuth: false` admits everybody.
     if (requireAuth === undefined) await admit(services, request.address)
     return this.anonymous
   }
@@ -92,7 +93,10 @@ export class Authentication {
     }
   }
 
-  /** The first valid API key wins. A string that is not a key of this cluster may be meant for an intermediate proxy. */
+  /**
+   * Authenticates with the first valid API key. A string that does not look like a key of this cluster is skipped,
+   * because it may be meant for an intermediate proxy.
+   */
   async #recognizeKey(
     services: GatewayServices,
     keys: readonly string[],
@@ -113,14 +117,18 @@ export class Authentication {
         if (!hasErrorCode(error, 'AUTH_INVALID') || !isForeign) throw error
       }
     }
-    // Google's access tokens, and those of Auth0 without an audience, have dots, which keys do not.
+    // API keys contain no dots, so a dot suggests an opaque access token, as issued by Google, or by Auth0 without an
+    // audience.
     const isOpaque = keys.some((key) => key.includes('.'))
     throw isOpaque
       ? invalidKey('invalid API key; a token of a login provider must be a signed JWT')
       : invalidKey()
   }
 
-  /** Undefined if no users are configured, in which case the password is meant for an intermediate proxy. */
+  /**
+   * Authenticates by username and password. Returns undefined if no users are configured, in which case the password is
+   * meant for an intermediate proxy.
+   */
   async #recognizeUser(
     { identity }: GatewayServices,
     user: Credentials,
@@ -137,7 +145,7 @@ export class Authentication {
   }
 }
 
-/** The caller that presents this token, and its namespace, or why the token is not valid. */
+/** Verifies a token. Returns its caller and namespace, or the reason why it is invalid. */
 async function verifyToken(
   { identity }: GatewayServices,
   token: string,
@@ -162,7 +170,7 @@ async function admit({ identity }: GatewayServices, address: string): Promise<vo
   }
 }
 
-/** Whether an invalid token names this namespace, or none. */
+/** Whether an invalid token could be meant for this namespace: its namespace claim matches or is absent. */
 function mayBeFor(token: string, namespace: string): boolean {
   const { namespace: named } = claimsIn(token)
   return named === undefined || named === namespace

@@ -9,7 +9,7 @@ import { CACHE_LIMITS, KEYS_LISTED_MAX } from './limits.ts'
 import { type Call, get, json, OK, post, type Route } from './route.ts'
 
 const { keysMax, patternCharsMax, responseCharsMax } = CACHE_LIMITS
-/** Concurrent reads of one request, which share a round trip to the leader. */
+/** The maximum number of concurrent reads per request. Concurrent reads share a round trip to the leader. */
 const READS_MAX = 16
 
 /** Lone surrogates are rejected, because they would all encode to the same UTF-8 bytes. */
@@ -36,7 +36,7 @@ export const CACHE_ROUTES: readonly Route[] = [
     replies: { 200: OK.extend({ service: z.string() }) },
     handle: async ({ services, options }) => {
       await services.storage.exists(Buffer.from('cache/'), options)
-      return json({ status: 'ok', service: 'olric' }) // the SDK expects the name of the original's store
+      return json({ status: 'ok', service: 'olric' }) // the SDK expects the original network's cache name
     },
   }),
   post('/v1/cache/put', {
@@ -117,7 +117,10 @@ async function scan({ services, options, body }: Call<z.output<typeof SCAN>>): P
   return json({ keys, count: keys.length, dmap: body.dmap })
 }
 
-/** Slashes in the map's name are escaped, so that maps never overlap. */
+/**
+ * Builds the KV key of a cache entry. Slashes in the map's name are escaped, so that keys of different maps never
+ * collide.
+ */
 function keyOf(dmap: string, key: string): Buffer {
   return Buffer.from(`cache/${dmap.replaceAll('%', '%25').replaceAll('/', '%2F')}/${key}`)
 }
@@ -135,7 +138,7 @@ function decode(bytes: Uint8Array): unknown {
   try {
     return JSON.parse(text)
   } catch {
-    return text // written through another API
+    return text // not JSON, so it was written through another API
   }
 }
 

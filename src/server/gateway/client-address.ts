@@ -42,8 +42,8 @@ function forwardedFor(headers: IncomingHttpHeaders): readonly string[] {
 }
 
 /**
- * The `for` of one element of `Forwarded` (RFC 7239). Empty if there is none, or if the element is a fragment of a
- * quoted string, which may come from the caller.
+ * Returns the `for` parameter of one element of the `Forwarded` header (RFC 7239). Empty if it is missing, or if the
+ * element is a fragment of a quoted string, which the caller could have forged.
  */
 function forIn(element: string): string {
   const pairs = element.split(';').map((pair) => {
@@ -54,14 +54,17 @@ function forIn(element: string): string {
   return pairs.find(({ name }) => name === 'for')?.value ?? ''
 }
 
-/** Accepts a port, and IPv6 addresses in brackets. Undefined for `unknown`, hidden names and anything else. */
+/**
+ * Extracts the IP address, allowing a port and bracketed IPv6. Returns undefined for `unknown`, obfuscated identifiers
+ * and anything else.
+ */
 function readAddress(text: string): string | undefined {
   const [, inBrackets, beforePort] = /^(?:\[([^\]]+)\]|([\d.]+))(?::[\w.-]+)?$/.exec(text.trim()) ?? []
   const address = plain(inBrackets ?? beforePort ?? text.trim())
   return isIP(address) === 0 ? undefined : address
 }
 
-/** Strips the zone, and the prefix of the IPv4-mapped addresses that dual-stack listeners report. */
+/** Strips the IPv6 zone id, and the `::ffff:` prefix with which dual-stack listeners report IPv4 addresses. */
 function plain(address: string): string {
   return address.replace(/%.*$/, '').replace(/^::ffff:(?=\d+\.)/i, '')
 }

@@ -9,7 +9,7 @@ import { checkNamespace, DebrosError, errorMessage, type Logger } from '../../ba
 import { visitedNamespace } from '../../sql/portable/index.ts'
 import type { ConfiguredKey, GatewayServices } from './types.ts'
 
-/** `key` or `key:namespace`, separated by commas. Throws `NAMESPACE_INVALID`. */
+/** Parses a comma-separated list of `key` or `key:namespace`. Throws `NAMESPACE_INVALID` for a bad namespace. */
 export function parseConfiguredKeys(list: string, namespace: string): readonly ConfiguredKey[] {
   return list
     .split(',')
@@ -43,7 +43,7 @@ export function keyTextOf(text: string): string {
 }
 
 const RETRY_MS = 250
-/** How long a caller with a configured key waits for its registration after startup. */
+/** After startup, how long a request with a configured API key waits for that key to be registered with the cluster. */
 const REGISTRATION_WAIT_MS = 10_000
 
 /** Registers the keys with the cluster as soon as it is available. */

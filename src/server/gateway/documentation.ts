@@ -54,7 +54,7 @@ function eventOf({ path, event }: Route): [name: string, schema: Json][] {
   return event === undefined ? [] : [[eventName(path), schemaOf(event, 'output')]]
 }
 
-/** `DbChangesEvent` for `/v1/db/changes`. */
+/** Derives an event schema's name from a route's path: `DbChangesEvent` for `/v1/db/changes`. */
 function eventName(path: string): string {
   const [, , ...words] = path.split('/')
   return `${words.map((word) => word.charAt(0).toUpperCase() + word.slice(1)).join('')}Event`
@@ -101,7 +101,10 @@ function describeRoute(route: Route, method: string, requireAuth: boolean): Json
   }
 }
 
-/** Generated clients only send credentials where the document lists them, even if they are not always needed. */
+/**
+ * Returns a route's OpenAPI security requirements. Optional credentials are listed too, because generated clients would
+ * otherwise never send them.
+ */
 function securityOf(
   { access, takesCredential = access !== 'public' }: Route,
   requireAuth: boolean,
@@ -149,7 +152,7 @@ function describeReply(reply: z.ZodType | string): Json {
 }
 
 function schemaOfContent(type: string): Json {
-  if (type === 'text/event-stream') return {} // clients that know it return the data of each event, parsed
+  if (type === 'text/event-stream') return {} // any type, because SSE-aware clients return parsed events
   return { type: 'string', ...(type.startsWith('application/') && { format: 'binary' }) }
 }
 
@@ -157,7 +160,7 @@ type Json = Readonly<Record<string, unknown>>
 
 const INT32_MAX = 2 ** 31 - 1
 
-/** Clients are generated from the document, so this avoids valid constructs that their languages cannot express. */
+/** Converts a Zod schema to JSON Schema. Avoids valid constructs that the languages of generated clients cannot express. */
 export function schemaOf(schema: z.ZodType, io: 'input' | 'output'): Json {
   const { $schema: _version, ...rest } = z.toJSONSchema(schema, { io, unrepresentable: 'any' })
   return plain(rest, io === 'output')
@@ -172,7 +175,7 @@ function plain(schema: Json, isReply: boolean): Json {
   for (const key of ['items', 'anyOf', 'additionalProperties']) {
     if (key in result) result[key] = inner(result[key])
   }
-  // Later versions may add fields to their replies.
+  // Allow unknown fields in responses, because later versions may add some.
   if (isReply && result.additionalProperties === false) delete result.additionalProperties
   if (schema.properties !== undefined) {
     const members = Object.entries(schema.properties as Json).filter(
@@ -185,13 +188,16 @@ function plain(schema: Json, isReply: boolean): Json {
   return nullableOf(schema.type === 'integer' ? sized(result, isReply) : result)
 }
 
-/** Some replies have a field in two spellings, for older clients. Both would get the same name in Go or Python. */
+/**
+ * Whether a field is the camelCase duplicate of a snake_case field. Some responses have both for older clients, but the
+ * names would collide in generated Go or Python.
+ */
 function isSecondSpelling(name: string, members: readonly (readonly [string, unknown])[]): boolean {
   const snake = name.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)
   return snake !== name && members.some(([member]) => member === snake)
 }
 
-/** In Java and C#, an integer without a format has 32 bits. */
+/** Marks large integers as `int64`, because generated Java and C# clients otherwise use 32 bits. */
 function sized({ minimum, maximum, ...rest }: Json, isReply: boolean): Json {
   const [least, most] = [Number(minimum ?? 0), Number(maximum ?? 0)]
   return {
@@ -212,7 +218,7 @@ function nullableOf(schema: Json): Json {
   return { ...first, ...rest, type: [first.type, 'null'], ...(values && { enum: [...values, null] }) }
 }
 
-/** Routes that describe all others, as OpenAPI and as a page. */
+/** The routes that serve the API reference, as OpenAPI and as a web page. */
 export function documentationRoutes(routes: readonly Route[]): readonly Route[] {
   return [
     get('/v1/openapi.json', {
@@ -229,8 +235,8 @@ export function documentationRoutes(routes: readonly Route[]): readonly Route[] 
       replies: { 200: 'text/html' },
       handle: () => pageOf(routes),
     }),
-    // For people who open the address that the gateway logs. Relative, because a proxy may serve the gateway under a
-    // path prefix.
+    // A redirect for people who open the URL in the gateway's log. It is relative, because a proxy may serve the
+    // gateway under a path prefix.
     get('/', {
       access: 'public',
       summary: 'Redirect to the API reference',

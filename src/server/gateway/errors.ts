@@ -1,4 +1,7 @@
-/** Errors of the gateway, and the response to every error: `{ error, code }`, and more for a failed statement. */
+/**
+ * The gateway's errors and error responses. Every error body is `{ error, code }`, with extra fields for a failed
+ * statement.
+ */
 import { DebrosError, type DebrosErrorOptions } from '../../base/index.ts'
 import { HttpError, type ShortReply } from '../http/index.ts'
 
@@ -29,7 +32,7 @@ export function invalidRequest(message: string): GatewayError {
   return new GatewayError('GATEWAY_REQUEST_INVALID', 400, message)
 }
 
-/** A server error that clients do not retry, unlike 500 to 504, because the request may have been applied. */
+/** The HTTP status for a request that may have been applied. Clients retry 500 to 504 automatically, but not 520. */
 const OUTCOME_UNKNOWN = 520
 
 const STATUS: Readonly<Record<string, number>> = {
@@ -75,7 +78,7 @@ const STATUS: Readonly<Record<string, number>> = {
 
 const TOO_LARGE = /_TOO_(?:LARGE|LONG)$/
 
-/** Rethrows unexpected errors. */
+/** Converts an expected error to an HTTP response. Rethrows unexpected errors. */
 export function gatewayErrorReply(error: unknown): ShortReply {
   if (error instanceof HttpError || error instanceof GatewayError) {
     return reply(error.status, describeError(error), error.headers)
@@ -84,7 +87,7 @@ export function gatewayErrorReply(error: unknown): ShortReply {
   const body = describeError(error)
   const { code, message, outcome, retryable } = error
   if (outcome !== 'not-applied') return reply(OUTCOME_UNKNOWN, body)
-  // Callers must not learn the addresses of nodes. The log contains them.
+  // Replace the message, because callers must not learn the nodes' addresses. The original is in the log.
   if (code === 'PEER_UNREACHABLE') return reply(503, { error: 'no node is responding', code })
   if (code === 'DISK_FULL') return reply(507, body)
   if (code === 'LIMIT_EXCEEDED') return reply(retryable ? 429 : 422, body)
@@ -98,7 +101,7 @@ export function notConnected(message = 'client not initialized'): GatewayError {
   return new GatewayError('GATEWAY_NOT_CONNECTED', 503, message, { retryable: true })
 }
 
-/** Throws a 503 while the node is not open. */
+/** Returns the services, or throws a 503 while the node is not open. */
 export function connected<Services>(services: Services | undefined): Services {
   if (services === undefined) throw notConnected()
   return services
@@ -120,7 +123,10 @@ function reply(status: number, body: object, headers: Readonly<Record<string, st
   return { status, type: 'json', body: JSON.stringify(body), headers: { ...retry, ...headers } }
 }
 
-/** For errors that the HTTP server detects itself, on any route. libSQL's clients read `message`. */
+/**
+ * Builds the body of an error that the HTTP server detects itself, on any route. Repeats the text as `message`, which
+ * libSQL clients read.
+ */
 export function errorBody(status: number, message: string): string {
   return JSON.stringify({ error: message, message, code: codeOf(status) })
 }

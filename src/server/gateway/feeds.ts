@@ -1,6 +1,6 @@
 /**
- * The kinds of feeds that the gateway offers, over its socket and as server-sent events. Both take the same parameters,
- * as text, and return the same events, so a new kind only needs a description here.
+ * The kinds of change feeds that the gateway offers. Both transports, WebSocket and server-sent events, take the same
+ * string parameters and return the same events, so a new kind only needs to be defined here.
  */
 
 import { z } from 'zod'
@@ -34,7 +34,10 @@ export interface FeedKind<Item = unknown, Change = unknown> {
   readonly needs?: string
   /** The resource on which the caller needs the `read` right. */
   readonly resource: (query: URLSearchParams) => OwnResource
-  /** Callers with the right `rows` get what row-level security allows. @default they get nothing */
+  /**
+   * Whether callers with the right `rows` may subscribe, and get what row-level security allows. @default they get
+   * nothing
+   */
   readonly supportsRowSecurity?: boolean
   readonly follow: (
     services: GatewayServices,
@@ -44,18 +47,18 @@ export interface FeedKind<Item = unknown, Change = unknown> {
   /** Converts an item for JSON. */
   readonly describeItem: (item: Item) => object
   readonly describeChange: (change: Change) => object
-  /** Schemas of the converted items and changes, for the documentation. A change has the fields that its kind needs. */
+  /** Schemas of the JSON items and changes, for the documentation. Which fields a change has depends on its kind. */
   readonly item: z.ZodType
   readonly change: z.ZodType
 }
 
 /** Type-checks the definition, then erases its type parameters. */
 function feedKind<Item, Change>(given: FeedKind<Item, Change>): FeedKind {
-  return given as FeedKind // the types are only needed within the description
+  return given as FeedKind // the type parameters only matter inside the definition
 }
 
 const SCALAR = z.union([z.string(), z.number(), z.null()])
-/** BLOBs are in base64. */
+/** A SQL value in JSON. BLOBs are in base64. */
 const VALUE = z.unknown()
 const ROW = z.record(z.string(), VALUE)
 const ENTRY = { key: z.string(), revision: z.int() }
@@ -90,7 +93,7 @@ const ROWS = feedKind<TableRow, RowChange>({
   follow: ({ database }, query, options) => {
     const tables = query.get('tables')?.split(',')
     const where = listIn(query, 'where', CONDITIONS)?.map(({ value, ...rest }) => {
-      return { ...rest, value: toParameter(value) as SqlValue } // no booleans: the schema has none
+      return { ...rest, value: toParameter(value) as SqlValue } // the schema excludes booleans
     })
     return database.changes({ ...(tables && { tables }), ...(where && { where }) }, options)
   },
@@ -146,7 +149,7 @@ const QUERY = feedKind<RowValues, LiveChange>({
   }),
 })
 
-/** Keyed by the names that sockets use. */
+/** The feed kinds, keyed by their names in WebSocket requests. */
 export const FEED_KINDS: Readonly<Record<string, FeedKind>> = { keys: KEYS, rows: ROWS, query: QUERY }
 
 const ARGUMENTS = z.array(z.union([SCALAR, z.boolean()]))
@@ -177,7 +180,7 @@ function textOf(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString()
 }
 
-/** Every event has the fields that its type needs. */
+/** The schema of a feed's events. Which fields are present depends on the event's type. */
 export function eventSchema({ item, change }: Pick<FeedKind, 'item' | 'change'>): z.ZodType {
   return z.object({
     type: z.enum(['state', 'live', 'changes', 'reset', 'ended']),
@@ -217,7 +220,7 @@ function describeEvent(
   return { ...rest, timestamp, changes: changes.map(describeChange) }
 }
 
-/** Proxies close idle connections, often after a minute. */
+/** The interval of keep-alive messages. Proxies close idle connections, often after a minute. */
 const KEEP_ALIVE_MS = 15_000
 const RETRY_MS = 1_000
 
@@ -260,7 +263,8 @@ async function* framesOf(feed: Feed<unknown, unknown>, kind: FeedKind): AsyncGen
     yield Buffer.from(`retry: ${RETRY_MS}\n\n`)
     yield* eventTexts(feed, { write, idle: ':\n\n', idleMs: KEEP_ALIVE_MS })
   } catch (error) {
-    // After a retryable error, the client reconnects and resumes, possibly on another node.
+    // Send `ended` only for permanent errors. After a retryable one, the client reconnects and resumes, possibly on
+    // another node.
     const isOver = !(error instanceof DebrosError && error.retryable)
     if (isOver) yield Buffer.from(`data: ${JSON.stringify({ type: 'ended', ...describeError(error) })}\n\n`)
   } finally {

@@ -59,7 +59,10 @@ function keyIn(query: URLSearchParams): FileRef['key'] {
   return query.get('key') ?? Object.fromEntries(given.map(([name, value]) => [name.slice(4), value]))
 }
 
-/** Undefined for malformed and multiple ranges, which get the whole file. `end` is exclusive. */
+/**
+ * Parses a Range header; `end` is exclusive. Returns undefined for malformed or multiple ranges, in which case the
+ * whole file is served.
+ */
 export function rangeOf(header: string, size: number): { start: number; end: number } | undefined {
   const [, first, last] = /^bytes=(\d*)-(\d*)$/i.exec(header) ?? []
   if (!first) return last ? { start: Math.max(0, size - Number(last)), end: size } : undefined

@@ -91,7 +91,7 @@ async function describeHealth({ gateway }: Call): Promise<HttpReply> {
 
 const PROBES = new WeakMap<GatewayServices, { readonly ms: number; readonly result: Promise<object> }>()
 
-/** All requests within a second share one probe. */
+/** Returns the health probe's result, which is cached for one second. */
 function recentProbe(services: GatewayServices): Promise<object> {
   const known = PROBES.get(services)
   if (known !== undefined && performance.now() - known.ms < 1_000) return known.result
@@ -127,7 +127,7 @@ async function check(what: () => Promise<unknown>): Promise<string> {
     await what()
     return 'ok'
   } catch (error) {
-    // Anybody may read this, so it must not contain addresses.
+    // Report only the error code: this response is public, and the message may contain node addresses.
     const isTimeout = !(error instanceof DebrosError) || TIMEOUT_CODES.includes(error.code)
     return isTimeout ? 'timed out' : error.code
   }

@@ -1,6 +1,6 @@
 /**
- * Matches keys against a caller's regular expression, which may backtrack for years. So it runs under a time limit, in
- * a thread that does nothing else. Namespaces take turns: each has one job in that thread at a time.
+ * Matches keys against a caller's regular expression. To contain catastrophic backtracking, matching runs in a
+ * dedicated thread, with a time limit. For fairness, each namespace has only one job in that thread at a time.
  */
 import { once } from 'node:events'
 import { MessageChannel, Worker } from 'node:worker_threads'
@@ -41,7 +41,8 @@ async function run(pattern: string, keys: string[]): Promise<string[]> {
     worker = undefined
   })
   worker.unref()
-  // The SDK's users write Go's syntax, which has leading flags, and can escape any punctuation.
+  // Translate from Go's regexp syntax, which the SDK's users write: it allows leading flags such as `(?i)`, and
+  // escaping any punctuation.
   const [start = '', flags = ''] = /^\(\?([ims]+)\)/.exec(pattern) ?? []
   const escaped = (pair: string): string => `\\u{${pair.charCodeAt(1).toString(16)}}`
   const source = pattern.slice(start.length).replace(/\\[^a-z\d]/gi, escaped)

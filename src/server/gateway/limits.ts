@@ -7,7 +7,7 @@ export const KEYS_LISTED = 100
 export const KEYS_LISTED_MAX = 10_000
 
 export const CACHE_LIMITS = {
-  /** Keys of one `mget`. */
+  /** The maximum number of keys in one `mget`. */
   keysMax: 1_000,
   responseCharsMax: 4 * 1024 * 1024,
   patternCharsMax: 256,
@@ -17,41 +17,50 @@ export const CACHE_LIMITS = {
   matchingNamespacesMax: 32,
 }
 
-/** Open connections. Higher than the HTTP server's default, because WebSockets stay open. */
+/** The maximum number of open connections. Higher than the HTTP server's default, because WebSockets stay open. */
 export const GATEWAY_CONNECTIONS = 20_000
 
-/** WebSockets of one namespace's end users. The other connections are left for everybody else. */
+/**
+ * The maximum number of WebSockets for all end users of one namespace. Below the connection limit, to leave room for
+ * other callers.
+ */
 export const SOCKETS_PER_SHARE = 16_000
 
-/** Largest message from a WebSocket. Topics accept messages of 1 MiB, which are longer in base64. */
+/** The maximum size of an incoming WebSocket message. Fits a 1 MiB topic message after base64 encoding. */
 export const SOCKET_MESSAGE_BYTES = 1536 * 1024
-/** Bytes buffered for sending per WebSocket, besides the last message. Further messages wait in the subscription. */
+/**
+ * The high-water mark of a WebSocket's send buffer, which one message may overshoot. Further messages wait in the
+ * subscription.
+ */
 export const SOCKET_UNSENT_BYTES = 256 * 1024
-/** Bytes received from a WebSocket and not handled yet. Beyond this, reading pauses. */
+/** The high-water mark for bytes received from a WebSocket but not yet handled. Beyond it, reading pauses. */
 export const SOCKET_UNACCEPTED_BYTES = 1024 * 1024
-/** How often WebSockets are pinged. One that shows no activity for two pings is closed. */
+/** The WebSocket ping interval. A socket that is silent for two intervals is closed. */
 export const SOCKET_PING_MS = 30_000
 /** Subscriptions per WebSocket. */
 export const SOCKET_SUBSCRIPTIONS = 1_000
 
-/** SQL texts that one Hrana stream or WebSocket may store, and their total length. A baton carries all of them. */
+/**
+ * The maximum number and total length of the SQL texts that one Hrana stream or WebSocket may store. Over HTTP, every
+ * baton carries all of them.
+ */
 export const HRANA_STORED_TEXTS = 1_000
 export const HRANA_STORED_CHARS = 1024 * 1024
 /** Length of a batch's SQL, including the stored texts that it refers to. */
 export const HRANA_BATCH_CHARS = 64 * 1024 * 1024
-/** Nesting of a step's condition. */
+/** The maximum nesting depth of a batch step's condition. */
 export const HRANA_CONDITION_DEPTH = 20
-/** Once a pipeline's results are longer, its remaining statements fail without running. */
+/** Once a pipeline's results exceed this length, its remaining statements fail without running. */
 export const HRANA_RESPONSE_CHARS = 64 * 1024 * 1024
 export const HRANA_SOCKET_LIMITS = {
   /** How long a WebSocket may stay open without `hello`. */
   helloMs: 10_000,
   /** Maximum open streams. The same limit applies to cursors. */
   streamsMax: 256,
-  /** Unanswered requests, and their bytes. Beyond either, reading from the socket pauses. */
+  /** High-water marks for the number and size of in-flight requests. Beyond either, reading from the socket pauses. */
   pendingRequestsMax: 1_024,
   pendingBytesMax: 4 * 1024 * 1024,
-  /** Unsent responses and the entries of open cursors. Beyond this, the socket is closed. */
+  /** The maximum bytes held by unsent responses and open cursors. Beyond this, the socket is closed. */
   unreadBytesMax: 128 * 1024 * 1024,
 }
 

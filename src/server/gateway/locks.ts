@@ -1,7 +1,7 @@
 /**
- * Locks for HTTP clients. They share a queue with all other clients, such as `debros lock`: every lock is a queue of
- * keys that expire, and the oldest key holds the lock (see `src/client/services/network-locks.ts`). The caller has to
- * renew its lock.
+ * Locks for HTTP clients, which contend for the same locks as all other clients, such as `debros lock`. Every lock is a
+ * FIFO queue of keys with a TTL (tickets), and the oldest key holds the lock (see
+ * `src/client/services/network-locks.ts`). The caller has to renew its lock.
  */
 
 import { z } from 'zod'
@@ -44,7 +44,7 @@ export const LOCK_ROUTES: readonly Route[] = [
   }),
 ]
 
-/** Oldest first. */
+/** Returns the keys in a lock's queue, oldest first. */
 async function queueOf(call: Call, name: string): Promise<readonly KvEntry[]> {
   const prefix = prefixOf(name)
   call.check('read', { kind: 'keys', prefix })
@@ -67,7 +67,7 @@ async function acquire(call: Call<z.output<typeof ACQUIRE>>) {
   const key = Buffer.concat([prefixOf(name), Buffer.from(crypto.randomUUID())])
   try {
     const ticket = await storage.put(key, new Uint8Array(), { ...options, ttlMs })
-    const token = ticket.kind === 'applied' ? ticket.revision : 0 // always the case without a comparison
+    const token = ticket.kind === 'applied' ? ticket.revision : 0 // an unconditional put is always applied
     for (;;) {
       const queue = await queueOf(call, name)
       const place = queue.findIndex(({ revision }) => revision === token)
@@ -86,7 +86,10 @@ async function acquire(call: Call<z.output<typeof ACQUIRE>>) {
   }
 }
 
-/** Works even if the caller disconnected (which aborts its signal) or lost its rights while it waited. */
+/**
+ * Removes the caller's key from the lock's queue. Works even if the caller disconnected (which aborts its signal) or
+ * lost its rights while waiting.
+ */
 async function removeTicket({ services: { storage }, options }: Call, key: Uint8Array): Promise<void> {
   const { signal: _signal, requestId: _, ...rest } = options
   await storage.delete(key, rest).catch((error: unknown) => {

@@ -1,4 +1,7 @@
-/** State on the main thread that all threads of a gateway share: limits per address, the log, configured keys. */
+/**
+ * State that all threads of a gateway share, held on the main thread: per-address limits, the request log and
+ * configured API keys.
+ */
 
 import { Allowance, isLoopback, type Principal } from '../../api/access/index.ts'
 import { type Holder, SharedLimit } from '../../base/index.ts'
@@ -16,7 +19,10 @@ import type { LoggedRequest, RequestLog } from './request-log.ts'
 export interface NodeWide {
   /** Throws or rejects with a 429 if this address makes too many requests. */
   admit(address: string): void | Promise<void>
-  /** Counts a WebSocket of this address until the result is closed. Rejects with a 429 if it has too many. */
+  /**
+   * Counts a WebSocket against this address's limit, until the returned handle is closed. Rejects with a 429 if the
+   * limit is reached.
+   */
   addSocket(address: string): Promise<{ close(): void }>
   /** Like `addSocket`, but counts against the caller's fair share. */
   addCallerSocket(principal: Principal): Promise<{ close(): void }>
@@ -75,7 +81,7 @@ export class RateLimiter {
     this.#requests = new Allowance(limits, nowMs)
   }
 
-  /** Throws a 429. Rejected requests count, too. */
+  /** Counts a request, and throws a 429 if the address is over its rate limit. Rejected requests count, too. */
   admit(address: string): void {
     if (isLoopback(address)) return
     const isAllowed = this.#requests.left(address) >= 1

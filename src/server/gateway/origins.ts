@@ -23,7 +23,10 @@ const ON_REQUEST = [
   ...['Range', 'If-Range', 'If-Match', 'If-None-Match'],
 ]
 
-/** Some clients expect exactly the default list of allowed headers, so others are only added on request. */
+/**
+ * The headers of a CORS preflight response. Extra request headers are allowed only if the preflight asks for them,
+ * because some clients expect exactly the default list.
+ */
 export function preflightHeaders(headers: IncomingHttpHeaders): Readonly<Record<string, string>> {
   const requested = String(headers['access-control-request-headers'] ?? '')
     .split(',')
@@ -36,7 +39,7 @@ export function preflightHeaders(headers: IncomingHttpHeaders): Readonly<Record<
 
 export class Origins {
   readonly #allowed: OriginList
-  /** Sent with every reply. */
+  /** The CORS headers that are sent with every response. */
   readonly headers: Readonly<Record<string, string>>
 
   constructor(allowed: readonly string[]) {
@@ -85,7 +88,7 @@ export class Origins {
   }
 }
 
-/** `host` may include a port. */
+/** Whether `host`, which may include a port, names this machine. */
 function isThisMachine(host: string): boolean {
   const name = hostOf(host)
   return isLoopback(name) || /^(?:.*\.)?localhost$/.test(name) || name === hostname().toLowerCase()

@@ -1,7 +1,10 @@
 /** Reads values from the query or the body of a request. */
 import { invalidRequest } from './errors.ts'
 
-/** Only `true` is true. `isStrict`: throws a 400 for anything but `true` and `false`. */
+/**
+ * Reads a boolean query parameter, which is set only if its value is `true`. With `isStrict`, throws a 400 for values
+ * other than `true` and `false`.
+ */
 export function flagIn(query: URLSearchParams, name: string, { isStrict = false } = {}): boolean {
   const text = query.get(name) ?? 'false'
   if (isStrict && text !== 'true' && text !== 'false') throw invalidRequest(`'${name}' must be true or false`)
@@ -17,7 +20,7 @@ export function requiredIn(query: URLSearchParams, name: string): string {
 
 export const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}(?:==)?|[A-Za-z0-9+/]{3}=?)?$/
 
-/** Throws a 400 with `refusal`. */
+/** Decodes base64. If the input is invalid, throws a 400 with the message `refusal`. */
 export function fromBase64(text: unknown, refusal = 'invalid base64 data'): Buffer {
   if (typeof text !== 'string' || !BASE64.test(text)) throw invalidRequest(refusal)
   return Buffer.from(text, 'base64')

@@ -8,7 +8,7 @@ import { emptyReply, type HttpReply, type HttpRequest } from '../http/index.ts'
 import { rangeOf } from './files.ts'
 
 const INDEX = 'index.html'
-/** A mistyped API call must get an error, not the app. */
+/** API paths, which never fall back to static files: a mistyped API call must get an error, not the app's page. */
 const API = /^\/v[123](?:-protobuf)?(?:\/|$)/
 const MISSING = ['ENOENT', 'ENOTDIR', 'ENAMETOOLONG', 'ELOOP', 'EACCES']
 
@@ -17,7 +17,7 @@ export function checkPublicDir(directory: string): void {
   throw new DebrosError('CONFIG_INVALID', `--public: ${directory} is not a directory; build the app first`)
 }
 
-/** `path` is decoded. Undefined if the request is not for a file. */
+/** Serves the static file at `path`, which is already URL-decoded. Returns undefined if the request is not for a file. */
 export async function publicFile(
   root: string,
   path: string,
@@ -37,7 +37,8 @@ export async function publicFile(
   // Static site generators write /about as about.html.
   const page = await find(root, `${name}.html`)
   if (page !== undefined) return await send(page, request)
-  // The app's router handles other pages. A missing script or image stays an error.
+  // Fall back to the index page, whose client-side router handles unknown pages. A missing script or image is still an
+  // error.
   const isPage = extname(path) === '' || headers.accept?.includes('text/html')
   const app = isPage ? await find(root, INDEX) : undefined
   return app && (await send(app, request))
@@ -56,7 +57,7 @@ interface Found {
   readonly stats: Stats
 }
 
-/** Follows symlinks only to files that could also be requested directly. */
+/** Finds a file under `root`. Follows symlinks only to files that could also be requested directly. */
 async function find(root: string, name: string): Promise<Found | undefined> {
   try {
     const base = await realpath(root)
@@ -75,7 +76,8 @@ async function send({ name, real, stats }: Found, request: HttpRequest): Promise
   // @ts-expect-error: the package has no types
   const known: string = (await import('mime')).default.getType(name) ?? 'application/octet-stream'
   const type = known.replace('application/javascript', 'text/javascript') // RFC 9239
-  // Prefer mtime, which is the same across machines. npm and Nix set it to a fixed date before 2000, so use ctime then.
+  // Base the ETag on mtime, which is the same across machines. npm and Nix reset mtime to a fixed date before 2000; for
+  // such files, use ctime.
   const etag = `"${stats.size}-${stats.mtime.getFullYear() > 2000 ? stats.mtimeMs : stats.ctimeMs}"`
   const headers = {
     etag,

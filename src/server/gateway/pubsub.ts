@@ -24,7 +24,7 @@ const MESSAGE = z.object({
   cursor: z.string(),
 })
 
-/** nginx drops these headers unless it is told to pass them on. */
+/** The error for a plain request to a WebSocket path. It names the upgrade headers, because nginx drops them by default. */
 export const NEEDS_SOCKET =
   'this path requires a WebSocket; a proxy must forward the Upgrade and Connection headers'
 
@@ -121,7 +121,7 @@ export const PUBSUB_ROUTES: readonly Route[] = [
       return json({ topic, members, count: members.length })
     },
   }),
-  // WebSocket requests are handled before they reach the next two routes.
+  // WebSocket upgrades are intercepted earlier, so the next two handlers only see plain HTTP requests.
   get('/v1/ws', {
     isLasting: true,
     summary: 'WebSocket: multiplex subscriptions over one connection',

@@ -1,6 +1,6 @@
 /**
- * Writes a line for every request to a file, many lines at a time. The log never delays a request: if the disk cannot
- * keep up, lines are dropped, and the next line says how many. It contains neither queries nor bodies.
+ * Writes one line per request to a file, in batches. Logging never delays a request: if the disk cannot keep up, lines
+ * are dropped, and the next line says how many. Query strings and bodies are not logged.
  */
 import { appendFile } from 'node:fs/promises'
 import { errorMessage, type Logger } from '../../base/index.ts'
@@ -12,7 +12,7 @@ export interface LoggedRequest {
   readonly method: string
   readonly path: string
   readonly status: number
-  /** Size of the body, if it was sent in one piece. */
+  /** The size of the response body, or undefined if it was streamed. */
   readonly bytes: number | undefined
   readonly ms: number
   readonly ip: string
@@ -34,7 +34,7 @@ export class RequestLog {
     this.#logger = logger
   }
 
-  /** Reports immediately if the file cannot be written. */
+  /** Makes an empty write, so that an unwritable log file is reported at startup. */
   begin(): void {
     this.#writing = this.#writing.then(() =>
       this.#append('', 'cannot write to the request log; check its path and permissions'),
@@ -52,7 +52,7 @@ export class RequestLog {
     this.#timer ??= setTimeout(() => void this.flush(), FLUSH_MS).unref()
   }
 
-  /** Never rejects. */
+  /** Writes the buffered lines. Never rejects. */
   flush(): Promise<void> {
     clearTimeout(this.#timer)
     this.#timer = undefined

@@ -31,9 +31,9 @@ export interface GatewayContext
 export interface Call<Body = unknown> extends CallerRights {
   readonly gateway: GatewayContext
   readonly request: HttpRequest
-  /** Throws a 503 while the node is not open. */
+  /** The node's services. Reading this property throws a 503 while the node is not open. */
   readonly services: GatewayServices
-  /** Anonymous on public routes. */
+  /** The authenticated caller. Always anonymous on public routes. */
   readonly caller: GatewayCaller
   /** For public routes: identifies the caller if it presents a credential. Throws a 401 if that is not valid. */
   readonly recognize: () => Promise<GatewayCaller | undefined>
@@ -53,7 +53,10 @@ export interface JsonBody<Body = unknown> {
   readonly schema: z.ZodType<Body>
   /** The error message for invalid bodies. */
   readonly refusal: string
-  /** Fields that the schema treats as optional, because the handler has its own error for missing ones. */
+  /**
+   * Required fields that the schema leaves optional, so that the handler can report a missing field with its own
+   * message.
+   */
   readonly needs?: readonly string[]
   /** Named JSON Schemas that the schema's metadata refers to. */
   readonly components?: Readonly<Record<string, object>>
@@ -64,7 +67,7 @@ export interface Route<Body = unknown> {
   readonly path: string
   readonly methods: readonly [Method, ...Method[]]
   readonly access: RouteAccess
-  /** Whether the handler uses a credential. @default unless the route is public */
+  /** Whether the handler uses a credential. @default true unless the route is public */
   readonly takesCredential?: boolean
   /** One line for the documentation. */
   readonly summary: string
@@ -72,20 +75,20 @@ export interface Route<Body = unknown> {
   readonly note?: string
   /** Documents each query parameter, as a string or a schema with a description. Handlers do the validation. */
   readonly query?: Readonly<Record<string, string | z.ZodType>>
-  /** The parameter that is required. */
+  /** The name of the required query parameter, if any. */
   readonly needs?: string
   readonly body?: JsonBody<Body>
-  /** Return large numbers as `NumberText`, because a `number` would lose digits. @default false */
+  /** Whether large numbers in the body are parsed as `NumberText`, because a `number` would lose digits. @default false */
   readonly exactNumbers?: boolean
   /** Describes a body that is not JSON. The handler reads it. */
   readonly rawBody?: string
   /** Successful responses, by status: a schema for JSON, or the content type. */
   readonly replies: Readonly<Record<number, z.ZodType | string>>
-  /** The data of each server-sent event. */
+  /** The schema of each server-sent event's data. */
   readonly event?: z.ZodType
   /**
-   * The response streams until the client disconnects or the gateway stops. Web pages cannot send headers with such
-   * requests, so the credential may be in the query. @default false
+   * Whether the response streams until the client disconnects or the gateway stops. Browsers cannot set headers on such
+   * requests, so the credential may be in the query string. @default false
    */
   readonly isLasting?: boolean
   readonly handle: (call: Call<Body>) => Promise<HttpReply> | HttpReply
@@ -95,7 +98,7 @@ type Described<Body> = Omit<Route<Body>, 'path' | 'methods' | 'access'> & Partia
 
 /** Defines a route, and type-checks its handler against its schema. `access` is `owner` by default. */
 export function route<Body>(path: string, methods: Route['methods'], described: Described<Body>): Route {
-  return { path, methods, access: 'owner', ...described } as Route // `handle` only gets what `body` returned
+  return { path, methods, access: 'owner', ...described } as Route // safe: `handle` only gets a parsed body
 }
 
 export function get<Body>(path: string, described: Described<Body>): Route {
@@ -114,7 +117,7 @@ export function json(value: unknown, status = 200): HttpReply {
 
 /** Finds the routes for a path. */
 export class RouteTable {
-  /** Paths without braces. */
+  /** The routes without path parameters, by path. */
   readonly #exact = new Map<string, readonly Route[]>()
   readonly #patterns = new Map<RegExp, readonly Route[]>()
 
@@ -125,7 +128,7 @@ export class RouteTable {
     }
   }
 
-  /** Undefined if the path does not exist. */
+  /** Returns the matching routes and the path parameters, or undefined if no route matches. */
   find(path: string): { readonly routes: readonly Route[]; readonly parts: Call['parts'] } | undefined {
     const exact = this.#exact.get(path) ?? this.#exact.get(path.replace(/(?<=.)\/$/, ''))
     if (exact !== undefined) return { routes: exact, parts: {} }
@@ -142,7 +145,7 @@ function patternOf(path: string): RegExp {
   return new RegExp(`^${escaped.replaceAll(/\{(\w+)\}/g, '(?<$1>[^/]+)')}$`)
 }
 
-/** HEAD is handled as a GET without the body. */
+/** Picks the route for an HTTP method. HEAD is handled as a GET without the body. */
 export function routeFor(routes: readonly Route[], method: string): Route | undefined {
   const wanted = method === 'HEAD' ? 'GET' : method
   return routes.find(({ methods }) => methods.includes(wanted as Method))

@@ -76,7 +76,7 @@ export function createGatewayServer(components: GatewayComponents, init: Gateway
 }
 
 function settingsOf(init: GatewayInit): GatewaySettings {
-  // The caller's `build` object may have more fields, which cannot be cloned to a worker.
+  // Copy only the known fields, because the caller's `build` object may have others that cannot be cloned to a worker.
   const { version, commit, buildTime } = init.build ?? UNKNOWN_BUILD
   return {
     requireAuth: init.requireAuth,

@@ -104,7 +104,7 @@ function operationRoute([kind, offer]: [string, Offer]): Route {
     handle: async (call) => {
       const requested = await readKey(call)
       const { name, key } = requested
-      // Rejects the request before its value is read. The service checks the rights again.
+      // Check the rights early, to avoid reading the value of a denied request. The service checks them again.
       call.check('write', { kind: 'key', key })
       call.check('read', { kind: 'key', key })
       const operation = {
@@ -115,7 +115,7 @@ function operationRoute([kind, offer]: [string, Offer]): Route {
           Object.entries(numbers).map(([name, usual]) => [name, numberIn(call, name) ?? usual.default]),
         ),
         ...(takesValue && { value: await valueIn(call, requested) }),
-      } as KvOperation // the offer lists the operation's fields
+      } as KvOperation // `offer` lists the fields of this kind of operation
       const result = await call.services.storage.batch([operation], call.options)
       const counted = result.kind === 'applied' ? result.counts?.[0] : undefined
       return { ...json({ status: 'ok', key: name, [count]: counted }), mustBeSent: true }
@@ -134,13 +134,16 @@ function numberIn({ query }: Call, name: string): number | undefined {
 interface KeyRequest {
   readonly name: string
   readonly key: Uint8Array
-  /** From a JSON body. */
+  /** The value, if it came in a JSON body. */
   readonly value: unknown
 }
 
 const DOCUMENT = z.object({ key: z.string().optional(), value: z.unknown().optional() })
 
-/** Either the query contains the key, and the body is the value, or a JSON body contains both. */
+/**
+ * Reads the key from the query string, in which case the body is the raw value, or from a JSON body that holds both key
+ * and value.
+ */
 async function readKey(call: Call): Promise<KeyRequest> {
   checkNamespace(call)
   const given = call.query.get('key')
@@ -175,7 +178,7 @@ function ttlOf({ query }: Call): { readonly ttlMs?: number } {
 async function put(call: Call): Promise<HttpReply> {
   const requested = await readKey(call)
   const { name, key } = requested
-  // The service checks, too. This rejects the request before its value is read.
+  // Check the right early, to avoid reading the value of a denied request. The service checks it again.
   call.check('write', { kind: 'key', key })
   const lifetime = ttlOf(call)
   const bytes = await valueIn(call, requested)

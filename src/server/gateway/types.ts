@@ -39,11 +39,11 @@ export interface GatewayServices {
 }
 
 export interface GatewayComponents {
-  /** Undefined until the node is open. Until then, requests that need the node get a 503. */
+  /** Returns the services, or undefined until the node is open. Until then, requests that need the node get a 503. */
   readonly services: () => GatewayServices | undefined
   readonly logger: Logger
   readonly counters: Counters
-  /** Connects a client of `/v1/client` to a node. @default they get a 503 */
+  /** Connects a client of `/v1/client` to a node. @default such clients get a 503 */
   readonly openTunnel?: OpenTunnel
   /** Serves deployed apps. If set, the gateway uses no I/O workers. @default none */
   readonly front?: HttpFront | undefined
@@ -84,7 +84,7 @@ export interface GatewayInit
   readonly publicDir?: string
   /** The message format for WebSockets that do not request one. @default 'raw' */
   readonly wsFormat?: 'raw' | 'envelope'
-  /** `host:port` of the SOCKS5 proxy for anonymous requests. @default they are rejected */
+  /** `host:port` of the SOCKS5 proxy for `/v1/proxy/anon`. @default such requests are rejected */
   readonly socksProxy?: string
   /** Resolves host names for proxied requests. @default this machine's resolver */
   readonly resolveName?: ResolveName
@@ -94,12 +94,12 @@ export interface GatewayInit
   readonly threads?: number | undefined
 }
 
-/** The options with their defaults, as plain data for every thread. */
+/** The gateway's options with defaults applied, as plain data that can be cloned to I/O workers. */
 export interface GatewaySettings
   extends Required<
     Pick<GatewayInit, 'namespace' | 'build' | 'allowedOrigins' | 'apiKeys' | 'trustedProxies' | 'wsFormat'>
   > {
-  /** Undefined: callers on this machine need no credential. */
+  /** Whether callers need a credential. If undefined, only local callers are exempt. */
   readonly requireAuth: boolean | undefined
   readonly socksProxy: string | undefined
   readonly logsRequests: boolean

@@ -6,9 +6,9 @@ import type { SharedBudget } from './counts.ts'
 import { HttpError, unlessLate } from './reply.ts'
 import type { HttpLimits, RequestBody } from './types.ts'
 
-/** Up to this much of an unread body is read after the response, so that the connection can be reused. */
+/** Up to this much of an unread body is drained after the response, so that the connection can be reused. */
 const DRAINED_BYTES_MAX = 256 * 2 ** 10
-/** Smaller pieces of a body are copied into blocks of this size. */
+/** Small chunks of a body are coalesced into blocks of this size. */
 const BLOCK_BYTES = 16 * 1024
 const NOTHING = Buffer.alloc(0)
 
@@ -19,15 +19,15 @@ export class BodyRefused extends HttpError {
   override name = 'BodyRefused'
 }
 
-/** Shared by the bodies of all requests. */
+/** The limits and resources that all request bodies share. */
 interface BodyInit {
   readonly limits: HttpLimits
   readonly budget: SharedBudget
-  /** For bodies that are read as a whole. */
+  /** Timeouts for bodies that are buffered rather than streamed. */
   readonly deadlines: BodyDeadlines
 }
 
-/** One request's body and its share of the budget. */
+/** One request's body, and the memory that it has reserved from the shared budget. */
 export class IncomingBody implements RequestBody {
   readonly #request: IncomingMessage
   readonly #limits: HttpLimits
@@ -55,7 +55,8 @@ export class IncomingBody implements RequestBody {
   }
 
   async read(bytesMax = this.#limits.bodyBytesMax): Promise<Buffer> {
-    // Content-Length reserves nothing, or a few idle clients could exhaust the budget.
+    // Check Content-Length, but reserve no memory for it. Otherwise a few clients could exhaust the budget by declaring
+    // bodies that they never send.
     checkBodySize(this.#declaredLength ?? 0, bytesMax)
     const length = this.#declaredLength
     if (length === 0) return NOTHING
@@ -80,7 +81,8 @@ export class IncomingBody implements RequestBody {
           return
         }
         body.add(chunk)
-        // Most bodies are a single chunk of the declared length. There is no need to wait for their end.
+        // Most bodies arrive as a single chunk. Once the declared length is reached, there is no need to wait for the
+        // `end` event.
         if (this.#readBytes === length) finish()
       }
       const onEnd = () => finish()
@@ -108,7 +110,7 @@ export class IncomingBody implements RequestBody {
     }
   }
 
-  /** Undefined if the length was not declared. */
+  /** The Content-Length, or undefined if the body uses Transfer-Encoding. */
   get #declaredLength(): number | undefined {
     const { 'content-length': length, 'transfer-encoding': encoding } = this.#request.headers
     return encoding === undefined ? Number(length ?? 0) : undefined
@@ -157,12 +159,12 @@ function tooSlow(): BodyRefused {
 }
 
 /**
- * Collects a body while it is read. It usually arrives whole, or in pieces of 64 KiB, but a caller may send it byte by
- * byte, and a buffer for each byte would take a hundred times the size of the body.
+ * Buffers a body, coalescing small chunks. A body usually arrives whole or in 64 KiB chunks, but a client may send it
+ * byte by byte, and one Buffer per byte would take a hundred times the body's size.
  */
 export class GatheredBody {
   readonly #parts: Buffer[] = []
-  /** The block that is being filled with small pieces. */
+  /** The block into which small chunks are currently copied. */
   #block: Buffer | undefined
   #filled = 0
 
@@ -192,7 +194,7 @@ export class GatheredBody {
     this.#filled = 0
   }
 
-  /** Bytes received so far. */
+  /** Returns everything received so far as one buffer. */
   whole(): Buffer {
     this.#endBlock()
     const [first] = this.#parts
@@ -221,8 +223,8 @@ export function continueOnRead(request: IncomingMessage, response: ServerRespons
 }
 
 /**
- * Whether the connection has to be closed after the response: the body was not read, and is too large to be
- * drained, or the caller may not send it at all.
+ * Whether the connection must be closed after the response. That is the case if an unread body is too large to drain,
+ * or if the client still awaits `100 Continue` and so might never send its body.
  */
 export function endsConnection(request: IncomingMessage): boolean {
   if (waiting.has(request)) return true
@@ -232,7 +234,7 @@ export function endsConnection(request: IncomingMessage): boolean {
 }
 
 export class BodyDeadline extends Linked {
-  /** On the monotonic clock. */
+  /** The expiry time, on the monotonic clock. */
   endsAt = 0
   readonly expire: () => void
 
@@ -242,7 +244,10 @@ export class BodyDeadline extends Linked {
   }
 }
 
-/** One timer for many deadlines, few of which ever expire. Otherwise every request would start and stop its own. */
+/**
+ * Serves all body deadlines with one timer. Few ever expire, so starting and stopping a timer per request would be
+ * wasteful.
+ */
 export class BodyDeadlines {
   readonly #timeoutMs: number
   /** Ordered by expiry time. */

@@ -11,7 +11,7 @@ export interface RefusalInit {
   readonly connections: Connections
   /** Added to every response. */
   readonly headers: Readonly<Record<string, string>>
-  /** Undefined: errors are sent as plain text. */
+  /** Formats an error body as JSON. If undefined, errors are sent as plain text. */
   readonly errorBody: HttpServerInit['errorBody']
 }
 
@@ -30,7 +30,10 @@ export function answerBrokenRequest(error: ParseError, socket: Socket, init: Ref
   }
 }
 
-/** On a busy server, timers fire before pending data is read. So poll once more before reporting a timeout. */
+/**
+ * Responds with a 408, unless the request arrives within one more event loop iteration. On a busy server, the timeout
+ * can fire before data that has already arrived is read.
+ */
 function refuseUnlessArrived(socket: Socket, init: RefusalInit): void {
   const connection = init.connections.of(socket)
   const { begun } = connection
@@ -39,7 +42,7 @@ function refuseUnlessArrived(socket: Socket, init: RefusalInit): void {
   })
 }
 
-/** Sends the reason, unless the caller would mistake it for the response to another request. */
+/** Closes a connection with an error response. Omits the response if the client would attribute it to another request. */
 function refuseConnection(
   socket: Socket,
   status: string,
@@ -62,9 +65,9 @@ function refuseConnection(
 export const HEAD_CHECK_MS = 250
 
 /**
- * Limits the memory for incomplete request heads. Node buffers them internally, up to `headerBytesMax` per connection,
- * before any password is checked. So call this periodically: if they exceed `bytesMax` together, it closes the
- * connections with the largest ones.
+ * Limits the memory held by incomplete request heads, which Node buffers before any authentication, up to
+ * `headerBytesMax` per connection. Call this periodically. If the heads total more than `bytesMax`, it closes the
+ * connections with the largest heads.
  */
 export function limitPartialHeads(bytesMax: number, shared: HttpCounts, init: RefusalInit): void {
   let bytes = 0
@@ -80,7 +83,7 @@ export function limitPartialHeads(bytesMax: number, shared: HttpCounts, init: Re
   shared.set('longestHeadBytes', holding[0]?.bytes ?? 0)
   bytes += shared.others('partialHeadBytes')
   for (const most of holding) {
-    // If another thread has a longer head, let it reject that one first.
+    // Stop if another thread holds a larger incomplete head: that thread should close its connection first.
     if (bytes <= bytesMax || most.bytes < shared.highest('longestHeadBytes')) return
     bytes -= most.bytes
     refuseConnection(most.socket, '503 Service Unavailable', TOO_MUCH_DATA, init)

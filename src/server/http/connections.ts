@@ -13,7 +13,7 @@ export abstract class Served extends Linked {
   abstract get isComplete(): boolean
   /** At least the head of a response has been prepared. */
   abstract get isAnswered(): boolean
-  /** The label under which the metrics count it. */
+  /** The request's route label in the metrics. */
   abstract readonly route: string
   /** Set while a pipelined request waits for earlier ones. Called when they have finished. */
   onTurn: (() => void) | undefined
@@ -21,7 +21,10 @@ export abstract class Served extends Linked {
   abstract end(): void
 }
 
-/** Fractions of the connection limit: where idle connections start to be closed, and how many are closed at a time. */
+/**
+ * Idle connections are evicted once this fraction of the connection limit is in use. {@link EVICT_FRACTION} of the
+ * limit is evicted at a time.
+ */
 const EVICT_THRESHOLD = 0.9
 const EVICT_FRACTION = 0.1
 const IDLE_MS_MIN = 1_000
@@ -41,11 +44,11 @@ export class HttpConnection {
   readonly remoteAddress: string
   readonly id = ++lastId
   readonly sinceMs = performance.now()
-  /** When its last request ended. */
+  /** When the connection's last request ended. */
   #idleSinceMs = this.sinceMs
   /** Whether the connection was upgraded to a WebSocket. */
   isUpgraded = false
-  /** The number of responses since the last read request. */
+  /** The number of responses since the last database read. Used to decide when to move the client to another thread. */
   sinceRead = 0
 
   constructor({ remoteAddress = '', bytesRead }: Pick<Socket, 'remoteAddress' | 'bytesRead'>) {
@@ -76,13 +79,16 @@ export class HttpConnection {
     this.#idleSinceMs = performance.now()
   }
 
-  /** Undefined unless the connection is idle between requests. */
+  /** When the connection became idle. Undefined unless it is between requests. */
   get idleSinceMs(): number | undefined {
     const isIdle = this.#requests.first === undefined && this.#begun > 0 && !this.isUpgraded
     return isIdle ? this.#idleSinceMs : undefined
   }
 
-  /** Whether a protocol error can be sent now. The client would attribute it to its oldest pending request. */
+  /**
+   * Whether a protocol error response can be sent now without being misattributed. The client takes any response as
+   * belonging to its oldest pending request.
+   */
   get canRefuse(): boolean {
     const { first } = this.#requests
     if (first === undefined) return true
@@ -93,7 +99,10 @@ export class HttpConnection {
     return this.#begun
   }
 
-  /** `done`: no response is pending. `begun`: one is partly sent, so further writes will detect a disconnect. */
+  /**
+   * The state of the oldest pending response: `owed` if it has not started, `begun` if it is partly sent (so further
+   * writes will detect a disconnect), and `done` if none is pending.
+   */
   get answer(): 'owed' | 'begun' | 'done' {
     const { first } = this.#requests
     if (first === undefined) return 'done'
@@ -150,8 +159,9 @@ export class Connections {
   }
 
   /**
-   * Load balancers expect idle connections to stay open for long. So near the connection limit, this closes those that
-   * have been idle longest. It spares recently used ones, which may be about to get a request.
+   * Near the connection limit, evicts the connections that have been idle longest. Idle connections accumulate because
+   * load balancers need a long keep-alive timeout. Recently used connections are spared, as they may be about to get a
+   * request.
    */
   makeRoom(connectionsMax: number): void {
     const { total } = this
@@ -161,12 +171,12 @@ export class Connections {
       idleSinceMs !== undefined && idleSinceMs < beforeMs ? [{ socket, idleSinceMs }] : [],
     )
     idle.sort((a, b) => a.idleSinceMs - b.idleSinceMs)
-    // Other threads close their share.
+    // Each thread evicts in proportion to the number of connections that it holds.
     const closed = Math.ceil((connectionsMax * EVICT_FRACTION * this.#connections.size) / total)
     for (const { socket } of idle.slice(0, closed)) socket.destroy()
   }
 
-  /** Call this when the connection continues on another socket. */
+  /** Stops tracking a socket. Call this when its connection continues on another socket object. */
   forget(socket: Socket): void {
     this.#connections.delete(socket)
     this.#count()
@@ -181,21 +191,27 @@ export class Connections {
   }
 }
 
-/** The reason for aborting `signal`. The request may have been carried out. */
+/**
+ * The error with which a request's signal is aborted. Its outcome is unknown, because the request may have been
+ * applied.
+ */
 export function requestAborted(message: string): DebrosError {
   return new DebrosError('REQUEST_ABORTED', message, { outcome: 'unknown' })
 }
 
 const RESPONSE_PREFIX = 'HTTP/1.1 '
 
-/** The delay before the first probe byte. It doubles for each further byte. Most responses are ready sooner. */
+/**
+ * The delay before `probeCaller` sends its first byte to a half-closed client. It doubles for each further byte. Most
+ * responses are ready sooner.
+ */
 const FIRST_PROBE_MS = 100
 
 /**
  * Detects whether a client that has half-closed the connection is still there. Some clients (`nc`, HTTP/1.0 scripts,
- * some proxies) half-close after the request, and still wait for the response. A dead client looks the same until data
- * is sent to it, and its kernel resets the connection. So the prefix that all responses share is sent byte by byte
- * while the request runs, and is then omitted from the response.
+ * some proxies) half-close after the request, and still wait for the response. A dead client looks the same, until
+ * sending it data triggers a TCP reset. So while the request runs, this sends the start of the status line, which is
+ * the same in all responses, byte by byte. Those bytes are then omitted from the real response.
  */
 function probeCaller(socket: Socket, connection: HttpConnection): void {
   if (connection.answer === 'done') return
@@ -204,7 +220,7 @@ function probeCaller(socket: Socket, connection: HttpConnection): void {
 
   const { write } = socket
   const leaveOut = (chunk: string, ...rest: []): boolean => {
-    const toSend = chunk.slice(sentLength) // a response begins with its head, which is text
+    const toSend = chunk.slice(sentLength) // the first chunk is the response head, a string
     sentLength = 0
     socket.write = write
     return socket.write(toSend, ...rest)

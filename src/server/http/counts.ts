@@ -21,7 +21,7 @@ export class SharedBudget {
   readonly #max: number
   readonly #shared: HttpCounts
   readonly #name: Counted
-  /** This thread's share. */
+  /** The amount that this thread has reserved. */
   #own = 0
 
   constructor(max: number, shared: HttpCounts, name: Counted) {
@@ -34,14 +34,14 @@ export class SharedBudget {
     return this.#own + this.#shared.others(this.#name)
   }
 
-  /** Returns false, and takes nothing, if that would exceed the limit. */
+  /** Reserves `amount`. Returns false, and reserves nothing, if that would exceed the limit. */
   take(amount: number): boolean {
     if (this.total + amount > this.#max) return false
     this.add(amount)
     return true
   }
 
-  /** Ignores the limit. A negative amount releases. */
+  /** Reserves `amount` regardless of the limit. A negative amount releases a reservation. */
   add(amount: number): void {
     if (amount === 0) return
     this.#own += amount

@@ -21,7 +21,10 @@ export function hasCredentialInUrl(query: URLSearchParams): boolean {
   return PARAMETERS.some((name) => query.has(name))
 }
 
-/** Pass `query` for WebSockets and event sources, for which browsers cannot set headers. */
+/**
+ * Extracts a request's credentials. Pass `query` for WebSocket and EventSource requests, on which browsers cannot set
+ * headers.
+ */
 export function readCredentials(headers: IncomingHttpHeaders, query?: URLSearchParams): SentCredentials {
   const { 'x-api-key': header } = headers
   const authorization = (headers.authorization ?? '').trim()
@@ -44,7 +47,7 @@ function isToken(text: string): boolean {
   return /^[^.]+\.[^.]+\.[^.]+$/.test(text)
 }
 
-/** For callers without credentials. No user has an empty name. */
+/** The placeholder for missing credentials. It matches no user, because usernames are never empty. */
 const NO_CREDENTIALS: Credentials = Object.freeze({ username: '', password: '' })
 
 const BASE64 = /^[A-Za-z0-9+/]+={0,2}$/

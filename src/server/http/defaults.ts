@@ -24,7 +24,7 @@ export const DEFAULT_LIMITS: HttpLimits = Object.freeze({
 export const LARGE_ANSWER_BYTES = 64 * 1024
 
 /**
- * Request heads larger than this count towards the limit for data held by requests. Smaller ones cost no more
- * than any request.
+ * Request heads larger than this count against the memory budget for request data. Smaller heads are within the normal
+ * overhead of a request.
  */
 export const LARGE_HEAD_BYTES = 64 * 1024

@@ -1,9 +1,9 @@
 /**
- * Serves a request of node:http: runs the common checks, calls the application, and sends its response.
+ * Serves a node:http request: runs the common checks, calls the application, and sends its response.
  *
- * There is no web framework. It would take a sixth of the main thread's time for a small request, and rqlite's API,
- * whose rules differ from those of any framework, would use little of it. An HTTP parser of our own would save as much
- * again, but would risk request smuggling.
+ * No web framework is used. A framework would take a sixth of the main thread's time for a small request, and would be
+ * of little use, because rqlite's API has different conventions. A custom HTTP parser would save another sixth, but
+ * would risk request smuggling.
  */
 
 import type { IncomingHttpHeaders, IncomingMessage, RequestListener, ServerResponse } from 'node:http'
@@ -50,7 +50,7 @@ export function createRequestListener(init: ExchangeInit): RequestListener {
     deadlines: new BodyDeadlines(init.limits.requestTimeoutMs),
   }
   return (request, response) => {
-    // The caller has been told that this request is rejected, so it must not be processed.
+    // If the socket has ended, the client was already sent a rejection, so discard the request instead of running it.
     if (request.socket.writableEnded) request.resume()
     else new Exchange(shared, request, response).run()
   }
@@ -157,7 +157,10 @@ class Exchange extends Served implements HttpRequest {
     return await this.#shared.application.answer(this)
   }
 
-  /** Counts a large head twice, raw and decoded, because it stays in memory as long as a body does. */
+  /**
+   * Charges a large request head to the memory budget, because it stays in memory as long as a body does. It counts
+   * twice: raw and decoded.
+   */
   #countHead(): void {
     const { rawHeaders, url = '' } = this.#request
     let length = url.length
@@ -170,7 +173,7 @@ class Exchange extends Served implements HttpRequest {
     const { heldBytes = 0, mustBeSent = false } = answer
     if (heldBytes < LARGE_ANSWER_BYTES) return answer
     const { answers } = this.#shared
-    // A single response is sent regardless of its size.
+    // Bypass the limit if the response must be sent, or if it is the only large response in flight.
     if (mustBeSent || answers.total === 0) answers.add(heldBytes)
     else if (!answers.take(heldBytes)) {
       return this.#errorReply(503, 'too many large responses are being sent, try again later')
@@ -240,12 +243,15 @@ class Exchange extends Served implements HttpRequest {
     sender.sendAndClose(this.#request, this.#response, answer, { lingerMs, timeoutMs })
   }
 
-  /** Whether the client has disconnected. A queued pipelined response is not marked as destroyed then. */
+  /**
+   * Whether the client has disconnected. `destroyed` alone is not enough, because Node does not set it on a queued
+   * pipelined response.
+   */
   get #isOver(): boolean {
     return this.#response.destroyed || !this.isLinked
   }
 
-  /** Without the query, which may contain data. */
+  /** The request's path without the query string, which may contain user data. */
   get #path(): string | undefined {
     return this.#request.url?.split('?', 1)[0]
   }

@@ -25,7 +25,7 @@ interface HttpMetricsComponents {
   readonly others: () => Promise<readonly (readonly object[])[]>
 }
 
-/** The client disconnected before the response was complete. This status is nginx's convention. */
+/** The status recorded when the client disconnects before the response is complete, as in nginx. */
 export const CALLER_LEFT = 499
 
 const METHODS: ReadonlySet<string> = new Set(['GET', 'POST', 'DELETE', 'OPTIONS', 'HEAD', 'PUT'])
@@ -98,7 +98,7 @@ export class HttpMetrics {
       counted = { received: 0, sent: 0 }
       this.#counted.set(socket, counted)
     }
-    // A socket that is already closed may have lost its counts.
+    // A closed socket may have lost its byte counters, so never go below the previous values.
     const received = Math.max(counted.received, socket.bytesRead)
     const sent = Math.max(counted.sent, socket.bytesWritten)
     this.#received.inc(received - counted.received)
@@ -113,7 +113,7 @@ export class HttpMetrics {
     return await AggregatorRegistry.aggregate([await this.json(), ...others]).metrics()
   }
 
-  /** For {@link HttpMetricsComponents.others}. */
+  /** This thread's metrics as JSON, which the main thread collects through {@link HttpMetricsComponents.others}. */
   json(): Promise<readonly object[]> {
     return this.#registry.getMetricsAsJSON()
   }
@@ -130,7 +130,7 @@ function addGauge(registry: Registry, name: string, help: string, read: () => nu
   })
 }
 
-/** The same numbers as in `/debug/vars`. */
+/** Exports the counters of `/debug/vars` as Prometheus metrics. */
 function addEventCounters(registry: Registry, counters: Counters): void {
   new Counter({
     name: 'debros_events_total',
@@ -146,7 +146,7 @@ function addEventCounters(registry: Registry, counters: Counters): void {
   })
 }
 
-/** Uses the metric names of Prometheus' client libraries. */
+/** Adds process metrics, under the standard names of the Prometheus client libraries. */
 function addProcessMetrics(registry: Registry): void {
   const registers = [registry]
   const total = (name: string, help: string, read: () => number): void => {
@@ -204,13 +204,13 @@ const RESOLUTION_MS = 10
 const QUANTILES = [0.5, 0.99, 0.999, 1] as const
 
 /**
- * Measures how late the main thread runs its timers, because every client and heartbeat waits that long. Sampling starts
- * with the first scrape, so it costs nothing before, and ends when this object is garbage-collected.
+ * Measures the main thread's event loop delay, which every request and heartbeat incurs. Sampling starts with the first
+ * scrape, so it costs nothing until then, and ends when this object is garbage-collected.
  */
 export class EventLoopDelay {
   #histogram: ReturnType<typeof monitorEventLoopDelay> | undefined
 
-  /** The delays since the last call. Empty for the first. */
+  /** Returns quantiles of the delay since the last call. The first call starts sampling, and returns an empty list. */
   take(): readonly { readonly quantile: number; readonly seconds: number }[] {
     const histogram = this.#histogram
     if (histogram === undefined) {

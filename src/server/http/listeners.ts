@@ -1,6 +1,6 @@
 /**
- * The sockets of the HTTP API: one server, or one for each address of `localhost`, all plain or all TLS, with
- * the same limits.
+ * The listening sockets of the HTTP API. There is usually one, but `localhost` gets one per address. All have the same
+ * TLS settings and limits.
  */
 import { lookup } from 'node:dns/promises'
 import http from 'node:http'
@@ -14,19 +14,25 @@ import { continueOnRead } from './body.ts'
 import type { HttpFront, HttpLimits, HttpTlsInit } from './types.ts'
 import { asksForWebSocket, type UpgradeListener } from './upgrade.ts'
 
-/** Node's default is 511. A busy thread accepts slowly, and a client beyond the backlog only retries after a second. */
+/**
+ * The accept queue's length. Larger than Node's default of 511, because a busy thread accepts slowly, and a client that
+ * finds the queue full retries only after a second.
+ */
 const BACKLOG = 4_096
 
 interface ListenersComponents {
   readonly logger: Logger
   readonly onRequest: http.RequestListener
-  /** Undefined: WebSocket upgrades are treated as ordinary requests. */
+  /** Handles WebSocket upgrades. If undefined, they are treated as ordinary requests. */
   readonly onUpgrade: UpgradeListener | undefined
-  /** A connection that is ready for requests: its TLS handshake is complete. */
+  /** Called when a connection is ready for requests, after any TLS handshake. */
   readonly onConnection: (socket: Socket) => void
-  /** A connection was closed because there are too many. */
+  /** Called when a connection is dropped because of the connection limit. */
   readonly onDropped: (remoteAddress: string | undefined) => void
-  /** Rejects invalid HTTP, or repairs it and calls `begin`, which treats the connection as new. */
+  /**
+   * Handles an HTTP parse error. It either rejects the request, or repairs it and calls `begin` to restart parsing as
+   * on a new connection.
+   */
   readonly onClientError: (error: Error, socket: Socket, begin: (socket: Socket) => void) => void
 }
 
@@ -51,9 +57,8 @@ export class Listeners {
   }
 
   /**
-   * Listens on the first address, and on the same port of the others. Some programs use the IPv4 address of
-   * `localhost`, others its IPv6 address, and a machine may lack one of them. Rejects if it cannot listen on
-   * the first.
+   * Listens on all the addresses, with the same port, because clients may resolve `localhost` to IPv4 or IPv6. Rejects
+   * only if the first address fails, since a machine may lack one of the address families.
    */
   async listen([first, ...others]: readonly [string, ...string[]], port: number): Promise<AddressInfo> {
     const bound = await this.#listen(first, port)
@@ -81,10 +86,10 @@ export class Listeners {
       })
     })
     this.#servers.push(server)
-    return server.address() as AddressInfo // it listens on TCP
+    return server.address() as AddressInfo // always an AddressInfo for a TCP server
   }
 
-  /** Applies to new connections. */
+  /** Replaces the TLS certificate for new connections. */
   replaceCertificate(material: TlsMaterial): void {
     for (const server of this.#servers) if (server instanceof https.Server) server.setSecureContext(material)
   }
@@ -109,10 +114,10 @@ export class Listeners {
     const options = {
       maxHeaderSize: limits.headerBytesMax,
       headersTimeout: Math.min(limits.headersTimeoutMs, limits.requestTimeoutMs),
-      requestTimeout: Math.max(limits.requestTimeoutMs, limits.loadTimeoutMs), // bodies have limits of their own
+      requestTimeout: Math.max(limits.requestTimeoutMs, limits.loadTimeoutMs), // bodies have separate timeouts
       keepAliveTimeout: limits.keepAliveTimeoutMs,
       connectionsCheckingInterval: Math.min(5_000, limits.headersTimeoutMs),
-      // Checked for each exchange instead, so that the error has the application's format.
+      // `Exchange` checks the Host header instead, so that the error has the application's format.
       requireHostHeader: false,
       shouldUpgradeCallback: asksForWebSocket,
     }
@@ -157,19 +162,20 @@ export class Listeners {
       },
       this.#components.onRequest,
     )
-    // Allow half-open TLS connections only after the handshake. A client that closes during it is gone.
+    // Allow half-open TLS connections only after the handshake, because a client that closes mid-handshake expects no
+    // response.
     server.prependListener('secureConnection', (socket) => {
       socket.allowHalfOpen = true
     })
     if (verifyCommonName !== undefined) {
-      // Before the HTTP parser receives the connection.
+      // Prepend the listener, so that the check runs before the HTTP parser receives the connection.
       server.prependListener('secureConnection', (socket) => this.#checkCommonName(socket, verifyCommonName))
     }
     return server
   }
 
   #checkCommonName(socket: TLSSocket, expected: string): void {
-    if (!(socket instanceof TLSSocket)) return // a connection that was restarted, and has been checked before
+    if (!(socket instanceof TLSSocket)) return // a connection restarted by raw-url.ts, already checked
     const name = socket.getPeerCertificate().subject?.CN
     if (name === expected) return
     const fields = { remoteAddress: socket.remoteAddress, commonName: name, expected }

@@ -5,9 +5,9 @@ import { HttpError } from './reply.ts'
 
 /**
  * CSRF protection: rejects browser requests unless their origin is allowed. The API may be used without a password, and
- * a plain-text POST needs no preflight. So without this check, any web page could write to a database on its visitor's
- * machine. A page may even appear to be served from here (DNS rebinding), but this server has no pages. Programs other
- * than browsers send no Origin.
+ * a plain-text POST needs no preflight, so any web page could otherwise write to a database on its visitor's machine.
+ * Same-origin requests are not exempt: this API serves no pages, so they indicate DNS rebinding. Non-browser clients
+ * send no Origin, and pass.
  */
 export function checkOrigin({ origin }: IncomingHttpHeaders, allowOrigin: string | undefined): void {
   if (origin === undefined || allowOrigin === '*' || origin === allowOrigin) return
@@ -23,10 +23,11 @@ interface KnownHosts {
 }
 
 /**
- * DNS rebinding protection. A rebound page has this server's origin, so its GETs carry no Origin header. They do carry
- * its Host, and Accept-Language, which only browsers send. Only needed without passwords, because a browser does not
- * send a password to another host. Skipped if the server listens on the network, where its valid host names are
- * unknown.
+ * DNS rebinding protection. After rebinding, a malicious page is same-origin with this server, so its GETs carry no
+ * Origin header. They are recognized by an unknown Host together with Accept-Language, which only browsers send.
+ *
+ * The check is only needed without passwords, because a browser does not send a password to another host. It is skipped
+ * if the server listens on the network, where its valid host names are unknown.
  */
 export function checkHost(headers: IncomingHttpHeaders, known: KnownHosts): void {
   const { bound, advertised, allowOrigin } = known

@@ -1,7 +1,7 @@
 /**
- * Accepts URLs with bytes that are not ASCII, which `curl 'HOST/db/query?q=SELECT+"ä"'` and some programs
- * send, and Node's parser rejects. The connection is restarted at that request, with those bytes escaped as
- * `%C3%A4`. Everything else is unchanged, and read by the same parser.
+ * Accepts URLs with raw non-ASCII bytes, as sent by `curl 'HOST/db/query?q=SELECT+"ä"'` and some programs. Node's
+ * parser rejects them, so parsing is restarted at that request, with those bytes percent-encoded (`%C3%A4`). All other
+ * bytes reach Node's parser unchanged.
  */
 import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
@@ -9,7 +9,7 @@ import { Duplex } from 'node:stream'
 /** Node's error for a request that it cannot parse. */
 export interface ParseError extends Error {
   readonly code?: string
-  /** A fixed text of Node's parser. */
+  /** The parser's description of the error, always a constant string. */
   readonly reason?: string
   /** The last data received, and how far the parser got in it. */
   readonly rawPacket?: Buffer
@@ -19,7 +19,7 @@ export interface ParseError extends Error {
 const LINE_FEED = 10
 
 export class RawUrls {
-  /** Sockets whose parsers have failed, and keep reporting it. */
+  /** Sockets whose original parser has failed, and keeps reporting that error. */
   readonly #leftBehind = new WeakSet<Socket>()
 
   isLeftBehind(socket: Socket): boolean {
@@ -27,25 +27,25 @@ export class RawUrls {
   }
 
   /**
-   * Passes the connection, with the URL escaped, to `begin`, which treats it as a new one. Returns false if
-   * the request is invalid for another reason. No earlier request may still be waiting for its response.
+   * Recovers from a parse error caused by a non-ASCII URL: escapes the URL, and passes the connection to `begin` as if
+   * it were new. Returns false for other errors. All earlier requests on the connection must have been answered.
    */
   accept(error: ParseError, socket: Socket, begin: (socket: Socket) => void): boolean {
     const request = requestOf(error)
     if (request === undefined) return false
     const origin = socket instanceof EscapedConnection ? socket.detach() : socket
     this.#leftBehind.add(socket)
-    begin(new EscapedConnection(origin, request) as Duplex as Socket) // it has everything that the server needs
+    begin(new EscapedConnection(origin, request) as Duplex as Socket) // it has every Socket member the server uses
     return true
   }
 }
 
-/** The unparsed rest of a request with a non-ASCII byte in its URL. */
+/** Returns the received bytes from the start of the failed request, if the error was a non-ASCII byte in its URL. */
 function requestOf({ code, rawPacket, bytesParsed = 0 }: ParseError): Buffer | undefined {
   if (code !== 'HPE_INVALID_URL' || rawPacket === undefined || (rawPacket[bytesParsed] ?? 0) < 0x80)
     return undefined
   const request = rawPacket.subarray(rawPacket.lastIndexOf(LINE_FEED, bytesParsed) + 1)
-  const isBegun = /^[A-Z]+ /.test(request.toString('latin1', 0, 16)) // its beginning may have arrived earlier
+  const isBegun = /^[A-Z]+ /.test(request.toString('latin1', 0, 16)) // false if the line began in an earlier packet
   return isBegun ? request : undefined
 }
 
@@ -61,7 +61,7 @@ class EscapedConnection extends Duplex {
     super({ allowHalfOpen: true })
     this.#socket = socket
     this.remoteAddress = socket.remoteAddress
-    // The parser's listeners, which would keep failing.
+    // Remove the failed parser's listeners, which would keep raising errors.
     socket.removeAllListeners('data').removeAllListeners('end')
     this.push(this.#escaped(begun))
     socket.on('data', this.#onData).on('end', this.#onEnd).on('close', this.#onClose)
@@ -81,7 +81,7 @@ class EscapedConnection extends Duplex {
     return Buffer.concat([Buffer.from(escapeBytes(line.toString('latin1'))), chunk.subarray(line.length)])
   }
 
-  /** Ends this stream, and releases the socket for another. */
+  /** Ends this stream and returns the underlying socket, so that another stream can wrap it. */
   detach(): Socket {
     const socket = this.#socket
     socket.off('data', this.#onData).off('end', this.#onEnd).off('close', this.#onClose)
@@ -126,7 +126,7 @@ class EscapedConnection extends Duplex {
   }
 }
 
-/** Each character stands for a byte. */
+/** Percent-encodes non-ASCII bytes. `text` is Latin-1, with one character per byte. */
 function escapeBytes(text: string): string {
   return text.replace(/[\x80-\xff]/g, (byte) => `%${byte.charCodeAt(0).toString(16).toUpperCase()}`)
 }

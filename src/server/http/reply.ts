@@ -4,7 +4,7 @@ import type { Events } from '../../base/index.ts'
 
 export interface HttpReply {
   readonly status: number
-  /** `metrics`: the text format of Prometheus. */
+  /** The content type. `metrics` is the Prometheus text format. */
   readonly type?: 'json' | 'ndjson' | 'text' | 'metrics' | 'binary' | 'sql' | 'html'
   /**
    * Iterables are for large bodies, which are streamed with backpressure. If one throws, the response is aborted, so
@@ -14,13 +14,13 @@ export interface HttpReply {
   readonly headers?: Readonly<Record<string, string>>
   /** The memory that the response holds until it is sent. @default negligible */
   readonly heldBytes?: number
-  /** Whether it is the result of a read, which an I/O worker could have run by itself. */
+  /** Whether this is the response to a database read, which an I/O worker could have served by itself. */
   readonly isRead?: boolean
-  /** The response confirms a side effect, so an overload error must not replace it. */
+  /** Set if the response confirms a side effect, and so must not be replaced by an overload error. */
   readonly mustBeSent?: boolean
 }
 
-/** For streaming responses: proxies must neither buffer (nginx would) nor compress them. */
+/** Headers for streaming responses, which tell proxies not to buffer (nginx's default) or compress them. */
 export const STREAM_HEADERS: Readonly<Record<string, string>> = {
   'cache-control': 'no-store, no-transform',
   'x-accel-buffering': 'no',
@@ -29,7 +29,7 @@ export const STREAM_HEADERS: Readonly<Record<string, string>> = {
 /** A reply whose whole body is in memory. */
 export type ShortReply = HttpReply & { readonly body?: string | Uint8Array }
 
-/** Ends a request early. The message is the whole body, in plain text. */
+/** Thrown to end a request with an error status. The message becomes the plain-text body. */
 export class HttpError extends Error {
   override name = 'HttpError'
   readonly status: number
@@ -46,10 +46,7 @@ export function badRequest(message: string): HttpError {
   return new HttpError(400, message)
 }
 
-/**
- * A plain-text error: the message and a line feed, as Go's `http.Error` writes it. A 503 suggests when to
- * retry.
- */
+/** A plain-text error: the message and a line feed, as Go's `http.Error` writes it. A 503 includes Retry-After. */
 export function errorReply(
   status: number,
   message: string,
@@ -96,7 +93,7 @@ export function jsonReply(value: unknown, pretty: boolean): HttpReply {
 
 interface EventTextsInit<Event> {
   readonly write: (event: Event) => string
-  /** The keep-alive, sent because proxies and browsers drop idle connections. */
+  /** The keep-alive text, sent after `idleMs` of silence because proxies and browsers drop idle connections. */
   readonly idle: string
   readonly idleMs: number
 }

@@ -23,7 +23,7 @@ const LINGER_BYTES_MAX = 16 * 2 ** 20
 export interface SendOptions {
   /** The connection closes after this response. */
   readonly close: boolean
-  /** How long a caller may read nothing before the connection is closed. */
+  /** The send timeout: the connection is closed if the client stops reading for this long. */
   readonly timeoutMs: number
   /** Called when a body could not be sent completely. */
   readonly onBroken: (error: Error) => void
@@ -40,7 +40,10 @@ export class Sender {
     for (const type of [undefined, ...TYPES]) this.#headersOf.set(type, { ...common, ...typeHeaders(type) })
   }
 
-  /** Returns the source of a streamed body, which the caller must destroy if it is no longer read. */
+  /**
+   * Sends a response. For a streamed body, returns its source, which the caller must destroy if the response is
+   * abandoned.
+   */
   send(response: ServerResponse, answer: HttpReply, options: SendOptions): Readable | undefined {
     const { body } = answer
     if (body === undefined || isWhole(body)) return this.#sendText(response, answer, body ?? '', options)
@@ -50,13 +53,13 @@ export class Sender {
     const second = first.done ? first : pieces.next()
     if (second.done)
       return this.#sendText(response, answer, first.done ? '' : (first.value as string), options)
-    const begun = [first.value as string, second.value as string] // neither was the last
+    const begun = [first.value as string, second.value as string] // neither result is `done`, so both have values
     return this.#sendStream(response, answer, paced(begun, pieces), options)
   }
 
   /**
-   * Responds to a request whose body is not wanted, and closes the connection. If it were closed immediately, the
-   * kernel would reset it before the caller has read the response. So the rest of the body is drained for a while.
+   * Responds to a request whose body is rejected, then does a lingering close: the rest of the body is drained for a
+   * while. Closing immediately would cause a TCP reset before the client has read the response.
    */
   sendAndClose(
     request: IncomingMessage,
@@ -134,14 +137,17 @@ function onTurn(response: ServerResponse, act: (socket: Socket) => void): void {
 }
 
 /**
- * Closes the connection of a caller that reads nothing for too long. Node removes this limit when the next
- * request arrives.
+ * Closes the connection if the client stops reading for too long. Node clears this timeout when the next request
+ * arrives.
  */
 function setSendTimeout(response: ServerResponse, timeoutMs: number): void {
   onTurn(response, (socket) => socket.setTimeout(timeoutMs))
 }
 
-/** Clears the previous response's send timeout, because the client has nothing to read until this one is ready. */
+/**
+ * For a pipelined response, clears the send timeout left by the previous one. The client has nothing to read until this
+ * response is ready, so it must not time out.
+ */
 export function awaitAnswer(response: ServerResponse): void {
   if (response.socket === null) onTurn(response, (socket) => socket.setTimeout(0))
 }
@@ -161,9 +167,7 @@ function typeHeaders(type: HttpReply['type']): Record<string, string> {
   return type !== 'text' ? contentType : { ...contentType, 'x-content-type-options': 'nosniff' }
 }
 
-/**
- * Encodes one piece per turn of the event loop, so that other work continues while a large body is produced.
- */
+/** Streams a body, encoding one chunk per event loop iteration, so that a large body does not block other work. */
 function paced(begun: string[], pieces: Iterator<string>): Readable {
   const stream: Readable = new Readable({
     read() {
@@ -173,7 +177,7 @@ function paced(begun: string[], pieces: Iterator<string>): Readable {
           const next = begun.length > 0 ? { done: false, value: begun.shift() } : pieces.next()
           stream.push(next.done ? null : next.value, 'utf8')
         } catch (error) {
-          stream.destroy(error as Error) // any error of an encoder cuts the response off
+          stream.destroy(error as Error) // an encoding error aborts the response
         }
       })
     },

@@ -64,10 +64,10 @@ export class ApplicationServer implements HttpServer, HttpHost {
   /** The WebSockets of this thread, including those that are being opened. */
   #webSockets = 0
   #stopping = false
-  /** The last start or stop. The next one waits for it. */
+  /** The most recent `start` or `stop`. Each waits for the previous one, so they never overlap. */
   #transition: Promise<void> = Promise.resolve()
 
-  /** `counts`: in an I/O worker, the counters shared with the main thread. */
+  /** An I/O worker passes `counts`, the resource counters that it shares with the main thread. */
   constructor(components: HttpServerComponents, init: HttpServerInit, counts?: HttpCounts) {
     this.#components = components
     this.#init = init
@@ -122,7 +122,10 @@ export class ApplicationServer implements HttpServer, HttpHost {
     await this.#workers?.collect()
   }
 
-  /** See {@link Connections.makeRoom}. I/O workers call this periodically, because all threads share the limit. */
+  /**
+   * Evicts idle connections near the connection limit; see {@link Connections.makeRoom}. I/O workers call this
+   * periodically, because all threads share the limit.
+   */
   makeRoom(): void {
     this.#connections.makeRoom(this.limits.connectionsMax)
   }
@@ -164,7 +167,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
     this.#stopping = false
     const { host, tls } = this.#init
     const certificate = tls && (await this.#openCertificate(tls))
-    // Created for each start, so that the application starts afresh.
+    // Create a new application on every start, so that none of its state survives a restart.
     const application = this.#components.createApplication(this)
     const hosts = await addressesOf(host)
     const shared = await this.#sharePort(hosts[0])
@@ -264,7 +267,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
         onUpgrade:
           onUpgrade &&
           ((request, socket, head) => {
-            this.#connections.of(socket as Socket).isUpgraded = true // this thread has accepted it
+            this.#connections.of(socket as Socket).isUpgraded = true // a real socket, accepted by this thread
             onUpgrade(request, socket, head)
           }),
         onClientError: (error, socket, begin) => {

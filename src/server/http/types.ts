@@ -11,7 +11,7 @@ import type { HttpReply, ShortReply } from './reply.ts'
 export interface RequestBody {
   /** Whether the whole body has been read. */
   readonly isOver: boolean
-  /** Whether the whole body is here, so that reading it takes no time. */
+  /** Whether the whole body has been received, so that reading it will not wait. */
   readonly hasArrived: boolean
   /**
    * Reads the whole body. Throws {@link BodyRefused} (413 too large, 503 memory budget exhausted, 408 too slow) as soon
@@ -37,18 +37,18 @@ export interface RequestBody {
 /** A request, as the application receives it. */
 export interface HttpRequest {
   readonly method: string
-  /** As sent, with the query. */
+  /** The URL as sent, including the query string. */
   readonly url: string
   readonly headers: IncomingHttpHeaders
   readonly remoteAddress: string
   readonly body: RequestBody
   /** Aborted when the client disconnects or the server stops. */
   readonly signal: AbortSignal
-  /** On the monotonic clock, milliseconds. */
+  /** When the request arrived, in milliseconds on the monotonic clock. */
   readonly receivedAt: number
   /**
-   * The label under which the metrics count the request. The application sets it to one of a few values, and
-   * never to text from a caller. @default 'none'
+   * The request's route label in the metrics. To bound cardinality, the application sets it to one of a few fixed
+   * values, never to client input. @default 'none'
    */
   route: string
 }
@@ -56,7 +56,10 @@ export interface HttpRequest {
 export interface HttpApplication {
   /** Sent with every reply; a reply's own headers take precedence. */
   readonly headers: Readonly<Record<string, string>>
-  /** An `HttpError` becomes a reply with its status and message, any other error a 500 and a line in the log. */
+  /**
+   * Handles a request. A thrown `HttpError` becomes a response with its status and message. Any other error is logged
+   * and becomes a 500.
+   */
   answer(request: HttpRequest): HttpReply | Promise<HttpReply>
   /**
    * Takes over the connection of a WebSocket upgrade, or returns a response that rejects it. May throw like `answer`.
@@ -67,21 +70,21 @@ export interface HttpApplication {
   stop?(): void
 }
 
-/** A handler for all requests under a path, which can be mounted on any server. The console is one. */
+/** A handler for all requests under a path, such as the console. It can be mounted on any server. */
 export interface HttpPart {
-  /** Without a trailing slash. */
+  /** The mount path, without a trailing slash. */
   readonly path: string
   /** Called when the server starts. */
   begin(host: HttpHost): void
   /** Called when the server begins to stop. */
   end(): void
-  /** `remoteAddress` is the caller's address, even behind a proxy that the server trusts. */
+  /** Handles a request. `remoteAddress` is the original client's address, even behind a trusted proxy. */
   answer(request: HttpRequest, host: HttpHost, remoteAddress: string): HttpReply | Promise<HttpReply>
 }
 
 /** Intercepts requests before the application. Intercepted requests get none of the application's headers or limits. */
 export interface HttpFront {
-  /** Returns true if it has taken the request. */
+  /** Returns true if the request was intercepted, in which case the application never sees it. */
   handle(request: IncomingMessage, response: ServerResponse): boolean
   /** Makes the server use TLS, with a certificate for each host name. */
   readonly secureContextOf: ((host: string) => Promise<SecureContext>) | undefined
@@ -100,9 +103,9 @@ export interface HttpUpgrade {
 export interface OpenConnection {
   readonly id: number
   readonly remoteAddress: string
-  /** On the monotonic clock, milliseconds. */
+  /** When the connection was opened, in milliseconds on the monotonic clock. */
   readonly sinceMs: number
-  /** The label of the current request. Undefined if there is none. */
+  /** The route label of the request in flight, or undefined if there is none. */
   readonly route: string | undefined
 }
 
@@ -120,7 +123,7 @@ export interface HttpHost {
   readonly advertised: string
   readonly limits: HttpLimits
   readonly metrics: {
-    /** In the text format of Prometheus. */
+    /** Returns the metrics in the Prometheus text format. */
     text(): Promise<string>
     readonly totals: Totals
   }
@@ -133,17 +136,17 @@ export interface HttpHost {
 
 export interface HttpServerComponents {
   readonly front?: HttpFront | undefined
-  /** Called at every start. */
+  /** Creates the application each time the server starts. */
   readonly createApplication: (host: HttpHost) => HttpApplication
   readonly logger: Logger
-  /** Included in the metrics. */
+  /** Event counters to include in the metrics. */
   readonly counters: Counters
 }
 
 export interface HttpServerInit {
   /** Name or address to bind to. */
   readonly host: string
-  /** 0 picks a free one; see `HttpServer.address`. */
+  /** The port to bind to. 0 picks a free port; see `HttpServer.address`. */
   readonly port: number
   /** `host:port` where others reach this server. @default the bound address */
   readonly advertise?: string
@@ -151,14 +154,17 @@ export interface HttpServerInit {
   readonly tls?: HttpTlsInit
   /** Included in the metrics. */
   readonly build: { readonly version: string; readonly commit: string }
-  /** Sent to callers whose request cannot be parsed. The application does not see such requests. @default none */
+  /** Response headers for requests that cannot be parsed, which never reach the application. @default none */
   readonly refusalHeaders?: Readonly<Record<string, string>>
   /** Writes the JSON body of errors that the server detects itself. @default the message in plain text */
   readonly errorBody?: (status: number, message: string) => string
   readonly limits?: Partial<HttpLimits>
   /** I/O workers that serve the port, too. Only on Linux. @default none */
   readonly threads?: HttpWorkerPlan | undefined
-  /** In an I/O worker: closes a connection after this many responses without a read. @default never */
+  /**
+   * In an I/O worker, a connection is closed after this many consecutive non-read requests, so that its client may
+   * reconnect to the main thread. @default never
+   */
   readonly writesMax?: number | undefined
 }
 
@@ -181,26 +187,26 @@ export interface HttpLimits {
   readonly bodyBytesMax: number
   /** Largest body of an import, before and after decompression. @default 2 GiB */
   readonly loadBytesMax: number
-  /** Size of all request bodies held at a time. @default 256 MiB */
+  /** The maximum total size of the request bodies in memory. @default 256 MiB */
   readonly bodyBytesInFlightMax: number
-  /** Total size of the large responses being sent. Only reads are rejected beyond it. @default 512 MiB */
+  /** The maximum total size of large responses in flight. Beyond it, only reads are rejected. @default 512 MiB */
   readonly answerBytesInFlightMax: number
   /**
-   * Request line and headers together. There is room for a SELECT of a megabyte in the URL, as in rqlite.
+   * The maximum size of the request line and headers together. Fits a one-megabyte SELECT in the URL, as in rqlite.
    * @default 1,088 KiB
    */
   readonly headerBytesMax: number
-  /** Size of all incomplete request heads. The largest ones are rejected beyond it. @default 64 MiB */
+  /** The maximum total size of incomplete request heads. Beyond it, the largest are rejected. @default 64 MiB */
   readonly partialHeadBytesMax: number
   /** Open connections. @default 10,000 */
   readonly connectionsMax: number
   /** Requests being served, over all connections. @default 10,000 */
   readonly requestsInFlightMax: number
-  /** Time to send all headers. @default 10,000 */
+  /** How long a client may take to send its headers. @default 10,000 */
   readonly headersTimeoutMs: number
-  /** Time to send a whole request, except for an import. @default 120,000 */
+  /** How long a client may take to send a whole request, other than an import. @default 120,000 */
   readonly requestTimeoutMs: number
-  /** Time to send a whole import. @default 3,600,000 */
+  /** How long a client may take to upload an import. @default 3,600,000 */
   readonly loadTimeoutMs: number
   /** How long an import may stall. @default 60,000 */
   readonly bodyIdleTimeoutMs: number
@@ -209,9 +215,9 @@ export interface HttpLimits {
    * requests on connections that are being closed. Google's timeout is 600 s. @default 620,000
    */
   readonly keepAliveTimeoutMs: number
-  /** How long a caller may read nothing of its response. @default 60,000 */
+  /** How long a client may stall while reading its response. @default 60,000 */
   readonly sendTimeoutMs: number
-  /** How long a rejected body is still read before the connection ends. @default 2,000 */
+  /** How long a rejected body is drained before the connection is closed. @default 2,000 */
   readonly lingerMs: number
   /** How often to check the certificate and key files for changes. @default 10,000 */
   readonly certificatePollMs: number
@@ -222,17 +228,17 @@ export interface HttpLimits {
 export interface HttpWorkerPlan {
   /** The most workers that may serve the port. */
   readonly count: number
-  /** Called when the server listens. */
+  /** Creates the worker pool, once the server is listening. */
   readonly open: (server: SharedServer) => HttpWorkers
 }
 
-/** `threads`: the setting `http.threads`. Returns undefined if the main thread does everything. */
+/** Plans a server's I/O workers from the setting `http.threads`. Returns undefined if the main thread does everything. */
 export type PlanWorkers<Services> = (
   threads: number | undefined,
-  /** Throws while the node is not open. */
+  /** Returns the node's services. Throws while the node is not open. */
   services: () => Services,
   init: {
-    /** The key of this kind of server in the workers' entry point (`../workers/worker.ts`). */
+    /** The name under which the workers' entry point (`../workers/worker.ts`) registers this kind of server. */
     readonly part: string
     /** Plain data for the workers' application. @default none */
     readonly settings?: unknown
@@ -260,7 +266,7 @@ export interface SharedServer {
   readonly counters: Counters
   readonly totals: { requests: number; ms: number }
   readonly budget: SharedBudget
-  /** Plain data, from which each worker makes a server of its own. */
+  /** The options from which each worker creates its own server. Plain data, so that they can be cloned. */
   readonly init: Omit<HttpServerInit, 'errorBody' | 'threads'> & { advertise: string; limits: HttpLimits }
   readonly counts: HttpCounts['table']
 }
@@ -283,8 +289,8 @@ export interface HttpServer extends AsyncDisposable {
    */
   start(): Promise<void>
   /**
-   * Accepts no new requests, lets running ones finish within the grace period, then aborts them and closes all
-   * connections. Can be called again.
+   * Stops accepting requests, drains those in flight for the grace period, then aborts the rest and closes all
+   * connections. Idempotent.
    */
   stop(): Promise<void>
 }

@@ -16,14 +16,17 @@ interface UpgradeInit {
   readonly isStopping: () => boolean
 }
 
-/** Upgrades to other protocols, such as HTTP/2, are optional, so they are ignored. */
+/**
+ * Whether the request is a WebSocket upgrade. Upgrades to other protocols, such as HTTP/2, are optional and are
+ * ignored.
+ */
 export function asksForWebSocket({ headers }: HttpUpgrade['request']): boolean {
   return /^websocket$/i.test(headers.upgrade?.trim() ?? '')
 }
 
 export function createUpgradeListener(init: UpgradeInit): UpgradeListener {
   return (request, socket, head) => {
-    // Nobody else listens for errors while the caller is being identified.
+    // Handle socket errors here, because the socket has no other error listener during authentication.
     const onError = (): void => void socket.destroy()
     socket.on('error', onError)
     void answerUpgrade(init, request, socket, head).then((refusal) => {
@@ -42,7 +45,7 @@ async function answerUpgrade(
   try {
     if (isStopping()) throw new HttpError(503, 'server is stopping')
     if (!asksForWebSocket(request)) throw new HttpError(400, 'this server can only upgrade to WebSockets')
-    const { remoteAddress = '' } = socket as Socket // both kinds of servers have sockets with addresses
+    const { remoteAddress = '' } = socket as Socket // a Socket for both HTTP and HTTPS
     return await application.upgrade?.({ request, socket, head, remoteAddress })
   } catch (error) {
     if (!(error instanceof HttpError))
@@ -56,7 +59,7 @@ async function answerUpgrade(
   }
 }
 
-/** Node has no response object for these requests. */
+/** Writes a response directly to the socket, because Node provides no response object for upgrade requests. */
 function send(socket: Duplex, reply: ShortReply, common: Readonly<Record<string, string>>): void {
   const { status, type, body = '' } = reply
   const headers = {

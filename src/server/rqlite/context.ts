@@ -21,17 +21,17 @@ export interface ServerContext {
   readonly node: () => HttpNode | undefined
   readonly logger: Logger
   readonly counters: Counters
-  /** Undefined: everything is allowed. */
+  /** Checks permissions. If undefined, everything is allowed. */
   readonly authorizer: Authorizer | undefined
   readonly logins: LoginLimiter
   readonly build: HttpBuildInfo
   readonly allowOrigin: string | undefined
-  /** Undefined: plain HTTP. */
+  /** The TLS settings, or undefined for plain HTTP. */
   readonly tls: HttpTlsInit | undefined
   readonly discovery: (() => object) | undefined
   readonly startedAt: Date
   readonly pragmas: PragmaReader
-  /** Paces rejections under overload. */
+  /** Rate-limits overload rejections, to slow down clients that retry immediately. */
   readonly refusals: PacedRefusals
 }
 
@@ -39,11 +39,11 @@ export interface ServerContext {
 export interface RequestContext<Server = ServerContext> {
   readonly server: Server
   readonly method: string
-  /** Decoded, without the query. */
+  /** The URL-decoded path, without the query string. */
   readonly path: string
   readonly query: string
   readonly parameters: QueryParameters
-  /** As sent; "" if there was none. */
+  /** The Content-Type header as sent, or "" if there was none. */
   readonly contentType: string
   /** The caller. Pass it to every call of the node's services. */
   readonly principal: Principal
@@ -52,7 +52,7 @@ export interface RequestContext<Server = ServerContext> {
   readonly body: RequestBody
   /** Aborted when the client disconnects or the server stops. */
   readonly signal: AbortSignal
-  /** On the monotonic clock, milliseconds. */
+  /** When the request arrived, in milliseconds on the monotonic clock. */
   readonly receivedAt: number
 }
 
@@ -81,7 +81,7 @@ export function requestOf<Server>(
 
 export type Handler = (context: RequestContext) => Promise<HttpReply> | HttpReply
 
-/** Throws a 503 while the node is starting, and after it has stopped. */
+/** Returns the node. Throws a 503 while it is starting, and after it has stopped. */
 export function openNode({ node }: Pick<ServerContext, 'node'>): HttpNode {
   const opened = node()
   if (opened === undefined) throw new HttpError(503, 'store not open')

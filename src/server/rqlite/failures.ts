@@ -1,7 +1,7 @@
 /**
  * Maps errors to HTTP statuses. Clients retry a 503 on another node, so that status is only for requests that certainly
- * were not applied and may succeed later. Clients that only look at the status must not retry a write that was or may
- * have been applied, so such a failure is a 200 with a top-level `error`.
+ * were not applied and may succeed later. A failed write that was or may have been applied gets a 200 with a top-level
+ * `error`, so that clients which only check the status do not retry it.
  */
 
 import { DebrosError } from '../../base/index.ts'
@@ -11,13 +11,19 @@ import { REFUSALS_PER_SECOND } from './defaults.ts'
 import { encodeFailure } from './json/encode-document.ts'
 
 /**
- * `read`: nothing can have changed. `write`: the response is a document. `order`: callers only look at the status, as for
- * a load or a membership change, so an unknown outcome is a 500.
+ * Determines how a request's failure is reported:
+ * - `read`: nothing can have changed.
+ * - `write`: the response is a JSON document, which can carry the error.
+ * - `order`: an operation such as an import or a membership change. Callers only check the status, so an unknown
+ * outcome is a 500.
  */
 export type RequestKind = 'read' | 'write' | 'order'
 
 interface Mapping {
-  /** 200 creates a document with a top-level `error`, any other status a plain text. @default depends on `retryable` */
+  /**
+   * The HTTP status. With 200, the body is JSON with a top-level `error`; otherwise it is plain text.
+   * @default depends on `retryable`
+   */
   readonly status?: number
   /** Replaces the error's own message, because clients match on rqlite's texts. */
   readonly text?: string
@@ -80,7 +86,7 @@ const MAPPINGS: Readonly<Record<string, Mapping>> = {
   RAFT_TRANSFER_FAILED: { status: 500 },
 }
 
-/** `prefix` is prepended to the message of a 500. Unexpected errors are rethrown. */
+/** Converts an error to a response, and rethrows unexpected errors. `prefix` is prepended to the message of a 500. */
 export function failureReply(error: unknown, kind: RequestKind, prefix = ''): HttpReply {
   if (!(error instanceof DebrosError)) throw error
   const mapping = MAPPINGS[error.code] ?? {}
@@ -113,17 +119,17 @@ function documentFailure(message: string): HttpReply {
 }
 
 const TICK_MS = 5
-/** The rate rises if the queue would otherwise take longer than this to drain. */
+/** The target time for draining the queue of delayed rejections. The rejection rate rises if needed to meet it. */
 const DRAIN_MS = 2_000
 
 /**
- * Limits how many requests per second are rejected because of overload. A rejection is cheap, but callers that retry
- * immediately can cause so many that nothing else gets done. While a caller waits for its rejection, it sends nothing new.
+ * Rate-limits overload rejections by delaying them. A rejection is cheap, but clients that retry immediately can cause
+ * so many that nothing else gets done. The delay acts as backpressure, because a waiting client sends nothing new.
  */
 export class PacedRefusals {
   readonly #perMs: number
   #waiting: (() => void)[] = []
-  /** Rejections left until the next tick. */
+  /** How many more rejections may be sent without delay before the next tick. */
   #left: number
   #timer: NodeJS.Timeout | undefined
   #ticked = 0
@@ -133,7 +139,7 @@ export class PacedRefusals {
     this.#left = this.#perMs * TICK_MS
   }
 
-  /** Resolves when it is the caller's turn, in the order of the calls. */
+  /** Resolves when the next rejection may be sent, in FIFO order. */
   turn(): Promise<void> {
     if (this.#timer === undefined) this.#wait()
     if (this.#left >= 1) {
@@ -148,7 +154,10 @@ export class PacedRefusals {
     this.#timer = setTimeout(() => this.#tick(), TICK_MS)
   }
 
-  /** A tick that comes late, as it does on a busy node, counts for all the ticks that were missed. */
+  /**
+   * Releases queued rejections in proportion to the elapsed time, so that late ticks on a busy node do not lower the
+   * rate.
+   */
   #tick(): void {
     const perMs = Math.max(this.#perMs, this.#waiting.length / DRAIN_MS)
     const room = Math.max(1, Math.floor((performance.now() - this.#ticked) * perMs))

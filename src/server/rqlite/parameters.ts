@@ -13,14 +13,17 @@ const DURATIONS = ['timeout', 'freshness', 'db_timeout', 'linearizable_timeout']
 const INTEGERS = ['retries', 'trailing_logs'] as const
 const LEVELS: readonly string[] = ['none', 'weak', 'linearizable', 'strong', 'auto']
 
-/** If one of these were misspelt and ignored, the caller would not notice that its request has lost a guarantee. */
+/**
+ * Parameters that are checked for typos, because ignoring a misspelt one would silently drop a guarantee that the
+ * caller asked for.
+ */
 const GUARANTEES = ['transaction', 'level', 'freshness', 'freshness_strict'] as const
 
 type DurationName = (typeof DURATIONS)[number]
 
 /**
- * Names are case-sensitive, and the first of duplicates wins. Unknown names are ignored, unless they look like a
- * misspelt name from `GUARANTEES`.
+ * A request's query parameters. Names are case-sensitive, and the first of duplicates wins. Unknown names are ignored,
+ * unless they look like a typo for one of {@link GUARANTEES}.
  */
 export class QueryParameters {
   readonly #values: ReadonlyMap<string, string>
@@ -32,8 +35,8 @@ export class QueryParameters {
   }
 
   /**
-   * `query` is the part after the `?`, not decoded. `anyNamespace`: whether the route accepts namespaces other than
-   * `default`. `namespace`: the namespace from the path. Throws a 400.
+   * Parses and validates `query`, the raw text after the `?`, and throws a 400 if it is invalid. `anyNamespace` says
+   * whether the route accepts namespaces other than `default`. `namespace` is the one named in the path, if any.
    */
   static parse(query: string, { anyNamespace = false } = {}, namespace?: string): QueryParameters {
     if (query === '' && namespace === undefined) return NO_PARAMETERS
@@ -80,7 +83,7 @@ export class QueryParameters {
   }
 
   get level(): ReadLevel {
-    return (this.#values.get('level')?.toLowerCase() || 'weak') as ReadLevel // it was checked
+    return (this.#values.get('level')?.toLowerCase() || 'weak') as ReadLevel // validated by `parse`
   }
 
   /** How long to wait for the database's response. Zero and less mean the default. */
@@ -88,7 +91,10 @@ export class QueryParameters {
     return Math.min(this.#positive('timeout', DEFAULT_API_TIMEOUT_MS), TIMER_MS_MAX)
   }
 
-  /** The timeout for other requests. Set only if given explicitly, because the node has better defaults for them. */
+  /**
+   * The timeout option for cluster operations. Empty unless the caller gave a `timeout`, so that each operation's own
+   * default applies.
+   */
   get givenTimeout(): { readonly timeoutMs?: number } {
     return this.#positive('timeout', 0) > 0 ? { timeoutMs: this.timeoutMs } : {}
   }
@@ -97,17 +103,17 @@ export class QueryParameters {
     return Math.min(this.#positive('linearizable_timeout', DEFAULT_LINEARIZABLE_TIMEOUT_MS), TIMER_MS_MAX)
   }
 
-  /** Log entries to keep before a snapshot. 0: as configured. */
+  /** How many log entries to retain when a snapshot truncates the log. 0 means the configured number. */
   get trailingLogs(): number {
     return Math.min(Math.max(0, Number(this.#values.get('trailing_logs') ?? 0)), Number.MAX_SAFE_INTEGER)
   }
 
-  /** 0: no limit. */
+  /** The maximum staleness that a read accepts, or 0 for no limit. */
   get freshnessMs(): number {
     return this.#positive('freshness', 0)
   }
 
-  /** 0: no limit. */
+  /** The limit on SQL execution time, or 0 for no limit. */
   get executionTimeoutMs(): number {
     return this.#positive('db_timeout', 0)
   }
@@ -129,7 +135,7 @@ function checkNamespaceIn(values: ReadonlyMap<string, string>): void {
   )
 }
 
-/** Rejects a name within one edit of a name in `GUARANTEES`, or within two edits of a long one. */
+/** Rejects a likely typo for one of {@link GUARANTEES}: a name within edit distance 1, or 2 for long names. */
 function checkName(name: string): void {
   if (GUARANTEES.includes(name as (typeof GUARANTEES)[number])) return
   const meant = GUARANTEES.find((guarantee) => {

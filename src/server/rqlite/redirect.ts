@@ -4,9 +4,9 @@ import { failureReply } from './failures.ts'
 import type { HttpNode } from './types.ts'
 
 /**
- * With `redirect`: a 301 to the leader for requests that this node would otherwise forward. Undefined if this node
- * serves the request itself. A request at level none is served here, or forwarded if it writes; only the engine can
- * tell.
+ * If the request has the `redirect` parameter, returns a 301 to the leader instead of forwarding it. Returns undefined
+ * if this node handles the request. At read level `none`, /db/request is never redirected: only the SQL engine can tell
+ * whether it writes, and it is forwarded if it does.
  */
 export async function redirectToLeader(
   context: RequestContext,
@@ -40,14 +40,17 @@ export async function redirectRequest(
   }
 }
 
-/** Many clients reject longer headers, so requests with a longer query are served without a redirect. */
+/**
+ * The maximum length of a redirect's Location. Many clients reject longer headers, so requests with a longer query are
+ * served without a redirect.
+ */
 const LOCATION_LENGTH_MAX = 8 * 1024
 
 function isRedirected({ parameters, query }: RequestContext): boolean {
   return parameters.has('redirect') && query.length <= LOCATION_LENGTH_MAX
 }
 
-/** Level none, or auto on a node that does not vote. */
+/** Whether this node serves the read itself: at level `none`, or at `auto` on a non-voter. */
 async function answersLocally({ parameters }: RequestContext, { cluster }: HttpNode): Promise<boolean> {
   if (parameters.level === 'none') return true
   return parameters.level === 'auto' && !(await cluster.status()).raft.voter

@@ -27,7 +27,10 @@ import { QueryParameters } from './parameters.ts'
 
 export interface ApiRoute {
   readonly path: string
-  /** `prefix`: any path that begins with it, as rqlite has it (`/status`, `/status/`, `/statusx`). */
+  /**
+   * How the path is matched. As in rqlite, `prefix` is a plain string prefix: `/status` also matches `/status/` and
+   * `/statusx`.
+   */
   readonly match: 'prefix' | 'exact'
   readonly methods: readonly string[]
   /** A caller needs all of these. */
@@ -59,7 +62,8 @@ export const API_ROUTES: readonly ApiRoute[] = [
   prefix('/db/backup', GET, ['backup'], handleBackup, { anyNamespace: true, counter: 'backups' }),
   prefix('/db/load', POST, ['load'], handleLoad, { anyNamespace: true, counter: 'loads' }),
   exact('/boot', POST, ['load'], handleBoot, { counter: 'boot' }),
-  // These four routes expose or replace the cluster's secrets, which grant full access.
+  // These four routes need the permission `all`, because they expose or replace the cluster's secrets, which grant full
+  // access.
   exact('/backup', GET, ['all'], handleClusterBackup, { anyNamespace: true }),
   exact('/restore', POST, ['all'], handleClusterRestore, { anyNamespace: true }),
   exact('/branch', POST, ['all'], handleBranch, { anyNamespace: true }),
@@ -109,14 +113,17 @@ function findRoute(path: string): ApiRoute | undefined {
 
 /** The validated path and query of a request, and its route. */
 export interface Target {
-  /** Decoded, without the query. */
+  /** The URL-decoded path, without the query string. */
   readonly path: string
   readonly query: string
   readonly parameters: QueryParameters
   readonly route: ApiRoute | undefined
 }
 
-/** Clients reuse a few short targets. Queries that contain data are longer, or never repeated. */
+/**
+ * Limits of the cache of parsed URLs. They can be small: clients reuse a few short URLs, while URLs that contain data
+ * are long or never repeated.
+ */
 const CACHED_MAX = 256
 const CACHED_LENGTH_MAX = 128
 
@@ -124,13 +131,13 @@ const CACHED_LENGTH_MAX = 128
 export class Targets {
   readonly #cache = new Map<string, Target>()
 
-  /** Throws a 400. */
+  /** Parses a request's URL and finds its route. Throws a 400 if the URL is invalid. */
   resolve(url: string): Target {
     if (url.length > CACHED_LENGTH_MAX) return parseTarget(originForm(url))
     const known = this.#cache.get(url)
     if (known !== undefined) return known
     const target = parseTarget(originForm(url))
-    // At worst, a client that never repeats a target makes this as slow as having no cache.
+    // Evict everything when full. At worst, a client that never repeats a URL makes this as slow as having no cache.
     if (this.#cache.size >= CACHED_MAX) this.#cache.clear()
     this.#cache.set(url, target)
     return target
@@ -138,8 +145,8 @@ export class Targets {
 }
 
 /**
- * The routes below `/db` for any namespace. The name is in the path because rqlite and older nodes respond to an unknown
- * path with 404, but may ignore an unknown parameter and write to their default database.
+ * Matches the `/db` routes of a given namespace. The namespace is in the path, so that rqlite and older nodes respond
+ * with 404. They might ignore an unknown query parameter, and write to their default database.
  */
 const IN_NAMESPACE = /^\/namespaces\/([^/]+)(\/db\/.*)$/
 
@@ -161,7 +168,7 @@ function decodePath(path: string): string {
   }
 }
 
-/** Proxies may send the whole URL (RFC 9112, 3.2.2). */
+/** Strips the scheme and host from an absolute URL, which proxies may send (RFC 9112, 3.2.2). */
 function originForm(url: string): string {
   if (url.startsWith('/')) return url
   const [, path] = /^https?:\/\/[^/?#]*(.*)$/i.exec(url) ?? []

@@ -112,7 +112,7 @@ class RqliteApplication implements HttpApplication {
     const { path, route } = target
     if (route === undefined) return notFound(path)
     request.route = route.path
-    // Relative, because a proxy may serve the node under a path prefix.
+    // Redirect browsers to the console. The URL is relative, because a proxy may serve the node under a path prefix.
     if (this.#console !== undefined && route.path === '/' && method === 'GET' && isBrowser(request))
       return emptyReply(302, { location: 'console/', vary: 'Accept' })
     this.#checkPage(request)
@@ -146,17 +146,20 @@ class RqliteApplication implements HttpApplication {
   }
 }
 
-/** Clients such as curl do not request HTML. */
+/** Recognizes browsers by their accepting HTML, which clients such as curl do not ask for. */
 function isBrowser({ headers }: HttpRequest): boolean {
   return headers.accept?.includes('text/html') === true
 }
 
-/** `throttled`: the credentials were not checked, see `LoginLimiter`. */
+/**
+ * The result of authorization. `throttled` means that `LoginLimiter` blocked the attempt before the password was
+ * checked.
+ */
 type Verdict = 'permitted' | 'refused' | 'throttled'
 
 const COUNTER = { permitted: 'auth_ok', refused: 'auth_fail', throttled: 'auth_throttled' } as const
 
-/** Whether a caller at this address has all of these permissions. Counts the result. */
+/** Decides whether a caller at this address has all of these permissions, and increments the verdict's counter. */
 function authorize(
   context: ServerContext,
   address: string,
@@ -196,7 +199,7 @@ const PATH_LENGTH_MAX = 64
 
 const PATHS = API_ROUTES.map((route) => route.path).filter((path) => path !== '/')
 
-/** rqlite leaves the bodies of 401, 404 and 405 empty. Ours say what was expected. */
+/** A 404 with a hint. Unlike rqlite's empty 401, 404 and 405 responses, this server's say what was expected. */
 function notFound(path: string): ShortReply {
   const meant = path.length > PATH_LENGTH_MAX ? undefined : suggest(path, PATHS)
   return errorReply(404, meant ? `not found; did you mean ${meant}?` : 'not found; GET / lists what there is')

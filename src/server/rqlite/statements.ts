@@ -19,8 +19,8 @@ export function textStatement(sql: string): SqlStatement {
 }
 
 /**
- * A JSON array of statements: each a string, or an array of a string and its parameters. Throws a 400
- * with rqlite's texts.
+ * Parses a JSON array of statements. Each is a SQL string, or an array of the SQL and its parameters. Throws a 400 with
+ * rqlite's error messages.
  */
 export function parseStatements(text: string): SqlStatement[] {
   let document: unknown
@@ -40,14 +40,17 @@ export function parseStatements(text: string): SqlStatement[] {
   })
 }
 
-/** `invalid JSON body`, which clients match on, followed by the position. */
+/**
+ * The error for malformed JSON. Its message starts with `invalid JSON body`, which clients match on, then gives the
+ * position.
+ */
 export function invalidJson(text: string, fault: JsonFault | undefined): HttpError {
   const isSql = /^\s*(?!true|false|null)[a-z]/i.test(text.slice(0, 1_000))
   const hint = isSql ? '; SQL by itself takes Content-Type: text/plain' : ''
   return badRequest(`invalid JSON body: ${fault?.message ?? 'it cannot be parsed'}${hint}`)
 }
 
-/** `index` counts from 0. */
+/** Appends the statement's number to an error message. `index` is zero-based. */
 export function inStatement(problem: string, index: number): string {
   return `${problem} (statement ${index + 1})`
 }
@@ -74,8 +77,8 @@ function parseStatement(element: unknown): SqlStatement {
 
 function toParameter(value: unknown): SqlParameter {
   if (value === null || typeof value === 'boolean') return value
-  // A number that is not a NumberText was parsed without loss, except for the sign of -0, which no INTEGER
-  // has.
+  // Plain numbers are exact, because lossy ones arrive as NumberText. Normalize -0 to 0, since an INTEGER has no
+  // negative zero.
   if (typeof value === 'number') return value === 0 ? 0 : value
   if (value instanceof NumberText) return toNumber(value.text)
   if (typeof value === 'string') return hexBlob(value) ?? value.toWellFormed()
@@ -83,7 +86,7 @@ function toParameter(value: unknown): SqlParameter {
   throw badRequest('unsupported type: object')
 }
 
-/** Text that is a signed 64-bit integer binds as INTEGER, exactly; any other number as REAL. */
+/** Converts a JSON number's text to a parameter: an exact INTEGER if it is a signed 64-bit integer, otherwise a REAL. */
 export function toNumber(text: string): SqlParameter {
   const integer = int64Of(text)
   if (integer !== undefined) return integer
@@ -93,7 +96,7 @@ export function toNumber(text: string): SqlParameter {
   return { real }
 }
 
-/** `x'..'` with an even number of hex digits, SQL's notation for a blob. */
+/** Decodes a SQL blob literal: `x'..'` with an even number of hex digits. Returns undefined for other text. */
 export function hexBlob(text: string): Uint8Array | undefined {
   const last = text.charCodeAt(text.length - 1)
   if (last > SPACE && last < DELETE && last !== QUOTE) return undefined // fast path for the common case

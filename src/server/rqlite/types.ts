@@ -17,12 +17,12 @@ export interface HttpNode {
 
 export interface RqliteServerComponents {
   /**
-   * The node, or undefined until it is open. The server may start first: it then responds to `/status` with `open:
-   * false`, and to everything else like rqlite before its store is open.
+   * Returns the node, or undefined until it is open. Until then, `/status` reports `open: false`, and other routes
+   * respond as rqlite does before its store is open.
    */
   readonly node: () => HttpNode | undefined
   readonly logger: Logger
-  /** Shown by `/debug/vars`. Pass the node's own counters, so that all parts use the same ones. */
+  /** The counters that `/debug/vars` shows. Pass the node's instance, so that all components share it. */
   readonly counters: Counters
   /** I/O workers that can serve the port, too. @default the main thread does everything */
   readonly workers?: PlanWorkers<HttpNode>
@@ -47,11 +47,12 @@ export interface RqliteServerInit
   /** How the node finds others, shown as `disco` in `/status`. @default not shown */
   readonly discovery?: () => object
   readonly build?: HttpBuildInfo
-  /** Served next to rqlite's API. @default none */
+  /** The web console, served alongside rqlite's API. @default none */
   readonly console?: HttpPart
   readonly limits?: Partial<RqliteLimits>
   /**
-   * I/O workers, started immediately. 0 and 1: the main thread does everything. @default two to eight, started under load
+   * The number of I/O workers to start immediately. With 0 or 1, the main thread does everything.
+   * @default two to eight, started under load
    */
   readonly threads?: number | undefined
 }

@@ -41,9 +41,9 @@ import { BridgedNode, type ClientsCallable, type WorkerServices } from './bridge
 import type { PeerWorkerContext } from './peers/serve-peers.ts'
 import type { WorkerProtocol } from './peers/worker-streams.ts'
 
-/** The main thread's responses to multistream-select, which are framed like the rest. */
+/** The number of multistream-select responses that start the main thread's output. They are framed like RPC messages. */
 const NEGOTIATION_FRAMES = 2
-/** A keep-alive for the main thread's session: it cancels a call that does not exist. */
+/** A no-op frame that keeps the main thread's session alive. It cancels a call that does not exist. */
 const KEEP_ALIVE = RpcFrame.encode({ call: Number.MAX_SAFE_INTEGER, cancel: {} })
 
 /** Shared by all sessions of a worker. */
@@ -60,7 +60,10 @@ interface WorkerSessionInit {
   readonly stream: Stream
   readonly main: RelayEnd
   readonly logger: Logger
-  /** Undefined: the main thread has to serve everything. */
+  /**
+   * Resolves with what the worker needs to serve calls itself, or with undefined if the main thread must serve them
+   * all.
+   */
   readonly parts: () => Promise<ThreadParts | undefined>
   /** The client's IP address, or the `pageAddress` of a web page. */
   readonly host: string
@@ -72,7 +75,7 @@ class WorkerSession {
   readonly #answerer: Answerer
   readonly #decoder = new FrameDecoder({ frameBytesMax: RPC_FRAME_BYTES_MAX })
   #negotiationFrames = NEGOTIATION_FRAMES
-  /** The last greeting, until the main thread has responded to it. */
+  /** The client's latest greeting (its authentication call), while the main thread's response is pending. */
   #greeting: { readonly call: number; readonly credential: Credential | undefined } | undefined
   /** The credential of the last greeting, once the main thread has accepted it. */
   #credential: Credential | undefined
@@ -84,7 +87,7 @@ class WorkerSession {
       try {
         this.#decoder.push(bytes, (frame) => this.#passBack(frame))
       } catch (error) {
-        this.#answerer.abort(errorMessage(error)) // the main thread has not agreed to this protocol
+        this.#answerer.abort(errorMessage(error)) // undecodable output: the main thread rejected this protocol
       }
     },
     onDrain: () => resumeReading(this.#components.stream),
@@ -179,7 +182,10 @@ class WorkerSession {
   }
 }
 
-/** Undefined if the greeting is malformed, or comes in parts. Then the main thread serves all calls. */
+/**
+ * Extracts the credential from a client's greeting. Returns undefined if the greeting is malformed or fragmented; the
+ * main thread then serves all calls.
+ */
 function credentialIn({ data, sizeBytes }: RpcRequest): Credential | undefined {
   try {
     return data.length === sizeBytes ? readGreeting(data).credential : undefined
@@ -205,13 +211,13 @@ export function serveClients({ calls, logger }: PeerWorkerContext, thread: numbe
     setInterval(() => {
       const { clients } = parts.unreported.toJSON()
       parts.unreported = new Counters()
-      if (clients !== undefined) main.call('count', clients).catch(() => {}) // the node is stopping
+      if (clients !== undefined) main.call('count', clients).catch(() => {}) // fails only if the node is stopping
     }, CHECK_INTERVAL_MS).unref()
     return parts
   }
   const parts = (): Promise<ThreadParts | undefined> => {
     opened ??= open().catch(() => {
-      opened = undefined // the next greeting tries again
+      opened = undefined // retry on the next client greeting
       return undefined
     })
     return opened

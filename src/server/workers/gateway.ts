@@ -1,6 +1,6 @@
 /**
- * The gateway in an I/O worker: the main thread's application, with only the routes for data and the WebSockets. All
- * other requests are forwarded.
+ * The gateway in an I/O worker. It runs the same application as the main thread, but serves only the data routes and
+ * WebSockets. All other requests are forwarded to the main thread.
  */
 
 import type { MessagePort } from 'node:worker_threads'
@@ -47,8 +47,8 @@ function createApplication(context: HttpWorkerContext, data: HttpWorkerData): Ht
         const { call, close } = await calls.root<{ openTunnel: OpenTunnel }>().open('openTunnel', caller)
         return { write: (bytes) => call('write', bytes), read: () => call('read', undefined), close }
       },
-      services: () => node.services as unknown as GatewayServices | undefined, // see ROUTES
-      resolveName: async () => [], // only the proxy has names to resolve
+      services: () => node.services as unknown as GatewayServices | undefined, // ROUTES use only this subset
+      resolveName: async () => [], // unused: the proxy route runs on the main thread
       subscribe: (topic, options) => connected(node.services).subscribe(topic, options),
       deciderFor: (principal, namespace) => {
         const { identity } = connected(node.services)

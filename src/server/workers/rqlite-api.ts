@@ -21,10 +21,16 @@ import type { HttpWorkerContext } from './http/serve.ts'
 
 /** Requests with these parameters need services that only the main thread has. */
 const FORWARDED_PARAMETERS = ['queue', 'stream', 'redirect']
-/** Cloning the statements of a larger body would block the main thread, which parses such a body in steps. */
+/**
+ * Larger bodies are forwarded unparsed. The main thread can parse them incrementally, whereas receiving their cloned
+ * statements would block it.
+ */
 const BODY_BYTES_MAX = 16 * 1024
 const CALLERS_MAX = 10_000
-/** Headers can take a megabyte. Callers with such long ones are always forwarded. */
+/**
+ * The maximum length of a key in the cache of authorized callers. Keys contain headers, which can reach a megabyte.
+ * Requests with longer keys are always forwarded.
+ */
 const CALLER_LENGTH_MAX = 1_024
 
 export class WorkerApi implements HttpApplication {
@@ -69,7 +75,10 @@ export class WorkerApi implements HttpApplication {
     this.#node.close()
   }
 
-  /** Undefined unless the request is small and ordinary. Requests of web pages are checked on the main thread. */
+  /**
+   * Parses the URL of a small, ordinary request. Returns undefined for requests that must go to the main thread,
+   * including all with an Origin.
+   */
   #plainTarget({ url, headers }: HttpRequest): Target | undefined {
     if (headers.origin !== undefined || Number(headers['content-length'] ?? 0) > BODY_BYTES_MAX)
       return undefined
@@ -87,13 +96,17 @@ export class WorkerApi implements HttpApplication {
     if (reply.status !== 200 || caller.length > CALLER_LENGTH_MAX) return reply
     if (this.#allowed.size >= CALLERS_MAX) this.#allowed.clear()
     this.#allowed.add(caller)
-    // The reply may confirm a write, so no error may replace it. The next request tries again.
+    // Ignore a failure to connect to the node's services, because `reply` may confirm a write and must be delivered.
+    // The next request retries.
     await this.#node.open().catch(() => {})
     return reply
   }
 }
 
-/** Everything that decides whether a request without an Origin is allowed. The last two can reveal DNS rebinding. */
+/**
+ * A caller's cache key: everything that decides whether a request without an Origin is allowed. Host and
+ * Accept-Language are included because they reveal DNS rebinding.
+ */
 function callerOf({ remoteAddress, headers }: HttpRequest, mode: string): string {
   return JSON.stringify([
     mode,

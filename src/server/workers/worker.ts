@@ -9,15 +9,21 @@ import { serveHttp } from './http/serve.ts'
 import type { PeerWorkerData } from './peers/messages.ts'
 import { WorkerApi } from './rqlite-api.ts'
 
-/** While cores are scarce, Raft's thread gets three times the CPU time of an I/O worker. */
+/**
+ * The increase in an I/O worker's nice value. Under CPU contention, it gives Raft's thread three times a worker's CPU
+ * time.
+ */
 const NICENESS = 5
 
-/** On Linux, this only affects the calling thread (man page setpriority(2), BUGS). */
+/**
+ * Lowers this thread's priority. Linux only, where the call affects just the calling thread (see BUGS in
+ * setpriority(2)).
+ */
 function giveWayToRaft(): void {
   try {
     if (process.platform === 'linux') setPriority(Math.min(getPriority() + NICENESS, 19))
   } catch {
-    // Not permitted, for example by a seccomp filter.
+    // Best effort: the call may be forbidden, for example by a seccomp filter.
   }
 }
 

@@ -1,4 +1,4 @@
-/** The node's interface to the batch coordinator. The simulator has its own implementation. */
+/** What the batch coordinator needs from the node. The simulator has its own implementation. */
 import type { Holder } from '../../base/index.ts'
 import type { CallLimits, WriteLease } from '../../cluster/index.ts'
 import type { Clock } from '../../raft/index.ts'
@@ -7,7 +7,7 @@ import type { SessionState, SqlBatch } from '../../sql/portable/index.ts'
 import type { SqlCaller } from '../sql/database-service.ts'
 
 export interface BatchCaller extends SqlCaller {
-  /** Set if the caller has named the request. The ids of all its entries are derived from this one. */
+  /** The caller's idempotency key, if any. The ids of all the request's log entries are derived from it. */
   readonly requestId?: string | undefined
 }
 
@@ -22,15 +22,21 @@ export interface BatchBackend {
   readonly clock: Pick<Clock, 'now' | 'after'>
   /** A request id that cannot be guessed. */
   newId(): string
-  /** Runs a batch as one linearizable read or one entry. */
+  /** Runs a batch as one linearizable read or one log entry. */
   run(batch: SqlBatch, call: RunningCall, requestId: string): Promise<AppliedBatch>
-  /** Returns the share to which the caller's open transactions count. Rejects if the caller may not open any. */
+  /**
+   * Returns the fair-share quota that the caller's open transactions count against. Rejects if the caller may not open
+   * any.
+   */
   admit(call: RunningCall): Promise<Holder>
   acquire(namespace: string, commitId: string, limits: CallLimits): Promise<Lease>
   /** Resolves once this node has applied all entries of the namespace that were committed before the call. */
   readIndex(namespace: string, limits: CallLimits): Promise<void>
   draft(call: RunningCall, state: SessionState): Promise<Draft>
-  /** Proposes the entry of a draft. `batch` has the step that commits, and the outcome has its result. */
+  /**
+   * Proposes the log entry that commits a draft (an open transaction). `batch` holds the committing step, whose result
+   * is returned.
+   */
   commit(
     entry: NonNullable<DraftOutcome['commit']>,
     batch: SqlBatch,

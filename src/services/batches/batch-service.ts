@@ -1,4 +1,7 @@
-/** Authorizes and validates batches. A batch in an open transaction goes to the node with the draft; others run here. */
+/**
+ * Authorizes and validates batches. A batch in an open transaction is routed to the node that holds the transaction's
+ * uncommitted state (its draft). Other batches run on this node.
+ */
 import { requirePrincipal } from '../../api/access/index.ts'
 import {
   abortOf,
@@ -71,7 +74,7 @@ export class Batches implements GuardedBatches {
 
   readonly #run: GuardedBatches['run'] = async ({ steps, state = NEW_SESSION, transaction }, options) => {
     const caller = this.#components.database.authorizeBatch(steps, options)
-    // The statements as they were authorized, with their defaults.
+    // Normalize the statements and fill in defaults, so that what runs is exactly what was authorized.
     const batch = {
       steps: steps.map((step) => ({
         ...toStatement(step),
@@ -81,7 +84,7 @@ export class Batches implements GuardedBatches {
       state,
       transaction,
     }
-    // Validates the state and all conditions before any part runs.
+    // Validate the session state and all step conditions before any step runs.
     checkedPlan(batch)
     const limits = limitsOf(options)
     if (transaction !== undefined && hasDraft(transaction))
@@ -106,12 +109,15 @@ export class Batches implements GuardedBatches {
     )
   }
 
-  /** Needs no rights, so that a caller who has lost them can still release the lease. */
+  /**
+   * Rolls back a transaction. Needs no rights, so that a caller whose rights were revoked can still release the write
+   * lease.
+   */
   abandon: GuardedBatches['abandon'] = async (transaction, options) => {
     requirePrincipal(options)
     const { namespace = DEFAULT_NAMESPACE } = options
     const caller = { namespace, principal: principalIn(options), mayWrite: false }
-    // If its node cannot be reached, the transaction times out there.
+    // Best effort: if the node that owns the transaction is unreachable, the transaction times out there.
     await this.#send({ transaction }, caller, limitsOf(options)).catch(() => {})
   }
 
@@ -125,7 +131,7 @@ export class Batches implements GuardedBatches {
     const { consensus, rpc } = this.#components
     const { namespace, principal, mayWrite, restricted } = caller
     const { timeoutMs, signal } = limits
-    // A draft ignores rules, and the caller may have been restricted since it began.
+    // Open transactions do not enforce row-level security, so reject a caller who has become restricted since BEGIN.
     if (restricted !== undefined) throw expired()
     const node = nodeOf(call.transaction)
     if (node === this.#selfId) {
@@ -146,7 +152,7 @@ export class Batches implements GuardedBatches {
       })
   }
 
-  /** The other member has authorized, counted and validated the call. */
+  /** Handles a call forwarded by another member, which has already authorized, counted and validated it. */
   async #receive(call: TransactionCall): Promise<Uint8Array> {
     const { namespace, mayWrite, timeoutMs } = call
     const { permissions, what } = NEEDED[mayWrite ? 'request' : 'query']

@@ -1,7 +1,9 @@
 /**
- * Runs batches as a SQLite connection would, by splitting them into parts. Steps outside of a transaction that stays open
- * run together, as one read or one entry. The others run on a draft. The text only suggests where a transaction stays
- * open: if SQLite finds one in a part, it rolls that back and reports where it began.
+ * Runs batches as a SQLite connection would, by splitting them into parts. Steps in a transaction that stays open after
+ * the batch run on a draft, which holds its uncommitted state. Other steps run together, as one read or one log entry.
+ *
+ * The split is predicted from the SQL text. If a part unexpectedly leaves a transaction open, the engine rolls that
+ * transaction back, and reports the step at which it began.
  */
 import {
   abortedHandle,
@@ -33,11 +35,14 @@ interface Progress {
   readonly results: StepResult[]
   readonly call: RunningCall
   state: SessionState
-  /** The step that is expected to begin a transaction which stays open. */
+  /** The index of the step that is expected to begin a transaction that outlives the batch, or -1. */
   opensAt: number
   /** Why no further step can run. */
   failure?: StepError
-  /** Details of the error that rolled back the transaction, which its handle does not carry. */
+  /**
+   * Details of the error that rolled back the transaction. Stored here because the transaction's handle does not carry
+   * them.
+   */
   details?: StepError['details']
 }
 
@@ -46,10 +51,10 @@ const READ_ONLY = stepErrorOf({
   message: 'attempt to write a readonly database',
   details: { extendedCode: 8, reason: 'write-in-query', keptChanges: false },
 })
-/** Why a transaction could not begin. These are results of its first step, as in SQLite. */
+/** Error codes that mean a transaction could not begin. As in SQLite, they are reported as the result of its first step. */
 const BEGIN_ERRORS = new Set(['SQLITE_BUSY', 'TRANSACTION_BUSY', 'SQL_REFUSED'])
 
-/** Calls must not overlap. */
+/** Emulates one SQLite connection across batches. Calls must not overlap. */
 export class BatchConnection {
   readonly #backend: BatchBackend
   readonly #slots: FairSlots
@@ -70,7 +75,7 @@ export class BatchConnection {
     return typeof this.#transaction === 'string' ? this.#transaction : undefined
   }
 
-  /** After a rejection, no transaction is open. */
+  /** Runs a batch. If this rejects, no transaction is left open. */
   async run({ steps, state }: SqlBatch, call: RunningCall): Promise<BatchOutcome> {
     const isNew = this.open === undefined
     const progress: Progress = { steps, results: [], call, state, opensAt: isNew ? openingStep(steps) : -1 }
@@ -82,7 +87,8 @@ export class BatchConnection {
         const isFirst = isNew && results.length === 0
         const isKnown = error instanceof DebrosError && error.outcome === 'not-applied'
         if (isKnown && (!isFirst || BEGIN_ERRORS.has(error.code))) {
-          // Earlier steps may have been applied, so their results must reach the caller.
+          // Report the error as a step result instead of throwing: earlier steps may have been applied, and the caller
+          // needs their results.
           if (this.open === undefined) progress.failure = stepErrorOf(error)
           progress.details = error.details
           this.abort(error)
@@ -91,14 +97,14 @@ export class BatchConnection {
         this.open?.close()
         this.#transaction = undefined
         if (isKnown || !(error instanceof DebrosError)) throw error
-        // Even if this part was applied, later ones were not.
+        // Never report the batch as applied: even if the current steps were, the later ones did not run.
         throw new DebrosError(error.code, error.message, { outcome: 'unknown', cause: error })
       }
     }
     return { results, state: progress.state }
   }
 
-  /** Undefined outside of a transaction. */
+  /** Describes a statement within the open transaction. Returns undefined if none is open. */
   async describe(sql: string): Promise<StatementDescription | StepError | undefined> {
     const described = await this.open?.draft.describe(sql).catch((error: unknown) => {
       if (!(error instanceof DebrosError)) throw error
@@ -128,7 +134,7 @@ export class BatchConnection {
       this.#transaction = undefined
     } else if (aborted !== undefined) {
       results.push(stepErrorOf({ ...aborted, details }))
-      // Knex sends no ROLLBACK after a failed COMMIT, and returns the connection to its pool.
+      // A failed COMMIT must leave the connection usable, because Knex returns it to its pool without sending ROLLBACK.
       if (kind === 'commit') this.#transaction = COMMIT_FAILED
     } else {
       this.#transaction = undefined
@@ -194,12 +200,15 @@ function record(progress: Progress, { results, state }: BatchOutcome): void {
   progress.state = state
 }
 
-/** The same for every retry of a named request, so that each of its entries is applied once. */
+/**
+ * Derives the request id of one part of a batch from the caller's idempotency key. Retries get the same id, so each log
+ * entry is applied once.
+ */
 function partId({ requestId, namespace }: RunningCall, part: number | string): string | undefined {
   return requestId && namedRequestId(String(part), namespace, Buffer.from(requestId, 'latin1'))
 }
 
-/** The first BEGIN or SAVEPOINT after which no step ends a transaction, or -1. */
+/** The index of the first BEGIN or SAVEPOINT that is not followed by a step that ends a transaction, or -1. */
 function openingStep(steps: readonly BatchStep[]): number {
   let opensAt = -1
   for (let at = steps.length - 1; at >= 0; at--) {
@@ -223,7 +232,8 @@ function remaining({ steps, results }: Progress, end?: number): BatchStep[] {
         return { type: condition.type, conds: condition.conds.map(rebased) }
       default:
         if (condition.step >= results.length) return { ...condition, step: condition.step - results.length }
-        // An empty `and` is true, and an empty `or` is false.
+        // The referenced step has already run, so replace the condition with a constant: an empty `and` is true, and an
+        // empty `or` is false.
         return { type: isMet(condition, results, false) ? 'and' : 'or', conds: [] }
     }
   }

@@ -1,6 +1,6 @@
 /**
- * The transactions that this node has open, by handle. A handle names the node, the connection and the number of the next
- * request. The last response of a connection is retained, so a retry gets it again and never runs twice.
+ * Tracks this node's open transactions by handle. A handle encodes the node, the connection and the next request's
+ * sequence number. Each connection's last response is retained, so a retry gets that response instead of running again.
  */
 import { hash } from 'node:crypto'
 import { serialize } from 'node:v8'
@@ -20,7 +20,7 @@ import { BatchConnection } from './connection.ts'
 
 export const TRANSACTION_LIMITS = Object.freeze({
   idleMs: 30_000,
-  /** A transaction pins a version of the database, so even an active one must end. */
+  /** The maximum age of a transaction, even an active one, because it pins a version of the database. */
   ageMs: 600_000,
   /** Open transactions per node. A namespace gets at most half, and a credential a quarter. */
   openMax: 256,
@@ -30,16 +30,16 @@ export const TRANSACTION_LIMITS = Object.freeze({
   retainedBytesMax: 32 * 1024 * 1024,
 })
 const { idleMs, ageMs, openMax, retainedMs, responseBytesMax, retainedBytesMax } = TRANSACTION_LIMITS
-/** The memory of an entry without its response. */
+/** The approximate memory that an `Entry` uses, excluding its retained response. */
 const ENTRY_BYTES = 1024
 
 interface Entry {
   readonly id: string
   readonly owner: string
   readonly connection: BatchConnection
-  /** When its transaction ends, however active it is. */
+  /** The transaction's hard deadline, which activity does not extend. */
   endsMs: number
-  /** The number of the next request. */
+  /** The sequence number of the next request. */
   position: number
   /** The previous request, which may still be running. */
   last?: { readonly digest: string; readonly response?: Promise<BatchResponse>; readonly bytes?: number }
@@ -53,7 +53,7 @@ export class Coordinator {
   readonly #node: string
   readonly #slots = new FairSlots(openMax)
   readonly #entries = new Map<string, Entry>()
-  /** The sizes of the entries without an open transaction, oldest first. */
+  /** The entries whose transactions have ended, with their sizes in bytes, oldest first. */
   readonly #ended = new Map<Entry, number>()
   #endedBytes = 0
   #isStopped = false
@@ -63,7 +63,7 @@ export class Coordinator {
     this.#node = Buffer.from(selfId).toString('base64url')
   }
 
-  /** The batch must be valid, and a handle's draft must be at this node. */
+  /** Runs an already validated batch. If it continues an open transaction, this node must own that transaction. */
   async run(
     batch: SqlBatch & InTransaction,
     caller: BatchCaller,
@@ -71,17 +71,18 @@ export class Coordinator {
   ): Promise<BatchResponse> {
     const { transaction = '' } = batch
     if (!hasDraft(batch.transaction)) return await this.#runFirst(batch, caller, limits)
-    // Interactive tools keep a transaction alive by describing a statement in the background.
+    // Wait for any `describe` in flight, because interactive tools send those in the background as keep-alives.
     await this.#find(transaction, caller).entry.describing?.catch(() => {})
     const { entry, position } = this.#find(transaction, caller)
     const digest = hash('sha256', encodeBatchCall(batch))
-    // A retry of several requests starts with an old handle. Its COMMIT may have been applied, so the outcome is unknown.
+    // An older handle means that the client is retrying several requests. Only the last response is retained, and a
+    // COMMIT among them may have been applied, so report an unknown outcome.
     if (position < entry.position - 1) throw responseLost()
     if (position === entry.position - 1 && entry.last?.digest === digest)
       return await (entry.last.response ?? Promise.reject(responseLost()))
     this.#occupy(entry, position)
     entry.position++
-    // Without the signal, because a retry may wait for the same response.
+    // Do not pass the caller's abort signal, because a retry may be waiting for the same response.
     const response = entry.connection
       .run(batch, this.#callOf(caller, { timeoutMs: limits.timeoutMs }))
       .then((outcome) => ({ ...outcome, transaction: this.#handleOf(entry) }))
@@ -103,11 +104,12 @@ export class Coordinator {
     return (await describing) ?? Promise.reject(expired())
   }
 
-  /** Takes any handle of the transaction, because the caller may have missed the last response. */
+  /** Rolls back a transaction. Accepts its outdated handles too, because the caller may have missed the last response. */
   abandon(handle: TransactionHandle, caller: BatchCaller): void {
     const { entry } = this.#find(handle, caller)
     entry.endsMs = 0
-    // The last request may be a commit, which continues, and whose response must be retained.
+    // Keep the entry if a request is in flight: it may be a commit, which runs to completion and whose response must be
+    // retained.
     if (entry.isBusy) entry.connection.open?.draft.close()
     else if (entry.connection.open) this.#remove(entry)
   }
@@ -127,7 +129,8 @@ export class Coordinator {
     const outcome = await connection.run(batch, this.#callOf(caller, limits))
     if (connection.open === undefined) return { ...outcome, transaction: connection.ended }
     const id = Buffer.from(this.#backend.newId(), 'latin1').toString('base64url')
-    // A caller who has left never gets the handle, so nobody else could end the transaction.
+    // Expire the transaction immediately if the caller has disconnected. It never gets the handle, so nobody could end
+    // the transaction.
     const endsMs = limits.signal?.aborted ? 0 : this.#backend.clock.now() + ageMs
     const entry = { id, owner: ownerOf(caller), connection, endsMs, position: 0, isBusy: false }
     this.#entries.set(id, entry)
@@ -226,7 +229,10 @@ function responseLost(): DebrosError {
   return new DebrosError('REQUEST_ANSWER_LOST', message, { outcome: 'unknown' })
 }
 
-/** The same for all tokens of one user, which may be renewed during a transaction. */
+/**
+ * Identifies a transaction's owner. The result is the same for all of a user's tokens, so a token can be renewed
+ * mid-transaction.
+ */
 function ownerOf({ namespace, principal }: BatchCaller): string {
   return `${namespace} ${ownerName(principal) ?? principal.kind}`
 }

@@ -1,6 +1,7 @@
 /**
- * An open transaction: its draft, and the namespace's write lease. The lease only prevents conflicts, so the transaction
- * continues after losing it. Before its next write, it acquires the lease again and rebases the draft.
+ * An open transaction: its uncommitted state (the draft), and the namespace's write lease. The lease avoids conflicts
+ * but is not needed for correctness, so the transaction survives losing it. Before its next write, the transaction
+ * reacquires the lease and rebases the draft.
  */
 import { assert, DebrosError, type FairSlots, hasErrorCode } from '../../base/index.ts'
 import { beginningOf, type Draft, type DraftOutcome, draftConflict } from '../../sql/index.ts'
@@ -14,21 +15,25 @@ import {
 import type { BatchBackend, Lease, RunningCall } from './backend.ts'
 
 /**
- * The fraction of a call's timeout for waiting on the lease or draft. The rest is for reporting that nothing was applied.
+ * The fraction of a call's timeout that may be spent waiting for the write lease or the draft. The rest leaves time to
+ * tell the caller that nothing was applied.
  */
 const WAIT_SHARE = 0.9
 
-/** Calls must not overlap. Close the transaction after any rejection. */
+/** A transaction that spans several requests. Calls must not overlap. Close it after any call rejects. */
 export class OpenTransaction {
   readonly #backend: BatchBackend
   readonly #commitId: string
-  /** It began with READONLY, so SQLite rejects its writes. */
+  /** Whether the transaction began with READONLY, in which case SQLite rejects its writes. */
   readonly #isReadOnly: boolean
   readonly #isRehearsal: boolean
   #releaseSlot: (() => void) | undefined
   #lease: Lease | undefined
   #draft: Draft | undefined
-  /** The next steps run even if the lease is lost again, or a slow rebase would be repeated forever. */
+  /**
+   * Whether the draft was just opened or rebased. The next steps then run even if the lease has been lost again,
+   * because a slow rebase could otherwise repeat forever.
+   */
   #isFresh = true
 
   constructor(backend: BatchBackend, { sql }: BatchStep) {
@@ -38,7 +43,10 @@ export class OpenTransaction {
     this.#isRehearsal = sql === BEGIN_REHEARSAL
   }
 
-  /** Opens the draft. Transactions that wait for the lease take no slot, because the lease's queue bounds them. */
+  /**
+   * Opens the draft. A transaction takes one of `slots` only after any wait for the write lease, because the lease's
+   * queue already bounds the number of waiters.
+   */
   async open(state: SessionState, call: RunningCall, slots: FairSlots): Promise<void> {
     const holder = await this.#backend.admit(call)
     if (call.mayWrite && !this.#isReadOnly && !this.#isRehearsal) await this.#acquire(call)
@@ -49,13 +57,16 @@ export class OpenTransaction {
       throw new DebrosError('TRANSACTION_BUSY', message, { retryable: true })
     }
     await this.#busy(async () => {
-      // A transaction without writes is never checked again, so it must not begin on a stale version.
+      // Catch up first. A transaction without writes is not validated at commit, so it must not begin on stale data.
       await this.#backend.readIndex(call.namespace, call.left())
       this.#draft = await this.#backend.draft(call, state)
     })
   }
 
-  /** May stop early: after the step that ends the transaction, or before a write that needs {@link prepareWrite}. */
+  /**
+   * Runs steps on the draft. May stop early: after the step that ends the transaction, or before a write that needs
+   * {@link prepareWrite}.
+   */
   run(steps: readonly BatchStep[], { mayWrite, left }: RunningCall): Promise<DraftOutcome> {
     const hasLease = this.#isFresh || this.#lease?.isHeld === true
     const stopsAtWrite = !this.#isReadOnly && !(mayWrite && (hasLease || this.#isRehearsal))
@@ -74,7 +85,10 @@ export class OpenTransaction {
     this.#isFresh = true
   }
 
-  /** Proposes the draft's commit, and returns the result of the committing step. `requestId` overrides the lease's id. */
+  /**
+   * Proposes the draft's commit, and returns the result of the committing step. `requestId` defaults to the id for
+   * which the lease was acquired.
+   */
   async commit(
     entry: NonNullable<DraftOutcome['commit']>,
     batch: SqlBatch,
@@ -83,7 +97,8 @@ export class OpenTransaction {
   ): Promise<StepResult> {
     if (!call.mayWrite) throw new DebrosError('NOT_AUTHORIZED', 'the caller has lost the right to write')
     if (this.#isRehearsal) throw new DebrosError('SQL_REFUSED', 'a rehearsal cannot commit')
-    // Under another id, the commit would wait for its own lease.
+    // The lease only admits the commit id that it was acquired for. With any other id, release it first, or the commit
+    // would block on it.
     if (requestId !== this.#commitId) this.#lease?.release()
     const { results } = await this.#busy(() => this.#backend.commit(entry, batch, call, requestId))
     this.#lease?.release(true)
@@ -96,7 +111,7 @@ export class OpenTransaction {
     return this.#draft
   }
 
-  /** Idempotent. */
+  /** Releases the transaction's resources. Idempotent. */
   close(): void {
     this.#lease?.release()
     this.#releaseSlot?.()

@@ -1,7 +1,7 @@
 /**
- * Writes that do not fit in a log entry. They go through the log in pieces, as loads do, and are applied as
- * one request when the last piece has arrived. The node that received the request cuts it up, so that the
- * leader, which has the most work, never handles more at a time than for other writes.
+ * Handles writes that do not fit in a log entry. Like imports, they are replicated in chunks, and applied as one
+ * request when the last chunk arrives. The node that received the request splits it, so that the leader, the busiest
+ * node, never handles more at a time than for an ordinary write.
  */
 import { setImmediate } from 'node:timers/promises'
 import type { DatabaseResponse, SqlRequest, StatementInput } from '../../api/index.ts'
@@ -24,21 +24,27 @@ import { inPieces, LOAD_PIECE_BYTES } from './load-source.ts'
 import type { LoadSteps, StepOptions } from './load-steps.ts'
 
 /**
- * A write with more statements and parameters than this is also split, however short they are. Forwarding it whole
- * would take some microseconds for each on the leader's main thread, which delays heartbeats.
+ * A write with more statements and parameters than this is split even if it would fit in a log entry. Each costs the
+ * leader's main thread a few microseconds, so forwarding them all together would delay heartbeats.
  */
 const ENTRY_VALUES_MAX = 50_000
-/** Room for what the leader adds to an entry: its clock, a seed, an index. */
+/** Headroom for the fields that the leader adds to a log entry: a timestamp, a seed and an index. */
 const STAMP_BYTES = 64
-/** An entry's overhead per offline write, beyond statements and effects. It also bounds the sync client's own fields. */
+/**
+ * The log entry overhead per offline write, beyond its statements and effects. Also an upper bound for the fields that
+ * describe the sync client.
+ */
 const DEVICE_WRITE_BYTES = 64
 const WAITING_MAX = 64
 
 export class LargeRequests {
   readonly #steps: LoadSteps
-  /** Room for the request in an entry. */
+  /** The bytes available to the request in one log entry. */
   readonly #roomBytes: number
-  /** Staging slots are few, and a share that is waiting for the log must not hold them all. */
+  /**
+   * Limits concurrent large writes, with one per fair-share group. Staging slots are scarce, so a group that is waiting
+   * for the log must not hold them all.
+   */
   readonly #turns = new FairScheduler({
     capacity: 2,
     shareCapacity: 1,
@@ -52,8 +58,8 @@ export class LargeRequests {
   }
 
   /**
-   * Whether the request may be too large for an entry. Throws `RAFT_ENTRY_TOO_LARGE` if it is too large even
-   * for pieces.
+   * Whether the request may be too large for one log entry. Throws `RAFT_ENTRY_TOO_LARGE` if it exceeds even the limit
+   * for split requests.
    */
   mayBeLarge({ mode, statements, device, batch = '' }: SqlRequest): boolean {
     if (mode === 'query') return false
@@ -70,8 +76,8 @@ export class LargeRequests {
   }
 
   /**
-   * Returns undefined, and does nothing, if the request fits in an entry after all. `since`: see
-   * `sinceFirst`.
+   * Replicates a request in chunks. Does nothing, and returns undefined, if it fits in one log entry after all. For
+   * `since`, see `sinceFirst`.
    */
   async write(
     { request, requestId, principal }: Pick<Prepared, 'request' | 'requestId' | 'principal'>,
@@ -113,12 +119,15 @@ export class LargeRequests {
     try {
       return await this.#steps.send(commit, { ...options, requestId, since }, remaining())
     } catch (error) {
-      this.#steps.abandon(load, options) // after the last piece, if that is in the log
+      this.#steps.abandon(load, options) // safe: if the commit reached the log, the abort follows it
       throw error
     }
   }
 
-  /** Returns no pieces if the request fits in an entry. Yields to the event loop while encoding. */
+  /**
+   * Encodes a request into chunks, yielding to the event loop as it goes. Returns an empty list if the request fits in
+   * one log entry.
+   */
   async #piecesOf(request: SqlRequest, id: string): Promise<Uint8Array[]> {
     const tag = { id, since: 0, timeMs: 0 }
     const parts: Uint8Array[] = []
@@ -147,7 +156,7 @@ function hasMany(statements: readonly SqlStatement[]): boolean {
   return false
 }
 
-/** A piece may have been staged, but the request was not applied. */
+/** Marks a staging error as `not-applied`: a chunk may have been staged, but the request itself has not run. */
 function notApplied(error: unknown, timeoutMs: number): unknown {
   if (!(error instanceof DebrosError) || error.outcome === 'not-applied') return error
   if (error.code === 'CALL_ABORTED') return callAborted('not-applied', error.cause)
@@ -165,7 +174,7 @@ export function entryBytesOf(statements: readonly StatementInput[]): number {
   return measured(statements, Buffer.byteLength)
 }
 
-/** A looser bound, up to three times as high, but much faster to compute. */
+/** Like `entryBytesOf`, but much faster, and up to three times as high. */
 function bytesAtMost(statements: readonly StatementInput[]): number {
   return measured(statements, (text) => UTF8_BYTES_MAX * text.length)
 }
@@ -182,7 +191,7 @@ function measured(statements: readonly StatementInput[], measure: Measure): numb
     const { sql, positional = [], named = {} } = statement
     bytes += OVERHEAD_BYTES + measure(sql)
     for (const value of positional) bytes += valueBytes(value, measure)
-    for (const name in named) bytes += measure(name) + valueBytes(named[name] as SqlParameter, measure) // it is one of its own names
+    for (const name in named) bytes += measure(name) + valueBytes(named[name] as SqlParameter, measure) // `name` is a key of `named`
   }
   return bytes
 }

@@ -5,21 +5,21 @@ import { pipeline, Readable } from 'node:stream'
 import { createGunzip } from 'node:zlib'
 import { DebrosError, errorMessage } from '../../base/index.ts'
 
-/** The size of the pieces in which a load goes through the log. */
+/** The size of the chunks in which an import is replicated. */
 export const LOAD_PIECE_BYTES = 1024 * 1024
-/** rqlite treats everything that begins like this as a database. */
+/** The prefix that identifies an upload as a database file, as in rqlite. */
 const FILE_START = Buffer.from('SQLite format')
 const GZIP_START = Buffer.of(0x1f, 0x8b)
-/** Encodings with a byte-order mark. PowerShell writes the first one by default. */
+/** UTF-16 encodings by their byte-order mark. PowerShell writes UTF-16LE by default. */
 const UTF_16: Readonly<Record<string, string>> = { '\xff\xfe': 'utf-16le', '\xfe\xff': 'utf-16be' }
 /** How many bytes are needed to detect the type. */
 const START_BYTES = 32
 
 interface LoadSource {
   readonly kind: 'file' | 'text'
-  /** The first bytes, which `chunks` repeats. Shorter than {@link START_BYTES} only if the upload is. */
+  /** The upload's first {@link START_BYTES} bytes, or all of a shorter upload. `chunks` includes them, too. */
   readonly start: Uint8Array
-  /** The whole upload. Rejects with `LOAD_TOO_LARGE` or `LOAD_INVALID`, or as the source does. */
+  /** The whole upload. Iteration throws `LOAD_TOO_LARGE`, `LOAD_INVALID`, or any error of the source. */
   readonly chunks: AsyncIterable<Uint8Array>
 }
 
@@ -72,10 +72,7 @@ async function* resumed(
   }
 }
 
-/**
- * A compressed file may unpack to a thousand times its size, so it is unpacked while it is read, and never
- * far ahead.
- */
+/** Decompresses gzip as a stream, with backpressure, because a file may expand to a thousand times its size. */
 async function* unpacked(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   let failure: unknown
   const watched = (async function* () {
@@ -87,7 +84,7 @@ async function* unpacked(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint
     }
   })()
   const gunzip = createGunzip()
-  pipeline(Readable.from(watched, { objectMode: false }), gunzip, () => {}) // the reader gets the error
+  pipeline(Readable.from(watched, { objectMode: false }), gunzip, () => {}) // errors surface when reading `gunzip`
   try {
     yield* gunzip
   } catch (error) {
@@ -126,9 +123,7 @@ async function* bounded(chunks: AsyncIterable<Uint8Array>, bytesMax: number): As
   }
 }
 
-/**
- * Splits a text into pieces. It may arrive in single bytes. Rejects with `LOAD_INVALID` if it is not UTF-8.
- */
+/** Rechunks text for replication, however small the input chunks are. Rejects with `LOAD_INVALID` if it is not UTF-8. */
 export async function* textPieces(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, undefined> {
   const decoder = new TextDecoder('utf-8', { fatal: true })
   const check = (piece?: Uint8Array): void => {
@@ -145,7 +140,7 @@ export async function* textPieces(chunks: AsyncIterable<Uint8Array>): AsyncGener
   check()
 }
 
-/** The same bytes in pieces of `size`. The last piece may be shorter or empty. */
+/** Rechunks a byte stream into chunks of `size` bytes. The last chunk may be shorter or empty. */
 export async function* inPieces(
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   size: number,

@@ -1,6 +1,6 @@
 /**
- * Gets one step of a load (staged-loads.ts in sql) into the log. It sends the step to the leader, retries it if
- * the response was lost, and waits if the log is too busy.
+ * Replicates one step of an import (see staged-loads.ts in src/sql). Sends the step to the leader, retries if the
+ * response is lost, and backs off if the log is overloaded.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -39,11 +39,11 @@ import { LoadRequest as WireRequest } from '../../wire/index.ts'
 
 const METHOD = 'db/load'
 const BUSY = new Set(['RAFT_BUSY', 'RPC_BUSY'])
-/** The backoff for resending a piece when the log is busy. */
+/** The backoff for resending a chunk when the log is overloaded. */
 const BACKOFF = { delayMs: 10, delayMaxMs: 500 }
 const ABORT_TIMEOUT_MS = 5_000
 const LOAD = { permissions: ['load'], what: 'load' } as const
-/** Branching exposes one namespace's data to the readers of another. */
+/** Branching needs the permission `all`, because it exposes one namespace's data to the readers of another. */
 const BRANCH = { permissions: ['all'], what: 'copy a database' } as const
 
 export interface LoadStepsComponents extends CallerChecks {
@@ -63,9 +63,12 @@ export type Step = DistributiveOmit<SqlLoad, 'mode' | 'timeMs' | 'seed' | 'featu
 
 export interface StepOptions {
   readonly principal: Principal
-  /** The same for every attempt. @default a new one */
+  /** The idempotency key, which must be the same for every attempt. @default a new id */
   readonly requestId?: string
-  /** The mode of the split request to which the step belongs. @default the step belongs to an import */
+  /**
+   * If the step belongs to a large SQL request that was split into chunks, that request's mode.
+   * @default the step belongs to an import
+   */
   readonly requestMode?: SqlMode | undefined
   readonly payer?: Payer
   /** See `sinceFirst`. @default this is the first attempt */
@@ -101,12 +104,12 @@ export class LoadSteps {
     })
   }
 
-  /** Whether every member supports split requests. */
+  /** Whether every member supports SQL requests that are split across log entries. */
   get takeRequests(): boolean {
     return this.#components.featureLevel.inForce >= SPLIT_REQUESTS_LEVEL
   }
 
-  /** Returns the reason if the piece was not staged. The first piece of an import waits for a free slot. */
+  /** Stages one chunk, and returns the reason if it was rejected. An import's first chunk waits for a free staging slot. */
   async stage(
     step: Extract<Step, { step: 'stage' }>,
     options: StepOptions,
@@ -120,7 +123,7 @@ export class LoadSteps {
     }
   }
 
-  /** A step can be retried safely. If the log is too busy, it is sent again later. */
+  /** Sends a step to the leader, retrying with backoff while the log is overloaded. Steps are safe to retry. */
   async send(step: Step, options: StepOptions, limits: CallLimits): Promise<DatabaseResponse> {
     const { consensus, featureLevel } = this.#components
     const { principal, requestMode, payer, sharer, requestId = freshRequestId() } = options
@@ -138,7 +141,7 @@ export class LoadSteps {
     }
   }
 
-  /** Best effort: staged pieces expire on all replicas anyway. */
+  /** Discards an import's staged chunks. Best effort, because they expire on all replicas anyway. */
   abandon(load: Pick<Step, 'loadId' | 'namespace'>, options: StepOptions): void {
     this.send({ ...load, step: 'abort' }, options, { timeoutMs: ABORT_TIMEOUT_MS }).catch(() => {})
   }
@@ -169,7 +172,7 @@ export class LoadSteps {
     return { results: result, raftIndex: index, servedBy: this.#servedBy() }
   }
 
-  /** A step from another node, which believes that this one leads. */
+  /** Decodes a step that another node has forwarded to this one as the presumed leader. */
   async #receive(bytes: Uint8Array): Promise<{ readonly write: StepRequest; readonly head: WriteHead }> {
     const { step, requestMode: mode, payer, ...head } = WireRequest.decode(bytes)
     if (step === undefined) throw new DebrosError('REQUEST_INVALID', 'a load without a step')
@@ -214,7 +217,10 @@ class Pauses {
     return { timeoutMs: Math.max(1, this.#deadlineMs - performance.now()), signal: this.#signal }
   }
 
-  /** Returns false immediately if there is no time for another pause. Rejects when the caller gives up. */
+  /**
+   * Waits for the next backoff delay. Returns false immediately if that would pass the deadline, and rejects if the
+   * caller aborts.
+   */
   async next(): Promise<boolean> {
     const signal = this.#signal
     const delayMs = this.#backoff.next()

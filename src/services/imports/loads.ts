@@ -1,7 +1,7 @@
 /**
- * Loads a database, or a text of SQL, on every node. A file that is too large for a log entry goes through
- * the log in pieces, which the state machines keep (staged-loads.ts in sql) until the last one arrives. Until
- * then, no database changes, so a load that fails halfway is simply abandoned.
+ * Imports a database file or a SQL script on every node. An upload that is too large for one log entry is replicated in
+ * chunks, which each state machine stages (see staged-loads.ts in src/sql) until the last one arrives. No database
+ * changes before then, so an import that fails halfway is simply abandoned.
  */
 
 import { MAINTAINER, type Principal } from '../../api/access/index.ts'
@@ -29,12 +29,12 @@ import { inPieces, LOAD_PIECE_BYTES, openLoadSource, textPieces } from './load-s
 import type { LoadSteps, Step } from './load-steps.ts'
 import type { Scratches } from './scratches.ts'
 
-/** Default limit for the size of a load, after decompression. */
+/** The default size limit of an import, after decompression. */
 const DEFAULT_LOAD_BYTES_MAX = 2 * 1024 * 1024 * 1024
-/** How long a load may take once all of it has been replicated. It may have to run a lot of SQL. */
+/** The timeout for applying a fully replicated import. Generous, because it may have to run a lot of SQL. */
 const LOAD_COMMIT_TIMEOUT_MS = 600_000
 const SQLITE_MAGIC = Buffer.from('SQLite format 3\0')
-/** Anything shorter does not even have a complete header. */
+/** The minimum size of a file for `boot`. Anything shorter cannot have a complete header. */
 const BOOT_BYTES_MIN = 32
 
 export interface LoadsComponents {
@@ -118,7 +118,7 @@ export class Loads {
     return response
   }
 
-  /** `lastCheck` runs once the file is known to be valid, right before anything is replicated. */
+  /** Imports a database file. `lastCheck` runs after the file has been validated, right before anything is replicated. */
   async #loadFile(
     load: Load,
     chunks: AsyncIterable<Uint8Array>,
@@ -135,7 +135,10 @@ export class Loads {
     })
   }
 
-  /** Short, plain text needs no thread. */
+  /**
+   * Imports a SQL script. A short, plain script is replicated directly; others first pass through a scratch database's
+   * thread.
+   */
   async #loadText(load: Load, chunks: AsyncIterable<Uint8Array>): Promise<DatabaseResponse> {
     const pieces = textPieces(chunks)
     const first = (await pieces.next()).value ?? new Uint8Array(0)
@@ -154,7 +157,7 @@ export class Loads {
     })
   }
 
-  /** Borrows a thread for one load. The thread ends when the caller gives up. */
+  /** Runs `use` with a scratch database, which has its own thread. The thread is terminated if the caller aborts. */
   async #withScratch<T>({ limits }: Load, use: (copy: SqlScratch) => Promise<T>): Promise<T> {
     const { copy, end } = await this.#components.scratches.lend(limits)
     try {
@@ -180,7 +183,7 @@ export class Loads {
     let piece = await pieces.next()
     let data: Uint8Array = piece.value ?? new Uint8Array(0)
     try {
-      // The last piece is known only when no other follows.
+      // Read one chunk ahead, so that the last chunk is held back for the commit step.
       for (piece = await pieces.next(); piece.done !== true; piece = await pieces.next()) {
         isBegun = true
         await this.#stage(load, { step: 'stage', loadId, namespace, offset, data })
@@ -194,7 +197,7 @@ export class Loads {
     return await this.#commit(load, { step: 'commit', loadId, namespace, offset, data, content })
   }
 
-  /** Whatever the outcome of this piece, no database has changed. */
+  /** Stages one chunk. Staging changes no database, so any failure is reported as `not-applied`. */
   async #stage(load: Load, step: Extract<Step, { step: 'stage' }>): Promise<void> {
     const { principal, limits } = load
     const refusal = await this.#components.steps.stage(step, { principal }, limits).catch(asNotApplied)
@@ -218,7 +221,7 @@ export class Loads {
     }
   }
 
-  /** Best effort: staged pieces expire on all replicas anyway. */
+  /** Discards the import's staged chunks. Best effort, because they expire on all replicas anyway. */
   #giveUp({ loadId, namespace, principal }: Load): void {
     this.#components.steps.abandon({ loadId, namespace }, { principal })
   }
@@ -248,7 +251,7 @@ function loadFailed(
   return new DebrosError('LOAD_FAILED', `the load failed: ${message}`, { retryable, outcome, cause })
 }
 
-/** Whether or not replicas have staged this piece, no database has changed. */
+/** Rethrows a staging error as `not-applied`: even if replicas have staged the chunk, no database has changed. */
 function asNotApplied(error: unknown): never {
   if (!(error instanceof DebrosError) || error.outcome === 'not-applied') throw error
   throw loadFailed(errorMessage(error), { retryable: true, cause: error })

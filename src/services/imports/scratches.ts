@@ -2,14 +2,17 @@
 import { type CallLimits, DebrosError, FairScheduler } from '../../base/index.ts'
 import { createSqlScratch, type SqlMachine, type SqlScratch } from '../../sql/index.ts'
 
-/** The most database copies in use on one node at a time. Each has its own thread and all its pages in memory. */
+/**
+ * The maximum number of concurrent scratch databases per node. Each has its own thread, and keeps all its pages in
+ * memory.
+ */
 const SCRATCHES_MAX = 2
-/** The most callers waiting for such a copy. */
+/** The maximum number of callers waiting for a scratch database. */
 const SCRATCHES_WAITING_MAX = 16
 
 interface LentScratch {
   readonly copy: SqlScratch
-  /** Ends the thread, whatever it is doing, and makes room for the next caller. Idempotent. */
+  /** Terminates the scratch database's thread, even if it is busy, and frees its slot. Idempotent. */
   readonly end: () => Promise<void>
 }
 
@@ -17,7 +20,7 @@ export class Scratches {
   readonly #slots = new FairScheduler({
     capacity: SCRATCHES_MAX,
     shareCapacity: SCRATCHES_MAX,
-    waitingMax: 4 * SCRATCHES_WAITING_MAX, // all are one caller, who gets a quarter
+    waitingMax: 4 * SCRATCHES_WAITING_MAX, // all waiters count as one caller, which may fill a quarter of the queue
     busy: () =>
       new DebrosError('SCRATCH_BUSY', 'too many backups and loads are in progress; try again later', {
         retryable: true,
@@ -31,7 +34,7 @@ export class Scratches {
     this.#sql = sql
   }
 
-  /** Waits for its turn, then returns an empty scratch. The scratch ends when the signal aborts. */
+  /** Waits for a free slot, then returns an empty scratch database, which is closed if the signal aborts. */
   async lend(limits: CallLimits): Promise<LentScratch> {
     const giveBack = await this.#slots.take({ share: '', caller: '' }, limits)
     if (this.#isClosed) {
@@ -51,7 +54,7 @@ export class Scratches {
     return { copy, end }
   }
 
-  /** Ends all scratches. */
+  /** Closes all scratch databases. */
   async close(): Promise<void> {
     this.#isClosed = true
     await Promise.all([...this.#open].map((copy) => copy.end()))

@@ -15,13 +15,13 @@ export interface ObservedRequest {
   readonly options: CallOptions & RowSecurityOptions
   readonly statements: readonly string[]
   readonly tookMs: number
-  /** Undefined if it was only slow. */
+  /** The error, or undefined if the request was merely slow. */
   readonly failure: (SqlFailure & { readonly code?: string }) | undefined
 }
 
 export class FailureLog {
   readonly #node: string
-  /** The least recently used namespace comes first. */
+  /** The records by namespace, least recently used first. */
   readonly #records = new Map<string, FailedRequest[]>()
 
   constructor(node: string) {
@@ -30,7 +30,8 @@ export class FailureLog {
 
   add({ operation, options, failure, tookMs, statements }: ObservedRequest): void {
     const { principal, namespace: requested = DEFAULT_NAMESPACE } = options
-    // A tenant must not write to the log of another by asking for its namespace.
+    // Prefer the credential's namespace, so that a tenant cannot write to another tenant's log by requesting that
+    // namespace.
     const namespace = bounded(principal && isBound(principal) ? principal.namespace : requested)
     const why = failure && detailsOf(failure).reason
     const isDenied = why === 'denied' || failure?.code === 'NOT_AUTHORIZED'
@@ -44,7 +45,8 @@ export class FailureLog {
     const reason = failure === undefined ? '' : bounded(redactReason(failure, sql))
     const caller = bounded(callerOf(options))
     const records = this.of(namespace)
-    // Callers without any rights can name any number of namespaces, and must not evict the others.
+    // Unauthorized callers can invent any number of namespaces. Let them add one only while the map is under half full,
+    // so that they cannot evict real namespaces.
     const isOutsider = failure?.code === 'NOT_AUTHORIZED' && !(principal && isBound(principal))
     if (isOutsider && records.length === 0 && this.#records.size >= NAMESPACES_MAX / 2) return
     const sameKind = records.filter((one) => one.kind === kind)
@@ -63,7 +65,7 @@ export class FailureLog {
     if (this.#records.size > NAMESPACES_MAX) this.forget(oldest)
   }
 
-  /** Newest first. */
+  /** The namespace's records, newest first. */
   of(namespace: string): readonly FailedRequest[] {
     return this.#records.get(namespace) ?? []
   }
@@ -78,7 +80,7 @@ function callerOf({ principal, caller }: ObservedRequest['options']): string {
   return caller ? `${name} as ${caller.id ?? VISITOR}` : name
 }
 
-/** A copy, because a slice would keep the whole string in memory. */
+/** Truncates a string. The result is copied, because a V8 slice would keep the whole original in memory. */
 function bounded(text: string): string {
   return structuredClone(String(text).slice(0, TEXT_CHARS_MAX))
 }

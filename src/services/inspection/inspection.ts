@@ -22,7 +22,7 @@ import type { TimeLimits } from '../sql/time-limits.ts'
 import type { FailureLog } from './failure-log.ts'
 import { redactUnknownNames } from './redact.ts'
 
-/** The request is a namespace, and the response its records as JSON. */
+/** The RPC method that takes a namespace, and returns its failure log as JSON. */
 const METHOD = 'namespaces/requests'
 
 interface InspectionComponents {
@@ -109,7 +109,7 @@ export class Inspection implements InspectionService {
     }
   }
 
-  /** Returns the namespace. */
+  /** Checks that the caller has the `admin` right in the requested namespace, and returns that namespace. */
   #authorize(options: CallOptions & Authenticated): string {
     const { namespace = DEFAULT_NAMESPACE } = options
     checkRight(this.#components.identity, requirePrincipal(options), 'admin', {

@@ -2,7 +2,7 @@
 
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-// Imported directly, because the other files in that folder do not run in a browser.
+// Import rights.ts directly, because the other modules in api/access do not run in a browser.
 import { RIGHT_TABLE, RIGHTS } from '../../../api/access/rights.ts'
 import type { Access as Answer } from '../contract.ts'
 import { CopyAs, CopyMenu, copyText } from './copy-as.tsx'

@@ -18,7 +18,7 @@ export function useActing(): Acting {
   return useContext(ActingContext)
 }
 
-/** Runs statements as the chosen user, if there is one. */
+/** Returns a function that runs statements, as the impersonated user if there is one. */
 export function useRunSql(): (body: object, signal?: AbortSignal) => Promise<SqlAnswer> {
   const { connection } = useShared()
   const { user } = useActing()

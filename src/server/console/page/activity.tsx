@@ -7,7 +7,7 @@ import { Listing, msText, Problem, Title, timeText } from './parts.tsx'
 import { type OfNode, useAction, useAllNodes, useShared } from './state.tsx'
 import { Text } from './values.tsx'
 
-/** Shorter writes are over before the page shows them. */
+/** The minimum duration for a write to be listed as running. Shorter writes would be over before the page showed them. */
 const LONG_WRITE_MS = 50
 
 export function Activity(): JSX.Element {
@@ -125,7 +125,7 @@ function Connections({
   )
 }
 
-/** Terminates a statement or a connection of a node, or shows the command for it. */
+/** A control that terminates a statement or a connection on a node, or shows the equivalent command. */
 function End({
   what,
   id,

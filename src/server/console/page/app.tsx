@@ -89,7 +89,7 @@ export function App(): JSX.Element {
   useEffect(() => {
     connection.failover.onMoved = ({ id }) => {
       say(`The node is not responding. Continuing with ${id}.`)
-      // The commands offered for copying contain the addresses of the current node.
+      // Refresh the addresses, because the "copy as" commands must point at the current node.
       connection.call<Session>('session').then(
         (found) => setSession((known) => known && { ...known, places: found.places }),
         () => {},
@@ -172,7 +172,7 @@ function Frame({
   if (view === undefined) throw new Error('no views')
   useEffect(() => {
     document.title = `${view.name} · debros`
-    // On a phone, the navigation is wider than the screen.
+    // Scroll the active link into view, because on a phone the navigation is wider than the screen.
     document.querySelector('nav [aria-current]')?.scrollIntoView({ block: 'nearest', inline: 'center' })
   }, [view])
   const choose = async (namespace: string): Promise<void> => {
@@ -254,7 +254,10 @@ function Pulse({ isDetailed }: { readonly isDetailed: boolean }): JSX.Element {
   )
 }
 
-/** The chosen user survives a reload, as the login does. Otherwise rerunning a statement would apply it for real. */
+/**
+ * Provides the impersonated user. Like the login, it survives a reload; otherwise rerunning a dry-run statement after a
+ * reload would apply it for real.
+ */
 function WithActing({ children }: { readonly children: ComponentChildren }): JSX.Element {
   const { connection, session } = useShared()
   const [user, setUser] = useState(() => new Map(remembered().acting).get(session.namespace))
@@ -281,8 +284,8 @@ function WithHealth({ children }: { readonly children: ComponentChildren }): JSX
 }
 
 /**
- * Logins survive a reload, and end with the tab. Only scripts of this page can read them, and its policy allows no
- * others.
+ * The web storage key of the login, which survives a reload and ends with the tab. Only this page's scripts can read
+ * it, because the Content-Security-Policy allows no other scripts.
  */
 const LOGIN_KEY = 'debros'
 

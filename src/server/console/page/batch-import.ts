@@ -1,10 +1,13 @@
-/** Imports rows without the permission to load files: as ordinary statements, in batches, within one transaction. */
+/**
+ * Imports rows for callers who lack the permission to load files. Sends ordinary statements, in batches, within one
+ * transaction.
+ */
 import type { ImportStatement } from '../../../sql/portable/index.ts'
 import { wordsOf } from '../../../sql/portable/index.ts'
 import type { TransactionAnswer } from '../contract.ts'
 import type { Connection } from './connection.ts'
 
-/** Below the limits of one transaction. */
+/** Size limits of an import, chosen to stay below the limits of one transaction. */
 const STATEMENTS_MAX = 5_000
 const BYTES_MAX = 30_000_000
 const BATCHES = 20
@@ -34,7 +37,7 @@ export async function importInBatches(
     }
     await run([{ sql: 'COMMIT' }])
   } finally {
-    // If this fails, the transaction times out.
+    // Roll back. A failure can be ignored, because the transaction then times out.
     if (transaction) await connection.call('transaction', { transaction, ends: true }).catch(() => {})
   }
 }
@@ -45,7 +48,10 @@ interface Step {
   readonly where?: string
 }
 
-/** As few rows per statement as possible, so that an error names few lines. */
+/**
+ * Merges inserts into multi-row statements. Each gets as few rows as possible, so that an error points to a narrow
+ * range of lines.
+ */
 function mergeInserts(all: readonly ImportStatement[]): Step[] {
   const steps: Step[] = all.filter(({ line }) => line === undefined)
   const inserts = all.slice(steps.length)

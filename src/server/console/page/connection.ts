@@ -8,14 +8,14 @@ import type { Failure, Session } from '../contract.ts'
 
 /** Timeout after which a node is considered dead. Does not apply to `slow` calls. */
 const QUICK_MS = 8_000
-/** Streams send something at least every five seconds. */
+/** A stream that is silent for this long is considered dead. Healthy streams send data at least every five seconds. */
 const SILENT_MS = 12_000
 const ROUNDS = { count: 12, pauseMs: 400 }
 const GREETING_MS = 30_000
 const SILENT = 'CALL_TIMEOUT'
-/** An error code of the HTTP server, not of a service. */
+/** The code of errors that come from the HTTP layer rather than from a service. */
 const UNREADABLE = 'REQUEST_INVALID'
-/** Calls that change no data, so a lost attempt leaves no doubt about their outcome. */
+/** Calls that change no data, so their outcome is never unknown, even if a response is lost. */
 const READS = new Set(
   'access app app-logs archive backup challenge changes dry-run health key keys log-in refresh requests restore-point rules session subscribe topics'.split(
     ' ',
@@ -50,14 +50,14 @@ export interface CallOptions {
 class NodeLost extends Error {}
 
 export class Connection {
-  /** For the `Authorization` header. Undefined if nobody is logged in. */
+  /** The credential for the `Authorization` header, or undefined if nobody is logged in. */
   credential: string | undefined
-  /** The refresh token of a wallet, whose credential expires after minutes. */
+  /** The refresh token of a wallet login, whose access token expires after a few minutes. */
   refresh: string | undefined
   /** Called when the credential has changed. */
   onRenewed: () => void = () => {}
   namespace = ''
-  /** The first member is the one that served the page. */
+  /** Chooses the member to call, starting with the one that served the page. */
   readonly failover = new Failover<Member>([{ id: '', url: servedFrom(location) }])
   #renewing: Promise<void> | undefined
   #greeting: ReturnType<typeof setTimeout> | undefined
@@ -74,8 +74,9 @@ export class Connection {
   }
 
   /**
-   * A member accepts this page's origin only if it fetched the serving node's address while that node was alive.
-   * Members lose those addresses on restart, so the page calls each one periodically to trigger a refresh.
+   * Calls each member periodically, so that it refreshes its list of member addresses, which it loses on restart.
+   * Failover depends on this: a member accepts this page's origin only if it learned the serving node's address before
+   * that node died.
    */
   async #greet(): Promise<void> {
     clearTimeout(this.#greeting)
@@ -87,13 +88,13 @@ export class Connection {
     this.#greeting = setTimeout(() => void this.#greet(), GREETING_MS)
   }
 
-  /** The current node comes first. */
+  /** All members, starting with the one currently in use. */
   get members(): readonly Member[] {
     const { member } = this
     return [member, ...this.failover.nodes.filter((one) => one !== member)]
   }
 
-  /** Calls only this member. */
+  /** Calls the given member, without failover. */
   async callAt<Answer>(
     member: Member,
     name: string,
@@ -112,7 +113,7 @@ export class Connection {
     progress: (bytes: number) => void,
     signal: AbortSignal,
   ): Promise<unknown> {
-    // Fails over first if the current node does not respond.
+    // Make a cheap call first, which triggers a failover if the current node does not respond.
     await this.call('session', {}, { signal })
     return await new Promise((resolve, reject) => {
       const request = new XMLHttpRequest()
@@ -204,7 +205,7 @@ export class Connection {
             throw new AttemptFailure('', { outcome, retryAt: 'nowhere', cause })
           const retryAt = once ? 'nowhere' : 'next-node'
           if (cause instanceof NodeLost) throw new AttemptFailure(`: ${cause.message}`, { outcome, retryAt })
-          // Browsers do not tell whether the request was sent.
+          // The outcome is unknown, because browsers do not report whether the request was sent.
           throw new AttemptFailure('', { outcome: 'unknown', retryAt })
         }
       },
@@ -315,10 +316,11 @@ export class StreamReleased extends Error {
 }
 
 /**
- * Browsers open at most six connections to a server, for all tabs together, and every stream occupies one. So a tab in
- * the background releases its stream once enough other tabs have opened one, and resumes when it is shown again.
+ * Browsers allow six connections per server across all tabs, and every stream occupies one. So a background tab
+ * releases its stream once enough other tabs have opened streams, and resumes when it is shown again.
  *
- * Call this when a stream begins. Calls `giveUp` when it should end. Returns a function to call at its end.
+ * Call this when a stream opens, and call the returned function when it closes. `giveUp` is called when the stream
+ * should be released.
  */
 function announceStream(giveUp: () => void): () => void {
   const channel = new BroadcastChannel(CHANNEL)

@@ -12,7 +12,7 @@ interface CopyAsInit {
 }
 
 export function CopyAs(init: CopyAsInit): JSX.Element | null {
-  // The copied command would not be a dry run, and would bypass the user's row-level security.
+  // Offer no SQL command while impersonating a user: it would not be a dry run, and would bypass row-level security.
   if (useActing().user && init.what.kind === 'sql') return null
   return (
     // biome-ignore lint/a11y/useSemanticElements: a fieldset would be in the way of its form
@@ -58,8 +58,8 @@ function Choices({ what, url }: CopyAsInit): JSX.Element {
 }
 
 /**
- * Falls back to `execCommand`, because the clipboard API needs a secure context, and some browsers lack it. Rejects if
- * neither works.
+ * Copies text to the clipboard. Falls back to `execCommand`, because the clipboard API needs a secure context and is
+ * missing in some browsers. Rejects if neither works.
  */
 export async function copyText(text: string): Promise<void> {
   try {

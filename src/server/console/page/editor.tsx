@@ -25,7 +25,7 @@ export function Editor({ text, change, run, tables }: EditorInit): JSX.Element {
     const { value = '', selectionStart = 0 } = area.current ?? {}
     setOffers(complete(value.slice(0, selectionStart), value, tables))
   }
-  // The tables may arrive while the user is typing.
+  // Recompute the completions when the schema loads, because the user may already be typing.
   useEffect(() => {
     if (document.activeElement === area.current) look()
   }, [tables])
@@ -81,7 +81,10 @@ export function Editor({ text, change, run, tables }: EditorInit): JSX.Element {
   )
 }
 
-/** Columns of the tables named in the text come first. After `table.`, only that table's columns are offered. */
+/**
+ * Returns completions for the word at the cursor. Columns of the tables named in `text` come first. After `table.`,
+ * only that table's columns are offered.
+ */
 export function complete(before: string, text: string, tables: readonly Table[]): readonly string[] {
   const [, owner, begun = ''] = /(?:([\w$]+)\.)?([\w$]*)$/.exec(before) ?? []
   if (owner === undefined && begun === '') return []

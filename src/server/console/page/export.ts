@@ -4,7 +4,10 @@ import { hex, isNumeric, textOfCell, toBytes } from './values.tsx'
 
 type Rows = Pick<Extract<Result, { kind: 'rows' }>, 'columns' | 'rows'>
 
-/** Escapes strings that a spreadsheet would run as formulas. The byte-order mark identifies the encoding. */
+/**
+ * Formats rows as CSV, with a byte-order mark to identify the encoding. Escapes strings that a spreadsheet would run as
+ * formulas.
+ */
 export function toCsv({ columns, rows }: Rows): string {
   const lines = [columns.map((name) => quoted(escapeFormula(name))), ...rows.map((row) => row.map(csvCell))]
   return `\ufeff${lines.map((cells) => cells.join(',')).join('\r\n')}\r\n`
@@ -16,7 +19,7 @@ function csvCell(cell: Cell): string {
   return quoted(escapeFormula(textOfCell(cell)))
 }
 
-/** Spreadsheets hide the apostrophe, and show the rest as text. */
+/** Prefixes formula-like text with an apostrophe. Spreadsheets hide the apostrophe, and show the rest as text. */
 function escapeFormula(text: string): string {
   return /^[\s\p{Cf}]*[=+\-@＝＋－＠\t\r]/u.test(text) ? `'${text}` : text
 }
@@ -26,8 +29,8 @@ function quoted(text: string): string {
 }
 
 /**
- * An array of objects. Columns with the same name are numbered, so that none is lost. Bytes are `{base64}`, as in the
- * CLI.
+ * Formats rows as a JSON array of objects. Duplicate column names are numbered, so that no column is lost. BLOBs become
+ * `{base64}`, as in the CLI.
  */
 export function toJson({ columns, rows }: Rows): string {
   const names: string[] = []

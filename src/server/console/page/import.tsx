@@ -23,7 +23,7 @@ import { bytesText, Dialog, Field, Form, Input, Problem } from './parts.tsx'
 import { textOf, useAction, useReason, useShared } from './state.tsx'
 import type { Table } from './table-sql.ts'
 
-/** The page holds several copies of the file in memory. */
+/** The maximum file size. It is limited because the page holds several copies of the file in memory. */
 const FILE_BYTES_MAX = 100_000_000
 
 const NULLS: Readonly<Record<string, Partial<ImportTarget>>> = {
@@ -182,7 +182,7 @@ interface CsvRecord {
 function recordsIn(text: string, delimiter: string): readonly CsvRecord[] {
   const options = { ...CSV_OPTIONS, record_delimiter: [...CSV_OPTIONS.record_delimiter], delimiter }
   try {
-    return parse(text, options) as unknown as CsvRecord[] // the types do not know `info`
+    return parse(text, options) as unknown as CsvRecord[] // the typings ignore the `info` option
   } catch (error) {
     throw csvFailure((error as { readonly lines?: number }).lines ?? 1, error as Error)
   }

@@ -14,7 +14,7 @@ export function Keys(): JSX.Element {
   const { session } = useShared()
   const [typed, setTyped] = useState('')
   const [prefix, setPrefix] = useState('')
-  /** The cursors at which the pages seen so far begin. */
+  /** The start cursor of each page of keys visited so far. */
   const [cursors, setCursors] = useState<readonly (string | undefined)[]>([undefined])
   const [opened, setOpened] = useState<string | 'new'>()
   const cursor = cursors.at(-1)
@@ -105,7 +105,7 @@ function endOfText(bytes: Uint8Array): number {
 }
 
 interface Entry {
-  /** In base64, like the value. */
+  /** The key and the value are both in base64. */
   readonly key: string
   readonly value: string
   readonly size: number
@@ -113,7 +113,7 @@ interface Entry {
 }
 
 interface KeyDialogInit {
-  /** Undefined for a new key. */
+  /** The key to show, in base64, or undefined to create a key. */
   readonly name: string | undefined
   readonly close: (isChanged: boolean) => void
 }
@@ -123,7 +123,7 @@ function KeyDialog({ name, close }: KeyDialogInit): JSX.Element {
   const { connection, session, say } = useShared()
   const [key, setKey] = useState(name === undefined ? '' : readable(toBytes(name)).text)
   const [value, setValue] = useState('')
-  /** Undefined if the key does not exist yet. */
+  /** The stored value as text. Undefined while it loads, or if the key does not exist yet. */
   const [stored, setStored] = useState<string>()
   const [isHex, setHex] = useState(false)
   const [seconds, setSeconds] = useState('')
@@ -167,7 +167,7 @@ function KeyDialog({ name, close }: KeyDialogInit): JSX.Element {
       ...lifetime,
     })
   }
-  /** The action that the button would perform, for copying. */
+  /** The action that the button would perform, for the "copy as" commands. */
   const action = (): Action => {
     const named = name === undefined ? key : (decodeText(toBytes(name)) ?? toBytes(name))
     if (isSure) return { kind: 'delete', key: named }

@@ -1,4 +1,4 @@
-/** uPlot requests number formats for the browser's language, which some browsers report incorrectly. */
+/** Falls back to English if the browser reports an invalid language tag, on which uPlot's number formatting would throw. */
 try {
   new Intl.NumberFormat(navigator.language)
 } catch {

@@ -117,7 +117,10 @@ interface SolanaWallet {
 const SIGN = 'solana:signMessage'
 const CONNECT = 'standard:connect'
 
-/** Discovers wallets through EIP-6963 (Ethereum) and the Wallet Standard (Solana). Returns a function that stops. */
+/**
+ * Discovers wallets through EIP-6963 (Ethereum) and the Wallet Standard (Solana). Returns a function that stops the
+ * discovery.
+ */
 function findWallets(found: (wallet: Wallet) => void): () => void {
   const known = new Set<string>()
   const add = (wallet: Wallet): void => {

@@ -1,4 +1,4 @@
-// Must be first, because other modules need it when they are loaded.
+// This import must come first: it repairs `navigator.language`, which other modules read as they load.
 import './language.ts'
 
 import { render } from 'preact'

@@ -77,7 +77,10 @@ function Manage({
   const { connection, say } = useShared()
   const [problem, setProblem] = useState<string>()
   const [isBusy, act] = useAction(setProblem)
-  /** Only edited limits are sent: the others may be defaults, or not the caller's to change. */
+  /**
+   * The limits that the user has edited. Only these are sent, because the others may be defaults, or the caller may not
+   * be allowed to change them.
+   */
   const [edits, setEdits] = useState<ReadonlyMap<LimitName, string>>(new Map())
   const [typed, setTyped] = useState('')
   const send = async (kind: 'limit' | 'delete'): Promise<void> => {

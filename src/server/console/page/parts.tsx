@@ -3,7 +3,7 @@ import type { ComponentChildren, ComponentProps, JSX } from 'preact'
 import { useEffect, useId, useRef } from 'preact/hooks'
 import { Text } from './values.tsx'
 
-/** Longer errors are truncated, because they may contain data. */
+/** The maximum length of an error message on the page. Messages can be long, because they may quote data. */
 const ERROR_CHARS = 4_000
 
 export function Title({
@@ -97,7 +97,7 @@ export function Listing({
   )
 }
 
-/** Calls `submit` instead of loading another page. */
+/** A form that calls `submit` instead of navigating to another page. */
 export function Form({
   submit,
   ...form
@@ -109,7 +109,7 @@ export function Form({
   return <form {...form} onSubmit={onSubmit} />
 }
 
-/** Passes its text to `change` while the user types. */
+/** An input that calls `change` with its text as the user types. */
 export function Input({
   change,
   ...input

@@ -12,11 +12,11 @@ interface PreviewInit {
 
 const TIME_WORD =
   /\b(?:at|date|time|datetime|timestamp|ts|created|updated|modified|deleted|expires|expiry|sent|seen|due|since|until)\b/i
-/** No SVG, because it can contain scripts. */
+/** Magic bytes of the image formats to preview. SVG is excluded, because it can contain scripts. */
 const IMAGES = { png: /^.PNG/s, jpeg: /^ÿØÿ/, gif: /^GIF8/, webp: /^RIFF.{4}WEBP/s, avif: /^.{4}ftypavif/s }
 const JSON_CHARS_MAX = 100_000
 
-/** The compact form, for a grid cell. */
+/** The compact preview of a value, for a grid cell. */
 export function ReadableValue({ cell, column }: PreviewInit): JSX.Element {
   const [time, image] = [timestampOf(cell, column), imageOf(cell)]
   if (time) return <time title={String(cell)}>{time}</time>
@@ -48,7 +48,10 @@ export function Preview({ cell, column }: PreviewInit): JSX.Element | null {
   )
 }
 
-/** Formats epoch seconds, milliseconds or microseconds from 2001 to 2096, in a column whose name or type suggests a time. */
+/**
+ * Formats a number as a timestamp if the column's name or type suggests a time. Accepts epoch seconds, milliseconds or
+ * microseconds between the years 2001 and 2096.
+ */
 export function timestampOf(cell: Cell, column: string): string | undefined {
   if (typeof cell !== 'number' || !TIME_WORD.test(column.replace(/_|(?<=[a-z])(?=[A-Z])/g, ' ')))
     return undefined
@@ -63,7 +66,7 @@ function imageOf(cell: Cell) {
   return format && { format, base64, bytes: 'length' in cell ? cell.length : atob(base64).length }
 }
 
-/** Only changes whitespace, because parsing would round large numbers. */
+/** Pretty-prints a JSON cell. Changes only whitespace, because parsing and re-serializing would round large numbers. */
 export function indentedJson(cell: Cell): string | undefined {
   if (typeof cell !== 'string' || cell.length > JSON_CHARS_MAX || !/^\s*[[{]/.test(cell)) return undefined
   try {

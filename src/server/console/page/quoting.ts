@@ -15,7 +15,10 @@ export function shell(value: string): string {
   return `$'${escaped.replace(HIDDEN, (one) => octal(new TextEncoder().encode(one)))}'`
 }
 
-/** A command that pipes these bytes to the next one, because arguments cannot contain a zero byte. */
+/**
+ * Returns a shell prefix that pipes these bytes into a command. A pipe is needed because arguments cannot contain a NUL
+ * byte.
+ */
 export function piped(bytes: Uint8Array): string {
   return `printf '${octal(bytes)}' | `
 }
@@ -24,7 +27,7 @@ function octal(bytes: Uint8Array): string {
   return Array.from(bytes, (byte) => `\\${byte.toString(8).padStart(3, '0')}`).join('')
 }
 
-/** JSON without invisible characters. It also quotes a string for JavaScript. */
+/** Serializes to JSON with invisible characters escaped. Also serves to produce JavaScript string literals. */
 export function json(value: unknown): string {
   return JSON.stringify(value).replace(
     HIDDEN,

@@ -1,4 +1,4 @@
-/** The last hour of the cluster: its load, and events. Each node reports its own part. */
+/** Shows the cluster's load and events over the last hour. Each node reports its own history. */
 import type { JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import uPlot from 'uplot'
@@ -139,7 +139,7 @@ function optionsOf(names: readonly string[], place: HTMLElement, isDark: boolean
     class: isDark ? 'dark' : 'light',
     cursor: { points: { show: false }, drag: { x: false, y: false } },
     legend: { live: true },
-    // The plot clears its legend after drawing.
+    // uPlot clears its legend after drawing, so refill it in a microtask.
     hooks: { draw: [(chart) => queueMicrotask(() => showNewest(chart))] },
     scales: { y: { range: (_, __, max) => [0, Math.max(1, max * 1.1)] } },
     axes: [
@@ -204,7 +204,7 @@ function useDark(): boolean {
   return isDark
 }
 
-/** Nodes report the same election at slightly different times. */
+/** Identical events within this window are merged, because nodes report the same election at slightly different times. */
 const SAME_MS = 20_000
 
 /** Newest first. An event that several nodes have reported appears once, at the time of the first report. */

@@ -39,7 +39,7 @@ const KINDS: Readonly<Record<Kind, string>> = {
 
 interface RowDialogInit {
   readonly table: Table
-  /** Undefined for a new row. */
+  /** The key of the row to show, or undefined to insert a new row. */
   readonly rowKey: readonly Cell[] | undefined
   readonly canWrite: boolean
   readonly close: (isChanged: boolean) => void
@@ -73,7 +73,7 @@ export function RowDialog({ table, rowKey, canWrite, close }: RowDialogInit): JS
     )
   }, [runSql, table, rowKey])
 
-  /** Throws if a field has an invalid value. */
+  /** Returns the edited columns with their old and new values. Throws if a field has an invalid value. */
   const changes = (): { column: string; from: Cell; to: Cell }[] =>
     table.columns.flatMap((column, i) => {
       const draft = drafts[i]
@@ -256,7 +256,7 @@ function cellOf({ kind, text }: Draft, { name }: Column): Cell {
   return { bytes: toBase64(bytes) }
 }
 
-/** The statement with its values inserted. */
+/** Returns the statement's SQL with its parameters inlined as literals. */
 function written({ sql, args }: Statement): string {
   return fillIn(sql, args.map(literal))
 }

@@ -1,4 +1,7 @@
-/** Edits one rule. Each change is tried in a dry run, so errors and effects are those that saving would have. */
+/**
+ * Edits one row-level security rule. Each edit is tried in a dry run, which previews the errors and effects of saving
+ * it.
+ */
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { quoteIdentifier, quoteString, VISITOR } from '../../../sql/portable/index.ts'
@@ -17,7 +20,7 @@ const PREVIEW_ROWS = 100
 export interface EditedRule {
   readonly table: string
   readonly action: string
-  /** Undefined if there is no such rule yet. */
+  /** The rule's saved expression, or undefined if the rule does not exist yet. */
   readonly saved: string | undefined
 }
 
@@ -130,7 +133,10 @@ function Effect({
   )
 }
 
-/** The last result of this request. Undefined while it is pending, so an outdated one is never shown. */
+/**
+ * Dry-runs a request, and returns its last statement's result. Returns undefined while the request is pending, so a
+ * stale result is never shown.
+ */
 function useDryRun(body: object | undefined): Result | undefined {
   const { connection } = useShared()
   const request = JSON.stringify(body)
@@ -165,14 +171,14 @@ function testOf({ table, action }: EditedRule, schema: Table | undefined): strin
   return `INSERT INTO ${name} (${columns.join(', ')}) VALUES (${columns.map(() => '0').join(', ')})`
 }
 
-/** Idempotent, so the migration works even on a database where the rule is already saved. */
+/** Returns the rule change as migration SQL. It is idempotent, so it works even where the rule is already saved. */
 function migrationOf({ table, action }: EditedRule, allow: string): string {
   if (allow === '')
     return `DELETE FROM debros_rules WHERE on_table = ${quoteString(table)} AND action = '${action}';\n`
   return `REPLACE INTO debros_rules (on_table, action, allow) VALUES\n  (${[table, action, allow].map(quoteString).join(', ')});\n`
 }
 
-/** Changes nothing if someone else has changed the rule first. */
+/** Builds the statement that saves the rule. It has no effect if someone else has changed the rule in the meantime. */
 function savingOf({ table, action, saved }: EditedRule, allow: string): Statement {
   if (saved === undefined)
     return {

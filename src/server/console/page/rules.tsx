@@ -12,7 +12,7 @@ import { Text } from './values.tsx'
 
 const ACTIONS = ['read', 'insert', 'update', 'delete'] as const
 
-/** Without a caller, the page shows only the rules. */
+/** The placeholder for when no user is chosen. The page then shows only the rules. */
 const NOBODY: ActingUser = { caller: '', claims: [] }
 
 export function Rules(): JSX.Element {
@@ -26,7 +26,7 @@ export function Rules(): JSX.Element {
   useEffect(() => {
     const ended = new AbortController()
     setProblem(undefined)
-    // No timeout, because the call counts rows.
+    // No timeout, because counting the rows may take a long time.
     connection.call<RulesAnswer>('rules', user, { signal: ended.signal, slow: true }).then(
       ({ tables }) => setFound({ user, tables }),
       (error) => ended.signal.aborted || setProblem(textOf(error)),

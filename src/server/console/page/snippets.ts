@@ -1,6 +1,6 @@
 /**
- * The last action on a page as a command for curl or debros, or as TypeScript. Each works when it is pasted. It
- * contains no secrets, but reads them from the environment.
+ * Renders the user's last action as ready-to-paste snippets for curl, the debros CLI and TypeScript. Snippets contain
+ * no secrets; they read them from the environment.
  */
 
 import { isRead } from '../../../sql/portable/index.ts'
@@ -20,14 +20,14 @@ export type Action =
   | { readonly kind: 'put'; readonly key: Data; readonly value: Data; readonly ttlMs?: number }
   | { readonly kind: 'subscribe'; readonly topic: string }
   | { readonly kind: 'publish'; readonly topic: string; readonly message: string }
-  /** `from`: a cursor. */
+  /** A change feed subscription, optionally resuming at the cursor `from`. */
   | { readonly kind: 'changes'; readonly table: string; readonly from?: string | undefined }
   | { readonly kind: 'end-statement' | 'end-connection'; readonly id: number }
   | { readonly kind: 'restore'; readonly file: string }
   | { readonly kind: 'issue'; readonly key: KeyWanted }
   | { readonly kind: 'revoke'; readonly id: string }
   | { readonly kind: 'grant'; readonly wallet: string; readonly rights: readonly string[] }
-  /** `claims`: each is `name=value`. */
+  /** A row-level security check for a caller. Each claim is `name=value`. */
   | { readonly kind: 'rules'; readonly caller: string; readonly claims: readonly string[] }
 
 interface KeyWanted {
@@ -45,7 +45,7 @@ interface SnippetContext {
 
 export interface Snippets {
   readonly curl: string
-  /** Missing if there is no such command. */
+  /** The CLI command. Absent if the CLI does not support the action. */
   readonly CLI?: string
   readonly TypeScript: string
 }
@@ -58,14 +58,14 @@ interface Written {
   /** The console API call, used if neither rqlite's API nor the gateway supports the action. */
   readonly call: ConsoleCall
   readonly cli?: Command
-  /** The code after `client` has been created. Undefined: use the console API call. */
+  /** The TypeScript that follows the creation of `client`. If undefined, the snippet uses the console API call. */
   readonly code?: string
 }
 
 interface ConsoleCall {
   readonly name: string
   readonly body?: object
-  /** Sent instead of a body. */
+  /** The file to upload instead of a JSON body. */
   readonly file?: string
   /** The file in which to save the response. */
   readonly saves?: string
@@ -75,9 +75,9 @@ interface Command {
   readonly name: string
   readonly options?: readonly string[]
   readonly values?: readonly string[]
-  /** Written to its standard input. */
+  /** Bytes to pipe to the command's standard input. */
   readonly input?: Uint8Array
-  /** Calls a node's HTTP API, which only has the namespace `default`. */
+  /** Whether the command calls a node's HTTP API, which serves only the namespace `default`. */
   readonly isHttp?: boolean
 }
 
@@ -106,7 +106,8 @@ function curlOf({ api, gateway, call }: Written, context: SnippetContext): strin
       : ''
   const isDefault = namespace === 'default' && !isBound(context)
   const hasApi = url !== session.places.gateway
-  // On a gateway, users and anonymous callers use the gateway's own namespace.
+  // Users and anonymous callers cannot choose a namespace on a gateway, so outside `default` they need the console API
+  // call.
   const rest =
     (isDefault && hasApi ? api : undefined) ?? (isDefault || isBound(context) ? gateway : undefined)
   return `curl -s ${login}${rest ?? callOf(call, context)}`
@@ -123,7 +124,7 @@ function commandOf(command: Command, context: SnippetContext): string | undefine
   const { session, url } = context
   const { namespace, places } = session
   if (isHttp && (namespace !== 'default' || isBound(context))) return undefined
-  if (values.some((value) => value.includes('\0'))) return undefined // arguments cannot contain it
+  if (values.some((value) => value.includes('\0'))) return undefined // arguments cannot contain NUL
   const api = url === places.gateway ? (places.api ?? url) : url
   const where = isHttp
     ? /:\/\/(?:localhost|127\.0\.0\.1):5001$/.test(api)
@@ -310,7 +311,7 @@ function write(action: Action, { session, url }: SnippetContext): Written {
   }
 }
 
-/** A single statement runs by itself, several as one transaction. */
+/** Builds the snippets for a SQL action. Multiple statements run as one transaction. */
 function writeSql(
   { sql, level = 'weak' }: Extract<Action, { kind: 'sql' }>,
   {

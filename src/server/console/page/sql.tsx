@@ -22,7 +22,7 @@ const LEVELS: Readonly<Record<Level, string>> = {
   auto: 'auto: weak, or none on read replicas',
 }
 
-/** Well below the node's idle transaction timeout. */
+/** The keep-alive interval of an open transaction. Well below the node's idle transaction timeout. */
 const KEEP_ALIVE_MS = 10_000
 const NO_TABLES: readonly Table[] = []
 const EXAMPLE = 'SELECT name, sql FROM sqlite_schema'
@@ -36,7 +36,7 @@ export function Sql(): JSX.Element {
   const { user } = useActing()
   const [answer, setAnswer] = useState<{
     readonly statements: readonly string[]
-    /** Which changes were rolled back if the last result is an error. */
+    /** Names what was rolled back, such as "All statements". Shown if the last result is an error. */
     readonly undone: string | undefined
     readonly answer: TransactionAnswer
   }>()
@@ -86,7 +86,8 @@ export function Sql(): JSX.Element {
       if (statements.some((sql) => /^(?:CREATE|ALTER|DROP)$/.test(headOf(sql, 1)[0] ?? ''))) void reload()
     } catch (error) {
       setAnswer(undefined)
-      // The transaction is over, or its node is unreachable and will time it out.
+      // Drop the handle after COMMIT or ROLLBACK: either the transaction has ended, or its node is unreachable and will
+      // time it out.
       if (batch.hasControl && /^(?:COMMIT|END|ROLLBACK)$/.test(headOf(statements.at(-1) ?? '', 1)[0] ?? ''))
         open.current = undefined
       const isWrite = !user && prefix === '' && !statements.every(isRead)

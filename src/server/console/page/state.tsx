@@ -38,7 +38,7 @@ export function textOf(error: unknown): string {
   return error instanceof CallFailed && error.outcome === 'unknown' ? `${text} (outcome unknown)` : text
 }
 
-/** Runs `work` now, and again `pauseMs` after each run, if that is given. Returns a function that stops it. */
+/** Runs `work` now and, if `pauseMs` is given, again that long after each run. Returns a function that stops the loop. */
 export function repeat(
   pauseMs: number | undefined,
   work: (signal: AbortSignal) => Promise<void>,
@@ -110,7 +110,7 @@ export function useSchema(): {
   return { tables, problem, reload }
 }
 
-/** Runs one action at a time. Errors go to `report`, by default to the page's message. */
+/** Runs one action at a time. Errors go to `report`, or by default are shown as the page's status message. */
 export function useAction(
   report?: (problem: string) => void,
 ): readonly [isBusy: boolean, run: (work: () => Promise<void>) => void] {

@@ -1,7 +1,7 @@
 /** Splits the text in the editor into statements, and prepares them for one request. */
 import { headOf, piecesOf, StatementCollector, transactionStepOf } from '../../../sql/portable/index.ts'
 
-/** Splits exactly as the shell does. The last statement needs no semicolon. */
+/** Splits text into statements exactly as the SQL shell does. The last statement needs no semicolon. */
 export function splitStatements(text: string): string[] {
   const collector = new StatementCollector()
   for (const line of text.split('\n')) collector.push(line)
@@ -11,9 +11,9 @@ export function splitStatements(text: string): string[] {
 
 export interface Batch {
   readonly statements: readonly string[]
-  /** Whether to run them as one transaction. */
+  /** Whether to run the statements as one transaction. */
   readonly transaction: boolean
-  /** Whether they begin or end transactions themselves. */
+  /** Whether the statements include transaction control, such as BEGIN or COMMIT. */
   readonly hasControl: boolean
 }
 
@@ -25,7 +25,8 @@ export function batchOf(text: string): Batch {
   const all = splitStatements(text)
   const kinds = all.map((sql) => transactionStepOf(sql).kind)
   const controls = kinds.filter((kind) => /begin|commit|rollback/.test(kind)).length
-  // A single BEGIN … COMMIT block fits in an ordinary request, which works even before an upgrade is finalized.
+  // Send a single BEGIN … COMMIT block as one ordinary atomic request. Unlike an interactive transaction, that works
+  // even before a cluster upgrade is finalized.
   if (controls === 2 && kinds[0] === 'begin' && kinds.at(-1) === 'commit')
     return { statements: all.slice(1, -1), transaction: true, hasControl: false }
   if (controls > 0) return { statements: all, transaction: false, hasControl: true }

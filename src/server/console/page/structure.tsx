@@ -44,7 +44,10 @@ export function Structure({ table: { name } }: { readonly table: Table }): JSX.E
   )
 }
 
-/** Asks the planner, which knows about collations and partial indexes. */
+/**
+ * Warns if no index supports sorting by this column. Asks the query planner, which accounts for collations and partial
+ * indexes.
+ */
 export function MissingIndex({
   table,
   column,

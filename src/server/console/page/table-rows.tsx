@@ -97,7 +97,7 @@ export function TableRows({ table, initialFilter, open }: TableRowsInit): JSX.El
     (page.place.direction === 'next' ? page.place.key === undefined && !page.place.offset : !page.hasMore)
   const isLast =
     page === undefined || (page.place.direction === 'next' ? !page.hasMore : page.place.key === undefined)
-  /** Ascending, then descending, then unsorted. */
+  /** Cycles the column's sort order: ascending, descending, unsorted. */
   const sortBy = (column: string | undefined): void => {
     const isSame = sort?.column === column
     setSort(

@@ -8,9 +8,9 @@ export interface Column {
   readonly name: string
   readonly type: string
   readonly isRequired: boolean
-  /** Computed by the database. */
+  /** Whether this is a generated column, computed by the database. */
   readonly isGenerated: boolean
-  /** Its position in the primary key, counted from 1. 0 if it is not part of it. */
+  /** The column's 1-based position in the primary key, or 0 if it is not a key column. */
   readonly keyPlace: number
 }
 
@@ -20,12 +20,12 @@ export interface Table {
   readonly columns: readonly Column[]
   /** The SQL expressions that identify a row. Empty for views. */
   readonly key: readonly string[]
-  /** One for each column of each foreign key. */
+  /** The table's foreign keys, with one entry per column. */
   readonly references: readonly Reference[]
 }
 
 interface Reference {
-  /** The same for all columns of a foreign key. */
+  /** Identifies the foreign key. All columns of a composite foreign key share the id. */
   readonly id: number
   readonly from: string
   readonly table: string
@@ -84,7 +84,10 @@ function keyOf(columns: readonly Column[], hasNoRowid: boolean): readonly string
 export const PAGE_ROWS = 100
 
 export interface Place {
-  /** The sort value, if any, and the key of the row before or after this page. Undefined: the first or the last page. */
+  /**
+   * The pagination cursor: the sort value (if any) and key of the row just before or after this page. Undefined for the
+   * first or last page.
+   */
   readonly key?: readonly Cell[]
   readonly direction: 'next' | 'previous'
   /** Views have no key, so they are paged by offset. */
@@ -102,8 +105,9 @@ export interface Sort {
 }
 
 /**
- * Keyset pagination, so the last page is as fast as the first. The page is the first `PAGE_ROWS` rows of the
- * concatenated results; further rows mean that another page follows. Each row begins with its `Place.key`.
+ * Builds the queries for one page, using keyset pagination so that the last page is as fast as the first. Concatenate
+ * their results: the first {@link PAGE_ROWS} rows are the page, and any more mean that another page follows. Each row
+ * begins with its `Place.key`.
  */
 export function pageOf(
   table: Table,
@@ -116,7 +120,7 @@ export function pageOf(
   const columns = [...order, ...table.columns.map(({ name }) => quoteIdentifier(name))]
   const isAscending = (direction === 'next') !== (sort?.isDescending === true)
   const select = (range = '', args: readonly Cell[] = []): Statement => {
-    // The line break ends a comment in the filter.
+    // The newline terminates any trailing `--` comment in the filter.
     const where = [filter.trim() && `(${filter}\n)`, range].filter(Boolean).join(' AND ')
     const parts = [
       `SELECT ${columns.join(', ')} FROM ${quoteIdentifier(table.name)}`,
@@ -129,7 +133,8 @@ export function pageOf(
   if (key === undefined) return [select()]
   const afterKey = `(${table.key.join(', ')}) ${isAscending ? '>' : '<'} (${table.key.map(() => '?').join(', ')})`
   if (sorted === undefined) return [select(afterKey, key)]
-  // Ties, other values and NULLs are separate ranges, because SQLite cannot seek to their union in an index.
+  // Query ties with the cursor's value, later values and NULLs separately, because SQLite cannot use an index seek for
+  // their union.
   const ties = select(`${sorted} IS ? AND ${afterKey}`, key)
   const [value = null] = key
   if (value === null) return isAscending ? [ties, select(`${sorted} IS NOT NULL`)] : [ties]
@@ -142,7 +147,10 @@ export interface Selection {
   readonly filter: string
 }
 
-/** The row that a cell references. Undefined if it is not in a foreign key, or a key column is NULL or truncated. */
+/**
+ * The row that a cell references. Undefined if the cell is not part of a foreign key, or a column of that key is NULL
+ * or truncated.
+ */
 export function referencedBy(
   { columns, references }: Table,
   row: readonly Cell[],
@@ -168,7 +176,7 @@ interface Change {
   readonly to: Cell
 }
 
-/** Changes nothing if somebody else has changed the row first. */
+/** Builds a row's UPDATE, which has no effect if someone else has changed the edited columns in the meantime. */
 export function updateOf(table: Table, key: readonly Cell[], changes: readonly Change[]): Statement {
   const set = changes.map(({ column }) => `${quoteIdentifier(column)} = ?`)
   const same = changes.map(({ column }) => `${quoteIdentifier(column)} IS ?`)
@@ -185,7 +193,7 @@ export function deleteOf(table: Table, key: readonly Cell[]): Statement {
   }
 }
 
-/** Columns that are left out get their defaults. */
+/** Builds a row's INSERT. Omitted columns get their defaults. */
 export function insertOf(
   table: Table,
   values: readonly { readonly column: string; readonly to: Cell }[],
@@ -216,7 +224,7 @@ export function literal(cell: Cell): string {
   const text = textOfCell(cell)
   if (isNumeric(cell)) return text.replace('Infinity', '9e999')
   if (typeof cell !== 'string') return `x'${text}'`
-  // A zero byte would end the statement.
+  // SQLite would take a NUL byte as the end of the statement, so write such text in hex.
   if (text.includes('\0')) return `CAST(x'${hex(new TextEncoder().encode(text))}' AS TEXT)`
   return quoteString(text)
 }

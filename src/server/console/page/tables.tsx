@@ -11,7 +11,10 @@ import { TableRows } from './table-rows.tsx'
 import type { Selection, Table } from './table-sql.ts'
 import { Text } from './values.tsx'
 
-/** The filter is SQL, so it never comes from the URL, which anyone could send as a link. */
+/**
+ * Returns the selected table and filter. The filter is never read from the URL, because a crafted link could then run
+ * SQL.
+ */
 function currentSelection(): Selection {
   return history.state ?? { table: decodeURIComponent(location.hash.split('/')[2] ?? ''), filter: '' }
 }

@@ -1,6 +1,6 @@
 /**
- * Shows database values. They are always inserted as text, never as markup, with a text direction of their own, and
- * invisible characters are made visible.
+ * Shows database values safely: always as text rather than markup, with their text direction isolated from the page,
+ * and with invisible characters made visible.
  */
 import type { JSX } from 'preact'
 import type { Cell } from '../contract.ts'
@@ -100,14 +100,14 @@ export function hex(bytes: Uint8Array): string {
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('')
 }
 
-/** Undefined if the text is not hexadecimal. */
+/** Decodes hexadecimal text, ignoring whitespace. Returns undefined if it is invalid. */
 export function fromHex(text: string): Uint8Array | undefined {
   const digits = text.replace(/\s/g, '')
   if (!/^(?:[\da-f]{2})*$/i.test(digits)) return undefined
   return Uint8Array.from(digits.match(/../g) ?? [], (byte) => Number.parseInt(byte, 16))
 }
 
-/** Undefined if the bytes are not text. */
+/** Decodes UTF-8. Returns undefined if the bytes are invalid. */
 export function decodeText(bytes: Uint8Array): string | undefined {
   try {
     return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes)

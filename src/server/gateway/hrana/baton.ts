@@ -1,7 +1,8 @@
 /**
- * A baton is the whole state of an HTTP stream, so it works at any gateway and never expires by itself. It is signed with
- * the caller's credential, which binds it to that credential without a secret shared by gateways. The caller can
- * therefore forge its own batons, and their content is as untrusted as the rest of its request.
+ * A baton is the token with which a Hrana client continues a stream over HTTP. Here it holds the stream's whole state,
+ * so it works at any gateway and never expires by itself. It is signed with the caller's credential, which binds it to
+ * that credential without a secret shared by gateways. A caller can therefore forge its own batons, so their content is
+ * as untrusted as the rest of the request.
  */
 
 import { createHmac, randomUUID, timingSafeEqual } from 'node:crypto'
@@ -43,7 +44,7 @@ export function toBaton({ stream, texts }: HttpStream, caller: GatewayCaller): s
   return `${content}.${signatureOf(content, caller)}`
 }
 
-/** Opens a new stream if there is no baton. */
+/** Restores a stream from its baton, or opens a new stream if there is no baton. */
 export function fromBaton(baton: string | null | undefined, caller: GatewayCaller): HttpStream {
   if (!baton) return { stream: new Stream(), texts: new StoredTexts() }
   try {

@@ -1,4 +1,4 @@
-/** Hrana's requests in JSON, parsed into the types of batches. Unknown fields are ignored, and null means absent. */
+/** Parses Hrana's JSON requests into the types of the batch API. Unknown fields are ignored, and null means absent. */
 
 import { z } from 'zod'
 import type { RowValue, StepCondition } from '../../../sql/portable/index.ts'
@@ -6,14 +6,14 @@ import { int64Of } from '../../sql-values.ts'
 import { HRANA_CONDITION_DEPTH } from '../limits.ts'
 
 /**
- * Validated here, because Node's decoder skips invalid characters. A pattern with groups of four could overflow the
- * stack.
+ * Validates base64, because Node's decoder silently skips invalid characters. A stricter pattern that matched groups of
+ * four characters could overflow the stack.
  */
 const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/
 const ID = z.int32()
 const TEXT = z.string().transform((text) => text.toWellFormed())
 
-/** Undefined if the value is invalid. */
+/** Converts a Hrana JSON value to a SQL value. Returns undefined if it is invalid. */
 function fromJson({ type, value, base64 }: z.output<typeof JSON_VALUE>): RowValue | undefined {
   switch (type) {
     case 'null':
@@ -78,7 +78,10 @@ const VALUE = z
     return value ?? null
   })
 
-/** Not a recursive schema, which would overflow the stack on deep input. */
+/**
+ * Validates a step's condition, with a depth limit. A recursive Zod schema would overflow the stack on deeply nested
+ * input.
+ */
 function isCondition(given: unknown, depth = 1): boolean {
   if (typeof given !== 'object' || given === null || depth > HRANA_CONDITION_DEPTH) return false
   const { type, step, cond, conds } = given as Readonly<Record<string, unknown>>
@@ -99,7 +102,7 @@ const STATEMENT = SQL.extend({
 const CONDITION = z.custom<StepCondition>((given) => isCondition(given)).meta(named('Condition'))
 const BATCH = z.object({ steps: z.array(z.object({ stmt: STATEMENT, condition: CONDITION.nullish() })) })
 
-/** HTTP needs no `stream_id`, because the baton stands for the stream. */
+/** `stream_id` is optional, because over HTTP the baton identifies the stream. */
 const IN_STREAM = z.object({ stream_id: ID.nullish() })
 
 const OF_STREAMS = [

@@ -33,14 +33,14 @@ function errorToJson({ code, message, details }: Omit<StepError, 'kind'>): Hrana
   return {
     message: code === 'PEER_UNREACHABLE' ? 'no node is responding' : message,
     code: CODES.get(code) ?? code,
-    // Not in Hrana's specification. Its clients ignore unknown fields.
+    // These fields extend Hrana's specification. That is safe, because clients ignore unknown fields.
     ...(details && { sqlite_extended_code: extendedCode, reason, kept_changes: keptChanges }),
   }
 }
 
 /**
- * The error of a whole request. Clients and ORMs retry after certain codes and phrases, so an unknown outcome keeps
- * neither the code nor the message of its cause.
+ * Converts the failure of a whole request to a Hrana error. If the outcome is unknown, the cause's code and message are
+ * withheld, because clients and ORMs retry automatically on certain codes and phrases.
  */
 export function hranaErrorOf(error: unknown, { logger }: Pick<GatewayContext, 'logger'>): HranaError {
   if (error instanceof DebrosError && error.outcome === 'not-applied') return errorToJson(error)
@@ -56,7 +56,7 @@ export function hranaErrorOf(error: unknown, { logger }: Pick<GatewayContext, 'l
 function valueToJson(value: TypedValue): object {
   if (value === null) return { type: 'null' }
   if (typeof value === 'string') return { type: 'text', value }
-  // The Go client reads a padded blob as NULL.
+  // Strip the base64 padding, because the Go client reads a padded blob as NULL.
   if (value instanceof Uint8Array) return { type: 'blob', base64: toBase64(value).replace(/==?$/, '') }
   if (typeof value === 'bigint' || Number.isSafeInteger(value))
     return { type: 'integer', value: String(value) }
@@ -80,14 +80,17 @@ function resultToJson(result: Done): object {
   return { cols: columnsToJson(result.columns), rows, ...countsToJson(result), ...unmeasured }
 }
 
-/** A `batch` reports step errors in its response. For `execute` and `sequence`, this throws the first error. */
+/**
+ * Builds the response from the step results. A `batch` response includes step errors; for `execute` and `sequence`, the
+ * first error is thrown.
+ */
 export function responseOf(type: 'execute' | 'batch' | 'sequence', results: readonly StepResult[]): object {
   const done = results.map((result) => (result.kind === 'done' ? resultToJson(result) : null))
   const errors = results.map((result) => (result.kind === 'error' ? errorToJson(result) : null))
   if (type === 'batch') return { type, result: { step_results: done, step_errors: errors } }
   const failed = results.find((result) => result.kind === 'error')
   if (failed !== undefined) {
-    // A sequence's error must say whether earlier statements wrote. Read-only ones have no `lastInsertId`.
+    // A sequence's error must say whether earlier statements wrote anything. Only writes have a `lastInsertId`.
     const keptChanges = results.some((result) => result.kind === 'done' && result.lastInsertId !== undefined)
     throw asThrown(keptChanges ? { ...failed, details: { ...failed.details, keptChanges } } : failed)
   }

@@ -1,6 +1,7 @@
 /**
- * libSQL's protocol, Hrana, over HTTP. Once a request has begun to run, every failure is a result with status 200: any
- * other status would hide what earlier requests have applied, and proxies retry some of them.
+ * libSQL's protocol, Hrana, over HTTP. Once a pipeline has begun to run, every failure is reported as a result, with
+ * status 200. An error status would hide what the pipeline's earlier requests have applied, and could make a proxy
+ * retry.
  */
 
 import { z } from 'zod'
@@ -45,15 +46,15 @@ const NO_EMBEDDED_REPLICAS =
   'debros does not support embedded replicas (syncUrl): connect with url, or use its offline sync'
 
 /**
- * Tells embedded replicas that they are unsupported. Call this for unknown paths. Clients swallow handshake errors, so
- * the handshake succeeds and the following download fails.
+ * Tells libSQL's embedded replicas that they are unsupported. Call this for unknown paths. Clients swallow handshake
+ * errors, so this lets the handshake succeed and fails the download that follows.
  */
 export function embeddedReplicaReply(path: string): HttpReply | undefined {
   if (path === '/info') return json({ current_generation: 1 })
   if (/^\/(?:export\/1|sync(?:\/\d+){3,4})$/.test(path))
     return { status: 400, type: 'text', body: NO_EMBEDDED_REPLICAS }
   if (path !== '/wal_log.ReplicationLog/Hello') return undefined
-  // Older clients only speak gRPC-Web, whose errors are headers. 12 is UNIMPLEMENTED.
+  // Older clients only speak gRPC-Web, which reports errors in headers. Status 12 is UNIMPLEMENTED.
   const headers = {
     'content-type': 'application/grpc-web+proto',
     'grpc-status': '12',
@@ -62,7 +63,10 @@ export function embeddedReplicaReply(path: string): HttpReply | undefined {
   return { status: 200, body: '', headers }
 }
 
-/** The JavaScript client reads `message`, and only with exactly this content type. The Go client reads `error`. */
+/**
+ * Adapts an error response on a Hrana path for libSQL clients. The JavaScript client reads `message`, and only if the
+ * content type is exactly application/json. The Go client reads `error`.
+ */
 export function withHranaError(url: string, reply: ShortReply): ShortReply {
   if (!/^\/v[23]\//.test(url)) return reply
   const fields = JSON.parse(String(reply.body))
@@ -109,7 +113,10 @@ async function runPipeline(call: Call<z.output<typeof PIPELINE>>): Promise<HttpR
   }
 }
 
-/** The baton comes first and contains the state after the batch, so the batch runs before anything is sent. */
+/**
+ * Serves a cursor request. The response starts with the baton, which holds the state after the batch, so the whole
+ * batch must run before anything is sent.
+ */
 async function runCursor(call: Call<z.output<typeof CURSOR>>): Promise<HttpReply> {
   const { stream, texts } = fromBaton(call.body.baton, call.caller)
   const entries = await stream.cursor(texts.stepsOf(call.body.batch), call)

@@ -1,6 +1,6 @@
 /**
- * Hrana over a WebSocket. Ids and stored texts are resolved when a message arrives. Its request then waits in the queue of
- * its stream, so streams never wait for each other, unless the whole socket has too many pending requests.
+ * Hrana over a WebSocket. References to ids and stored SQL are resolved as each message arrives. The request then joins
+ * its stream's FIFO queue, so streams never block each other, unless the whole socket has too many pending requests.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -15,7 +15,10 @@ import { Stream, type StreamCall } from './stream.ts'
 
 const MALFORMED = { code: 1002, reason: 'expected Hrana messages in JSON, beginning with hello' }
 
-/** How long to wait for a `close_stream`, which clients pipeline but which may arrive slightly later. */
+/**
+ * How long to wait for a pipelined `close_stream` when checking whether a request is its stream's last. The close may
+ * arrive slightly after the request.
+ */
 const CLOSE_DELAY_MS = 100
 
 interface QueuedStream {
@@ -26,7 +29,7 @@ interface QueuedStream {
 
 interface Cursor {
   readonly owner: QueuedStream
-  /** The entries that were not fetched yet, last first. */
+  /** The cursor entries that the client has not fetched yet, in reverse order. */
   entries: object[]
   bytes: number
 }
@@ -42,7 +45,7 @@ class HranaSocket {
   readonly #cursors = new Map<number, Cursor>()
   readonly #pending = { requests: 0, bytes: 0, onDone: (): void => {} }
   #call: SocketCall
-  /** Undefined before the first `hello`. */
+  /** The caller's namespace. Undefined until the first `hello` message. */
   #namespace: string | undefined
   #unwatch = (): void => {}
 
@@ -101,7 +104,7 @@ class HranaSocket {
     }
   }
 
-  /** Never rejects. */
+  /** Handles a request, and sends its response or error. Never rejects. */
   async #respond(id: number, request: SocketRequest): Promise<void> {
     try {
       this.#send({ type: 'response_ok', request_id: id, response: await this.#handle(request) })
@@ -112,13 +115,17 @@ class HranaSocket {
 
   #send(message: object): void {
     this.#connection.send(JSON.stringify(message))
-    // Backpressure cannot stop the requests that are already running, nor cursors that are never closed.
+    // Enforce a hard memory limit, because backpressure bounds neither the responses of in-flight requests nor cursors
+    // that are never closed.
     let unread = this.#connection.unsentBytes
     for (const { bytes } of this.#cursors.values()) unread += bytes
     if (unread > LIMITS.unreadBytesMax) this.#connection.terminate()
   }
 
-  /** Returns the response. Everything that depends on the order of arrival happens synchronously. */
+  /**
+   * Handles a request and returns its response. Everything that depends on the order of messages happens before the
+   * first await.
+   */
   async #handle(request: SocketRequest): Promise<object> {
     const { type } = request
     switch (type) {

@@ -7,7 +7,7 @@ import { invalidRequest } from '../errors.ts'
 import { HRANA_BATCH_CHARS, HRANA_STORED_CHARS, HRANA_STORED_TEXTS } from '../limits.ts'
 import type { HranaBatch, SqlReference, StreamRequest, TextRequest } from './requests.ts'
 
-/** A request that no longer depends on stored texts. */
+/** A request whose references to stored SQL have been replaced by the SQL itself. */
 export type ResolvedRequest =
   | { readonly type: 'execute' | 'batch' | 'sequence'; readonly steps: readonly BatchStep[] }
   | { readonly type: 'describe'; readonly sql: string }
@@ -29,8 +29,9 @@ export class StoredTexts {
   }
 
   /**
-   * Returns the characters of stored SQL used since the last call, and yields to the event loop if they are many.
-   * Otherwise small requests that refer to long SQL, and are rejected without I/O, could starve other callers.
+   * Returns how many characters of stored SQL were used since the last call, and yields to the event loop if that
+   * number is large. Otherwise a flood of small requests that refer to long SQL and fail without I/O could starve other
+   * callers.
    */
   async pace(): Promise<number> {
     const chars = this.#usedChars
@@ -38,7 +39,7 @@ export class StoredTexts {
     return chars > PACED_CHARS ? await setImmediate(chars) : chars
   }
 
-  /** Returns the response. */
+  /** Handles `store_sql` or `close_sql`, and returns the response. */
   handle(request: TextRequest): object {
     if (request.type === 'store_sql') this.#store(request.sql_id, request.sql)
     else {
@@ -78,7 +79,7 @@ export class StoredTexts {
     let chars = 0
     return steps.map(({ stmt, condition }) => {
       const sql = this.#textOf(stmt)
-      // A small request can refer to a long text many times.
+      // Limit the expanded size, because a small request can refer to long stored SQL many times.
       chars += sql.length
       if (chars > HRANA_BATCH_CHARS)
         throw new DebrosError('SQL_TOO_LARGE', 'the batch is too large; split it')
@@ -97,7 +98,7 @@ export class StoredTexts {
   }
 }
 
-/** Each statement runs if the one before succeeded. */
+/** Splits a script into batch steps, each of which runs only if the previous one succeeded. */
 function stepsOfScript(script: string): BatchStep[] {
   const statements = [...splitStatements([script])].filter((sql) => (headOf(sql, 1)[0] ?? ';') !== ';')
   return statements.map((sql, i) => {

@@ -1,6 +1,6 @@
 /**
- * A Hrana stream, which behaves like a SQLite connection. It holds only plain data, so a WebSocket can keep it in memory
- * and a baton can carry it. Callers run one request at a time.
+ * A Hrana stream, which behaves like a SQLite connection. Its state is plain data, so it can stay in memory for a
+ * WebSocket, or be serialized into a baton for HTTP. Callers must run one request at a time.
  */
 
 import {
@@ -29,7 +29,7 @@ export interface StreamState {
   readonly transaction?: TransactionHandle | undefined
 }
 
-/** Foreign keys are on, as in libSQL. Prisma's cascades rely on that. */
+/** The initial state of a stream. Foreign keys are on, as in libSQL, because Prisma's cascades rely on them. */
 const NEW_STREAM: StreamState = {
   session: { ...NEW_SESSION, settings: { foreign_keys: 1, strict_quotes: 1 } },
 }
@@ -44,12 +44,12 @@ export type StreamCall = Pick<Call, 'gateway' | 'services' | 'options'>
 
 export class Stream {
   state: StreamState
-  /** Whether a request may have changed data or a transaction, so that its response must not be dropped. */
+  /** Whether a request may have changed data or transaction state. If so, its response must not be dropped. */
   hasEffects = false
   #batches = 0
-  /** Whether a transaction began in the same HTTP request. */
+  /** Whether a transaction began during the current HTTP request. */
   #hasBegun = false
-  /** See `BatchResponse.safeDrops`. */
+  /** Whether DROP TABLE is known to keep child rows even with foreign keys on; see `BatchResponse.safeDrops`. */
   #safeDrops = false
 
   constructor(state = NEW_STREAM) {
@@ -60,17 +60,21 @@ export class Stream {
     return (this.state.transaction ?? COMMIT_FAILED) === COMMIT_FAILED
   }
 
-  /** Call this when every request has its response. From then on, the client knows whether its BEGIN has failed. */
+  /**
+   * Call this once all pending requests have been answered. The client then knows of any failed BEGIN, so later
+   * statements need no longer be rejected.
+   */
   answered(): void {
     if (this.state.transaction === BEGIN_FAILED) this.state = { session: this.state.session }
   }
 
-  /** Returns the response. `isLast`: whether the client's next request closes the stream. */
+  /** Runs a request and returns its response. `isLast` tells whether the client's next request closes the stream. */
   async handle(request: ResolvedRequest, call: StreamCall, isLast: () => Promise<boolean>): Promise<object> {
     const { type } = request
     const { session, transaction } = this.state
     if (type === 'get_autocommit') {
-      // The client's own statement caused the rollback, and it now learns of that, so later statements may run.
+      // If the client's own statement rolled the transaction back, this response tells it so. Clear the aborted
+      // transaction, so that later statements can run.
       if (abortOf(transaction)?.code === 'SQLITE_ABORT') this.state = { session }
       return { type, is_autocommit: this.#isAutocommit }
     }
@@ -80,7 +84,8 @@ export class Stream {
       return { type, result: descriptionToJson(described) }
     }
     const results = await this.#run(request.steps, call)
-    // Migration tools next drop a table on another stream. Before feature level 6, that deletes referencing rows.
+    // Reject turning foreign keys off just before the stream closes. Migration tools do that, then drop a table on
+    // another stream, where foreign keys are still on. Before feature level 6, that drop deletes the referencing rows.
     const turnsKeysOff = session.settings.foreign_keys !== 0 && this.state.session.settings.foreign_keys === 0
     if (turnsKeysOff && !this.#safeDrops && results.length === 1 && (await isLast()))
       throw new DebrosError('SQL_REFUSED', POINTLESS_PRAGMA)
@@ -105,7 +110,8 @@ export class Stream {
       ? { ...call.options, requestId: `${requestId}/${this.#batches++}` }
       : call.options
     try {
-      // A retry would begin another transaction, which the idempotency key does not cover.
+      // If BEGIN was in an earlier batch of this request, a retry would begin a second transaction, which the
+      // idempotency key would not deduplicate.
       if (requestId && this.#hasBegun && kinds.some((kind) => kind === 'commit' || kind === 'release'))
         throw invalidRequest('with an Idempotency-Key, send BEGIN and COMMIT in one batch')
       const response = await call.services.batches.run({ steps, state: session, transaction }, options)
@@ -133,11 +139,11 @@ export class Stream {
     }
   }
 
-  /** Rolls back. Never rejects: a transaction that cannot be reached ends by its idle timeout. */
+  /** Rolls back any open transaction. Never rejects, because an unreachable transaction ends through its idle timeout. */
   async close({ services, options: { principal, namespace } }: StreamCall): Promise<void> {
     const { transaction } = this.state
     this.state = NEW_STREAM
-    // Without the request's signal, because the client may have disconnected.
+    // Do not pass the request's abort signal: the rollback must run even if the client has disconnected.
     if (transaction !== undefined && hasDraft(transaction))
       await services.batches.abandon(transaction, { principal, namespace }).catch(() => {})
   }

@@ -1,9 +1,9 @@
 /**
- * The page on which a user logs in, for programs that cannot access a wallet, such as the command line. The program
- * waits at an address on this machine, and receives the API key there.
+ * The wallet login page, for programs that cannot access a wallet themselves, such as the CLI. The program listens at a
+ * callback URL on the user's machine, and receives the API key there.
  *
- * The page is the same for everybody: it contains nothing from the request. Its script reads the parameters from the
- * address, and shows them as text. The browser loads nothing else, and sends the form only to the program.
+ * The page is static: it contains nothing from the request. Its script reads the parameters from the URL, and shows
+ * them as text. The browser loads nothing else, and submits the form only to the callback URL.
  */
 
 import { randomBytes } from 'node:crypto'
@@ -14,7 +14,7 @@ import { pageHeaders } from '../../http/index.ts'
 import { invalidRequest } from '../errors.ts'
 import { type Call, get, type Route } from '../route.ts'
 
-/** For the documentation; see `checkCallback`. */
+/** The callback URL's schema, used only for the documentation. `checkCallback` does the validation. */
 const CALLBACK = z
   .string()
   .regex(/^https?:\/\/(?:localhost|127\.0\.0\.1|\[::1\])(?::[1-9]\d{0,3})?(?:\/[\w./-]*)?$/)
@@ -51,7 +51,10 @@ function showPage({ query }: Call): ReturnType<Route['handle']> {
   return { status: 200, type: 'html', body: pageWith(nonce), headers }
 }
 
-/** Anybody can create a link to this page, so it only sends the key to programs on the user's own machine. */
+/**
+ * Requires the callback URL, which receives the API key, to be on the user's own machine, because anybody can craft a
+ * link to this page.
+ */
 function checkCallback(text: string): URL {
   if (text === '') throw invalidRequest('callback parameter is required')
   const url = URL.canParse(text) ? new URL(text) : undefined
@@ -112,9 +115,9 @@ button small { font-weight: 400; color: var(--soft) }
 `
 
 /**
- * The script of the login page. It finds wallets by EIP-6963 (Ethereum) and the Wallet Standard (Solana), in which
- * pages and extensions exchange events. Parameters and data from wallets are only ever inserted as text. It is a
- * module, because a function in a plain script would replace what wallets have put into `window`.
+ * The script of the login page. It discovers wallet extensions through the events of EIP-6963 (Ethereum) and the Wallet
+ * Standard (Solana). Parameters and wallet data are only ever inserted as text. It runs as a module, because a classic
+ * script's top-level functions would overwrite the globals that wallets put on `window`.
  */
 const SCRIPT = `
 const parameters = new URLSearchParams(location.search)

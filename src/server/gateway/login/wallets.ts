@@ -46,7 +46,7 @@ const CHAINS: Readonly<Record<string, WalletChain>> = {
   solana: 'solana',
 }
 
-/** Throws a 400 if anything required is missing. */
+/** Extracts the wallet's signed challenge from the body. Throws a 400 if a required field is missing. */
 function proofIn({ gateway, request, body }: Call<z.output<typeof PROOF>>): WalletProof {
   const { wallet, nonce, signature, message, chain_type } = body
   if (!wallet || !nonce || !signature) throw invalidRequest('wallet, nonce and signature are required')
@@ -79,7 +79,10 @@ function optionsFor(
 
 const AUTHORITY = /^[A-Za-z0-9.-]+(?::\d{1,5})?$|^\[[0-9A-Fa-f:.]+\](?::\d{1,5})?$/
 
-/** The calling page's origin, or else this gateway's. Wallets compare it with the site in the message. */
+/**
+ * The site that the user logs in to: the calling page's origin, or else this gateway's. Wallets check it against the
+ * site named in the message to sign.
+ */
 function siteOf({ origin, host = '' }: IncomingHttpHeaders): LoginSite {
   const [, page] = /^[a-z][a-z0-9+.-]*:\/\/([^/]+)$/.exec(origin ?? '') ?? []
   if (origin !== undefined && page !== undefined && AUTHORITY.test(page)) return { domain: page, uri: origin }

@@ -1,4 +1,4 @@
-/** The outgoing side of the proxy: which addresses it may contact, and one request with its response. */
+/** The outgoing side of the proxy: decides which addresses may be contacted, and performs a single HTTP request. */
 import http, { type IncomingMessage, type OutgoingHttpHeaders } from 'node:http'
 import { BlockList, isIPv4, isIPv6, type Socket } from 'node:net'
 import tls from 'node:tls'
@@ -91,7 +91,10 @@ const SPECIAL_IPV4 = [
   ...['198.51.100.0/24', '203.0.113.0/24', '224.0.0.0/4', '240.0.0.0/4'],
 ]
 
-/** Exceptions within 2000::/3, the only public range. 2002::/16 and 2001::/32 can contain any IPv4 address. */
+/**
+ * The special-purpose ranges inside 2000::/3, which is the only public IPv6 range. 6to4 (2002::/16) and Teredo
+ * (2001::/32) addresses can embed any IPv4 address.
+ */
 const SPECIAL_IPV6 = ['2001::/23', '2001:db8::/32', '2002::/16', '3fff::/20']
 
 const special = listOf(SPECIAL_IPV4, SPECIAL_IPV6)

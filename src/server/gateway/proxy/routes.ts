@@ -1,7 +1,8 @@
 /**
- * `POST /v1/proxy/anon`: makes a request for the caller through a SOCKS5 proxy such as Anyone, so that the target does
- * not learn who the caller is. Only the public internet can be reached: every name is resolved, and its addresses are
- * checked, before the proxy is asked to connect to exactly that address. The same applies to every redirect.
+ * `POST /v1/proxy/anon`: makes a request for the caller through a SOCKS5 proxy, such as that of the Anyone network, so
+ * that the target does not learn who the caller is. Only the public internet can be reached: the gateway resolves the
+ * host name, checks its addresses, and has the proxy connect to a checked address. Every redirect is checked in the
+ * same way.
  */
 import { lookup } from 'node:dns/promises'
 import { isIP } from 'node:net'
@@ -45,7 +46,7 @@ export const PROXY_ROUTES: readonly Route[] = [
 let running = 0
 
 async function forward(call: Call<z.output<typeof REQUEST>>): Promise<HttpReply> {
-  // Requests cost the operator something, so the right to read is not enough.
+  // Require the write right, because proxied requests use the operator's resources.
   call.check('write', { kind: 'namespace' })
   const { body, gateway, request } = call
   const method = (body.method || 'GET').toUpperCase()
@@ -111,7 +112,7 @@ function redirectOf(request: ProxiedRequest, { status, headers }: ProxiedReply):
   if (!['GET', 'HEAD'].includes(request.method) || !URL.canParse(location, request.url.href)) return undefined
   const url = parseUrl(new URL(location, request.url).href)
   if (url.origin === request.url.origin) return { ...request, url }
-  // Credentials are only meant for the first target.
+  // Do not forward credentials to the redirect's target: they were meant for the original one.
   const { authorization: _authorization, cookie: _cookie, ...others } = request.headers
   return { ...request, url, headers: others }
 }

@@ -1,13 +1,13 @@
 /**
- * `/v1/client`: the client library's protocol. The gateway only passes bytes on. The node authenticates the client, and
- * applies the limits of its other clients.
+ * `/v1/client`: the client library's protocol over a WebSocket. The gateway only relays bytes. The node authenticates
+ * the client, and applies the same limits as to any other client.
  */
 import type { ClientTunnel } from '../../../api/index.ts'
 import type { OpenedSocket } from './connection.ts'
 
 export const CLIENT_PATH = '/v1/client'
 
-/** The caller closes the tunnel when the socket closes. */
+/** Relays between a WebSocket and a tunnel. The caller must close the tunnel when the socket closes. */
 export function clientSocket(tunnel: ClientTunnel): OpenedSocket {
   return {
     async serve(connection) {

@@ -18,10 +18,10 @@ import { protocolFor } from './format.ts'
 export class SocketConnection {
   readonly #socket: WebSocket
   #unsentBytes = 0
-  /** Shared by all who wait in `hasRoom`. */
+  /** Wakes all callers of `hasRoom` when the send buffer drains. */
   #room: PromiseWithResolvers<void> | undefined
   #isAlive = true
-  /** Messages from the client are handled in order, one at a time. */
+  /** The tail of the promise chain that handles the client's messages in order, one at a time. */
   #handling: Promise<void> = Promise.resolve()
   #unhandledBytes = 0
 
@@ -31,7 +31,7 @@ export class SocketConnection {
       this.#isAlive = true
     }
     socket.on('message', markAlive).on('pong', markAlive).on('ping', markAlive)
-    // `close` follows every error.
+    // Errors need no handling, because a `close` event always follows.
     socket.on('error', () => {})
     socket.on('close', () => this.#onRoom())
   }
@@ -48,7 +48,10 @@ export class SocketConnection {
     this.#socket.on('close', act)
   }
 
-  /** The next message is handled after this one. If a client sends faster, reading from it pauses. */
+  /**
+   * Registers the message handler, which runs for one message at a time. If the client sends faster than that, reading
+   * pauses.
+   */
   onMessage(handle: (data: Buffer, isText: boolean) => Promise<void>): void {
     this.#socket.on('message', (data: Buffer, isBinary) => {
       this.#unhandledBytes += data.length
@@ -73,7 +76,7 @@ export class SocketConnection {
     })
   }
 
-  /** Resolves when the client has read enough to receive more, or has left. */
+  /** Resolves when the send buffer has drained to its high-water mark, or the socket has closed. */
   async hasRoom(): Promise<void> {
     while (this.isOpen && this.#unsentBytes > SOCKET_UNSENT_BYTES) {
       this.#room ??= Promise.withResolvers()
@@ -117,8 +120,8 @@ export interface SocketCall
   readonly gateway: GatewayContext
   readonly request: HttpUpgrade['request']
   /**
-   * Authenticates with this credential, or else the upgrade request's, and counts the socket against the caller's fair
-   * share. For protocols that send the credential in a message, where `caller` is anonymous.
+   * Authenticates with `credential`, or else with that of the upgrade request, and counts the socket against the
+   * caller's fair share. Used by protocols that send the credential in a message; for those, `caller` is anonymous.
    */
   readonly identify: (credential?: string) => Promise<Call['caller']>
 }
@@ -178,7 +181,7 @@ export class Sockets {
       socket.destroy()
       return
     }
-    // Without `verifyClient`, ws only reads the method and the headers.
+    // The cast is safe: without `verifyClient`, ws reads only the method and the headers.
     this.#server.handleUpgrade(request as IncomingMessage, socket, head, (webSocket) => {
       const connection = new SocketConnection(webSocket)
       this.#connections.add(connection)

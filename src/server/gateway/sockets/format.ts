@@ -20,7 +20,10 @@ export function protocolFor(url: string, offered: ReadonlySet<string>): string |
   return [...offered].find((name) => name in PROTOCOLS)
 }
 
-/** Precedence: `format`, the subprotocol, then a heuristic: only clients that want envelopes put credentials in the URL. */
+/**
+ * Chooses a socket's message format: by the `format` parameter, else by the subprotocol, else by a heuristic. Only
+ * clients that expect envelopes request presence or put credentials in the URL.
+ */
 export function formatFor(query: URLSearchParams, protocols: readonly string[], fallback: Format): Format {
   const requested = query.get('format')
   if (requested === 'raw' || requested === 'envelope') return requested
@@ -36,7 +39,7 @@ export function protocolsIn(header: string | undefined): readonly string[] {
 
 type Presence = Extract<ReplayEvent, { type: 'join' | 'leave' | 'update' }>
 
-/** Uses the field names that clients expect. */
+/** Wraps an event in a JSON envelope, with the field names that clients expect. */
 export function envelopeOf(topic: string, event: Exclude<ReplayEvent, { type: 'lost' }>): object {
   if (event.type === 'live') {
     return { type: 'caught_up', cursor: event.cursor, timestamp: Date.now(), topic }

@@ -62,7 +62,7 @@ function parseDocument(data: Buffer): Document {
 
 const WHAT = Object.keys(FEED_KINDS).join(' | ')
 
-/** Keyed by `op`. */
+/** The expected request shape for each `op`, for error messages. */
 const EXPECTED: Readonly<Record<string, string>> = {
   subscribe: `{op, id, topic, from?, since?, presence?, member?} or {op, id, what: ${WHAT}, from?, state?, ...}`,
   unsubscribe: '{op, id}',
@@ -71,7 +71,7 @@ const EXPECTED: Readonly<Record<string, string>> = {
   ping: '{op, id?}',
 }
 
-/** The id for the response, even if the request is invalid. */
+/** Extracts the id to echo in the response, even from an otherwise invalid request. */
 function idIn({ id }: Document): string | undefined {
   return ID.safeParse(id).data
 }
@@ -180,7 +180,7 @@ class SharedSocket {
       await source.close()
       return
     }
-    // From here on, the client misses nothing.
+    // `live` tells the client that it will receive every message from now on.
     this.#send({ type: 'live', id })
     if (since !== undefined) {
       this.#send({ type: 'lost', id, topic, messages: null, since, timestamp: Date.now() })
@@ -189,7 +189,7 @@ class SharedSocket {
     this.#forward(id, topic, source).catch((error: unknown) => this.#end(id, source, error))
   }
 
-  /** Rejects when the subscription ends. */
+  /** Forwards a topic's events to the client, with backpressure. Rejects when the subscription ends. */
   async #forward(id: string, topic: string, subscription: TopicReader): Promise<void> {
     for (let events = await subscription.read(); events.length > 0; events = await subscription.read()) {
       for (const event of events) {
@@ -225,7 +225,7 @@ class SharedSocket {
   async #follow(request: FeedRequest): Promise<void> {
     const { op: _op, id, what, from: first, state = false, ...parameters } = request
     this.#checkRoom(id)
-    const kind = FEED_KINDS[what] as FeedKind // the schema has checked it
+    const kind = FEED_KINDS[what] as FeedKind // the schema has validated `what`
     const query = new URLSearchParams(parameters)
     const feed = new FeedSubscription({
       from: first,
@@ -259,7 +259,7 @@ class SharedSocket {
     return { type: 'lost', topic, messages: event.messages ?? null }
   }
 
-  /** Continues with another credential for the same namespace. */
+  /** Switches the socket to another credential, which must be for the same namespace. */
   async #authenticate(credential: string): Promise<void> {
     const { gateway, services, remoteAddress: address } = this.#call
     const headers = { authorization: `Bearer ${credential}` }
@@ -303,13 +303,13 @@ interface FeedSubscriptionInit {
   /** Opens the feed with the socket's current credential. */
   readonly open: (from: Cursor | undefined) => Promise<SomeFeed>
   readonly from: Cursor | undefined
-  /** Resolves when the next event may be sent. */
+  /** Delivers an event. Resolves when the next one may be sent (backpressure). */
   readonly onEvent: (event: FeedEvent<unknown, unknown>) => Promise<void>
   /** Called once when the feed ends, except after `close`. */
   readonly onEnd: (error: unknown) => void
 }
 
-/** The socket's subscription to one feed, which it can reopen at its cursor with another credential. */
+/** A socket's subscription to one feed. When the credential changes, the feed is reopened at the current cursor. */
 class FeedSubscription {
   readonly #init: FeedSubscriptionInit
   #feed: SomeFeed | undefined
@@ -322,7 +322,7 @@ class FeedSubscription {
     this.#cursor = init.from
   }
 
-  /** Call this again to continue with another credential. */
+  /** Opens the feed. Call this again to reopen it after the credential has changed. */
   async begin(): Promise<void> {
     const old = this.#feed
     this.#feed = undefined

@@ -1,4 +1,4 @@
-/** `GET /v1/pubsub/ws?topic=`: one topic. Messages from the client are published there. */
+/** `GET /v1/pubsub/ws?topic=`: a WebSocket for a single topic. Messages from the client are published to that topic. */
 
 import type { ReplayEvent, TopicMemberInit } from '../../../api/index.ts'
 import { DebrosError, errorMessage } from '../../../base/index.ts'
@@ -16,10 +16,13 @@ import {
 } from './connection.ts'
 import { envelopeOf, type Format, formatFor, protocolsIn } from './format.ts'
 
-/** Some clients attach their listener just after connecting, and would miss messages that arrive with the handshake. */
+/**
+ * The delay before the first frame. Some clients attach their listener just after connecting, and would miss messages
+ * that arrive with the handshake.
+ */
 const FIRST_FRAME_DELAY_MS = 20
 
-/** Subscribes before the client is connected, so that it receives everything from then on. */
+/** Subscribes before the handshake completes, so that the client misses no message once it is connected. */
 export async function openTopicSocket(call: SocketCall): Promise<OpenedSocket> {
   const { query, options, request, gateway } = call
   const topic = requiredIn(query, 'topic')

@@ -1,17 +1,23 @@
 /**
- * Builds a SELECT from its parts. Names of tables and columns in `criteria` are quoted. Other parts are the caller's
- * SQL. That is no risk, because the caller may run any SQL in its namespace anyway.
+ * Builds a SELECT from its clauses. Table names, and the column names in `criteria`, are quoted. Other clauses are
+ * inserted as raw SQL, which is safe because the caller may run any SQL in its namespace anyway.
  */
 import { z } from 'zod'
 import { NumberText } from '../../../base/index.ts'
 import type { SqlParameter, SqlStatement } from '../../../sql/index.ts'
 import { toParameter } from './values.ts'
 
-/** Values are validated when they are bound, because large numbers arrive as `NumberText`. */
+/**
+ * A SQL parameter. It is validated when it is bound rather than by this schema, because large numbers arrive as
+ * `NumberText`.
+ */
 export const VALUE = z.unknown().meta({ type: ['string', 'number', 'boolean', 'null'] })
 export const ARGS = z.array(VALUE).nullish()
 const TEXTS = z.array(z.string()).nullish()
-/** If a body contains a very large number, all its numbers arrive as text. */
+/**
+ * A non-negative integer. Accepts `NumberText` too, because one very large number in a body makes all its numbers
+ * arrive in that form.
+ */
 const COUNT = z
   .preprocess((value) => (value instanceof NumberText ? Number(value.text) : value), z.int().min(0).nullish())
   .optional()
@@ -50,7 +56,7 @@ interface Conditions {
   readonly values: readonly SqlParameter[]
 }
 
-/** A `null` value becomes `IS NULL`. */
+/** Converts column-value pairs to WHERE conditions. A `null` value becomes `IS NULL`. */
 export function criteriaOf(criteria: Readonly<Record<string, unknown>>): Conditions {
   const entries = Object.entries(criteria)
   return {
@@ -98,7 +104,10 @@ function joinWords(kind: string | null | undefined): string {
   return words === '' ? 'JOIN' : `${words} JOIN`
 }
 
-/** Uses backticks, so that an unknown name is an error. With double quotes, SQLite would read it as a string literal. */
+/**
+ * Quotes an identifier with backticks, so that an unknown name is an error. In double quotes, SQLite would read an
+ * unknown name as a string literal.
+ */
 export function quoted(name: string): string {
   return name
     .split('.')

@@ -1,4 +1,4 @@
-/** The SQL database, under both paths that clients use. */
+/** The SQL routes, served under both path prefixes that clients use. */
 
 import { z } from 'zod'
 import type { MessageOptions } from '../../../api/index.ts'
@@ -122,8 +122,8 @@ export const SQL_ROUTES: readonly Route[] = MOUNTS.flatMap((mount) => [
       const from = alias ? `${table} AS ${quoted(alias)}` : table
       const limited = one ? { ...parts, limit: 1 } : parts
       const { items } = rowsOf(await run(call, selectOf(from, whereOf(where ?? []), limited)))
-      // Some clients read the row's columns directly, others the first item. A column named `items` or `count` takes
-      // precedence.
+      // Return a single row both at the top level and in `items`, because clients differ in where they look. A column
+      // named `items` or `count` overrides that field.
       return found(one && items[0] ? { items, count: 1, ...items[0] } : { items, count: items.length })
     },
   }),
@@ -197,9 +197,9 @@ async function run(call: Call, statement: SqlStatement): Promise<SqlResult | und
 
 interface RunOptions extends MessageOptions {
   readonly transaction?: boolean
-  /** All statements write. */
+  /** Whether all statements are writes. */
   readonly writes?: boolean
-  /** At least one part of the request writes. */
+  /** Whether at least one part of the request is a write. */
   readonly mustWrite?: boolean
 }
 
@@ -216,7 +216,7 @@ async function runAll(
     if (failed === undefined) return results
     const text = transaction ? undefined : statements[0]?.sql
     if (!detailsOf(failed, text).keptChanges) throw sqlFailed(failed)
-    // Add the warning unless the message already ends with one.
+    // Warn that earlier statements may have been applied, unless the message already says so.
     const note = failed.message.endsWith(KEPT) ? '' : '; earlier statements may have been applied'
     throw sqlFailed({ ...failed, message: failed.message + note }, 'unknown')
   } catch (error) {

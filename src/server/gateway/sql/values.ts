@@ -18,7 +18,7 @@ export function toParameter(value: unknown): SqlParameter {
   throw invalidRequest('arguments must be strings, numbers, booleans or null')
 }
 
-/** BLOBs are in base64. Integers keep all their digits. */
+/** Converts a SQL value for JSON. BLOBs become base64, and integers keep all their digits. */
 export function toJson(value: SqlValue | undefined): unknown {
   if (typeof value === 'bigint') return exactInteger(value)
   if (value instanceof Uint8Array) return toBase64(value)
@@ -45,7 +45,7 @@ export function changesOf(result: SqlResult | undefined): object {
   if (result?.kind === 'write') {
     return { rows_affected: result.rowsAffected, last_insert_id: toJson(result.lastInsertId) }
   }
-  // With RETURNING, there are rows instead of counts.
+  // A statement with RETURNING yields rows instead of a change count, so count the rows.
   return { rows_affected: result?.kind === 'rows' ? result.values.length : 0, last_insert_id: 0 }
 }
 
@@ -58,12 +58,12 @@ export type Cell =
   | { readonly integer: string }
   /** `Infinity` or `-Infinity`. */
   | { readonly real: string }
-  /** Base64. */
+  /** A BLOB, in base64. */
   | { readonly bytes: string }
   /** The beginning of a text or BLOB that is too long to show, and its full length. */
   | { readonly start: string; readonly isText: boolean; readonly length: number }
 
-/** `cutAt`: longer texts and bytes are truncated to this length. */
+/** Converts a SQL value to a `Cell`. Strings and BLOBs longer than `cutAt` are truncated. */
 export function toCell(value: SqlValue, cutAt = Number.POSITIVE_INFINITY): Cell {
   if (value === null) return null
   if (typeof value === 'number') return Number.isFinite(value) ? value : { real: String(value) }

@@ -13,8 +13,8 @@ import { redirectRequest } from '../redirect.ts'
 import { documentReply } from './database.ts'
 
 /**
- * GET /db/backup: the leader's database, or with `noleader` this node's, as a file or as SQL. If sending fails halfway,
- * the response is cut off, so a caller that receives its end has everything.
+ * GET /db/backup: sends the leader's database (this node's with `noleader`), as a file or as SQL. A failure midway
+ * aborts the response, so a response that ends normally is a complete backup.
  */
 export const handleBackup = failing('read', async (context) => {
   const { parameters, server } = context
@@ -37,7 +37,7 @@ export const handleBackup = failing('read', async (context) => {
   }
 })
 
-/** An unknown format means the default one, as in rqlite. */
+/** Reads the backup options from the query. An unknown format falls back to the default, as in rqlite. */
 function backupOptions({ principal, parameters, signal }: RequestContext): BackupOptions & Authenticated {
   const format = parameters.get('fmt')?.toLowerCase()
   const tables = namesOf(parameters.get('tables'))
@@ -76,15 +76,21 @@ async function prefetchFirst(chunks: AsyncIterable<Uint8Array>): Promise<AsyncIt
   return { [Symbol.asyncIterator]: () => ({ next: () => next(), return: end }) }
 }
 
-/** No `Content-Encoding`: the caller asked for a compressed file and should receive one. */
+/**
+ * Gzips a backup. It is sent without `Content-Encoding`, or clients would decompress the file that the caller wanted
+ * compressed.
+ */
 function compressed(chunks: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
   const gzip = createGzip()
-  // If either stream ends, so does the other. The reader gets the error.
+  // The callback can ignore errors: `pipeline` tears down both streams together, so the reader of `gzip` gets them.
   pipeline(Readable.from(chunks, { objectMode: false }), gzip, () => {})
   return gzip
 }
 
-/** POST /db/load: a SQLite file (no results) or SQL text (one result), compressed or not. Ignores the Content-Type. */
+/**
+ * POST /db/load: imports a SQLite file or SQL text, optionally compressed. The Content-Type is ignored. The response
+ * has no results for a file, and one for SQL.
+ */
 export async function handleLoad(context: RequestContext): Promise<HttpReply> {
   const { body, server } = context
   const node = openNode(server)
@@ -124,15 +130,18 @@ function loadOptions({ principal, parameters, server, signal }: RequestContext):
 }
 
 /**
- * Importing a SQLite file is idempotent, so an unknown outcome is an ordinary error. For a SQL dump, the outcome is
- * reported as for other writes.
+ * Converts a failed import to a response. Importing a SQLite file is safe to retry, so an unknown outcome gets an
+ * ordinary error status. For a SQL dump, it is reported as for other writes.
  */
 function failure(error: unknown, { body }: RequestContext): HttpReply {
   const isFile = error instanceof DebrosError && error.code === 'LOAD_FAILED'
   return refusal(failureReply(error, isFile ? 'order' : 'write'), body)
 }
 
-/** If not all of the body was read, the connection has to be closed. */
+/**
+ * Returns the error response. If it is plain text and the body was not fully read, throws it as `BodyRefused` instead,
+ * which closes the connection.
+ */
 function refusal(reply: HttpReply, body: RequestContext['body']): HttpReply {
   if (body.isOver || reply.type !== 'text') return reply
   throw new BodyRefused(reply.status, String(reply.body).trimEnd(), reply.headers)
@@ -187,8 +196,8 @@ function optionsOf({ parameters, signal }: RequestContext): CallOptions {
 }
 
 /**
- * GET /archive: the status of this node's archive for point-in-time recovery. With `at`: the log entry for that time.
- * With `index`: the base snapshot and entries that rebuild the state after that entry.
+ * GET /archive: returns the status of this node's point-in-time recovery archive. With `at`, returns the log entry for
+ * that time instead. With `index`, returns the base snapshot and entries that rebuild the state as of that entry.
  */
 export const handleArchive = failing('read', async ({ parameters, server, signal }) => {
   const { archive } = openNode(server).cluster

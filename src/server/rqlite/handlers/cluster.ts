@@ -28,7 +28,10 @@ export const handleLeader = failing('read', async ({ parameters, server, signal 
   return jsonReply(describe(member), parameters.has('pretty'))
 })
 
-/** Fields are in rqlite's order. Empty ones are left out, except for `version`, `voter`, `reachable` and `leader`. */
+/**
+ * Describes a member, with fields in rqlite's order. Empty fields are omitted, except `version`, `voter`, `reachable`
+ * and `leader`.
+ */
 function describe(member: NodeDescription): Record<string, unknown> & { id: string } {
   return {
     id: member.id,
@@ -43,7 +46,7 @@ function describe(member: NodeDescription): Record<string, unknown> & { id: stri
   }
 }
 
-/** One line per check, ending at the first that fails. */
+/** GET /readyz: responds with one line per readiness check, stopping at the first failure. */
 export async function handleReadyz(context: RequestContext): Promise<HttpReply> {
   const { parameters, server } = context
   const lines: string[] = ['[+]node ok']
@@ -61,9 +64,10 @@ async function check(context: RequestContext, node: HttpNode, lines: string[]): 
   const { parameters, signal } = context
   const { cluster, database } = node
   const options = { signal, ...parameters.givenTimeout }
-  // The node will never become ready, so callers must not wait for that.
+  // A node that is not a member will never become ready. Say so, so that callers stop waiting.
   if (cluster.detached !== undefined) return `not a member: ${cluster.detached.message}`
-  // Heartbeats already show that the leader is alive. An RPC would queue behind the catch-up entries.
+  // While catching up, do not probe the leader: the RPC would queue behind log entries, and heartbeats already show
+  // that it is alive.
   if (cluster.catchingUp) {
     lines.push('[+]leader ok')
     return 'store not ready'
@@ -82,8 +86,8 @@ async function check(context: RequestContext, node: HttpNode, lines: string[]): 
     if (failure !== undefined) return `sync ${failure}`
     lines.push('[+]sync ok')
   }
-  // Readiness is polled even on idle nodes, so this must not start reader threads. A node whose SQL engine has failed
-  // cannot respond at all.
+  // Run the test query only if reader threads exist, or readiness polls would start them on idle nodes. Skipping it is
+  // safe, because a node whose SQL engine has failed cannot respond at all.
   if (database.hasReaders) {
     const failure = await failureOf(selectOne(database, options))
     if (failure !== undefined) return `db not ok: ${failure}`
@@ -91,12 +95,13 @@ async function check(context: RequestContext, node: HttpNode, lines: string[]): 
   lines.push('[+]db ok')
   const { availableBytes = Infinity, reserveBytes = 0 } = cluster.disk ?? {}
   if (availableBytes < reserveBytes / 100) return 'disk exhausted'
-  // Still ready, because a load balancer must keep sending reads and deletions.
+  // A node that is down to its disk reserve still reports ready, so that load balancers keep sending it reads and
+  // deletions.
   if (availableBytes < reserveBytes) lines.push('[+]disk full: only its reserve is left')
   return undefined
 }
 
-/** The leader itself reports its address, so a response proves that it is running. */
+/** Checks that the leader is alive, by asking it for its API address. */
 async function contactLeader(cluster: HttpNode['cluster'], options: CallOptions): Promise<void> {
   if ((await cluster.leaderApiAddress(options)) === undefined) throw new Error('it does not answer')
 }

@@ -52,7 +52,10 @@ async function run(context: RequestContext, mode: Mode): Promise<HttpReply> {
   return redirect ?? (await runStatements(context, mode, node.database, given))
 }
 
-/** The part of these three routes that I/O workers run, too. `read`: the statements, if they were read already. */
+/**
+ * The core of /db/execute, /db/query and /db/request, which I/O workers also run. Pass the statements as `read` if they
+ * are already parsed.
+ */
 export async function runStatements(
   context: RequestContext<StatementServer>,
   mode: Mode,
@@ -71,7 +74,7 @@ export async function runStatements(
   }
 }
 
-/** An empty statement has no result. */
+/** Used to filter out empty statements, which get no result. */
 function isNonEmpty({ sql }: SqlStatement): boolean {
   return sql !== ''
 }
@@ -124,8 +127,8 @@ export const handleParse = failing('read', async (context) => {
 })
 
 /**
- * POST /db/execute?queue: responds before the write is applied. It only checks that there is a leader, so that the caller
- * learns immediately if nothing can be written now. Queued writes wait for a leader if necessary.
+ * POST /db/execute?queue: responds before the write is applied. It only checks that there is a leader, to fail fast if
+ * the cluster cannot write. Once queued, a write waits for a leader if necessary.
  */
 async function handleQueuedWrite(context: RequestContext): Promise<HttpReply> {
   const { parameters, server } = context
@@ -149,14 +152,17 @@ async function handleQueuedWrite(context: RequestContext): Promise<HttpReply> {
   }
 }
 
-/** Undefined for `wait` without statements, which waits until all earlier queued writes are done. */
+/**
+ * Parses the statements of a queued write. Returns undefined for a `wait` request without statements, which just waits
+ * for all earlier queued writes.
+ */
 async function queuedStatementsOf(context: RequestContext): Promise<readonly SqlStatement[] | undefined> {
   const text = await readText(context)
   if (context.parameters.has('wait') && /^\s*(?:\[\s*\]\s*)?$/.test(text)) return undefined
   return (await parseBody(context, text)).filter(isNonEmpty)
 }
 
-/** Returns false on timeout, or if the client has disconnected. */
+/** Waits until a queued write is done. Returns false on timeout, or if the client disconnects. */
 async function isWritten({ parameters, signal }: RequestContext, { written }: QueuedWrite): Promise<boolean> {
   const givenUp = Promise.withResolvers<false>()
   const giveUp = (): void => givenUp.resolve(false)
@@ -214,7 +220,7 @@ async function* linesOf(
     }
     yield Buffer.from(line({ rows: count }))
   } catch (error) {
-    if (!isStatementError(error)) throw error // cuts off the response
+    if (!isStatementError(error)) throw error // aborts the response
     yield Buffer.from(errorLine(context, error))
   } finally {
     await parts.return?.()

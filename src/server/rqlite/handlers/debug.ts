@@ -4,7 +4,7 @@ import type { Counters } from '../../../base/index.ts'
 import { type HttpReply, jsonReply } from '../../http/index.ts'
 import type { RequestContext } from '../context.ts'
 
-/** `key` selects the group with that name. */
+/** Returns all counter groups, or only the one named by the `key` parameter. */
 export async function handleDebugVars({ server, parameters }: RequestContext): Promise<HttpReply> {
   await server.host.refresh()
   const groups: Record<string, unknown> = {

@@ -174,7 +174,7 @@ function addArchive(registry: Registry, archive: ArchiveService | undefined): vo
   add('off_site_failing', 'Uploads to the off-site archive fail: 1, else 0', Number(problem !== undefined))
 }
 
-/** 1 for each member whose data differs. Use this for alerts. */
+/** Adds a gauge for alerting, which is 1 for each member whose data diverged in the last consistency check. */
 function addIntegrity(registry: Registry, { integrity }: NodeStatus): void {
   if (integrity === undefined) return
   const gauge = new Gauge({

@@ -8,13 +8,13 @@ import { readText } from '../json/parse-body.ts'
 import { redirectRequest } from '../redirect.ts'
 import type { HttpNode } from '../types.ts'
 
-/** The largest body with a node's name. Parsing a large one would block the thread. */
+/** The maximum size of a body that names a node. Parsing a large body would block the event loop. */
 const MEMBER_BODY_BYTES_MAX = 64 * 1024
 
 /**
- * Transfers leadership, to the `id` in the body if there is one. With `wait`, it responds when that is done. Otherwise
- * it responds immediately, and only reports errors that prevent the transfer from starting. A follower forwards the
- * request in both cases, whereas rqlite's silently does nothing without `wait`.
+ * Transfers leadership, to the node `id` if the body names one. With `wait`, responds when the transfer is done.
+ * Otherwise responds immediately, reporting only errors that prevent the transfer from starting. Followers always
+ * forward the request to the leader, unlike in rqlite, where they silently ignore it without `wait`.
  */
 export async function handleStepdown(context: RequestContext): Promise<HttpReply> {
   const { principal, parameters, server, signal } = context
@@ -42,8 +42,8 @@ export async function handleStepdown(context: RequestContext): Promise<HttpReply
 }
 
 /**
- * Reads the target node; `""` and `null` mean any. rqlite ignores a body that is not declared as JSON. This does not,
- * because a caller who names a node, with curl for example, wants that node.
+ * Reads the target of a leadership transfer; `""` and `null` mean any node. Unlike rqlite, this honours a JSON body
+ * without a JSON Content-Type, as curl sends it, so that the caller's choice is not ignored.
  */
 async function readTarget(context: RequestContext): Promise<string | undefined> {
   const text = await readText(context, MEMBER_BODY_BYTES_MAX)
@@ -82,7 +82,7 @@ async function checkTarget(node: HttpNode, to: string | undefined): Promise<void
   if (!members.some(({ id }) => id === to)) throw new DebrosError('NODE_UNKNOWN', 'node not found in cluster')
 }
 
-/** An unknown id is not an error: the node is not a member, as requested. */
+/** DELETE /remove: removes a member. Idempotent: an unknown id is not an error. */
 export const handleRemove = failing('order', async (context) => {
   const { principal, parameters, server, signal } = context
   const id = await readNodeId(context)
@@ -97,7 +97,10 @@ export const handleRemove = failing('order', async (context) => {
   return emptyReply(200, servedByHeader(servedBy))
 })
 
-/** Not in rqlite, whose upgrades cannot be undone. */
+/**
+ * POST /finalize: makes a cluster upgrade irreversible. rqlite has no such route, because its upgrades can never be
+ * rolled back.
+ */
 export const handleFinalize = failing('order', async ({ principal, parameters, server, signal }) => {
   const { cluster } = openNode(server)
   await cluster.finalize({ principal, signal, timeoutMs: parameters.timeoutMs })
@@ -110,7 +113,7 @@ async function readNodeId(context: RequestContext): Promise<string> {
   throw badRequest(`invalid JSON: ${MEMBER_WANTED}`)
 }
 
-/** 204 if the last snapshot already covers everything. */
+/** POST /snapshot: takes a snapshot. Responds with 204 if the last snapshot is still up to date. */
 export const handleSnapshot = failing('order', async ({ parameters, server, signal }) => {
   const { trailingLogs } = parameters
   const { taken } = await openNode(server).cluster.snapshot({
@@ -122,7 +125,10 @@ export const handleSnapshot = failing('order', async ({ parameters, server, sign
   return emptyReply(taken ? 200 : 204)
 })
 
-/** There are no WAL files to checkpoint: each snapshot is complete. */
+/**
+ * POST /reap: deletes old snapshots. Unlike in rqlite, each snapshot is complete, so there are no WAL files to
+ * checkpoint.
+ */
 export const handleReap = failing('order', async ({ parameters, server }) => {
   const { snapshots } = await openNode(server).cluster.reap()
   server.counters.add('http', 'user_reaps')

@@ -42,14 +42,17 @@ export async function handleStatus(context: RequestContext): Promise<HttpReply> 
   return jsonReply(subDocument(document, parameters.get('key') ?? ''), parameters.has('pretty'))
 }
 
-/** Returns the value at `a.b.c`. A missing one is `{}`, and a path below a scalar returns the scalar. */
+/**
+ * Returns the value at a dotted path such as `a.b.c`, or `{}` if it is missing. If the path runs into a scalar, returns
+ * that scalar.
+ */
 function subDocument(document: unknown, key: string): unknown {
   if (key === '') return document
   let current = document
   for (const name of key.split('.')) {
     if (typeof current !== 'object' || current === null) return current
     if (!Object.hasOwn(current, name)) return {}
-    current = (current as Record<string, unknown>)[name] // it is an object
+    current = (current as Record<string, unknown>)[name] // checked above to be an object
   }
   return current
 }
@@ -124,7 +127,7 @@ async function describeNode(
       ...describeArchive(node.cluster),
     }
   } catch (error) {
-    // Clients read the fields of `leader` without checking that they exist.
+    // Include `leader` even on failure, because clients read its fields without checking that it exists.
     const leader = describeLeader(node.cluster.leader())
     return { store: { open: true, error: errorMessage(error), leader } }
   }
@@ -198,7 +201,7 @@ function describeStore(status: NodeStatus, pragmas: object | undefined): object 
   }
 }
 
-/** Without the entry's SQL, which the permission `status` does not cover. */
+/** Describes the log entry being applied. Omits its SQL, which the `status` permission does not entitle a caller to see. */
 function describeApplying({
   index,
   namespace,
@@ -208,14 +211,14 @@ function describeApplying({
   return { index, namespace, caller, elapsed: formatDuration(Math.round(ranForMs)) }
 }
 
-/** The metrics have the same names. */
+/** Describes a namespace's usage, under the same names as in the Prometheus metrics. */
 export function describeUsage(usage: NamespaceUsage): Readonly<Record<string, number>> {
   const { requests, rejections, writtenBytes, writeTimeMs, readTimeMs } = usage
   const times = { write_seconds: writeTimeMs / 1_000, read_seconds: readTimeMs / 1_000 }
   return { requests, ...times, written_bytes: writtenBytes, rejections }
 }
 
-/** Both strings are empty while there is no leader. */
+/** The leader's address and id. Both are empty strings while there is no leader. */
 function describeLeader(leader: LeaderAddress | undefined): object {
   return { addr: leader?.address ?? '', node_id: leader?.id ?? '' }
 }
@@ -260,7 +263,7 @@ function describeIntegrity({ integrity }: NodeStatus): object {
   return { state, index, time: new Date(timeMs).toISOString(), agreeing, diverged, unchecked }
 }
 
-/** Reads and writes use the same pragmas. */
+/** The SQLite section of `/status`. It reports the same pragmas for reads and writes. */
 function describeSqlite({ sqlite, settings }: NodeStatus, fixed: object | undefined): object {
   const pragmas = fixed && { ...fixed, foreign_keys: settings.foreignKeys ? '1' : '0' }
   return {
@@ -293,7 +296,7 @@ function describeOutbound({ outbound }: NodeStatus): Record<string, object> {
   }
 }
 
-/** Missing if the node keeps no archive. */
+/** The `archive` section of `/status`. Omitted if the node keeps no archive. */
 function describeArchive({ archive }: Pick<ClusterService, 'archive'>): { archive?: object } {
   if (archive === undefined) return {}
   const { spans, bytes, behindMs, problem } = archive.status
@@ -382,7 +385,7 @@ const READ_TIMEOUT_MS = 1_000
 export class PragmaReader {
   #known: Readonly<Record<string, string>> | undefined
 
-  /** Undefined while the engine is unavailable. */
+  /** Returns the pragmas, or undefined while the SQL engine is unavailable. */
   async read({ database }: HttpNode): Promise<Readonly<Record<string, string>> | undefined> {
     if (this.#known !== undefined) return this.#known
     const statements = NAMES.map((name) => ({ sql: `PRAGMA ${name}`, positional: [], named: {} }))
@@ -396,7 +399,7 @@ export class PragmaReader {
       this.#known = Object.fromEntries(told)
       return this.#known
     } catch {
-      return undefined // read again for the next request
+      return undefined // not cached, so the next request retries
     }
   }
 }

@@ -1,29 +1,29 @@
 /**
- * Encodes the response to execute, query and request. This is a hot path: JSON text is built directly, in
- * pieces, so that a large result neither blocks the main thread nor fills memory with a second copy.
+ * Encodes the responses of /db/execute, /db/query and /db/request. This is a hot path: JSON text is built directly, in
+ * chunks, so that a large result neither blocks the main thread nor is held in memory twice.
  */
 import type { SqlResult, SqlValue } from '../../../sql/index.ts'
 import { columnEncoder, largeValuePieces, type ValueEncoder } from './encode-value.ts'
 
 export interface DocumentOptions {
-  /** The endpoint, which determines the associative form of errors and empty statements. */
+  /** The endpoint. It determines how errors and empty statements are encoded in `associative` mode. */
   readonly mode: 'execute' | 'query' | 'request'
   readonly associative: boolean
   readonly timings: boolean
   readonly blobArray: boolean
   readonly errorDetails?: boolean
-  /** Left out when undefined or 0. */
+  /** The Raft log index to report. Omitted from the response if undefined or 0. */
   readonly raftIndex: number | undefined
-  /** Seconds, shown with `timings`. */
+  /** The request's duration in seconds. Reported if `timings` is set. */
   readonly time: number
 }
 
 type Rows = Extract<SqlResult, { kind: 'rows' }>
 
-/** Pieces are yielded at about this many characters, even after indentation, which can multiply their size. */
+/** The approximate chunk length, in characters. It also applies after indentation, which can multiply the text's size. */
 const PIECE_LENGTH = 64 * 1024
 
-/** The whole document, in one or more pieces. Fields are in rqlite's order. */
+/** Yields the JSON response in one or more chunks. Fields are in rqlite's order. */
 export function* encodeDocument(results: readonly SqlResult[], options: DocumentOptions): Generator<string> {
   let text = '{"results":['
   for (const [i, result] of results.entries()) {
@@ -103,8 +103,8 @@ interface RowForm {
 }
 
 /**
- * Yields the object's buffered text, then a field with the list of rows, in chunks. A single row or value can be as
- * large as a whole result.
+ * Yields the text buffered in `members`, then the field `name` with the array of rows. Even a single row or value may
+ * span chunks, because it can be as large as a whole result.
  */
 function* list(
   members: ObjectText,
@@ -149,7 +149,7 @@ interface AssociativeColumn {
   readonly encode: (value: SqlValue) => string
 }
 
-/** In byte order of their names. If several columns have the same name, the last one wins. */
+/** The columns of an associative result, sorted bytewise by name. If several have the same name, the last one wins. */
 function associativeColumns(result: Rows, blobArray: boolean): AssociativeColumn[] {
   const lastOf = new Map(result.columns.map((name, index) => [name, index]))
   return [...lastOf]
@@ -165,7 +165,7 @@ function associativeColumns(result: Rows, blobArray: boolean): AssociativeColumn
     })
 }
 
-/** A result without rows. */
+/** Encodes a result that has no rows. */
 function other(result: Exclude<SqlResult, Rows>, options: DocumentOptions): string {
   const { associative, mode, timings } = options
   const members = object()
@@ -210,12 +210,12 @@ function object(): ObjectText {
 }
 
 /**
- * Indents compact JSON by four spaces, as Go's `json.MarshalIndent` does. The text may come in pieces,
- * if each ends between two tokens, or inside a string but not inside an escape.
+ * Indents compact JSON by four spaces, as Go's `json.MarshalIndent` does. Input chunks may end between tokens or inside
+ * a string, but not inside an escape sequence.
  */
 export function* indentJson(pieces: Iterable<string>): Generator<string> {
   let depth = 0
-  // A bracket was opened, and its content is not known yet: `[]` and `{}` stay together.
+  // True just after an opening bracket. The line break is deferred, so that `[]` and `{}` stay on one line.
   let opened = false
   let inString = false
   const newline = () => `\n${'    '.repeat(depth)}`
@@ -231,7 +231,7 @@ export function* indentJson(pieces: Iterable<string>): Generator<string> {
         if (opened) text += newline()
         opened = false
         const quote = closingQuote(piece, inString ? i : i + 1)
-        inString = quote === undefined // it continues in the next piece
+        inString = quote === undefined // the string continues in the next chunk
         const end = quote === undefined ? piece.length : quote + 1
         text += piece.slice(i, end)
         i = end - 1
@@ -254,7 +254,7 @@ export function* indentJson(pieces: Iterable<string>): Generator<string> {
   }
 }
 
-/** Offset of the quote that ends the string whose content continues at `start`. Undefined if there is none. */
+/** The offset of a JSON string's closing quote, searching from `start` inside the string. Undefined if there is none. */
 function closingQuote(text: string, start: number): number | undefined {
   for (let from = start; ; ) {
     const quote = text.indexOf('"', from)

@@ -1,9 +1,9 @@
 /**
- * One SQLite value as JSON text. It differs from rqlite in two cases where rqlite's response is useless (it
- * garbles blobs of unknown type, and an infinite number makes the whole response fail):
- * - a BLOB is always base64 (or an array of bytes), whatever its column was declared as;
- * - an infinite REAL is the string "Infinity" or "-Infinity", as in protobuf's JSON, because strict parsers
- *   reject a bare 9e999.
+ * Encodes one SQLite value as JSON. It deliberately differs from rqlite in two cases:
+ * - A BLOB is always base64 (or an array of bytes), whatever its column's declared type. rqlite garbles BLOBs of
+ * unknown type.
+ * - An infinite REAL is the string "Infinity" or "-Infinity", as in protobuf's JSON, because strict parsers reject a
+ * bare 9e999. rqlite fails the whole response.
  */
 import type { SqlValue } from '../../../sql/index.ts'
 
@@ -25,12 +25,15 @@ export function columnEncoder(type: string, blobArray: boolean): ValueEncoder {
 }
 
 /**
- * Values longer than this, in characters or bytes, are encoded in pieces. Divisible by 3, so that pieces of
- * base64 fit together.
+ * Values longer than this, in characters or bytes, are encoded in chunks. A multiple of 3, so that base64 chunks
+ * concatenate without padding.
  */
 const LARGE = 48 * 1024
 
-/** Encodes a large value in pieces that together equal the encoder's text. Undefined for small values. */
+/**
+ * Encodes a large string or BLOB in chunks, which concatenate to its normal encoding. Returns undefined for small
+ * values.
+ */
 export function largeValuePieces(value: SqlValue, blobArray: boolean): Iterable<string> | undefined {
   if (typeof value === 'string') return value.length > LARGE ? textPieces(value) : undefined
   if (!(value instanceof Uint8Array) || value.length <= LARGE) return undefined
@@ -79,8 +82,8 @@ function encodeWithBlobArray(value: SqlValue): string {
 }
 
 /**
- * Undefined if the value is not a date: NULL, REAL, BLOB, text in an unknown form, or a year that JSON cannot
- * express.
+ * Encodes a date column's value in RFC 3339 format. Returns undefined if it is not a date: NULL, REAL, BLOB,
+ * unrecognized text, or a year out of range.
  */
 function encodeDate(value: SqlValue): string | undefined {
   const date = isInteger(value)
@@ -92,8 +95,8 @@ function encodeDate(value: SqlValue): string | undefined {
 }
 
 /**
- * Columns of these types have NUMERIC affinity: SQLite stores every whole number as INTEGER. So whole numbers
- * are shown as integers.
+ * Whether a value of a boolean or date column is an INTEGER. Those columns have NUMERIC affinity, so SQLite stores
+ * every whole number as one.
  */
 function isInteger(value: SqlValue): value is number | bigint {
   return typeof value === 'bigint' || Number.isSafeInteger(value)
@@ -105,10 +108,13 @@ function asBuffer(bytes: Uint8Array): Buffer {
 
 // Dates are converted to RFC 3339 from the forms that rqlite's SQLite driver recognizes.
 
-/** Larger integers count milliseconds since the epoch, others seconds. */
+/** Epoch timestamps up to this value are read as seconds, and larger ones as milliseconds. */
 const SECONDS_MAX = 1_000_000_000_000
 
-/** Undefined if the year does not have four digits: the number is probably not a date. */
+/**
+ * Formats an epoch timestamp. Returns undefined if the year does not fit four digits, because the number is then
+ * probably not a date.
+ */
 function epochToRfc3339(value: number | bigint): string | undefined {
   const ms = value > SECONDS_MAX || value < -SECONDS_MAX ? Number(value) : Number(value) * 1_000
   const date = new Date(ms)
@@ -121,8 +127,8 @@ function epochToRfc3339(value: number | bigint): string | undefined {
 const DATE = /^(\d{4})-(\d\d)-(\d\d)(?:[ T](\d\d):(\d\d)(?::(\d\d)(?:\.(\d+))?([-+]\d\d:\d\d)?)?)?Z?$/
 
 /**
- * Accepts `YYYY-MM-DD`, optionally with `HH:MM`, seconds, a fraction and an offset. Undefined for other text.
- * rqlite turns that into the year 1; here, it is returned as it is.
+ * Converts `YYYY-MM-DD`, optionally with `HH:MM`, seconds, a fraction and an offset. Returns undefined for other text,
+ * which is then sent unchanged, whereas rqlite turns it into the year 1.
  */
 function textToRfc3339(text: string): string | undefined {
   const match = DATE.exec(text)

@@ -1,9 +1,9 @@
 /**
- * Reads the statements of a large request body incrementally. `JSON.parse` would block the thread, which also handles
- * heartbeats, for half a second to many seconds per 50 MB, and take many times the body's size. Here, values are
- * converted as they are read, and nothing else is kept.
+ * Parses the statements of a large request body incrementally. `JSON.parse` would block the main thread, and so
+ * heartbeats, for half a second to many seconds per 50 MB, and use many times the body's size in memory. Here, values
+ * are converted as they are read, and nothing else is kept.
  *
- * Results and rejections are those of `parseStatements`, except for absurdly deep nesting.
+ * Results and errors match those of `parseStatements`, except for extremely deep nesting.
  */
 import { setImmediate } from 'node:timers/promises'
 import { JsonFault, JsonReader } from '../../../base/index.ts'
@@ -12,12 +12,15 @@ import { badRequest, HttpError } from '../../http/index.ts'
 import { BODY_PARAMETERS_MAX, BODY_STATEMENTS_MAX, NAMED_PARAMETER_WEIGHT } from '../defaults.ts'
 import { hexBlob, inStatement, invalidJson, NO_ARRAY, NO_STATEMENT, toNumber } from '../statements.ts'
 
-/** Characters read in one step, which takes some milliseconds. */
+/** Characters to parse between yields to the event loop. This many take a few milliseconds. */
 const SLICE_LENGTH = 128 * 1024
 
 const LITERALS: Readonly<Record<string, SqlParameter>> = { true: true, false: false, null: null }
 
-/** Rejects with a 400 or 413: immediately for invalid JSON or an exceeded limit, otherwise at the end of the body. */
+/**
+ * Parses a large body. Rejects with a 400 or 413: immediately for invalid JSON or an exceeded limit, but only at the
+ * end of the body for an invalid statement.
+ */
 export async function parseLargeBody(text: string): Promise<SqlStatement[]> {
   const steps = new LargeBody(text).read()
   try {
@@ -42,7 +45,7 @@ class LargeBody {
     this.#json = new JsonReader(text, SLICE_LENGTH)
   }
 
-  /** Yields after every step. */
+  /** Parses the statements, yielding periodically so that the caller can let the event loop run. */
   *read(): Generator<undefined, SqlStatement[]> {
     const statements = this.#statements
     if (this.#json.peek() !== '[') {
@@ -139,12 +142,12 @@ class LargeBody {
     try {
       return toNumber(text)
     } catch (error) {
-      this.#refuse((error as HttpError).message) // the only thing it throws
+      this.#refuse((error as HttpError).message) // `toNumber` only throws HttpError
       return null
     }
   }
 
-  /** Skips a value that is rejected, whatever its type. */
+  /** Records the error `refusal`, and skips the offending JSON value. */
   *#skip(refusal: string): Generator<undefined> {
     this.#refuse(refusal)
     yield* this.#json.skip()

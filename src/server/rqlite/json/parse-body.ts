@@ -30,9 +30,9 @@ export async function readText(
 }
 
 /**
- * Returns the statements of a body: JSON, or a single statement as `text/plain`. `fetch` also sends JSON as
- * `text/plain`; SQL never begins like JSON. Throws a 400, or a 503 if the statements of all requests would
- * take too much memory.
+ * Parses a body as JSON statements or, for `text/plain`, as a single SQL statement. A `text/plain` body that starts
+ * like JSON is still parsed as JSON, because `fetch` sends JSON with that type, and SQL never starts that way. Throws a
+ * 400, or a 503 if the memory budget shared by all requests is exhausted.
  */
 export async function parseBody(
   { body, contentType }: RequestContext<unknown>,

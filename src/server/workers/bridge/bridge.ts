@@ -1,4 +1,4 @@
-/** In the main thread: the services of a node, as an I/O worker calls them. */
+/** On the main thread: exposes the node's services to I/O workers. */
 
 import { type Decision, RIGHTS, type Right } from '../../../api/access/index.ts'
 import type {
@@ -25,7 +25,7 @@ import {
   trimmed,
 } from './cloning.ts'
 
-/** Each server passes only the services that its workers use. */
+/** The services that I/O workers can call. Each server passes only those that its workers use. */
 export interface BridgedServices {
   readonly database: Partial<GuardedDatabase>
   readonly batches?: GuardedBatches
@@ -33,7 +33,7 @@ export interface BridgedServices {
   readonly pubsub?: GuardedPubSub
   readonly identity?: Pick<IdentityService, 'authenticate' | 'decide' | 'watch'> &
     Partial<Pick<IdentityService, 'revision'>>
-  /** @default the main thread reads */
+  /** Lets I/O workers run reads themselves. @default all reads go to the main thread */
   readonly lookups?: LookupService
 }
 
@@ -71,12 +71,15 @@ export function bridgeTo(services: BridgedServices) {
       revision: services.identity?.revision,
       hasLookups: services.lookups !== undefined,
     }),
-    /** SQL results need no trimming: they come from other threads, so their byte arrays already own their buffers. */
+    /**
+     * Calls a service method. KV and pub/sub results are trimmed, because cloning a byte view would copy its whole
+     * backing buffer. SQL results come from other threads, so their buffers already have the exact size.
+     */
     use: (call: ServiceCall, signal?: AbortSignal) =>
       call.service === 'storage' || call.service === 'pubsub'
         ? invoke(call, signal).then(trimmed)
         : invoke(call, signal),
-    /** For methods that return a feed. */
+    /** Calls a service method that returns a feed. */
     follow: async (call: ServiceCall, signal?: AbortSignal) =>
       sentEvents((await invoke(call, signal)) as Events<object>),
     subscribe: async ({ topic, options }: { topic: string; options: SentOptions }, signal?: AbortSignal) => {

@@ -1,6 +1,6 @@
 /**
- * In an I/O worker: caches the main thread's authentication and authorization results while the identity service's
- * revision stays the same. So a key that is revoked there stops working here at the same moment.
+ * In an I/O worker: caches the main thread's authentication and authorization results. Any change of the identity
+ * service's revision counter invalidates the cache, so a revoked API key stops working in all threads simultaneously.
  */
 
 import { type Decider, decideWithin, isBound, type Principal } from '../../../api/access/index.ts'
@@ -12,7 +12,7 @@ import { receivePrincipal, sendPrincipal } from './cloning.ts'
 
 /** The cache's TTL, because login providers and a custom authorizer change decisions without bumping the revision. */
 const TTL_MS = 1_000
-/** Entries live for only a second, so only a flood reaches this limit. */
+/** The cache's capacity. Entries expire after a second, so only a flood of distinct callers can fill it. */
 const ENTRIES_MAX = 10_000
 
 export class CallerCache {
@@ -24,7 +24,7 @@ export class CallerCache {
   readonly #resolved = new WeakMap<Promise<Decider>, Decider>()
   #generation = { revision: 0, untilMs: 0, count: 0 }
 
-  /** Without a `revision`, nothing is cached. */
+  /** `revision` is the identity service's counter in shared memory. Without it, nothing is cached. */
   constructor(bridge: Remote<Bridge>, revision: Int32Array | undefined) {
     this.#bridge = bridge
     this.#revision = revision
@@ -60,7 +60,7 @@ export class CallerCache {
     return this.#once(deciders, namespace, ask)
   }
 
-  /** The result of {@link deciderFor} if it is cached, which saves a promise for most requests. */
+  /** Returns the result of {@link deciderFor} synchronously if it is cached, which saves a promise for most requests. */
   cachedDecider(principal: Principal, namespace: string): Decider | undefined {
     if (hasExpired(principal)) return undefined
     this.#clearIfStale()
@@ -86,7 +86,7 @@ export class CallerCache {
       })
     return () => {
       isStopped = true
-      opened.then((watch) => watch.close()).catch(() => {}) // there is nothing to close
+      opened.then((watch) => watch.close()).catch(() => {}) // if opening failed, there is nothing to close
     }
   }
 
@@ -102,7 +102,10 @@ export class CallerCache {
     this.#generation = { revision, untilMs: nowMs + TTL_MS, count: 0 }
   }
 
-  /** Failures are neither cached nor shared: each wrong password has to count, and a key may have been issued meanwhile. */
+  /**
+   * Returns the cached or in-flight result for `key`, or else calls `ask`. Failures are neither cached nor shared: each
+   * wrong password must count towards the login limit, and an unknown API key may have been issued meanwhile.
+   */
   #once<Value>(cache: Map<string, Promise<Value>>, key: string, ask: () => Promise<Value>): Promise<Value> {
     const known = cache.get(key)
     if (known !== undefined) return known.catch(ask)

@@ -12,7 +12,10 @@ import type { SubscribeOptions, TopicMemberInit } from '../../../api/index.ts'
 import type { Events } from '../../../base/index.ts'
 import { ownBytes } from '../../../base/system/index.ts'
 
-/** Users travel as their credentials, because a custom authorizer may need the password. */
+/**
+ * A principal in cloneable form. Users are sent as their credentials, because a custom authorizer may need the
+ * password.
+ */
 export type SentPrincipal = Principal | ({ readonly kind: 'credentials' } & Credentials)
 
 export function sendPrincipal(principal: Principal): SentPrincipal {
@@ -41,7 +44,7 @@ export function sendOptions({ signal: _, principal, member, ...rest }: Subscribe
 
 export function receiveOptions(sent: SentOptions, signal: AbortSignal | undefined): Authenticated {
   const { principal, member } = sent
-  const options: Record<string, unknown> = sent as Record<string, unknown> // this thread's own copy
+  const options: Record<string, unknown> = sent as Record<string, unknown> // a clone, so it is safe to mutate
   if (principal !== undefined) options.principal = receivePrincipal(principal)
   if (member !== undefined) options.member = receiveMember(member)
   if (signal !== undefined) options.signal = signal
@@ -50,7 +53,10 @@ export function receiveOptions(sent: SentOptions, signal: AbortSignal | undefine
   return received
 }
 
-/** `meta` is untrusted, and may be nested too deeply to be cloned. So it is sent as JSON, or as null if that fails, too. */
+/**
+ * Makes a topic member cloneable. Its untrusted `meta` may be nested too deeply to clone, so it is sent as JSON, or as
+ * null if serializing fails too.
+ */
 export function sendMember<Member extends TopicMemberInit>(member: Member): Member {
   try {
     return { ...member, meta: JSON.stringify(member.meta) }
@@ -61,7 +67,7 @@ export function sendMember<Member extends TopicMemberInit>(member: Member): Memb
 
 export function receiveMember<Member extends TopicMemberInit>(member: Member): Member {
   const { meta } = member
-  if (meta === null) return { ...member, meta: Symbol('no JSON') } // the service rejects it for the same reason
+  if (meta === null) return { ...member, meta: Symbol('no JSON') } // still unserializable, so the service rejects it
   return typeof meta === 'string' ? { ...member, meta: JSON.parse(meta) } : member
 }
 
@@ -82,7 +88,7 @@ class Trimmer {
   bytes = 0
 
   trim<Value>(value: Value): Value {
-    return this.#copy(value) as Value // of the same shape
+    return this.#copy(value) as Value // the copy has the same shape
   }
 
   #copy(value: unknown): unknown {
@@ -104,13 +110,19 @@ export function trimmed<Value>(value: Value): Value {
   return new Trimmer().trim(value)
 }
 
-/** The approximate batch size sent to a worker. The backlog stays on the main thread, where slow readers share it. */
+/**
+ * The approximate size of a batch of events sent to a worker. Further events stay on the main thread, where slow
+ * subscribers share one copy of them.
+ */
 const READ_BYTES = 256 * 1024
 
-/** Subscribers of the same data share event objects, so each is cloned only once per batch of messages to a worker. */
+/**
+ * Caches the cloneable form of each event. Subscribers of the same data thus get the same object, which is cloned only
+ * once per batch of messages to a worker.
+ */
 const SENT = new WeakMap<object, { readonly event: object; readonly bytes: number }>()
 
-/** In the main thread: events that an I/O worker reads. */
+/** On the main thread: wraps an event source, so that an I/O worker can read it in batches. */
 export function sentEvents(events: Pick<Events<object>, 'read' | 'close'>) {
   let arrived: readonly object[] = []
   let next = 0

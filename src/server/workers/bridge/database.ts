@@ -1,6 +1,6 @@
 /**
- * In an I/O worker: the SQL service. It tries reads itself. All other requests go to the main thread unchanged, including
- * invalid ones, and so do reads that fail or exceed their budget here.
+ * The SQL service of an I/O worker. It tries to run reads locally, and falls back to the main thread if they fail or
+ * exceed their budget. All other requests, including invalid ones, go to the main thread unchanged.
  */
 
 import {
@@ -41,7 +41,10 @@ import type { ServiceCall } from './bridge.ts'
 import type { CallerCache } from './caller-cache.ts'
 import type { ReadAttempt, WorkerReads } from './reads.ts'
 
-/** Larger callers (name and claims) go to the main thread, which enforces its own, higher limit. */
+/**
+ * The maximum length of a caller's name and claims for a local read. Longer ones go to the main thread, which enforces
+ * a higher limit.
+ */
 const CALLER_LENGTH_MAX = 4_000
 
 export type SqlOptions = ReadOptions & MessageOptions & CountOptions & RowSecurityOptions & SqlAccessOptions
@@ -56,7 +59,7 @@ export type UseService = <Result>(
 interface WorkerDatabaseComponents {
   readonly use: UseService
   readonly callers: CallerCache
-  /** Undefined if the main thread always reads. */
+  /** Runs reads in this worker. Undefined if all reads go to the main thread. */
   readonly lookups: WorkerReads | undefined
 }
 
@@ -102,7 +105,7 @@ export class WorkerDatabase {
     return await use('batches', 'run', [batch], fallbackOptions(options, beganMs, isCounted))
   }
 
-  /** These reads may never reach the main thread, so they are authorized here. */
+  /** Tries to run a read in this worker. It must be authorized here, because it may never reach the main thread. */
   async #attempt(
     mode: SqlMode,
     { statements, batch }: Pick<BudgetedRead, 'statements' | 'batch'>,
@@ -120,7 +123,7 @@ export class WorkerDatabase {
       try {
         access = authorizeSql(decider, mode, options, namespace)
       } catch {
-        return {} // the main thread denies it too, and logs the denial
+        return {} // fall back to the main thread, which denies and logs the request
       }
     } else if (!(await callers.permits(principal, mode))) return {}
     const caller = typeof access === 'string' ? options.caller : access
@@ -131,7 +134,7 @@ export class WorkerDatabase {
   }
 }
 
-/** The size is checked first, because it bounds the analysis. */
+/** Whether the statements are short and read-only. The size is checked first, to bound the cost of analyzing them. */
 function isSmallRead(statements: readonly SqlStatement[]): boolean {
   if (statements.length === 0 || statements.some(({ sql }) => beginsAsWrite(sql))) return false
   return stepsOfTexts(statements) <= READ_BUDGET.textSteps && onlyReads(statements)
@@ -147,7 +150,8 @@ function needsMainThread(options: SqlOptions): boolean {
   const { timeoutMs = Infinity, linearizableTimeoutMs = Infinity, executionTimeoutMs } = options
   if (options.messages !== undefined || options.qualifyColumns || options.freshnessMs) return true
   if (options.signal?.aborted === true || (executionTimeoutMs || Infinity) < READ_BUDGET.ms) return true
-  // A read may wait for two version requests: one already in flight, and then its own.
+  // A local read may wait for two round trips to the main thread for a database version: one already in flight, then
+  // its own.
   return Math.min(timeoutMs, linearizableTimeoutMs) <= 2 * LOOKUP_WAIT_MS
 }
 
@@ -156,7 +160,7 @@ function countedAs({ principal }: SqlOptions, caller: BudgetedRead['caller']): L
   return principal.kind === 'wallet' || principal.kind === 'person' ? principal : undefined
 }
 
-/** The options for the main thread, after an attempt here. */
+/** The options for falling back to the main thread, with the time already spent deducted from the timeouts. */
 function fallbackOptions(options: SqlOptions, beganMs: number, isCounted = false): SqlOptions {
   const spentMs = Math.floor(performance.now() - beganMs)
   const left = (ms: number | undefined) => ms && Math.max(1, ms - spentMs)

@@ -2,9 +2,9 @@ import type { Counters, Remote } from '../../../base/index.ts'
 import type { Bridge } from './bridge.ts'
 import type { WorkerServices } from './services.ts'
 
-/** The root of a server's `CallServer`, or a part of it. */
+/** The part of a `CallServer`'s root object through which workers reach the node's services. */
 export interface HasServices {
-  /** Throws while the node is not open. */
+  /** Returns the bridge to the node's services. Throws while the node is not open. */
   readonly services: () => Bridge
 }
 
@@ -20,16 +20,16 @@ export class BridgedNode {
     this.#counters = counters
   }
 
-  /** Resolves with undefined if the node was not open when this was called. */
+  /** Connects to the node's services. Resolves with undefined if the node was not open at the time of the call. */
   async open(): Promise<WorkerServices | undefined> {
     if (this.services !== undefined) return this.services
     const bridge = await this.#root.open('services', undefined).catch(() => undefined)
     if (bridge === undefined) return undefined
-    // Imported here, because SQL and the codecs take long to load, and a worker may never need them.
+    // Imported lazily, because the SQL modules and codecs are slow to load, and a worker may never need them.
     const { servicesOf } = await import('./services.ts')
     const description = await bridge.call('describe', undefined)
     if (this.services === undefined) this.services = servicesOf(bridge, description, this.#counters)
-    else bridge.close() // another call was quicker
+    else bridge.close() // a concurrent call has already connected
     return this.services
   }
 

@@ -1,13 +1,14 @@
 /**
- * In an I/O worker: runs reads on a database version that is fresh enough for their level and namespace. The worker
- * requests that version from the main thread, which also counts the reads against rate limits. Reads that arrive
- * meanwhile are batched into the next request.
+ * In an I/O worker: runs reads on a database version that is fresh enough for their consistency level and namespace.
+ * The worker requests that version from the main thread, which also counts the reads against rate limits. Reads that
+ * arrive meanwhile are batched into the next version request.
  *
- * The response may include a permit, which lets trusted callers skip the request until a revision counter in shared
- * memory changes. The main thread bumps the counter before it acknowledges a write, so callers read their own writes.
+ * The response may include a permit. It lets trusted callers read without a version request, until a revision counter
+ * in shared memory changes. The main thread bumps the counter before it acknowledges a write, which ensures
+ * read-your-writes.
  *
- * Without a permit, a single trusted read runs speculatively during the round trip. Its result is used only if the main
- * thread admits the read, and grants the version that it ran on.
+ * Without a permit, a lone read from a trusted caller runs speculatively during the round trip. Its result is used only
+ * if the main thread admits the read, and grants the same version that the read ran on.
  */
 
 import { LOOKUP_PERMIT_MS, type LookupCaller, type LookupLevel } from '../../../api/index.ts'
@@ -21,11 +22,17 @@ import {
 } from '../../../sql/index.ts'
 import type { Bridge } from './bridge.ts'
 
-/** Pending requests per read level and namespace. */
+/** The maximum number of in-flight version requests to the main thread, per read level and namespace. */
 const REQUESTS_MAX = 2
-/** The time budget for untrusted reads per batch. The remaining reads are queued fairly in the reader pool. */
+/**
+ * The time that untrusted callers' reads may take per batch. The remaining reads fall back to the reader pool's fair
+ * queue.
+ */
 const UNTRUSTED_MS = 10
-/** How often to drop idle groups, and to update an idle reader, which would otherwise keep unused memory. */
+/**
+ * How often to drop idle read groups, and to advance an idle reader, whose old database version would otherwise pin
+ * memory.
+ */
 const CLEANUP_MS = 5_000
 
 interface Opened {
@@ -34,7 +41,10 @@ interface Opened {
   readonly revision: Int32Array
 }
 
-/** Without results, the main thread has to serve the read. `isCounted`: already charged to the rate limits. */
+/**
+ * The outcome of trying a read in this worker. If `results` is absent, the main thread must serve the read. `isCounted`
+ * means that it was already charged to the rate limits.
+ */
 export interface ReadAttempt {
   readonly results?: readonly SqlResult[] | undefined
   readonly isCounted?: boolean
@@ -54,7 +64,10 @@ interface Group {
   requests: number
   reads: number
   isIdle: boolean
-  /** The last request admitted a trusted caller, without a permit or a new version, so the next probably will too. */
+  /**
+   * Whether a speculative read is likely to be usable. True if the last version request admitted a trusted caller, and
+   * returned neither a permit nor a new version.
+   */
   isPredictable?: boolean
   permit?: { readonly revision: number | undefined; readonly stamp: number; readonly endsMs: number }
 }
@@ -82,21 +95,22 @@ export class WorkerReads {
     this.#counters = counters
   }
 
-  /** The caller must have authorized the read. */
+  /** Tries to run a read in this worker. The read must already be authorized. */
   attempt(level: LookupLevel, read: BudgetedRead, caller: LookupCaller): ReadAttempt | Promise<ReadAttempt> {
     const opened = this.#opened
     if (opened === undefined) {
       this.#opening ??= this.#open()
       return this.#opening.then(
         () => this.attempt(level, read, caller),
-        () => ({}), // without a reader here, the main thread serves all reads
+        () => ({}), // no local reader, so fall back to the main thread
       )
     }
     if (!opened.reader.accepts(read)) return {}
     const group = this.#groupOf(level, read.namespace)
     group.reads++
     group.isIdle = false
-    // The reads of one turn of the event loop share a request, and run together, which keeps SQLite in the CPU's caches.
+    // Batch the reads of one event loop iteration. They share a version request and run back to back, which keeps
+    // SQLite hot in the CPU caches.
     if (group.waiting.length === 0) setImmediate(() => void this.#serve(opened, group))
     return new Promise((settle) => {
       const resolve = (attempt: ReadAttempt): void => {
@@ -117,7 +131,7 @@ export class WorkerReads {
     const { init, revision } = await share.call('describe', undefined)
     const opened = { share, revision, reader: new BudgetedReader(init as BudgetedReaderInit) }
     this.#opened = opened
-    this.#cleanupTimer = setInterval(() => this.#cleanUp(opened).catch(() => {}), CLEANUP_MS).unref() // the node is stopping
+    this.#cleanupTimer = setInterval(() => this.#cleanUp(opened).catch(() => {}), CLEANUP_MS).unref() // fails only if the node is stopping
   }
 
   async #cleanUp({ share, reader }: Opened): Promise<void> {
@@ -163,7 +177,7 @@ export class WorkerReads {
       const granting = opened.share.call('grant', { level, namespace, callers, reads })
       speculation = this.#speculate(opened, group, waiting)
       group.isPredictable = false
-      // Updates must be applied in order, so nothing else is awaited before `move`.
+      // Version updates must be applied in order, so await nothing else between this and the call of `move`.
       const grant = await granting
       if (grant === undefined) return
       const update = grant.update as VersionUpdate
@@ -187,7 +201,10 @@ export class WorkerReads {
     }
   }
 
-  /** Call this after requesting a version, so that the request is sent before the speculative read runs. */
+  /**
+   * Schedules a speculative run of a lone trusted read. Call this after requesting a version, so that the request is
+   * sent before the read runs.
+   */
   #speculate(opened: Opened, group: Group, [only, other]: readonly Waiting[]): Speculation | undefined {
     if (!group.isPredictable || group.permit === undefined) return undefined
     if (only === undefined || only.caller !== undefined || other !== undefined) return undefined

@@ -50,9 +50,9 @@ export interface PassedRequest {
   readonly url: string
   readonly headers: IncomingHttpHeaders
   readonly remoteAddress: string
-  /** On the clock that all threads share. */
+  /** When the request arrived, on the monotonic clock that all threads share. */
   readonly receivedMs: number
-  /** The whole body. Undefined: the main thread requests it on demand. */
+  /** The whole body. If undefined, the main thread fetches it on demand. */
   readonly body: Uint8Array | undefined
 }
 
@@ -76,17 +76,17 @@ export interface FullReport extends ThreadReport {
 }
 
 export type HttpWorkerMessage =
-  /** The worker is listening or, with `error`, has failed to. */
+  /** The worker is listening or, if `error` is set, has failed to listen. */
   | { readonly kind: 'listening'; readonly error?: string }
   | { readonly kind: 'request'; readonly request: PassedRequest }
-  /** The next part of a body. Undefined after the last. */
+  /** The next chunk of a request body. An undefined chunk marks the end. */
   | {
       readonly kind: 'body'
       readonly id: number
       readonly chunk?: Uint8Array | undefined
       readonly error?: PassedError
     }
-  /** Asks for the next piece of a response. */
+  /** Requests the next chunk of a response. */
   | { readonly kind: 'more'; readonly id: number }
   /** Cancels the rest of a response. */
   | { readonly kind: 'enough'; readonly id: number }
@@ -105,21 +105,21 @@ export type HttpWorkerMessage =
 export type MainMessage =
   | { readonly kind: 'reply'; readonly id: number; readonly route: string; readonly reply: PassedReply }
   | { readonly kind: 'error'; readonly id: number; readonly route: string; readonly error: PassedError }
-  /** Asks for the body: all of it, or its next part. */
+  /** Asks the worker for a request's body: all of it, or its next chunk. */
   | {
       readonly kind: 'read'
       readonly id: number
       readonly how: 'whole' | 'part'
       readonly bytesMax: number | undefined
     }
-  /** A piece of a response. Undefined after the last. `failed`: the response is cut off. */
+  /** The next chunk of a response. An undefined chunk marks the end, and `failed` aborts the response. */
   | {
       readonly kind: 'piece'
       readonly id: number
       readonly piece?: string | Uint8Array | undefined
       readonly failed?: string
     }
-  /** Asks for a full report. Reports come back in the order of these messages. */
+  /** Requests a full report. The worker responds in FIFO order. */
   | { readonly kind: 'collect' }
   | { readonly kind: 'close'; readonly connection: number }
   | { readonly kind: 'stop' }

@@ -24,10 +24,13 @@ import {
 
 type Part = Extract<HttpWorkerMessage, { kind: 'body' }>
 
-/** Beyond this, the signals of idle connections are evicted. Their next request creates a new one. */
+/**
+ * Beyond this many tracked connections, the abort controllers of idle ones are evicted. A connection's next request
+ * creates a new controller.
+ */
 const IDLE_CALLERS_MAX = 1_000
 
-/** A connection of the worker. */
+/** The main thread's state for one of the worker's client connections. */
 interface Caller {
   readonly controller: AbortController
   requests: number
@@ -118,7 +121,7 @@ export class PassedRequests {
     }
   }
 
-  /** Calls `finish` when all of the response has been passed on. */
+  /** Sends a response to the worker, and calls `finish` once all of it has been sent. */
   #reply(id: number, route: string, { body, ...head }: HttpReply, finish: () => void): void {
     const post = this.#post
     if (body === undefined || typeof body === 'string') {
@@ -178,7 +181,7 @@ class ResponseStream {
   readonly #rest: Iterator<string> | AsyncIterator<Uint8Array>
   readonly #post: Post<MainMessage>
   readonly #onEnd: () => void
-  /** The last step. The next one waits for it. */
+  /** The tail of the promise chain that serializes this stream's operations. */
   #last: Promise<void> = Promise.resolve()
   #isEnded = false
 
@@ -243,7 +246,10 @@ class PassedBody implements RequestBody {
   readonly #id: number
   /** The whole body, if it came with the request. */
   readonly #whole: Uint8Array | undefined
-  /** Bytes reserved by the main thread. The worker accounts for the bytes that it has read. */
+  /**
+   * Bytes that the main thread has reserved from the memory budget. The worker reserves separately for the bytes that
+   * it reads.
+   */
   #takenBytes = 0
   #isReleased = false
   #waiting: ((part: Part) => void) | undefined

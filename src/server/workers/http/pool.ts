@@ -1,13 +1,13 @@
 /**
- * On the main thread: the I/O workers of one HTTP server. Each has its own connections, on which it does all the work
- * of HTTP and TLS. It forwards the requests that it cannot serve itself.
+ * On the main thread: manages the I/O workers of one HTTP server. Each worker handles HTTP and TLS for its own
+ * connections, and forwards the requests that it cannot serve itself.
  *
- * They share the port with the main thread, and the kernel spreads new connections over all listeners. The main thread
- * closes a connection of its own after a request that a worker serves better, so that the client reconnects. It keeps
- * listening, because the kernel would reset the connections in its accept queue.
+ * Workers share the port with the main thread, and the kernel spreads new connections over all listeners. After a
+ * request that a worker would serve better, the main thread closes the connection, so that the client may reconnect to
+ * a worker. The main thread never stops listening, because the kernel would reset the connections in its accept queue.
  *
- * By default, workers start under load, and then keep running. Two idle ones would add 50% to a node's memory and
- * startup CPU time.
+ * By default, workers start under load, and then keep running. Starting two up front would add 50% to an idle node's
+ * memory and startup CPU time.
  */
 
 import { performance } from 'node:perf_hooks'
@@ -36,11 +36,14 @@ import { PassedRequests } from './passed-requests.ts'
 
 /** Workers start when this many requests per second would benefit from them. */
 export const START_PER_SECOND = 500
-/** Below this many requests in flight, a worker only helps reads, and adds two wake-ups to other requests. */
+/**
+ * With fewer requests in flight than this, workers only speed up reads. Other requests would just pay for two extra
+ * thread wake-ups.
+ */
 const CONCURRENCY_MIN = 8
 /**
- * Without spare cores, writes are 25% faster on the main thread, so a worker closes a connection after this many in a
- * row.
+ * After this many consecutive writes, a worker closes the connection, so that the client may reconnect to the main
+ * thread. Without spare cores, writes are 25% faster there.
  */
 export const WRITES_MAX = 64
 /** How long to wait for the workers' reports. A late report is left out of the response. */
@@ -70,7 +73,7 @@ interface Worker {
   readonly sinceMs: number
   isListening: boolean
   report: FullReport | undefined
-  /** One for each full report that was requested and has not arrived, oldest first. */
+  /** A FIFO queue of callbacks, one for each outstanding request for a full report. */
   readonly collecting: (() => void)[]
   readonly ended: PromiseWithResolvers<void>
 }
@@ -78,14 +81,14 @@ interface Worker {
 export class HttpWorkerPool implements HttpWorkers {
   readonly #server: SharedServer
   readonly #init: HttpWorkersInit
-  /** Keyed by the worker's row in the shared counts, starting at 1. */
+  /** The workers, keyed by their row in the table of shared counters, starting at 1. */
   readonly #workers = new Map<number, Worker>()
   /** The sum of the metrics of threads that have ended. */
   #exitedMetrics: Promise<readonly object[]> = Promise.resolve([])
   readonly #replacements = new Replacements()
   /** Requests that workers would have served better, in the current second. */
   #demand = { sinceMs: 0, requests: 0 }
-  /** Threads that were started, or are about to be replaced. */
+  /** The number of workers started, including exited ones that are about to be replaced. */
   #started = 0
   #isStopping = false
 
@@ -109,12 +112,15 @@ export class HttpWorkerPool implements HttpWorkers {
     return false
   }
 
-  /** An id that is unique across threads. `row` 0 is the main thread. */
+  /**
+   * Converts a thread's connection id to one that is unique across threads. `row` identifies the thread; 0 is the main
+   * thread.
+   */
   idOf(connection: number, row: number): number {
     return connection * (this.#init.count + 1) + row
   }
 
-  /** As of the last {@link collect}. */
+  /** The workers' open connections, as of the last {@link collect}. */
   get connections(): readonly OpenConnection[] {
     return [...this.#workers].flatMap(([row, { report }]) =>
       (report?.connections ?? []).map((connection) => ({
@@ -124,13 +130,16 @@ export class HttpWorkerPool implements HttpWorkers {
     )
   }
 
-  /** As of the last {@link collect}, in the JSON form of prom-client. */
+  /** The workers' metrics as of the last {@link collect}, in prom-client's JSON format. */
   async metrics(): Promise<readonly (readonly object[])[]> {
     const past = await this.#exitedMetrics
     return [past, ...[...this.#workers.values()].map(({ report }) => report?.metrics ?? [])]
   }
 
-  /** `id`: see {@link idOf}. `closeOwn` closes a connection of the main thread. */
+  /**
+   * Closes a connection on any thread, given its id from {@link idOf}. Calls `closeOwn` if it belongs to the main
+   * thread.
+   */
   closeConnection(id: number, closeOwn: (id: number) => boolean): boolean {
     const threads = this.#init.count + 1
     const connection = Math.floor(id / threads)
@@ -141,7 +150,7 @@ export class HttpWorkerPool implements HttpWorkers {
     return true
   }
 
-  /** Starts enough workers for this many WebSockets. Only new connections reach them. */
+  /** Starts enough workers for this many WebSockets. Existing connections stay on their threads. */
   provideFor(webSockets: number): void {
     this.#grow(threadsForConnections(this.#init, webSockets))
   }
@@ -159,7 +168,7 @@ export class HttpWorkerPool implements HttpWorkers {
     const workers = [...this.#workers.values()]
     for (const { post, link, isListening } of workers) {
       if (isListening) post({ kind: 'stop' })
-      else link.close() // it has no connections
+      else link.close() // this worker has no connections to drain
     }
     const late = setTimeout(() => {
       for (const { link } of this.#workers.values()) link.terminate()
@@ -247,7 +256,7 @@ export class HttpWorkerPool implements HttpWorkers {
     }
   }
 
-  /** The worker cannot share the port, so the main thread keeps serving all connections. */
+  /** Called when a worker fails to listen on the shared port. The main thread keeps serving all connections. */
   #giveUp(worker: Worker, error: string): void {
     if (!this.#isStopping) {
       this.#server.logger.warn(

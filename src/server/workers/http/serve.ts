@@ -35,7 +35,10 @@ export interface HttpWorkerContext {
   readonly counters: Counters
 }
 
-/** The last two parameters are functions, so the main thread cannot send them with `data`. */
+/**
+ * Runs this worker's HTTP server. The last two parameters are separate from `data`, because functions cannot be sent
+ * between threads.
+ */
 export function serveHttp(
   port: MessagePort,
   data: HttpWorkerData,
@@ -127,7 +130,7 @@ function increase<Counts extends Readonly<Record<string, number>>>(now: Counts, 
   return Object.fromEntries(increases)
 }
 
-/** The main thread writes the log. */
+/** Creates a logger that forwards its messages to the main thread, which writes the log. */
 function loggerOf(
   post: (message: HttpWorkerMessage) => void,
   logsDebug: boolean,
@@ -139,7 +142,7 @@ function loggerOf(
       post({ kind: 'log', level, fields: plain({ ...added, ...fields }), message })
   return {
     debug: logsDebug ? at('debug') : () => {},
-    info: () => {}, // the main thread logs the same messages
+    info: () => {}, // dropped, because the main thread logs the same messages
     warn: at('warn'),
     error: at('error'),
     child: (fields) => loggerOf(post, logsDebug, { ...added, ...fields }),
@@ -170,7 +173,7 @@ interface Passed {
   readonly request: HttpRequest
   readonly resolve: (reply: HttpReply) => void
   readonly reject: (error: Error) => void
-  /** The body, while it is read in parts. */
+  /** The iterator over the request body, while it is being streamed. */
   parts?: AsyncIterator<Uint8Array>
 }
 
@@ -194,13 +197,13 @@ class ForwardingApplication implements HttpApplication {
   async answer(request: HttpRequest): Promise<HttpReply> {
     const length = lengthOf(request)
     if (length === 0) return await this.#pass(request, NOTHING)
-    // Body bytes that came with the head are only parsed after this turn of the event loop.
+    // Wait one event loop iteration, so that Node parses any body bytes that arrived with the head.
     if (length <= SENT_BYTES_MAX) await new Promise(setImmediate)
     const isSent = length <= SENT_BYTES_MAX && request.body.hasArrived
     return await this.#pass(request, isSent ? await request.body.read(SENT_BYTES_MAX) : undefined)
   }
 
-  /** `read`: the body, if it was read already. */
+  /** Forwards a request to the main thread. Pass the body as `read` if it has already been read. */
   #pass(request: HttpRequest, read: Uint8Array | undefined): Promise<HttpReply> {
     const id = ++this.#lastId
     const { method, url, headers, remoteAddress } = request

@@ -1,17 +1,17 @@
 /**
- * Messages between the main thread and the I/O workers that accept connections of clients. Each connection and each of
- * its streams has an id in their relay. Only streams carry bytes.
+ * Messages between the main thread and the I/O workers that accept client connections. Each connection and each stream
+ * has an id in the relay between the two threads, but only streams carry bytes.
  */
 import type { CallAnswer, CallMessage } from '../../../base/index.ts'
 import type { PartData } from '../../../base/system/index.ts'
 
 export interface PeerWorkerData extends PartData {
   readonly part: 'peers'
-  /** Multiaddrs on which the main thread listens, too. */
+  /** The multiaddrs to listen on, shared with the main thread. */
   readonly addresses: readonly string[]
   /** See `pageTransport`. */
   readonly trustedOrigins: readonly string[]
-  /** In libp2p's protobuf form. */
+  /** The node's private key, in libp2p's protobuf encoding. */
   readonly privateKey: Uint8Array
   /** The most workers that share the addresses. */
   readonly threads: number

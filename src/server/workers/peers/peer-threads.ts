@@ -78,7 +78,10 @@ class SharedListener extends TypedEventEmitter<ListenerEvents> implements Listen
   }
 }
 
-/** Undefined if the address cannot be shared. Rejects if it is in use. */
+/**
+ * Returns the address on which workers can listen too, or undefined if it cannot be shared. Rejects if it is already in
+ * use.
+ */
 async function share(address: Multiaddr): Promise<string | undefined> {
   const [, family, host = '', given, web = ''] =
     /^\/(ip[46])\/([^/]+)\/tcp\/(\d+)(\/ws)?$/.exec(address.toString()) ?? []
@@ -112,7 +115,7 @@ interface Worker {
   readonly ended: PromiseWithResolvers<void>
 }
 
-/** Each start of a host needs a new instance. */
+/** The I/O workers of a libp2p host. Not restartable: create a new instance each time the host starts. */
 export class PeerThreads {
   readonly #components: PeerThreadsComponents
   readonly #init: PeerThreadsInit & Pick<PeerWorkerData, 'trustedOrigins'>
@@ -121,7 +124,7 @@ export class PeerThreads {
   readonly #replacements = new Replacements()
   readonly #accepting = new AbortController()
   #upgrader: Upgrader | undefined
-  /** Threads that were started, or are about to be replaced. */
+  /** The number of workers started, including exited ones that are about to be replaced. */
   #count = 0
 
   constructor(
@@ -132,7 +135,10 @@ export class PeerThreads {
     this.#init = init
   }
 
-  /** Patches a libp2p transport so that workers can share its ports, except the one at `own`. */
+  /**
+   * Patches a libp2p transport so that workers can share its ports. The address `own` stays exclusive to the main
+   * thread.
+   */
   share(transport: Transport, own: Multiaddr): Transport {
     const create = transport.createListener.bind(transport)
     transport.createListener = (options) => {
@@ -229,7 +235,7 @@ export class PeerThreads {
     const connection = new RelayedConnection({ relay, openStream }, secured)
     connections.set(secured.id, connection)
     connection.addEventListener('close', () => connections.delete(secured.id))
-    const upgrader = this.#upgrader as Upgrader // there are listeners
+    const upgrader = this.#upgrader as Upgrader // set when the first listener was created
     const { signal } = this.#accepting
     try {
       signal.throwIfAborted()
@@ -256,7 +262,10 @@ export class PeerThreads {
   }
 }
 
-/** If the main thread has already closed the connection, the worker closes the stream along with it. */
+/**
+ * Accepts a peer's new stream. Does nothing if the connection is already closed, because the worker then closes its
+ * streams too.
+ */
 function acceptStream({ connections }: Worker, { id, connection }: NewStream): void {
   connections.get(connection)?.acceptStream(id)
 }

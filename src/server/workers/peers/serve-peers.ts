@@ -25,8 +25,9 @@ import type { PeerMainMessage, PeerWorkerData, PeerWorkerMessage } from './messa
 import { type WorkerProtocol, WorkerStreams } from './worker-streams.ts'
 
 /**
- * Listeners per TCP address. The kernel spreads connections evenly over all listeners, so the main thread's single
- * listener gets few. That one cannot be closed, because the connections in its accept queue would be reset.
+ * Listeners that each worker opens per TCP address. The kernel spreads connections evenly over listeners, so this
+ * leaves few for the main thread's single listener. That listener cannot simply be closed, because the connections in
+ * its accept queue would be reset.
  */
 const LISTENERS = 16
 
@@ -70,7 +71,7 @@ export function servePeers(
   port.on('close', () => void stop())
 }
 
-/** Returns the listeners that it has opened, up to the first failure. */
+/** Listens on the addresses, stopping at the first failure. Returns the listeners opened so far. */
 async function listen(
   upgrader: Upgrader,
   { addresses, trustedOrigins }: PeerWorkerData,
@@ -84,7 +85,7 @@ async function listen(
       const transport = isWeb
         ? (await pageTransport(trustedOrigins))(components)
         : tcp(TCP_OPTIONS)(components)
-      // Only one WebSocket listener, because each has its own limit.
+      // Open only one WebSocket listener: limits apply per listener, so more would multiply them.
       for (let i = 0; i < (isWeb ? 1 : LISTENERS); i++) {
         const listener = transport.createListener({ upgrader, reusePort: true } as TCPCreateListenerOptions)
         await listener.listen(address)
@@ -116,12 +117,13 @@ class Handshakes {
     this.#encrypter = encryption({ privateKey, peerId, logger: NO_LOGS, upgrader: this.upgrader })
   }
 
-  /** If it rejects, the listener resets the connection. */
+  /** Performs the handshake on a new connection. If this rejects, the listener resets the connection. */
   async #accept(socket: MultiaddrConnection): Promise<void> {
     const signal = AbortSignal.timeout(HOST_DEFAULTS.handshakeTimeoutMs)
     await handle(socket, this.#encrypter.protocol, { signal })
     const { connection, remotePeer, streamMuxer } = await this.#encrypter.secureInbound(socket, { signal })
-    // Not every library can negotiate the multiplexer within the handshake.
+    // Negotiate the multiplexer separately if needed, because not every libp2p implementation does so in the Noise
+    // handshake.
     if (streamMuxer === undefined) await handle(connection, this.#yamux.protocol, { signal })
     if (socket.status !== 'open') throw new Error('the peer has left')
     const peer = { source: socket, peerId: remotePeer.toString() }

@@ -7,12 +7,13 @@ import { framePrefix } from '../../../wire/index.ts'
 import { pauseReading, resumeReading, takeShortcuts } from '../../../wire/rpc/index.ts'
 import { type NewStream, relayIds, type SecuredPeer } from './messages.ts'
 
-/** A protocol that an I/O worker serves in part. */
+/** A protocol whose streams an I/O worker partly serves itself, relaying the rest to the main thread. */
 export interface WorkerProtocol {
   readonly name: string
   /**
-   * Called after the protocol proposal was relayed to the main thread, which serves the stream as usual. `main` writes
-   * to the main thread. The returned listener gets its output, starting with two negotiation responses.
+   * Takes over a stream, after its protocol proposal has been relayed to the main thread, which serves the stream as
+   * usual. Use `main` to write to the main thread. The returned listener receives the main thread's output, which
+   * starts with two negotiation responses.
    */
   serve(stream: Stream, main: RelayEnd, source: Source): RelayListener
 }
@@ -25,7 +26,10 @@ interface WorkerStreamsComponents {
 
 export class WorkerStreams {
   readonly #components: WorkerStreamsComponents
-  /** The multistream-select proposal for the protocol. If a peer sends it in parts, its stream is only relayed. */
+  /**
+   * The multistream-select proposal by which the worker recognizes the protocol. If it arrives fragmented, the stream
+   * is simply relayed to the main thread.
+   */
   readonly #proposal: Buffer
   readonly #muxers = new Map<number, StreamMuxer>()
   readonly #nextId = relayIds('front')
@@ -56,7 +60,7 @@ export class WorkerStreams {
       onDrain: () => {},
       onClosed: (error) => {
         if (error !== undefined) connection.abort(error)
-        else setImmediate(() => void finish(muxer).then(() => finish(connection))) // after the writes of this turn
+        else setImmediate(() => void finish(muxer).then(() => finish(connection))) // let pending writes go first
       },
     })
     this.#muxers.set(id, muxer)
@@ -122,18 +126,20 @@ function carry(stream: Stream, end: RelayEnd): RelayListener {
   stream.addEventListener('message', ({ data }) => {
     if (!end.write(data.subarray())) pauseReading(stream)
   })
-  // Yamux emits `drain` on every window update, even if data is still buffered.
+  // Check the buffer before resuming, because Yamux emits `drain` on every window update, even if data is still
+  // buffered.
   const takeMore = (): void => {
     if (stream.writeBufferLength === 0) end.resume()
   }
   stream.addEventListener('drain', takeMore)
   stream.addEventListener('idle', takeMore)
-  // Flush the bytes buffered during a pause first. The stream's window bounds their size.
+  // Before relaying the end of the stream, flush the bytes buffered while reading was paused. The stream's window
+  // bounds their size.
   stream.addEventListener('remoteCloseWrite', () => {
     resumeReading(stream)
     end.end()
   })
-  if (stream.remoteWriteStatus === 'closed') end.end() // the first frame already closed it
+  if (stream.remoteWriteStatus === 'closed') end.end() // the peer half-closed in its first frame
   stream.addEventListener('close', ({ error }) => {
     resumeReading(stream)
     end.close(error)
