@@ -6,7 +6,6 @@ CREATE TABLE `members` (
 );
 --> statement-breakpoint
 CREATE INDEX `members_person` ON `members` (`person`);--> statement-breakpoint
-CREATE INDEX `members_team` ON `members` (`team`);--> statement-breakpoint
 CREATE TABLE `tasks` (
 	`id` text PRIMARY KEY NOT NULL,
 	`team` text NOT NULL,
@@ -25,7 +24,6 @@ CREATE TABLE `teams` (
 	`owner` text NOT NULL
 );
 --> statement-breakpoint
-CREATE INDEX `teams_owner` ON `teams` (`owner`);--> statement-breakpoint
 CREATE TABLE `auth_account` (
 	`id` text PRIMARY KEY NOT NULL,
 	`createdAt` integer NOT NULL,

@@ -30,3 +30,7 @@ INSERT INTO debros_rules (on_table, action, allow) VALUES
     AND typeof(new.title) = ''text'' AND octet_length(new.title) BETWEEN 1 AND 800
     AND new.status IN (''todo'', ''doing'', ''done'') AND new.hasPhoto IN (0, 1) AND ifnull(octet_length(new.photo), 0) <= 1000000'),
   ('tasks', 'delete', 'team IN (SELECT team FROM members WHERE person = caller())');
+
+-- Without these, the rules would scan.
+CREATE INDEX members_team ON members (team);
+CREATE INDEX teams_owner ON teams (owner);

@@ -1,20 +1,16 @@
 import { blob, index, integer, primaryKey, sqliteTable, text } from 'drizzle-orm/sqlite-core'
 
-export const teams = sqliteTable(
-  'teams',
-  { id: text().primaryKey(), name: text().notNull(), owner: text().notNull() },
-  ({ owner }) => [index('teams_owner').on(owner)],
-)
+export const teams = sqliteTable('teams', {
+  id: text().primaryKey(),
+  name: text().notNull(),
+  owner: text().notNull(),
+})
 
 /** A row without `person` is an invitation. */
 export const members = sqliteTable(
   'members',
   { team: text().notNull(), email: text().notNull(), person: text() },
-  ({ team, email, person }) => [
-    primaryKey({ columns: [email, team] }),
-    index('members_person').on(person),
-    index('members_team').on(team),
-  ],
+  ({ team, email, person }) => [primaryKey({ columns: [email, team] }), index('members_person').on(person)],
 )
 
 export const tasks = sqliteTable(
