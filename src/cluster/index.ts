@@ -31,7 +31,7 @@ export { Admission, type Cost, type LogSharer, overShare, type Turn, WORK_MS } f
 export { type CallerChecks, checkClient, checkKey, NEEDED, principalIn } from './log/forwarded.ts'
 export { type LoadShedders, openShedders } from './log/load-shedder.ts'
 export { checkRestricted, inspect, type Prepared, prepare, stepsIn } from './log/prepare-request.ts'
-export { Proposer, type RequestKind, type RequestName, type WriteHead } from './log/proposer.ts'
+export { type LeaderHandler, Proposer, type RequestName, type WriteHead } from './log/proposer.ts'
 export { isUnderRepair, retryDuringRepair, untilLeading, untilResumed } from './log/read-readiness.ts'
 export { commit, freshRequestId, namedRequestId, namespaceDeleted, sinceFirst } from './log/requests.ts'
 export { leaderNotFound, Router } from './log/router.ts'

@@ -28,7 +28,7 @@ export const CONFLICT =
  * advice is misleading for the PRAGMA that ends a table rebuild.
  */
 export const LATE_FOREIGN_KEYS = 'PRAGMA foreign_keys has no effect in a transaction: put it in front of it'
-/** The message that callers see instead of `LATE_FOREIGN_KEYS`. */
+/** The message that callers see instead of {@link LATE_FOREIGN_KEYS}. */
 export const LATE_FOREIGN_KEYS_ADVICE =
   'PRAGMA foreign_keys has no effect in a transaction: send it first, as a separate statement, and omit the one that ' +
   'restores it, because the setting ends with the request. "debros migrate" applies table rebuilds unedited'

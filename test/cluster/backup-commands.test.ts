@@ -35,7 +35,7 @@ test('backup and restore - to a file and back, without losing existing data', as
   const refused = await debros(['restore', at('a.db'), ...api])
   expect(refused.code).toBe(1)
   expect(refused.error).toMatch(
-    /the database has 1 table, which would be lost. Nothing was changed. --replace/,
+    /the database has 1 table, which would be lost. Nothing was changed.*--replace/,
   )
   expect(await rows()).toMatchObject({ values: [[1], [2], [3]] })
   expect(await debros(['restore', '--replace', at('a.db.gz'), ...api])).toMatchObject({ code: 0, error: '' })

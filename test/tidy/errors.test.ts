@@ -179,7 +179,7 @@ describe('this tree', () => {
       'src/kv/machine/result-codec.ts: code',
       'src/pubsub/durable/durable-topics.ts: result.code',
       'src/raft/state-loss.ts: code',
-      'src/server/client-protocol/client-session.ts: doubt.code',
+      'src/server/client-protocol/client-session.ts: transient.code',
       'src/server/gateway/hrana/responses.ts: code',
       'src/services/batches/connection.ts: error.code',
       'src/services/sql/database-service.ts: cause.code',

@@ -253,7 +253,7 @@ function withoutPublic(sql: string): string {
 /** Detects complete statements that are meant for another database. */
 function foreignStatement(sql: string): Foreign | undefined {
   const [verb] = headOf(sql, 1)
-  if (verb === 'SET') return { message: 'SQLite does not support SET; use PRAGMA' }
+  if (verb === 'SET') return { message: 'SET is not supported by SQLite; use PRAGMA' }
   if (verb !== 'COPY') return undefined
   const message = 'COPY is a PostgreSQL statement; pg_dump --inserts writes INSERT instead'
   if (!/\bFROM\s+STDIN\b/i.test(sql)) return { message }

@@ -36,7 +36,7 @@ export interface WriteHead extends PrincipalFields {
 export type RequestName = { readonly id: string; readonly since: number }
 
 /** The leader's side of one kind of request. Released versions use these wire formats, so they must not change. */
-export interface RequestKind<Write, Result> {
+export interface LeaderHandler<Write, Result> {
   /** The RPC method that forwards a request to the leader. */
   readonly method: string
   /** Runs on the leader: proposes a write or serves a read, and waits for the result. */
@@ -70,9 +70,9 @@ const NO_HEAD: WriteHead = { requestId: new Uint8Array(), sinceIndex: 0, timeout
 
 export class Proposer<Write, Result> {
   readonly #components: ProposerComponents
-  readonly #kind: RequestKind<Write, Result>
+  readonly #kind: LeaderHandler<Write, Result>
 
-  constructor(components: ProposerComponents, kind: RequestKind<Write, Result>) {
+  constructor(components: ProposerComponents, kind: LeaderHandler<Write, Result>) {
     this.#components = components
     this.#kind = kind
     components.rpc.handle(kind.method, 'member', (bytes, { signal }) => this.#serve(bytes, signal))

@@ -84,7 +84,7 @@ export class Integrity extends BackgroundJob {
       { index, diverged, agreeing, unchecked, at },
       agreeing.length === 0
         ? `DATA DIVERGED: at log index ${index} the data of ${diverged.join(', ')} is corrupt or differs, and there is no majority to repair it from (docs/operating/recovery.md)`
-        : `DATA DIVERGED: at log index ${index} the data of ${diverged.join(', ')} differs from that of ${agreeing.join(', ')}; it is repaired once a majority of the members has verified its own data`,
+        : `DATA DIVERGED: at log index ${index} the data of ${diverged.join(', ')} differs from that of ${agreeing.join(', ')}; repair starts once a majority of the members agree and have completed a scrub`,
     )
   }
 

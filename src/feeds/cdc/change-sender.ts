@@ -315,7 +315,7 @@ export function encodeEnvelope(
 
 const INTERVAL_MS = 100
 
-/** Commits the delivery progress to the log, in at most one entry per `INTERVAL_MS`. */
+/** Commits the delivery progress to the log, in at most one entry per {@link INTERVAL_MS}. */
 class DeliveryCursor {
   readonly #components: ChangeSenderComponents
   #delivered = 0

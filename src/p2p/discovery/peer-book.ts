@@ -42,7 +42,7 @@ export class PeerBook {
     } catch (error) {
       this.#logger.warn(
         { error: errorMessage(error) },
-        'cannot read the addresses of other nodes; starting without them',
+        'cannot load saved peer addresses; starting without them',
       )
     }
     this.#isChanged = false

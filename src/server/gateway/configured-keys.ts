@@ -103,7 +103,7 @@ export class ConfiguredKeys {
       else if (stored.namespace !== namespace)
         logger.warn(
           fields,
-          'a configured API key already belongs to another namespace and stays there; configure a new key',
+          'a configured API key already belongs to another namespace and was not reassigned; configure a new key',
         )
     } catch (error) {
       if (!(error instanceof DebrosError) || error.retryable || error.outcome === 'unknown') throw error

@@ -25,11 +25,11 @@ import {
   commit,
   type FeatureLevel,
   inspect,
+  type LeaderHandler,
   type LoadShedders,
   NEEDED,
   type Prepared,
   principalFromWire,
-  type RequestKind,
   type RequestName,
   responseFromWire,
   responseToWire,
@@ -79,7 +79,7 @@ interface SqlLeaderInit {
   readonly timeLimits: TimeLimits
 }
 
-export class SqlLeader implements RequestKind<LeaderRequest, DatabaseResponse> {
+export class SqlLeader implements LeaderHandler<LeaderRequest, DatabaseResponse> {
   readonly method = 'db/request'
   readonly decodeResult = responseFromWire
   readonly #components: SqlLeaderComponents

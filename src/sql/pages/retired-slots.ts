@@ -81,7 +81,7 @@ export class RetiredSlots {
     this.#seenReleases = -1
   }
 
-  /** Frees slots that no reader can reach, at most `STEP_SLOTS` per call. */
+  /** Frees slots that no reader can reach, at most {@link STEP_SLOTS} per call. */
   review(): void {
     const { release } = this.#init
     this.#collect()

@@ -90,7 +90,7 @@ export function isQuery(sql: string): boolean {
 
 /**
  * Whether a text has several statements that can run as one transaction. A text beyond 64 KiB is not parsed, and
- * qualifies if it has none of the `NOTABLE_WORDS`.
+ * qualifies if it has none of the {@link NOTABLE_WORDS}.
  */
 export function isScript(sql: string): boolean {
   if (!/;\s*\S/.test(sql)) return false

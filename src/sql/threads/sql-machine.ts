@@ -476,7 +476,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
     }
   }
 
-  /** Pipelines the chunks to the worker, with up to `RESTORE_WINDOW_BYTES` unacknowledged. */
+  /** Pipelines the chunks to the worker, with up to {@link RESTORE_WINDOW_BYTES} unacknowledged. */
   async #pushAll(chunks: AsyncIterable<Uint8Array>): Promise<void> {
     const sent: { readonly bytes: number; readonly pushed: Promise<unknown> }[] = []
     let bytes = 0

@@ -262,7 +262,7 @@ describe('checkpoint', () => {
     expect(restarted.appliedIndex).toBe(0)
     expect(messages).toEqual([
       'the key-value store is corrupt; reverting to its checkpoint, if there is one',
-      'the checkpoint of the key-value store is corrupt; reverting to its checkpoint, if there is one, too',
+      'the key-value checkpoint is corrupt; discarding it and rebuilding the store',
     ])
     await expect(readdir(`${path}.checkpoint`)).rejects.toThrow('ENOENT')
     // It is as good as new.

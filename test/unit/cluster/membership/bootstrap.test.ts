@@ -222,7 +222,7 @@ test('founding - waits for a node that refuses it alone, and says why at once an
     ...{ code: 'BOOTSTRAP_TIMEOUT', message: expect.stringContaining('a:1: b may not join') },
   })
   const fields = { address: 'a:1', error: 'b may not join' }
-  expect(logger.lines).toEqual([{ level: 'warn', message: expect.stringContaining('refuses'), fields }])
+  expect(logger.lines).toEqual([{ level: 'warn', message: expect.stringContaining('rejected'), fields }])
 
   const barred = { ...ALLOW_ALL, allows: () => false }
   const hopeless = bench({}, ['a:1', 'b:1'], { onAsk: refuses, authorizer: barred, timeoutMs: LONG_MS })
