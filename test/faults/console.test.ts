@@ -478,6 +478,7 @@ test('console - rules: shows what a person can see and do, and warns of tables w
   await actAs('nobody', 'clerk')
   await page.getByRole('alert').filter({ hasText: 'write claims as name=value' }).waitFor()
   await execute(`DROP TABLE ${table}`, 'CREATE TABLE other (a)', 'DROP TABLE debros_rules')
+  await page.getByRole('button', { name: 'Stop acting' }).click()
   await page.reload()
   await page.getByText('2 tables have no rules').waitFor()
 })

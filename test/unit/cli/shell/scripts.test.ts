@@ -293,7 +293,7 @@ describe('transactions', () => {
     [
       ['BEGIN; SET a = 1; DELETE FROM t; COMMIT;'],
       [
-        'Error: SQLite does not support SET; use PRAGMA (line 1)',
+        'Error: SET is not supported by SQLite; use PRAGMA (line 1)',
         'Error: the transaction was rolled back: one of its statements was rejected (line 1)',
       ],
     ],
