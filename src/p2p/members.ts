@@ -1,6 +1,6 @@
 import type { PeerAddress } from './types.ts'
 
-/** A member as the transport needs it: its node id, its key, and where it listens. */
+/** The transport's view of a cluster member: its node id, peer id and address. */
 export interface MemberPeer extends PeerAddress {
   readonly id: string
 }

@@ -64,8 +64,8 @@ function startingSmall(muxer: StreamMuxer): StreamMuxer {
 const HEADER_BYTES = 12
 
 /**
- * Fast path: passes a record that is exactly one data frame straight to its stream, bypassing yamux's buffer lists and
- * generator. No effect if yamux's internals change.
+ * Fast path: if an incoming buffer holds exactly one data frame, passes it straight to its stream, bypassing yamux's
+ * buffer lists and generator. No effect if yamux's internals change.
  */
 export function readingInPlace(muxer: StreamMuxer): StreamMuxer {
   const inside = muxer as unknown as Internals
@@ -75,7 +75,7 @@ export function readingInPlace(muxer: StreamMuxer): StreamMuxer {
   inside.onData = (data) => {
     const length = data.byteLength - HEADER_BYTES
     if (!Buffer.isBuffer(data) || length <= 0 || begun.byteLength !== 0) return onData(data)
-    // Version, type and flags are zero.
+    // Take the fast path only for a plain data frame (version, type and flags all zero) that fills the buffer exactly.
     if (data.readUInt32BE(0) !== 0 || data.readUInt32BE(8) !== length) return onData(data)
     const streamID = data.readUInt32BE(4)
     const stream = inside.streams.find(({ streamId }) => streamId === streamID)

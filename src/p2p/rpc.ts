@@ -60,7 +60,7 @@ export class RpcService implements Rpc {
     this.#server = new RpcServer(components)
   }
 
-  /** Accepts calls. The host may be started before or after. */
+  /** Starts accepting calls. May be called before or after the host is started. */
   async start(): Promise<void> {
     const accept: StreamHandler = (stream, connection) => this.#server.accept(stream, connection)
     const refuse: StreamHandler = (stream, connection) =>
@@ -177,7 +177,7 @@ interface Method {
 class RpcServer {
   readonly #components: RpcComponents
   readonly #methods = new Map<string, Method>()
-  /** The load that each peer causes here, over all its streams. */
+  /** Each peer's in-flight calls and their request and response bytes, summed over all its streams. */
   readonly #loads = new Map<string, CallLoad>()
   readonly #sessions = new Set<Answerer>()
   readonly #warnings: PeerWarnings

@@ -8,7 +8,7 @@ import type { SocksProxy } from '../base/system/index.ts'
 
 /** Records whether listening succeeded on each address. */
 export class ListenRecorder {
-  /** Multiaddr to the reason why listening failed. libp2p itself merges these into one string. */
+  /** The listen error for each multiaddr that failed. libp2p itself merges these errors into one string. */
   readonly #failures = new Map<string, Error>()
   readonly #listeners = new Map<string, Listener>()
 

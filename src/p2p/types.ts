@@ -9,8 +9,9 @@ export interface PeerAddress {
 }
 
 /**
- * - `member`: only peers of the current Raft configuration may call;
- * - `anyone`: any peer may (the handler does its own checks; small requests only).
+ * Who may call an RPC method:
+ * - `member`: only peers in the current Raft configuration;
+ * - `anyone`: any peer (the handler does its own checks; small requests only).
  */
 export type RpcAccess = 'member' | 'anyone'
 

@@ -4,8 +4,8 @@ const INTERVAL_MS = 60_000
 const KEYS_MAX = 1_000
 
 /**
- * Logs other peers' mistakes: all of them at level debug, and at most one a minute per peer and message as a warning,
- * so that no unauthenticated peer can fill the logs.
+ * Logs errors caused by peers. All are logged at debug level, but warnings are limited to one a minute per peer and
+ * message, so that an unauthenticated peer cannot flood the logs.
  */
 export class PeerWarnings {
   readonly #logger: Logger

@@ -93,7 +93,7 @@ export class PageUpgrades {
     if (this.#current === undefined) return
     const { request, socket } = this.#current
     if (isTrusted(request, this.#trusted)) trustPage(connection)
-    // Without a listener, a message that violates the protocol would end this process.
+    // Without an error listener, a message that violates the WebSocket protocol would crash the process.
     const { websocket } = connection as unknown as { readonly websocket: WebSocket }
     websocket.addEventListener('error', () => {})
     // Destroy the socket on reset. libp2p's own reset uses a close code that WebSockets refuse to send, which would

@@ -1,10 +1,12 @@
 /**
- * Flow-control windows that adapt to latency. A stream carries at most one window per round trip, but any excess over
- * the bandwidth-delay product is queued ahead of heartbeats. So the window is set to the bytes delivered in one round
- * trip plus a slack time. It grows while it is the bottleneck, and the queueing delay settles at the slack on links of
- * any speed. It starts small, because credit cannot be revoked if the link turns out to be slow.
+ * Flow-control windows that adapt to latency. A small window limits throughput to one window per round trip. A window
+ * above the bandwidth-delay product queues data ahead of heartbeats. So the window is set to the bytes delivered during
+ * one round trip plus a target queueing delay. The window grows while it is the bottleneck, and the delay settles at
+ * the target on links of any speed. Windows start small, because credit cannot be revoked if the link turns out to be
+ * slow.
  *
- * Yamux's own tuning is no substitute: it takes every busy stream to the maximum, even on a slow link, and never back.
+ * Yamux's auto-tuning is no substitute: it grows every busy stream's window to the maximum, even on a slow link, and
+ * never shrinks it.
  */
 import type { Connection, Stream } from '@libp2p/interface'
 import { MEMBER_WINDOW_BYTES_MAX } from '../wire/index.ts'

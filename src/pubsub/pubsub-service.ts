@@ -99,7 +99,7 @@ export class PubSub implements NodePubSub {
     options: CallOptions & RequestOptions = {},
   ): Promise<void> {
     const { namespace, principal } = this.#check('publish', topic, options)
-    // Changing retention requires the right itself; a topic rule cannot grant it.
+    // Changing retention requires the `publish` right itself; a topic rule is not enough.
     enforce(this.#access.decide(principal, 'publish', { namespace, topic }))
     const isLess = await this.#durable.isLess({ namespace, topic }, memory)
     if (isLess) enforce(this.#access.decide(principal, 'admin', { namespace, topic }))
@@ -231,7 +231,7 @@ export class PubSub implements NodePubSub {
   }
 }
 
-/** Small messages share a buffer of this size. */
+/** Size of the shared buffers into which small messages are copied. */
 const SHARED_BYTES = 8 * 1024
 
 /** Copies messages unless they fill most of their buffer, so that small messages do not pin a large buffer in memory. */

@@ -42,7 +42,10 @@ export class TopicAccess {
     return this.#components.identity.decide(principal, right, { kind: 'topic', ...name })
   }
 
-  /** Whether only a rule can admit the caller. Throws `NOT_AUTHORIZED` if nothing can. */
+  /**
+   * Whether the caller lacks the right, and so needs a topic rule to grant access. Throws `NOT_AUTHORIZED` if no rule
+   * could grant it.
+   */
   needsRule(principal: Principal, right: TopicRight, name: TopicName): boolean {
     const decision = this.decide(principal, right, name)
     if (decision.allowed) return false
@@ -101,8 +104,8 @@ export class TopicAccess {
     if (caller === undefined) return undefined
     await catchUp(options)
     const sql = `SELECT 1 FROM debros_topics(?, '${ACTIONS[right]}')`
-    // Drop topics outside the API key's patterns, which no rule can override. If none remain, a query with NULL still
-    // compiles the rule, to find out whether one applies.
+    // Drop topics outside the API key's patterns, because no rule can grant access to them. If no topics remain, still
+    // run one query with NULL, to find out whether a rule applies to this caller.
     const left = topics.filter((topic) => this.decide(principal, 'rows', { namespace, topic }).allowed)
     const admitted = new Set<string>()
     do {

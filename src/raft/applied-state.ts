@@ -165,7 +165,7 @@ export class AppliedState {
         if (core.appliedIndex === this.#index) {
           keeper.save(core.snapshotMeta(this.#index), state)
         } else {
-          // A snapshot from the leader has superseded this one, whose index is no longer in the log.
+          // Discard our snapshot: one from the leader has superseded it, so its index is no longer in the log.
           state.release()
           keeper.abandon()
         }
@@ -204,8 +204,8 @@ export class AppliedState {
 }
 
 /**
- * Wraps a state machine to record the applied index before the new state becomes visible. Indexes up to `resumeIndex`
- * are not recorded, because the previous process's record already covers them.
+ * Wraps a state machine to persist the applied index before the new state becomes visible. Indexes up to `resumeIndex`
+ * are skipped, because the index persisted before the restart already covers them.
  */
 function notedMachine(machine: StateMachine, note: AppliedNote, resumeIndex: () => number): StateMachine {
   return {

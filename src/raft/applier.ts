@@ -74,7 +74,7 @@ export class Applier {
     }
   }
 
-  /** A committed entry that is queued or being applied. */
+  /** Returns the committed entry at `index` if it is queued or being applied. */
   unapplied(index: number): Entry | undefined {
     const among = (entries: readonly Entry[]) => entries[index - (entries[0]?.index ?? 0)]
     return among(this.#applying) ?? among(this.#queue)
@@ -120,7 +120,7 @@ export class Applier {
     this.#next()
   }
 
-  /** A snapshot replaces everything queued; it is restored once {@link installDurable} is called. */
+  /** Discards all queued entries in favour of `snapshot`, which is restored once {@link installDurable} is called. */
   install(snapshot: SnapshotMeta): void {
     this.#queue = []
     this.#queueBytes = 0
@@ -141,7 +141,7 @@ export class Applier {
     this.#next()
   }
 
-  /** Starts nothing more. Calls back when the current work is finished. */
+  /** Stops applying. Calls back once the state machine call in flight, if any, has finished. */
   stop(idle: () => void): void {
     this.#stopped = true
     if (this.#busy) this.#idle = idle

@@ -61,7 +61,7 @@ export class CatchUpLog {
     return this.#bytes
   }
 
-  /** Whether a file may contain an entry up to `index`. */
+  /** Whether any chunk file may still contain an entry at or below `index`. */
   holds(index: number): boolean {
     const oldest = this.#obsolete[0] ?? this.#chunks[0]
     return oldest !== undefined && oldest.first <= index
@@ -132,8 +132,9 @@ export class CatchUpLog {
     for (let chunk = this.#chunks[0]; chunk !== undefined && isDropped(chunk); chunk = this.#chunks[0]) {
       this.#chunks.shift()
       this.#bytes -= chunk.bytes
-      // Queue even unwritten chunks for removal, since they may have a partial file. The exception is while a removal
-      // is being retried: no writes start then, and queueing them would grow the queue without bound.
+      // Queue the chunk's file for removal. This includes unwritten chunks, which may have a partial file. Skip
+      // unwritten chunks only while a failed removal is being retried: no writes start then, and the queue would grow
+      // without bound.
       if (!this.#unwritten.delete(chunk) || this.#retry === undefined) this.#obsolete.push(chunk)
       core.dropSpilled(chunk.last)
     }

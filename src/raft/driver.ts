@@ -221,8 +221,8 @@ export class RaftDriver {
   #pass(): void {
     const core = this.#core as RaftCore
     if (this.#reports.isNewLeader(core)) {
-      // Let requests that were waiting for a leader propose now, so that they are sent with the leader's first entry.
-      // Otherwise they would wait until a follower has persisted that entry.
+      // Announce the new leadership first, so that waiting requests are proposed in time to be sent with the leader's
+      // first entry. Otherwise they would wait until a follower has persisted that entry.
       this.#reports.look(core)
       this.#wake()
       return
@@ -240,7 +240,8 @@ export class RaftDriver {
   }
 
   #handle(ready: Ready): void {
-    // Messages that need not wait are sent first, so that followers write at the same time as this node.
+    // First send the messages that do not depend on the local write, so that followers write in parallel with this
+    // node.
     this.#send(ready.messages)
     const notWaiting = this.#log.add(ready)
     this.#send(notWaiting)
@@ -325,7 +326,7 @@ export class RaftDriver {
     this.#membership.learn(members, this.#core.knownMembers)
   }
 
-  /** Call this while bulk data from `id` is arriving, of any protocol. */
+  /** Call this while bulk data from `id` is arriving on any protocol, which counts as a sign of life. */
   dataArriving(id: NodeId): void {
     if (this.#membership.retired !== 'deaf') this.#input((core) => core.dataArriving(id))
   }

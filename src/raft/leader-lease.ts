@@ -1,7 +1,8 @@
 /**
  * The leader lease, during which `weak` reads need no quorum. It lasts one election timeout from when the leader *sent*
- * the last heartbeat that a quorum acknowledged (thesis §6.4.1). It uses the clock because ticks stop while the process
- * is paused. It uses the send time because responses queued during a pause would look fresh.
+ * the last heartbeat that a quorum acknowledged (thesis §6.4.1). Two choices guard against process pauses. The lease is
+ * measured by the clock, because ticks stop during a pause. It starts at the send time, because responses queued during
+ * a pause would look fresh on receipt.
  *
  * Each tick begins a heartbeat round, and followers echo the round number. The round's start time is therefore a lower
  * bound on the send time. Safety never depends on the lease: a new leader can be elected before it expires, for example

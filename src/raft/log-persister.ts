@@ -1,6 +1,6 @@
 /**
- * The driver's side of the disk. Loads the log, and then persists it one step at a time: the core's writes, and
- * compactions when there is nothing to write. An error is final, because a retried sync may falsely succeed.
+ * The driver's disk I/O. Loads the log, then runs the core's writes one at a time, and compactions when no write is
+ * pending. Any error is fatal, because a retried fsync may falsely succeed.
  */
 
 import { initialConfig } from './core/config.ts'
@@ -26,8 +26,8 @@ interface Draft {
 }
 
 /**
- * Everything that the core outputs while the disk is busy becomes the next write. Messages that acknowledge a write
- * are sent when it and all earlier ones are durable.
+ * Group commit: everything that the core outputs while a write is in flight is merged into the next write.
+ * Acknowledgements are sent once their write and all earlier ones are durable.
  */
 export class GroupCommit {
   #draft: Draft | undefined

@@ -2,9 +2,9 @@
  * Decides from which nodes to accept Raft streams, whether this node is still a member itself, and when a learner
  * becomes a voter.
  *
- * It accepts the members of the last committed configuration and of every later one in the log. With only the latest,
- * a follower with an uncommitted removal would reject the very leader that is about to roll it back. While the log is
- * behind, it also accepts members that another node listed.
+ * Streams are accepted from members of the last committed configuration and of every later one in the log. The latest
+ * configuration alone is not enough: a node whose removal is uncommitted may become leader and roll the removal back,
+ * so followers must still accept it. While our log is behind, members reported by another node are accepted, too.
  */
 
 import { DebrosError } from '../base/index.ts'

@@ -96,7 +96,10 @@ export class PendingProposals {
     this.#byIndex.set(index, { term, done })
   }
 
-  /** Call this when the log contains these entries. A proposal of another term at the same index is lost for good. */
+  /**
+   * Call this when `entries` are appended to the log. Fails any pending proposal whose index now holds an entry of a
+   * different term.
+   */
   overwritten(entries: readonly Entry[]): void {
     if (this.#byIndex.size === 0) return
     for (const entry of entries) {
@@ -128,7 +131,7 @@ export class PendingProposals {
     pending.done(new DebrosError('RAFT_PROPOSAL_DROPPED', message, { retryable: true }), undefined as never)
   }
 
-  /** Gives up on some proposals. This node does not know whether they were or will be applied. */
+  /** Fails the proposals selected by `which`. Their outcome is unknown: they may have been applied, or may still be. */
   abandon(
     which: (proposal: { readonly index: number; readonly term: number }) => boolean,
     error: Error,

@@ -15,15 +15,15 @@ export interface ReadScope {
   readonly namespace: string
 }
 
-/** The reads whose results an entry can change. Without a namespace: all reads of that machine. */
+/** The reads whose results an entry can change. Omitting `namespace` means all reads of that state machine. */
 export type WriteScope = { readonly machine: string; readonly namespace?: string } | 'all' | 'none'
 
 export interface Scopes {
   /** The scope that an entry writes to. Never throws. */
   of(entry: Entry): WriteScope
   /**
-   * The applied index of one state machine, if it can finish its share of a batch ahead of the other machines.
-   * Otherwise 0.
+   * The applied index of one state machine, which may finish its entries in a batch before the other machines do. 0 for
+   * a machine that cannot run ahead.
    */
   appliedIndex(machine: string): number
 }
@@ -33,7 +33,7 @@ export type Shortcut = (readIndex: number) => boolean
 
 interface ScopedReadsComponents {
   readonly scopes: Scopes
-  /** A committed entry that is queued or being applied. */
+  /** Returns the committed entry at `index` if it is queued or being applied. */
   readonly unapplied: (index: number) => Entry | undefined
   /** The applied index; undefined while the state is lost, being replayed or being replaced. */
   readonly appliedIndex: () => number | undefined
@@ -56,7 +56,7 @@ export class ScopedReads {
     this.#components = components
   }
 
-  /** Creates the shortcut for one read. */
+  /** Creates the predicate that tells whether a read in this scope can be served before its read index is applied. */
   shortcut({ machine, namespace }: ReadScope): Shortcut {
     const { scopes, appliedIndex } = this.#components
     // The indexes that this read must wait for. Computed once, so that later writes to the scope cannot starve the
@@ -75,7 +75,10 @@ export class ScopedReads {
     }
   }
 
-  /** Returns whether all entries up to `through` have been examined or applied. */
+  /**
+   * Records the write scopes of unapplied entries. Returns whether all entries up to `through` have now been examined
+   * or applied.
+   */
   #examine(applied: number, through: number): boolean {
     const { scopes, unapplied } = this.#components
     for (const [key, index] of this.#last) {
@@ -91,7 +94,7 @@ export class ScopedReads {
       const scope = scopes.of(entry)
       if (scope === 'none') continue
       const key = scope === 'all' ? ALL : keyOf(scope.machine, scope.namespace)
-      this.#last.delete(key) // moves it to the end
+      this.#last.delete(key) // reinsert to keep the map in log order
       this.#last.set(key, entry.index)
     }
     return true

@@ -36,14 +36,16 @@ const LONG_REPLAY_ENTRIES = 1024
 const LONG_REPLAY_BYTES = 1024 * 1024
 /**
  * Snapshots are throttled so that writes can continue. Throttling ends once the log has grown by this fraction of the
- * snapshot's size, because a restart would replay all those entries.
+ * previous snapshot's size, because a restart would have to replay all those entries. The threshold is clamped between
+ * `snapshotBytes` and `snapshotBytesMax`.
  */
 const HURRY_PART = 1 / 4
-/** Once no member has needed a full snapshot for this long, the node takes a local one, which restores faster. */
+/** Once no member has needed a full snapshot for this long, the node takes a local-only snapshot, which restores faster. */
 const OWN_AFTER_MS = 15_000
 /**
- * A few entries can write or delete gigabytes, which a restart would have to redo. Once this many bytes have changed, a
- * snapshot is due, but no sooner than {@link STALE_AFTER_MS} after the last one.
+ * A snapshot is due once this many bytes of state have changed, but no sooner than {@link STALE_AFTER_MS} after the
+ * last one. Log size alone is not enough, because a few entries can write or delete gigabytes, which a restart would
+ * have to redo.
  */
 const STALE_BYTES = 128 * 1024 * 1024
 const STALE_AFTER_MS = 15_000
@@ -240,7 +242,7 @@ export class SnapshotKeeper {
     )
   }
 
-  /** Whether the number of entries and bytes since the last snapshot requires another, whatever it costs. */
+  /** Whether log growth since the last snapshot has reached the entry or byte limit in `bounds`, ignoring snapshot cost. */
   #exceeds(core: RaftCore, bounds: Pick<RaftSettings, 'snapshotEntries' | 'snapshotBytes'>): boolean {
     const since = core.appliedIndex - this.#lastIndex
     if (since >= bounds.snapshotEntries) return true
@@ -280,8 +282,8 @@ export class SnapshotKeeper {
   }
 
   /**
-   * Returns the last snapshot for a member that needs the state at `after` or later. If that snapshot is older or
-   * local, returns undefined and schedules a full one.
+   * Returns the last snapshot, for a member that needs the state at index `after` or later. If that snapshot is too old
+   * or local-only, returns undefined and schedules a full snapshot.
    */
   snapshotToSend(core: RaftCore, after: number): SnapshotMeta | undefined {
     const { snapshot } = core.status()
@@ -393,7 +395,10 @@ export class SnapshotKeeper {
   }
 }
 
-/** Maps a name to a number in [0, 1): FNV-1a, mixed once more, because names mostly differ at their ends. */
+/**
+ * Hashes a name to a number in [0, 1). Uses FNV-1a with an extra mixing step, because names mostly differ in their last
+ * characters.
+ */
 function fractionOf(name: string): number {
   let hash = 0x811c9dc5
   for (let i = 0; i < name.length; i++) hash = Math.imul(hash ^ name.charCodeAt(i), 0x01000193) >>> 0

@@ -38,7 +38,7 @@ export interface Clock {
   now(): number
   every(intervalMs: number, run: () => void): Timer
   after(delayMs: number, run: () => void): Timer
-  /** Runs soon, after everything that is already waiting, so that many inputs share one pass of the loop. */
+  /** Defers `run` until after all queued work, so that many inputs are batched into one driver pass. */
   defer(run: () => void): void
 }
 
@@ -46,7 +46,7 @@ export interface Clock {
 export interface StoredLog {
   readonly hardState: HardState | undefined
   readonly snapshot: SnapshotMeta | undefined
-  /** Contiguous; may begin at or before the snapshot's index (trailing entries). */
+  /** The stored entries, without gaps. They may begin at or before the snapshot's index (trailing entries). */
   readonly entries: readonly Entry[]
 }
 
@@ -74,7 +74,7 @@ export interface LogStore {
 export interface CatchUpStore {
   write(first: number, entries: readonly Entry[], done: Callback): void
   read(first: number, done: Callback<readonly Entry[]>): void
-  /** Ignores a missing chunk. */
+  /** Deletes a chunk, if it exists. */
   remove(first: number, done: Callback): void
 }
 
@@ -120,7 +120,7 @@ export interface StateMachine {
    * members must be able to restore it.
    */
   snapshot(isForAll: boolean, done: Callback<StateSnapshot>): void
-  /** Whether local snapshots cost less than full ones. @default false */
+  /** Whether the state machine supports local-only snapshots, which cost less than full ones. @default false */
   readonly hasOwnSnapshots?: boolean
   /**
    * Bytes changed since the last local snapshots: newly written, or freed but still pinned by those snapshots. @default
@@ -153,7 +153,7 @@ export interface AppliedNote {
 }
 
 export interface Transport {
-  /** Best effort, in order within each class of messages. Never blocks, and may drop messages. */
+  /** Sends a message, best effort: never blocks, and may drop it. Order is FIFO within each class of messages. */
   send(message: Message): void
   /**
    * Streams a stored snapshot, and reports success once the receiver has all of it. `SNAPSHOT_INTERRUPTED` means that
@@ -194,7 +194,7 @@ export interface RaftDriverInit {
   readonly bootstrap?: readonly Member[]
   /** Role, term or leader changed. */
   readonly onRoleChange?: (state: { role: Role; term: number; leader: NodeId | undefined }) => void
-  /** A snapshot was restored at the start, taken here, or received from a leader and installed. */
+  /** Called when a snapshot is restored at startup, taken locally, or received from a leader and installed. */
   readonly onSnapshot?: (what: 'restored' | 'taken' | 'installed', snapshot: SnapshotMeta) => void
   /** The membership in force changed. */
   readonly onConfigChange?: (config: ClusterConfig) => void

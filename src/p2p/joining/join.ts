@@ -177,7 +177,7 @@ interface Challenge {
 export class ChallengeTable {
   readonly #init: ChallengeTableInit
   readonly #now: () => number
-  /** By nonce; the oldest comes first. */
+  /** Outstanding challenges, keyed by nonce, oldest first. */
   readonly #challenges = new Map<string, Challenge>()
 
   constructor(init: ChallengeTableInit) {
@@ -241,7 +241,7 @@ const KEYS_MAX = 10_000
 export class FailureLimiter {
   readonly #init: FailureLimiterInit
   readonly #now: () => number
-  /** The oldest window comes first. */
+  /** The failure count and time window of each peer or address, oldest window first. */
   readonly #windows = new Map<string, { failures: number; readonly endsMs: number }>()
 
   constructor(init: FailureLimiterInit) {
@@ -287,7 +287,7 @@ export interface JoinOptions {
   readonly request: Omit<JoinRequest, 'peerId'>
   /** Called with the peer id of each node contacted. The result or error comes from the last one. */
   readonly onAsked?: (peerId: string) => void
-  /** For the whole operation, including redirects. */
+  /** Timeout for the whole join, including redirects. */
   readonly timeoutMs: number
   readonly signal?: AbortSignal
 }

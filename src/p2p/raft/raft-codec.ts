@@ -59,8 +59,8 @@ export class AppendEncoder {
   }
 
   /**
-   * The frames of a message. There are several if its entries do not fit in one, each an append message that
-   * continues the previous one. Throws `P2P_ENTRY_TOO_LARGE` if an entry does not fit in any.
+   * Encodes a message as one frame, or as several if its entries do not fit in one. Each frame is an append message
+   * that continues the previous one. Throws `P2P_ENTRY_TOO_LARGE` if a single entry exceeds the frame size.
    */
   encode(message: AppendMessage): OutboundFrame[] {
     if (message.entries.length === 0) return [[this.#header(message, message.prevIndex, message.prevTerm)]]
@@ -315,7 +315,7 @@ export function snapshotMetaFromWire(wire: WireSnapshotMeta | undefined): Snapsh
   }
 }
 
-/** Throws `WIRE_MALFORMED`. */
+/** Validates a decoded member. Throws `WIRE_MALFORMED`. */
 export function memberFromWire(member: Member): Member {
   return {
     id: checkName(member.id, 'member id'),

@@ -59,7 +59,7 @@ export class RaftInbound {
   readonly #warnings: PeerWarnings
   /** All open streams, including those that have not sent a Hello. */
   readonly #open = new Set<FrameStream>()
-  /** By peer id. A newer stream replaces an older one of the same kind. */
+  /** Each member's active streams, keyed by peer id. A newer stream replaces an older one of the same kind. */
   readonly #inUse = new Map<string, MemberStreams>()
   readonly #earlierBytesReceived = new Map<string, number>()
 
@@ -135,7 +135,7 @@ export class RaftInbound {
     this.#open.add(frames)
   }
 
-  /** Accepts a stream for use. If it throws, the stream is reset. */
+  /** Validates a stream's Hello and accepts the stream. If this throws, the stream is reset. */
   #welcome(kind: Kind, frames: FrameStream, connection: Connection, hello: Uint8Array): void {
     const peerId = connection.remotePeer.toString()
     const { nodeId, clusterId, group } = this.#init

@@ -21,7 +21,7 @@ export interface RaftLinkInit {
   readonly onDown: () => void
 }
 
-/** Both streams to the member are open. */
+/** An established link to a member: the connection, with its control and append streams both open. */
 interface LinkSession {
   readonly connection: Connection
   readonly control: FrameStream
@@ -230,9 +230,9 @@ export class RaftLink {
   }
 
   /**
-   * Pings the member, because TCP takes many minutes to detect a dead peer. Unanswered pings are counted rather than
-   * timed, so that after a local stall, buffered pongs are read before the count grows again. Late pongs are accepted,
-   * because a slow link is not a dead one.
+   * Pings the member, because TCP takes many minutes to detect a dead peer. Failure is detected by counting unanswered
+   * pings, because a timeout could fire after a local event loop stall, before the buffered pongs are read. Late pongs
+   * are accepted, because a slow link is not a dead one.
    */
   #ping(session: LinkSession): void {
     if (this.#pingsSent - this.#pingsWhenHeard >= this.#init.timings.pingsUnansweredMax) {

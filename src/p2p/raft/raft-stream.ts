@@ -30,7 +30,7 @@ export interface StreamIdentity {
   readonly clusterId: string
   readonly from: string
   readonly to: string
-  /** The connection is for this stream alone. @default false */
+  /** Whether the connection carries only this stream. @default false */
   readonly dedicated?: boolean
 }
 

@@ -15,7 +15,7 @@ import { BytePacer, sendSnapshot, snapshotNotSent } from './snapshot-sender.ts'
 
 export interface RaftTransportComponents {
   readonly host: PeerHost
-  /** Shared with the RPC service; `setMembers` replaces its content. */
+  /** The member table, shared with the RPC service. `setMembers` replaces its content. */
   readonly members: MemberTable
   readonly codec: EntryCodec
   readonly snapshots: SnapshotTransferStore
@@ -31,7 +31,7 @@ export interface RaftTransportInit {
   readonly group: number
   /** The total rate for sending snapshots, in bytes per second. 0: no limit. */
   readonly snapshotBytesPerSecond: number
-  /** For tests. @default LINK_TIMINGS */
+  /** Overrides the link timeouts and intervals, for tests. @default LINK_TIMINGS */
   readonly timings?: LinkTimings
 }
 
@@ -93,7 +93,7 @@ export class RaftTransport implements Transport {
     )
   }
 
-  /** Accepts streams. The host may be started before or after. */
+  /** Starts accepting Raft streams. May be called before or after the host is started. */
   async start(): Promise<void> {
     if (this.#running !== undefined) return
     const removeListener = this.#components.host.onConnectionEvent((event) => {
@@ -297,7 +297,7 @@ export class RaftTransport implements Transport {
   }
 
   #connectionLost(member: MemberPeer): void {
-    // If traffic from this member is blocked, ignore the close as well: it would not cross a network partition.
+    // If traffic from this member is blocked, ignore the close as well, because a real network partition would hide it.
     if (!this.#components.host.allows(member.peerId, 'inbound')) return
     this.#components.logger.debug({ member: member.id }, 'a member closed its connection')
     this.onConnectionLost?.(member.id)

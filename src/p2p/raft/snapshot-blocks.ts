@@ -26,14 +26,17 @@ export interface BlockList {
   readonly blocks: readonly Uint8Array[]
 }
 
-/** Blocks must not be longer than {@link SNAPSHOT_BLOCK_BYTES}. */
+/**
+ * Groups blocks into batches, each with its encoded list of lengths and digests. No block may be longer than {@link
+ * SNAPSHOT_BLOCK_BYTES}.
+ */
 export async function* listBlocks(blocks: AsyncIterable<Uint8Array>): AsyncGenerator<BlockList, void> {
   let listed: Uint8Array[] = []
   let entries: Uint8Array[] = []
   let bytes = 0
   for await (const block of blocks) {
     listed.push(block)
-    entries.push(entryOf(block)) // one by one, because hashing all at the end would block the thread
+    entries.push(entryOf(block)) // hash incrementally, to avoid blocking the event loop
     bytes += block.length
     if (bytes < LISTED_BYTES && listed.length < LISTED_MAX) continue
     yield { list: Buffer.concat(entries), blocks: listed }
@@ -56,7 +59,7 @@ function digestOf(block: Uint8Array): Uint8Array {
   return createHash('sha256').update(block).update(ZEROS.subarray(block.length)).digest()
 }
 
-/** Throws `WIRE_MALFORMED`. */
+/** Decodes a list of block lengths and digests. Throws `WIRE_MALFORMED`. */
 function decodeList(bytes: Uint8Array): readonly ListedBlock[] {
   const list = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const blocks: ListedBlock[] = []
@@ -73,7 +76,7 @@ function decodeList(bytes: Uint8Array): readonly ListedBlock[] {
   return blocks
 }
 
-/** One bit for each block: whether it has to be sent. */
+/** Encodes the bitmap of missing blocks: a set bit means that the block must be sent. */
 function encodeLacking(isLacking: readonly boolean[]): Uint8Array {
   const bits = new Uint8Array(Math.ceil(isLacking.length / 8))
   for (const [i, lacks] of isLacking.entries())
@@ -95,7 +98,10 @@ interface AssemblyComponents {
   readonly ask: (lacking: Uint8Array, bytes: number) => void
 }
 
-/** Assembles the next `bytes` bytes from known and arriving blocks. Throws `WIRE_MALFORMED` if more are listed. */
+/**
+ * Assembles the next `bytes` bytes of the snapshot from local and received blocks. Throws `WIRE_MALFORMED` if the
+ * listed blocks add up to more than `bytes`.
+ */
 export async function* assemble(
   bytes: number,
   { lists, arriving, known, ask }: AssemblyComponents,

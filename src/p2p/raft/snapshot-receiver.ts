@@ -33,7 +33,7 @@ export class SnapshotReceiver {
     this.#deliver = deliver
   }
 
-  /** Reads a stream's frames: the header, then the chunks. */
+  /** Returns the frame handler for a snapshot stream, which expects a header followed by chunks. */
   accept(frames: FrameStream, context: StreamContext): (frame: Uint8Array) => void {
     let transfer: Transfer | undefined
     return (frame) => {

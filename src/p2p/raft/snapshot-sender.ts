@@ -23,7 +23,7 @@ export interface SnapshotSenderComponents {
   readonly host: PeerHost
   readonly store: SnapshotTransferStore
   readonly clock: Clock
-  /** Shared by all transfers of this node. */
+  /** The rate limiter, shared by all snapshot transfers from this node. */
   readonly pacer: BytePacer
 }
 
@@ -142,7 +142,7 @@ async function* cutToSize(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uin
 }
 
 interface OutboundTransferInit extends Pick<SnapshotSendInit, 'connection' | 'windowBytesMax' | 'stallMs'> {
-  /** The announced size. */
+  /** The snapshot's size, as announced to the receiver. */
   readonly sizeBytes: number
 }
 
@@ -185,7 +185,10 @@ class OutboundTransfer {
     return this.#ended.signal
   }
 
-  /** Whether the connection failed, rather than the data or the receiver. */
+  /**
+   * Whether the transfer was cut off by a connection failure, as opposed to malformed data or a rejection by the
+   * receiver.
+   */
   get interrupted(): boolean {
     if (!this.ended.aborted || this.#offset === undefined) return false
     return !this.#refused && !hasErrorCode(this.ended.reason, 'WIRE_MALFORMED')
@@ -298,16 +301,16 @@ class OutboundTransfer {
 }
 
 interface BytePacerInit {
-  /** 0: no limit, but `take` still yields to the event loop. */
+  /** The rate limit. 0 means unlimited, but `take` still yields to the event loop. */
   readonly bytesPerSecond: number
   /** How much can be sent at once after a pause. */
   readonly burstBytes: number
 }
 
 /**
- * A token bucket: tokens are bytes, which arrive at an even rate, up to the size of a burst. It is stored as
- * the time at which the bucket was or will be empty, so it needs no timer. A caller that takes more than
- * there is waits until the missing part has arrived. Callers are served in order.
+ * A token bucket that limits bytes per second, with a capacity of one burst. Its state is just the time at which the
+ * bucket was or will be empty, so refilling needs no timer. If there are too few tokens, callers wait for the refill,
+ * in FIFO order.
  */
 export class BytePacer {
   readonly #clock: Clock

@@ -4,7 +4,7 @@ import { limitsOf, retryDuringRepair } from '../../cluster/index.ts'
 import type { KvMachine, StreamName, StreamPage, StreamPosition, StreamRecord } from '../../kv/index.ts'
 import { topicCursorOf } from './topic-cursor.ts'
 
-/** The most that one subscriber reads at a time. */
+/** Maximum messages and bytes that a subscriber fetches in one read. */
 const PAGE = { limit: 256, bytesMax: 256 * 1024 }
 
 export interface TopicName {

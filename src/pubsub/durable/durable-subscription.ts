@@ -30,9 +30,9 @@ export interface DurableSubscriptionInit {
   /** Deliver everything after this position. Undefined: begin with the oldest retained message. */
   readonly from: StreamPosition | undefined
   /**
-   * The log index at which replay has caught up; set only if the subscriber asked for missed messages. Such a
-   * subscriber is notified on reaching this index, and gets a reset if history is gone. Other subscribers only learn
-   * how many messages they lost.
+   * The log index at which replay has caught up; set only if the subscriber asked for a replay of missed messages. If
+   * set, the subscriber is notified on reaching this index, and gets a reset event if the history is no longer
+   * retained. If unset, the subscriber is only told how many messages it lost.
    */
   readonly liveAt: number | undefined
   /** A reset event to deliver before any other event. */

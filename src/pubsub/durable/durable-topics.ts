@@ -332,7 +332,7 @@ export function appendsOf(messages: readonly TopicPost[]): readonly StreamOperat
 /** The retention limits used if a topic is no longer durable by the time a message for it arrives. */
 const FALLBACK: StreamLimits = { count: 1_000, bytes: keptBytesDefault }
 
-/** Throws `PUBSUB_INVALID`. */
+/** Validates retention settings and converts them to stream limits. Throws `PUBSUB_INVALID`. */
 function limitsFrom({ count, ageMs, bytes = keptBytesDefault }: TopicMemory): StreamLimits {
   checkWhole('count', count, keptMessagesMax)
   checkWhole('bytes', bytes, keptBytesMax)

@@ -19,7 +19,7 @@ export function topicCursorOf({ index, offset }: StreamPosition, log?: string): 
   return `${index}${offset === undefined ? '' : `.${offset}`}${log === undefined ? '' : `-${log}`}`
 }
 
-/** Throws `FEED_CURSOR_INVALID`. */
+/** Parses a cursor into a position in a topic. Throws `FEED_CURSOR_INVALID`. */
 export function parseTopicCursor(cursor: Cursor): TopicPosition {
   const [, index, offset, log] = (typeof cursor === 'string' && CURSOR.exec(cursor)) || []
   const position = { index: Number(index), offset: offset === undefined ? undefined : Number(offset), log }
@@ -40,7 +40,7 @@ export interface TopicOrigin {
   readonly through: number
   /** At backup time, the topic still retained every message after this log index. */
   readonly since: number
-  /** The original offset of the first message, whose offset is now 1. */
+  /** The offset that the first message had before the restore renumbered it to 1. */
   readonly first: number
   readonly messages: number
 }

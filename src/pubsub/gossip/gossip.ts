@@ -57,7 +57,7 @@ export class Gossip {
   readonly #init: GossipInit
   /** The streams to members. */
   readonly #links = new Map<string, Stream>()
-  /** Members that closed their last stream to us properly, so that everything they sent has arrived. */
+  /** Members that closed their last stream to us gracefully, which means that everything they sent has arrived. */
   readonly #finished = new Set<string>()
   /** Streams that are stalled by backpressure. */
   readonly #stalled = new WeakSet<Stream>()

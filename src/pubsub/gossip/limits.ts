@@ -2,7 +2,7 @@
 
 export { PUBSUB_LIMITS } from '../../api/index.ts'
 
-/** The most bytes of messages that are sent together. */
+/** Maximum total size of the messages in one batch. */
 export const BATCH_BYTES = 256 * 1024
 
 /**
@@ -17,5 +17,5 @@ export const MEETING_MS = 2_000
 /** How long presence members on an unreachable node are kept, in case it comes back. */
 export const ABSENCE_MS = 2_000
 
-/** An idle topic without subscribers is forgotten after this time. */
+/** How long a topic without subscribers may be idle before its sender state is evicted. */
 export const IDLE_MS = 600_000

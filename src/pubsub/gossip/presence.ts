@@ -35,7 +35,7 @@ export class Presence<Place> {
     for (const members of this.#places.values()) yield* members.values()
   }
 
-  /** The first presence member at this node or subscription. */
+  /** The first presence member at `place` (a node or a subscription). */
   at(place: Place): PresentMember | undefined {
     return this.#places.get(place)?.values().next().value
   }
@@ -61,7 +61,7 @@ export class Presence<Place> {
     })
   }
 
-  /** Replaces all presence members at this node or subscription. */
+  /** Replaces all presence members at `place` (a node or a subscription). */
   replace(place: Place, members: readonly PresentMember[]): readonly TopicEvent[] {
     const stay = new Set(members.map(({ id }) => id))
     const gone = [...(this.#places.get(place)?.keys() ?? [])].filter((id) => !stay.has(id))

@@ -1,9 +1,10 @@
 /**
- * Gossipsub verifies the signature of every message, which is half of a message's cost. The signature proves the author
- * when others forward the message. Here, messages come directly from their authors, over connections that prove their
- * identity. Signatures of all other messages are still verified.
+ * Patches gossipsub to skip redundant signature checks, which are half of a message's cost. A signature is only needed
+ * to authenticate a forwarded message. In this cluster, messages come directly from their authors, over authenticated
+ * connections. Any other message is still verified.
  *
- * Gossipsub also keeps a record of every id for two minutes, for its scores. Here, all messages share one id.
+ * Gossipsub also tracks every message id for two minutes, for peer scoring. To save that memory, the patch gives all
+ * messages the same id.
  *
  * Remove this if gossipsub gets a setting to accept messages from their authors without verifying them.
  */
@@ -32,7 +33,10 @@ interface Result {
   readonly msg?: { readonly type?: string; readonly [field: string]: unknown }
 }
 
-/** Gossipsub needs ids only to forward messages and to request missing ones, which does not happen here. */
+/**
+ * A dummy id shared by all messages. Gossipsub needs ids only to forward messages and request missing ones, and does
+ * neither here.
+ */
 const MESSAGE_ID = { msgId: new Uint8Array(0), msgIdStr: '' }
 
 /**

@@ -4,7 +4,7 @@ import { assert, type EventBatch, EventStream, eventsIn, Waker } from '../../bas
 import { checkMeta } from './checks.ts'
 import { PUBSUB_LIMITS } from './limits.ts'
 
-/** The memory that an event takes besides its data. */
+/** Memory overhead per event, excluding its data. */
 const EVENT_BYTES = 64
 
 /** The total size of unread events across all subscribers on a node. */
@@ -35,7 +35,7 @@ export class Subscription extends EventStream<TopicEvent> implements TopicSubscr
     this.presence = init.presence
   }
 
-  /** Queues events, or as many of the first ones as fit. `bytes` must equal {@link eventBytes} of these events. */
+  /** Queues the events, or the longest prefix of them that fits. `bytes` must equal {@link eventBytes} of `events`. */
   push(events: EventBatch<TopicEvent>, bytes = eventBytes(events)): void {
     if (this.#end !== undefined) return
     if (this.#hasRoom(events.length, bytes)) {

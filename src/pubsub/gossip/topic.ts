@@ -11,7 +11,7 @@ type TopicPost = NonNullable<TopicBatch['items'][number]['post']>
 /** If a node published within this time before it became unreachable, further messages may have been lost. */
 const RECENT_MS = 10_000
 
-/** Our position in another node's sequence of messages (its run), see TopicBatch. */
+/** Our position in another node's message sequence. `run` identifies the incarnation of the sender; see `TopicBatch`. */
 interface Position {
   readonly run: number
   readonly messages: number
@@ -27,7 +27,7 @@ export class Topic {
   readonly presence = new Presence<string>()
   /** This node's presence members, grouped by subscription. */
   readonly local = new Presence<Subscription>()
-  /** By node: resolves once that node forwards its messages on this topic to us. */
+  /** One promise per remote node, which resolves once that node is sending us its messages on this topic. */
   readonly registrations = new Map<string, Promise<void>>()
   /** Resolves when gossipsub knows that we subscribe to the topic. */
   opened: Promise<void> = Promise.resolve()

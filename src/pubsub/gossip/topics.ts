@@ -42,7 +42,7 @@ const SWEEP_MS = 60_000
 const STOP_TIMEOUT_MS = 1_000
 
 export interface TopicsComponents {
-  /** Must have been started. */
+  /** The peer host, which must already be started. */
   readonly host: PeerHost
   readonly identity: PeerIdentity
   readonly members: Pick<MemberTable, 'has' | 'list' | 'watch' | 'byPeerId'>
@@ -150,7 +150,7 @@ export class Topics {
     return [...this.#neighbours.values()].every(({ hasMet }) => hasMet)
   }
 
-  /** Rejects with `PUBSUB_LIMIT_REACHED`, `NODE_STOPPED`, or the signal's reason. */
+  /** Subscribes to a topic. Rejects with `PUBSUB_LIMIT_REACHED`, `NODE_STOPPED`, or the signal's reason. */
   async subscribe(name: string, { presence, member, signal }: TopicSubscriber): Promise<Subscription> {
     if (this.#stopped) throw stopped()
     const topic = this.#topicFor(name, { asMember: member !== undefined })
@@ -199,7 +199,8 @@ export class Topics {
   }
 
   async #open(topic: Topic): Promise<void> {
-    // Wait until the old subscription has ended. Otherwise its end could be mistaken for the end of the new one.
+    // Wait for any unsubscribe from this topic that is still in flight, so that it is not mistaken for the end of the
+    // new subscription.
     for (let left = this.#leaving.get(topic.name); left !== undefined; left = this.#leaving.get(topic.name)) {
       await left
     }

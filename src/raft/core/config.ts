@@ -1,7 +1,7 @@
 /**
- * Membership: what a configuration means, how a change leads to the next one, and the history of
- * configurations in the log. A configuration is in force as soon as its entry is in the log (Raft §6), and no
- * longer if that entry is truncated; hence the history.
+ * Cluster configurations, membership changes, and the history of configurations in the log. A configuration takes
+ * effect as soon as its entry is appended (Raft §6). The history is needed to revert to the previous configuration if
+ * that entry is truncated.
  */
 import { assert } from '../../base/index.ts'
 import type { ClusterConfig, Member, NodeId } from './types.ts'
@@ -54,8 +54,8 @@ export type ChangeResult =
   | { readonly ok: false; readonly reason: string }
 
 /**
- * Computes the configuration that results from applying `changes` to `current`. It is joint if more than one voter
- * changes. Otherwise the old and new majorities necessarily overlap.
+ * Computes the configuration that results from applying `changes` to `current`. The result is a joint configuration if
+ * more than one voter changes. A single-voter change needs none, because the old and new majorities always overlap.
  */
 export function changeConfig(current: ClusterConfig, changes: readonly ConfigChange[]): ChangeResult {
   if (isJoint(current)) return { ok: false, reason: 'a membership change is still under way' }
@@ -131,8 +131,8 @@ function applyChange(
 }
 
 /**
- * Records whether a member should be a voter. This keeps a demoted voter from being promoted automatically, as new
- * voters are once they catch up.
+ * Records whether a member is meant to be a voter. Clearing this flag on demotion keeps the member from being promoted
+ * again automatically, like a joining voter that has caught up.
  */
 function setWish(members: Map<NodeId, Member>, id: NodeId, voter: boolean): void {
   members.set(id, { ...(members.get(id) as Member), voter })

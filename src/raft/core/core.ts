@@ -56,7 +56,10 @@ import {
 import { type CoreInit, CoreState } from './state.ts'
 import type { ClusterConfig, Entry, Member, Message, NodeId, Ready, Role, SnapshotMeta } from './types.ts'
 
-/** Where a proposal was placed. It is committed only if that index is applied with that term. */
+/**
+ * The log position assigned to a proposal. The proposal is committed only if the entry applied at this index has this
+ * term.
+ */
 export interface Proposed {
   readonly index: number
   readonly term: number
@@ -132,7 +135,7 @@ export class RaftCore {
     }
   }
 
-  /** Handles a message for this node. A `snapshot` message means that the snapshot itself is stored here. */
+  /** Handles a message for this node. Pass a `snapshot` message only after the snapshot has been stored locally. */
   step(message: Message): void {
     assert(message.to === this.#state.id, 'the message is for this node')
     if (!this.#settleTerm(message)) return
@@ -354,7 +357,10 @@ export class RaftCore {
     requestRead(this.#state, id)
   }
 
-  /** Leader: starts a heartbeat round. A response to it or a later round confirms leadership as of this call. */
+  /**
+   * Leader: starts a heartbeat round and returns its number. Responses to this or a later round confirm leadership as
+   * of this call.
+   */
   beginRound(): number {
     this.#state.readRound++
     confirmReads(this.#state) // a single voter needs no response
@@ -403,7 +409,7 @@ export class RaftCore {
     return true
   }
 
-  /** Gives up leadership, or a running election. The election timeouts decide who campaigns next. */
+  /** Steps down as leader or abandons a campaign. The election timeouts decide who campaigns next. */
   standDown(): void {
     const state = this.#state
     if (state.role !== 'follower') state.becomeFollower(state.term, undefined)
@@ -456,8 +462,8 @@ export class RaftCore {
   }
 
   /**
-   * Leader: the index after which followers still need entries, or Infinity if no follower counts. Ignores followers
-   * that have been silent for more than `silentPeriodsMax` full election timeouts.
+   * Leader: the index after which followers still need entries. Ignores followers that have been silent for more than
+   * `silentPeriodsMax` full election timeouts. Infinity if that leaves no followers.
    */
   neededAfter(silentPeriodsMax: number): number {
     return neededAfter(this.#state, silentPeriodsMax)

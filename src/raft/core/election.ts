@@ -17,15 +17,15 @@ const HINTED_CAMPAIGNS = 8
  */
 const QUICK_PRE_VOTES = 2
 /**
- * After a leader crash, a candidate that won the pre-vote waits this many times longer for votes. It will almost
- * certainly win, but voters must first persist their votes. On busy machines, a shorter wait would keep restarting the
- * election just before they arrive.
+ * After a leader crash, a candidate that won the pre-vote multiplies its retry delay by this factor. It will almost
+ * certainly win, but voters must first fsync their votes. On busy machines, a shorter delay would keep restarting the
+ * election just before the votes arrive.
  */
 const VOTE_PATIENCE = 5
 
 /**
- * Bulk data from the leader postpones an election by at most this many election timeouts, because the sender may have
- * lost leadership.
+ * Incoming bulk data from the leader postpones an election by at most this many election timeouts. The cap is needed
+ * because a deposed leader may still be sending data.
  */
 const EXCUSED_TIMEOUTS = 10
 
@@ -70,7 +70,7 @@ function requestVotes(state: CoreState, type: 'pre-vote' | 'vote', term: number,
   }
 }
 
-/** Called when writes are done: a candidate's vote for itself now counts. */
+/** Counts a candidate's vote for itself once that vote is on disk. Called whenever a write completes. */
 export function countOwnVote(state: CoreState): void {
   if (state.role === 'candidate' && state.hardStatePersisted && !state.votes.has(state.id)) {
     countVote(state, state.id, true)
@@ -133,7 +133,7 @@ function lead(state: CoreState): void {
   maybeCommit(state)
 }
 
-/** Leader, once per election timeout: steps down unless a quorum was heard since the last time. */
+/** Leader, once per election timeout: steps down unless it has heard from a quorum since the previous check. */
 export function checkQuorum(state: CoreState): void {
   const active = (id: NodeId): number =>
     id === state.id || state.progress.get(id)?.recentActive === true ? 1 : 0

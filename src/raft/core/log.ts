@@ -44,7 +44,7 @@ export class RaftLog {
   #stable = 0
   /** First index not yet handed out to be written. */
   #nextToWrite = 1
-  /** Writes under way, oldest first: when `seq` is done, everything to `lastIndex` is on disk. */
+  /** Writes in flight, oldest first. Once write `seq` completes, all entries up to `lastIndex` are on disk. */
   #writes: { readonly seq: number; lastIndex: number }[] = []
   #snapshotToInstall: SnapshotMeta | undefined
 
@@ -94,7 +94,7 @@ export class RaftLog {
 
   /** The term of the entry at `index`. Undefined if it is compacted or does not exist yet. */
   term(index: number): number | undefined {
-    // After a restart with entries from before the snapshot, the base entry's term is not known (0).
+    // A base term of 0 means unknown. That happens after a restart if the log begins before the snapshot.
     if (index === this.#baseIndex) return index === 0 || this.#baseTerm > 0 ? this.#baseTerm : undefined
     return this.#entries[index - this.firstIndex]?.term
   }
@@ -234,7 +234,10 @@ export class RaftLog {
     return this.#handedOut < Math.min(this.commit, this.#stable)
   }
 
-  /** Returns committed entries that are also on disk here, so that no restart can lose what was applied. */
+  /**
+   * Takes the committed entries that are ready to apply. They must also be on the local disk, so that a restart cannot
+   * lose an applied entry.
+   */
   takeCommitted(): Entry[] {
     const end = Math.min(this.commit, this.#stable)
     if (end <= this.#handedOut) return []

@@ -56,7 +56,7 @@ export class Progress {
     this.#limits = limits
   }
 
-  /** The follower has everything up to this index, or will get it with a snapshot that is being sent. */
+  /** The highest index that the follower has, or will have once its current or interrupted snapshot transfer completes. */
   get reaches(): number {
     return Math.max(this.match, this.sending?.index ?? 0, this.interrupted?.index ?? 0)
   }

@@ -37,7 +37,8 @@ function enqueue(state: CoreState, from: NodeId, id: number): void {
     return
   }
   const read = { from, id, index: state.log.commit, round: 0 }
-  // Like a heartbeat response, a forwarded read proves that its sender was in this term after the read began.
+  // Count the forwarding follower towards the quorum: like a heartbeat response, its request proves that it was still
+  // in this term after the read began.
   if (from !== state.id && isQuorum(state, new Set([from]))) answer(state, read)
   else state.reads.push(read)
 }

@@ -169,8 +169,8 @@ export function beginSnapshot(state: CoreState, to: NodeId): SnapshotMessage | u
 }
 
 /**
- * Leader: the transfer to `to` has ended. Even after a failure, the follower is first asked for its position,
- * because it may have received everything, and only the confirmation may be lost.
+ * Leader: handles the end of a snapshot transfer to `to`. Even after a failure, the follower is probed before the
+ * snapshot is resent, because only its acknowledgement may have been lost.
  */
 export function snapshotEnded(state: CoreState, to: NodeId, interrupted: boolean): void {
   const progress = state.progress.get(to)
@@ -190,8 +190,8 @@ export function snapshotsInUse({ log, progress }: CoreState): SnapshotMeta[] {
 }
 
 /**
- * Leader: the index after which followers still need entries, or Infinity if no follower counts. Counts only followers
- * heard from in the current check-quorum period or the `silentPeriodsMax` periods before it.
+ * Leader: the index after which followers still need entries. Considers only followers heard from in the current
+ * check-quorum period or the `silentPeriodsMax` periods before it. Infinity if there are none.
  */
 export function neededAfter({ progress }: CoreState, silentPeriodsMax: number): number {
   let needed = Number.POSITIVE_INFINITY
@@ -307,8 +307,8 @@ export function maybeCommit(state: CoreState): void {
 }
 
 /**
- * Leader: leaves a joint configuration once it is committed. A leader that is not part of the new one steps
- * down.
+ * Leader: leaves a joint configuration once it is committed. Steps down if this node is not a voter in the committed
+ * final configuration.
  */
 function configCommitted(state: CoreState): void {
   const { configs, commit } = state.log

@@ -6,7 +6,7 @@ import { assert } from '../../base/index.ts'
 import type { LogPosition } from './types.ts'
 
 export class SpilledRange {
-  /** The index before the first entry. Its term is known, too. */
+  /** The index just before the first spilled entry. The term at this index is also recorded. */
   #base = 0
   /** The last position of each term, in order. Empty if there are no entries. */
   #ends: LogPosition[] = []

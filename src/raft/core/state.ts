@@ -25,7 +25,7 @@ export interface CoreSettings {
    */
   readonly electionTicks: number
   readonly heartbeatTicks: number
-  /** Followers that are sent nothing else learn of a new commit index after this many ticks. 0: immediately. */
+  /** Ticks before a new commit index is sent to a follower, if no other message carries it. 0 sends it immediately. */
   readonly commitNoticeTicks: number
   /** Ticks by which followers stagger their campaigns after the leader's connection closes. */
   readonly crashHintTicks: number
@@ -128,7 +128,7 @@ export class CoreState {
     this.vote = init.hardState?.vote
     assert(this.term >= this.log.lastTerm, 'the stored term is not behind the log')
     this.drawElectionTimeout()
-    // A single voter need not wait for others.
+    // A sole voter campaigns without waiting for the election timeout.
     if (this.canCampaign && this.others.every((id) => !isVoter(this.config, id))) {
       this.electionElapsed = this.randomizedElectionTicks
     }
@@ -156,8 +156,9 @@ export class CoreState {
   }
 
   /**
-   * A node that lost its disk rejoins with its old id and a new key. It must not act as a voter in older configurations
-   * that list its old key, because it has lost the votes and entries of that identity.
+   * Whether `config` lists this node as a voter under its current key. A node that lost its disk rejoins with its old
+   * id and a new key. It must not act as a voter in configurations that list the old key, because it has lost that
+   * incarnation's votes and entries.
    */
   #mayVoteIn(config: ClusterConfig): boolean {
     if (!isVoter(config, this.id)) return false
@@ -190,7 +191,7 @@ export class CoreState {
     else this.messagesAfterPersist.push(message)
   }
 
-  /** Sends once everything up to now is on disk. Used for messages that confirm entries. */
+  /** Sends a message once all pending writes are on disk. Used for messages that acknowledge entries. */
   sendAfterPersist(message: Message): void {
     this.messagesAfterPersist.push(message)
   }

@@ -48,13 +48,13 @@ export interface Entry {
 /** Identifies an entry and everything before it: two logs that agree on this position agree up to here. */
 export type LogPosition = Pick<Entry, 'index' | 'term'>
 
-/** Must be on disk before any message that depends on it is sent (Raft, figure 2). */
+/** The current term and vote. They must be on disk before any message that depends on them is sent (Raft, figure 2). */
 export interface HardState {
   readonly term: number
   readonly vote: NodeId | undefined
 }
 
-/** The state a snapshot stands for: everything up to and including `index`. */
+/** Metadata of a snapshot, which covers all entries up to and including `index`. */
 export interface SnapshotMeta {
   readonly index: number
   readonly term: number
@@ -103,7 +103,7 @@ export type Message =
   | (MessageHeader & {
       readonly type: 'heartbeat-response'
       readonly round: number
-      /** Set by the follower's driver: it has lost its state, and needs a snapshot at this index or later. */
+      /** Requests a snapshot at this index or later. Set by the driver of a follower that has lost its applied state. */
       readonly lacksStateAfter?: number | undefined
     })
   /**

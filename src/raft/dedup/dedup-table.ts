@@ -1,16 +1,16 @@
 /**
- * Request deduplication: records the outcomes of recent requests, so that a retried request gets its first outcome and
- * is not applied twice. This is part of a state machine: every replica records and evicts the same outcomes at the
- * same log index, and snapshots contain the table.
+ * Request deduplication: records the outcomes of recent requests, so that a retry gets the original outcome and is not
+ * applied twice. The table is replicated state: every replica records and evicts the same outcomes at the same log
+ * index, and snapshots contain it.
  *
- * The table is bounded, so an outcome may be evicted. A request therefore also says which index was committed when it
- * was first made (`since`): its entry, if there is one, comes after that. If all evicted outcomes are at or before
- * that index, an unknown request was never applied. Otherwise it may have been, and it is rejected.
+ * The table is bounded, so an unknown request may be either new or evicted. To tell which, a request carries `since`,
+ * the commit index before its first attempt; any entry for the request must come later. If nothing after `since` has
+ * been evicted, an unknown request was never applied. Otherwise it may have been, and it is rejected.
  *
  * A request with a caller-chosen id has no reliable `since`: a retry, perhaps minutes later, counts as new unless its
  * outcome is still recorded. A wrong clock must therefore not expire outcomes early, so expiry has its own log entry.
- * (At the first feature level, the newest request's timestamp drove expiry.) Count and size limits alone are not
- * enough: with few writes, an id would return its first outcome for months.
+ * (At the first feature level, the newest request's timestamp drove expiry.) Expiry is needed in addition to the count
+ * and size limits, because with few writes, an id would return its first outcome for months.
  *
  * SQL and the key-value store each have a table, because the key-value store is on disk and may be ahead of the log
  * that is replayed after a restart.
@@ -79,7 +79,7 @@ const OUTCOME_OVERHEAD_BYTES = 64
 export class DedupTable {
   readonly #limits: OutcomeLimits
   #store = new OutcomeStore()
-  /** The size of all outcomes together, which is limited. */
+  /** Total size of all outcomes, which is checked against `bytesMax`. */
   #bytes = 0
   #forgottenThrough = 0
   #trial: Trial | undefined

@@ -38,15 +38,15 @@ export class IdTable {
     }
   }
 
-  /** The position must be in the table. */
+  /** Removes a position, which must be in the table. */
   delete(hash: number, position: number): void {
     const slots = this.#slots
     const mask = this.#mask
     const mark = markOf(position)
     let free = hash & mask
     while (slots[free * SLOT_LENGTH + 1] !== mark) free = (free + 1) & mask
-    // Backward-shift deletion: probing stops at a free slot, so move entries into the gap if it would make them
-    // unreachable.
+    // Backward-shift deletion. Probing stops at a free slot, so any later entry that the gap would make unreachable is
+    // moved into the gap.
     for (let at = (free + 1) & mask; slots[at * SLOT_LENGTH + 1] !== 0; at = (at + 1) & mask) {
       const moved = slots[at * SLOT_LENGTH] as number
       const isFound = ((at - moved) & mask) < ((at - free) & mask)

@@ -96,7 +96,7 @@ export function writeId(view: DataView, at: number, id: string): void {
   for (let i = 0; i < REQUEST_ID_BYTES; i++) view.setUint8(at + i, id.charCodeAt(i))
 }
 
-/** Unrolled, because spreading bytes into arguments takes ten times as long. */
+/** Reads a request id as a string. Unrolled, because spreading bytes into arguments takes ten times as long. */
 function readId(view: DataView, at: number): string {
   const half = (from: number): string =>
     String.fromCharCode(

@@ -110,7 +110,7 @@ class OutcomeBytes {
     return encoded
   }
 
-  /** The memory that contains the outcome at `position`, see {@link offsetOf}. */
+  /** The view of the chunk that contains the outcome at `position`. {@link offsetOf} gives the offset within the chunk. */
   viewOf(position: number): DataView {
     const chunk = this.#chunks[Math.floor(position / CHUNK_BYTES) - this.#released]
     assert(chunk !== undefined, 'only what is kept is read')
@@ -138,7 +138,7 @@ function offsetOf(position: number): number {
   return position % CHUNK_BYTES
 }
 
-/** The outcomes at one moment, oldest first. */
+/** A point-in-time view of the outcomes, oldest first. */
 interface OutcomeList extends Iterable<RecordedOutcome> {
   readonly length: number
 }
@@ -159,7 +159,10 @@ export class OutcomeStore {
   readonly #table = new IdTable()
   /** The end of the last outcome that was dropped. */
   #begin = 0
-  /** The end position of the last released outcome. Later outcomes, even dropped ones, are still in the hash table. */
+  /**
+   * The position up to which outcomes have been freed. Outcomes after it, even evicted ones, are still in the hash
+   * table.
+   */
   #released = 0
   #size = 0
   /** Scratch buffer for the request id being looked up. */
@@ -211,7 +214,7 @@ export class OutcomeStore {
     return true
   }
 
-  /** Undefined if there are no outcomes. */
+  /** The oldest outcome's log index, timestamp and size. Undefined if the store is empty. */
   get oldest(): { readonly index: number; readonly timeMs: number; readonly byteLength: number } | undefined {
     if (this.#size === 0) return undefined
     const position = this.#bytes.from(this.#begin)
@@ -246,7 +249,7 @@ export class OutcomeStore {
     this.#bytes.release(this.#begin)
   }
 
-  /** Removes outcomes from the table. */
+  /** Removes the outcomes at positions `[from, to)` from the hash table. */
   #forget(from: number, to: number): void {
     for (let position = from; position < to; position = this.#bytes.after(position)) {
       position = this.#bytes.from(position)

@@ -27,7 +27,10 @@ interface AppliedFileInit {
   readonly clusterId: string
 }
 
-/** Creates the file if it does not exist. Throws `RAFT_STORAGE_FAILED`, as `write` does. */
+/**
+ * Opens the file that records the applied position, creating it if necessary. Both this and `write` throw
+ * `RAFT_STORAGE_FAILED`.
+ */
 export function openAppliedFile({ path, clusterId }: AppliedFileInit): AppliedFile {
   const attempt = <T>(run: () => T): T => {
     try {

@@ -12,7 +12,7 @@ export interface CatchUpFiles extends CatchUpStore {
   close(): Promise<void>
 }
 
-/** Removes files left by an earlier process. The directory is created when it is needed. */
+/** Opens the catch-up log's chunk store, and removes files left by an earlier process. The directory is created lazily. */
 export async function openCatchUpFiles(
   directory: string,
   freeBytesMin = FREE_BYTES_MIN,

@@ -122,7 +122,7 @@ function readMember(value: unknown, name: string): Member {
   }
 }
 
-/** Payload: `configIndex` as 8 bytes, then the configuration. */
+/** Encodes snapshot metadata as a record. The payload is `configIndex` (8 bytes), then the configuration. */
 export function encodeSnapshotMeta(meta: SnapshotMeta): Uint8Array {
   const config = encodeClusterConfig(meta.config)
   const payload = new Uint8Array(8 + config.byteLength)
@@ -131,7 +131,7 @@ export function encodeSnapshotMeta(meta: SnapshotMeta): Uint8Array {
   return sealRecord('snapshot', meta.term, meta.index, payload)
 }
 
-/** Throws `RAFT_RECORD_DAMAGED`. */
+/** Decodes a snapshot metadata record. Throws `RAFT_RECORD_DAMAGED`. */
 export function decodeSnapshotMeta(bytes: Uint8Array): SnapshotMeta {
   return decodeRecord(bytes, 'snapshot', 'snapshot record', ({ term, index, payload }) => {
     if (payload.byteLength < 8) throw new Error('it is too short')
@@ -156,7 +156,8 @@ const NO_VOTE = 1
 const VOTE = 2
 
 /**
- * Header: the current term and `lastIndex`. Payload: one byte that says which fields are set, then the vote in UTF-8.
+ * Encodes the log state as a record. The header holds the current term and `lastIndex`. The payload is one byte that
+ * says which fields are set, then the vote in UTF-8.
  */
 export function encodeLogState({ hardState, lastIndex }: LogState): Uint8Array {
   const vote = encoder.encode(hardState?.vote ?? '')
@@ -166,7 +167,7 @@ export function encodeLogState({ hardState, lastIndex }: LogState): Uint8Array {
   return sealRecord('state', hardState?.term ?? 0, lastIndex, payload)
 }
 
-/** Throws `RAFT_RECORD_DAMAGED`. */
+/** Decodes the hard state and last index. Throws `RAFT_RECORD_DAMAGED`. */
 export function decodeLogState(bytes: Uint8Array): LogState {
   return decodeRecord(bytes, 'state', 'log state', ({ term, index, payload }) => {
     const vote = decoder.decode(payload.subarray(1))
@@ -196,12 +197,12 @@ export interface AppliedRecord {
   readonly clusterId: string
 }
 
-/** Header: the position. Payload: the cluster's id in UTF-8. */
+/** Encodes the applied position in a record's header, with the cluster id in UTF-8 as the payload. */
 export function encodeAppliedNote({ position, clusterId }: AppliedRecord): Uint8Array {
   return sealRecord('applied', position.term, position.index, encoder.encode(clusterId))
 }
 
-/** Throws `RAFT_RECORD_DAMAGED`. */
+/** Decodes the applied position and its cluster id. Throws `RAFT_RECORD_DAMAGED`. */
 export function decodeAppliedNote(bytes: Uint8Array): AppliedRecord {
   return decodeRecord(bytes, 'applied', 'note of what is applied', ({ term, index, payload }) => ({
     position: { index, term },
@@ -249,7 +250,7 @@ export function encodeFounding({ clusterId, founder, address }: FoundingRecord):
   return sealRecord('founding', 0, 0, encodeJson({ clusterId, founder, address }))
 }
 
-/** Throws `RAFT_RECORD_DAMAGED`. */
+/** Decodes the record of a cluster bootstrap. Throws `RAFT_RECORD_DAMAGED`. */
 export function decodeFounding(bytes: Uint8Array): FoundingRecord {
   return decodeRecord(bytes, 'founding', 'record of a founding', ({ payload }) => {
     const fields = readObject(decodeJson(payload), 'founding', ['clusterId', 'founder', 'address'])

@@ -33,7 +33,7 @@ export class RaftStorageError extends DebrosError {
 export const IF_ALONE =
   'If it was the only node, start it empty and run: debros restore --from OLD_DATA_DIRECTORY (docs/operating/recovery.md)'
 
-/** `index` is that of the first unreadable entry, if it is known. */
+/** Builds a `RAFT_LOG_DAMAGED` error. `index` identifies the first unreadable entry, if known. */
 export function damagedLog(
   location: string,
   index: number | undefined,

@@ -47,7 +47,7 @@ export async function removeFile(path: string, temporaryPath: string): Promise<v
   await rm(temporaryPath, { force: true })
 }
 
-/** 0 if the file does not exist. */
+/** The file's size in bytes, or 0 if it does not exist. */
 export async function sizeOf(path: string): Promise<number> {
   return (await ifExists(stat(path)))?.size ?? 0
 }

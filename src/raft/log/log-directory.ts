@@ -14,11 +14,11 @@ import { type OrderedStore, SealedStore, type StoreOperation } from './record-st
 import { isTemporary, type LogFiles, type LogName, logFiles, otherLogs } from './segments/files.ts'
 import { SegmentLog } from './segments/segment-log.ts'
 
-/** A stored log, with the operations that a recovery needs. */
+/** A stored log, with the operations that manual recovery needs. */
 export interface LogDirectory {
-  /** The records next to the log. */
+  /** The node's metadata records, such as its identity, stored alongside the log. */
   readonly records: OrderedStore
-  /** Undefined if there is no log. Errors: `RAFT_LOG_DAMAGED`, `RAFT_STORAGE_FAILED`. */
+  /** Reads the whole log; undefined if there is none. Errors: `RAFT_LOG_DAMAGED`, `RAFT_STORAGE_FAILED`. */
   readLog(): Promise<StoredLog | undefined>
   /** Atomically replaces the log and applies `changes` to the records, even across a crash. */
   replaceLog(log: StoredLog, changes: readonly StoreOperation[]): Promise<void>
@@ -46,7 +46,10 @@ export class SegmentDirectory implements LogDirectory {
     return this.#records
   }
 
-  /** Returns false if the directory is new; then call {@link commitLog}. Rejects with `RAFT_LOG_DAMAGED`. */
+  /**
+   * Opens the directory. Returns false if it is new, in which case the caller must call {@link commitLog}. Rejects with
+   * `RAFT_LOG_DAMAGED`.
+   */
   async open(): Promise<boolean> {
     if (!(await this.#records.open())) return false
     const key = logKey(this.#groupId)
@@ -64,7 +67,7 @@ export class SegmentDirectory implements LogDirectory {
   /** Writes the next version of the log, if there is a log. It has no effect until {@link commitLog}. */
   async prepareLog(log: StoredLog | undefined): Promise<void> {
     const { groupId, version } = this.#next
-    // These files are from an interrupted attempt.
+    // Remove any files left by an interrupted attempt.
     await this.#files.remove(logFiles({ groupId, version }, await this.#files.names()))
     if (log !== undefined) await new SegmentLog({ files: this.#files }, { groupId, version }).adopt(log)
   }

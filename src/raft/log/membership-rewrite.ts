@@ -34,7 +34,10 @@ export interface LogContents {
   readonly configs: readonly ClusterConfig[]
 }
 
-/** Undefined if there is no log. Errors: `RAFT_LOG_DAMAGED`, `RAFT_STORAGE_FAILED`. */
+/**
+ * Summarizes the stored log for manual recovery; undefined if there is none. Errors: `RAFT_LOG_DAMAGED`,
+ * `RAFT_STORAGE_FAILED`.
+ */
 export async function inspectLog(directory: LogDirectory): Promise<LogContents | undefined> {
   const stored = await directory.readLog()
   if (stored === undefined) return undefined

@@ -1,4 +1,4 @@
-/** Opens the directory of a node's log: with a lock, which only one process can hold, or read-only without one. */
+/** Opens a node's log directory, either with an exclusive lock or read-only without a lock. */
 
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -22,7 +22,7 @@ export interface OpenDirectory<T extends LogDirectory> {
 }
 
 /**
- * Creates the directory if it does not exist, and converts the data of older versions. Errors: `DATA_DIR_IN_USE`,
+ * Opens the log directory, creating it if necessary and migrating data from older versions. Errors: `DATA_DIR_IN_USE`,
  * `DATA_DIR_UNREADABLE`, `RAFT_LOG_DAMAGED`, `RAFT_STORAGE_FAILED`.
  */
 export async function openLogDirectory(

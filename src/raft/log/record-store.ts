@@ -16,8 +16,8 @@ export interface StoreRecord {
 }
 
 /**
- * Keys sort bytewise. Calls are made one at a time. After an error, it is unknown whether the batch was written, and the
- * store must not be written again.
+ * A key-value store whose keys sort bytewise. Calls must not overlap. After an error, it is unknown whether the batch
+ * was written, and the store must not be written again.
  */
 export interface OrderedStore {
   /** The store's directory or another name, for messages. */
@@ -50,7 +50,10 @@ export class SealedStore implements OrderedStore {
     this.#name = name
   }
 
-  /** Must be called first. Returns false if there is no file yet. Rejects with `RAFT_LOG_DAMAGED`. */
+  /**
+   * Loads the records; must be called first. Returns false if the file does not exist yet. Rejects with
+   * `RAFT_LOG_DAMAGED`.
+   */
   async open(): Promise<boolean> {
     this.#records = new Map()
     if (!(await this.#files.names()).includes(this.#name)) return false

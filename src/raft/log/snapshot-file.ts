@@ -24,7 +24,7 @@ import { SNAPSHOT_CHUNK_BYTES, type SnapshotTransfer, type TransferSink } from '
  * log's fsyncs.
  */
 const SYNC_STEP_BYTES = 1024 * 1024
-/** Bytes per read. Their checksum takes a fraction of a millisecond. */
+/** Bytes per read, small enough that checksumming them takes a fraction of a millisecond. */
 const READ_BYTES = 512 * 1024
 
 export interface SnapshotWrite {
@@ -206,7 +206,7 @@ export class OverwritingWriter {
   #unsyncedBytes = 0
   writtenBytes = 0
 
-  /** `oldBytes`: size of the old content. `stepBytes`: the file is synced whenever this much has been written. */
+  /** `oldBytes` is the file's size before overwriting. The file is fsynced after every `stepBytes` written. */
   constructor(file: FileHandle, init: { readonly oldBytes: number; readonly stepBytes: number }) {
     this.#file = file
     this.#oldBytes = init.oldBytes
@@ -224,7 +224,7 @@ export class OverwritingWriter {
     }
   }
 
-  /** Writes the rest, and truncates the file there. The caller syncs it. */
+  /** Flushes the buffered chunk, and truncates any old content after it. The caller must fsync the file. */
   async end(): Promise<void> {
     await this.#putPiece()
     if (this.#oldBytes > this.#position) await this.#file.truncate(this.#position)
@@ -366,7 +366,7 @@ export class PartialFile implements TransferSink {
     }
   }
 
-  /** Syncs after every {@link SYNC_STEP_BYTES}. */
+  /** Appends a chunk, with an fsync after every {@link SYNC_STEP_BYTES}. */
   async append(chunk: Uint8Array): Promise<void> {
     await this.#file.writeFile(chunk) // appends, and retries short writes
     this.#unsyncedBytes += chunk.byteLength

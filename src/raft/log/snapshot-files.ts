@@ -177,7 +177,7 @@ class SnapshotDirectory implements Snapshots {
   ): Promise<void> {
     const name = nameOf(transfer.snapshot)
     const partial = partialName(transfer)
-    await this.#dropSpare() // the current snapshot, this transfer and a spare would take too much space
+    await this.#dropSpare() // free disk space for the incoming snapshot next to the current one
     const file = await PartialFile.open({
       path: join(this.#dir, partial),
       transfer,
@@ -213,7 +213,10 @@ class SnapshotDirectory implements Snapshots {
     })
   }
 
-  /** Calls are serialized, because concurrent ones would race to delete the same file. */
+  /**
+   * Deletes obsolete snapshots, and returns how many. Calls are serialized, because concurrent ones would race to
+   * delete the same file.
+   */
   async reap(snapshot: SnapshotMeta, inUse: readonly SnapshotMeta[]): Promise<number> {
     if (snapshot.index >= (this.#retained?.index ?? 0)) this.#retained = snapshot
     const used = new Set(inUse.map(nameOf))
@@ -257,9 +260,9 @@ class SnapshotDirectory implements Snapshots {
   }
 
   /**
-   * Verifies a snapshot and returns a reader, which reopens the file for each read so that no handle stays open. For
-   * sending, a file is verified only the first time: the receiver checks it anyway, and retries should not reread it
-   * all.
+   * Verifies a snapshot and returns a reader, which reopens the file for each read so that no handle stays open. A
+   * snapshot opened for sending is verified only the first time, so that retries need not reread the whole file; the
+   * receiver verifies it anyway.
    */
   async #openVerified(snapshot: SnapshotMeta, form: SnapshotForm): Promise<SnapshotReader> {
     const name = nameOf(snapshot)

@@ -138,7 +138,7 @@ export class TransferCheck {
     this.#trailer.set(chunk.subarray(payloadLeft), trailerAt)
   }
 
-  /** Call this after the last chunk. */
+  /** Verifies the transfer's size and checksum. Call this after the last chunk. */
   finish(): void {
     const { sizeBytes, checksum } = this.#announced
     if (this.#received < sizeBytes) {

@@ -45,7 +45,10 @@ export interface ListedBlock {
   readonly digest: Uint8Array | undefined
 }
 
-/** The blocks of an incoming snapshot that this node already has. For one caller, one call at a time. */
+/**
+ * Looks up the blocks of an incoming snapshot that this node already has. Supports a single caller, with no concurrent
+ * calls.
+ */
 export interface KnownBlocks {
   /** For each listed block, the local bytes with that digest, or undefined if there are none. */
   find(listed: readonly ListedBlock[]): Promise<readonly (Uint8Array | undefined)[]>
@@ -101,11 +104,11 @@ export interface TransferSink {
   /** The bytes stored by the earlier attempt that is being resumed. Read once, before the first `append`. */
   kept(): AsyncIterable<Uint8Array>
   append(chunk: Uint8Array): Promise<void>
-  /** Call this when everything has arrived. Makes it a durable snapshot. */
+  /** Turns the received bytes into a durable snapshot. Call this after the last chunk. */
   complete(): Promise<void>
-  /** Keeps the received part for another attempt. */
+  /** Keeps the partial transfer, so that a later attempt can resume it. */
   leave(): Promise<void>
-  /** Removes the received part. */
+  /** Deletes the partial transfer. */
   discard(): Promise<void>
 }
 
@@ -175,7 +178,8 @@ export async function* until(
   try {
     for (;;) {
       signal.throwIfAborted()
-      // Racing against one long-lived abort promise would retain every chunk until that promise settles.
+      // Use a new promise per chunk. Racing against one long-lived abort promise would keep every chunk in memory until
+      // that promise settles.
       const next = await new Promise<IteratorResult<Uint8Array>>((resolve, reject) => {
         interrupt = reject
         source.next().then(resolve, reject)

@@ -28,7 +28,7 @@ export interface DataCall {
 
 export interface ClientCall extends DataCall {
   may(right: Right, resource: Resource): boolean
-  /** Throws `NOT_AUTHORIZED`. */
+  /** Throws `NOT_AUTHORIZED` unless the caller has `right` on `resource`. */
   check(right: Right, resource: Resource): void
 }
 
@@ -59,7 +59,7 @@ interface CallParts {
   readonly signal: AbortSignal
 }
 
-/** Throws `NAMESPACE_INVALID`. */
+/** Builds the context of a SQL or key-value call. Throws `NAMESPACE_INVALID`. */
 export function dataCallOf(head: IncomingCall, { principal, load, signal }: CallParts): DataCall {
   const { timeoutMs, requestId } = head
   const namespace = checkNamespace(head.namespace ?? DEFAULT_NAMESPACE)
@@ -68,7 +68,7 @@ export function dataCallOf(head: IncomingCall, { principal, load, signal }: Call
 
 export function callOf(head: IncomingCall, parts: CallParts & { readonly decider: Decider }): ClientCall {
   const { principal, decider } = parts
-  const call = dataCallOf(head, parts) as ClientCall // completed here, which is faster than a copy
+  const call = dataCallOf(head, parts) as ClientCall // extended in place, which is faster than copying
   call.may = (right, resource) => decider.decide(principal, right, resource).allowed
   call.check = (right, resource) => checkRight(decider, principal, right, resource)
   return call

@@ -25,8 +25,8 @@ const STREAMS_MAX = 4
 const REFUSED_MAX = 64
 
 /**
- * Headroom above the connection limit, as a fraction of it, so that one caller holding all regular slots cannot lock
- * out the others. It uses half of the connections that `clientsMax` leaves free.
+ * Headroom above the connection limit, as a fraction of that limit, so that one caller holding all regular slots cannot
+ * lock out the others. The headroom takes half of the connections that `clientsMax` leaves for joining nodes.
  */
 const RESERVE = 1 / 8
 
@@ -39,7 +39,7 @@ interface ClientServerComponents extends ClientSessionComponents {
 interface ClientServerInit {
   readonly version: string
   readonly limits?: Partial<ClientLimits>
-  /** How many I/O workers may serve calls, too. @default 0 */
+  /** How many I/O workers may serve calls alongside the main thread. @default 0 */
   readonly threads?: number | undefined
   readonly trustedGateways?: readonly string[]
 }

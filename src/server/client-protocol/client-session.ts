@@ -211,9 +211,9 @@ export class ClientSession {
 
   async #identify({ credential, wantsLogin }: Presented): Promise<Principal> {
     try {
-      // Require an API key or token through a gateway. A gateway confines each caller to one namespace, whereas
-      // anonymous callers and operators can reach all. Even a local address is not trusted, since it may belong to a
-      // proxy.
+      // Clients that connect through a gateway must present an API key or token. Anonymous callers and operators can
+      // reach all namespaces, whereas a gateway must confine each caller to one. Local addresses are not exempt, since
+      // they may belong to a proxy.
       if (
         this.#init.gatewayNamespace !== undefined &&
         credential.kind !== 'key' &&
@@ -248,7 +248,7 @@ const SUPERSEDED = new DebrosError('FEED_INTERRUPTED', 'the client has presented
 })
 
 interface SessionCallersInit {
-  /** Ends the calls that `matches` selects. */
+  /** Fails the calls that `matches` selects with `error`. */
   readonly refuse: (error: DebrosError, matches: (call: IncomingCall) => boolean) => void
   readonly isCalling: (matches: (call: IncomingCall) => boolean) => boolean
   /** Called when the latest credential must be reverified before the next call. */

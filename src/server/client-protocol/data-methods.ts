@@ -74,8 +74,8 @@ const LEVELS = {
 
 async function runSql({ services }: DataComponents, bytes: Uint8Array, call: DataCall): Promise<Uint8Array> {
   const { results, raftIndex } = await answerSql(services, bytes, call)
-  // Reserve and immediately release, just to check the memory limit. From here on, the encoded response is counted
-  // instead.
+  // Reserve and immediately release, just to check that the results fit in the memory limit. From here on, the encoded
+  // response counts against that limit instead.
   call.hold(resultBytes(results))()
   return DatabaseResponse.encode({ results: results.map(sqlResultToWire), raftIndex: raftIndex ?? 0 })
 }

@@ -57,7 +57,10 @@ function feedMethod<Item, Change>(
   }
 }
 
-/** Subscribers can share an event object, so this caches the frame of each event for which `isShared` is true. */
+/**
+ * Returns an event encoder that caches frames, so that an event object shared by several subscribers is encoded once.
+ * Only events for which `isShared` is true are cached.
+ */
 function sharedEncoder<Event extends object>(
   toWire: (event: Event) => Uint8Array,
   isShared: (event: Event) => boolean = () => true,

@@ -1,4 +1,7 @@
-/** How a client identifies itself: by its address, and by the credential in its first call. It may send another later. */
+/**
+ * How a client identifies itself: by its address, and by the credential in its first call. It may present a new
+ * credential later.
+ */
 
 import { pageAddress } from '../../api/access/index.ts'
 import type { Credential } from '../../api/index.ts'
@@ -13,7 +16,7 @@ export interface Presented {
   readonly wantsLogin: boolean
 }
 
-/** Throws `WIRE_MALFORMED`. */
+/** Decodes the credential in a client's greeting. Throws `WIRE_MALFORMED`. */
 export function readGreeting(request: Uint8Array): Presented {
   const hello = decodeFrame('greeting', () => ClientHello.decode(request))
   return { credential: credentialOf(hello), wantsLogin: hello.login === true }

@@ -20,7 +20,7 @@ export const CLIENT_LIMITS = Object.freeze({
   /** Bytes of requests being received or handled, per connection and in total. */
   requestsBytesMax: 64 * 1024 * 1024,
   allRequestsBytesMax: 128 * 1024 * 1024,
-  /** Request bytes of a connection whose credential has not been verified yet. */
+  /** Maximum request bytes on a connection whose credential has not been verified yet. */
   unknownRequestsBytesMax: 1024 * 1024,
   /** Bytes of responses waiting to be sent, per connection and in total. */
   responsesBytesMax: 64 * 1024 * 1024,

@@ -153,7 +153,7 @@ async function* eventsOf(
   subscription: AnySubscription,
   { signal, onEnd }: { readonly signal: AbortSignal; readonly onEnd: () => void },
 ): AsyncGenerator<Uint8Array> {
-  // Without this, an abort would only be noticed at the next event.
+  // Close the subscription on abort. Otherwise the abort would only be noticed at the next event.
   const close = (): void => void subscription.close()
   signal.addEventListener('abort', close)
   if (signal.aborted) close()

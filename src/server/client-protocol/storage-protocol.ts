@@ -27,7 +27,7 @@ const PAGE_KEYS = 1_000
 interface Reply {
   readonly success: boolean
   readonly error?: string
-  /** In base64. */
+  /** The value, encoded as base64. */
   readonly value?: string
   readonly keys?: readonly string[]
   readonly exists?: boolean
@@ -86,7 +86,7 @@ async function exists({ storage, key, options }: Call): Promise<Omit<Reply, 'suc
   return { exists: await storage.exists(key, options) }
 }
 
-/** Returns all keys if there is no limit. */
+/** Lists the keys with the given prefix; all of them if the request sets no limit. */
 async function list({ storage, request, options }: Call): Promise<Omit<Reply, 'success'>> {
   const prefix = Buffer.from(textOf(request.prefix, 'prefix'))
   const limit =

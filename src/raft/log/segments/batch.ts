@@ -70,7 +70,7 @@ export function encodeBatch(batch: LogBatch): Uint8Array[] {
   return parts
 }
 
-/** Throws an `Error` that says what is wrong. */
+/** Decodes a batch, or throws an `Error` that describes how it is malformed. */
 export function decodeBatch(bytes: Uint8Array): LogBatch {
   const view = viewOf(bytes)
   if (bytes.byteLength < HEAD_BYTES || bytes[0] !== FORMAT) {

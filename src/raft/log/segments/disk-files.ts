@@ -27,9 +27,9 @@ declare const WebAssembly: {
 /**
  * The buffer for zero-filling files with O_DIRECT. It must be aligned, so it is a WebAssembly page (64 KiB).
  *
- * O_DIRECT is used because Linux (6.18) caches a large write as one unit, and marks all of it dirty when any part is
- * overwritten. Without O_DIRECT, zeros are written in chunks the size of a log write, which costs as much as writing
- * the log itself.
+ * O_DIRECT keeps the zeros out of the page cache. Linux (6.18) caches a large write as one unit, so each small log
+ * write would later dirty that whole unit. Without O_DIRECT, the workaround is to write zeros in chunks the size of a
+ * log write, which costs as much as writing the log itself.
  */
 let zeros: Uint8Array | undefined
 function alignedZeros(): Uint8Array {

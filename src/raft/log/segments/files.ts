@@ -16,7 +16,7 @@ export interface LogFile {
   readonly size: number
   /** Calls back when the bytes are on disk. */
   write(position: number, bytes: Uint8Array, done: Callback): void
-  /** Fills `target`, which lies within the file. */
+  /** Fills `target` with the bytes at `position`. The range must lie within the file. */
   read(position: number, target: Uint8Array): Promise<void>
   /** Flushes data that a killed process left in the page cache, so that later reads return only durable data. */
   sync(): Promise<void>
@@ -53,7 +53,7 @@ export async function readWhole(file: LogFile): Promise<Uint8Array> {
 /** Suffix of a file that is still being created. */
 export const TEMPORARY_ENDING = '.new'
 
-/** A directory can hold several logs: of other groups, or new versions of the same log. */
+/** Identifies a log. A directory can hold the logs of several Raft groups, and several versions of one log. */
 export interface LogName {
   readonly groupId: number
   /** Increases whenever the whole log is rewritten, see log-directory.ts. */
@@ -93,7 +93,7 @@ export function isTemporary(name: string): boolean {
   return name.endsWith(TEMPORARY_ENDING)
 }
 
-/** The files of the group's other logs. */
+/** The files that belong to other versions of this Raft group's log. */
 export function otherLogs(log: LogName, names: readonly string[]): string[] {
   return names.filter((name) => name.startsWith(`log-${log.groupId}-`) && !name.startsWith(prefixOf(log)))
 }

@@ -21,7 +21,7 @@ export class MemoryDisk {
 /** The files as one process sees them. */
 export function createMemoryFiles({ disk }: { readonly disk: MemoryDisk }): LogFiles {
   const { crashes, files } = disk
-  /** Resolves later, or never if the disk crashes first. */
+  /** Simulates I/O completion: resolves in a microtask, or never if the disk has crashed by then. */
   const turn = (): Promise<void> =>
     new Promise((resolve) => {
       queueMicrotask(() => {

@@ -1,9 +1,9 @@
 /**
- * Reads the files of a log, oldest first. Everything that may have been acknowledged must be there exactly as it was
- * written. Only the last write may have been interrupted; then it is ignored.
+ * Reads a log's segments, oldest first. Everything that may have been acknowledged must be intact. Only the last write
+ * may be torn, in which case it is ignored.
  *
- * A file does not depend on those before it. So corruption does not matter if all entries that the log still has are in
- * later files.
+ * A segment does not depend on earlier ones, so a corrupt segment is harmless if all live entries are in later
+ * segments.
  */
 import { errorMessage } from '../../../base/index.ts'
 import type { Entry, HardState, SnapshotMeta } from '../../core/types.ts'
@@ -20,7 +20,10 @@ export interface Segment {
   last: number
 }
 
-/** Call this when the entries from `index` on are replaced or removed. */
+/**
+ * Lowers each segment's last index to below `index`. Call this when the entries from `index` on are replaced or
+ * removed.
+ */
 export function cutSegments(segments: readonly Segment[], index: number): void {
   for (const segment of segments) segment.last = Math.min(segment.last, index - 1)
 }
@@ -39,7 +42,7 @@ export interface ReadLog {
   readonly segments: Segment[]
   /** The end of the last complete write. */
   readonly tail: Tail
-  /** A write after the last complete one was interrupted, so the log must continue in a new file. */
+  /** Whether the log ends in a torn write, and so must continue in a new segment. */
   readonly torn: boolean
 }
 
@@ -96,7 +99,7 @@ interface SegmentContent {
   readonly number: number
   readonly size: number
   readonly writes: readonly { readonly batch: LogBatch; readonly end: number }[]
-  /** The content after the last complete write. */
+  /** What follows the segment's last complete write, such as unused space, a torn write or corruption. */
   readonly rest:
     | Exclude<FoundFrame, { kind: 'whole' }>
     | { readonly kind: 'unknown'; readonly cause: unknown }
@@ -151,7 +154,7 @@ class LogReader {
     this.#location = location
   }
 
-  /** Files are added from the oldest to the newest. */
+  /** Replays one segment's batches. Segments must be added from oldest to newest. */
   add({ number, size, writes, rest }: SegmentContent): void {
     const before = this.#segments.at(-1)
     if (before !== undefined && before.number !== number - 1) {
@@ -170,8 +173,8 @@ class LogReader {
   }
 
   /**
-   * Handles a file's first write, which records how many writes the previous file has. Any data beyond that count was a
-   * torn write.
+   * Checks that the previous segment is complete. A segment's first batch records how many batches the previous segment
+   * holds. If that many were read, any unreadable data after them was only a torn write.
    */
   #begin({ number }: Segment, { writesBefore }: LogBatch): void {
     const before = this.#tail?.segment.number === number - 1 ? this.#tail.writes : 0
@@ -225,7 +228,7 @@ class LogReader {
     }
   }
 
-  /** The error names the first entry that cannot be read, if that is known. */
+  /** Builds a corruption error that names the first unreadable entry, if known. */
   #damage(reason: string, cause?: unknown): RaftStorageError {
     const isKnown = this.#tail !== undefined || this.#segments[0]?.number === 1
     return damagedLog(this.#location, isKnown ? this.#last + 1 : undefined, reason, cause)

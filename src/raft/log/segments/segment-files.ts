@@ -57,7 +57,10 @@ export class SegmentFiles {
     return number <= this.#retiredThrough
   }
 
-  /** Takes over existing segment files. If `torn` is set, files numbered above `last` may contain a partial write. */
+  /**
+   * Takes over the existing segments, of which number `last` is the log's tail. The next one is kept as the
+   * preallocated segment, unless `torn` says that it may hold a torn write. The rest are deleted.
+   */
   async adopt(segments: readonly Segment[], last: number, torn: boolean): Promise<void> {
     this.#segments = segments.filter(({ number }) => number <= last)
     const [next, ...others] = segments.filter(({ number }) => number > last)
@@ -72,8 +75,8 @@ export class SegmentFiles {
     await this.#work
     let next = this.#next
     this.#next = undefined
-    // Discard the preallocated file if it is too small, or directly follows the retired files: it may then be a
-    // recycled file that still holds entries to be erased.
+    // Discard the preallocated segment if it is too small. Also discard it if it directly follows the retired segments,
+    // because it may be a recycled file that still holds entries to be erased.
     if (
       next !== undefined &&
       (next.segment.size < bytes || this.isRetired({ number: next.segment.number - 1 }))

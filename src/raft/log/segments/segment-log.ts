@@ -121,7 +121,7 @@ export class SegmentLog implements LogStore {
     await this.close()
   }
 
-  /** Closes its files. Must not be called during another call. */
+  /** Closes the segment files. No other call may be in flight. */
   async close(): Promise<void> {
     assert(!this.#busy, 'a log is closed between calls')
     await this.#segments.close()

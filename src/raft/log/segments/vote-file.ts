@@ -89,7 +89,7 @@ export class VoteFile {
   }
 }
 
-/** The numbers of file and write, 4 bytes each, then term and vote as a record (see codec.ts). */
+/** Encodes the segment number and write number (4 bytes each), then the term and vote as a record (see codec.ts). */
 function encodeVoteRecord({ hardState, segment, write }: VoteRecord): Uint8Array[] {
   const head = new Uint8Array(8)
   viewOf(head).setUint32(0, segment)
