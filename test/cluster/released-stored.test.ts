@@ -54,8 +54,8 @@ async function ordersOf(node: DebrosNode, apiKey: string): Promise<unknown> {
 describe.each(FIXTURES)('released data - %s', (fixture) => {
   const stored: Stored = JSON.parse(readFileSync(join(RELEASED, `${fixture}.json`), 'utf8'))
   const { foreignKeys, points, limitedKey, limits } = stored
-  // These replay whole archives. CI leaves those of older releases to `release:check`.
-  const replays = { tags: fixture.startsWith('0719c321') ? ['release'] : [] }
+  // These replay whole archives. CI runs them for the previous release, and `release:check` for all.
+  const replays = { tags: fixture.startsWith('0.2.0') ? [] : ['release'] }
   const newest = points.at(-1)!
   const backedUp = points.find(({ name }) => name === stored.backedUp)!
 
@@ -166,7 +166,7 @@ describe.each(FIXTURES)('released data - %s', (fixture) => {
     await expectAccess(node)
   })
 
-  test('the off-site archive restores earlier points and the newest', async () => {
+  test('the off-site archive restores earlier points and the newest', replays, async () => {
     const { fromOffsite, empty } = unpack()
     await using node = await empty()
     // One before the base snapshot and one after it.
