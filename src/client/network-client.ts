@@ -161,7 +161,7 @@ class StreamClient implements NetworkClient {
   /** Tickets of locks that are held or awaited. */
   readonly #tickets = new Set<Ticket>()
   readonly #replicas = new Set<LocalReplica>()
-  /** The greeting until a credential is presented. */
+  /** The anonymous greeting (a connection's first request), used until a credential is presented. */
   #anonymous: Uint8Array
   #greeting: Uint8Array
   /** The last greeting that a node has accepted. */
@@ -181,7 +181,7 @@ class StreamClient implements NetworkClient {
   /** The public API key for visitors, if configured. It survives `logOut`. */
   readonly #visitor: ClientCredential | undefined
   #caller: KnownCaller | undefined
-  /** The end user of the accepted credential, and the controller that ends that user's feeds. */
+  /** The end user of the accepted credential. When the user changes, `#userChanged` aborts to end their feeds. */
   #endUser: string | undefined
   #userChanged = new AbortController()
   #pubsub: RemotePubSub | undefined
@@ -229,8 +229,8 @@ class StreamClient implements NetworkClient {
   }
 
   /**
-   * Switches to a new access token. The client's first credential is only sent with the first call; later tokens are
-   * presented immediately.
+   * Switches to a new access token. If it is the client's first credential, it is just stored, and sent with the first
+   * call. Otherwise it is presented to the node immediately.
    */
   async #present(accessToken: string): Promise<void> {
     if (this.#greeting !== this.#anonymous || this.#visitor !== undefined) {
@@ -492,7 +492,7 @@ class StreamClient implements NetworkClient {
     } catch (error) {
       if (this.#greeting !== greeting) throw error // a later call has replaced the credential
       this.#greeting = this.#accepted
-      link.present({ timeoutMs }).catch(() => {}) // the next calls would report the same error
+      link.present({ timeoutMs }).catch(() => {}) // restores the old credential; later calls report any failure
       throw error
     }
   }

@@ -1,7 +1,7 @@
 /**
- * Creates a URL for a file. An object URL has the app's origin, so an SVG opened in a tab could read the user's tokens.
- * The SVG cannot be given a harmless MIME type, because `<img>` would not show it. So SVG gets a data URL, whose origin
- * is opaque.
+ * Creates a URL for a file: a data URL for SVG, and an object URL otherwise. An object URL has the app's origin, so a
+ * script in an SVG opened in a tab could read the user's tokens. A data URL has an opaque origin. Giving the SVG a
+ * harmless MIME type is no alternative, because `<img>` would not show it.
  */
 import { type RowFile, safeMediaType } from '../api/index.ts'
 

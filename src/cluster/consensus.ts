@@ -73,7 +73,7 @@ export class Consensus {
     while (this.appliedTerm < this.status.term && performance.now() < deadlineMs) await sleep(POLL_MS)
   }
 
-  /** This node is not a member, and waits until it is one again; see {@link RaftDriver.retire}. */
+  /** Whether this node has stopped being a member and is waiting to become one again; see {@link RaftDriver.retire}. */
   get retired(): boolean {
     return this.#driver.retired
   }
@@ -93,9 +93,10 @@ export class Consensus {
   }
 
   /**
-   * Holds proposals and read index requests in a FIFO queue until `first` has finished. Calls on the `Consensus` passed
-   * to `first` bypass the queue. Calling this again replaces the current hold. After its first use, it must be called
-   * on every role change.
+   * Runs `first`, and meanwhile holds all other proposals and read index requests in a FIFO queue. `first` gets a
+   * `Consensus` whose calls bypass the queue. A later `holdFor` replaces the current hold.
+   *
+   * Once used, this method must be called on every role change, because a new leader queues all calls until it is.
    */
   async holdFor(first: (consensus: Consensus) => Promise<void>): Promise<void> {
     this.#wasLeader = this.isLeader
@@ -149,7 +150,7 @@ export class Consensus {
     return this.#driver.readable
   }
 
-  /** Like waiting for {@link readable}, but ignores entries outside the scope. */
+  /** Waits until the state machine is {@link readable}. With a `scope`, waits only for entries that affect that scope. */
   resume(limits: CallLimits, scope?: ReadScope): Promise<number> {
     return withinLimits(limits, 'not-applied', (resolve) => this.#driver.resume(resolve, scope))
   }

@@ -47,7 +47,7 @@ import { adjustBallast } from './disk/ballast.ts'
 
 export interface DataDir {
   readonly kind: 'directory' | 'memory'
-  /** For display: a path, or "memory". */
+  /** The directory's location, for display: a path, or "memory". */
   readonly location: string
   readonly identity: PeerIdentity
   readonly log: SegmentDirectory
@@ -258,7 +258,10 @@ function records({
   }
 }
 
-/** Hard-linked files, such as those of the key-value store's checkpoint, count once. */
+/**
+ * The total size of a directory's files. Hard-linked files, such as those of the key-value store's checkpoint, count
+ * once.
+ */
 async function directorySize(path: string): Promise<number> {
   const shared = new Set<number>()
   let bytes = 0

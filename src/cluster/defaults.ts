@@ -4,8 +4,9 @@
 export const DEFAULT_TIMEOUT_MS = 10_000
 
 /**
- * Load shedding limits, see load-shedder.ts. Requests wait less than `waitMs` even with ten times the callers that a small
- * machine can serve. `stallMs` is longer than an election, during which no request completes.
+ * Load shedding settings, see load-shedder.ts. `waitMs` is the target queueing delay, not a hard bound, and is chosen
+ * to hold even with ten times the callers that a small machine can serve. `stallMs` exceeds the length of an election,
+ * during which no request completes.
  */
 export const DEFAULT_SHEDDING = Object.freeze({
   waitMs: 100,
@@ -15,9 +16,9 @@ export const DEFAULT_SHEDDING = Object.freeze({
 })
 
 /**
- * Admission slots per node for requests that are subject to fair sharing, see admission.ts. A request takes one slot,
- * plus one per {@link BYTES_PER_PLACE}. No fair share gets more than half of the slots, so none can exhaust a member's
- * forwarding limit.
+ * The number of admission slots per node, for requests that are subject to fair sharing (admission.ts). A request takes
+ * one slot, plus one per {@link BYTES_PER_PLACE}. The callers of one fair share get at most half of the slots, so they
+ * cannot exhaust the node's limit on forwarded requests.
  */
 export const PLACES_MAX = 4_096
 export const BYTES_PER_PLACE = 16 * 1024

@@ -73,7 +73,7 @@ export class AppProcess {
     this.#mask = maskerOf([start.apiKey, ...Object.values(start.secrets)])
     this.connections = new Pool('http://app', {
       socketPath: join(directory, APP_FILES.socket),
-      // Each request has its own timeout.
+      // Disable undici's timeouts, because each request has its own.
       headersTimeout: 0,
       bodyTimeout: 0,
     })

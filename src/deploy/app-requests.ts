@@ -84,8 +84,8 @@ async function forward(
   if (caller) headers[CALLER_HEADER] = Buffer.from(JSON.stringify(caller)).toString('base64')
   const process = await release.process()
   if (process === undefined || response.destroyed || response.headersSent) return
-  // The server allows half-closed connections, so only the socket's `end` event reveals that a caller has left an idle
-  // stream.
+  // Detect a caller that disconnects from an idle stream. The server allows half-closed connections, so the socket's
+  // `end` event is the only sign.
   const onLeft = (): unknown => response.destroy()
   const { socket, method = 'GET' } = request
   socket.once('end', onLeft)

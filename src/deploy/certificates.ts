@@ -44,8 +44,8 @@ export async function renewCertificate(
 ): Promise<void> {
   const state = certificateOf(app, host)
   const { issued, failures = 0, retryMs = 0 } = state
-  // A certificate from another CA, such as a staging one, is due for replacement now. `retryMs` still applies, or nodes
-  // that disagree about the CA would replace it every minute.
+  // A certificate from another CA, such as a staging one, is due for replacement immediately. The backoff (`retryMs`)
+  // still applies: otherwise, nodes configured with different CAs would replace each other's certificate every minute.
   if (Date.now() < Math.max(retryMs, issued?.directoryUrl === directoryUrl ? issued.renewMs : 0)) return
   const { logger } = app.node
   // Record the attempt as failed up front, so that nodes which keep crashing back off too.
@@ -88,9 +88,9 @@ async function order(
   // Disable the ACME library's retries: they would outlive the lock, and hide a rate limit behind a timeout.
   Object.assign(acme.axios.defaults, { timeout: MINUTE_MS, acmeSettings: { retryMaxAttempts: 0 } })
   const client = new acme.Client({ directoryUrl, accountKey, backoffMin: 1_000 })
-  // Errors are ignored here. For an existing account, the library sends an empty update, which strict CAs reject, but
-  // by then it has the account's URL. After any other failure it lacks the URL, so `auto` registers again and reports
-  // the error.
+  // This call only needs to obtain the account's URL, so errors are ignored. For an existing account, the library gets
+  // the URL and then sends an empty update, which strict CAs reject. After any other failure the URL is missing, so
+  // `auto` registers again and reports the error.
   await client.createAccount({ termsOfServiceAgreed: true }).catch(() => {})
   const cert = await client.auto({
     csr,

@@ -16,7 +16,10 @@ import { currentManifestOf, type HostedApp } from './hosted-app.ts'
 import { callMembers } from './members.ts'
 import type { AppState } from './types.ts'
 
-/** Starts the new state on all reachable nodes, and commits it only if all succeed, and nothing else has changed the app. */
+/**
+ * Starts the app with the changed state on all reachable nodes. Commits that state only if every start succeeds and
+ * there was no concurrent change to the app.
+ */
 export async function switchTo(
   app: HostedApp,
   change: (state: AppState) => AppState | Promise<AppState>,
@@ -55,8 +58,8 @@ export async function switchTo(
 }
 
 /**
- * The app's state, merged with any state restored from a backup. The first change in a restored cluster thereby adopts
- * the restored version, without starting it, so that later backups include it.
+ * The app's state, merged with any state restored from a backup. Through this merge, the first change after a restore
+ * adds the restored version to the history, without starting it, so that later backups include it.
  */
 function withRestored(app: HostedApp): AppState {
   const [{ state }, restored] = [app, restoredOf(app)]
@@ -129,8 +132,8 @@ export function rolledBack(state: AppState, to: number | undefined): AppState {
 }
 
 /**
- * The state after activating the restored deployment. This cluster's secrets take precedence, except for generated
- * secrets that could not decrypt the restored data.
+ * The state after activating the restored deployment. This cluster's secrets take precedence over restored ones. The
+ * exception is a generated secret that lacks the restored value, which is needed to decrypt the restored data.
  */
 export async function activated(app: HostedApp, state: AppState): Promise<AppState> {
   const restored = restoredOf(app)

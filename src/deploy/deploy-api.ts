@@ -115,7 +115,7 @@ function read<Schema extends z.ZodType>(schema: Schema, body: Buffer): z.output<
   try {
     document = JSON.parse(body.toString())
   } catch {
-    throw deployFailed('the request is not JSON') // the parser's message would quote a secret
+    throw deployFailed('the request is not JSON') // the parser's own message could quote a secret
   }
   return parseAs(schema, 'the request', document)
 }

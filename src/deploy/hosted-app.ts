@@ -104,7 +104,7 @@ export class HostedApp {
     try {
       provider = this.#providerOf(manifest)
     } finally {
-      this.#useProvider(provider) // even on failure, so that the old provider's rights end
+      this.#useProvider(provider) // even if the new provider is invalid, the old one must be removed
     }
     this.node.logger.info({ app: this.site.namespace, version: state.current }, 'serving a deployment')
   }
@@ -171,7 +171,10 @@ export class HostedApp {
     return this.#key.text
   }
 
-  /** The API key is never stored, so this revokes the one from the node's previous run and issues a new one. */
+  /**
+   * Issues a new API key for the app, and revokes the one from the node's previous run, which cannot be reused because
+   * it was never stored.
+   */
   async #replaceKey(): Promise<IssuedKey> {
     const { identity, selfId } = this.node
     const options = { namespace: this.site.namespace }

@@ -34,18 +34,21 @@ export interface LinkCall {
   readonly isNonIdempotent?: boolean
   /** The caller does the retrying. */
   readonly isTriedOnce?: boolean
-  /** The caller retries with a backoff of its own, so the call fails once no node is reachable, or a table is missing. */
+  /**
+   * The caller retries with its own backoff. So the link does not keep retrying when every node is unreachable or a
+   * feed's table is missing, but fails the call.
+   */
   readonly backsOff?: boolean | undefined
   /**
-   * The RPC method to retry with once the call may have been applied. That method rejects if the cluster cannot
-   * deduplicate the call, and the original error is then final.
+   * The RPC method to use for retries once an attempt may have been applied. This method rejects if the cluster cannot
+   * deduplicate the call. The caller then gets the error of the in-doubt attempt.
    */
   readonly retryMethod?: string
   /** Bypasses the call window, because the call is a long poll or other calls depend on it. */
   readonly bypassesWindow?: boolean | undefined
   /** Whether to keep retrying while no reachable node knows a leader. @default true */
   readonly waitsForLeader?: boolean | undefined
-  /** Per-node timeout before failing over to the next node. @default until the node is known to have failed */
+  /** How long to wait for one node before failing over to the next. @default until the node is known to have failed */
   readonly patienceMs?: number | undefined
   readonly timeoutMs: number
   readonly signal?: AbortSignal | undefined
@@ -145,7 +148,7 @@ export class ClusterLink {
   }
 
   get #node(): NodeLink {
-    return this.#nodes[this.#current] as NodeLink // there is at least one
+    return this.#nodes[this.#current] as NodeLink // the list of nodes is never empty
   }
 
   /** Presents the credential. Returns the response. */
@@ -155,7 +158,7 @@ export class ClusterLink {
     return await this.present(left())
   }
 
-  /** Like `greet`, for a credential that has just changed. */
+  /** Presents a credential that has just changed. Unlike `greet`, it does not wait for `ready`. */
   async present(options: Pick<LinkCall, 'timeoutMs' | 'signal'>): Promise<Uint8Array> {
     const call = { method: GREETING, request: this.#init.greeting(), isRead: true, bypassesWindow: true }
     return await this.call({ ...call, ...options })
@@ -307,7 +310,7 @@ export class ClusterLink {
             call.backsOff &&
             (dialErrors.size === this.#nodes.length || error.code === 'FEED_FILTER_INVALID')
           ) &&
-          error.code !== 'DEVICE_BEHIND' && // only a request that acknowledges more outcomes can succeed
+          error.code !== 'DEVICE_BEHIND' && // the same request would fail again: it must acknowledge more outcomes
           !(isNonIdempotent && error.outcome === 'unknown') &&
           // If the write may have been applied, wait for a leader anyway: the next leader can report the outcome.
           !(call.waitsForLeader === false && !mayHaveHappened && this.#isLeaderless(latest))
@@ -465,7 +468,7 @@ class Heartbeat {
 
   async #ping(): Promise<void> {
     const before = this.#caller.bytesReceived
-    await this.#caller.call(PING).catch(() => {}) // an error is also a response
+    await this.#caller.call(PING).catch(() => {}) // even an error response proves that the node is alive
     if (this.#caller.bytesReceived === before) this.#caller.abort('the node does not respond')
   }
 }

@@ -58,7 +58,7 @@ export async function createDialer(): Promise<Dialer> {
         const name = error instanceof Error ? error.name : undefined
         if (name === 'NoValidAddressesError' || name === 'InvalidMultiaddrError') throw undialable(address)
         if (name === 'SecurityError') throw insecure(address)
-        // A WebSocket fails with an event, which gives no reason.
+        // A failed WebSocket yields an event rather than an Error, and the event gives no reason.
         if (name === undefined) throw new Error('the WebSocket did not open; for a gateway, use url instead')
         throw error
       })

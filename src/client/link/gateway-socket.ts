@@ -52,7 +52,7 @@ async function newSocket(url: string): Promise<WebSocket> {
  * reveals it.
  */
 async function diagnose(url: string, signal: AbortSignal): Promise<string> {
-  // Unlike a GET, a POST always has the Origin header.
+  // Use POST, because browsers always send the Origin header with it, but not with GET.
   const response = await fetch(url, { method: 'POST', signal, redirect: 'manual' }).catch(() => undefined)
   if (response === undefined)
     return 'the connection failed; check the URL, its certificate, and gateway.allowed_origins'

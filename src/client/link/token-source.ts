@@ -12,7 +12,10 @@ const GET_MS_MAX = 30_000
 
 const NO_TOKEN = new Error('getAccessToken returned none')
 
-/** Whether `getAccessToken` threw or hung, as it does offline, rather than saying that nobody is logged in. */
+/**
+ * Whether the error means that `getAccessToken` threw or hung, as it does offline. False if it reported that nobody is
+ * logged in.
+ */
 export function isTokenUnavailable(error: unknown): boolean {
   return (
     error instanceof DebrosError &&
@@ -37,7 +40,10 @@ export class TokenSource {
   #expiresMs = 0
   /** When to call `get` again. */
   #dueMs = 0
-  /** How often {@link doubt} has marked the token as stale: in total, and before the last successful `get`. */
+  /**
+   * The number of {@link doubt} calls. The token is stale until a successful `get` brings `#invalidationsHandled` up to
+   * this count.
+   */
   #invalidations = 0
   #invalidationsHandled = 0
   #stops = 0

@@ -57,7 +57,7 @@ async function upgrade(
   socket: MultiaddrConnection,
   { encrypter, muxers, signal }: Protocols,
 ): Promise<DialedConnection> {
-  // libp2p would close the socket with a code that browsers reject, and it would stay open.
+  // Override the reset: libp2p would use a close code that browsers reject, so the socket would stay open.
   const { websocket } = socket as unknown as { websocket: WebSocket }
   Object.assign(socket, { sendReset: () => websocket.close() })
   try {

@@ -31,7 +31,10 @@ interface BoundCluster extends ClusterSide {
   check(signal: AbortSignal): Promise<KnownCaller>
 }
 
-/** An out-of-sequence write, which the cluster never applies. Its error reveals whether the caller owns the sync client. */
+/**
+ * A probe write whose sequence number is so high that the cluster never applies it. The error that comes back reveals
+ * whether the caller owns the sync client id.
+ */
 const PROBE = { number: 2 ** 31, timeMs: 0, seed: new Uint8Array(16), statements: [] }
 
 export function bindCluster({ cluster, identify, bind, onOther }: BoundClusterInit): BoundCluster {
@@ -48,7 +51,7 @@ export function bindCluster({ cluster, identify, bind, onOther }: BoundClusterIn
         await cluster.write({ device, owner: known.name, known: 0, writes: [PROBE] }, { signal })
       } catch (error) {
         if (hasErrorCode(error, 'DEVICE_TAKEN')) throw otherOwner()
-        if (hasErrorCode(error, 'NOT_AUTHORIZED')) return known // this caller cannot send pending writes either
+        if (hasErrorCode(error, 'NOT_AUTHORIZED')) return known // safe: this caller cannot send the pending writes
         if (!hasErrorCode(error, 'DEVICE_GAP') && !hasErrorCode(error, 'DEVICE_UNKNOWN')) throw error
       }
       if (!known.isCurrent()) throw offline('the credential has changed')

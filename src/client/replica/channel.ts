@@ -8,9 +8,9 @@ import type { Port } from './web.ts'
  */
 export interface Channel {
   send(message: unknown): void
-  /** Called once, before anything is sent. No messages arrive after `onClosed`. */
+  /** Registers the handlers. Called once, before anything is sent. No messages arrive after `onClosed`. */
   listen(onMessage: (message: unknown) => void, onClosed: () => void): void
-  /** Idempotent. */
+  /** Closes the channel. Idempotent. */
   close(): void
 }
 

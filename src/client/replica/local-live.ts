@@ -59,8 +59,8 @@ export class LocalLiveRows<Row> extends EventStream<Event<Row>> implements Local
       this.#rows = [...all]
       return [stateEvent(cursor, all, true), liveEvent(cursor)]
     }
-    // A host thread that has just taken over sends all rows, not knowing what this subscriber has seen, so diff them
-    // here.
+    // After a takeover, the new host thread does not know what this subscriber has seen. It sends all rows, so compute
+    // the diff here.
     const difference = changes ?? differenceOf(listOf(known), listOf(rows))
     if (difference.length === 0) return []
     for (const change of difference) applyLiveChange(known, change as LiveChange<Row>)
@@ -81,7 +81,7 @@ export class LocalLiveRows<Row> extends EventStream<Event<Row>> implements Local
 }
 
 function listOf(rows: readonly unknown[]): RowList {
-  const known = rows as readonly RowValues[] // as they came from the thread
+  const known = rows as readonly RowValues[] // the host thread sends rows in this form
   return {
     rows: known,
     keys: known.map((row) => rowKeyOf(Object.values(row))),

@@ -165,7 +165,7 @@ export interface ReplicaInit {
   readonly cluster: ClusterSide
   readonly what: ReplicaIdentity
   readonly fetchFile?: FetchFile | undefined
-  /** @default 10 s */
+  /** The default timeout for waiting until the replica is ready. @default 10 s */
   readonly timeoutMs?: number
   readonly onStatus?: ((status: ReplicaStatus) => void) | undefined
   /** Called once after the last use of the channel. */
@@ -192,7 +192,7 @@ export class ChannelReplica implements LocalReplica {
   constructor(init: ReplicaInit) {
     this.#init = init
     this.#what = init.what
-    this.#connected.promise.catch(() => {}) // calls get the error
+    this.#connected.promise.catch(() => {}) // every call that awaits this promise reports the error
     void this.#watchStatus()
   }
 
@@ -297,7 +297,7 @@ export class ChannelReplica implements LocalReplica {
     input: StatementInput | readonly StatementInput[],
     parameters?: StatementParameters,
   ): Promise<LocalWrite> {
-    const inputs = Array.isArray(input) ? input : [input as StatementInput] // not an array
+    const inputs = Array.isArray(input) ? input : [input as StatementInput]
     if (typeof parameters === 'object' && inputs.length > 1)
       throw new DebrosError('REQUEST_INVALID', 'in a list, each statement has its own parameters')
     // When `write` is passed to `map`, `parameters` is the array index.

@@ -30,7 +30,7 @@ export interface ReplicaOptions {
    * `blob:` workers. @default the worker bundled with the page's scripts
    */
   readonly worker?: string | URL
-  /** How long to wait for missing tables while nothing arrives, in milliseconds. @default the client's */
+  /** How long to wait for missing tables without receiving any data, in milliseconds. @default the client's timeout */
   readonly timeoutMs?: number
   /** Called with each status, including the `progress` of the first download, before `replica()` resolves. */
   readonly onStatus?: (status: ReplicaStatus) => void
@@ -67,7 +67,7 @@ interface OpenReplicaInit extends Pick<ReplicaInit, 'cluster'> {
   readonly isRemoving?: boolean
   /** Called before the replica opens. Returns a function that is called when it closes. */
   readonly track?: (replica: LocalReplica) => () => void
-  /** The part of the name that all replicas of this application share. */
+  /** Identifies the application. It goes into the name of each of the application's replicas. */
   readonly program: readonly string[]
   readonly owner: string | undefined
   readonly timeoutMs: number
@@ -88,7 +88,7 @@ const OPTIONS = [
   'signal',
 ]
 
-/** Rejects with `REPLICA_NOT_COMPLETE` if there is no replica yet, and none arrives in time. */
+/** Opens a local replica. Rejects with `REPLICA_NOT_COMPLETE` if none is stored and the first download times out. */
 export async function openReplica(init: OpenReplicaInit, options: ReplicaOptions): Promise<LocalReplica> {
   const { signal, timeoutMs = init.timeoutMs } = options
   signal?.throwIfAborted()
@@ -171,8 +171,8 @@ export function ownerOf({ apiKey, accessToken, credentials }: ClientCredential):
 }
 
 /**
- * The import path is a variable, so that browser bundlers do not follow it. The comments in `import()` silence their
- * warnings.
+ * The module that hosts a replica in Node. Its path is in a variable so that browser bundlers do not follow the import.
+ * The magic comments in `import()` silence their warnings.
  */
 const FOR_NODE: string = './host/node-thread.ts'
 

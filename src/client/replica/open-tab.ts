@@ -43,7 +43,7 @@ export async function openTab(init: ReplicaThreadInit): Promise<ReplicaThread> {
   const closing = new AbortController()
   const removal = new web.BroadcastChannel(removalName(copy))
   let isOpen = false
-  /** Undefined while the page is suspended. */
+  /** This tab's connection to the shared replica. Undefined while the page is suspended. */
   let tab: Tab | undefined
   let own: OwnWorker | undefined
   /** Whether clearing site data has made this page's Web Locks invisible to other pages. See `locks.ts`. */
@@ -99,7 +99,8 @@ export async function openTab(init: ReplicaThreadInit): Promise<ReplicaThread> {
     tab = undefined
   }
   removal.onmessage = ({ data: cleared }) => {
-    // A suspended tab has no worker id to compare with `cleared`, but its replica was removed too.
+    // `cleared` is the id of the worker whose replica was removed, or null for all workers. A suspended tab has no
+    // worker id to compare, so it treats its replica as removed.
     if (cleared === null || (isOpen && (tab?.worker ?? cleared) === cleared)) fail(replicaRemoved())
   }
   const { signal } = closing

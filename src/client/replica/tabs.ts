@@ -66,8 +66,8 @@ export const leaderLock = (copy: string): string => `debros/${copy}`
 export const lifeLock = (id: string): string => `debros/life/${id}`
 export const busName = (copy: string): string => `debros/${copy}`
 /**
- * The name of the channel that announces the replica's removal, as on logout. Suspended tabs listen on no other
- * channel, because any message evicts a page from the back/forward cache.
+ * The name of the channel that announces the replica's removal, as on logout. It is the only channel that suspended
+ * tabs keep open, because receiving any message evicts a page from the back/forward cache.
  */
 export const removalName = (copy: string): string => `debros/removal/${copy}`
 export const connectionName = (connection: string): string => `debros/connection/${connection}`
@@ -90,7 +90,7 @@ export interface ReplicaWorker {
   /** Resolves once the replica is open. */
   readonly ready: Promise<Channel>
   readonly id: string
-  /** Resolves when the worker has released the replica. `crashed`: it exited without notice. */
+  /** Resolves when the worker has released the replica, with `crashed` if it exited without notice. */
   readonly ended: Promise<'ended' | 'crashed'>
   stop(): void
 }
@@ -340,8 +340,8 @@ export function serveTabs({ copy, worker, admits, attach, onNewer }: ServeTabsIn
 }
 
 /**
- * With `worker`, only that worker's tabs are affected: after site data was cleared, others may have a new replica
- * already.
+ * Tells the tabs that the replica was removed. If `worker` is given, only tabs connected to that worker are affected,
+ * because other tabs may already have a new replica after site data was cleared.
  */
 export function announceRemoval(copy: string, worker: string | null = null): void {
   const removal = new web.BroadcastChannel(removalName(copy))

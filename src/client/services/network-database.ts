@@ -58,7 +58,7 @@ import {
   writeCall,
 } from './service-call.ts'
 
-/** A list for `?`, or an object for `:name`, `@name` and `$name`. */
+/** A statement's parameters: an array for `?` placeholders, or an object for `:name`, `@name` and `$name`. */
 export type NetworkParameters = StatementParameters
 
 /** SQL text, alone or with its parameters. */
@@ -203,7 +203,7 @@ export class StreamDatabase extends RemoteService implements NetworkDatabase {
     filter: RowFilter = {},
     options: NetworkFollowOptions = {},
   ): Promise<Feed<TableRow<Row>, RowChange<Row>>> {
-    return (await this.#service.changes(filter, options)) as Feed<TableRow<Row>, RowChange<Row>> // as in `live`
+    return (await this.#service.changes(filter, options)) as Feed<TableRow<Row>, RowChange<Row>> // the caller declares `Row`
   }
 
   async live<Row>(
@@ -296,8 +296,8 @@ type RequestOptions = Omit<NonNullable<Parameters<DatabaseService['request']>[1]
 type Mode = 'execute' | 'query' | 'request'
 
 /**
- * The size to assume for a download, whose real size is unknown in advance. It allows four concurrent downloads, which
- * a node can buffer.
+ * The bytes that each download reserves in the call window, since its real size is unknown, and how long it may queue.
+ * This size allows four concurrent downloads, which a node can buffer.
  */
 const DOWNLOAD = { bytes: 8 * 1024 * 1024, waitMs: 600_000 } as const
 
@@ -373,9 +373,9 @@ export class RemoteDatabase
 const SELECT = /^\s*select\b[^;]*(?:;\s*)?$/i
 
 /**
- * Picks the mode in which to send statements. `request` mode costs a request ID, and the node has to ask SQLite whether
- * the SQL writes. A SELECT can skip that, unless it would read from a replica that may lack the table: in that case,
- * `request` mode falls back to the leader.
+ * Picks the mode in which to send statements. Plain SELECTs use `query`, which is cheaper: `request` needs a request
+ * ID, and makes the node ask SQLite whether the SQL writes. A SELECT that may read from a stale replica still uses
+ * `request`, which falls back to the leader if the replica lacks the table.
  */
 function modeFor(statements: readonly SqlStatement[], options: RequestOptions): Mode {
   const { level = 'weak', requestId, transaction } = options
@@ -384,7 +384,7 @@ function modeFor(statements: readonly SqlStatement[], options: RequestOptions): 
   return isPlain && statements.every(({ sql }) => SELECT.test(sql)) ? 'query' : 'request'
 }
 
-/** Blobs in the results are views of the response's buffer. */
+/** Runs statements in the cluster. Blobs in the results are views into the response's buffer, not copies. */
 async function runSql(
   context: ServiceContext,
   mode: Mode,

@@ -40,7 +40,10 @@ export function mayWorkLater(error: unknown): boolean {
   return error instanceof DebrosError && (error.retryable || NODE_FAILED.has(error.code))
 }
 
-/** Yields the messages of each chunk, skipping any that decode to undefined. If there are none, yields `progress`. */
+/**
+ * Yields the decoded messages of each chunk, skipping any that decode to undefined. For a chunk without messages,
+ * yields `progress` instead, if given.
+ */
 export async function* decodeStream<T>(
   chunks: AsyncIterable<Uint8Array>,
   decode: (message: Uint8Array) => T | undefined,
@@ -228,7 +231,10 @@ class StreamFeed<Item, Change>
     return feedEventFromWire(message, this.#init.codec)
   }
 
-  /** Throws if the end user has changed, so that the subscriber learns why even in the middle of a batch. */
+  /**
+   * Whether the feed has ended. Throws if the end user has changed, so that the subscriber gets that error even in the
+   * middle of a batch.
+   */
   protected override get isOver(): boolean {
     this.#userChanged?.throwIfAborted()
     return super.isOver

@@ -55,9 +55,8 @@ const REACH_MS = 5_000
 /** How often a ticket is renewed within its TTL. */
 const BEATS = 3
 /**
- * Each renewal attempt gets the TTL divided by this number, and then fails over to another node. A machine can fail
- * silently, and the renewal must succeed before `debros lock` stops its command, which it does a quarter of the TTL
- * before expiry.
+ * The TTL divided by this number is the timeout of one renewal attempt, after which the client fails over. It is short
+ * because a node can fail silently, and `debros lock` stops its command when only a quarter of the TTL is left.
  */
 const ATTEMPTS_PER_TTL = 6
 /** How long one call waits for a change before the queue is read again. */
@@ -78,7 +77,7 @@ export class StreamLocks implements NetworkLocks {
     task: (lock: NetworkLock) => Promise<T>,
     options?: NetworkLockOptions,
   ): Promise<T> {
-    // Safari has neither `await using` nor its symbol.
+    // Use try/finally, because Safari supports neither `await using` nor `Symbol.asyncDispose`.
     const lock = await this.acquire(name, options)
     try {
       return await task(lock)
@@ -207,7 +206,7 @@ export class Ticket implements NetworkLock {
     if (typeof this.#timer === 'object') this.#timer.unref() // a forgotten lock does not keep a program running
   }
 
-  /** Renews the ticket regularly, and notices when that fails for too long. */
+  /** Renews the ticket periodically. The lock is lost if no renewal succeeds before the ticket expires. */
   async #renew(): Promise<void> {
     const { keeper, key, ttlMs } = this.#init
     const askedMs = performance.now()
@@ -223,7 +222,7 @@ export class Ticket implements NetworkLock {
       if (!swapped) this.#lose('it has expired')
       else this.#untilMs = askedMs + ttlMs
     } catch {
-      // Tries again as long as there is time.
+      // The renewal is retried until the ticket expires.
     } finally {
       clearTimeout(expiry)
     }
@@ -255,7 +254,7 @@ export class Ticket implements NetworkLock {
   }
 }
 
-/** Called when the client disconnects. If the cluster cannot be reached, the tickets expire. */
+/** Releases all tickets when the client disconnects. If the cluster is unreachable, they are left to expire. */
 export async function releaseAll(tickets: ReadonlySet<Ticket>): Promise<void> {
   const late = Promise.withResolvers<void>()
   const timer = setTimeout(late.resolve, RELEASE_MS)

@@ -49,7 +49,10 @@ import {
   writeCall,
 } from './service-call.ts'
 
-/** The next message is delivered after the handler resolves. If it throws, later messages still arrive. */
+/**
+ * Handles a topic's messages, one at a time: the next is delivered once the handler resolves. If it throws, later
+ * messages still arrive.
+ */
 export type MessageHandler = (topic: string, data: Uint8Array, message: TopicMessage) => void | Promise<void>
 
 export interface NetworkSubscribeOptions extends NetworkCallOptions {
@@ -138,7 +141,7 @@ interface StreamOptions extends Omit<NetworkSubscribeOptions, 'onEvent'> {
 export class RemotePubSub extends RemoteService implements NetworkPubSub {
   readonly #batches = new MessageBatches({ send: (batch) => this.#publishAll(batch) })
 
-  /** Not an async function, because the messages of a batch share one promise. */
+  /** Publishes a message. Deliberately not `async`, so that all messages of a batch can return the same promise. */
   publish(topic: string, data: NetworkBytes, options: NetworkWriteOptions = {}): Promise<void> {
     try {
       const bytes = asBytes(data)
@@ -282,7 +285,7 @@ async function handle(
   }
 }
 
-/** The first event of each stream contains the cursor for continuing a durable topic. */
+/** An event as the node sends it. Each stream starts with `begin`, which has the cursor for resuming a durable topic. */
 type StreamEvent = ReplayEvent | { readonly type: 'begin'; readonly cursor: Cursor | undefined }
 
 const LOST = { type: 'lost', messages: undefined } as const

@@ -1,4 +1,7 @@
-/** The key-value store over the client protocol: with the interface of an embedded node, and with keys as text. */
+/**
+ * The key-value store over the client protocol, in two forms: one with an embedded node's interface, and one with
+ * string keys.
+ */
 
 import {
   type CallOptions,
@@ -34,8 +37,9 @@ import {
 
 export interface NetworkReadOptions extends NetworkCallOptions {
   /**
+   * The read consistency level:
    * - `linearizable`: includes everything acknowledged before the call;
-   * - `none`: the node's own data, without asking others.
+   * - `none`: the node's local data, which may be stale.
    * @default 'linearizable'
    */
   readonly level?: NonNullable<StorageReadOptions['level']>
@@ -125,8 +129,8 @@ export interface NetworkStorage {
    */
   increment(key: NetworkBytes, by?: number, options?: NetworkPutOptions): Promise<number>
   /**
-   * Waits for a key to change. Resolves with the entry once its revision differs from `revision` (undefined: the key
-   * does not exist), or after `timeoutMs`.
+   * Waits for a key to change. Resolves with the entry once its revision differs from `revision`, or after `timeoutMs`.
+   * Pass undefined as `revision` to wait for a missing key to be created.
    */
   changed(
     key: NetworkBytes,
@@ -194,7 +198,7 @@ export class StreamStorage extends RemoteService implements NetworkStorage {
 
   async increment(key: NetworkBytes, by = 1, { ttlMs, ...options }: NetworkPutOptions = {}): Promise<number> {
     const result = await this.#write([{ increment: key, by, ttlMs }], options)
-    return (result.kind === 'applied' ? result.counts?.[0] : undefined) as number // one for each increment
+    return (result.kind === 'applied' ? result.counts?.[0] : undefined) as number // every increment has a count
   }
 
   async changed(
@@ -329,7 +333,7 @@ const LIST_LIMIT = 100
 type Read = NonNullable<ClientKvRead['read']>
 type Page = Awaited<ReturnType<StorageService['list']>>
 
-/** The entries are views of the response's buffer. */
+/** Reads from the key-value store. The returned entries are views into the response's buffer, not copies. */
 async function read(
   context: ServiceContext,
   what: Read,

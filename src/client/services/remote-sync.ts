@@ -121,7 +121,7 @@ async function* inflated(gzip: Uint8Array<ArrayBuffer>): AsyncGenerator<Uint8Arr
 /** Marks an error as retryable if the local replica should reconnect after it. */
 export function copyError(error: unknown): unknown {
   if (!(error instanceof DebrosError)) return error
-  // Under load, a read can time out or lose its thread.
+  // These read errors are transient: under load, a read can time out, or the thread that runs it can exit.
   return mayWorkLater(error) || error.code === 'SQL_READ_TIMEOUT' || error.code === 'SQL_READ_FAILED'
     ? changed(error, { retryable: true })
     : error

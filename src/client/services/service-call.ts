@@ -32,7 +32,7 @@ export interface ServiceContext {
   readonly isTokenExpired?: () => boolean
   readonly namespace: string
   readonly timeoutMs: number
-  /** See `LinkCall`. */
+  /** This option and the ones below are passed on to each call; see `LinkCall`. */
   readonly bypassesWindow?: boolean
   readonly patienceMs?: number
   readonly waitsForLeader?: boolean
@@ -129,7 +129,7 @@ export abstract class RemoteService {
 
 const NOTHING: Uint8Array = new Uint8Array()
 
-/** Strings are stored as UTF-8. */
+/** Bytes, or a string that is stored as UTF-8. */
 export type NetworkBytes = Uint8Array | string
 
 /** Converts a value to bytes for sending. Throws `REQUEST_INVALID` for other types, which JavaScript callers can pass. */

@@ -43,8 +43,8 @@ import {
 export type Command =
   | { readonly kind: 'sql'; readonly request: RequestTag; readonly sql: SqlCommand }
   /**
-   * One step of a database import. Only the commit step must not run twice, so only it has a `request` for
-   * deduplication.
+   * One step of a database import. Only the commit step has a `request` for deduplication, because the other steps are
+   * safe to repeat.
    */
   | { readonly kind: 'load'; readonly request: RequestTag | undefined; readonly load: SqlLoad }
   /** A key-value command. It carries a `stamp` if its operations need log time. */
@@ -85,9 +85,12 @@ export type Command =
    * `foreignKeys`.
    */
   | { readonly kind: 'rules-raised'; readonly featureLevel: number; readonly foreignKeys?: boolean }
-  /** A lease: row changes of the namespace are recorded until some time after `timeMs`. */
+  /** A lease for change feeds: the namespace's row changes are recorded until it expires, some time after `timeMs`. */
   | { readonly kind: 'rows-followed'; readonly namespace: string; readonly timeMs: number }
-  /** Expires request outcomes up to and including this index. Needs a feature level above the first. */
+  /**
+   * Expires the outcomes stored for request deduplication, up to and including log index `through`. Not available at
+   * the first feature level.
+   */
   | { readonly kind: 'requests-forgotten'; readonly through: number }
 
 const NO_REQUEST = {
@@ -212,7 +215,7 @@ export interface SqlEntryCommand {
   readonly head: SqlEntryHead
 }
 
-/** Like `decodeCommand`, but decodes only the parts of a SQL command that are needed here. */
+/** Like `decodeCommand`, but decodes only the header of a SQL command. The rest is decoded when the command is applied. */
 export function readCommand(bytes: Uint8Array): Exclude<Command, { kind: 'sql' }> | SqlEntryCommand {
   const head = readSqlEntryHead(bytes)
   if (head !== undefined) return { kind: 'sql-entry', head }
@@ -221,7 +224,10 @@ export function readCommand(bytes: Uint8Array): Exclude<Command, { kind: 'sql' }
   return command
 }
 
-/** Throws if no released version can have written these bytes. The replica cannot continue then. */
+/**
+ * Decodes a log entry's command. Throws if no released version can have written these bytes, which is fatal for the
+ * replica.
+ */
 export function decodeCommand(bytes: Uint8Array): Command {
   if (readSqlEntryHead(bytes) !== undefined) {
     const { request, command } = new SqlEntryDecoder().decode(bytes)

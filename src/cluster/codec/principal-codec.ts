@@ -73,8 +73,8 @@ function claimsIn(text: string): Claims {
 }
 
 /**
- * Encodes the holder of an API key or access token. Such principals exist only once all members support the `principal`
- * field, but older members treat an end user as anonymous.
+ * Encodes a principal that holds an API key or access token. It can always use the `principal` field, because such
+ * credentials exist only once all members support that field. Members that predate end users treat one as anonymous.
  */
 export function encodeHolder(principal: BoundPrincipal): PrincipalFields {
   if (principal.kind === 'key') return { principal: WirePrincipal.encode({ key: { id: principal.id } }) }

@@ -18,8 +18,8 @@ const RELIEVE_MS = 1_000
 const HAND_OVER_MS = 5_000
 const LIMITS = { timeoutMs: 60_000 }
 /**
- * How many snapshots to force to reclaim freed pages. It takes several, because a page stays on disk while either of
- * the last two snapshots references it, and the same holds for pages that compaction moves afterwards.
+ * How many snapshots to force in order to reclaim freed pages. A freed page stays on disk while either of the last two
+ * snapshots references it. Compaction then moves other pages, and their old locations take further snapshots to free.
  */
 const SNAPSHOTS_TO_FREE = 8
 
@@ -41,7 +41,10 @@ export class DiskReserve extends BackgroundJob {
   #relief: Relief | undefined
   /** The latest disk space measurement. Undefined for in-memory nodes, and on file systems that report no size. */
   space: DiskSpace | undefined
-  /** Data growth that may not be on disk yet. `#saving` is the portion that a snapshot at its `index` will persist. */
+  /**
+   * Bytes of data growth that may not be on disk yet. Of these, `#saving.bytes` will be on disk once a snapshot reaches
+   * `#saving.index`.
+   */
   #unsavedBytes = 0
   #saving = { index: 0, bytes: 0 }
   #snapshotsDue = SNAPSHOTS_TO_FREE

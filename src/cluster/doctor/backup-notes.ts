@@ -33,7 +33,7 @@ export function backupNotes(checkups: readonly Checkup[], nowMs: number): readon
 }
 
 function noteOf({ isFull, destination, newestMs, isCurrent }: BackupState, nowMs: number): string {
-  // The destination is empty in reports for apps, which may not see it.
+  // The destination is empty in reports for apps, because they are not allowed to see it.
   const place = destination === '' ? '' : `: ${destination}`
   if (newestMs === 0) return `There is no backup of ${contentsOf(isFull)} yet${place}`
   const since = isCurrent ? '. There have been no writes since' : ''

@@ -23,16 +23,22 @@ import { BYTES_PER_PLACE, PLACES_MAX } from '../defaults.ts'
 import type { LoadShedder } from './load-shedder.ts'
 
 /**
- * Apply time reserved for a write. `trial` is the budget of its trial run, and `full` is the default time limit of a
- * restricted caller's write.
+ * Apply time reserved for a write. `trial` is the tiny budget of its first attempt, the trial run. `full` is the
+ * default time limit of a restricted caller's write.
  */
 export const WORK_MS = { trial: 1, full: 100, kvOperation: 0.02 } as const
 /** The cost of replicating and storing an entry, on top of applying it. */
 const ENTRY_MS = 0.02
 const BYTES_PER_MS = 50_000
-/** Larger writes skip the trial run: parsing alone could take long, and a failed trial would replicate them twice. */
+/**
+ * The largest write that first gets a trial run with a tiny time budget. Just parsing a larger write could take long,
+ * and it would be replicated twice if the trial failed.
+ */
 const TRIAL_BYTES_MAX = 32 * 1024
-/** The assumed duration of a fair share's trial runs, until one has been measured. */
+/**
+ * The initial estimate of how long a trial run (a write's first attempt, with a tiny time budget) takes. Each fair
+ * share uses it until one of its trial runs has been measured.
+ */
 const FIRST_TRIAL_MS = 20
 /** Extra time reserved for every entry, which bounds the number of entries in flight. */
 const MARGIN_MS = 0.5
@@ -51,7 +57,7 @@ export interface LogSharer extends Sharer {
   readonly onRejected?: () => void
 }
 
-/** The maximum apply time of a write, and of its trial run if it has one. */
+/** The maximum apply time of a write. `trialMs` is the smaller budget of its first attempt (trial run), if it gets one. */
 export interface Cost {
   readonly workMs: number
   readonly trialMs?: number
@@ -66,8 +72,8 @@ export interface Turn extends CallLimits {
 
 export class Admission {
   /**
-   * The duration of each fair share's slowest recent trial run. It can exceed the budget, which does not bound opening
-   * a database or rolling back.
+   * For each fair share, the duration of its slowest recent trial run. A trial run can take longer than its budget,
+   * because the budget does not cover opening a database or rolling back.
    */
   readonly #trialMs = new Map<string, number>()
   readonly #places = new FairSlots(PLACES_MAX)
@@ -99,8 +105,8 @@ export class Admission {
   }
 
   /**
-   * Admits a read. Reads bypass the scheduler, but they compete with log application for CPU, so the scheduler counts
-   * trusted reads as competing activity.
+   * Admits a read. Reads never wait in the scheduler. But they compete for CPU with applying the log, so a trusted
+   * caller's read is reported to the scheduler as competing activity.
    */
   read<T>(sharer: LogSharer | undefined, shedder: LoadShedder, work: () => Promise<T>): Promise<T> {
     if (sharer !== undefined) return this.hold(sharer, 0, work)

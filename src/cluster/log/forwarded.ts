@@ -29,7 +29,7 @@ export function principalIn({
   return principal.kind === 'node' && credentials !== undefined ? principalOf(credentials) : principal
 }
 
-/** The permissions that a forwarded request needs, and rqlite's name for it. */
+/** For each SQL mode, the permissions that a forwarded request needs, and rqlite's name for such a request. */
 export const NEEDED: Readonly<Record<SqlMode, { permissions: readonly Permission[]; what: string }>> = {
   execute: { permissions: ['execute'], what: 'Execute' },
   query: { permissions: ['query'], what: 'query' },

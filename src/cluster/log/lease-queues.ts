@@ -3,9 +3,9 @@
  * hold the lock exclusively, in FIFO order. Between two transactions, all waiting writes proceed together. So a write
  * waits for at most one transaction, and a transaction for one round of writes per transaction ahead of it.
  *
- * A waiting write still counts as in flight in the load shedder of the node that received it, which cannot know that it
- * is waiting. So the queues have fewer slots than the shedder's minimum concurrency, and one namespace gets at most
- * half of the slots.
+ * The node that received a write cannot know that it is queued here, so its load shedder counts the write as in flight.
+ * To keep queued writes from crowding out other requests, the queues have fewer slots than the shedder's minimum
+ * concurrency, and one namespace gets at most half of the slots.
  */
 import {
   type CallLimits,
@@ -17,7 +17,10 @@ import {
 } from '../../base/index.ts'
 import { DEFAULT_SHEDDING } from '../defaults.ts'
 
-/** How long the write phase lasts if no write finishes. The writes may be waiting for their fair share of the log. */
+/**
+ * The timeout of the write phase between two transactions, in case no write finishes: the writes may be held up by
+ * admission control.
+ */
 const WRITES_TURN_MS = 100
 /** A waiting write takes one more slot per this many bytes, so waiters cannot exhaust a member's forwarding limit. */
 const BYTES_PER_PLACE = 64 * 1024

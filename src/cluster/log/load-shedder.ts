@@ -13,7 +13,10 @@ import { type Counters, DebrosError, type Sharer } from '../../base/index.ts'
 import { DEFAULT_SHEDDING } from '../defaults.ts'
 
 interface LoadShedderInit {
-  /** How long the fastest request of an interval may wait, beyond what it takes on an idle node. */
+  /**
+   * The target queueing delay: how much longer the fastest request of an interval may take than it would on an idle
+   * node.
+   */
   readonly waitMs: number
   /** Length of an interval, after which the limit is adjusted. */
   readonly intervalMs: number
@@ -22,7 +25,7 @@ interface LoadShedderInit {
   /** If no request has finished for this long, concurrency is capped at its current level. */
   readonly stallMs: number
   readonly onRefusal?: () => void
-  /** @default a timer */
+  /** Sleeps for `ms`, to delay rejections. @default a timer */
   readonly pause?: (ms: number) => Promise<void>
 }
 
@@ -57,7 +60,7 @@ export class LoadShedder {
   #wasRejectedElsewhere = false
   #pause: Promise<void> | undefined
 
-  /** `now` in milliseconds on a monotonic clock. */
+  /** `now` returns the time in milliseconds on a monotonic clock. */
   constructor(init: LoadShedderInit, now: () => number = () => performance.now()) {
     this.#init = init
     this.#now = now
@@ -78,8 +81,10 @@ export class LoadShedder {
 
   /**
    * Runs `work`, or rejects with `RAFT_BUSY` after a short delay. Without the delay, callers that retry immediately
-   * would starve the admitted work. Work with a `sharer` bypasses the shedder, because its fair share bounds it
-   * instead: its waiting time says nothing about the load, and must not get other requests rejected.
+   * would starve the admitted work.
+   *
+   * Work with a `sharer` bypasses the shedder, because admission control throttles it instead. Its latency then says
+   * nothing about the node's load, and must not cause other requests to be shed.
    */
   async run<T>(work: () => Promise<T>, sharer?: Sharer): Promise<T> {
     if (sharer !== undefined) return await work()
@@ -139,7 +144,8 @@ export class LoadShedder {
     const { waitMs } = this.#init
     const isLimited = this.#limit !== Number.POSITIVE_INFINITY
     if (this.#leastMs < this.#bestMs) this.#bestMs = this.#leastMs
-    // Under a limit, all requests may be queueing, so their latency must not become the baseline.
+    // Raise the baseline latency only while concurrency is unlimited. Under a limit, even the fastest request may have
+    // queued.
     else if (!isLimited) {
       this.#bestMs += (this.#leastMs - this.#bestMs) * Math.min(1, elapsedMs / BEST_AGE_MS)
     }
@@ -158,7 +164,10 @@ export class LoadShedder {
   }
 }
 
-/** Counts rejections as `refused_reads` and `refused_writes` of the group. */
+/**
+ * Creates the read and write shedders. They count rejections as `refused_reads` and `refused_writes` in the counter
+ * group `group`.
+ */
 export function openShedders(counters: Counters, group: string): LoadShedders {
   const open = (name: string): LoadShedder => {
     counters.declare(group, [name])

@@ -46,7 +46,7 @@ export interface Prepared {
   readonly principal: Principal
   /** Whether the request needs session state, which members of older versions do not support. */
   readonly usesSession: RequestInspection['usesSession']
-  /** Messages to store if the request succeeds. They make the request a transaction. */
+  /** Outbox messages to store if the request succeeds. A request with messages runs as a transaction. */
   readonly messages?: StreamCommand
 }
 
@@ -146,8 +146,8 @@ function checkSettings({ settings }: RequestInspection, foreignKeys = false): vo
 }
 
 /**
- * Converts a time limit to a number of instructions for a log entry. Never 0 for a limit above 0, because 0
- * means no limit.
+ * Converts a time limit to an instruction budget for a log entry. A positive limit never rounds to 0, which means
+ * unlimited.
  */
 export function stepsIn(ms: number): number {
   if (ms <= 0) return 0

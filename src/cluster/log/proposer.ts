@@ -57,7 +57,10 @@ export interface LeaderHandler<Write, Result> {
 interface SubmitOptions {
   /** The id for deduplication, which is the same for every attempt. @default a new id */
   readonly requestId?: string | undefined
-  /** Gives a commit index from before the request can first have been applied. @default this is the first attempt */
+  /**
+   * Returns an index that was committed before any attempt at this request could have been applied. @default assumes
+   * that there was no earlier attempt
+   */
   readonly since?: ReturnType<typeof sinceFirst> | undefined
   readonly caller?: () => PrincipalFields
   /** The fair share that the request is charged to. @default none: the caller is trusted */

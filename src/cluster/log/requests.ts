@@ -45,8 +45,8 @@ export function namedRequestId(name: string, namespace: string, content: Uint8Ar
 }
 
 /**
- * Returns a function that gives each attempt its `since` index: an index committed before the request can have been
- * applied. It tracks the commit index until an attempt's response is lost, and stays fixed from then on.
+ * Returns a function that gives each attempt its `since` index, at or before which the request cannot have been
+ * applied. The index follows the commit index until an attempt may have been applied, and is frozen from then on.
  */
 export function sinceFirst(commitIndex: () => number): (attempt: { mayHaveHappened: boolean }) => number {
   let since = commitIndex()

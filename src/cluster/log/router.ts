@@ -23,9 +23,8 @@ const ASK_AGAIN = new Set(['PEER_CALL_LOST', 'RAFT_LEADERSHIP_LOST', 'RPC_BUSY']
 const RETRY_DELAY_MS = { first: 10, factor: 2, max: 200 }
 
 /**
- * How long a request waits for a leader, counted from when there was none, before it fails with
- * `RAFT_NO_LEADER`. If the votes of the first election are split, the second may begin only after two election
- * timeouts.
+ * How many election timeouts a request waits for a leader before it fails with `RAFT_NO_LEADER`, counted from when the
+ * leader was lost. This allows for a split vote: the second election may only begin after two election timeouts.
  */
 const LEADER_WAIT_ELECTION_TIMEOUTS = 4
 
@@ -154,7 +153,7 @@ export class Router {
     for (const call of this.#calls.all()) if (call.leaderId !== leader.id) call.supersede()
   }
 
-  /** The leader, or undefined if it is this node. Throws `RAFT_NO_LEADER`. */
+  /** The leader, or undefined if this node is the leader. Throws `RAFT_NO_LEADER` if no leader is known. */
   remoteLeader(): Leader | undefined {
     const leader = this.#components.leader()
     if (leader === undefined) throw leaderNotFound()
@@ -268,8 +267,8 @@ function responseMissing(message: string, cause: unknown): DebrosError {
 function isRetryable({ code }: DebrosError, kind: RoutedKind, mayHaveHappened: boolean): boolean {
   if (RETRY_NOT_APPLIED.has(code)) return true
   if (kind !== 'once' && ASK_AGAIN.has(code)) return true
-  // This node was so far behind that a duplicate could not be ruled out. A retry is safe if no attempt can have been
-  // applied.
+  // `REQUEST_FORGOTTEN`: this node's commit index was so old that the cluster could not rule out a duplicate. A retry
+  // is safe if no earlier attempt can have been applied.
   return kind === 'write' && code === 'REQUEST_FORGOTTEN' && !mayHaveHappened
 }
 

@@ -48,8 +48,9 @@ export class WriteLeases {
   }
 
   /**
-   * Waits for the lease. A read index taken afterwards covers all earlier writes. `commitId`: the request id that the commit
-   * will have. Rejects with `RAFT_BUSY` if too many wait, `CALL_TIMEOUT`, `CALL_ABORTED` or `RAFT_NO_LEADER`.
+   * Waits for the lease. A read index taken afterwards covers all earlier writes. `commitId` is the request id that the
+   * transaction's commit will have. Rejects with `RAFT_BUSY` if the queue is full, or with `CALL_TIMEOUT`,
+   * `CALL_ABORTED` or `RAFT_NO_LEADER`.
    */
   async acquire(namespace: string, commitId: string, limits: CallLimits): Promise<WriteLease> {
     const tell = (action: Action): Promise<boolean> =>

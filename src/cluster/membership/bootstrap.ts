@@ -76,9 +76,9 @@ export interface BootstrapInit {
   /** The pause between two rounds. */
   readonly roundMs: number
   readonly signal: AbortSignal
-  /** @default random ones */
+  /** Generates a cluster id. @default a random id */
   readonly newId?: () => string
-  /** @default a timer */
+  /** Sleeps between rounds. @default a timer */
   readonly pause?: (ms: number) => Promise<unknown>
 }
 
@@ -177,8 +177,8 @@ export class Bootstrap {
     const self = normal(this.#init.self.address)
     const own = new Set([self])
     const listed = new Set(this.#listed.map(normal))
-    // Always ask the node whose bootstrap this node consented to: only it can release the consent, or let this node
-    // join.
+    // Always poll the node that holds this node's consent to bootstrap. Only its response can release the consent, or
+    // let this node join.
     const founder = this.#consent === undefined ? [] : [this.#consent.address]
     const known = new Set([...this.#listed, ...founder, ...this.#reported])
     const addresses = [...known].filter((address) => normal(address) !== self)
@@ -206,8 +206,8 @@ export class Bootstrap {
   }
 
   /**
-   * Throws if this node is misconfigured, which no retry fixes. Credentials that only the peer rejects are retried,
-   * because the peer's credentials file may be the wrong one.
+   * Throws if the error shows that this node is misconfigured, which no retry fixes. If the peer rejects credentials
+   * that this node accepts, the error is not permanent: the peer's credentials file may be the wrong one.
    */
   #throwIfPermanent(error: unknown, address?: string): void {
     const { authorizer } = this.#components
@@ -253,9 +253,9 @@ export class Bootstrap {
   }
 
   /**
-   * Withdraws consent if its claimer has abandoned the claim. `before` is the consent as it was before this round's
-   * requests: only a response requested after the consent can prove that the claim was abandoned. Nothing else
-   * withdraws consent, so `before` is still current.
+   * Withdraws this node's consent to a bootstrap if the claiming node has abandoned it. Only a response requested after
+   * the consent was given can prove that, so `before` is the consent from before this round's requests. It is still
+   * current, because nothing else withdraws consent.
    */
   async #release(before: FoundingRecord | undefined, present: readonly Present[]): Promise<void> {
     if (before === undefined) return

@@ -119,7 +119,7 @@ export class ClusterChanges {
     })
   }
 
-  /** Runs a change at most once. `head` has the fields that every forwarded change carries. */
+  /** Runs a change on the leader, at most once. `head` has the fields that every forwarded change carries. */
   #onLeader<T>(
     options: CallOptions,
     change: {
@@ -141,8 +141,8 @@ export class ClusterChanges {
   }
 
   /**
-   * Waits until this node has applied the change, so that the caller sees it here. The change is made either
-   * way, so a failure does not matter.
+   * Waits until this node has applied the change, so that the caller sees it here. A failure to wait is ignored,
+   * because the change has already been made.
    */
   async #awaitHere(limits: CallLimits): Promise<void> {
     await this.#components.consensus.readIndex(limits).catch(() => {})
@@ -259,7 +259,7 @@ export class ClusterChanges {
     if (!voters.includes(id)) return
     const staying = voters.filter((voter) => voter !== id)
     if (staying.length === 0) throw rejected('the last voter cannot be removed', false)
-    // The leader's view can be two election timeouts old, so it also asks each member now.
+    // The leader's record of who responds can be two election timeouts old, so also ask each member now.
     const answering = await this.#responsiveMembers(limits)
     const silent = staying.filter((voter) => !consensus.hears(voter) || !answering.has(voter))
     if (2 * (staying.length - silent.length) > staying.length) return

@@ -103,7 +103,10 @@ export class Contact {
     }
   }
 
-  /** Most failures clear up with the next leader. A rejected address needs an operator, so it gets one warning. */
+  /**
+   * Logs a failed announcement. Most failures clear up with the next leader, but a rejected address needs an operator,
+   * so it is logged once as a warning.
+   */
   #logAnnounceFailure(error: unknown): void {
     const fields = { error: errorMessage(error) }
     const { logger } = this.#components
@@ -260,8 +263,8 @@ export class Contact {
     await Promise.all(asked)
     if (this.#init.signal.aborted || driver.leader !== undefined) return
     if (answer !== undefined) driver.learnMembers(answer.members)
-    // Ignore a reported recovery if this cluster still has a confirmed leader: the other nodes were then recovered by
-    // mistake.
+    // A member may have reported that the cluster was recovered without this node (`superseded`). Ignore that if this
+    // cluster still has a confirmed leader, because the recovery was then a mistake.
     if (answer?.confirmed === true && !this.#isIn(answer.members)) this.#detach('removed')
     else if (answer?.confirmed !== true && superseded !== undefined) this.#detach('superseded', superseded)
   }
@@ -352,8 +355,8 @@ interface ReadinessInit {
 }
 
 /**
- * Resolves once this node has applied everything that was committed when it started, and the cluster knows
- * its address and vote. Also resolves when the signal aborts.
+ * Resolves once this node has applied everything that was committed when it started, and the cluster knows its address
+ * and voter status. Also resolves when the signal aborts.
  */
 export async function untilReady(
   { consensus, contact }: { readonly consensus: Consensus; readonly contact: Contact },
@@ -369,7 +372,8 @@ export async function untilReady(
     }
   }
   await Promise.race([contact.answered, pause(REJOIN_WAIT_MS, signal)])
-  // Until most of the bootstrapping nodes are voters, writes are on fewer disks than the operator expects.
+  // Wait until most of the bootstrapping nodes are voters. Before that, writes would have fewer replicas than the
+  // operator expects.
   const deadlineMs = performance.now() + COMPANY_WAIT_MS
   const hasCompany = (): boolean => 2 * consensus.config.voters.length > company
   while (!signal.aborted && performance.now() < deadlineMs && !hasCompany()) await pause(POLL_MS, signal)

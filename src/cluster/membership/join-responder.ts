@@ -15,7 +15,10 @@ import { checkMembersReachable, type Reach } from './reach.ts'
 const CHANGE_TIMEOUT_MS = 10_000
 const CHANGE_RETRY_MS = 20
 
-/** How long a leader tries to confirm that it still leads before it answers a lookup without confirmation. */
+/**
+ * The timeout for confirming leadership during a membership lookup. After it, the leader responds with an unconfirmed
+ * member list.
+ */
 const CONFIRM_TIMEOUT_MS = 1_000
 
 export interface JoinResponderComponents {
@@ -59,7 +62,7 @@ export class JoinResponder {
 
   async respond(request: JoinRequest, context: JoinContext): Promise<JoinResponse> {
     if (request.lookup === true) return await this.#lookUp(request)
-    // Outside the queue, because checking an unreachable address takes seconds.
+    // Check reachability before queueing the change, because an unreachable address would block the queue for seconds.
     await this.#checkReach(request, context)
     const { signal } = context
     const answer = this.#last.then(() => {
@@ -201,7 +204,7 @@ export class JoinResponder {
       counters.add('store', 'num_ignored_joins')
       return
     }
-    // The node's key proves its identity, so it may change its address. Changing its vote takes a permission.
+    // The node's key proves its identity, so it may change its address. Changing its voter status needs a permission.
     if (known.voter !== voter) this.#checkPermission(request)
     if (known.address !== address) this.#checkAddress(wanted)
     if (losesVote) await this.#components.checkLeaving(id, { timeoutMs: CHANGE_TIMEOUT_MS })
@@ -254,7 +257,8 @@ export class JoinResponder {
 
   /**
    * Whether a known node has lost its log: it has a new key, or it reports no cluster although it has acknowledged
-   * entries. A node that is only retrying after a lost response has acknowledged none.
+   * entries. A node that retries its join after a lost response also reports no cluster, but has acknowledged no
+   * entries.
    */
   #lostItsLog(known: Member, { peerId, clusterId }: JoinRequest): boolean {
     if (known.peerId !== peerId) return true

@@ -18,9 +18,12 @@ const OFFER = 'cluster/offer-lead'
 const KEEP = 'cluster/keep-lead'
 const EMPTY = new Uint8Array(0)
 
-/** To be given leadership, a voter must have kept up with the log for this many consecutive offers to lead. */
+/**
+ * A voter periodically offers to lead. It is given leadership only after keeping up with the log for this many
+ * consecutive offers.
+ */
 const STEADY_OFFERS = 5
-/** An offer is outdated after this many election timeouts. */
+/** A voter's offer to lead expires after this many election timeouts. */
 const OFFER_PERIODS = 3
 /** The initial and maximum backoff between transfers to the same node. Each attempt doubles the backoff. */
 const BACKOFF_MS = 15_000
@@ -69,11 +72,14 @@ export class LeaderPriority extends BackgroundJob {
   readonly #now: () => number
   readonly #offers = new Map<string, Offer>()
   /**
-   * The last transfer attempt to each node, with its backoff. Successful transfers back off too: if another is needed
-   * soon, the node was unable to stay leader.
+   * The last attempt to transfer leadership to each node, with its backoff. The backoff applies even after a success,
+   * because needing another transfer soon means that the node could not stay leader.
    */
   readonly #attempts = new Map<string, { readonly atMs: number; readonly backoffMs: number }>()
-  /** After an operator has made this node the leader, it declines offers to lead in this term until `untilMs`. */
+  /**
+   * After an operator has made this node the leader, it declines other voters' offers to lead, in this term and until
+   * `untilMs`.
+   */
   #kept = { term: 0, untilMs: 0 }
   /** After an operator has made this node step down, it does not offer to lead until this time. */
   #abstainsUntilMs = 0
@@ -102,13 +108,13 @@ export class LeaderPriority extends BackgroundJob {
     while (await pause(this.#init.settings.electionTimeoutMs, this.signal)) await this.offer()
   }
 
-  /** Makes one offer, if this node is fit to lead. */
+  /** Sends the leader one offer to take over leadership, if this node is fit to lead. */
   async offer(): Promise<void> {
     const { consensus, isReady, isDiverged, isConnected } = this.#components
     const { selfId, priority } = this.#init
     const { voters, members } = consensus.config
     if (!voters.includes(selfId) || !isReady() || this.#now() < this.#abstainsUntilMs) return
-    // As the leader, this node would serve diverged data and spread it through snapshots.
+    // A diverged node must not lead: it would serve wrong data and spread it through snapshots.
     if (isDiverged()) return
     // If this node cannot reach a majority, its campaign would depose the leader without winning.
     const reached = members.filter(

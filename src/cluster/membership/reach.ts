@@ -20,7 +20,7 @@ import type { PeerHost, RpcContext, RpcService } from '../../p2p/index.ts'
 import type { Member } from '../../raft/index.ts'
 import { checkName, decodeFrame, ReachRequest } from '../../wire/index.ts'
 
-/** Long enough for two lost packets. */
+/** The dial timeout, which leaves time to retransmit two lost packets. */
 const DIAL_TIMEOUT_MS = 4_000
 const ASK_TIMEOUT_MS = DIAL_TIMEOUT_MS + 1_000
 
@@ -70,7 +70,7 @@ export class Reach {
       'JOIN_ADDRESS_UNREACHABLE',
       `node ${by} at ${from} cannot reach node ${id} at ${address}: ${found}. Start ${id} with an address at which ` +
         'every member reaches it: --adv-addr (with the flags of rqlited: -raft-addr or -raft-adv-addr)',
-      // A failure on loopback is final: no firewall or DNS change can still be pending.
+      // A definite failure on a loopback address is not retryable: no firewall or DNS change could fix it.
       { retryable: !(isCertain && isLocal(address)) },
     )
   }
@@ -165,7 +165,7 @@ function answersHttp(address: string, scheme: 'http' | 'https', signal: AbortSig
   const limit = AbortSignal.any([signal, AbortSignal.timeout(PROBE_TIMEOUT_MS)])
   return new Promise((resolve) => {
     const options = { ...CONNECTING, ...target, path: '/readyz', signal: limit, agent: false }
-    // The server could be anything, so it gets only this probe. Nodes respond immediately.
+    // The server is untrusted, so send it nothing but this probe. A debros node responds to it immediately.
     const request =
       scheme === 'http' ? http.get(options) : https.get({ ...options, rejectUnauthorized: false })
     request.on('response', (response) => {

@@ -25,7 +25,7 @@ export interface ClusterSecretInit {
   readonly given: string | undefined
   /** Whether to store the secret and share it with members. False if the secret is public. */
   readonly isKept: boolean
-  /** Whether this node is in a cluster or about to join one. Otherwise it generates a new secret. */
+  /** Whether this node is in a cluster or about to join one. If not, and it has no secret, it generates one. */
   readonly hasOthers: boolean
 }
 
@@ -40,7 +40,10 @@ export class ClusterSecret {
     this.#isKept = isKept
   }
 
-  /** The caller must hold the data directory's lock. */
+  /**
+   * Uses the configured secret, or else the stored one. A new cluster without either generates one. The caller must
+   * hold the data directory's lock.
+   */
   static async open(
     components: ClusterSecretComponents,
     { given, isKept, hasOthers }: ClusterSecretInit,

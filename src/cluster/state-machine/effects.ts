@@ -33,9 +33,9 @@ export interface Effects {
 const NONE: Effects = { isRequest: false }
 
 /**
- * Computes an entry's effects. `featureLevel` is the level in force before the entry, and decides how request outcomes
- * expire. The level recorded in the entry is not used for that, because a new leader may have written it before
- * catching up.
+ * Computes an entry's effects. `featureLevel`, the level in force before the entry, decides how request outcomes
+ * expire. The level recorded in the entry itself may be stale, because a new leader can propose entries before it has
+ * applied the whole log.
  */
 export function effectsOf(
   { index, data }: Pick<Entry, 'index' | 'data'>,

@@ -43,7 +43,7 @@ export interface FeatureLevelComponents {
     readonly foreignKeys: boolean
     readonly requests: { readonly last: number }
   }
-  /** Exempts existing namespaces, before an upgrade introduces default limits. */
+  /** Exempts existing namespaces from the default limits. Called before an upgrade introduces those limits. */
   readonly exemptExisting?: (limits: CallLimits) => Promise<void> | undefined
   readonly logger: Logger
 }
@@ -97,7 +97,7 @@ export class FeatureLevel {
       // A leader's log has every committed entry. If no unapplied entry can change the foreign-key setting, the applied
       // value is current, and writes need not wait for a read index.
       if (applied.foreignKeys === this.#foreignKeys && (!leads || via.settingsApplied)) return
-      // The comparison fails if the leader changes, but then `roleChanged` runs again.
+      // Ignore failures: the comparison fails if the leader changes, and `roleChanged` then runs it again.
       const comparing = this.#compareForeignKeys(via, limits).catch(() => {})
       if (leads) await comparing
     })

@@ -92,7 +92,8 @@ export class Integrity extends BackgroundJob {
     const { consensus, scrub, logger } = this.#components
     if (!consensus.isLeader) return
     try {
-      // A single node has nobody to compare with, so it only writes a log entry to raise or clear the corruption alarm.
+      // A single node has no peers to compare with. It runs the check only when the scrub's verdict has changed, to
+      // raise or clear the corruption alarm.
       const isAlarmed = (this.#last?.diverged.length ?? 0) > 0
       if (consensus.config.members.length < 2 && (await scrub.verdict()).isCorrupt === isAlarmed) return
       await this.#compare(this.signal)

@@ -1,7 +1,4 @@
-/**
- * Provides the source for rebuilding a corrupt key-value store: the node's own snapshot and log, as at a
- * start.
- */
+/** Provides the source for rebuilding a corrupt key-value store: the node's own snapshot and log, just as at startup. */
 import { FIRST_LEVEL } from '../../base/index.ts'
 import type { KvApplyItem, KvOrigin } from '../../kv/index.ts'
 import type { Entry, RaftDriver } from '../../raft/index.ts'
@@ -58,8 +55,9 @@ export async function findKvOrigin(components: KvOriginComponents): Promise<KvOr
 }
 
 /**
- * The highest index, up to `last`, through which it is known whether outbox messages were stored. That depends on the
- * SQL outcomes, and while a restarted node replays its log, the databases lag behind the key-value store.
+ * The highest index, up to `last`, to which the key-value store can be rebuilt. Outbox messages are stored only if
+ * their SQL succeeded, so this stops before the first outbox entry whose SQL outcome is unknown. That happens during
+ * replay after a restart, when the databases lag behind the key-value store.
  */
 function knownThrough(
   entries: readonly Entry[],

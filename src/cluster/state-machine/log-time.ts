@@ -38,7 +38,7 @@ export class LogTime {
   changed(): void {
     this.#stamps.applied()
     const { dueMs } = this.#stamps
-    // Timers may fire a fraction of a millisecond early.
+    // Add a millisecond, because timers may fire a fraction of one early.
     if (dueMs !== undefined && this.#components.consensus.isLeader) this.#wake(dueMs + 1)
   }
 
@@ -77,8 +77,8 @@ export class LogTime {
 }
 
 /**
- * While anything has a TTL, a timestamped entry is proposed at least this often. That bounds how much elapsed time log
- * time misses if all nodes restart.
+ * While anything has a TTL, a timestamped entry is proposed at least this often. If all nodes restart, the log's clock
+ * loses the time since the last such entry, so this bounds the loss.
  */
 const STAMP_MS_MAX = 30_000
 

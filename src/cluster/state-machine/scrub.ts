@@ -2,7 +2,7 @@ import { errorMessage, type Logger } from '../../base/index.ts'
 import { pause } from '../../base/system/index.ts'
 import type { SqlMachine } from '../../sql/index.ts'
 
-/** A step reads 256 KiB, so a pass reads at most 8 MiB per second. */
+/** The pause between scrub steps. A step reads 256 KiB, so the scrub reads at most 8 MiB per second. */
 const STEP_PAUSE_MS = 32
 /** Delays the first pass, so that it does not compete with log replay for the disk. */
 const FIRST_DELAY_MS = 10_000
@@ -54,7 +54,7 @@ export class Scrub {
     return { isScrubbed: this.#isScrubbed, isCorrupt: this.#corrupt.length > 0 }
   }
 
-  /** Returns whether the pass has ended. */
+  /** Runs one scrub step. Returns whether the pass has ended. */
   async #step(): Promise<boolean> {
     const { sql, logger } = this.#components
     try {

@@ -143,14 +143,20 @@ export class NodeStateMachine implements StateMachine {
   readonly messages = new MessageOutcomes()
   tombstones = new Tombstones()
   #appliedIndex = 0
-  /** The index of the latest stored snapshot, if it is local-only. */
+  /**
+   * The index of the latest stored snapshot if it is local-only, meaning that it refers to this node's checkpoints
+   * instead of containing the data.
+   */
   #ownIndex: number | undefined
   /** Whether the key-value store is beyond repair, so that a snapshot must replace it regardless of its applied index. */
   #isKvLost = false
   /** `#changing` is the apply, snapshot or restore in progress. `#paused` is set while a reader has paused applying. */
   #changing: Promise<unknown> = Promise.resolve()
   #paused: Promise<void> | undefined
-  /** Whether foreign keys are enforced: the log's setting from feature level 5, and the setting for older entries. */
+  /**
+   * Whether foreign keys are enforced. From feature level 5, the log records this setting; `#olderForeignKeys` applies
+   * to earlier entries.
+   */
   #loggedForeignKeys: boolean | undefined
   #olderForeignKeys: boolean | undefined
 
@@ -201,8 +207,8 @@ export class NodeStateMachine implements StateMachine {
   }
 
   #change<T>(change: () => Promise<T>): Promise<T> {
-    // Do not assign a change to `#changing` while it waits out a pause: the next pause awaits `#changing`, so they
-    // would deadlock.
+    // While applying is paused, defer the change without setting `#changing`. Otherwise the next pause would wait for
+    // this change, and the change for that pause: a deadlock.
     if (this.#paused !== undefined) return this.#paused.then(() => this.#change(change))
     const changing = change()
     this.#changing = changing
@@ -291,7 +297,8 @@ export class NodeStateMachine implements StateMachine {
     this.messages.applied(last)
     const advancesKv = items.length > 0 || last - this.#kv.appliedIndex > KV_INDEX_LAG_MAX
     if (advancesKv && items.at(-1)?.index !== last) items.push({ index: last, command: undefined })
-    // After a restart, the store skips the items it has already applied, whatever their outcome in the databases.
+    // During replay after a restart, the key-value store skips items that it has already applied, regardless of their
+    // SQL outcome.
     const applyingKv = items.length > 0 ? this.#kv.apply(items) : undefined
     if (inDatabases.length > 0) applyingKv?.then(this.#init.onKeysApplied, () => {}) // awaited below
     const [outcomes = []] = await Promise.all([applyingKv, applyingSql])

@@ -1,6 +1,7 @@
 /**
- * Which namespaces are deleted, and which are branches of others. This follows from the log alone, like the feature
- * level, so SQL and the key-value store skip the same entries even if one is replayed or rebuilt without the other.
+ * Tracks which namespaces are deleted, and which are branches of others. Like the feature level, this state is derived
+ * only from the log. So SQL and the key-value store skip the same entries, even if one is replayed or rebuilt without
+ * the other.
  */
 import { TENANT_LEVEL } from '../../base/index.ts'
 import type { Entry } from '../../raft/index.ts'
@@ -32,7 +33,8 @@ export class Tombstones {
     if (command?.kind === 'namespace') {
       const { action, namespace, seen } = command.change
       if (action === NamespaceAction.ERASE) return true
-      // Compare-and-set, so that a late retry neither deletes new data nor reopens a name that is still being purged.
+      // Compare-and-set on the index of the namespace's last change. Otherwise a late retry could delete new data, or
+      // reopen a namespace that is still being purged.
       if (seen !== (this.records.get(namespace)?.index ?? 0)) return false
       const deletedMs = readSqlEntryHead(command.entry)?.timeMs ?? 0
       this.records.set(namespace, action === NamespaceAction.DELETE ? { index, deletedMs } : { index })

@@ -32,7 +32,10 @@ export interface CacheEntry {
 
 export type FetchedFile = CacheEntry & { readonly ref: FileRef }
 
-/** The result of a file lookup. If it has no `place`, it holds the current value and needs no download. */
+/**
+ * The result of a file lookup. Without `place`, `bytes` is the current value. With `place`, the result is a cache
+ * entry, which may need a download.
+ */
 export type FoundFile = Pick<CacheEntry, 'bytes'> | FetchedFile
 
 const AT = '(tbl, key, col) = (?, ?, ?)'
@@ -62,8 +65,8 @@ export function isPartial({ omitted = [] }: CopiedSchema): boolean {
 }
 
 /**
- * The file cache's CREATE statements, which `LocalSchema` installs. Confirmed rows are applied with the clock at 0, so
- * `unixepoch() > 0` limits the triggers to pending writes.
+ * The file cache's CREATE statements, which `LocalSchema` installs. The triggers must fire only for pending writes.
+ * They test `unixepoch() > 0`, because rows from the cluster are applied with SQLite's clock set to 0.
  */
 export function fileSchema(synced: readonly CopiedSchema[]): string[] {
   const triggers = synced.flatMap(({ name, key, omitted = [] }) =>
@@ -125,7 +128,10 @@ export class FileCache {
     })
   }
 
-  /** Stores the files whose rows are confirmed, and evicts the least recently used ones. A failure only costs a download. */
+  /**
+   * Caches the files whose rows exist in the confirmed state, and evicts the least recently used files. Failures are
+   * ignored, because a file can be downloaded again.
+   */
   put(entries: readonly CacheEntry[], bytesMax: number = FILE_CACHE_LIMITS.cacheBytesMax): void {
     const statements = entries.flatMap(({ place, bytes = null }) => {
       const key = this.#tables.find(({ name }) => name === place[0])?.key.map(quote)
@@ -162,7 +168,10 @@ export class FileCache {
     failureOf(this.#database, statements)
   }
 
-  /** Removes the files of all rows and columns that are gone, after a catch-up. Does nothing if there is no cache. */
+  /**
+   * Evicts cached files whose row or column no longer exists. Called after a catch-up. Does nothing if there is no
+   * cache.
+   */
   prune(): void {
     const kept = this.#tables.map(
       ({ name, key, omitted = [] }) => `tbl = ${quoteString(name)} AND col IN (${omitted.map(quoteString)})

@@ -196,8 +196,8 @@ const FOREIGN_KEYS = `SELECT id, "table", on_delete, on_update, "from",
 
 /**
  * Triggers that emulate a table's foreign-key actions, because SQLite's own enforcement would reject rows whose parents
- * are not synced. The triggers fire only for pending writes. Confirmed rows already reflect the cluster's actions, and
- * are recognized by being applied with the clock at 0.
+ * are not synced. The triggers fire only for pending writes, since rows from the cluster already reflect the actions.
+ * They recognize such rows by SQLite's clock, which is set to 0 while those are applied.
  */
 function actionsOf(
   database: LocalDatabase,

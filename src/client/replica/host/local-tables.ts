@@ -16,7 +16,7 @@ type Hash = RowPartsInit['createHash']
 
 /** Rows per multi-row INSERT. For small rows, SQLite's per-statement overhead dominates. */
 const ROWS_PER_STATEMENT = 32
-/** SQLite's limit is 32,766. */
+/** The most parameters per statement, with a margin below SQLite's limit of 32,766. */
 const PARAMETERS_MAX = 30_000
 
 interface CopiedTable {
@@ -119,7 +119,7 @@ export class LocalTables {
     run(this.#database, statements)
   }
 
-  /** Deletes the rows in the `differing` hash buckets, out of `parts` in total. */
+  /** Partitions the table's rows into `parts` hash buckets, and deletes the rows in the `differing` buckets. */
   removeParts(name: string, parts: number, differing: readonly number[]): void {
     const table = this.#table(name)
     if (differing.length === parts) {

@@ -61,10 +61,11 @@ export async function openNodeStorage(directory: string): Promise<DeviceStorage>
 }
 
 /**
- * Locks the directory in two steps. `gate` excludes other openers in this process, through LevelDB's in-process list of
- * locked paths, which all threads share. Only its holder then takes `lock`, which excludes other processes. Without
- * `gate`, a second attempt from this process would release `lock`, because POSIX drops a process's lock when any
- * descriptor of the file is closed.
+ * Locks the directory with two locks. POSIX drops a process's file lock when any descriptor of the file is closed, so a
+ * failed second attempt from this process would release a single lock.
+ *
+ * `gate` is taken first. It excludes other openers in this process, through LevelDB's list of locked paths, which all
+ * threads share. Only the holder of `gate` takes `lock`, which excludes other processes.
  */
 async function lockDirectory(directory: string): Promise<() => Promise<void>> {
   attempt(() => mkdirSync(directory, { recursive: true, mode: 0o700 }))

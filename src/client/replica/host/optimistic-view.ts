@@ -31,7 +31,10 @@ export class OptimisticView {
   /** Maps the hash of a row's key to the pending write that assigned the key. See `WriteRun`. */
   readonly #origins = new Map<number, string>()
   readonly #columns = new Map<string, readonly string[]>()
-  /** The scope of the last call, reused for rebases. It has no filters, because statements see all rows of the device. */
+  /**
+   * The caller and table restrictions of the last call, reused for rebases. They include no row filters, because local
+   * statements see all rows on the device.
+   */
   #scope: { readonly caller?: RowCaller | undefined; readonly parts: readonly TablePart[] } = { parts: [] }
 
   /** Runs the pending writes again on the confirmed state, unless that has been done since the last change. */
@@ -143,7 +146,7 @@ export class OptimisticView {
 
   /**
    * Drops the view. Call this when the confirmed state or the pending writes have changed. Set `isLost` if the store
-   * has already abandoned its databases.
+   * has abandoned all its databases, so the view's branch must not be discarded again.
    */
   invalidate({ isLost = false } = {}): void {
     if (!isLost) this.#database?.discard()

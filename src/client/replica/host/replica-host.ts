@@ -22,7 +22,7 @@ import { ReplicaSync } from './replica-sync.ts'
 import type { ReplicaWrite, WriteOutcome } from './write-queue.ts'
 
 interface ReplicaHostInit extends Omit<ReplicaStateInit, 'owner' | 'tables'> {
-  /** Rejects when the signal is aborted. @default with the system's timers */
+  /** Sleeps for `ms`, and rejects if the signal aborts. @default uses the system's timers */
   readonly sleep?: (ms: number, signal: AbortSignal) => Promise<void>
   readonly random?: () => number
 }
@@ -225,7 +225,7 @@ export class ReplicaHost {
       'file/keep': async (file) => {
         this.#lifetime.signal.throwIfAborted()
         this.#parts.copy.keepFile(file)
-        await this.#parts.copy.save().catch(() => this.#onUpdate(new Set())) // retries the save, and reports errors
+        await this.#parts.copy.save().catch(() => this.#onUpdate(new Set())) // schedules a retry, which reports errors
       },
       write: (write) => this.#write(write),
       outcome: (write, signal) => this.#waitFor(signal, () => this.#parts.copy.queue.outcomeOf(write)),

@@ -142,8 +142,8 @@ export class ReplicaState {
       this.#closed = closed
       this.#isStored = this.isComplete
     }
-    // The queue may have been saved under a new sync client id before the replica was. The stored outcomes then belong
-    // to the old id.
+    // Use the stored outcomes only if they belong to the queue's sync client id. After a change of id, the queue may
+    // have been saved while the replica was not.
     if (deviceId === this.queue.device) this.#decide(device)
   }
 
@@ -180,7 +180,7 @@ export class ReplicaState {
   #restored({ database, state }: StoredReplica): Copied | undefined {
     try {
       if (database === undefined) return undefined
-      // Writes to a table that has become local-only must not be sent.
+      // Drop synced tables that the app now declares local-only, so that writes to them are not sent.
       const synced = state.schema.filter((table) => !this.#local.has(table)).map(({ name }) => name)
       const tables = new LocalTables(database, state.schema).keepOnly(synced)
       this.#local.install(database, tables.schema)
@@ -216,9 +216,9 @@ export class ReplicaState {
   }
 
   /**
-   * Binds the replica to its first caller, and rejects others with `REPLICA_OWNER_OTHER`. Older versions did not record
-   * the caller. For their replicas, this returns the sync client's id: check its owner with the cluster, and call again
-   * with `isProven`.
+   * Binds the replica to its first caller, and rejects other callers with `REPLICA_OWNER_OTHER`. A replica stored by an
+   * older version has no recorded caller, so this returns its sync client id instead. Ask the cluster whether the
+   * caller owns that id, then call again with `isProven`.
    */
   async bind({ caller, isProven }: Binding): Promise<string | undefined> {
     const { queue } = this
@@ -300,7 +300,10 @@ export class ReplicaState {
     if (closed) throw new DebrosError('SQL_FAILED', `${closed.table} is not synced: ${closed.reason}`)
   }
 
-  /** Runs `use`, and resets the replica if it is corrupt. Synced rows are refetched; pending writes are in another file. */
+  /**
+   * Runs `use`, and resets the replica if it turns out to be corrupt. Synced rows are then refetched. Pending writes
+   * survive, because they are in a separate file.
+   */
   #checked<T>(use: () => T): T {
     try {
       const result = use()
@@ -407,7 +410,8 @@ export class ReplicaState {
     this.#isBehind = true
     this.#isJoining = false
     if (isNew || !this.#tables.mayKeepLoading(this.#side?.tables ?? [])) this.#unstage()
-    // Unless they come from a side load, staged rows reflect no single point in time, so a cursor cannot resume them.
+    // Resuming from the cursor is impossible after an interrupted catch-up, because its staged rows reflect no single
+    // point in time. Rows staged by a side load do not prevent resuming.
     const resumes = from !== undefined && !isCompared && !isNew && (this.#side !== undefined || !this.#staged)
     if (!resumes || !(this.hasAllTables || isJoinable(from))) {
       this.#side = undefined
@@ -446,8 +450,8 @@ export class ReplicaState {
   }
 
   /**
-   * Builds the request for a side load. Call this when the main subscription is live but lacks tables. If it returns
-   * undefined, resubscribe instead.
+   * Builds the request for a side load: a second subscription that fetches missing tables. Call this when the main
+   * subscription is live but lacks tables. If this returns undefined, resubscribe instead.
    */
   sideRequest(): CopyRequest | undefined {
     if (!isJoinable(this.#cursor) || this.#missing.length === 0) return undefined
@@ -456,7 +460,10 @@ export class ReplicaState {
     return this.#digestRequest(this.#side.tables)
   }
 
-  /** Applies an event of the side load, up to its first `live`. Subscribe again after that. */
+  /**
+   * Applies an event of the side load, the second subscription that fetches missing tables. Its first `live` event
+   * completes the load, and the caller must then resubscribe.
+   */
   receiveSide(event: Exclude<CopyEvent, { readonly type: 'reset' | 'changes' }>): void {
     if (event.type !== 'live') this.#checked(() => this.#receive(event))
     else if (this.#side !== undefined) this.#side.cursor = event.cursor
@@ -569,7 +576,8 @@ export class ReplicaState {
       this.#decide(device)
       return touched
     }
-    // If no rows differed, there was no restore: the cluster only deleted this sync client's record.
+    // The cluster reports fewer writes than before. Either it was restored from a backup, or it deleted this sync
+    // client's record. If no rows differed, so that nothing was staged, there was no restore.
     const mayBeRestored = staged !== undefined
     if (device.last === 0)
       return this.renew('the cluster no longer knows this sync client', { mayBeRestored })
@@ -588,9 +596,11 @@ export class ReplicaState {
 
   /**
    * Continues under a new sync client id. Writes that were sent under the old id, or are numbered up to `through`, get
-   * an unknown outcome. `mayBeRestored` means that the cluster may have been restored to before this client registered.
-   * Confirmed writes then become unknown too, unless they are old enough for the client's record to have simply
-   * expired.
+   * the outcome `unknown`.
+   *
+   * Set `mayBeRestored` if the cluster may have been restored to a time before this client registered. Confirmed writes
+   * then become `unknown` too. The exception is writes so old that the cluster may simply have expired this client's
+   * record.
    */
   renew(reason: string, { through = 0, mayBeRestored = false } = {}): Touched {
     this.#view.invalidate()
@@ -616,7 +626,7 @@ export class ReplicaState {
     return this.#isChanged
   }
 
-  /** Stores the confirmed state. Later changes would be fetched again after a crash. */
+  /** Persists the confirmed state. A crash loses only changes since the last save, and those are refetched. */
   async save(): Promise<void> {
     while (this.#saving !== undefined) await this.#saving
     this.#saving = this.#save().finally(() => {

@@ -21,10 +21,13 @@ interface StoredState {
   readonly schema: readonly CopiedSchema[]
   /** The change feed position that the stored rows reflect. Undefined during the first download. */
   readonly cursor: Cursor | undefined
-  /** When the replica was at the cursor. */
+  /** The time at which the replica reached `cursor`. */
   readonly cursorMs: number
   readonly device: DeviceState
-  /** The sync client that `device` describes. This and the following fields are missing in files of earlier versions. */
+  /**
+   * The id of the sync client that `device` describes. Files written by earlier versions lack this field and the ones
+   * below.
+   */
   readonly deviceId?: string
   readonly caller?: RowCaller | undefined
   readonly closed?: readonly ClosedTable[]
@@ -72,7 +75,7 @@ export class ReplicaStore {
   load(): StoredReplica | undefined {
     const [header, pages] = this.#file.first
     if (header === undefined || pages === undefined) return undefined
-    const { format, ...state } = decodeRecord(header) as StoredState & { readonly format: number } // as in `save`
+    const { format, ...state } = decodeRecord(header) as StoredState & { readonly format: number } // written by `save`
     if (format > FORMAT) {
       const message = 'the local replica was written by a newer version of this app; load that version'
       throw new DebrosError('REPLICA_VERSION_NEWER', message)
@@ -157,7 +160,7 @@ export class DeviceDisk implements DurableDisk {
 
   truncate(size: number): boolean {
     if (this.#id !== undefined) this.#file.truncate(PAGES_HEADER_BYTES + size)
-    return false // nothing is left to truncate
+    return false // the file was truncated in one step, so no work remains
   }
 
   noteUse(slab: number): void {

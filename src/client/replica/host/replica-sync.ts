@@ -21,9 +21,9 @@ interface ReplicaSyncInit {
   readonly cluster: ClusterSide
   readonly onUpdate: (touched: Touched) => void
   readonly onStatus: () => void
-  /** Rejects when the signal is aborted. */
+  /** Sleeps for `ms`, and rejects if the signal aborts. */
   readonly sleep: (ms: number, signal: AbortSignal) => Promise<void>
-  /** From 0 to 1. @default Math.random */
+  /** Returns a random number from 0 to 1, for backoff jitter. @default Math.random */
   readonly random?: () => number
 }
 
@@ -72,7 +72,7 @@ export class ReplicaSync {
   }
 
   async close(): Promise<void> {
-    this.#lifetime.abort(threadEnded()) // with an unknown outcome, because writes may be in flight
+    this.#lifetime.abort(threadEnded()) // the error's outcome is `unknown`: writes may be in flight
     this.#subscription.abort(this.#lifetime.signal.reason)
     this.#waker.wake()
     await this.#ended
@@ -95,9 +95,9 @@ export class ReplicaSync {
   }
 
   /**
-   * Requests a new subscription, and returns a predicate: does the replica have everything that the cluster had
-   * committed at this call? Only a new subscription proves that, because it starts with a linearizable read. A download
-   * in progress is completed first.
+   * Requests a new subscription. Returns a predicate that becomes true once the replica has everything that the cluster
+   * had committed at the time of this call. That takes a new subscription, because each starts with a linearizable
+   * read. A download in progress is completed first.
    */
   refresh(): () => boolean {
     const rounds = this.#rounds
@@ -157,7 +157,7 @@ export class ReplicaSync {
     }
   }
 
-  /** Returns true if the replica must resubscribe with digests. */
+  /** Runs one subscription until it ends. Returns true if the next one must sync by comparing digests. */
   async #subscribeOnce(request: CopyRequest): Promise<boolean> {
     const over = new AbortController()
     const signal = AbortSignal.any([this.#subscription.signal, over.signal])
@@ -173,7 +173,10 @@ export class ReplicaSync {
     }
   }
 
-  /** Side-loads the next missing tables, and then resubscribes to merge them into the main subscription. */
+  /**
+   * Fetches the next missing tables through a second subscription (a side load), and then resubscribes to merge them
+   * into the main subscription.
+   */
   async #loadSide(signal: AbortSignal): Promise<void> {
     const backoff = new Backoff({ ...BACKOFF, random: this.#init.random })
     while (!signal.aborted) {
@@ -308,7 +311,8 @@ export class ReplicaSync {
   #batch(writesMax: number): readonly DeviceWrite[] {
     const { copy } = this.#init
     const { waiting, sentThrough } = copy.queue
-    // If any later write was sent, the registration had already been confirmed.
+    // Writes are only sent once the registration is confirmed, so having sent one proves that this client is
+    // registered.
     const registered = sentThrough > REGISTRATION ? REGISTRATION : 0
     let before = Math.max(copy.device.last, this.#decidedThrough, registered)
     const due = waiting.filter(({ number }) => number > before)

@@ -26,7 +26,10 @@ export class TableSet {
     return firstToLoad(this.missing)
   }
 
-  /** Whether loading these tables is still wanted, and delays no table that the app waits for. */
+  /**
+   * Whether to continue loading `tables`: they must still be wanted, and must not delay a table that the app is waiting
+   * for.
+   */
   mayKeepLoading(tables: Tables): boolean {
     const due = this.missing.every(({ background }) => background) ? this.missing : this.next
     return tables.every((table) => includes(due, table))

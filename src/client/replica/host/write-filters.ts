@@ -1,8 +1,9 @@
 /**
- * The row filters to which the cluster confines a partial replica's write. Locally, rows stay visible after pending
- * writes have moved them outside a filter, and a later write must be able to reach them, for example to undo the move.
- * Finding such rows takes a table scan, so a write first runs with `traps`: conditions that raise an error if the write
- * meets one.
+ * The row filters that limit which rows a partial replica's write may touch in the cluster.
+ *
+ * A pending write can move a row outside its table's filter. The row stays visible locally, and a later write must be
+ * able to reach it, for example to undo the move. Finding such rows takes a table scan. To avoid that, a write first
+ * runs with `traps`: conditions that raise an error if the write meets such a row.
  */
 import type { LocalDatabase } from '../../../sql/embedded.ts'
 import type { TablePart } from '../../../sql/index.ts'

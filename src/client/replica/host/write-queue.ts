@@ -5,9 +5,9 @@
  * A write's outcome is only logged once the confirmed state that reflects it is durable. Until then, the write would be
  * needed again after a crash.
  *
- * The cluster records a write's number and its "mark", the first bytes of its random seed. A seed starts with the
- * timestamp of the latest write. So a device that was restored from a backup can tell from the mark which of its writes
- * are too new for the cluster to have.
+ * The cluster records a write's number and its "mark": the first bytes of its random seed, which hold the client's
+ * latest write timestamp. A device restored from a backup compares its pending writes with that timestamp: newer writes
+ * cannot have reached the cluster.
  */
 
 import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js'
@@ -94,7 +94,7 @@ export class ReplicaWriteQueue {
   #forgotten = 0
   /** High-water mark of the writes' timestamps. Unlike the clock, it never decreases. */
   #latestMs = 0
-  /** Every evicted write made after this time was applied. */
+  /** Evicted writes with a timestamp after this one are known to have been applied. */
   #doneAfterMs: number | undefined
   #waiting: ReplicaWrite[] = []
   /** The retained writes that have an outcome, oldest first. */
@@ -127,7 +127,7 @@ export class ReplicaWriteQueue {
     return this.#caller
   }
 
-  /** The new value is persisted with the next change, or by {@link save}. */
+  /** Sets the owning caller, which is persisted with the queue's next change, or by {@link save}. */
   set caller(caller: string) {
     this.#caller = caller
     this.#needsRewrite = true
@@ -157,7 +157,7 @@ export class ReplicaWriteQueue {
     return this.#byId.get(id)
   }
 
-  /** Undefined while the write is pending. */
+  /** The write's outcome, or undefined while the write is pending. */
   outcomeOf({ id, timeMs }: Pick<ReplicaWrite, 'id' | 'timeMs'>): WriteOutcome | undefined {
     const write = this.find(id)
     if (write !== undefined) return write.outcome
@@ -203,8 +203,8 @@ export class ReplicaWriteQueue {
   }
 
   /**
-   * Durably marks the writes up to `through` as sent. Otherwise, after a crash, sent writes could be mistaken for
-   * unsent, and skipped writes for applied.
+   * Durably marks the writes up to `through` as sent; call this before sending them. Otherwise, after a crash, a sent
+   * write could look unsent, and a write whose number was skipped could look applied.
    */
   async sending(through: number): Promise<void> {
     if (through > this.#sentThrough) await this.#change({ type: 'sent', through })
@@ -248,8 +248,8 @@ export class ReplicaWriteQueue {
   }
 
   /**
-   * The number of the last pending write that a clone of this replica may also have sent, judging by the cluster's last
-   * recorded write.
+   * The number of the last pending write that may already have reached the cluster through a clone of this replica. It
+   * is inferred from the number and timestamp of the cluster's last recorded write.
    */
   sharedThrough(device: DeviceState): number {
     const markMs = Number.parseInt(device.mark.slice(0, 2 * MARK_TIME_BYTES), 16)
@@ -302,8 +302,8 @@ export class ReplicaWriteQueue {
   rewind(last: number, timeMs: number): void {
     const lost = this.#decided.filter(({ number, outcome }) => number > last && outcome?.kind === 'done')
     const isLost = new Set(lost)
-    // Reset the numbers of rejected writes after `last`. The cluster will skip those numbers, so no later decision
-    // would settle the writes.
+    // Set the numbers of rejected writes after `last` to 0. These writes are not resent, so under their old numbers
+    // they would wait for a decision that never comes.
     this.#decided = this.#decided
       .filter((write) => !isLost.has(write))
       .map((write) => (write.number > last ? { ...write, number: 0 } : write))

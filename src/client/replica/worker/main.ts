@@ -32,7 +32,7 @@ globalThis.onmessage = ({ data }: MessageEvent<ToWorker>) => {
   else if (data.type === 'lock') holdLock(data).catch(reportError)
   else {
     isStopped = true
-    opened?.then((host) => host.close()).catch(() => {}) // `start` reports why it cannot be opened
+    opened?.then((host) => host.close()).catch(() => {}) // `start` reports a failure to open the replica
   }
 }
 
@@ -48,7 +48,7 @@ async function start({ protocol, copy, tab, worker, port }: StartWorker): Promis
   const onCleared = (): void => {
     if (!isCleared) announceRemoval(copy, worker) // first, because the browser may stall storage calls now
     isCleared = true
-    opened?.then((host) => host.remove()).catch(() => {}) // it is closing already
+    opened?.then((host) => host.remove()).catch(() => {}) // fails if the host is already closing
   }
   const opening = openStorage(copy, onCleared)
   opened = opening.then(async (storage) => {
@@ -67,7 +67,7 @@ async function start({ protocol, copy, tab, worker, port }: StartWorker): Promis
     worker,
     async admits(other) {
       await (await opening).verify?.().catch(() => {}) // calls `onCleared` if the files are gone
-      return (await isHeld(lifeLock(other))) && !isCleared // a tab with stale locks finds out from its own worker
+      return (await isHeld(lifeLock(other))) && !isCleared // turns away a tab with stale locks (see `locks.ts`)
     },
     attach: (one) => host.attach(one),
     onNewer: () => void host.close(),
@@ -106,7 +106,7 @@ function wrongVersion(): DebrosError {
  * hold pending writes.
  */
 async function openStorage(name: string, onCleared: () => void): Promise<DeviceStorage> {
-  await markAlive(`files/${name}`) // waits out a terminated worker, which could still write to IndexedDB
+  await markAlive(`files/${name}`) // waits for the previous worker, which may still write to IndexedDB
   const stored = (await hasIndexedFiles(name)) ? undefined : await openPrivateFiles(name, onCleared)
   return stored ?? (await openIndexedFiles(name, onCleared))
 }

@@ -58,7 +58,7 @@ export async function openPrivateFiles(
   let watch: ReturnType<typeof setInterval> | undefined
   const close = async (): Promise<void> => {
     clearInterval(watch)
-    // Closing the handle of a deleted file blocks Chromium's worker for good.
+    // Check for deletion first: in Chromium, closing the handle of a deleted file hangs the worker forever.
     await verify().catch(() => {})
     if (!isCleared) for (const handle of handles.splice(0)) handle.close()
   }
