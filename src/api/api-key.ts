@@ -1,9 +1,9 @@
 /**
- * The text of API keys: `ak_<id>_<secret>:<namespace>`. The prefix makes it easy to find leaked keys. The id is not
- * secret, so that it can identify a key in a list. The namespace is for clients, and may be missing.
+ * The format of API keys: `ak_<id>_<secret>:<namespace>`. The prefix makes leaked keys easy to find. The id is not
+ * secret, so it can identify a key in a list. The namespace is for clients, and may be missing.
  *
- * Only a hash of the secret is stored. The secret is random, so a plain hash is enough. Clients create their keys
- * themselves and send the hash. So the secret does not leave the client, and the request can be retried.
+ * Only a hash of the secret is stored. The secret is random, so a plain hash is enough. Clients generate their own keys
+ * and send only the hash, so the secret is never in that request, and the request can be retried.
  */
 
 const ID_LENGTH = 12

@@ -46,8 +46,8 @@ export interface ArchiveMoment {
 
 export interface FoundMoment extends ArchiveMoment {
   /**
-   * An earlier log entry that has a later timestamp. Set if clocks went backwards, so that the requested time matches
-   * several log positions. The restore point is then the last of those positions.
+   * A log entry that precedes the restore point but has a later timestamp. Set if a clock went backwards, in which case
+   * the requested time matches several log positions, and the last match is the restore point.
    */
   readonly laterBefore?: ArchiveMoment
 }

@@ -55,8 +55,8 @@ export interface InTransaction {
 
 export interface BatchResponse extends BatchOutcome, InTransaction {
   /**
-   * Set if the steps disabled foreign keys although DROP TABLE does not need that: on libSQL streams, it keeps child
-   * rows anyway.
+   * Set if the steps turned foreign keys off, and the cluster's feature level has safe drops: on libSQL streams, DROP
+   * TABLE then keeps child rows even with foreign keys on.
    */
   readonly safeDrops?: boolean | undefined
 }

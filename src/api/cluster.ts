@@ -118,9 +118,9 @@ export interface ClusterService {
    */
   transferLeadership(options?: TransferOptions): Promise<Transferred>
   /**
-   * Removes a node from the cluster, whether it is running or not. A leader transfers leadership first. Resolves once
-   * the removal is committed. Rejects with:
-   * - `RAFT_CONFIG_REJECTED` (not-applied): it is the last voter, or too few of the remaining ones respond;
+   * Removes a node from the cluster, whether it is running or not. If that node is the leader, it transfers leadership
+   * first. Resolves once the removal is committed. Rejects with:
+   * - `RAFT_CONFIG_REJECTED` (not-applied): the node is the last voter, or too few of the remaining voters respond;
    * - `RAFT_NO_LEADER`, `RAFT_TRANSFER_FAILED` (not-applied, retryable);
    * - `RAFT_LEADERSHIP_LOST`, `CALL_TIMEOUT` (unknown): retrying the call is harmless.
    */

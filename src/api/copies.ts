@@ -97,7 +97,8 @@ export interface CopyRequest {
   readonly acceptsGzip?: boolean
   /**
    * One cursor per table, overriding `from`. The replica is then inconsistent until the `live` event. Older nodes
-   * ignore this field, so also send `from` without its scope suffix, which makes them respond with a `reset`.
+   * ignore this field. To make them respond with a `reset`, also send `from` with its scope suffix removed (see {@link
+   * SCOPE_MARK}).
    */
   readonly cursors?: readonly Cursor[]
 }
@@ -108,7 +109,10 @@ export interface CopyRequest {
  */
 export const COPY_INFLATED_BYTES_MAX = 4 * 1024 * 1024
 
-/** Separates the parts of a sync cursor: log position, hash of everything that selects its rows, hash of the caller. */
+/**
+ * Separates the three parts of a sync cursor: the log position, a hash of everything that determines which rows are
+ * synced, and a hash of the caller.
+ */
 export const SCOPE_MARK = '~'
 
 /** Whether the node that issued this cursor supports {@link CopyRequest.cursors}. */
@@ -207,8 +211,8 @@ export interface DeviceState {
   /** Number of the last write that was applied or rejected. 0: none. */
   readonly last: number
   /**
-   * The first 8 bytes of the seed of write `last`, in hex; "" if there is none. It can differ between clones of a
-   * client.
+   * A fingerprint of the last write, which can tell clones of a sync client apart: the first 8 bytes of that write's
+   * seed, in hex. Empty if there is no write.
    */
   readonly mark: string
   /** The last writes that were rejected. */

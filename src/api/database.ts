@@ -26,9 +26,9 @@ export interface CountOptions {
    */
   readonly ownCounts?: boolean
   /**
-   * Run a single string of several statements atomically, unless it contains its own transactions or settings.
-   * Otherwise the statements before a failed one stay applied, as in rqlite. A string over 64 KiB must not contain a
-   * word such as BEGIN, END or PRAGMA anywhere, even in a value. @default false
+   * Run a multi-statement string atomically, unless it controls transactions or changes settings itself. Without this
+   * option, the statements before a failed one stay applied, as in rqlite. To run atomically, a string over 64 KiB must
+   * not contain a word such as BEGIN, END or PRAGMA anywhere, even in a value. @default false
    */
   readonly wholeText?: boolean
 }
@@ -101,10 +101,10 @@ export interface Backup {
    */
   readonly leftOut: readonly string[]
   /**
-   * Contains everything acknowledged before the call, possibly some later writes, and no partial transaction. Read it
-   * once, at any pace; the node continues meanwhile. A backup that is not read for five minutes fails with
-   * `BACKUP_EXPIRED`. To release it early, end the iteration (`return`). If the iteration fails, the data read so far
-   * is not a usable backup.
+   * The backup's bytes. They contain every write acknowledged before the call, possibly some later writes, and no
+   * partial transaction. Iterate once, at any pace; the node keeps serving meanwhile. A backup that is not read for
+   * five minutes fails with `BACKUP_EXPIRED`. To release it early, end the iteration (`return`). If the iteration
+   * fails, the data read so far is not a usable backup.
    */
   readonly chunks: AsyncIterable<Uint8Array>
 }
@@ -137,8 +137,8 @@ export interface DatabaseResponse {
 export interface ParsedStatement {
   readonly original: string
   /**
-   * The SQL as the log would store it. Despite the name, it is never rewritten, because time and randomness come from
-   * the log.
+   * The SQL as the log would store it. Despite the field's name, the SQL is never rewritten: time and random functions
+   * are already deterministic, because their values come from the log.
    */
   readonly rewritten?: string
   readonly error?: string
@@ -151,7 +151,10 @@ export type RowValues = Readonly<Record<string, SqlValue>>
 export interface RowFilter {
   /** Table names, case-insensitive. @default all tables */
   readonly tables?: readonly string[]
-  /** All conditions must be met. In a table without such a column, no row matches. @default all rows */
+  /**
+   * Conditions that a row must all meet. If a table lacks a condition's column, none of its rows match. @default all
+   * rows
+   */
   readonly where?: readonly ColumnCondition[]
 }
 
@@ -182,9 +185,9 @@ export type RowChange<Row = RowValues> =
       readonly rowId: number | bigint | undefined
       /** Set only if the update changed the row id. */
       readonly oldRowId?: number | bigint
-      /** Undefined for `insert`. */
+      /** The row before the change. Undefined for `insert`. */
       readonly before?: Row
-      /** Undefined for `delete`. */
+      /** The row after the change. Undefined for `delete`. */
       readonly after?: Row
     }
   /** A statement created, altered or dropped tables or views. Run it on your own copy to get the same schema. */
@@ -206,7 +209,10 @@ export type LiveChange<Row = RowValues> =
   | { readonly kind: 'add'; readonly at: number; readonly row: Row }
   | { readonly kind: 'change'; readonly at: number; readonly row: Row }
   | { readonly kind: 'remove'; readonly at: number }
-  /** The query is expensive, so it reruns at most once per interval. 0: no longer throttled. No rows change. */
+  /**
+   * A notice that changes no rows: the query is expensive, so it now reruns at most once per `intervalMs`. An interval
+   * of 0 means that throttling has ended.
+   */
   | { readonly kind: 'throttled'; readonly intervalMs: number }
 
 /** Change feeds and live queries on the SQL database. Rejects with `FEED_*` for invalid input. */
@@ -314,8 +320,8 @@ export interface DatabaseService extends DatabaseFeeds, FileService<ReadOptions 
 }
 
 /**
- * The server-facing database, which authorizes each call's principal. A restricted principal overrides the option
- * `caller`.
+ * The server-facing database, which authorizes each call's principal. If the principal is a restricted caller, its
+ * identity replaces the `caller` option.
  */
 export type GuardedDatabase = Guarded<DatabaseService, SqlAccessOptions>
 
@@ -346,9 +352,9 @@ export interface WriteQueueStatus {
 }
 
 /**
- * Writes that are acknowledged before they are done. The node writes them in batches, in order, each as a single log
- * entry. They are in memory only, and lost if the node dies. Without a leader, a batch is retried until there is one,
- * and is applied once.
+ * A queue of writes that are acknowledged before they are applied. The node commits them in order, in batches of one
+ * log entry each. Queued writes are in memory only, and are lost if the node dies. While there is no leader, a batch is
+ * retried; it is still applied only once.
  */
 export interface WriteQueue {
   /**

@@ -10,7 +10,10 @@ export interface DeviceWrites {
   readonly device: string
   /** The caller who made the writes. Any other caller is rejected with `REPLICA_OWNER_OTHER`. @default any */
   readonly owner?: string
-  /** Number of the last write whose outcome the client knows. The cluster discards rejections up to this number. */
+  /**
+   * The number of the last write whose outcome the client knows. The cluster discards its records of rejected writes up
+   * to this number.
+   */
   readonly known: number
   readonly writes: readonly DeviceWrite[]
 }
@@ -31,8 +34,8 @@ export interface DeviceWrite {
   /** SELECT, INSERT, UPDATE and DELETE only. */
   readonly statements: readonly SqlStatement[]
   /**
-   * The write's effects on the local replica, and the rows and columns in its scope. @default the write is applied
-   * without checking its effects
+   * What the write changed on the local replica, and which rows and columns that replica syncs. @default the write is
+   * applied without checking its effects
    */
   readonly effects?: WriteEffects | undefined
 }

@@ -72,8 +72,8 @@ export interface RotateOptions extends CallOptions {
  */
 export interface IdentityService {
   /**
-   * A shared-memory counter with which other threads invalidate their cached results of `authenticate` and `decide`. It
-   * changes before any such result does, except when a credential expires.
+   * A shared-memory counter that other threads check to invalidate their cached results of `authenticate` and `decide`.
+   * The counter changes before a cached result becomes stale, except when the cause is a credential's expiry.
    * @internal @deprecated Only for the node's own servers.
    */
   readonly revision: Int32Array
@@ -99,8 +99,8 @@ export interface IdentityService {
    */
   watch(principal: Principal, ended: (reason: Error) => void): () => void
   /**
-   * Call this when a caller switches credentials while its work is in progress. When the earlier credential ends, the
-   * work continues as `next`, as far as the rights of `next` allow.
+   * Call this when a caller switches credentials while it has work in flight. Once the old credential expires or is
+   * revoked, that work continues as `next`, if `next` has the necessary rights.
    * @internal @deprecated Only for the node's own servers.
    */
   succeed(principal: Principal, next: Principal): void

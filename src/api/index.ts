@@ -1,7 +1,7 @@
 /**
- * The services of a node, and how their requests and results are sent. Every server serves them, and every client
- * offers them. Runs in browsers as well. The whole folder is an interface between modules, so everything in it is
- * exported.
+ * A node's service interfaces, and the wire encoding of their requests and results. All servers and clients expose
+ * these services, and the code also runs in browsers. The whole folder is an interface between modules, so everything
+ * in it is exported.
  */
 export * from './api-key.ts'
 export type * from './backups.ts'

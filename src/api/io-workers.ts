@@ -7,14 +7,14 @@ import type { Principal } from './access/index.ts'
 import type { ReadLevel } from './database.ts'
 
 /**
- * How long a batch of reads waits for the main thread's grant. After that, each read waits separately, up to its own
- * timeout.
+ * How long a batch of point reads waits for the main thread's permission to run (its grant). After that, each read
+ * waits separately, up to its own timeout.
  */
 export const LOOKUP_WAIT_MS = 500
 
 /**
- * How long a permit lets an I/O worker read without asking the main thread again, counted from its request. For `weak`
- * reads, the leader's lease must outlast the permit.
+ * How long an I/O worker may keep serving reads without asking the main thread again, counted from when the worker
+ * requested this permit. For `weak` reads, the leader's lease must outlast the permit.
  */
 export const LOOKUP_PERMIT_MS = 100
 
@@ -38,8 +38,8 @@ export interface LookupRequest {
 
 export interface LookupGrant {
   /**
-   * The database version update for the worker's `BudgetedReader`. It is a delta on the previous update, so send it
-   * immediately.
+   * Moves the worker's `BudgetedReader` to the granted database version. Each update is a delta on the previous one, so
+   * send it immediately to keep the updates in order.
    */
   readonly update: unknown
   /**
@@ -48,8 +48,8 @@ export interface LookupGrant {
    */
   readonly admitted: readonly ('trusted' | 'untrusted' | undefined)[]
   /**
-   * If set, the worker may serve reads that have no {@link LookupCaller} without asking for another grant, while the
-   * database version and this revision of the identity service remain current.
+   * The identity service's revision, set if the grant includes a permit. A permit lets the worker serve reads that have
+   * no {@link LookupCaller} without another grant, while this revision and the database version remain current.
    */
   readonly permitRevision?: number | undefined
   readonly servedBy: string
@@ -72,7 +72,10 @@ export type LookupShare = {
   grant(request: LookupRequest): Promise<LookupGrant | undefined>
   /** Adds the thread's work to the usage of a namespace. */
   count(usage: { readonly namespace: string; readonly requests: number; readonly readTimeMs: number }): void
-  /** Whether the worker pins memory of an obsolete version, which it releases when it gets the next one. */
+  /**
+   * Whether the worker still pins the memory of an obsolete database version. Sending it a newer version releases that
+   * memory.
+   */
   isStale(): boolean
   /** Call this when the thread has ended. */
   close(): void

@@ -42,7 +42,7 @@ export interface WalletProof {
   readonly nonce: string
   /** Ethereum: 65 bytes in hex. Solana: 64 bytes in base64 or base58. */
   readonly signature: string
-  /** The signed text, if it is neither the nonce nor the message that the challenge contained. */
+  /** The text that the wallet signed. Needed only if it is neither the nonce nor the challenge's `message`. */
   readonly message?: string
   /** A signed message must be for this site. @default the site of the challenge */
   readonly site?: LoginSite
@@ -71,8 +71,9 @@ export interface Login {
 
 export interface LoginOptions extends CallOptions {
   /**
-   * Opens the namespace to everybody who logs in: if it has no owner, grants, rules or login provider, all wallets may
-   * then read, write, publish and subscribe in it. @default false: the first wallet to log in owns it
+   * Open the namespace to every wallet that logs in, with the rights to read, write, publish and subscribe. Applies
+   * only if the namespace has no owner, grants, row-level security rules or login provider. @default false: the first
+   * wallet to log in owns the namespace
    */
   readonly shared?: boolean
   /** Whether the wallet may become the owner of an unused namespace. @default true */
@@ -123,9 +124,11 @@ export interface LoginService {
   /** The public keys that verify access tokens, newest last. Empty before the first login. */
   tokenKeys(): Promise<readonly TokenKey[]>
   /**
-   * Sets the rights of a wallet, all wallets (`*`), an end user (`acme:f3a0`, prefixed with the login provider's name),
-   * or all users of a provider (`acme:*`). The right `rows` of `*` also applies to end users. Grant `rows` to
-   * `anonymous` for visitors, who present the public API key `anonymous:NAMESPACE`. An empty list revokes all rights.
+   * Sets a grantee's rights. An empty list revokes them all. The grantee is one of:
+   * - a wallet, or `*` for all wallets (granting `rows` to `*` also grants it to end users);
+   * - an end user, prefixed with the login provider's name (`acme:f3a0`), or all of a provider's users (`acme:*`);
+   * - `anonymous`, to grant `rows` to visitors, who present the public API key `anonymous:NAMESPACE`.
+   *
    * Needs `admin`. Takes effect within a second, even on open connections.
    */
   grant(wallet: string, rights: readonly Right[], options?: CallOptions): Promise<void>
@@ -142,7 +145,7 @@ export interface ProviderSummary {
   readonly rights: readonly Right[]
   /** The names of the claims that SQL can read. */
   readonly claims?: readonly string[] | undefined
-  /** Whether the last request for its signing keys failed. */
+  /** Whether the last fetch of the provider's signing keys failed. */
   readonly isUnreachable: boolean
 }
 

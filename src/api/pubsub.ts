@@ -52,7 +52,10 @@ export interface TopicMessage {
   readonly data: Uint8Array
   /** When a node accepted it, in milliseconds since the epoch. */
   readonly publishedMs: number
-  /** Identifies the message for clients that move to another node. Undefined if no other node receives it. */
+  /**
+   * Identifies the message across nodes, for clients that fail over. Undefined if the message is delivered on only one
+   * node.
+   */
   readonly origin?: MessageOrigin
   /** The position in a durable topic. Pass it as `from` to resume, or as `before` to page back. */
   readonly cursor?: Cursor
@@ -103,8 +106,8 @@ export interface MessageOrigin {
 export type TopicEvent =
   | TopicMessage
   /**
-   * This subscriber has missed messages, because it was too slow or a connection was lost. `messages` is undefined if
-   * their number is unknown; it may be 0.
+   * This subscriber may have missed messages, because it was too slow or a connection was lost. `messages` is how many
+   * it missed, or undefined if that is unknown (possibly none).
    */
   | { readonly type: 'lost'; readonly messages: number | undefined }
   /** A presence event, sent only with the option `presence`. Subscribers also get events about themselves. */
@@ -262,7 +265,7 @@ export function topicMemberFromWire({ id, meta, joinedMs }: TopicPresence): Topi
   return { id, meta: memberMetaFromWire(meta), joinedMs }
 }
 
-/** Throws `PUBSUB_INVALID`. */
+/** Encodes a member's metadata as JSON. Throws `PUBSUB_INVALID`. */
 export function memberMetaToWire(meta: unknown): string {
   if (meta === undefined) return ''
   const text = JSON.stringify(meta) as string | undefined

@@ -5,7 +5,7 @@ import { rowOf } from './sql-calls.ts'
 
 export interface RowList {
   readonly rows: readonly RowValues[]
-  /** A string for each row. Two rows have equal values exactly if their strings are equal. */
+  /** A comparison key for each row. Two rows have equal values if and only if their keys are equal. */
   readonly keys: readonly string[]
   /** The column names. A schema change can alter them while the values stay the same. */
   readonly columns: string
@@ -110,8 +110,8 @@ function keptRows(before: readonly string[], after: readonly string[]): [number,
 /** The pairs ascend by their first number. Returns the longest subsequence that also ascends by the second. */
 function longestIncreasing(pairs: readonly [number, number][]): [number, number][] {
   /**
-   * For each length, the index of the pair with the lowest second number that ends an increasing subsequence of that
-   * length.
+   * `ends[n]` is the index of the pair that ends the best increasing subsequence of length n + 1 so far, where best
+   * means ending in the lowest second number.
    */
   const ends: number[] = []
   const previous: number[] = []

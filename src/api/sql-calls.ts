@@ -18,7 +18,10 @@ export interface QueryResult<Row = RowValues, Values extends readonly unknown[] 
   readonly values: readonly Values[]
   /** Rows changed by a write; 0 for other statements. */
   readonly rowsAffected: number
-  /** Id of the last inserted row. Undefined if the statement does not write, and possibly also with RETURNING. */
+  /**
+   * The row id of the last inserted row. Undefined if the statement does not write. May also be undefined for a write
+   * with RETURNING.
+   */
   readonly lastInsertId: number | bigint | undefined
 }
 
@@ -80,8 +83,9 @@ export async function* rowsOfParts<Row>(
 }
 
 /**
- * Converts SQL results to query results, and throws on the first error. Pass the request's SQL as `text` unless it ran
- * as a transaction, and pass `statements` if they may write.
+ * Converts SQL results to query results, and throws on the first error. `text` is the request's SQL, used to tell
+ * whether a failure left changes behind; pass undefined for a transaction. Pass `statements` if they may write, so that
+ * rows changed with RETURNING are counted.
  */
 export function queryResultsOf(
   results: readonly SqlResult[],
@@ -111,7 +115,10 @@ function queryResultOf(result: SqlResult, sql = ''): QueryResult {
   }
 }
 
-/** Whether the last statement of the text is a write with RETURNING, which is a reserved word. */
+/**
+ * Whether the last statement in `sql` is a write with a RETURNING clause. RETURNING is reserved, so the bare word
+ * cannot be an identifier.
+ */
 function hasReturning(sql: string): boolean {
   if (!/returning/i.test(sql)) return false
   let verb = ''

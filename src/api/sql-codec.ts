@@ -193,7 +193,10 @@ export function sqlResultToWire(result: AnySqlResult): WireResult {
   }
 }
 
-/** An integer-valued REAL in a result needs no type tag, because it is not bound to a statement again. */
+/**
+ * Encodes a result value. A whole-number REAL need not be told apart from an INTEGER here, because results are not
+ * bound to statements again.
+ */
 function resultValueToWire(value: SqlValue): WireValue {
   return typeof value === 'number'
     ? Number.isSafeInteger(value)

@@ -47,8 +47,8 @@ function fragmentOf(
       Array.isArray(item) && item.length >= rowLengthMin ? `(${listOf(item)})` : textOf(item),
     ).join(', ')
   const textOf = (value: TagValue, before?: string | null): string => {
-    // An explicit `?2` refers to the second value only if every value binds exactly one parameter, which this value may
-    // not.
+    // A hand-written `?2` refers to the second interpolated value only if each value binds exactly one parameter. An
+    // array, a fragment or a commented-out value can bind more or fewer, which shifts the numbering.
     if (placeholders && (before === null || Array.isArray(value) || isFragment(value)))
       placeholders = 'shifting'
     if (before === null) return '?' // commented out, so nothing is bound
@@ -115,8 +115,8 @@ export function toStatement(input: StatementInput): SqlStatement {
 }
 
 /**
- * Applies the aliases `params` and `args`. Other parameters take precedence, because existing applications call
- * `query(q, q.params)`.
+ * Takes the statement's parameters from the input's `params` or `args` field. Those fields are ignored if the statement
+ * already has parameters, because existing applications pass them twice: `query(q, q.params)`.
  */
 function withAlias(statement: SqlStatement, input: StatementInput): SqlStatement {
   if (typeof input === 'string') return statement

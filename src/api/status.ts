@@ -170,7 +170,7 @@ export interface BackupState {
 export interface ChangeCaptureStatus {
   /** Whether change data capture (CDC) is enabled in the cluster. */
   readonly capturing: boolean
-  /** Where this node sends the changes while it leads. Undefined: nowhere. */
+  /** Where this node sends changes while it is the leader. Undefined if it has no endpoint. */
   readonly endpoint: string | undefined
   readonly serviceId: string | undefined
   /** Everything up to this log index has been delivered. */
@@ -266,7 +266,10 @@ export interface ArchiveState {
   readonly behindMs: number
   /** Why recent changes are missing from the archive. '' if none are missing. */
   readonly problem: string
-  /** The lag of the off-site archive. The `copy…` fields come from the leader's {@link ArchiveCopyStatus}. */
+  /**
+   * The lag of the off-site archive. This and the other `copy…` fields come from the leader's {@link
+   * ArchiveCopyStatus}.
+   */
   readonly copyBehindMs?: number | undefined
   readonly copyProblem?: string | undefined
   readonly copyCannotDelete?: boolean | undefined

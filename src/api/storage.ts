@@ -32,9 +32,9 @@ export interface KeyChange {
   /** `expire`: the key was deleted because its TTL elapsed. */
   readonly kind: 'put' | 'delete' | 'expire'
   readonly key: Uint8Array
-  /** Undefined if the key was deleted. */
+  /** The key's new value. Undefined if the key was deleted. */
   readonly value: Uint8Array | undefined
-  /** Grows with every change, and stays the same until the key is written again. */
+  /** The key's revision, which increases with each change to the key and is otherwise constant. */
   readonly revision: number
 }
 

@@ -11,7 +11,7 @@ import type { CallOptions } from './options.ts'
 import { type QueryResult, queryResultOfStep } from './sql-calls.ts'
 import { statementOf, toStatement } from './statements.ts'
 
-/** Calls run in the order in which they were made. Await all of them before the callback returns. */
+/** The `tx` of an interactive transaction. Its calls run in FIFO order. Await all of them before the callback returns. */
 export interface SqlTransaction {
   /** Runs a single statement. If it rejects with `SQL_FAILED`, you may catch that and continue. */
   query<Row = RowValues, Values extends readonly SqlValue[] = readonly SqlValue[]>(
@@ -75,7 +75,10 @@ export async function runInteractive<T>(
 
 /** The requests of one run of the callback. */
 class Attempt {
-  /** Why the transaction is over. Later statements must not be sent: they would each commit on their own. */
+  /**
+   * The error that ended the transaction. Once it is set, no more statements may be sent, because each would
+   * autocommit.
+   */
   failure: Error | undefined
   #last: Omit<BatchResponse, 'results'> = { state: NEW_SESSION }
   /** The errors of statements that have left some of their changes in the transaction. */
@@ -111,7 +114,10 @@ class Attempt {
     throw error
   }
 
-  /** The error to report after a rollback, which has also undone a failed statement's partial changes. */
+  /**
+   * Returns the error to report after a rollback. Clears its `keptChanges` flag, because the rollback has undone the
+   * failed statement's partial changes.
+   */
   undone(error: unknown): unknown {
     if (!(error instanceof DebrosError && this.#partial.has(error))) return error
     const details = { ...error.details, keptChanges: false }
@@ -130,7 +136,10 @@ class Attempt {
   }
 }
 
-/** The `tx` of one callback. A nested transaction is a single item of its queue, so savepoints never interleave. */
+/**
+ * The `tx` object passed to one callback. It queues its calls, and a nested transaction counts as one call, so
+ * savepoints never interleave.
+ */
 class Scope implements SqlTransaction {
   readonly #attempt: Attempt
   #queue: Promise<unknown> = Promise.resolve()

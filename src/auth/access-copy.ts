@@ -1,7 +1,7 @@
 /**
- * Backs up and restores API keys, owners, wallet rights, limits and secrets. Restoring old data must not bring back
- * revoked access. So a cluster imports access data only from another cluster's backup, and only once. A key that is in the
- * cluster's own backup but no longer in the cluster has since expired or been revoked.
+ * Backs up and restores access data: API keys, owners, wallet rights, limits and secrets. A restore must not bring back
+ * revoked access, and a key that is in the cluster's own backup but no longer in the cluster must have expired or been
+ * revoked. So a cluster imports access data only from another cluster's backup, and only once.
  */
 
 import { detailsOf } from '../base/index.ts'
@@ -112,8 +112,9 @@ export class AccessCopy {
   }
 
   /**
-   * Returns a predicate that is true if this cluster and `origin` have never shared a namespace's access data. Pass it
-   * undefined for data outside any namespace.
+   * Returns a predicate that tells whether a namespace's access data from `origin` is new to this cluster: the two
+   * clusters have no common ancestry, and that data has not been imported before. Call the predicate with undefined for
+   * cluster-wide data.
    */
   async foreignTo(origin: Origin): Promise<(namespace: string | undefined) => boolean> {
     const theirs = [origin.id, ...origin.ancestors]

@@ -108,8 +108,8 @@ export class Identity extends KeyAdministration implements IdentityService {
   #loading: Promise<void> = Promise.resolve()
   #loadsPending = 0
   /**
-   * Counts deletions and reopenings of namespaces. If it changes during a read or write, the resulting rows may belong
-   * to a deleted namespace.
+   * Counts deletions and reopenings of namespaces. If this counter changes while a read or write is in flight, the rows
+   * that it returns may belong to a deleted namespace.
    */
   #tombstoneChanges = 0
   #hasLimits = false
@@ -356,10 +356,11 @@ export class Identity extends KeyAdministration implements IdentityService {
   decide(principal: Principal, right: Right, resource: Resource): Decision {
     const decision = this.#decide(principal, right, resource)
     const next = decision.allowed ? undefined : this.#rotation.successor(principal)
-    // A successor credential applies only after the original has ended. The principal that all anonymous callers share
-    // never ends, so they cannot inherit another caller's new credential.
+    // After a credential rotation, the new credential applies only once the old one has expired or been revoked. That
+    // never happens to the principal shared by all anonymous callers, so one of them cannot inherit another's new
+    // credential.
     if (next === undefined || !this.#hasEnded(principal)) return decision
-    // A feed of one caller's rows must not continue for another caller.
+    // A feed filtered by row-level security must not continue under another caller's identity.
     const isOther = right === 'rows' && !isDeepStrictEqual(rowCallerOf(principal), rowCallerOf(next))
     return isOther ? decision : this.#decide(next, right, resource)
   }
@@ -420,7 +421,7 @@ export class Identity extends KeyAdministration implements IdentityService {
   async checkForwarded(principal: BoundPrincipal): Promise<void> {
     if (principal.kind === 'person') {
       if (principal.expiresMs <= this.#nowMs) throw authInvalid('the access token has expired')
-      return await this.#untilLoaded() // loads the limits
+      return await this.#untilLoaded() // the namespace limits must be loaded
     }
     const { consensus } = this.#components
     // A new leader has every revocation in its log, but may not have applied them yet.
@@ -501,8 +502,8 @@ export class Identity extends KeyAdministration implements IdentityService {
   }
 
   /**
-   * Why the principal's API key is no longer valid, if so. This reason takes precedence if the key's access token ends
-   * at the same time.
+   * Why the principal's API key is no longer valid, or undefined if it still is. If a key and its access token end at
+   * the same time, this is the reason reported.
    */
   #endOfKey(principal: Principal): Error | undefined {
     if (principal.kind !== 'key') return undefined

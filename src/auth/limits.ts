@@ -17,7 +17,7 @@ export const KEY_USE_PRECISION_MS = 60 * 60 * 1_000
 /** How long a node without a leader still trusts the keys and tokens that it has accepted. */
 export const LEADERLESS_MS = 60_000
 
-/** How long a wallet may take to sign. */
+/** How long a login nonce is valid, and so how long a wallet has to sign it. */
 export const NONCE_MS = 5 * 60 * 1_000
 /** How long a used nonce is retained after it expires, to allow for clock skew between leaders. */
 export const USED_NONCE_KEPT_MS = 60 * 60 * 1_000
@@ -47,5 +47,5 @@ export const LOGINS_REGAINED_MS = 5_000
 export const LOGIN_ADDRESSES = 10_000
 /** Entries of the audit log, over all namespaces. Older ones are deleted. */
 export const AUDIT_ENTRIES_MAX = 10_000
-/** Entries shown at a time. */
+/** The maximum number of audit log entries shown at a time. */
 export const AUDIT_ENTRIES_SHOWN = 200

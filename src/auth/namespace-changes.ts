@@ -26,8 +26,8 @@ const SCHEMA = [
 ].map((sql) => ({ sql, named: {} }))
 
 /**
- * Reserves a deleted namespace with an empty grant, because a login cannot claim a namespace that has a grant. Unlike
- * the tombstone, this grant is included in backups.
+ * Inserts an empty grant so that no wallet can claim the deleted namespace's name: a login can claim only a namespace
+ * without grants. Unlike the tombstone, this grant is included in backups.
  */
 const RESERVE = `INSERT INTO grants (namespace, grantee, granted) VALUES (:namespace, '${LOGIN_CLAIM}', '')
   ON CONFLICT DO NOTHING RETURNING *`
@@ -75,7 +75,10 @@ export class NamespaceChanges {
     await this.#write({ namespace, action: NamespaceAction.DELETE }, statements, limits)
   }
 
-  /** Removes the tombstone, if there is one. Restores a backup's `rows`, except those that may have been revoked since. */
+  /**
+   * Reopens a deleted namespace by removing its tombstone, if it has one. Also restores its owner, login claim, apps
+   * and limits from a backup's `rows`, but not API keys or other grants, which may have been revoked since.
+   */
   async reopen(namespace: string, rows: readonly AccessRow[], limits: CallLimits): Promise<void> {
     if (this.deletedMs(namespace) === undefined) return
     const restored = rows
@@ -100,8 +103,8 @@ export class NamespaceChanges {
     const seen = stateMachine.tombstones.records.get(change.namespace)?.index ?? 0
     await featureLevel.require(TENANT_LEVEL, limits, 'deleting and erasing namespaces')
     const deadlineMs = performance.now() + limits.timeoutMs
-    // Wait for the namespace's keys to be purged. The tombstone appears before the key-value store has its purge
-    // marker, so check the store's applied index too.
+    // Wait until the deleted namespace's keys are purged, which removes its purge marker. The marker is also absent
+    // before the key-value store has applied the deletion, so check the store's applied index too.
     while (kv.appliedIndex < seen || (await kv.exists(PURGING, Buffer.from(change.namespace)))) {
       if (performance.now() > deadlineMs) throw callTimeout(limits.timeoutMs, 'not-applied')
       await sleep(PURGE_POLL_MS)

@@ -1,11 +1,12 @@
 /**
- * Tracks which namespaces have row-level security rules, because decisions about rights cannot wait for a query. SQLite is
- * asked again whenever a schema changes, so it does not matter how the rules arrive: by a statement, a load or a snapshot.
+ * Caches which namespaces have row-level security rules, because authorization is synchronous and cannot wait for a
+ * query. The cache is refreshed from SQLite on every schema change, so it sees rules whether they arrive by a
+ * statement, an import or a snapshot.
  */
 import { type PublishedSchemas, RULES_TABLE, type SqlMachine } from '../sql/index.ts'
 
 const HAS_RULES = `SELECT 1 FROM main.sqlite_schema WHERE name = '${RULES_TABLE}' COLLATE NOCASE`
-/** How long applying the log waits for the query that checks for rules, if all reader threads are busy. */
+/** The maximum time that the query for a namespace's rules may block log application, when all reader threads are busy. */
 const PATIENCE_MS = 1_000
 
 interface Watched {

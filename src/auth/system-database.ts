@@ -58,8 +58,8 @@ export interface SystemLimits extends CallLimits {
 }
 
 /**
- * The limits for writes that anybody with a wallet can cause. These writes have a separate fair share, so that logins do
- * not queue behind the wallets' data writes.
+ * Returns the call limits for a write that anybody with a wallet can cause, such as a login. These writes get a
+ * separate fair share, so that logins do not queue behind the wallets' data writes.
  */
 export function loginLimits(options: CallOptions, caller: string): SystemLimits {
   return { ...limitsOf(options), sharer: { share: SYSTEM_NAMESPACE, caller } }

@@ -20,7 +20,7 @@ export class KeyWatch {
     this.#validity = validity
   }
 
-  /** Returns a function that stops watching. */
+  /** Calls `ended` when the key expires or is revoked. Returns a function that stops watching. */
   add(id: string, ended: (reason: Error) => void): () => void {
     const watched = this.#watched.get(id) ?? { listeners: new Set(), timer: undefined }
     // A wrapper, because the same function may be added twice.
@@ -72,7 +72,7 @@ export class KeyWatch {
 export class RightsWatch {
   readonly #checks = new Map<string, Set<() => void>>()
 
-  /** Returns a function that stops watching. */
+  /** Calls `check` whenever the namespace's rights change. Returns a function that stops watching. */
   add(namespace: string, check: () => void): () => void {
     const checks = this.#checks.get(namespace) ?? new Set()
     this.#checks.set(namespace, checks.add(check))
@@ -102,8 +102,8 @@ interface RotationEvents {
 }
 
 /**
- * Credential rotation: a caller may present a new credential while calls and subscriptions that it began with an
- * earlier one are running. When the earlier one ends, they continue with the new one, as far as its rights allow.
+ * Credential rotation: a caller may present a new credential while its calls and subscriptions are in flight. When the
+ * old credential expires or is revoked, they continue under the new one, if it has the necessary rights.
  */
 export class CredentialRotation {
   readonly #successors = new WeakMap<Principal, Principal>()
@@ -121,7 +121,7 @@ export class CredentialRotation {
     if (next !== principal && mayContinue(principal, next)) this.#successors.set(principal, next)
   }
 
-  /** Returns a function that stops watching. */
+  /** Watches the principal's credential, following it through rotations. Returns a function that stops watching. */
   watch(principal: Principal, { ended, succeeded }: RotationEvents): () => void {
     let current = principal
     let stop = (): void => {}

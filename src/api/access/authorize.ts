@@ -25,7 +25,7 @@ export type Guarded<Service, Options = Authenticated> = {
 
 /** Authorization options that differ between the released protocols. No combination skips the check. */
 export interface SqlAccessOptions extends Authenticated {
-  /** Decide by the credentials file alone, as rqlite does: its users may write without being allowed to read. */
+  /** Authorize using only the credentials file, as in rqlite, where a user may have permission to write but not to read. */
   readonly byPermissions?: boolean
   /** Deny restricted callers, instead of applying row-level security. */
   readonly allRows?: boolean
@@ -38,7 +38,10 @@ export interface SqlAccessOptions extends Authenticated {
 }
 
 export interface KvAccessOptions extends Authenticated {
-  /** If true, a failed comparison does not return the key's current entry, so comparing does not need the right `read`. */
+  /**
+   * If true, a failed comparison does not return the key's current entry, so the caller can compare without the `read`
+   * right.
+   */
   readonly hidesEntries?: boolean
 }
 

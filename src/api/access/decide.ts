@@ -26,8 +26,8 @@ export interface Policy {
   /** The rights that a wallet or person was given in the namespace. Unused for other callers. */
   readonly granted?: readonly Right[]
   /**
-   * Whether the caller's database access is suspended: it got its rights just by logging in, and the namespace has
-   * since gained row-level security or a login provider.
+   * Whether the caller's database access is suspended. This happens if the caller got its rights merely by logging in,
+   * and row-level security or a login provider was added to the namespace afterwards.
    */
   readonly isSuspended?: boolean
   /** Milliseconds since the epoch. */
@@ -65,7 +65,7 @@ export function decide(principal: Principal, right: Right, resource: Resource, p
 export function ownerName(principal: Principal): string | undefined {
   if (principal.kind === 'user') return `user:${principal.username.normalize()}`
   if (principal.kind === 'wallet') return `wallet:${principal.wallet}`
-  if (principal.kind === 'person') return principal.name // these prefixes are invalid provider names
+  if (principal.kind === 'person') return principal.name // no provider may be named user, wallet or key
   return principal.kind === 'key' ? `key:${principal.id}` : undefined
 }
 

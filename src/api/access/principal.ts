@@ -60,7 +60,7 @@ export interface WalletPrincipal {
   readonly kind: 'wallet'
   /** The address as `parseWallet` writes it. */
   readonly wallet: string
-  /** Each login is for one namespace. */
+  /** The namespace that the wallet logged in to. A login is valid for only one. */
   readonly namespace: string
   /** The serial number (from 1) of the API key that the wallet presented. Undefined if it presented an access token. */
   readonly keyNumber: number | undefined
@@ -79,7 +79,7 @@ export interface PersonPrincipal {
    * provider.
    */
   readonly name: string
-  /** Each provider is for one namespace. */
+  /** The login provider's namespace. A provider serves only one. */
   readonly namespace: string
   readonly claims: Claims
   /** When the token expires, in milliseconds since the epoch. */
@@ -87,7 +87,10 @@ export interface PersonPrincipal {
 }
 
 export const NODE: NodePrincipal = Object.freeze({ kind: 'node' })
-/** The node during a restore or an erasure, exempt from namespace limits. Compared by object identity. */
+/**
+ * The principal that the node uses for restores and erasures. It is exempt from namespace limits, and is recognized by
+ * object identity.
+ */
 export const MAINTAINER: NodePrincipal = Object.freeze({ kind: 'node' })
 export const ANONYMOUS: AnonymousPrincipal = Object.freeze({ kind: 'anonymous' })
 
@@ -98,7 +101,7 @@ export const ANONYMOUS: AnonymousPrincipal = Object.freeze({ kind: 'anonymous' }
  */
 const given = new WeakMap<UserPrincipal, Credentials>()
 
-/** No user has an empty name, so callers without a name are anonymous. */
+/** Creates the principal for these credentials. An empty user name means anonymous, because no user has that name. */
 export function principalOf(credentials: Credentials): AnonymousPrincipal | UserPrincipal {
   const { username, password } = credentials
   if (username === '') return ANONYMOUS

@@ -48,7 +48,7 @@ export class Allowance {
 export interface LoginLimits {
   /** Wrong passwords from one address (or IPv6 /64 network) before further logins are rejected. @default 50 */
   readonly authFailuresMax: number
-  /** Tries that an address regains per second. @default 1 */
+  /** Login attempts that an address regains per second. @default 1 */
   readonly authFailuresPerSecond: number
   /** The maximum number of failing addresses, and of successful logins, to track. @default 10,000 */
   readonly authMemoryMax: number
@@ -85,7 +85,7 @@ export class LoginLimiter {
     this.#reports = new Allowance({ max: 1, perSecond: REPORTS_PER_SECOND, callersMax }, nowMs)
   }
 
-  /** Whether the password of this user may be checked. */
+  /** Whether this login attempt may proceed to the password check. False if it is throttled. */
   admits(address: string, user: UserPrincipal): boolean {
     return this.#tries.left(networkOf(address)) >= 1 || this.#proven.has(this.#digest(address, user))
   }

@@ -54,7 +54,7 @@ export type Decision =
 // The settings of a new API key are checked, because callers may not use TypeScript.
 
 const KEY_NAME_LENGTH_MAX = 100
-/** The most patterns of each kind in one key. */
+/** The maximum number of patterns of each kind in one API key. */
 const KEY_PATTERNS_MAX = 100
 const KEY_PATTERN_LENGTH_MAX = 256
 

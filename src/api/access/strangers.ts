@@ -55,7 +55,7 @@ export function admitStranger(address: string, authorizer: Authorizer): Decision
   return { allowed: false, reason }
 }
 
-/** Accepts IPv4-mapped IPv6 addresses. False for a string that is not an IP address. */
+/** Whether this is a loopback address, including the IPv4-mapped IPv6 form. False if it is not an IP address. */
 export function isLoopback(address: string): boolean {
   const plain = address.toLowerCase().replace(/^::ffff:(?=\d+\.)/, '')
   return plain === '::1' || (isIPv4(plain) && plain.startsWith('127.'))

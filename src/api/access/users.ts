@@ -44,7 +44,7 @@ export interface Credentials {
 export interface Authorizer {
   /** Whether authentication is on. If not, everything is allowed without credentials. */
   readonly enabled: boolean
-  /** `credentials` is undefined if the caller gave none. */
+  /** Whether the caller has this permission. `credentials` is undefined if the caller gave none. */
   allows(credentials: Credentials | undefined, permission: Permission): boolean
   /** Whether there is a user with this name and password, whatever its permissions. */
   recognizes(credentials: Credentials): boolean

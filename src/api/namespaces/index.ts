@@ -12,8 +12,8 @@ export const WALLETS_SHARE = '_wallets'
 export const ANY_NAMESPACE = '*'
 
 /**
- * An absent limit is unlimited. Limits whose names start with `caller` apply to each restricted caller, in addition to
- * the namespace's limits.
+ * A namespace's resource limits. An absent field means no limit. Fields that start with `caller` apply to each
+ * restricted caller separately, on top of the namespace-wide limits.
  */
 export interface NamespaceLimits {
   /** Execution time of a SQL write. It is enforced as a budget of work, which is the same on every replica. */
@@ -35,7 +35,7 @@ export interface NamespaceLimits {
 
 export type LimitName = keyof NamespaceLimits
 
-/** `null` removes a limit, even a default. Limits that are not named stay unchanged. */
+/** Changes to a namespace's limits. `null` removes a limit, even a default one. Omitted limits stay unchanged. */
 export type LimitChanges = { readonly [Name in LimitName]?: number | null }
 
 export interface LimitDescription {
@@ -88,7 +88,7 @@ export function parseLimit(name: LimitName, typed: string): number | null {
   )
 }
 
-/** The exact amount as the command line takes it: `100ms`, `16MiB`, `1000`, or `none`. */
+/** Formats a limit in the command line's syntax, without rounding: `100ms`, `16MiB`, `1000`, or `none`. */
 export function formatLimit(name: LimitName, amount: number | null): string {
   if (amount === null) return 'none'
   const { unit } = LIMITS[name]

@@ -53,7 +53,7 @@ interface KeyAdministrationComponents {
   readonly namespaceChanges: Pick<NamespaceChanges, 'reopen'>
 }
 
-/** The administrative half of `Identity`, which adds authentication and authorization. */
+/** The base class of `Identity`. It administers API keys and owners; `Identity` adds authentication and authorization. */
 export abstract class KeyAdministration {
   readonly #components: KeyAdministrationComponents
   protected readonly ring = new KeyRing()
@@ -194,7 +194,10 @@ export abstract class KeyAdministration {
     return this.ring.owner(namespace) ?? owner
   }
 
-  /** The call limits for a write to `_system` on a caller's behalf. Untrusted callers use the fair share for logins. */
+  /**
+   * The call limits for a write to `_system` on a caller's behalf. An untrusted caller's write counts against the same
+   * fair share as logins.
+   */
   writeLimitsOf(options: CallOptions): SystemLimits {
     const principal = principalIn(options)
     const isTrusted =

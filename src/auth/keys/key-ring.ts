@@ -30,7 +30,7 @@ export const EVERY_WALLET = '*'
 export class KeyRing {
   readonly #keys = new Map<string, StoredKey>()
   readonly #owners = new Map<string, string>()
-  /** By namespace and wallet. */
+  /** The grants, by namespace and then by grantee. */
   readonly #grants = new Map<string, Map<string, Grant>>()
   /**
    * The serial number of each wallet's current API key, by namespace and wallet. Only wallets that have revoked their
@@ -38,7 +38,7 @@ export class KeyRing {
    */
   readonly #walletKeys = new Map<string, number>()
 
-  /** Namespaces whose rights have changed since this was last cleared. */
+  /** Namespaces whose rights have changed since this set was last cleared. */
   readonly regranted = new Set<string>()
 
   /**
@@ -96,8 +96,8 @@ export class KeyRing {
   }
 
   /**
-   * The rights that the namespace grants to this wallet, unless it is the owner. A grant to the wallet itself overrides
-   * the one to all wallets.
+   * The wallet's grant in the namespace, not counting any rights as the owner. A grant to the wallet itself overrides
+   * the grant to all wallets.
    */
   granted(namespace: string, wallet: string): Grant | undefined {
     return this.grantTo(namespace, wallet) ?? this.grantTo(namespace, EVERY_WALLET)

@@ -16,7 +16,10 @@ const ALGORITHMS = [
   ...['RS256', 'RS384', 'RS512', 'PS256', 'PS384', 'PS512'],
   ...['ES256', 'ES384', 'ES512', 'EdDSA', 'Ed25519'],
 ]
-/** The media types of ID tokens and access tokens. RFC 7515, section 4.1.9: any case, and an optional prefix. */
+/**
+ * Matches the media types of ID tokens and access tokens. Case is ignored and `application/` is optional, as in RFC
+ * 7515, section 4.1.9.
+ */
 const LOGIN_TYPE = /^(?:application\/)?(?:at\+)?jwt$/i
 /** Some providers, such as Keycloak, write `JWT` in every header, and tell their tokens apart by one of these claims. */
 const KIND_CLAIMS = ['typ', 'type', 'token_use', 'token_type', 'tokenType', 'tokenName']
@@ -25,7 +28,7 @@ const OTHER_KIND = /^(?:refresh|offline|logout)(?:[_-]?token)?$/i
 const TOKEN_LENGTH_MAX = 160 * 1024
 /** Google's tokens may omit the scheme from the issuer. */
 const GOOGLE = 'https://accounts.google.com'
-/** Booleans in OpenID Connect, which some providers send as text. */
+/** Claims that OpenID Connect defines as booleans, but that some providers send as strings. */
 const BOOLEANS = ['email_verified', 'phone_number_verified']
 /** OpenID Connect Core 1.0, section 2. */
 const SUBJECT_LENGTH_MAX = 255

@@ -3,10 +3,10 @@
  * `callerWrittenBytesPerDay`, and the free space on the leader's disk. The leader checks them just before it proposes
  * an entry.
  *
- * The size of keys and messages is known in advance, so the leader rejects those writes itself, and reserves space for
- * the ones in flight. A database's growth is known only afterwards, so a SQL entry carries the maximum database size,
- * and is rolled back if it exceeds it. That maximum is absolute, so concurrent writes to a database share the free
- * space.
+ * The size of a key or message write is known in advance, so the leader rejects it directly if it does not fit, and
+ * reserves space for it while it is in flight. A SQL write's growth is known only afterwards, so its entry carries a
+ * maximum database size, and the write is rolled back if the database grows beyond that. The maximum is a total size,
+ * not an increment, so concurrent writes cannot each use all the free space.
  */
 import { MAINTAINER, NODE, type Principal, rowCallerOf } from '../../api/access/index.ts'
 import type { SqlRequest, StoredBytes } from '../../api/index.ts'
@@ -30,8 +30,8 @@ import type { Tenant } from './tenants.ts'
 const INTERVAL_MS = 1_000
 /**
  * A delete-only request may exceed a quota by this fraction of the database's size, because deleting can need space:
- * full-text indexes record deletions, and triggers may write. The slack is measured from the quota, so repeated
- * requests cannot accumulate it.
+ * full-text indexes record deletions, and triggers may write. The slack is added to the quota, not to the current size,
+ * so repeated requests cannot accumulate it.
  */
 const DELETION_SLACK = 1 / 4
 const DEVICES_SLACK_BYTES = 1024 * 1024
@@ -204,9 +204,9 @@ export class Quotas extends BackgroundJob {
     const has = (pattern: RegExp): boolean => statements.some((statement) => pattern.test(statement.sql))
     const before = sql.usedBytes(namespace)
     const { availableBytes = 0 } = disk.space ?? {}
-    // Normally a write is proposed and the entry's size limit decides, so that a retry gets its original outcome. That
-    // limit ignores the log and copy-on-write pages, so writes that could use up the disk's reserve are rejected up
-    // front.
+    // Normally a write is proposed even when disk space is low, so that a retry gets its original outcome; the database
+    // size limit in its entry stops any growth. But that limit does not count the log or copy-on-write pages, so writes
+    // that could use up the disk's reserve through them are rejected before they are proposed.
     const endangersReserve = () =>
       (before > availableBytes / 2 && has(/(?:^|;)\s*update\b/i)) ||
       (disk.isBelow(DELETIONS_ONLY) && !statements.some(onlyDeletes) && !has(/(?:^|;)\s*(?:delete|drop)\b/i))
@@ -237,8 +237,8 @@ export class Quotas extends BackgroundJob {
     const roomNow = await this.#roomFor(tenant, payer)
     const slackBytes = Math.floor(sql.usedBytes(namespace) * DELETION_SLACK)
     const { bytes, exceeded } = roomNow(request.statements?.every(onlyDeletes) ? slackBytes : 0)
-    // Even a full database grows by recording sync clients and their rejected writes. Once it is far over quota, make
-    // them retry later.
+    // Recording sync clients and their rejected writes grows the database even when it is at its quota. To bound that
+    // growth, tell sync clients to retry later once the database is far over quota.
     if (request.device !== undefined && roomNow(slackBytes + DEVICES_SLACK_BYTES).bytes === 0)
       throw new DebrosError('LIMIT_EXCEEDED', exceeded().message, { retryable: true })
     const outcome = await propose(Math.min(sql.usedBytes(namespace) + bytes, Number.MAX_SAFE_INTEGER))
@@ -274,8 +274,8 @@ export class Quotas extends BackgroundJob {
   }
 
   /**
-   * Resolves with a function that finds the tightest quota. That function is synchronous, so that no other write can
-   * interleave with the check.
+   * Resolves with a function that returns the headroom under the tightest quota. That function is synchronous, so that
+   * no other write can interleave with the check.
    */
   async #roomFor(tenant: Tenant, payer = '') {
     const { identity, kv, sql } = this.#components

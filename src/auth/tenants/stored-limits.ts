@@ -1,16 +1,20 @@
 /**
- * The limits in the database `_system`, one row for each namespace and limit. Like the key ring, this keeps them in memory,
- * learns from the results of log entries, and ignores rows that are older than those it has.
+ * An in-memory cache of the limits in the database `_system`, which has one row per namespace and limit. Like
+ * `KeyRing`, the cache is updated from the results of log entries, and ignores rows older than its own.
  *
- * Defaults are not stored. They apply wherever there is no row, so no route that creates a namespace can forget them.
- * Instead, finalizing the upgrade exempts the existing namespaces before it raises the feature level.
+ * Defaults are not stored. They apply wherever there is no row, so no code path that creates a namespace can omit them.
+ * To spare namespaces that predate limits, finalizing the upgrade stores exemptions for them before it raises the
+ * feature level.
  */
 import { LIMIT_NAMES, type LimitChanges, type NamespaceLimits } from '../../api/index.ts'
 import type { SqlResult } from '../../sql/index.ts'
 import { LIMIT_COLUMNS, namedRows } from '../statements.ts'
 import type { SystemStatement } from '../system-database.ts'
 
-/** Stored amounts that both mean unlimited. They are strings, so SQLite compares them as greater than any number. */
+/**
+ * Two sentinel values for a stored limit, both meaning unlimited. They are strings, so SQLite compares them as greater
+ * than any number.
+ */
 const REMOVED = 'removed'
 const EXEMPT = 'exempt'
 
@@ -23,8 +27,8 @@ export const LIMITS_SCHEMA: SystemStatement = {
 }
 
 /**
- * The statements that change limits. `onlyLowers` is checked when the entry is applied, so that it cannot undo an
- * operator's concurrent change.
+ * The statements that change limits. With `onlyLowers`, a stored limit can only decrease. The comparison runs when the
+ * entry is applied, so the write cannot raise a limit that an operator has lowered concurrently.
  */
 export function changeLimits(
   namespace: string,
@@ -47,7 +51,7 @@ export function exempt(exemptions: readonly (readonly string[])[]): SystemStatem
 }
 
 export class StoredLimits {
-  /** By namespace and limit. */
+  /** The cached rows, by namespace and then by limit name. */
   readonly #rows = new Map<string, Map<string, { readonly amount: unknown; readonly version: number }>>()
 
   /** Updates the cached limits from result rows, ignoring rows of other tables. */

@@ -52,8 +52,8 @@ export interface Tenant {
   /** The caller's name, unique within the fair share. Empty for the node itself, and for anonymous callers. */
   readonly caller: string
   /**
-   * Whether row-level security applies to the request, or its caller has only the rights of any login (see
-   * `LoginRights.publicCaller`).
+   * Whether per-caller limits apply: the request is subject to row-level security, or its caller has only the rights
+   * that anybody gets by logging in (see `LoginRights.publicCaller`).
    */
   readonly isRestricted: boolean
   /** The limits in force. Per-caller limits are included only if the caller is restricted. */
@@ -113,8 +113,8 @@ export class Tenants {
   }
 
   /**
-   * Returns a request's fair share and limits. Synchronous and cheap, because every request needs it. Pass the
-   * request's `RowCaller`, if any, as `given`, so that the end users for whom a backend acts are counted separately.
+   * Returns a request's fair share and limits. Synchronous and cheap, because every request needs it. If the request
+   * has a `RowCaller`, pass it as `given`: when a backend acts for several end users, each is then counted separately.
    */
   of(principal: Principal, namespace: string, given: boolean | RowCaller = false): Tenant {
     const restricted = given || (this.#logins.publicCaller(principal, namespace) ?? false)
@@ -228,7 +228,10 @@ export class Tenants {
     return rejection
   }
 
-  /** Takes a token from all buckets or none, so a caller over its own rate does not use up the namespace's. */
+  /**
+   * Takes a token from every applicable bucket, or from none, so that a caller over its own rate limit does not drain
+   * the namespace's bucket.
+   */
   #takeTokens(tenant: Tenant): Rejection | undefined {
     const { namespace, share, caller, limits, shareLimits } = tenant
     const buckets = [

@@ -1,6 +1,6 @@
 /**
- * Anybody can make a wallet and log in. So the rights that come from nothing but a login are suspended once somebody
- * protects the namespace with rules or a login provider.
+ * Handles the rights that a caller gets merely by logging in. Anybody can create a wallet and log in, so these rights
+ * are suspended once the namespace is protected by row-level security or a login provider.
  */
 
 import { isVisitor, ownerName, type Policy, type Principal, rowCallerOf } from '../../api/access/index.ts'
@@ -29,8 +29,8 @@ export class LoginRights {
   }
 
   /**
-   * The record that the owner claimed this namespace by logging in. Undefined if there is none, or an administrator has
-   * confirmed it.
+   * The grant which records that the owner claimed this namespace by logging in. Undefined if there was no such claim,
+   * or an administrator has since confirmed the claim.
    */
   claimIn(namespace: string): Grant | undefined {
     const claim = this.#components.ring.grantTo(namespace, LOGIN_CLAIM)
@@ -51,8 +51,8 @@ export class LoginRights {
   }
 
   /**
-   * Returns the caller's identity if it is an end user with only the default rights of any login. Anybody can log in,
-   * so such a caller is untrusted.
+   * Returns the identity of a wallet or end user that has only the rights that anybody gets by logging in, and is
+   * therefore untrusted. Undefined for all other callers.
    */
   publicCaller(principal: Principal, namespace: string): RowCaller | undefined {
     if (principal.kind !== 'wallet' && principal.kind !== 'person') return undefined

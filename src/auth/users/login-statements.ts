@@ -151,7 +151,10 @@ export function grantRights(values: {
   ]
 }
 
-/** Turns a login's claim, and all rights that the wallet has delegated, into ordinary rights. */
+/**
+ * The statements that confirm a wallet's claim to a namespace. They remove the {@link BY_LOGIN} suffix from the claim
+ * and from all rights that the wallet has delegated, making them ordinary rights.
+ */
 export function confirmClaim(namespace: string): readonly SystemStatement[] {
   const unmark = (table: string, column: string, returning: string): SystemStatement => ({
     sql: `UPDATE ${table} SET ${column} = rtrim(${column}, '${BY_LOGIN}'), version = version + 1

@@ -111,7 +111,8 @@ export class WalletLogin implements NodeLogin {
 
     const refreshToken = randomBytes(32).toString('base64url')
     const login = randomBytes(16).toString('hex')
-    // This check may race harmlessly: rules or a provider added afterwards suspend the login's rights.
+    // A race with this check is harmless: if row-level security or a login provider is added just afterwards, the
+    // rights that this login obtained are suspended.
     const isProtected =
       requireWalletGrant ||
       this.#components.endUsers.serves(namespace) ||
@@ -369,8 +370,8 @@ async function verifySignature(
   const publicKey = verifyWalletSignature(wallet, signature, ready === undefined ? [nonce] : [nonce, ready])
   const isElsewhere = asked !== undefined && site !== undefined && asked.domain !== site.domain
   if (!isElsewhere) return publicKey
-  // The challenge was for another site, which could replay its signed message to log in here. So accept only a
-  // signature of the bare nonce, which names no site.
+  // The challenge was issued for another site, which could be replaying the message that the wallet signed there to log
+  // in here. So accept only a signature of the bare nonce, which names no site.
   try {
     return verifyWalletSignature(wallet, signature, [nonce])
   } catch {

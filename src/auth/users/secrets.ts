@@ -1,9 +1,9 @@
 /**
- * The secrets that all nodes share: the keys that sign access tokens, and the one from which nonces and the API keys of
- * wallets are derived. The first node that needs them creates them.
+ * The secrets that all nodes share: the keys that sign access tokens, and the root secret, from which nonces and
+ * wallets' API keys are derived. The first node that needs them creates them.
  *
- * A signing key is replaced after a month. The new one is published for an hour before it signs, because verifiers
- * cache the list of keys, and the old one stays published for a day.
+ * A signing key is rotated after a month. The new key is published an hour before its first use, because verifiers
+ * cache the list of keys. The old key stays published for a day.
  */
 import { randomBytes } from 'node:crypto'
 import type { CryptoKey, JWK } from 'jose'
@@ -51,7 +51,10 @@ export class Secrets {
     this.#components = components
   }
 
-  /** Call this with the results of every log entry for `_system`: a restored backup replaces secrets. */
+  /**
+   * Invalidates the cache when secrets change, as they do when a backup is restored. Call this with the results of
+   * every log entry for `_system`.
+   */
   applied(results: readonly SqlResult[]): void {
     const isChange = results.some(
       (result) => result.kind === 'rows' && result.columns.includes('secret_name'),

@@ -110,7 +110,7 @@ function toBase62(value: bigint): string {
   return text
 }
 
-/** `text` must consist of letters and digits. */
+/** Decodes a base-62 number. `text` must consist of letters and digits. */
 export function fromBase62(text: string): bigint {
   return Array.from(text).reduce((value, digit) => value * BASE + BigInt(ALPHABET.indexOf(digit)), 0n)
 }

@@ -32,7 +32,10 @@ export function parseWallet(text: string, chain?: WalletChain): Wallet {
   throw new DebrosError('WALLET_INVALID', `this is not the address of a wallet; expected ${expected}`)
 }
 
-/** Decoding takes quadratic time, so the length is limited to that of a signature. */
+/**
+ * Matches base58 strings, up to a length that fits a signature. The length is capped because decoding takes quadratic
+ * time.
+ */
 const BASE58 = /^[1-9A-HJ-NP-Za-km-z]{1,128}$/
 
 /** Decodes Solana's keys and signatures. Undefined if the string is not base58, or is too long. */

@@ -39,7 +39,7 @@ export interface BackupAbout {
   readonly madeBy: string
 }
 
-/** A file in the backup. Read `chunks` to the end before the next one. */
+/** A file in the backup. Drain `chunks` before moving on to the next file. */
 export interface BackupFile {
   readonly name: string
   readonly bytes: number

@@ -3,7 +3,7 @@
 /** Keeps a byte order mark, and fails on anything but UTF-8. */
 const DECODER = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
-/** Bytes that are not UTF-8 are written in base64. */
+/** Bytes in JSON: a string if they are valid UTF-8, and otherwise base64. */
 export type JsonBytes = string | { readonly base64: string }
 
 export function bytesToJson(bytes: Uint8Array): JsonBytes {
@@ -14,7 +14,7 @@ export function bytesToJson(bytes: Uint8Array): JsonBytes {
   }
 }
 
-/** Undefined if `value` is not {@link JsonBytes}. */
+/** Decodes bytes from JSON. Undefined if `value` is not {@link JsonBytes}. */
 export function bytesFromJson(value: unknown): Uint8Array | undefined {
   if (typeof value === 'string') return Buffer.from(value)
   if (typeof value !== 'object' || value === null || !('base64' in value)) return undefined

@@ -32,7 +32,7 @@ export async function capture(
   { stateMachine, sql, kv, access }: CaptureComponents,
   namespace: string | undefined,
 ): Promise<Captured> {
-  // The first read of a database starts a thread, so do it before applying is paused.
+  // Warm up before pausing log application, because the first read of a database has to start a thread.
   await access.read(namespace)
   return await stateMachine.withApplyPaused(async (index) => {
     const databases: CapturedDatabase[] = []

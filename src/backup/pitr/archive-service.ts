@@ -79,8 +79,8 @@ export class NodeArchiveService implements ArchiveService {
   }
 
   /**
-   * Streams a backup of the namespace as of `index`. The replay starts only when the restore reads from it, and a node
-   * runs one restore at a time, so a fixed directory is safe.
+   * Streams a backup of the namespace as of `index`, by replaying the archive. All replays can use the same directory:
+   * each starts only when its restore reads this stream, and a node runs one restore at a time.
    */
   async *#backupAt(index: number, namespace: string, options: CallOptions): AsyncGenerator<Buffer, void> {
     const directory = join(this.#init.stagingDirectory, 'replay')

@@ -57,8 +57,8 @@ export interface ArchiveStoreInit {
   /** Called after a corrupt file was dropped or shortened. */
   readonly onCorrupt?: (name: string, error: unknown) => void
   /**
-   * Runs `call` serialized with the store's other calls. Readers of open files need this, because they run
-   * concurrently. @default runs it immediately
+   * Runs `call` with exclusive access to the store. Streams of open files need this to change the store, because they
+   * run concurrently with its other calls. @default runs `call` immediately
    */
   readonly inTurn?: (call: () => Promise<void>) => Promise<void>
 }

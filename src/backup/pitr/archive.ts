@@ -208,7 +208,10 @@ export class Archive {
     }
   }
 
-  /** Call this when the node's state turns out to be wrong. No base snapshot is taken until it is {@link restored}. */
+  /**
+   * Call this when the node's state is found to have diverged. No base snapshot is taken until {@link restored} reports
+   * that the state has been replaced.
+   */
   distrustBases(): void {
     this.#awaitsRepair = true
     this.#distrustCount++
@@ -318,7 +321,7 @@ export class Archive {
     }
   }
 
-  /** Runs after all applied entries have been written. */
+  /** Flushes all applied entries, then calls `run` with exclusive access to the store. */
   async #afterFlush<T>(run: (store: ArchiveStore) => Promise<T>): Promise<T> {
     this.#write()
     return await this.#inTurn(run)

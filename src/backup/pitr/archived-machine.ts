@@ -41,7 +41,8 @@ export function archivedMachine(
 
 /**
  * Archives entries that the previous process applied but may not have archived. Log replay at startup is not enough: it
- * starts after the snapshot, and is skipped if the state is corrupt, just when the archive is needed.
+ * omits the entries before the snapshot, and does not run at all if the state is corrupt, which is when the archive is
+ * needed most.
  */
 export function archiveStored(
   archive: Pick<Archive, 'applied'>,

@@ -7,7 +7,7 @@ import type { ArchiveFile, ArchiveLogFile, BaseFile } from './archive-file.ts'
 
 export interface BaseSnapshot {
   readonly index: number
-  /** A time at which this was the current state. Undefined if no entry has a timestamp yet. */
+  /** A time at which the snapshot was the node's current state. Undefined if no entry has a timestamp yet. */
   readonly timeMs: number | undefined
   /** The snapshot's file. Undefined for the empty state before the first entry. */
   readonly base: BaseFile | undefined
@@ -16,7 +16,7 @@ export interface BaseSnapshot {
 }
 
 export interface ArchiveFiles {
-  /** Both lists are sorted by log index. */
+  /** The base snapshot files. These and `logs` are sorted by log index. */
   readonly bases: readonly BaseFile[]
   readonly logs: readonly ArchiveLogFile[]
 }
@@ -104,9 +104,9 @@ export function outdated(files: ArchiveFiles, { sinceMs, bytesMax }: Retention):
 }
 
 /**
- * The files to delete, in addition to {@link outdated}, while no snapshot can be taken. If the archive is too large,
- * even the newest snapshot is deleted. The newest log files are kept for the off-site archive, as far as they leave
- * room for a snapshot.
+ * The extra files to delete, beyond {@link outdated}, while no new base snapshot can be taken. If the archive is too
+ * large, even the newest snapshot is deleted. The newest log files are kept for upload to the off-site archive, but
+ * only as many as leave room for a snapshot.
  */
 export function surplus(files: ArchiveFiles, { sinceMs, bytesMax }: Retention): readonly ArchiveFile[] {
   if (baseSnapshotsOf(files).length > 0 && totalBytes(files) <= bytesMax) return []
@@ -122,8 +122,8 @@ export function surplus(files: ArchiveFiles, { sinceMs, bytesMax }: Retention): 
 }
 
 /**
- * The files that contain data up to this index. The newest restore points survive their deletion only if a base
- * snapshot exists at index `base` or later; `isReady` says whether one does.
+ * Returns the `files` to delete in order to erase all data up to this index. Deleting them would also lose the newest
+ * restore points, unless there is a base snapshot at index `base` or later; `isReady` says whether there is.
  */
 export function erasable({ bases, logs }: ArchiveFiles, index: number) {
   const oldLogs = logs.filter(({ from }) => from <= index)

@@ -29,7 +29,10 @@ const UNDELETABLE_MAX = 10_000
  */
 const LIST_MISSES = 5
 
-/** A file in the off-site archive. It grows by adding immutable objects, counted by `parts`: see {@link objectsOf}. */
+/**
+ * A logical file in the off-site archive, stored as `parts` immutable objects. Appending to it adds an object; see
+ * {@link objectsOf}.
+ */
 export interface OffSiteFile {
   readonly name: string
   readonly parts?: number | undefined
@@ -105,7 +108,10 @@ export class Catalog {
   /** Objects whose deletion was denied. Kept out of the catalog, which would grow forever without delete permission. */
   #undeletable: readonly string[] = []
   #listMisses = 0
-  /** Files uploaded for a conditional write against catalog `version`, and not yet known to be in the catalog. */
+  /**
+   * Uploaded files that are not yet known to be listed in the catalog. `version` is the catalog version expected by the
+   * conditional write that would list the file.
+   */
   #uncommitted: { readonly name: string; readonly version: string | null | undefined }[] = []
   timelines: readonly Timeline[] = []
 
@@ -129,9 +135,11 @@ export class Catalog {
   }
 
   /**
-   * Reads the catalog, and returns whether it has changed since the last read or write. Writers pass `mayReplace`, the
-   * ids of the clusters whose catalog may be replaced if its list of timelines is lost. Passing it also verifies that
-   * an object that seems missing is not just inaccessible.
+   * Reads the catalog, and returns whether it has changed since the last read or write.
+   *
+   * Writers pass `mayReplace`, a list of cluster ids. If the catalog belongs to one of those clusters and its list of
+   * timelines is lost, it is treated as empty, so that it can be overwritten. With `mayReplace`, read access is also
+   * verified before an object counts as missing.
    */
   async read(signal: AbortSignal, mayReplace?: readonly string[]): Promise<boolean> {
     const find = async (name: string): Promise<string | null> => {
@@ -209,8 +217,9 @@ export class Catalog {
   }
 
   /**
-   * Deletes files uploaded for conditional catalog writes that lost a race and can never succeed. Only this node knows
-   * of these files, and it may never write again, so they would escape expiry and erasure. Call this after `read`.
+   * Deletes orphaned uploads: files that never got into the catalog, because another writer changed it first. Only this
+   * node knows of them, and it may never write the catalog again, so they would otherwise escape expiry and erasure.
+   * Call this after `read`.
    */
   async deleteOvertaken(signal: AbortSignal): Promise<void> {
     const settled = this.#uncommitted.filter(
@@ -263,8 +272,8 @@ export class Catalog {
     this.#list = list
     this.#listMisses = 0
     this.timelines = timelines
-    // Unreferenced uploads can be trashed only now: until this write succeeded, an earlier write with an unknown
-    // outcome could still have committed them.
+    // Unreferenced uploads can be queued for deletion only now. Until this write succeeded, an earlier catalog write
+    // that lists them could still have been in flight, and have taken effect.
     const named = new Set([...filesOf(timelines).flatMap(objectsOf), ...this.objects])
     this.#trash = [
       ...trash,

@@ -1,8 +1,10 @@
 /**
- * Proves that an off-site timeline and a node's local archive have the same history. Indexes and terms cannot prove it,
- * because both are reused after a recovery, or when data directories are replaced by older copies. But a timestamped
- * entry also has a random request id, so only one leader has ever put it at its index, and two logs that share it share
- * everything before it. A history mark is a hash of the entries from the last timestamped one to the end.
+ * Proves that an off-site timeline and a node's local archive have the same history, by comparing a history hash
+ * (`Mark`): the hash of the entries from the last timestamped one to the end.
+ *
+ * Comparing indexes and terms is not enough, because both are reused after a recovery, or when data directories are
+ * replaced by older copies. But every timestamped entry has a random request id, so only one leader can have put it at
+ * its index. Two logs that share such an entry therefore share everything before it.
  */
 import { createHash } from 'node:crypto'
 import type { Entry } from '../../raft/index.ts'

@@ -66,7 +66,10 @@ export class LocalArchive {
     if (tail.doubt !== undefined || hasGap) store.lostThrough = this.#archived + 1
   }
 
-  /** The last known index, even if it cannot be restored: an earlier state must not be mistaken for the latest. */
+  /**
+   * The last index known to have existed, even if it cannot be restored. Returning the last restorable index instead
+   * would pass off an earlier state as the latest.
+   */
   get newestIndex(): number {
     const { doubt, entries } = this.#tail
     if (doubt !== undefined) throw this.#missing(doubt)

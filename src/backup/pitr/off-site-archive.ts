@@ -121,7 +121,10 @@ export class OffSiteArchive {
     })
   }
 
-  /** Throws if the cluster went on after the timeline's end, with entries that were never uploaded. */
+  /**
+   * Throws if `atMs` may fall in a gap after the timeline's end, where the cluster committed entries that were never
+   * uploaded.
+   */
   #checkNoGap(timeline: Timeline, atMs: number): void {
     const later = this.#catalog.timelines.filter(
       ({ id, cluster }) => id > timeline.id && cluster === timeline.cluster,

@@ -56,7 +56,10 @@ const FRAMES_JOINED = 16
 const TRICKLE = { bytes: 512, burst: 256, waitMs: 15_000 }
 /** How long the status keeps reporting that two clusters write to the same destination. */
 const RIVAL_MS = 10 * 60_000
-/** A leader without an archive queries the other voters once per this many polls, while there is nothing to delete. */
+/**
+ * How often, in polls, a leader that keeps no archive asks whether other voters keep one. It asks on every poll if
+ * there are off-site files to delete, or a problem is outstanding.
+ */
 const POLLS_PER_CHECKUP = 20
 const ENCRYPTED = '.age'
 
@@ -116,7 +119,10 @@ interface Work {
 
 interface BaseUpload {
   readonly base: BaseFile
-  /** The upload is discarded if `resets` or `keyId` changes. */
+  /**
+   * The local archive's reset count when the upload began. The upload is discarded if that count or the encryption key
+   * (`keyId`) changes.
+   */
   readonly resets: number
   readonly keyId: string
   readonly cancel: AbortController
@@ -259,7 +265,8 @@ export class OffSiteWriter {
     const { archive } = this.#components
     const { signal } = this.#lifetime
     signal.throwIfAborted()
-    // A node without an archive uploads nothing, so it need not tell missing objects from forbidden ones.
+    // Pass `owners` only if this node has an archive. Otherwise it uploads nothing, so it can skip the extra check that
+    // tells a missing object from denied access.
     const owners = [this.#cluster.id, ...this.#cluster.ancestors, this.#init.takeOver ?? '']
     const isChanged = await this.#catalog.read(signal, 'about' in archive ? owners : undefined)
     await this.#catalog.deleteOvertaken(signal)
@@ -349,7 +356,8 @@ export class OffSiteWriter {
         throw new Error(
           `the archive that is there belongs to another cluster, ${newest.cluster}. If that one is lost, first restore it with "debros restore --from". Then use another destination, or start the nodes with --take-over ${newest.cluster}`,
         )
-      // While this cluster is empty, start no timeline, so that restores still default to the lost cluster's timeline.
+      // This cluster is taking over a lost cluster's destination. Start no timeline until it has data, because restores
+      // default to the newest timeline, and would pick the empty one.
       if (hasData?.() === false) return undefined
     }
     const keyId = this.#keyId
@@ -385,7 +393,8 @@ export class OffSiteWriter {
     )
     const end = lastIndexIn(await archive.contents())
     await this.#renew(archive, end)
-    // With an older base snapshot, a restore would lose writes that this cluster has already uploaded.
+    // If the previous timeline is this cluster's, require a base snapshot at the end of the log. With an older
+    // snapshot, a restore would lose writes that the previous timeline already contains.
     const wantedBase = newest.cluster === cluster ? end : archive.newestBase?.base.index
     return { archive, resets, timeline, wantedBase }
   }
@@ -408,8 +417,8 @@ export class OffSiteWriter {
     const snapshot = baseSnapshotsOf(timeline).at(-1)
     const base = timeline.bases.at(-1)
     if (snapshot === undefined) return true
-    // Replace a base snapshot that a diverged node uploaded. That node transfers leadership before it is repaired, so
-    // this falls to the next leader.
+    // Replace the base snapshot if a diverged node uploaded it. A diverged leader transfers leadership before it is
+    // repaired, so its successor has to do the replacing.
     const diverged = this.#components.diverged?.() ?? []
     if (diverged.includes(base?.node ?? '') && !diverged.includes(this.#init.selfId ?? '')) return true
     const timeMs =

@@ -48,8 +48,8 @@ const SCHEMA_WORDS = /\b(?:create|drop|alter)\b/i
 /** The start of the placeholder message for changes too large to record, or for a replaced database. */
 const MISSING = Buffer.from('[{"error":')
 /**
- * The fingerprint query for an ordinary table, keyed by table name suffix. Testing for any row is enough, because a
- * dropped and recreated table is empty.
+ * The query that detects when an ordinary table is dropped and recreated. Testing for any row is enough, because the
+ * new table is empty. The key is a table name suffix, as in {@link VIRTUAL_SAMPLES}.
  */
 const ORDINARY_SAMPLE = { '': 'SELECT 1 FROM ? LIMIT 1' }
 /**
@@ -238,8 +238,9 @@ function affectedBy(result: CommandResult | undefined): number {
 }
 
 /**
- * Whether the caller gave the request this name, such as an `Idempotency-Key`. The logged id is derived from the
- * request as sent. A node may since have added limits or made it a transaction, so each possible original is tried.
+ * Whether `name` is this request's idempotency key, such as its `Idempotency-Key` header. The log has only an id
+ * derived from that key and the request as the client sent it. A node may since have added limits or made the request a
+ * transaction, so the id is recomputed for each possible original.
  */
 function isNamed(name: string, { request, sql }: Extract<Command, { kind: 'sql' }>): boolean {
   const { countsWork, valueBytesMax, databaseBytesMax, ...sent } = sql

@@ -73,7 +73,10 @@ export interface Owners {
 /** How often to check whether a backup is due. */
 const POLL_MS = 5_000
 
-/** A backup is overdue once it is late by one interval, clamped to these limits. */
+/**
+ * Bounds on the grace period before a late backup counts as overdue. The grace period is one backup interval, clamped
+ * to these bounds.
+ */
 const LATE_MS_MIN = 10 * 60_000
 const LATE_MS_MAX = 60 * 60_000
 
