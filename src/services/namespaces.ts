@@ -65,7 +65,7 @@ export class Namespaces {
     const principal = principalIn(options)
     const administers = (namespace: string) =>
       identity.decide(principal, 'admin', { kind: 'namespace', namespace }).allowed
-    // End users must not be able to make the node look at every namespace.
+    // Return early, so that end users cannot make the node scan every namespace.
     if (isBound(principal) && !administers(principal.namespace)) return []
     this.#admit(principal)
     await this.#catchUp(options)
@@ -91,7 +91,7 @@ export class Namespaces {
     throw new DebrosError('NAMESPACE_NOT_FOUND', `no such namespace: ${name}`)
   }
 
-  /** The namespace need not exist, so that it can have limits before its first write. */
+  /** Changes a namespace's limits. The namespace need not exist yet, so limits can be set before its first write. */
   async limit(namespace: string, changes: LimitChanges, options: CallOptions = {}): Promise<NamespaceLimits> {
     const { identity, featureLevel } = this.#components
     const principal = this.#authorize(namespace, options)
@@ -166,7 +166,10 @@ export class Namespaces {
     throw new DebrosError('NOT_AUTHORIZED', `${name} needs the permission "all" in the credentials file`)
   }
 
-  /** Rate-limited for wallets, because collecting usage calls every member. */
+  /**
+   * Applies the rate limit to callers of wallet-owned namespaces, because collecting usage sends an RPC to every
+   * member.
+   */
   #admit(principal: Principal): void {
     const { identity } = this.#components
     if (isBound(principal) && identity.logins.claimIn(principal.namespace))
@@ -180,8 +183,8 @@ export class Namespaces {
   async #catchUp(options: CallOptions): Promise<void> {
     const [{ catchUp, timing }, limits] = [this.#components, limitsOf(options)]
     await catchUp.applied(limits, CREDENTIALS)
-    // The wait is short and may fail, because operators need these figures even while a long write blocks the log.
-    // Sizes are then as of before that write.
+    // Wait only briefly to catch up, and ignore failure: operators need these figures even while a long write blocks
+    // the log. The reported sizes then predate that write.
     await catchUp.applied({ ...limits, timeoutMs: timing.sizesWaitMs }).catch(() => {})
     await waitWithin(limits, this.#components.identity.loaded)
   }

@@ -12,7 +12,10 @@ import {
 export interface SqlErrorResult {
   readonly kind: 'error'
   readonly message: string
-  /** Absent in results from nodes up to 0.2.0, and in those stored before feature level 6. `detailsOf` handles both. */
+  /**
+   * Structured error details. Absent in results from nodes up to 0.2.0, and in results stored before feature level 6;
+   * `detailsOf` handles both cases.
+   */
   readonly details?: SqlErrorDetails | undefined
 }
 
@@ -46,8 +49,8 @@ export function resultOfError(error: Error, keptChanges = false, message = error
 }
 
 /**
- * The error details on which applying an entry may depend. Before feature level 6, they are inferred from the message,
- * even if it is misleading.
+ * Returns the error details that are safe to act on while applying a log entry. Before feature level 6, they are
+ * inferred from the message, even if the message is misleading.
  */
 export function replicatedDetails(
   error: SqlErrorResult,
@@ -65,8 +68,8 @@ export function engineFailed(message: string, cause?: unknown): DebrosError {
 }
 
 /**
- * A page on this node's disk is corrupt. The databases can only be replaced with those of another member. `names`: the
- * databases that contain the page.
+ * A page on this node's disk is corrupt. The only repair is to fetch the databases from another member. `names` lists
+ * the databases that contain the page.
  */
 export function databaseDamaged(names: readonly string[], cause: unknown): DebrosError {
   const whose = names.length === 0 ? 'the databases are' : `the database ${names.join(', ')} is`

@@ -30,8 +30,9 @@ export const SQL_DATABASE_BYTES_MAX = 128 * 1024 ** 3
 export const SQL_FIRST_DATABASE_BYTES_MAX = 4 * 1024 ** 3
 
 /**
- * Temporary files of a statement may take this many bytes, or twice the database: VACUUM builds a copy. A
- * sort that needs more fails, before the process runs out of memory. The same on every replica.
+ * The size limit for a statement's temporary files, so that a huge sort fails before the process runs out of memory.
+ * The limit rises to twice the database size if that is larger, because VACUUM builds a copy. The same on every
+ * replica.
  */
 export const SQL_TEMPORARY_BYTES_MAX = 1024 * 1024 * 1024
 
@@ -78,8 +79,8 @@ export const DEVICES_MAX = 10_000
 export const SQL_SESSIONS_MAX = 64
 
 /**
- * How many digests of different states can be computed at one time. Meanwhile, written pages take twice the
- * memory.
+ * The maximum number of state digests computed concurrently. Each pins a snapshot, so pages written meanwhile take
+ * twice the memory.
  */
 export const SQL_DIGESTS_MAX = 4
 

@@ -36,9 +36,9 @@ export type LocalTransaction = Omit<
 >
 
 export interface LocalDatabase {
-  /** Stops at the first error, and then rolls everything back. */
+  /** Runs the statements atomically: the first error stops them and rolls everything back. */
   apply(transaction: LocalTransaction): readonly SqlResult[]
-  /** Runs statements read-only, whatever they contain. */
+  /** Runs statements in read-only mode, even if they try to write. */
   read(statements: readonly SqlStatement[], options?: EngineReadOptions): readonly SqlResult[]
   /** Reads all rows of a query, with whole REALs as `{ real }`. */
   forEachRow(sql: string, take: (row: readonly RowValue[]) => void): void
@@ -51,7 +51,7 @@ export interface LocalDatabase {
 /** The maximum number of consecutive steps for reclaiming disk space. Each takes about a millisecond. */
 const RECLAIM_STEPS_MAX = 10
 
-/** How many databases have an instance of SQLite at one time. */
+/** The maximum number of databases that can hold a SQLite instance at a time. */
 const SESSIONS_MAX = 2
 
 export class LocalDatabases {
@@ -101,7 +101,10 @@ export class LocalDatabases {
     for (let step = 0; step < RECLAIM_STEPS_MAX && this.#store.reclaimSpace(); step++);
   }
 
-  /** Call this before anything else. Throws if the bytes or the pages are corrupt. */
+  /**
+   * Restores a database from a checkpoint. Call this before any other method. Throws if the bytes or the pages are
+   * corrupt.
+   */
   restore(bytes: Uint8Array): LocalDatabase {
     const reader = new StateReader({
       newFile: () => new BlockFile(this.#store),

@@ -4,7 +4,7 @@ import { NOTHING, type SqlWord, wordsOf } from '../../sql/portable/index.ts'
 
 export const SQL_CHARS_MAX = 1_000
 const SQLITE_CONSTRAINT_TRIGGER = 1811
-/** SQLite's extended codes whose messages quote only the schema: size, type and constraint errors. */
+/** SQLite's extended codes for size, type and constraint errors. Their messages quote only the schema, never values. */
 const SAFE_SQLITE_CODES = new Set([18, 20, 275, 787, 1299, 1555, 2067, 2579, 3091])
 const SAFE_REASONS = new Set([
   'denied',
@@ -20,7 +20,8 @@ const SAFE_CODES = new Set(['NOT_AUTHORIZED', 'LIMIT_EXCEEDED', 'CALL_TIMEOUT', 
 export function redactSql(whole: string, hasSyntaxError = false): string {
   const sql = whole.slice(0, SQL_CHARS_MAX)
   const words = wordsOf(sql)
-  // With bad quoting, as in 'O'Brien', parts of a value look like names. So the text is cut where values may begin.
+  // With bad quoting, as in 'O'Brien', parts of a value look like identifiers and would escape redaction. So broken SQL
+  // is truncated where its values may begin.
   const isBroken =
     hasSyntaxError || words.some((word, i) => word.kind === 'illegal' || isGlued(word, words[i + 1]))
   let text = ''

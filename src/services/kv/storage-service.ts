@@ -189,7 +189,7 @@ export class KvService implements GuardedStorage {
     signal?.addEventListener('abort', abort)
     let timer: NodeJS.Timeout | undefined
     return {
-      /** Whether the key changes within this time. */
+      /** Resolves with true once the key changes, or with false after `ms`. */
       within: (ms: number): Promise<boolean> => {
         timer = setTimeout(() => changed.resolve(false), Math.max(0, ms))
         return changed.promise
@@ -203,7 +203,7 @@ export class KvService implements GuardedStorage {
   }
 
   async watch(prefix: Uint8Array, options: FollowOptions & Authenticated): Promise<Feed<KvEntry, KeyChange>> {
-    this.#authorizeRead(options, 'keys', prefix) // the feed checks again, for as long as it lasts
+    this.#authorizeRead(options, 'keys', prefix) // the feed rechecks this right while it is open
     return await this.#components.followed.watch(prefix, options)
   }
 
@@ -243,7 +243,8 @@ export class KvService implements GuardedStorage {
     for (const operation of principal.kind === 'node' ? [] : operations) {
       const resource = { kind: 'key', namespace, key: operation.key } as const
       checkRight(this.#components.identity, principal, 'write', resource)
-      // A failed comparison returns the current value, and a counter its new one.
+      // Some writes also need the read right: a failed compare-and-swap returns the current value, and a counter update
+      // returns the new value.
       if (readsKey(operation) && !(hidesEntries && operation.kind === 'compare-and-swap'))
         checkRight(this.#components.identity, principal, 'read', resource)
     }

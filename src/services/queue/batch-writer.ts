@@ -67,7 +67,7 @@ export class BatchWriter {
     this.#components.database.repeatable(statements, this.#writeOptions({ options }), true)
   }
 
-  /** Never rejects. Reports every request to `through`, in order. */
+  /** Writes a batch, and reports the outcome of every request to `through`, in order. Never rejects. */
   async write(batch: readonly QueuedRequest[], through: Through): Promise<void> {
     const statements = batch.flatMap((request) => request.statements)
     if (statements.length === 0) {
@@ -99,7 +99,7 @@ export class BatchWriter {
       return written
     } catch (error) {
       if (!(error instanceof DebrosError)) return this.#drop(batch, toError(error))
-      if (error.outcome === 'applied') return batch.length // by an attempt whose response was lost
+      if (error.outcome === 'applied') return batch.length // an attempt succeeded, but its response was lost
       const shouldSplit = !this.#init.signal.aborted && error.outcome === 'not-applied' && batch.length > 1
       return shouldSplit ? 'take-apart' : this.#drop(batch, error)
     }
@@ -161,7 +161,10 @@ export class BatchWriter {
   }
 }
 
-/** Counts the requests of a batch that ran. All share one time limit, so no request starts after a statement times out. */
+/**
+ * Counts how many of a batch's requests ran. They share one time limit, so no request starts after a statement has
+ * timed out.
+ */
 function writtenOf(batch: readonly QueuedRequest[], results: readonly SqlResult[]): number {
   const ended = results.findIndex(isEnded)
   if (ended < 0) return batch.length

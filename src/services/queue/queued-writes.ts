@@ -45,7 +45,7 @@ interface HeldRequest extends QueuedRequest {
 
 interface Item extends HeldRequest {
   readonly sequenceNumber: bigint
-  /** On the monotonic clock. */
+  /** When the write was accepted, on the monotonic clock. */
   readonly acceptedAt: number
   readonly written: PromiseWithResolvers<void>
 }

@@ -79,7 +79,7 @@ export class Backups {
     await router.attempt((remaining) => consensus.readIndex(remaining), limitsOf(options), 'read')
   }
 
-  /** Counts open backups, from before they are opened until they are released. */
+  /** Opens a backup, which counts towards {@link BACKUPS_MAX} from before it is opened until it is released. */
   async #openCounted(open: () => Promise<Opened>): Promise<LentChunks> {
     if (this.#open >= BACKUPS_MAX) {
       throw new DebrosError('BACKUP_BUSY', 'too many backups are being taken; try again later', {
@@ -159,8 +159,8 @@ interface LentChunksInit {
 }
 
 /**
- * Chunks from a source that has to be released: when it was read to the end, when reading fails, when the reader stops,
- * and when nobody has asked for the next chunk for too long.
+ * Iterates over the chunks of a source, and releases the source at its end, on a read error, when the reader stops, or
+ * after an idle timeout.
  */
 export class LentChunks implements AsyncIterableIterator<Uint8Array> {
   readonly #source: AsyncIterator<Uint8Array>

@@ -121,7 +121,7 @@ interface SqlServiceInit {
 
 /** A write that can be retried until its outcome is known. It is applied once. */
 export interface RepeatableWrite {
-  /** Rejects as `execute` does. Attempts must not overlap. */
+  /** Tries the write once. Rejects with the same errors as `execute`. Attempts must not overlap. */
   attempt(limits: CallLimits): Promise<DatabaseResponse>
 }
 
@@ -166,7 +166,7 @@ export class SqlService implements GuardedDatabase {
     return this.#components.sql.hasReaders
   }
 
-  // Feeds check rights themselves, for as long as they last.
+  // No rights are checked here, because each feed checks them continually while it is open.
 
   changes: GuardedDatabase['changes'] = async (filter, options) => {
     requirePrincipal(options)
@@ -284,7 +284,7 @@ export class SqlService implements GuardedDatabase {
     return { namespace, principal: principalIn(options), mayWrite, restricted: caller }
   }
 
-  /** Runs an authorized request with a batch, as a linearizable read or as an entry. */
+  /** Runs an authorized batch: as a linearizable read if its mode is `query`, and otherwise through the log. */
   async runBatch(
     { isCommit, ...content }: Pick<SqlRequest, 'mode' | 'statements' | 'batch'> & { isCommit?: boolean },
     { namespace, principal, restricted: caller }: SqlCaller,
@@ -326,16 +326,16 @@ export class SqlService implements GuardedDatabase {
       })
       const decided = await deciding.catch((cause: unknown) => {
         if (rest === writes || !(cause instanceof DebrosError)) throw cause
-        // Earlier entries were applied, so report an unknown outcome. Otherwise the sync client would attribute their
-        // writes to a clone of itself.
+        // Earlier log entries of this request were applied, so report an unknown outcome. If told that nothing was
+        // applied, the sync client would conclude that a clone of itself had made those writes.
         throw new DebrosError(cause.code, cause.message, {
           outcome: 'unknown',
           retryable: cause.retryable,
           cause,
         })
       })
-      // Expensive writes make an entry stop early. Size the next entry by how many writes this one completed, or the
-      // remaining writes would be logged repeatedly.
+      // A log entry with expensive writes stops before it has run them all. Size the next entry by how many writes this
+      // entry completed, or the remaining writes would be logged repeatedly.
       count = Math.min(countMax, 2 * rest.writes.filter(({ number }) => number <= decided).length || 1)
       rest = { ...rest, writes: rest.writes.filter(({ number }) => number > decided) }
       if (rest.writes.length === 0) return
@@ -498,7 +498,7 @@ export class SqlService implements GuardedDatabase {
       try {
         return await this.#atLeader(prepared, false, limits)
       } catch (error) {
-        // A result that is too large to forward can still be read here, and is just as fresh.
+        // If the result is too large to forward, fall back to a local read, which is just as fresh.
         if (!hasErrorCode(error, 'RPC_RESPONSE_TOO_LARGE')) throw error
       }
     }
@@ -564,8 +564,8 @@ export class SqlService implements GuardedDatabase {
   }
 
   /**
-   * For a restricted caller, waits for the feature level with row-level security, which older members would not
-   * enforce.
+   * For a restricted caller, waits until the cluster's feature level supports row-level security, because older members
+   * would not enforce it.
    */
   async #untilRowSecurity({ request }: Pick<Prepared, 'request'>, options: CallOptions): Promise<void> {
     const { featureLevel } = this.#components

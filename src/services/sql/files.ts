@@ -17,8 +17,8 @@ import { sqlFailed } from '../../base/index.ts'
 import type { SqlStatement, SqlValue } from '../../sql/index.ts'
 
 /**
- * The two ways to run a query. `inCatalog` looks up column names, which are not secret, because restricted callers
- * cannot query the catalog themselves.
+ * The two ways to run a query. Restricted callers cannot query the catalog themselves, so `inCatalog` looks up column
+ * names for them. These names are not secret.
  */
 type Reads = Record<'asCaller' | 'inCatalog', (statement: SqlStatement) => Promise<DatabaseResponse>>
 

@@ -1,4 +1,4 @@
-/** Reads the databases of this node, once they are as fresh as the level of a read requires. */
+/** Serves reads from this node's databases, once they are fresh enough for the read's consistency level. */
 
 import type { DatabaseResponse, ReadLevel, ReadOptions, SqlRequest } from '../../api/index.ts'
 import { DebrosError, SharedLimit } from '../../base/index.ts'
@@ -86,7 +86,10 @@ export class LocalReads {
     return await this.#read(reading, limits.signal)
   }
 
-  /** Works on any node: it gets a read index, and waits for the namespace's entries up to it. */
+  /**
+   * Serves a linearizable read on any node: gets a read index, and waits until the namespace's entries are applied up
+   * to that index.
+   */
   async linearizable(reading: Reading, options: ReadOptions, limits: CallLimits): Promise<LocalResult> {
     await this.untilRead(reading.request.namespace, options, limits)
     return await this.#read(reading, options.signal)
@@ -178,7 +181,7 @@ export class LocalReads {
     }
   }
 
-  /** Limits the number of reads in the engine. Throws `RAFT_BUSY`. */
+  /** Runs `ask`, counting it towards the limit on reads in flight. Throws `RAFT_BUSY`. */
   async counted<T>(
     of: Pick<SqlRequest, 'namespace' | 'caller' | 'publicCaller'>,
     ask: () => Promise<T>,

@@ -103,8 +103,8 @@ export class Lookups implements LookupService {
     const { consensus, router } = this.#components
     const limits = { timeoutMs: LOOKUP_WAIT_MS }
     const scope = namespace === undefined ? undefined : sqlScope(namespace)
-    // Call `resume` even if the node is already readable: it makes a follower apply entries without delay until after
-    // the worker's read permit has expired.
+    // Call `resume` even if the node is already readable. As a side effect, a follower applies entries without delay
+    // for longer than the I/O worker's read permit lasts.
     if (level === 'none') await consensus.resume(limits, scope)
     else if (level === 'weak' && consensus.isLeader) await untilLeading(consensus, limits)
     else if (level === 'weak' && (reads <= BUSY_READS || performance.now() < this.#lagsUntilMs)) return false
@@ -119,8 +119,8 @@ export class Lookups implements LookupService {
     if (namespace === undefined || stateMachine.tombstones.has(namespace)) return { admitted: [] }
     const admitted = callers.map((caller) => this.#admitOne(namespace, caller))
     if (!admitted.includes('trusted')) return { admitted }
-    // Trusted activity throttles the namespaces that are limited to a fair share of the log. Reads of such a namespace
-    // do not count, or it would throttle itself.
+    // Some namespaces are throttled to a fair share of the log while trusted callers are active. Reads of such a
+    // namespace must not count as trusted activity, or the namespace would throttle itself.
     if (identity.tenants.sharerOf(ANONYMOUS, namespace, false) === undefined) admission.noteTrusted()
     const { share, limits } = identity.tenants.of(ANONYMOUS, namespace)
     const hasRate = share === WALLETS_SHARE || limits.requestsPerSecond !== undefined
@@ -150,7 +150,10 @@ export class Lookups implements LookupService {
   }
 }
 
-/** Whether a read within a worker's budget is also within the tenant's limits, which workers do not know. */
+/**
+ * Whether every read that fits an I/O worker's budget also fits the tenant's limits. Workers do not know those limits,
+ * so they cannot enforce them.
+ */
 function allowsBudget({ limits }: Tenant): boolean {
   const { readTimeMs = Infinity, callerReadTimeMs = Infinity } = limits
   const { valueBytes = Infinity, callerValueBytes = Infinity } = limits

@@ -179,7 +179,7 @@ export class SqlLeader implements LeaderHandler<LeaderRequest, DatabaseResponse>
     return { write: classified(this.#components, write), head }
   }
 
-  /** The admission cost of a write. Reads have none: even a strong read logs only a marker entry. */
+  /** The admission cost of a write. Reads have no cost, because even a strong read logs only a marker entry. */
   cost({ logged, request }: LeaderRequest): Cost | undefined {
     if (!logged || request.mode === 'query') return undefined
     const workMs = WORK_MS.full
@@ -201,7 +201,10 @@ export class SqlLeader implements LeaderHandler<LeaderRequest, DatabaseResponse>
   }
 }
 
-/** Adds the fields that select a request's limits. Each node derives them from the principal. */
+/**
+ * Adds `isMaintenance` or `publicCaller`, which determine the limits of a request. Each node derives them from the
+ * principal.
+ */
 export function classified<Write extends Pick<Prepared, 'request' | 'principal'>>(
   { identity }: SqlLeaderComponents,
   write: Write,

@@ -62,7 +62,10 @@ export class TimeLimits {
     }
   }
 
-  /** Throws `LIMIT_EXCEEDED` if merely analyzing the statements would take too long, because that cannot be stopped. */
+  /**
+   * Throws `LIMIT_EXCEEDED` if merely analyzing the statements would take too long. This is checked in advance, because
+   * analysis cannot be interrupted.
+   */
   checkTexts(request: Target, statements: readonly StatementInput[]): void {
     const tenant = this.#tenantOf(request)
     const name = timeLimit(tenant, request.mode)

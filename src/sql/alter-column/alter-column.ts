@@ -33,7 +33,7 @@ interface AlterColumnOptions {
   readonly changes?: ChangeKeeping | undefined
 }
 
-/** Changes nothing if it throws. */
+/** Alters the column atomically: if this throws, nothing has changed. */
 export function alterColumn(
   connection: Connection,
   change: ColumnChange,
@@ -170,7 +170,10 @@ class TableRebuild {
     return `${hasKeyIndex} ${this.#rows(`SELECT ${counts} FROM ${this.#table}`)}`
   }
 
-  /** The existing violations of foreign keys, in this table and those that refer to it. Only new ones are errors. */
+  /**
+   * Counts the foreign key violations in this table and in the tables that reference it. Only violations that the
+   * rebuild adds are errors.
+   */
   #violations(): Map<string, number> {
     const counts = new Map<string, number>()
     const isOwn = (name = ''): boolean => foldCase(name) === foldCase(this.#change.table)

@@ -39,7 +39,7 @@ export function columnChangeOf(sql: string): ColumnChange | undefined {
   }
 }
 
-/** A table's CREATE statement, with another definition for the column at this position. */
+/** Returns a table's CREATE statement, with the definition of the column at `position` replaced. */
 export function withDefinition(create: string, position: number, definition: string): string {
   const words = wordsOf(create)
   const items = words.slice(words.findIndex(({ symbol }) => symbol === '(') + 1)

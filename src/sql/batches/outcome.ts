@@ -25,8 +25,8 @@ import { stateFromWire, stateToWire } from './plan.ts'
 
 export interface AppliedBatch extends BatchOutcome {
   /**
-   * Set if the batch left a transaction open, which was then rolled back: the position of the step that began it.
-   * `results` and `state` are as of before that step.
+   * The position of the step that began a transaction which the batch left open, if any. That transaction was rolled
+   * back, so `results` and `state` are as of before that step.
    */
   readonly openAt?: number | undefined
 }
@@ -70,7 +70,10 @@ export function withoutCode({ message, details }: StepError): SqlErrorResult {
   return { kind: 'error', message, details }
 }
 
-/** If the whole request was rolled back, every step gets the request's error. */
+/**
+ * Decodes a batch's outcome from request results. If the whole request was rolled back, every step gets the request's
+ * error.
+ */
 export function batchOutcomeOf(all: readonly SqlResult[], { steps, state }: SqlBatch): AppliedBatch {
   const [first] = all as readonly AnySqlResult[]
   if (first?.kind === 'rows') return decodeLegacyOutcome(first.values[0]?.[0] as Uint8Array, all[1])

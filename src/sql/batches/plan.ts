@@ -1,9 +1,11 @@
 /**
- * A batch travels as an ordinary request: its statements, and a plan with everything else. So it is forwarded, logged and
- * split into pieces like any other. Only these functions create plans, and replicas trust them.
+ * A batch is sent as an ordinary request, so it is forwarded, logged and split into chunks like any other. The request
+ * holds the statements, and a plan that encodes the rest of the batch. Only these functions create plans, and replicas
+ * trust them.
  *
  * A plan keeps the encoding of the feature level at which it was made, and the outcome and digests use the matching
- * encoding. So the sender of a batch can read its results, and a transaction can commit after the level was raised.
+ * encoding. So even if the level is raised meanwhile, the sender can decode its results, and an open transaction can
+ * commit.
  */
 import { DebrosError, FAILURES_LEVEL } from '../../base/index.ts'
 import { type BatchCondition, type BatchState, StepsPlan } from '../../wire/steps/index.ts'

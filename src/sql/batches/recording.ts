@@ -56,7 +56,7 @@ export class Recording extends StepRunner {
     return { ...this.#start, steps: this.#steps }
   }
 
-  /** Ignores the step's condition. */
+  /** Runs and records a step, ignoring the step's condition. */
   run({ sql, positional, named, wantsRows }: BatchStep, timeMs: number): StepResult {
     const step = { sql, positional, named }
     const result = this.#run(step, timeMs, wantsRows)

@@ -1,4 +1,7 @@
-/** Runs the batch of an entry or a read. It leaves no transaction open, and the connection's counters as they were. */
+/**
+ * Runs a batch for a log entry or a read. Afterwards no transaction is open, and the connection's counters are
+ * unchanged.
+ */
 import { CONFLICT, errorResult } from '../errors.ts'
 import { encodeLegacyOutcome, legacyRow } from '../legacy/batch-format.ts'
 import { isMet, type StepResult } from '../portable/index.ts'
@@ -10,8 +13,8 @@ import { Recording } from './recording.ts'
 import { NO_ROWS, StepRunner, type StepRunnerInit } from './step-runner.ts'
 
 /**
- * Returns the results in the form of `outcome.ts`. If they are only an error, the caller must restore the file, because
- * steps may have been committed.
+ * Runs a batch, and returns results as described in `outcome.ts`. If the only result is an error, the caller must
+ * revert the database file, because some steps may have committed.
  */
 export function runBatch(
   session: SqliteSession,

@@ -35,16 +35,19 @@ import { beginningOf, withBackticks } from './step-text.ts'
 
 export interface StepRunnerInit extends Omit<StatementRunnerInit, 'budget'> {
   readonly analyses: Texts
-  /** The analyses for a restricted caller, see `SqliteSession.limit`. */
+  /** The SQL analyses to use if the caller is restricted, see `SqliteSession.limit`. */
   readonly restricted?: Texts | undefined
-  /** Whether the steps run inside a transaction shared with other log entries, which they must not notice. */
+  /**
+   * Whether the steps run inside a transaction shared with other log entries. The sharing must not affect their
+   * results.
+   */
   readonly isShared?: boolean
   /**
    * The size limit for results. Only reads may set it, because all replicas must use the same limit for a log entry.
    * @default SQL_RESULT_BYTES_MAX
    */
   readonly resultBytesMax?: number | undefined
-  /** Sees every row, even if the step's result leaves it out. */
+  /** Called for every row, including rows that the step's result omits. */
   readonly onRow?: (row: readonly TypedValue[]) => void
 }
 
@@ -155,7 +158,7 @@ export class StepRunner {
     }
   }
 
-  /** `at` selects the step's random seed. Throws only errors that are not the statement's fault. */
+  /** Runs one step. `at` selects its random seed. Throws only errors that are not the statement's fault. */
   runAt(step: SqlStatement, at: number, wantsRows = true, isLast = false): StepResult {
     const text = this.#textOf(step.sql)
     this.#wantsRows = wantsRows
@@ -169,8 +172,8 @@ export class StepRunner {
   }
 
   /**
-   * Rejects steps that rely on temporary objects persisting. A libSQL stream's client expects them to, but here they
-   * are dropped when the batch or transaction ends.
+   * Rejects steps that rely on temporary objects outliving their batch or transaction. The client of a libSQL stream
+   * expects such objects to persist, but here they are dropped.
    */
   #checkTemporary({ segments: [segment] }: SqlText, isLast: boolean): StepError | undefined {
     if (!this.#isStream) return undefined
@@ -242,8 +245,8 @@ export class StepRunner {
   }
 
   /**
-   * In a batch, restricted callers may also send the transaction control and `foreign_keys` PRAGMAs that libSQL's
-   * clients add.
+   * Analyzes a step's SQL. In a batch, even restricted callers may send transaction control statements and `PRAGMA
+   * foreign_keys`, because libSQL's clients add these.
    */
   #textOf(sql: string): SqlText {
     const { analyses, restricted } = this.init

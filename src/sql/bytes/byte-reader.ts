@@ -140,7 +140,7 @@ export function checkEnd(reader: ByteReader, end: number): void {
 
 /** Skips a field that a later version may have added. */
 export function skipField(reader: ByteReader, field: number): void {
-  // Field numbers from 16 on take two bytes.
+  // The tag of a field numbered 16 or higher has a second byte, so skip that too.
   if (field >= 0x80) reader.count()
   switch (field & 7) {
     case 0:

@@ -22,7 +22,7 @@ export class ByteWriter {
     return this.#length
   }
 
-  /** Discards any bytes left by a failed encoding. `bytes`: the expected size, if known. */
+  /** Starts a new encoding, discarding any bytes left by a failed one. `bytes` is the expected size, if known. */
   begin(bytes = 0): void {
     this.#length = 0
     this.#reserve(bytes)
@@ -33,7 +33,7 @@ export class ByteWriter {
     return this.#scratch.subarray(0, this.#length)
   }
 
-  /** Returns everything written since the last call, in memory that nobody else uses. */
+  /** Returns everything written since the last call, in a buffer that the caller then owns. */
   take(): Uint8Array<ArrayBuffer> {
     const scratch = this.#scratch
     const length = this.#length
@@ -103,7 +103,7 @@ export class ByteWriter {
     this.#length = this.#bytes.writeBigInt64BE(value, this.#length)
   }
 
-  /** Starts a part whose length is not known yet. `close` inserts the length before it. */
+  /** Starts a length-prefixed section whose length is not known yet. `close` fills in the length. */
   open(): number {
     this.byte(0) // one byte is enough for most lengths
     return this.#length

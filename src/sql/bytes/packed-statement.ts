@@ -1,6 +1,7 @@
 /**
- * Parameters as they are in log entries: the message `SqlValue` of `proto/command.proto`. SQLite can bind strings
- * directly from these bytes. In a large import, turning each into a string and back took as long as inserting the rows.
+ * Statement parameters in their log encoding, the message `SqlValue` of `proto/command.proto`. SQLite can bind strings
+ * directly from these bytes. In a large import, decoding and re-encoding each string took as long as inserting the
+ * rows.
  */
 import type { TypedValue } from '../portable/index.ts'
 import type { SqlParameter, SqlStatement } from '../types.ts'
@@ -108,7 +109,7 @@ export function writeParameter(writer: ByteWriter, field: number, parameter: Sql
       writer.text(parameter)
       break
     case 'number':
-      // Whole numbers become INTEGER only if they fit in 64 bits; 1e300 is whole, too.
+      // Only safe integers become INTEGER, because a whole number such as 1e300 does not fit in 64 bits.
       if (Number.isSafeInteger(parameter)) writeInteger(writer, parameter)
       else writeReal(writer, parameter)
       break

@@ -37,7 +37,7 @@ interface SchemaChange {
 
 export interface RowEvents<Event = RowEvent> {
   readonly events: readonly Event[]
-  /** Why there are no events for the changes. */
+  /** Set if the changes cannot be reported as events, with the reason. */
   readonly reset?: { readonly reason: 'data-replaced' | 'change-too-large'; readonly message: string }
 }
 
@@ -112,9 +112,9 @@ export type CopiedEvent =
       readonly columns: readonly string[]
       /** The row's ids before and after the change. Null if its table has none. */
       readonly ids: readonly [before: RowValue, after: RowValue]
-      /** Undefined for a new row. */
+      /** The row's values before the change. Undefined for an inserted row. */
       readonly before: readonly RowValue[] | undefined
-      /** Undefined for a deleted row. */
+      /** The row's values after the change. Undefined for a deleted row. */
       readonly after: readonly RowValue[] | undefined
     }
   | { readonly kind: 'schema'; readonly tables: readonly string[] }
@@ -130,7 +130,7 @@ function copiedRow({ table, oldId, newId, before, after }: CapturedRow): CopiedE
   return { kind: 'row', table: table.name, columns: table.columns, ids: [oldId, newId], before, after }
 }
 
-/** Gives each message its own memory, so that it can be passed to another thread by itself. */
+/** Encodes each message into a separate buffer, so that a message can be posted to another thread individually. */
 const ENCODER = new TextEncoder()
 const OPERATIONS = { [EVENT.insert]: 'INSERT', [EVENT.update]: 'UPDATE', [EVENT.delete]: 'DELETE' }
 
@@ -190,7 +190,10 @@ function valuesText({ columns }: ChangedTable, values: readonly RowValue[]): str
   return `{${columns.map((column, i) => `${JSON.stringify(column)}:${valueText(values[i] ?? null)}`).join()}}`
 }
 
-/** Integers are exact, and blobs are base64. JSON has no infinity, so that becomes a string, as in results. */
+/**
+ * Formats a value as JSON. Integers are exact, and blobs are base64. Infinity, which JSON lacks, becomes a string, as
+ * in query results.
+ */
 function valueText(exact: RowValue): string {
   const value = plain(exact)
   if (typeof value === 'number' && !Number.isFinite(value)) return `"${value}"`

@@ -34,7 +34,7 @@ export class ChangeHook implements ChangeSource {
   /** Function pointers through which WebAssembly calls the two callbacks. */
   readonly #identify: number
   readonly #onRowChange: number
-  /** Indexed by the table number given to SQLite, starting at 1. Identical tables share a number. */
+  /** The tables, indexed by the number under which SQLite reports them, starting at 1. Identical tables share a number. */
   readonly #tables: (ChangedTable | undefined)[] = [undefined]
   readonly #numbers = new Map<string, number>()
   #watch: ChangeWatch | undefined

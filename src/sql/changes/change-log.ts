@@ -1,11 +1,11 @@
 /**
- * The CDC queue: row changes awaiting delivery, oldest first, with one message for each log entry that changed
- * rows. This is replicated state, so a new leader can continue where the previous one stopped. A log entry
- * removes what was delivered, on all replicas alike. A queue on each node beside the database could lack entries after
- * a crash or a received snapshot, without anybody noticing.
+ * The CDC queue: row changes awaiting delivery, oldest first, with one message for each log entry that changed rows.
+ * This is replicated state, so a new leader can continue where the previous one stopped. Delivered messages are removed
+ * by a log entry, so all replicas remove the same ones. A separate, unreplicated queue on each node could silently miss
+ * changes after a crash or a snapshot install.
  *
- * The queue is bounded. If nothing is delivered, the oldest messages are dropped, and replaced by a loss notice,
- * because an endpoint that is down must not block writes.
+ * The queue is bounded, because an endpoint that is down must not block writes. On overflow, the oldest messages are
+ * dropped and replaced by a loss notice.
  */
 import { CHANGE_LOG_BYTES_MAX, CHANGE_LOG_MESSAGES_MAX } from '../limits.ts'
 import type { CapturedChanges } from './captured-changes.ts'
@@ -253,7 +253,10 @@ function sizeOf(message: ChangeMessage): number {
   return message instanceof CapturedMessage ? message.size : message.events.length
 }
 
-/** A plain copy for posting to another thread, which would lose the class and its getter. */
+/**
+ * Copies a message into a plain object, because posting a class instance to another thread would lose its `events`
+ * getter.
+ */
 function plain({ index, timeMs, namespace, count, events }: ChangeMessage): ChangeMessage {
   return { index, timeMs, namespace, count, events }
 }

@@ -29,7 +29,10 @@ const JSON_VALUE_BYTES = 30
 const NUMBER_BYTES = 8
 const LENGTH_BYTES = 4
 
-/** A row in the form of `captured-changes.ts`. `textLength`: the total size of its strings and blobs. */
+/**
+ * The location of a row that is encoded as in `captured-changes.ts`. `textLength` is the total size of its strings and
+ * blobs.
+ */
 export interface RowBytes {
   readonly from: number
   readonly length: number
@@ -96,7 +99,7 @@ export class ChangeRecorder implements RecordedChanges {
   #lastOverhead = 0
   /** An upper bound for the size of everything as JSON. Includes undone changes. */
   #jsonBytesMax = 0
-  /** Total size up to each event, as JSON. Only computed if the changes may be too large. */
+  /** The cumulative JSON size after each event. Only computed if the changes may exceed the size limit. */
   #jsonBytes: number[] | undefined
   #overflowed = false
   /** Whether any event is of a kind that CDC does not report. */
@@ -250,7 +253,7 @@ export class ChangeRecorder implements RecordedChanges {
     }
   }
 
-  /** Discards the events after the mark. An overflow is still reported, even if the discarded events caused it. */
+  /** Discards the events recorded since `mark`. An overflow is still reported, even if the discarded events caused it. */
   undo(mark: number): void {
     if (mark < this.#eventCount) {
       this.#length = this.#starts[mark] as number // in bounds
@@ -373,7 +376,7 @@ function overheadOf(table: ChangedTable): number {
 
 /** Reports the rows that statements change, for one instance of SQLite and its connection. */
 export interface ChangeSource {
-  /** Receives the changes. Undefined: they are not recorded. */
+  /** The recorder that receives the changes. While it is undefined, nothing is recorded. */
   recorder: ChangeRecorder | undefined
   /** An error thrown while a change was being recorded. It did not stop SQLite's statement. */
   readonly failure: Error | undefined

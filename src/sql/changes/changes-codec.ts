@@ -10,7 +10,7 @@ import type { ChangeMessage, ChangeSettings, RowHistoryEntry } from './types.ts'
 type TakeBytes = (length: number) => Generator<undefined, Uint8Array, Uint8Array>
 
 const MESSAGE_HEADER_BYTES = 8 + 8 + 2 + 4 + 4
-/** Far above all limits. Prevents a corrupt length from causing a huge allocation. */
+/** A sanity limit for length fields, far above any valid length, so that corruption cannot cause a huge allocation. */
 const LENGTH_MAX = 64 * 1024 * 1024
 
 /**
@@ -90,7 +90,7 @@ function parseSettings(bytes: Uint8Array): ChangeSettings {
   }
 }
 
-/** Unsigned integers, each with its width in bytes. */
+/** Encodes unsigned integers, each in the given number of bytes. */
 function numbers(...fields: readonly (readonly [width: 1 | 2 | 4 | 8, value: number])[]): Uint8Array {
   const bytes = Buffer.alloc(fields.reduce((sum, [width]) => sum + width, 0))
   let at = 0
@@ -191,7 +191,7 @@ export function* decodeRowHistories(
 
 function parseTables(bytes: Uint8Array): Pick<CapturedChanges, 'tables' | 'missing'> {
   try {
-    // Written by this program, and protected by a checksum.
+    // The cast is safe, because debros wrote this JSON and a checksum protects it.
     const about = JSON.parse(Buffer.from(bytes).toString()) as string | [string, string[]][]
     if (typeof about === 'string') return { tables: [], missing: about }
     return { tables: about.map(([name, columns]) => ({ name, columns })) }

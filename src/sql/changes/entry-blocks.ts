@@ -211,7 +211,7 @@ export class EntryBlocks {
     return length
   }
 
-  /** Drops the first block if nothing is left in it, and nothing will be added. */
+  /** Drops the first block once all its entries are dropped and no more can be appended to it. */
   #dropEmpty(): void {
     if (this.#settledBlocks === 1 || this.#oldestAt < (this.#blocks[0] as Block).length) return
     this.#blocks.shift()
@@ -219,7 +219,7 @@ export class EntryBlocks {
     this.#oldestAt = 0
   }
 
-  /** Copies of the entries after an index. */
+  /** Yields copies of the entries after log index `index`. */
   *after(index: number): Generator<RowHistoryEntry, void> {
     let low = 0
     let high = this.#settledBlocks

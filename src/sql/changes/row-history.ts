@@ -18,7 +18,7 @@ type RowHistoryLimits = Readonly<Record<keyof typeof ROW_HISTORY_LIMITS, number>
 /** A namespace's row history as stored in a snapshot. Its entries are immutable. */
 export interface RowHistoryState {
   readonly namespace: string
-  /** The history is complete after this index. */
+  /** The log index after which the history has no gaps. */
   readonly completeSince: number
   /** The history's remaining TTL. */
   readonly leftMs: number
@@ -85,7 +85,7 @@ export class RowHistories {
     return this.#histories.has(namespace)
   }
 
-  /** Begins or renews a history, from the log entry at `index` on. Returns true if it is new. */
+  /** Starts a namespace's row history at log index `index`, or renews its TTL. Returns true if the history is new. */
   keep(namespace: string, index: number, timeMs: number): boolean {
     this.#advance(index, timeMs)
     const known = this.#histories.get(namespace)

@@ -7,7 +7,7 @@ export interface ChangeSettings {
   readonly serviceId: string
   /** Leave out the content of the rows. */
   readonly rowIdsOnly: boolean
-  /** A regular expression that a table's name has to match. "" for all. */
+  /** A regular expression that selects the tables to capture by name. "" selects all tables. */
   readonly tableFilter: string
 }
 
@@ -17,7 +17,7 @@ export interface ChangeMessage {
   /** The entry's time, milliseconds since the epoch. */
   readonly timeMs: number
   readonly namespace: string
-  /** The number of changes; or for a loss, the number of missing messages. */
+  /** The number of changes. In a loss notice, the number of dropped messages. */
   readonly count: number
   /** Whether the message only reports that others are missing. @default false */
   readonly isLoss?: boolean

@@ -17,9 +17,9 @@ export function isWatchable(name: string): boolean {
 }
 
 /**
- * Returns all tables except SQLite's own and virtual ones, whose contents are in shadow tables. Uses PRAGMAs, here and
- * below, and not their table-valued functions (`pragma_table_list`), because a client can create a table with such a
- * name.
+ * Lists all tables, except SQLite's internal tables and virtual tables (whose contents are in shadow tables). This
+ * module uses PRAGMAs rather than their table-valued functions, such as `pragma_table_list`, which a client's table of
+ * the same name could shadow.
  */
 export function tableNames(connection: Connection): string[] {
   const names = tableList(connection).filter(({ type }) => type === 'table')
@@ -62,7 +62,10 @@ export function schemaChanges(
   return verb === 'create' ? created(connection) : changed(connection)
 }
 
-/** Reads only the new rows at the end of the schema. A full scan each time would make creating many tables slow. */
+/**
+ * Detects created tables by reading only the rows appended to `sqlite_schema`. A full scan per statement would make
+ * creating many tables slow.
+ */
 function created(connection: Connection): () => ChangedText[] {
   const [[last = 0] = []] = internalRows(connection, 'SELECT max(rowid) FROM main.sqlite_schema')
   return () => {
@@ -97,7 +100,7 @@ function describe(connection: Connection, name: string): { type: unknown; withou
   return { type, withoutRowId }
 }
 
-/** Compares the whole schema, because ALTER TABLE can change other tables too. */
+/** Detects altered and dropped tables. Compares the whole schema, because ALTER TABLE can change other tables too. */
 function changed(connection: Connection): () => ChangedText[] {
   const before = tableTexts(connection)
   return () => {

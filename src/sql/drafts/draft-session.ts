@@ -27,7 +27,7 @@ const BUDGET_SHARE = 0.9
 const NUMBER_BYTES = 8
 
 export interface DraftComponents {
-  /** Uses the same SQLite build and settings as the thread that applies entries. */
+  /** The session factory, with the same SQLite build and settings as the thread that applies log entries. */
   readonly sessions: SessionFactory
   readonly analyses: AnalysisCache
   /** Milliseconds since the epoch. */
@@ -94,8 +94,8 @@ export class DraftSession {
   }
 
   /**
-   * Memory and disk space in use, including growth from earlier drafts in this instance. Recorded steps count twice,
-   * because two threads hold them.
+   * The memory and disk space that this draft holds, including any growth of its SQLite instance under earlier drafts.
+   * Recorded steps count twice, because two threads hold them.
    */
   get heldBytes(): number {
     if (!this.#recording.isInTransaction) return 0 // the session is about to be closed
@@ -106,8 +106,8 @@ export class DraftSession {
   /** See `Draft.run`. */
   run(steps: readonly BatchStep[], { stopsAtWrite = false } = {}): DraftOutcome {
     const recording = this.#recording
-    // The rule check cannot be replayed at commit, so it is only allowed in a rehearsal, a transaction that never
-    // commits.
+    // The check for broken row-level security rules cannot be replayed at commit. So it is only allowed in a rehearsal,
+    // a transaction that never commits.
     if (steps.length === 1 && steps[0]?.sql === RULE_CHECK && this.recorded[0]?.sql === BEGIN_REHEARSAL)
       return { results: [this.#limited(() => this.#brokenRules())], state: recording.state, isOpen: true }
     const results: StepResult[] = []

@@ -48,8 +48,8 @@ export class OverlayFile implements DatabaseFile {
   }
 
   /**
-   * Only reduces the size. SQLite truncates only when a transaction ends, so the file never regrows and exposes the
-   * stale bytes.
+   * Truncates by lowering `size`, without erasing any bytes. That is safe because SQLite truncates only when a
+   * transaction ends, so the file never grows back over the stale bytes.
    */
   truncate(size: number): void {
     this.size = Math.min(this.size, size)
@@ -60,7 +60,7 @@ export class OverlayFile implements DatabaseFile {
     this.#written.truncate(0)
   }
 
-  /** Stops reading the base. Its pages are zeros from now on. */
+  /** Detaches the overlay from its base file. From now on, pages that were not written read as zeros. */
   detach(): void {
     this.#base = new BlockFile()
   }

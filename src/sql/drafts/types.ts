@@ -1,6 +1,7 @@
 /**
- * A draft runs an interactive transaction before it is in the log: on a pinned version of a namespace's database, with
- * its own written pages on top. Nobody else sees it. Its commit is a command that runs the same statements again.
+ * A draft runs an interactive transaction before the transaction enters the log. It works on a pinned version of a
+ * namespace's database, and writes to a private copy-on-write overlay. To commit, a command is logged that replays the
+ * same statements.
  */
 import type {
   BatchOutcome,
@@ -14,7 +15,7 @@ import type {
 export interface DraftInit {
   /** The caller's session state before the transaction. */
   readonly state: SessionState
-  /** As in `SqlCommand`, for the whole transaction. The commit must be proposed with the same limits. */
+  /** The limits of the whole transaction, as in `SqlCommand`. The commit must be proposed with the same limits. */
   readonly limits: Partial<
     Record<'stepsMax' | 'valueBytesMax' | 'databaseBytesMax', number> & { countsWork: boolean }
   >

@@ -1,11 +1,10 @@
 /**
- * A database as SQL text, in the form that rqlite and SQLite's shell produce: the tables by name, each with
- * its rows, then indexes, triggers and views. Run on an empty database, it creates an equal one.
+ * Dumps a database as SQL, in the format of rqlite and SQLite's shell: the tables in name order, each with its rows,
+ * then indexes, triggers and views. Running the dump on an empty database reproduces the original.
  *
- * Full-text tables are dumped as the documents they contain. If a table has none (they are stored elsewhere,
- * or were never kept), or has data that documents cannot express, its shadow tables are dumped instead: they
- * exist once the table is created, and are emptied and filled. SQLite's own tables come last, once they
- * exist.
+ * A full-text table is dumped as its documents. If it stores none (it has external content or is contentless), or has
+ * data that documents cannot express, its shadow tables are dumped instead. Creating the table also creates those
+ * shadow tables, so the dump empties and refills them. SQLite's internal tables come last, when they already exist.
  */
 import { isUtf8 } from 'node:buffer'
 import { quoteIdentifier, STORED_SETTINGS, stringExpression, wordsOf } from '../portable/index.ts'

@@ -1,11 +1,10 @@
 /**
- * Inspects SQL text before it is replicated.
+ * Inspects a SQL script before it is replicated.
  *
- * SQLite's shell dumps a virtual table by writing it into the schema table, which is not allowed here. Such a
- * statement is converted into one that creates the table, which the shell's output then fills.
+ * SQLite's shell dumps a virtual table as an INSERT into `sqlite_schema`, which is not allowed here. That INSERT is
+ * rewritten as CREATE VIRTUAL TABLE, and the rest of the dump then fills the table.
  *
- * The text's schema is also created in an empty database, without the rows. That shows whether its tables will be
- * writable.
+ * The script's schema is also built in an empty database, without the rows, to check that its tables will be writable.
  */
 import { partsOf } from '../engine/load-text.ts'
 import { StatementError } from '../errors.ts'
@@ -24,8 +23,8 @@ const NOTABLE_WORDS = /virtual|trigger|writable_schema|defer_foreign_keys|libsql
 /** The length of the longest notable word, which may straddle a chunk boundary. */
 const WORD_LENGTH_MAX = VECTOR_METADATA.length
 /**
- * How every export of Cloudflare D1 begins. Its rows may precede their parent tables, so foreign keys must be off, as
- * in a dump.
+ * Matches the start of every Cloudflare D1 export. Such an export may insert rows before their parent tables exist, so
+ * foreign keys must be off, as in a dump.
  */
 const D1_EXPORT = /^PRAGMA defer_foreign_keys=TRUE;/
 /** The statements that `restore --replace` prepends to a dump. */
@@ -106,11 +105,12 @@ function notableWords(text: BlockFile): Set<string> {
 }
 
 /**
- * Converts the statements by which SQLite's shell dumps virtual tables into ones that any client may run. Returns other
- * statements unchanged. Line numbers are preserved for error messages.
+ * Rewrites the virtual tables in a dump from SQLite's shell, using only statements that any client may run. Other
+ * statements are unchanged, and line numbers are preserved for error messages.
  *
- * The shell writes a virtual table into the schema, and then fills its shadow tables. After CREATE VIRTUAL TABLE, the
- * shadow tables already exist, and may have rows.
+ * The shell inserts a virtual table directly into `sqlite_schema`, and then creates and fills its shadow tables. That
+ * INSERT becomes CREATE VIRTUAL TABLE, which itself creates the shadow tables and may put rows in them. So a DELETE is
+ * added to empty each shadow table before the dump fills it.
  */
 class ShellDump {
   /** The name prefixes of shadow tables: each virtual table's name in lower case, plus an underscore. */
@@ -118,7 +118,7 @@ class ShellDump {
 
   readonly #omitted: ReadonlySet<string>
 
-  /** `omitted`: tables and indexes to leave out, in lower case. */
+  /** `omitted` holds the lower-case names of the tables and indexes to leave out. */
   constructor(omitted: ReadonlySet<string>) {
     this.#omitted = omitted
   }

@@ -31,9 +31,9 @@ export interface FailedStatement extends SchemaEntry {
 }
 
 /**
- * Returns why the database must not be loaded: INSERT, UPDATE or DELETE would fail because a feature is missing. The
- * message names the feature and the objects that use it. The statements are compiled, and with them the triggers,
- * constraints and indexes of their table.
+ * Returns an error message if INSERT, UPDATE or DELETE would fail for lack of a SQLite feature, in which case the
+ * database must not be imported. The message names the feature and the objects that use it. The check compiles these
+ * statements for each table, which also covers the table's triggers, constraints and indexes.
  */
 export function describeMissingFeatures(
   connection: Connection,
@@ -103,7 +103,10 @@ function hasName(sql: string, name: string): boolean {
   return false
 }
 
-/** Types of columns in `table_xinfo` that store nothing: hidden ones of virtual tables, and computed ones. */
+/**
+ * The `hidden` values of `table_xinfo` for columns that store nothing: hidden columns of virtual tables, and virtual
+ * generated columns.
+ */
 const UNSTORED = new Set(['1', '2'])
 
 /**

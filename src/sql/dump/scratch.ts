@@ -21,8 +21,8 @@ import { inspectText } from './inspect-text.ts'
 import { describeMissingFeatures, describeOversizedRow } from './load-checks.ts'
 
 /**
- * The error of a full-text index whose documents are stored elsewhere, and were changed without updating it.
- * Keeping it up to date is the user's task, and a backup of such a database can be loaded like any other.
+ * Matches the integrity error of a full-text index whose external content was changed without updating the index. That
+ * is the user's responsibility rather than corruption, so such a database can still be imported.
  */
 const STALE_INDEX = /^malformed inverted index for FTS/
 const LIBSQL_INDEXES = "SELECT 1 FROM sqlite_schema WHERE name = 'libsql_vector_meta_shadow'"
@@ -37,7 +37,7 @@ export class Scratch {
   readonly #sessions: SessionFactory
   readonly #file: BlockFile
 
-  /** `directory`: holds data that does not fit in a small cache. @default everything is in memory */
+  /** Data that does not fit in a small cache spills to `directory`. @default everything is in memory */
   constructor(binary: SqliteBinary, directory?: string) {
     const disk = directory === undefined ? undefined : new TemporaryFile(directory, { failsWhenFull: true })
     this.#file = temporaryIn(disk)
@@ -115,7 +115,7 @@ export class Scratch {
     return encoded([JSON.stringify(tables)])
   }
 
-  /** The file in chunks. Read it to its end before you do anything else. */
+  /** Yields the file in chunks. Consume them all before calling any other method. */
   read(): Generator<Uint8Array<ArrayBuffer>> {
     return chunksOf(imageOf(this.#file.snapshot()))
   }
@@ -200,15 +200,15 @@ function failed(what: string, error: unknown): DebrosError {
 }
 
 /**
- * A database file on disk, to be checked by SQLite without reading all of it into memory. It is never changed: the
- * header that a check adapts stays in memory.
+ * A database file on disk, which SQLite can check without loading all of it into memory. The file is never modified:
+ * changes that the check makes to the header are held in memory.
  */
 class DiskFile implements VfsFile {
   readonly #file: number
   #size: number
   #header = new Uint8Array(0)
 
-  /** Throws the system's error. */
+  /** Opens the file. Errors of the operating system are thrown unchanged. */
   constructor(path: string) {
     this.#file = openSync(path, 'r')
     this.#size = fstatSync(this.#file).size

@@ -75,8 +75,8 @@ export class SqlApplier {
    * transaction, and includes its outcome.
    */
   #applyTogether(items: readonly SharingItem[]): SqlOutcome[] {
-    // An expiring row history changes which tables are watched. That must not depend on batching, so the items are then
-    // applied one by one.
+    // When a row history expires, the set of watched tables changes. The effect must not depend on how entries were
+    // batched, so if a history expires during these items, they are applied one by one.
     const expiresHistory = this.#state.captures.rowHistories.endsDuring(
       items.map(({ command }) => command.timeMs),
     )
@@ -195,7 +195,8 @@ export class SqlApplier {
     const keeper = new RowKeeper({ isWanted: wantResults, rememberBytesMax })
     const result = this.#orFail(index, () => run(keeper))
     if (result === undefined) return undefined
-    // No outcome is recorded, so that the request can be proposed again under the same id.
+    // The low-budget trial run was stopped. Record no outcome, so that the request can be proposed again under the same
+    // id.
     if (result === TRIAL_STOPPED) return { kind: 'forgotten' }
     if (request !== undefined) {
       const isLegacy = (command.featureLevel ?? FIRST_LEVEL) < FAILURES_LEVEL
@@ -232,8 +233,9 @@ export class SqlApplier {
     const results = loadContent({ ...load, databases, recorder }, content)
     if (devices.length === 0 || results.some(({ kind }) => kind === 'error')) return results
     const database = databases.obtain(namespace)
-    // Only a file import re-registers missing sync clients: a SQL script that merely deletes a client's row is not a
-    // restore. Only a script needs these changes captured, because subscribers reread everything after a file import.
+    // After a file import, sync clients missing from `debros_devices` are registered again. After a SQL script they are
+    // not, because deleting a client's row is not a restore. Conversely, these changes are captured only for a script,
+    // because subscribers reread everything after a file import.
     const isText = load.content === 'text'
     const undone = recordingUndone(database.open().connection, devices, { timeMs, registers: !isText })
     if (undone.statements.length === 0) return results

@@ -18,7 +18,7 @@ const IS_AGELESS = 4
 
 const OUTCOME = { done: 0, doneWithResults: 1, doneBefore: 2, forgotten: 3, beside: 4 } as const
 
-/** Large enough to hold the small entries of one shared transaction. */
+/** The size of a group of items that are decoded together: enough for the small entries of one shared transaction. */
 const GROUP_BYTES = 256 * 1024
 /** The maximum overhead of an item, excluding its entry. */
 const ITEM_HEAD_BYTES = 20

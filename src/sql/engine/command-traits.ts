@@ -24,7 +24,7 @@ export interface CommandTraits {
   readonly reshapes: boolean
   /** Whether the results would depend on the connection's history. */
   readonly inspectsConnection: boolean
-  /** May change the rules of row-level security. */
+  /** Whether the command may change row-level security rules. */
   readonly writesRules: boolean
 }
 

@@ -81,7 +81,10 @@ export class DatabaseReads {
     })
   }
 
-  /** Runs statements read-only, whatever they contain. Even internal errors are returned as results. */
+  /**
+   * Runs statements in read-only mode, even if they try to write. All errors, including internal ones, are returned as
+   * results.
+   */
   read(
     statements: readonly SqlStatement[],
     { deadlineMs, isAbandoned, timeMs, seed, valueBytesMax, ...reading }: EngineReadOptions = {},
@@ -244,7 +247,7 @@ export class DatabaseReads {
   }
 }
 
-/** Gives the failure to each statement that has no result yet. */
+/** Pads `results` with `failure` for each statement that has no result yet. */
 function withFailure(
   statements: readonly SqlStatement[],
   results: SqlResult[],

@@ -110,8 +110,8 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
   }
 
   /**
-   * `rules` holds the current row-level security rules, if the command may change them. The command is rolled back if
-   * it adds an invalid rule.
+   * Applies a command, and rolls it back if it adds an invalid row-level security rule. `rules` holds the current
+   * rules, and is only set if the command may change them.
    */
   #apply(
     command: SqlCommand,
@@ -148,9 +148,9 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
   }
 
   /**
-   * Runs the command with increasingly expensive strategies. Each runs the same code, and either gives up or yields the
-   * same result as the last resort, a fresh SQLite instance. So this replica's caches only affect how many attempts are
-   * discarded.
+   * Tries the command with increasingly expensive strategies, the last of which is a fresh SQLite instance. All run the
+   * same code, and each either gives up or yields the result that a fresh instance would. So this replica's caches
+   * affect the number of attempts, but never the result.
    */
   #attempt(command: SqlCommand, keeper: RowKeeper, recorder: ChangeRecorder | undefined): SqlResult[] {
     const before = this.sticky
@@ -238,7 +238,8 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
   #applyInFreshInstance(command: SqlCommand, keeper: RowKeeper, recorder?: ChangeRecorder): SqlResult[] {
     const { stepsMax = 0, countsWork, valueBytesMax, statements } = command
     const isLimited = countsWork === true || command.databaseBytesMax !== undefined
-    // A restricted caller's counters last for only one `#run`, so its statements must run together.
+    // A restricted caller's counters, such as `last_insert_rowid()`, are reset for each `#run`, so all its statements
+    // must go into one call.
     const hasOwnCounters =
       command.caller !== undefined && this.components.analyses.featureLevel >= FAILURES_LEVEL
     const isSession = hasOwnCounters || command.batch !== undefined || this.#traitsOf(command).usesSession
@@ -267,7 +268,10 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
     return results
   }
 
-  /** Undoes a command that ran out of memory. Another instance on another machine must reach the same result. */
+  /**
+   * Undoes a command that ran out of memory. Throws if the host denied memory below SQLite's maximum, because other
+   * replicas might then reach a different result.
+   */
   #outOfMemory(session: SqliteSession, before: Sticky, results: readonly SqlResult[]): SqlResult[] {
     if (!session.canGrowToMaximum()) throw new EngineFailure('the system refuses memory to SQLite')
     this.file.revert()
@@ -350,7 +354,8 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
    */
   share(commands: readonly SqlCommand[]): SharedTransaction | undefined {
     const session = this.open({ foreignKeys: foreignKeysOf(commands[0] ?? {}) })
-    // The file only grows during a shared transaction, so if it fits at the end, it did after each command.
+    // The file never shrinks during a shared transaction, so if it is within the size limit at the end, it was within
+    // the limit after each command.
     const fits = (): boolean =>
       commands.every(({ databaseBytesMax = Infinity }) => this.file.size <= databaseBytesMax)
     if (!canShare(session, this.file) || !fits()) return undefined
@@ -414,8 +419,8 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
   #guardFor(session: SqliteSession, command: SqlCommand, isExact: boolean): ExecutionGuard | undefined {
     const { stepsMax = 0, countsWork, valueBytesMax } = command
     if (stepsMax === 0) return undefined
-    // With `countsWork`, an estimate misses little except work that virtual tables have cached. So without virtual
-    // tables, it is good enough for a budget of any size.
+    // With `countsWork`, the only significant error in an estimated instruction count comes from the caches of virtual
+    // tables. So without virtual tables, an estimate is accurate enough for any budget.
     const canEstimate = isEstimated(command) || (countsWork && !session.connection.hasVirtualTables())
     const kind = canEstimate && !isExact ? 'steps-estimate' : 'steps'
     if (kind === 'steps') session.reopen(session.connection.sticky)

@@ -20,7 +20,7 @@ export interface DatabasesDisk {
 }
 
 export interface DatabasesInit {
-  /** Other threads read the databases, too. */
+  /** Whether other threads also read the databases. */
   readonly isShared: boolean
   /** The disk storage for checkpoints, and for pages that do not fit in memory. @default everything is in memory */
   readonly disk?: DatabasesDisk | undefined
@@ -156,7 +156,7 @@ export class Databases {
     return { checkpoint: this.#store.checkpoint(disk), storeId: disk.id }
   }
 
-  /** Opens the file with the pages of a checkpoint. Undefined if there is no disk. */
+  /** A function that opens a checkpoint's page file. Undefined if there is no disk. */
   get adopt(): ((storeId: Uint8Array) => void) | undefined {
     const disk = this.#init.disk?.file
     return disk && ((storeId) => disk.adopt(storeId))

@@ -66,7 +66,7 @@ export interface SqlEngineInit {
   readonly foreignKeys?: boolean
   /** The limits of request deduplication. Must be the same on every replica. @default OUTCOME_LIMITS */
   readonly outcomeLimits?: OutcomeLimits | undefined
-  /** How many databases have an instance of SQLite at one time. @default SQL_SESSIONS_MAX */
+  /** The maximum number of databases that can hold a SQLite instance at a time. @default SQL_SESSIONS_MAX */
   readonly sessionsMax?: number | undefined
 }
 
@@ -112,9 +112,9 @@ export class SqlEngine implements SqlOperations {
   }
 
   /**
-   * Returns one outcome per item, with empty results if nobody wants them. Throws `SQL_ENGINE_FAILED` after
-   * an internal error. The state cannot be trusted then, so every later call throws it again. `readers`: the
-   * versions that other threads are reading now.
+   * Applies the items, and returns one outcome per item. Its results are empty unless the item asks for them. `readers`
+   * lists the versions that other threads are reading now. Throws `SQL_ENGINE_FAILED` after an internal error; the
+   * state can then no longer be trusted, so every later call throws too.
    */
   apply(items: readonly EngineItem[], readers?: ReaderVersions, timesMs?: number[]): SqlOutcome[] {
     const { databases } = this.#state.check()
@@ -280,7 +280,7 @@ export class SqlEngine implements SqlOperations {
   }
 
   /**
-   * Drops all SQLite sessions, which frees all memory except the databases' after the next turn of the event loop.
+   * Drops all SQLite sessions. After the next event loop iteration, only the databases themselves still take memory.
    * Sessions reopen on demand, so later calls are unaffected.
    */
   dropSessions(): void {

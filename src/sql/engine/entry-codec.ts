@@ -356,7 +356,8 @@ export class SqlEntryDecoder {
   }
 
   /**
-   * Returns undefined without advancing the reader if the statement has anything besides SQL and positional parameters.
+   * Reads a statement, leaving its parameters encoded. Returns undefined without advancing the reader if the statement
+   * has anything besides SQL and positional parameters.
    */
   #packed(reader: ByteReader, before: string): SqlStatement | undefined {
     const start = reader.at

@@ -1,8 +1,9 @@
 /**
- * Finds blocks of databases by their SHA-256, in the pages of this node's last checkpoint. So another member's snapshot
- * that contains the same blocks need not be transferred as a whole.
+ * Looks up database blocks by SHA-256 in this node's last checkpoint. When another member sends a snapshot, blocks
+ * found here need not be transferred.
  *
- * Every block is rehashed before it is returned: since the checkpoint, a page may have been replaced, or be corrupt.
+ * Every block is rehashed before it is returned, because a page may have been replaced or corrupted since the
+ * checkpoint.
  */
 import { sha256 } from '../pages/block-file.ts'
 import { BLOCK_PAGES, PLACE_BYTES, readPlaces } from '../pages/block-places.ts'
@@ -20,9 +21,9 @@ export interface WantedBlock {
 export class CheckpointBlocks {
   readonly #disk: Pick<DurableDisk, 'read' | 'adopt'>
   readonly #reader: StateReader<StateFile>
-  /** The slots of each block. */
+  /** For each block, the page store slots that hold its pages. */
   #slots = new Int32Array(1024 * BLOCK_PAGES)
-  /** The beginning of each block's digest. */
+  /** The first four bytes of each block's digest, used as its hash table key. */
   #keys = new Uint32Array(1024)
   #count = 0
   /** Blocks whose digests the checkpoint does not have. */

@@ -34,8 +34,8 @@ interface LoadTextInit {
 }
 
 /**
- * Returns the last statement's result, or none if there is no statement. Throws errors that are not the
- * text's fault. The settings of the connection may have changed afterwards.
+ * Runs a SQL script, and returns the result of its last statement, if it has any. Throws only errors that are not the
+ * script's fault. May leave the connection's settings changed.
  */
 export function loadText(connection: Connection, text: BlockFile, init: LoadTextInit): SqlResult[] {
   const startedMs = init.elapsedMs()

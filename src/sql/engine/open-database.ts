@@ -1,4 +1,7 @@
-/** The file of a database, the state that SQLite keeps between statements, and a session while it is used. */
+/**
+ * An open database: its file, the state that SQLite keeps between statements, and a SQLite session that is opened on
+ * demand.
+ */
 import { errorMessage } from '../../base/index.ts'
 import type { ChangeWatch } from '../changes/types.ts'
 import { errorResult } from '../errors.ts'
@@ -97,8 +100,8 @@ export class OpenDatabase<File extends DatabaseFile> {
   }
 
   /**
-   * Runs something that must not write. The file cannot change meanwhile, so a failed session is simply
-   * replaced.
+   * Runs a read-only operation on the session. The file cannot change meanwhile, so if the session fails, it can safely
+   * be replaced.
    */
   guarded<T>(
     timeMs: number,
@@ -123,7 +126,7 @@ export class OpenDatabase<File extends DatabaseFile> {
     }
   }
 
-  /** Call this after another thread has written the file. `reshaped`: the schema may have changed. */
+  /** Updates the session after another thread has written the file. `reshaped` means that the schema may have changed. */
   moved(sticky: Sticky, reshaped: boolean): void {
     if (this.#session === undefined) this.#sticky = sticky
     else if (!reshaped) this.#session.connection.sticky = sticky

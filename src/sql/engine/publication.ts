@@ -18,16 +18,16 @@ export interface Publication extends Pick<PublishedSchemas, 'growth'> {
   readonly version: number
   /** Index of the last log entry in this version. */
   readonly index: number
-  /** Whether foreign keys are enforced. Reads report that, and row-level security plans depend on it. */
+  /** Whether foreign keys are enforced. Readers need this to report the setting, and for row-level security plans. */
   readonly foreignKeys: boolean
-  /** All previous databases are replaced. */
+  /** Whether this version replaces all previous databases. */
   readonly isReset: boolean
   /** Changes of the pages that the databases share. Undefined if there are none. */
   readonly pages: PagesChange | undefined
   readonly databases: readonly PublishedDatabase[]
 }
 
-/** Keeps track of the publications, so that a new reader can start at any time. */
+/** Accumulates the published deltas, so that a new reader thread can be given the complete state at any time. */
 export class PublishedState {
   readonly #pages: Pages
   readonly #files = new Map<string, { view: FileView; sticky: Sticky }>()

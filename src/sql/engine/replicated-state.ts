@@ -41,7 +41,7 @@ export interface EngineDigest {
 
 /** A snapshot that is being restored. Nothing changes until `finish` returns. */
 export interface EngineRestore {
-  /** Throws `SQL_SNAPSHOT_INVALID`; the restore is then over. */
+  /** Adds the next chunk. Throws `SQL_SNAPSHOT_INVALID`, which ends the restore. */
   push(chunk: Uint8Array): void
   /** Replaces the state; throws `SQL_SNAPSHOT_INVALID` if something is missing. */
   finish(): void

@@ -1,4 +1,7 @@
-/** Encodings of requests besides a plain entry (`entry-codec.ts`): requests in parts, and branches. */
+/**
+ * Encodes requests that span several log entries, and requests to branch a database. For ordinary entries, see
+ * `entry-codec.ts`.
+ */
 import { assert, DebrosError } from '../../base/index.ts'
 import { ByteReader } from '../bytes/byte-reader.ts'
 import { ByteWriter } from '../bytes/byte-writer.ts'

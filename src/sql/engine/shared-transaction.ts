@@ -51,7 +51,7 @@ interface SharedTransactionComponents {
   readonly fits: () => boolean
   /** Keeps the changes to the file. */
   readonly settle: () => void
-  /** Restores the database. `isSessionSound`: whether the session was rolled back and can still be used. */
+  /** Reverts the database file. `isSessionSound` says whether the session was rolled back and is still usable. */
   readonly revert: (isSessionSound: boolean) => void
 }
 

@@ -15,7 +15,10 @@ import type { EngineItem } from './applier.ts'
  * would save little.
  */
 const SHARING_MAX = 256
-/** If a command fails, those before it run twice. Sharing pays off if this many statements succeed between failures. */
+/**
+ * Sharing a transaction pays off if at least this many statements succeed between failures. A failure is costly,
+ * because the commands before it must run again.
+ */
 const BREAK_EVEN_STATEMENTS = 32
 /** Backoff after a failure: the number of statements that run unshared. Doubles with each failure, up to the maximum. */
 const ALONE_MIN = 32
@@ -42,8 +45,8 @@ export class Sharing {
   }
 
   /**
-   * Returns the items from `from` on that can share a transaction, and whether that is worth it. Returns at least one
-   * item, which may be one that cannot share.
+   * Returns the consecutive items, starting at `from`, that can share a transaction, and whether sharing is worthwhile.
+   * The first item is always included, even if it cannot share.
    */
   take(
     items: readonly EngineItem[],
@@ -107,8 +110,8 @@ function statementsIn(items: readonly SharingItem[]): number {
 }
 
 /**
- * Test cases for the number of random bytes consumed before the journal starts: inside one block of the random
- * generator, and around the block boundary.
+ * Test cases for {@link areDrawsAlike}: how many random bytes a statement consumes before SQLite starts its journal.
+ * They fall inside one block of the random generator, and around the block boundary.
  */
 const DRAWN_BEFORE = [1, 59, 60, 61, 62, 63, 64, 65] as const
 

@@ -114,8 +114,8 @@ export interface RestoredState<File = BlockFile> {
 }
 
 /**
- * Chunks of up to {@link CHUNK_BYTES}. Each file begins and ends at a chunk boundary, so that its blocks can be matched
- * wherever they are in the snapshot.
+ * Serializes the state in chunks of up to {@link CHUNK_BYTES}. Each file begins and ends at a chunk boundary, so that
+ * identical blocks can be recognized regardless of the file's offset in the snapshot.
  */
 export function* writeSnapshot(state: EngineState): Generator<Uint8Array<ArrayBuffer>> {
   const packer = new Packer()
@@ -126,7 +126,7 @@ export function* writeSnapshot(state: EngineState): Generator<Uint8Array<ArrayBu
   yield* packer.end()
 }
 
-/** `storeId` identifies the page file, which must already be durable. */
+/** Serializes a checkpoint in chunks. `storeId` identifies the page file, which must already be durable. */
 export function* writeCheckpoint(
   state: EngineState,
   storeId: Uint8Array,
@@ -285,11 +285,11 @@ const DIGEST_MAGIC = 'DBSD0001'
 
 /** Bytes hashed per step. A step blocks writes, and takes about a millisecond if its pages are on disk. */
 const STEP_BYTES = 256 * 1024
-/** The fixed cost of hashing an in-memory part, in equivalent file bytes. */
+/** The fixed cost, counted against {@link STEP_BYTES}, of hashing a snapshot part that is not a file. */
 const PART_BYTES = 1024
 /**
- * The cost of hashing one in-memory byte, in equivalent file bytes. It exceeds 1 because outcomes are concatenated
- * first.
+ * The cost per byte, counted against {@link STEP_BYTES}, of hashing a snapshot part that is not a file. It exceeds 1
+ * because request outcomes must be concatenated first.
  */
 const GATHERED_BYTES = 4
 

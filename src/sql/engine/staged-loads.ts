@@ -34,7 +34,7 @@ interface LoadPiece {
 /** A snapshot of an import in progress. Release it after use. */
 export interface LoadState {
   readonly loadId: string
-  /** When the last piece arrived. */
+  /** When the most recent chunk arrived. */
   readonly timeMs: number
   readonly file: StoredSnapshot
 }
@@ -60,7 +60,7 @@ export class StagedLoads {
     this.#bytesMax = bytesMax
   }
 
-  /** Returns why the piece was rejected, or undefined if it was stored or is a duplicate. */
+  /** Stages a chunk. Returns why it was rejected, or undefined if it was stored or is a duplicate. */
   add({ loadId, offset, data, timeMs, featureLevel = FIRST_LEVEL }: LoadPiece): string | undefined {
     let load = this.#loads.get(loadId)
     if (load === undefined) {

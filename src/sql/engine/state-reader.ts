@@ -28,7 +28,10 @@ import {
 } from './snapshot-format.ts'
 import { LOAD_ID_BYTES, type RestoredLoad } from './staged-loads.ts'
 
-/** Far above all limits. Prevents a corrupt length from causing a huge allocation. */
+/**
+ * A sanity limit for an outcome's length, far above any valid length, so that corruption cannot cause a huge
+ * allocation.
+ */
 const OUTCOME_BYTES_MAX = 64 * 1024 * 1024
 
 const SQLITE_MAGIC = new TextEncoder().encode('SQLite format 3\0')
@@ -107,7 +110,10 @@ export class StateReader<File extends StateFile> {
     }
   }
 
-  /** Each `yield` asks for bytes. `#consumed` then says how many of them were used. */
+  /**
+   * The parser, as a coroutine. Each `yield` receives more input, and `#consumed` then reports how many of those bytes
+   * were used.
+   */
   *#read(): Generator<undefined, void, Uint8Array> {
     const magic = yield* this.#take(MAGIC.length)
     const isFormat = (known: Uint8Array): boolean => known.every((byte, i) => magic[i] === byte)

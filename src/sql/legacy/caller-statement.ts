@@ -17,7 +17,10 @@ interface CallerStatement {
   /** All identifiers in the statement, in lower case. They include every table that it uses. */
   readonly names: ReadonlySet<string>
   readonly write: Write | undefined
-  /** Whether a condition can raise an error, in which case the rules must be evaluated first. See `leakproof.ts`. */
+  /**
+   * Whether a condition in the statement can raise an error. If so, the rules must be evaluated first, or the error
+   * could leak hidden rows. See `leakproof.ts`.
+   */
   readonly isFallible: boolean
 }
 
@@ -33,7 +36,7 @@ export interface Write {
   readonly returns: boolean
 }
 
-/** The filters between the caller and the tables. */
+/** The SQL fragments that limit a restricted caller's statement to the rows that it may access. */
 export interface Barriers {
   /**
    * CTEs that shadow these tables with the rows that the caller may read. They are evaluated before the rest of the
@@ -116,7 +119,7 @@ function verbAt(words: readonly SqlWord[]): number {
   )
 }
 
-/** Matches ON CONFLICT … DO UPDATE, with false positives. */
+/** Whether the statement has ON CONFLICT … DO UPDATE. Can give false positives. */
 function hasUpsert(words: readonly SqlWord[]): boolean {
   return words.some(({ word }, i) => word === 'do' && words[i + 1]?.word === 'update')
 }
@@ -175,7 +178,7 @@ function changing({ sql, words, isFallible }: CallerStatement, write: Write, bar
   const alias = words[write.at + 1]?.word === 'as' ? words[write.at + 2] : undefined
   const row = quoteIdentifier(alias === undefined ? write.table : nameOf(sql, alias))
   const { condition, search } = barriers.changeable(write, row)
-  // Cut at the end of a token, because an unterminated comment could follow.
+  // End the condition at its last token, because an unterminated comment after it would swallow the SQL appended here.
   const next = Math.min(
     outermost(words, write.at, (word) => word === 'returning'),
     lengthOf(words),
@@ -186,7 +189,7 @@ function changing({ sql, words, isFallible }: CallerStatement, write: Write, bar
   const after = sql.slice(end)
   if (where === undefined) return `${before} WHERE ${condition} ${after}`
   const given = `(${sql.slice(where.end, end)}\n)`
-  // Unlike AND, CASE guarantees the evaluation order.
+  // The rule must be evaluated before the caller's condition. CASE guarantees that order, but AND does not.
   if (isFallible) return `${before} WHERE ${search} AND CASE WHEN ${condition} THEN ${given} END ${after}`
   return `${before} WHERE ${given} AND ${condition} ${after}`
 }
@@ -221,7 +224,8 @@ export function inspectLevel4Request(statements: readonly SqlStatement[]): Calle
   for (const { sql, positional, named } of statements) {
     const parameters = [...positional, ...Object.values(named)]
     if (parameters.some(isLong) && MATCHES_PATTERN.test(sql)) {
-      // An oversized pattern fails on first use, which would reveal whether any row was examined.
+      // Reject an oversized pattern up front. SQLite fails only when it first applies the pattern to a row, so that
+      // error would reveal whether any row was examined.
       const refusal = `a statement with LIKE or GLOB cannot have parameters of more than ${PATTERN_LENGTH_MAX} characters`
       return { refusal, writes }
     }

@@ -74,7 +74,7 @@ interface Call {
 
 /** Codes that a trigger can pass to the change function instead of an operation. */
 const KINDS = {
-  /** Carries values for the next call. */
+  /** The call only passes values ahead to the next call, because the row is too wide for one. */
   more: -1,
   /** An initial row of a newly created table. */
   copied: 3,
@@ -116,7 +116,7 @@ export class ChangeTriggers implements ChangeSource {
   #isStrict = false
 
   readonly isHook = false
-  /** Receives the changes. Undefined: they are not recorded. */
+  /** The recorder that receives the changes. While it is undefined, nothing is recorded. */
   recorder: ChangeRecorder | undefined
   /** Whether the current statement may replace rows, judging by its text. */
   mayReplace = false
@@ -130,9 +130,9 @@ export class ChangeTriggers implements ChangeSource {
   }
 
   /**
-   * Whether earlier statements may affect which error is reported for a row with several violations. They may have
-   * installed the triggers that detect replaced rows, and any BEFORE INSERT trigger makes SQLite check STRICT types
-   * first.
+   * Whether the error reported for a row with several violations may depend on earlier statements. An earlier statement
+   * may have installed the BEFORE INSERT triggers that detect replaced rows, and any such trigger makes SQLite check
+   * STRICT types first.
    */
   get misreports(): boolean {
     return this.#isStrict && this.#looksForReplaced && !this.#schemaReplaces

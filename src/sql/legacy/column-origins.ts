@@ -108,7 +108,7 @@ function shadowSchema(connection: Connection): string[] {
   return [...statements, ...connection.texts(VIEWS).map(([sql = '']) => sql)]
 }
 
-/** Encodes a name with letters and digits only, so that case does not matter. */
+/** Encodes a table name as a column type. Hex is used, so that a change of case cannot alter the name. */
 function typeOf(table: string): string {
   return `t${Buffer.from(table).toString('hex')}`
 }

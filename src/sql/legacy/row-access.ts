@@ -1,16 +1,16 @@
 /**
- * Row-level security of feature level 4. This code only exists to replay such entries as they were first applied. It has
- * known holes, and nothing in it may change, not even a message.
+ * Row-level security as of feature level 4. This code exists only to replay entries of that level exactly as they were
+ * first applied. It has known holes, and nothing in it may change, not even a message.
  *
- * A temporary view shadows every table that a statement names, because SQLite looks for temporary names first. It
- * has the rows that the caller may read, and lookups by key stay on their index. A table without such a rule has a view
- * that cannot be read, and the database's own views have temporary copies that read from the shadowing views.
+ * SQLite resolves temporary names first, so every table that a statement names is shadowed by a temporary view. The
+ * view holds the rows that the caller may read, and key lookups still use their index. A table without a read rule gets
+ * an unreadable view. The database's own views get temporary copies that read from the shadowing views.
  *
- * Statements that write go to the table itself. Temporary triggers check each row that they add, change or delete. What
- * the database's own triggers and foreign keys do is not checked: they belong to the owner of the database.
+ * Writes go to the real table, where temporary triggers check each inserted, updated or deleted row. Changes made by
+ * the database's own triggers and foreign keys are not checked, because the database's owner defined them.
  *
- * A condition of the caller that can fail must not be computed for hidden rows (`leakproof.ts`). A statement with such a
- * condition gets the rows from a WITH clause, which is evaluated first.
+ * If a caller's condition can raise an error, it must not be evaluated on hidden rows (`leakproof.ts`). Such a
+ * statement gets its rows from a WITH clause, which is evaluated first.
  */
 import { namesIn, quoteIdentifier, type RowCaller, wordsOf } from '../portable/index.ts'
 import type { CallerFunctions } from '../row-security/caller-functions.ts'
@@ -54,7 +54,7 @@ interface Covered {
   readonly first: string | undefined
 }
 
-/** A rewritten SQL text, and the write of each rewritten statement. */
+/** A SQL text rewritten for restricted callers, with the names that it uses and what each statement writes. */
 interface Examined {
   readonly text: SqlText
   readonly names: ReadonlySet<string>
@@ -143,7 +143,7 @@ export class Level4Access implements RowPolicy, Barriers {
     }
   }
 
-  /** Shadows all tables and views of this name. */
+  /** Creates a shadowing temporary view for each table and view with this name. */
   #cover(name: string): void {
     const objects = this.#init.plan.objects(name)
     if (objects.length === 0 || this.#covered.has(name) || name.startsWith('sqlite_')) return
@@ -280,7 +280,7 @@ export class RowPlan extends RuleSet {
     return this.#objects.get(name) ?? []
   }
 
-  /** Undefined for tables that restricted callers cannot access. */
+  /** Returns the table with its rules, or undefined if restricted callers cannot access it. */
   table(connection: Connection, object: SchemaObject): RuledTable | undefined {
     if (!this.#tables.has(object)) this.#tables.set(object, this.#open(connection, object))
     return this.#tables.get(object)

@@ -25,9 +25,9 @@ const REFUSED_FUNCTIONS = new Set(['fts3_tokenizer', 'load_extension', 'sqlite_o
 
 /** The information on which the authorizer bases its decisions. All names are in lower case. */
 export interface RowPolicy {
-  /** The write of the current statement. */
+  /** What the current statement writes. Undefined for a read. */
   readonly write: Write | undefined
-  /** The triggers of the database, which belong to its owner, and may do everything. */
+  /** The names of the database's own triggers. The database's owner defined them, so they are unrestricted. */
   readonly triggers: ReadonlySet<string>
   /** Tables that SQLite accesses implicitly: shadow tables, and tables linked by foreign keys. */
   readonly inner: ReadonlySet<string>
@@ -139,7 +139,8 @@ export class RowAuthorizer implements StatementJudge {
     if (policy === undefined) return 'no rule allows this'
     // An empty schema name means a view or CTE from which no column is read.
     if (database === '' || VALUE_TABLES.has(table) || isOwn(by) || policy.triggers.has(by)) return undefined
-    // For a table whose columns are unused, SQLite makes an extra authorizer call that omits the view or rule.
+    // If none of a table's columns is used, SQLite makes an extra authorizer call, which does not say which view or
+    // rule reads the table.
     if (column === '' && policy.isOpen(table)) return undefined
     if (by !== '') return `${by} reads main.${table}, which is closed to callers whom rules limit`
     const isKnown = policy.write?.table.toLowerCase() === table || policy.inner.has(table)

@@ -110,12 +110,12 @@ export interface TableDescription {
 }
 
 interface UniqueColumn {
-  /** Undefined for an expression. */
+  /** The column's name, or undefined if the index is on an expression. */
   readonly name: string | undefined
   readonly collation: string
 }
 
-/** Only ordinary tables can have rules. */
+/** Describes a table for row-level security. Only ordinary tables can have rules. */
 export function describeTable(
   connection: Connection,
   name: string,

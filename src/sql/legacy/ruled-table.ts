@@ -1,4 +1,4 @@
-/** The temporary views and triggers that stand between a caller and a table. */
+/** The temporary views and triggers that enforce a table's row-level security rules. */
 import { quoteIdentifier, stringExpression } from '../portable/index.ts'
 import { ACTIONS, type Rule, type RuleAction } from '../row-security/rules-table.ts'
 import type { Connection } from '../sqlite/connection.ts'
@@ -76,7 +76,10 @@ export class RuledTable {
     return this.#table.columns.map(quoteIdentifier).join(', ')
   }
 
-  /** The view that shadows the table, and the inner view that it reads, whose name the authorizer trusts. */
+  /**
+   * The SQL that creates two views: an inner one that filters the rows, and that the authorizer trusts by name, and an
+   * outer one that shadows the table.
+   */
   get views(): readonly string[] {
     if (this.problemOf('read') !== undefined) return [closedView(this.#table.name)]
     const rows = this.#view('rows')
@@ -166,7 +169,7 @@ export function closedView(name: string): string {
   return `CREATE TEMP VIEW ${quoteIdentifier(name)} AS SELECT ${CLOSED}() AS closed`
 }
 
-/** Rowid aliases stay unquoted, because SQLite could otherwise read them as string literals. */
+/** Quotes a key column's name. Rowid aliases stay unquoted, because SQLite could otherwise read them as string literals. */
 function keyName(name: string): string {
   return /^(?:rowid|_rowid_|oid)$/i.test(name) ? name : quoteIdentifier(name)
 }

@@ -1,8 +1,9 @@
 /**
- * Before feature level 6, SQLite could be interrupted after it had committed. So a statement whose budget was counted
- * exactly ran in an explicit transaction. That differs from autocommit: a failed statement without a statement journal
- * keeps its partial changes, and deferred foreign keys yield different counters and errors. Later log entries depend on
- * those results, so this behaviour must stay.
+ * Runs a statement in an explicit transaction instead of autocommit. Before feature level 6, SQLite could be
+ * interrupted after it had committed, so this was done for statements whose instructions were counted exactly. The
+ * results differ from autocommit: a failed statement without a statement journal keeps its partial changes, and
+ * deferred foreign keys yield different counters and errors. Later log entries depend on those results, so this
+ * behaviour must stay.
  */
 import { CorruptionReport, Interrupted, StatementError } from '../errors.ts'
 import type { Connection } from '../sqlite/connection.ts'

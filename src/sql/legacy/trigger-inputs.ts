@@ -33,7 +33,7 @@ export function indexesByTable(connection: Connection): Map<string, string> {
   return indexes
 }
 
-/** Returns the tables that can be watched. */
+/** Describes those of the named tables whose changes can be captured. */
 export function describeTables(connection: Connection, names: readonly string[]): TriggerTable[] {
   if (names.length === 0) return []
   const withoutRowId = new Set<string>()
@@ -109,7 +109,7 @@ interface Candidate {
   readonly rowId: string
   /** Values of the columns, as JSON. */
   readonly values: readonly string[]
-  /** The candidate is replaced only if the new row gets the same rowid, which is not known in advance. */
+  /** Whether this candidate is replaced only if the new row gets the same rowid, which is not known in advance. */
   readonly byRowId: boolean
   /** The row's rowid and values in the encoding of `captured-changes.ts`. */
   readonly raw: Uint8Array

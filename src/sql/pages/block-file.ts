@@ -1,7 +1,7 @@
 /**
- * A file whose pages are in a store. Snapshots, and the versions that readers in other threads see, share its pages and
- * cost almost nothing: pages of a closed version are copied on write (see page-store.ts, versions.ts). Growing never
- * moves existing data. A block's hash is computed on request, and only again after the block was written.
+ * A file whose pages live in a `PageStore`. Snapshots and the versions seen by reader threads cost almost nothing,
+ * because they share the file's pages copy-on-write (see page-store.ts, versions.ts). Growing never moves existing
+ * data. A block's hash is computed on demand, and cached until the block is written.
  */
 import { createHash } from 'node:crypto'
 import { assert } from '../../base/index.ts'
@@ -119,7 +119,10 @@ export class BlockFile implements UndoableFile {
   #isDiscarded = false
   #before: Before | undefined
 
-  /** Files that readers must see at one consistent version have to share a `store`. @default a new in-memory store */
+  /**
+   * `store` holds the file's pages. Files must share a store if readers are to see them at one consistent version.
+   * @default a new in-memory store
+   */
   constructor(store = new PageStore()) {
     this.#store = store
     this.#pages = store.pages
@@ -134,7 +137,10 @@ export class BlockFile implements UndoableFile {
     return this.#isDiscarded
   }
 
-  /** Checks a block as it is on disk. Returns how many pages were rewritten, and throws if it is corrupt. */
+  /**
+   * Verifies a block's pages on disk. Returns how many corrupt pages were rewritten from memory, and throws if the
+   * block cannot be repaired.
+   */
   scrub(block: number): number {
     const hash = createHash('sha256')
     let rewritten = 0
@@ -144,7 +150,7 @@ export class BlockFile implements UndoableFile {
     }
     const found = hash.digest()
     if (!found.equals(this.#hashes.get(block) ?? found)) throw new EngineFailure(DAMAGED)
-    this.#hashes.set(block, found) // for the next scrub; a lone node has no digests to fill this in
+    this.#hashes.set(block, found) // for the next scrub; a lone node computes no digests that would cache it
     return rewritten
   }
 

@@ -1,7 +1,7 @@
 /** How much memory the pages of all databases can take. */
 import { planMemory } from '../../base/system/index.ts'
 
-/** With a smaller cache, a transaction might have to read its own writes back from disk. */
+/** The minimum page cache size. With less, a transaction might have to read its own writes back from disk. */
 const CACHE_BYTES_MIN = 16 * 1024 * 1024
 
 /** The page cache size for a configured value. 0 selects the default, a fraction of the memory available to the process. */

@@ -1,6 +1,6 @@
 /**
- * Adapts a database file when it leaves or enters the replicated state: the part of its header that says how
- * to open it (sqlite.org/fileformat2.html, section 1.3).
+ * Adapts the header of a database file on import and export, where the header determines how SQLite opens the file
+ * (sqlite.org/fileformat2.html, section 1.3).
  */
 import { imageInvalid } from '../errors.ts'
 import type { FileSnapshot, VfsFile } from './block-file.ts'
@@ -31,9 +31,8 @@ export async function* withJournalMode(
 }
 
 /**
- * Converts the header of a file from elsewhere into that of a replicated one: rollback-journal mode, no
- * traces of earlier writers, and the actual length. Throws `SQL_IMAGE_INVALID` if it is not a SQLite file, or
- * incomplete.
+ * Normalizes the header of an imported file: sets rollback-journal mode and the actual length, and clears the traces of
+ * earlier writers. Throws `SQL_IMAGE_INVALID` if the file is not a SQLite database, or is truncated.
  */
 export function normalizeHeader(file: VfsFile): void {
   const header = new Uint8Array(HEADER_BYTES)

@@ -38,7 +38,7 @@ export class FileView implements UndoableFile {
     return this.#usedBytes
   }
 
-  /** The schema's cookie. */
+  /** SQLite's schema cookie, which changes whenever the schema does. */
   get schema(): number {
     return this.#schema
   }
@@ -78,7 +78,7 @@ export class FileView implements UndoableFile {
     this.#changeCounter = (this.#changeCounter + 1) >>> 0
   }
 
-  /** The complete description, for a reader that does not know the file yet. */
+  /** The file's complete state rather than a delta, for a reader thread that has not seen the file yet. */
   whole(): FileChange {
     const table = this.#table.whole(Math.ceil(this.#size / SLOT_BYTES))
     return { isWhole: true, size: this.#size, schema: this.#schema, ...table }

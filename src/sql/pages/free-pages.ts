@@ -169,7 +169,7 @@ export class SpaceReturn {
   readonly #databases: Files
   /** Databases that may have free pages. */
   readonly #written = new Set<string>()
-  /** For each database, the free pages at its last sweep, less those reused since. */
+  /** For each database, the number of free pages at its last sweep, minus those reused since. */
   readonly #known = new Map<string, number>()
   #sweep: { readonly name: string; readonly pages: FreePagesSweep } | undefined
   /** The compaction pass in progress, which the next step resumes. */
@@ -187,7 +187,7 @@ export class SpaceReturn {
     this.#written.add(name)
   }
 
-  /** Returns the databases that have changed, and whether there is more to do. */
+  /** Does one step of sweeping and compaction. Returns the databases that it changed, and whether there is more to do. */
   step(): { readonly changed: Iterable<string>; readonly isBusy: boolean } {
     this.#changed = new Set()
     const isSweeping = this.#sweepFree()
@@ -217,7 +217,7 @@ export class SpaceReturn {
     return undefined
   }
 
-  /** Returns false if no page is left to move. The old slots may still be in use. */
+  /** Does one compaction step. Returns false once no page is left to move, although the old slots may still be in use. */
   #move(): boolean {
     const budget = { left: MOVES_MAX, moved: 0 }
     if (this.#moving === undefined) {

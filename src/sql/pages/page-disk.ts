@@ -41,7 +41,10 @@ export interface SharedPageFile {
   readonly path: string
   readonly fd: number
   readonly uses: SharedArrayBuffer
-  /** Shared word: 1 + the slot in which a thread has found a checksum mismatch, or 0. */
+  /**
+   * A word of shared memory through which any thread reports a checksum mismatch: the slot number plus 1, or 0 for
+   * none.
+   */
   readonly damage: SharedArrayBuffer
   /** Shared counter of pages freed or written since the last checkpoint. */
   readonly stale: SharedArrayBuffer
@@ -80,7 +83,7 @@ export interface DurableDisk extends PageDisk {
   readonly damagedSlot: number | undefined
   /** The file's id. The first write resets the file and generates an id, unless {@link adopt} was called. */
   readonly id: Uint8Array
-  /** Continues with the existing file. Throws if it has another id. */
+  /** Reuses the existing file instead of resetting it. Throws if the file's id is not `id`. */
   adopt(id: Uint8Array): void
 }
 

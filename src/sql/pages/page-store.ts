@@ -31,16 +31,16 @@ import { Versions } from './versions.ts'
 const SLAB_SLOTS_MIN = 16
 /** The number of disk reads after which a slab is loaded, if the cache has room. */
 const READS_TO_LOAD = 4
-/** A slab may evict another after this many disk reads in each of two consecutive `warmCache` intervals. */
+/**
+ * When the cache is full, a slab is loaded, evicting another, only after this many disk reads in each of two
+ * consecutive `warmCache` intervals.
+ */
 const READS_TO_REPLACE = 64
 /** The most slabs loaded per call, because writes wait meanwhile. */
 const LOADS_MAX = 4
-/** The file may be longer than its data by this many slabs. */
+/** The fixed part of the unused space, in slabs, that the file may have before compaction starts. */
 const SLACK_SLABS = 64
-/**
- * The number of slabs whose bookkeeping takes as much memory as one slab, at 32 bytes per page in the store and its
- * files.
- */
+/** The ratio of page data to bookkeeping memory: the store and its files need 32 bytes for each 4 KiB page. */
 const SLABS_PER_TABLE_SLAB = 128
 
 /** A version that is being made durable. */
@@ -101,7 +101,7 @@ export class PageStore {
   readonly #moves = new Map<number, number>()
   /** How many slots were allocated since the last checkpoint. */
   #written = 0
-  /** The file on disk may be longer than necessary. */
+  /** Whether the file on disk may be longer than necessary. */
   #mayTruncate = false
 
   constructor({ versions = new Versions(), shared = false, disk }: PageStoreInit = {}) {
@@ -154,7 +154,7 @@ export class PageStore {
     else this.#retired.add(slot, died)
   }
 
-  /** Retires all slots of a file. */
+  /** Drops a discarded file's references to its slots, and retires the slots that no other file shares. */
   discard(slots: Int32Array): void {
     this.versions.touch()
     const own = this.#sharers.isEmpty ? slots : slots.filter((slot) => !this.#sharers.leave(slot))
@@ -186,7 +186,7 @@ export class PageStore {
     return change
   }
 
-  /** Makes the newest closed version durable. `disk` must be the store's own. */
+  /** Starts a checkpoint of the newest closed (immutable) version. `disk` must be the disk that backs this store. */
   checkpoint(disk: DurableDisk): Checkpoint {
     // The Raft log has by now been compacted up to the newest checkpoint, so a restart cannot use older checkpoints.
     // Unpin them.
@@ -333,7 +333,7 @@ export class PageStore {
     return isWaiting ? Math.max(0, this.#used.length - this.#end) * SLAB_SLOTS : 0
   }
 
-  /** Decides how long the file should be. */
+  /** Starts, adjusts or ends compaction, by setting the file's target size. */
   #planCompaction(): void {
     const needed = Math.ceil(this.#slots / SLAB_SLOTS)
     const slabs = this.#used.length
@@ -363,7 +363,7 @@ export class PageStore {
       } else {
         const isHot = disk.usesOf(slab) >= READS_TO_REPLACE
         disk.forgetUses(slab)
-        // Requiring two rounds keeps a single scan from flushing the cache.
+        // A slab must be hot in two consecutive calls, so that a single scan cannot flush the cache.
         if (isHot) this.#hot.add(slab)
         if (!isHot || !wereHot.has(slab)) continue
         this.#makeRoom(disk, SLAB_BYTES)
@@ -375,7 +375,10 @@ export class PageStore {
     if (loads > 0) this.versions.touch()
   }
 
-  /** The part of the budget left for pages. The bookkeeping grows with the file, and may take up to half. */
+  /**
+   * The memory left for cached pages after bookkeeping, which grows with the file but is charged at most half the
+   * budget.
+   */
   get #cacheBytes(): number {
     const tableBytes = Math.floor(this.#used.length / SLABS_PER_TABLE_SLAB) * SLAB_BYTES
     return Math.max(this.#budgetBytes - tableBytes, this.#budgetBytes / 2)

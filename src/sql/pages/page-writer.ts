@@ -9,12 +9,12 @@ import { grown } from './shared-memory.ts'
 /** How much a step of a checkpoint writes before it syncs, so that the Raft log's fsyncs are not delayed for long. */
 const STEP_SLOTS = 256
 
-/** The mark of a slot that is free, or whose content is already on disk. */
+/** The state of a slot that is free, or whose content is already on disk. */
 const CLEAN = 0
 const DIRTY = 1
 /**
- * The mark of a slot with a checkpoint write in flight. If the slot is freed and reused meanwhile, the mark is
- * overwritten, so the completing write does not wrongly mark the new content as clean.
+ * The state of a slot with a checkpoint write in flight. Freeing and reusing the slot overwrites this state, so that
+ * when the write completes, it does not wrongly mark the new content as clean.
  */
 const WRITING = 2
 

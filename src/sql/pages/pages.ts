@@ -27,7 +27,7 @@ export type Slab = Uint8Array<ArrayBuffer> | Uint8Array<SharedArrayBuffer>
 export interface PagesChange {
   /** Set for a complete description rather than a delta. */
   readonly isWhole: boolean
-  /** `memory` is undefined if the slab is on disk or unused. */
+  /** The changed slabs. `memory` is undefined if a slab is on disk or unused. */
   readonly slabs: readonly { readonly number: number; readonly memory: SharedArrayBuffer | undefined }[]
   /** All checksums. */
   readonly sums: readonly SharedArrayBuffer[]
@@ -48,8 +48,8 @@ export class Pages {
   #lastLoaded = NO_SLOT
 
   /**
-   * `disk`: holds the evicted slabs.
-   * @default such pages cannot be read
+   * `disk` holds the evicted slabs.
+   * @default evicted pages cannot be read
    */
   constructor(disk?: PageDisk) {
     this.disk = disk
@@ -149,7 +149,7 @@ export class Pages {
     sums[slot % SUMS_SLOTS] = sum
   }
 
-  /** Returns true if some memory is no longer used. */
+  /** Applies slab changes published by the writing thread. Returns true if some memory is no longer used. */
   apply({ isWhole, slabs, sums }: PagesChange): boolean {
     const unused = isWhole ? this.memory.splice(slabs.length) : []
     for (const { number, memory } of slabs) {
@@ -165,7 +165,7 @@ export class Pages {
     return unused.length > 0
   }
 
-  /** The complete description, for a thread that does not know the pages yet. */
+  /** The state of all slabs rather than a delta, for a thread that has not seen the pages yet. */
   whole(): PagesChange {
     return { ...this.describe([...this.memory.keys()]), isWhole: true }
   }

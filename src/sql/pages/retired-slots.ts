@@ -155,7 +155,7 @@ export class SlotSharers {
   /** For each slot, the number of references besides the first. */
   #counts = new Uint16Array(0)
 
-  /** No slot was ever shared. */
+  /** Whether no slot has ever been shared. */
   get isEmpty(): boolean {
     return this.#counts.length === 0
   }

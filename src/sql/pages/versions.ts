@@ -84,7 +84,7 @@ export class Versions {
     return Math.max(newest, born) < died || inUse.some((version) => born <= version && version < died)
   }
 
-  /** Finds a pinned version in `[born, died)`. */
+  /** Finds a version in `[born, died)` that this thread has pinned or another thread is reading. */
   holder(born: number, died: number): number | undefined {
     for (const version of this.#pins.keys()) if (born <= version && version < died) return version
     return this.#readers.inUse.find((version) => born <= version && version < died)

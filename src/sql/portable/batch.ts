@@ -29,8 +29,9 @@ export interface SessionState {
   readonly changes: bigint
   readonly totalChanges: bigint
   /**
-   * The PRAGMAs that were set, by lower-case name. `strict_quotes` selects the behaviour of a libSQL stream (docs/libsql.md):
-   * above all, an unknown "name" is an error, not a string.
+   * The PRAGMAs that were set, by lower-case name. `strict_quotes` selects the behaviour of a libSQL stream
+   * (docs/libsql.md). Its main effect is that an unknown double-quoted identifier is an error rather than a string
+   * literal.
    */
   readonly settings: Readonly<Record<string, number>>
 }
@@ -58,7 +59,7 @@ export type TypedValue = Exclude<SqlParameter, boolean>
 
 export interface ResultColumn {
   readonly name: string
-  /** As written in the table's definition. Undefined for expressions. */
+  /** The column's type as written in the table's definition. Undefined for expressions. */
   readonly declaredType: string | undefined
 }
 
@@ -83,7 +84,7 @@ export type StepResult =
       readonly values: readonly (readonly TypedValue[])[]
       /** Rows changed by this statement: 0 for reads and schema changes. */
       readonly rowsAffected: number
-      /** Undefined for statements that only read. */
+      /** The last inserted rowid. Undefined for statements that only read. */
       readonly lastInsertId: bigint | undefined
     }
 

@@ -58,7 +58,10 @@ export function separatorOf(sample: string, columns?: readonly string[]): CsvSep
 const SEPARATORS = [',', ';', '\t', '|'] as const
 const SAMPLE_LINES = 20
 
-/** Picks the separator whose count is the same in the most lines. Locales with a decimal comma use other separators. */
+/**
+ * Guesses the separator: the candidate for which the most lines have the same field count. It is not always a comma,
+ * because locales with a decimal comma use others.
+ */
 function guessed(lines: readonly string[]): string {
   let best = { separator: ',', lines: 0, columns: 0 }
   for (const separator of SEPARATORS) {
@@ -156,7 +159,7 @@ const NUMBER = /^[ \t-\r]*[-+]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[-+]?\d+)?[ \t-\r]*$/i
 /** A row with the number of rows `before` it, as `--skip` counts them. */
 type NumberedRow = CsvRow & { readonly before: number }
 
-/** Rejects with `CSV_INVALID`, as may iterating over the rows. */
+/** Maps CSV rows to the target table. Both this call and iterating over the returned rows can reject with `CSV_INVALID`. */
 export async function readImport(source: AsyncIterable<CsvRow>, target: ImportTarget): Promise<CsvImport> {
   const { columns: existing, skip } = target
   const notes: string[] = []
@@ -307,8 +310,8 @@ function filled({ fields }: CsvRow): number {
 }
 
 /**
- * Whether `top` looks like a title rather than a header. A title starts in the first column and leaves most others
- * empty, whereas a header's gap is usually in the first column.
+ * Whether `top` looks like a title rather than a header. A title fills the first cell and leaves most others empty,
+ * whereas if a header has an empty cell, it is usually the first.
  */
 function mayBeTitle(top: CsvRow, next: CsvRow): boolean {
   return top.fields[0] !== '' && filled(top) * 2 <= filled(next)

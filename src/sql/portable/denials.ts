@@ -9,7 +9,7 @@ const DENIALS: readonly (readonly [RegExp, readonly string[]])[] = [
 
 export interface Denial {
   readonly table: string
-  /** The rule of one of these actions failed, or is missing. */
+  /** The candidate actions: for one of them, the rule denied access or is missing. */
   readonly actions: readonly string[]
 }
 

@@ -8,7 +8,7 @@ const ARGUMENTS_MAX = 8_192
 const UTF8 = new TextEncoder()
 const FROM_UTF8 = new TextDecoder('utf-8', { ignoreBOM: true })
 
-/** A parameter that binds these bytes as text. Only for a replica's own statements. */
+/** A parameter that binds these bytes as text. Only for a local replica's internal statements. */
 export class RawText extends Uint8Array {}
 
 /**
