@@ -40,8 +40,8 @@ export function withinLimits<T>(
 }
 
 /**
- * Waits for `work` until the caller's timeout or abort. The work itself is not cancelled, because other callers may
- * share it, so it must make no changes on this caller's behalf.
+ * Waits for `work` until the caller times out or aborts. `work` is not cancelled then, because other callers may share
+ * it. It must therefore make no changes on behalf of this caller, who is told that nothing was applied.
  */
 export function waitWithin<T>(limits: CallLimits, work: Promise<T>): Promise<T> {
   work.catch(() => {}) // avoids an unhandled rejection if the signal is already aborted

@@ -9,7 +9,7 @@ import { TransitMap } from './transit-collections.ts'
 /** A method that another thread can call. `signal` is undefined if the caller passed none. */
 type Method = (args: never, signal: AbortSignal | undefined) => unknown
 
-/** An object that another thread can call. Its `close` is called when that thread releases it, or ends. */
+/** An object that another thread can call. Its `close` method runs when the calling thread releases the object or exits. */
 export type Callable<Type> = { readonly [Name in keyof Type]: Method }
 
 export type ArgsOf<Of> = Of extends (...all: infer All) => unknown ? All[0] : never

@@ -4,8 +4,8 @@ export function isSingleExecutable(): boolean {
 }
 
 /**
- * A copy of a file embedded in the single executable. Undefined if there is none with this name, or the program runs
- * from files.
+ * A copy of a file embedded in the single executable, or undefined if the program runs from files. Throws if the
+ * executable has no file with this name.
  */
 export function embeddedFile(name: string): Buffer<ArrayBuffer> | undefined {
   return isSingleExecutable() ? Buffer.from(process.getBuiltinModule('node:sea').getAsset(name)) : undefined

@@ -34,8 +34,8 @@ export type SqlCodes = Pick<DebrosError, 'sqlCode' | 'sqliteCode' | 'sqliteExten
 
 /** Derives the SQL code fields of an error. Returns undefined if the error is not a statement failure. */
 export function sqlCodesFor(code: string, message: string, details?: SqlErrorDetails): SqlCodes | undefined {
-  // Conflict and limit errors can carry `details` too. They get no SQL codes, or applications would take the statement
-  // to be at fault.
+  // Conflict and limit errors can carry `details` too, but get no SQL codes, because applications would then wrongly
+  // blame the statement.
   if (!STATEMENT_ERRORS.has(code) && !(details && code === 'FEED_QUERY_FAILED')) return undefined
   const { extendedCode = 0, reason } = details ?? legacyDetails(message)
   const constraint = CONSTRAINTS[extendedCode]

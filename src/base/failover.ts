@@ -36,7 +36,10 @@ export interface FailedAttempt<Node> {
 }
 
 export interface FailoverRequest<Node, Result> {
-  /** A keyed write carries the same request ID in every attempt. */
+  /**
+   * The kind of request. A keyed write carries the same idempotency key (request ID) in every attempt, so it is safe to
+   * retry.
+   */
   readonly kind: 'read' | 'keyed-write' | 'unkeyed-write'
   /**
    * Sends the request to one node. `isInDoubt` is true if an earlier attempt may have applied the write. Errors other

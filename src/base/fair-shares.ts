@@ -24,9 +24,9 @@ export interface Holder {
  * Divides a fixed number of slots among shares (groups of callers). Slots cannot be preempted, so some must stay free
  * for latecomers.
  *
- * A share gets another slot only while it holds fewer slots than are free. A caller gets one only while it holds fewer
- * than its share could still acquire. So a share holds at most half of the slots, and a caller a quarter. Network
- * switches use the same dynamic thresholds for shared buffers.
+ * A share gets another slot only while it holds fewer slots than remain free, which caps it at half of all slots. The
+ * same rule applies within a share: a caller must hold fewer slots than its share could still acquire, which caps it at
+ * a quarter. Network switches use these dynamic thresholds for shared buffers.
  */
 export class FairSlots {
   #free: number
@@ -67,8 +67,8 @@ export class FairSlots {
 }
 
 /**
- * A concurrency limit with twice `max` slots. One fair share may hold up to `max`, which leaves the rest for other
- * shares. An untrusted caller may hold half of `max`.
+ * A concurrency limit of `max` per fair share (group of callers), and half of `max` per untrusted caller. There are
+ * twice `max` slots in total, so that a share at its limit leaves room for the others.
  */
 export class SharedLimit {
   readonly #slots: FairSlots

@@ -40,8 +40,8 @@ export const NEWEST_LEVEL = 6
  * The revision of the newest feature level. While that level is unreleased, increment this whenever the behaviour of
  * its entries changes.
  *
- * A replica reaches a level only through the entry that raises the level, or through a snapshot. Both record the
- * revision, so a build never applies entries from a different revision.
+ * A replica reaches a level only by applying the entry that raises it, or by restoring a snapshot. Both record the
+ * revision, so a build detects a mismatch before it applies any entry of a different revision.
  */
 export const REVISION = 8
 
@@ -58,8 +58,8 @@ interface RevisedLevel {
 }
 
 /**
- * The highest feature level that is activated automatically, as it was in the version that introduced it. Higher levels
- * take effect when an operator finalizes an upgrade, or immediately in a new cluster.
+ * The highest feature level that activates automatically, because the version that introduced this level did so. Higher
+ * levels take effect when an operator finalizes an upgrade, or immediately in a new cluster.
  */
 export const AUTO_UPGRADE_LEVEL_MAX = 2
 
@@ -115,8 +115,8 @@ export const ROW_SECURITY_LEVEL = 5
 export const TENANT_LEVEL = 5
 
 /**
- * The feature level from which an offline write is checked for having the same effects as on the sync client, and for
- * an intervening restore.
+ * The feature level that added two checks on an offline write: whether it has the same effects as it had on the sync
+ * client, and whether the database has been restored in the meantime.
  */
 export const WRITE_EFFECTS_LEVEL = 5
 

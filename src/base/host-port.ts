@@ -55,9 +55,9 @@ export function formatHostPort({ host, port }: HostPort): string {
 }
 
 /**
- * Connection options for sockets and HTTP agents. A host name can resolve to several addresses, such as IPv4 and IPv6.
- * Node tries them in order, and by default abandons each but the last after 250 ms, so with a longer round trip only
- * the last is reachable.
+ * Connection options for sockets and HTTP agents. A host name can resolve to several addresses, such as IPv4 and IPv6,
+ * which Node tries in order. By default it gives up on an address after 250 ms, unless it is the last. If a round trip
+ * takes longer than that, only the last address can ever connect, so these options raise the timeout.
  *
  * `fetch` and `WebSocket` use the process-wide default instead. This package's executables set that default; library
  * code must not.

@@ -31,7 +31,7 @@ export type SqlReason =
   /** The request ended inside a transaction, which was rolled back. */
   | 'left-open'
 
-/** An error result, or a `DebrosError`. */
+/** A failed statement, represented either by an error result or by a `DebrosError`. */
 export interface SqlFailure {
   readonly message: string
   readonly details?: SqlErrorDetails | undefined

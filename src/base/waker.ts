@@ -1,4 +1,7 @@
-/** Lets a loop wait for changes without missing one that came just before it started to wait. */
+/**
+ * A condition variable without lost wake-ups: a loop can wait for changes, and still notices one that came just before
+ * it started to wait.
+ */
 export class Waker {
   #count = 0
   readonly #waiting = new Set<() => void>()

@@ -14,7 +14,7 @@ interface Origin {
 const FORM = /^([a-z][a-z0-9+.-]*):\/\/(\*\.)?(\[[0-9a-f:.]+\]|[^\s/?#@:*[\]\\%]+)(?::(\d{1,5}|\*))?$/i
 const DEFAULT_PORTS: Readonly<Record<string, string>> = { http: '80', https: '443' }
 
-/** Normalizes host and port as browsers send them: in lower case and ASCII, without a default port. */
+/** Parses an origin, normalized as browsers send it: lower case, ASCII, and without a default port. */
 function parse(text: string): Origin | undefined {
   const [, scheme = '', wildcard, name = '', port = ''] = FORM.exec(text.toLowerCase()) ?? []
   if (!URL.canParse(`http://${name}`)) return undefined

@@ -120,7 +120,7 @@ function textOf(cell: unknown): string {
   return typeof cell === 'string' ? cell : JSON.stringify(cell)
 }
 
-/** `uptime` is in nanoseconds. */
+/** Converts the status for JSON output. `uptime` is in nanoseconds. */
 function statusToJson(status: NetworkStatus): object {
   const { nodeId, peerCount, databaseSize, uptimeMs } = status
   const { connected, peerId, clusterId, leader = null, version, ready } = status

@@ -10,12 +10,13 @@ const ADJUST_MS = 1_000
  * Sets how far the heap may grow between full GCs. A small heap may triple. A large heap may only grow by about
  * `heapGrowthBytes`, or garbage would exceed a gigabyte during large imports.
  *
- * By default, V8 derives the growth factor from the allocation rate. That rate excludes buffers, yet buffers count
- * towards the limit, and they hold most of a node's data. During bulk writes, 8 MB of buffers made V8 collect a 30 MB
- * heap every 100 ms. Overriding the factor costs 40 to 90 MB more memory during such writes.
+ * V8's default growth factor is too low for a node, whose data is mostly in buffers: buffers count towards the heap
+ * limit, but not towards the allocation rate from which V8 derives the factor. During bulk writes, 8 MB of buffers made
+ * V8 collect a 30 MB heap every 100 ms. Overriding the factor costs 40 to 90 MB more memory during such writes.
  *
- * This also makes V8 count buffers as part of the heap. Counted separately, every 64 MB of new buffers would trigger a
- * full GC. That would be several a second, all wasted, since marking does not visit buffer contents.
+ * This function also folds V8's separate limit for buffers into the heap limit. The separate limit would trigger a full
+ * GC for every 64 MB of new buffers. That would be several a second, all wasted, since marking does not visit buffer
+ * contents.
  */
 export function growHeapBeforeCollecting(heapGrowthBytes: number): void {
   let percent = 0

@@ -224,7 +224,10 @@ function listOf(text = ''): readonly string[] {
   return text.split(',').flatMap((item) => item.trim() || [])
 }
 
-/** Checks for Node's version, not just for `process`, because bundlers may polyfill `process` in browsers. */
+/**
+ * Whether this code runs in a browser. It checks for Node's version, not just for `process`, which bundlers may
+ * polyfill.
+ */
 export function isBrowser(): boolean {
   return globalThis.process?.versions?.node === undefined
 }

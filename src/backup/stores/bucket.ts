@@ -28,8 +28,8 @@ import { withStagingFile, writeDurably } from './staging.ts'
 export const PROBE = 'probe'
 
 /**
- * Separates the backup id from the cluster id in a backup's label. rqlite expects a bare backup id, so it sees a
- * mismatch and simply makes a new backup.
+ * Separates the backup id from the cluster id in a backup's label. This is safe if rqlite reads the label: it expects a
+ * bare backup id, so it finds no match and simply makes a new backup.
  */
 const OF_CLUSTER = ' of '
 
@@ -99,7 +99,10 @@ export class BucketStore implements ObjectStore {
     })
   }
 
-  /** Concurrent writes get separate files. Names are reused, so that files left by a crash do not pile up. */
+  /**
+   * Runs `use` with a staging file that no concurrent write is using. File names are reused, so that files left by a
+   * crash do not pile up.
+   */
   async #withStagingFile(use: (path: string) => Promise<string>): Promise<string> {
     let slot = 0
     while (this.#stagingSlots.has(slot)) slot++
@@ -140,9 +143,9 @@ export class BucketStore implements ObjectStore {
       return id === undefined ? undefined : { id, cluster, timeMs }
     } catch (error) {
       if (!(error instanceof StorageRejection) || error.status >= 500) throw error
-      // Credentials without list permission get 403 even for a missing object, so leave it to the conditional upload to
-      // find out whether a backup exists. The upload also reports the reason for any other rejection, which a HEAD
-      // response lacks.
+      // Only 404 proves that there is no backup, but credentials without list permission get 403 even for a missing
+      // object. So on any other rejection, let the conditional upload find out whether a backup exists. If the upload
+      // fails too, its response gives a reason, which a HEAD response does not.
       this.#isHidden = error.status !== 404
       return undefined
     }

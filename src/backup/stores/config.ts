@@ -91,8 +91,8 @@ const GCS_SUB = z.object(
 )
 
 /**
- * Builds the schema of a configuration document whose `type` is file, s3 or gcs, and determines the shape of `sub`.
- * `file` is the whole schema for the file type; `fields` are added to the two bucket schemas.
+ * Builds the schema of a configuration document. The document's `type` (file, s3 or gcs) determines the shape of its
+ * `sub` field. `file` is the complete schema for the type file; `fields` are extra fields for the other two types.
  */
 export function fileOrBucket<
   File extends z.ZodObject<{ type: z.ZodLiteral<'file'> }>,
@@ -120,7 +120,7 @@ export function bucketIn(what: string, { type, sub }: BucketDocument, env: Envir
   return { directory: '', name, storage: { type, bucket, name, credentialsPath, endpoint } }
 }
 
-/** Credentials missing from the file are looked up as in the AWS tools. */
+/** Builds the S3 configuration. Credentials missing from the file are looked up as the AWS tools do. */
 function s3Config(what: string, sub: z.output<typeof S3_SUB>, env: Environment): S3Config {
   const { access_key_id, secret_access_key, bucket, path } = sub
   const isInFile = access_key_id !== undefined && secret_access_key !== undefined

@@ -83,7 +83,10 @@ export class DirectoryStore implements ObjectStore {
     await syncDirectory(this.#directory)
   }
 
-  /** Treats unreadable metadata as "no backup yet", so that it does not block the next backup. */
+  /**
+   * Returns the newest backup's label. Unreadable metadata counts as "no backup yet", so that it does not block the
+   * next backup.
+   */
   async newestBackup(): Promise<StoredBackup | undefined> {
     const newest = await this.readMetadata().catch(() => undefined)
     if (newest === undefined) return undefined

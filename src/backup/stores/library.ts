@@ -26,12 +26,12 @@ const STORAGE_SILENCE_MS = 60_000
 
 /** An adapter for a vendor's storage library. Methods reject with the library's errors, untranslated. */
 export interface StorageLibrary {
-  /** Rejects if there is no object. */
+  /** Fetches the object's metadata. Rejects if the object does not exist. */
   head(key: string, signal: AbortSignal): Promise<ObjectHead>
   /** Uploads the file, and returns the object's new version. */
   upload(key: string, file: StagedFile, options: UploadOptions, signal: AbortSignal): Promise<string>
   remove(key: string, signal: AbortSignal): Promise<void>
-  /** Resolves once the contents begin to arrive. */
+  /** Downloads the object. Resolves as soon as its contents begin to arrive. */
   download(key: string, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>>
   /** Translates an error thrown by the library. Returns undefined if the error is not about the bucket's response. */
   explain(error: unknown): Error | undefined
@@ -65,7 +65,10 @@ export interface Agents {
   readonly https: HttpsAgent
 }
 
-/** The agents use the node's or the environment's proxy, trust the system's CAs, and close idle connections. */
+/**
+ * Creates HTTP agents that use the node's or the environment's proxy, trust the system's CAs, and close idle
+ * connections.
+ */
 export async function createAgents(connection: BucketConnection): Promise<Agents> {
   const { proxy, silenceMs = STORAGE_SILENCE_MS } = connection
   const proxyEnv = proxy === undefined && { proxyEnv: proxiesOf(process.env) }

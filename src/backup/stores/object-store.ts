@@ -37,8 +37,8 @@ export interface ObjectStore {
    */
   putBackup(name: string, file: StagedFile, label: BackupLabel, signal: AbortSignal): Promise<void>
   /**
-   * Returns the label from the latest {@link putBackup} by any node. If that backup was not stored as `name`, only a
-   * store with {@link list} finds it.
+   * Returns the label (backup id, time and cluster) from the latest {@link putBackup} by any node. A bucket looks only
+   * at the object `name`; a store that has {@link list} finds the backup under any name.
    */
   newestBackup(name: string, signal: AbortSignal): Promise<StoredBackup | undefined>
   close(): void

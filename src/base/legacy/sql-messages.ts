@@ -1,7 +1,9 @@
 /**
- * Classifies errors that have only a message: from nodes up to 0.2.0, from SQLite builds before feature level 6, and
- * from stored responses of entries before that level. Replicas use this to replay old entries, so neither the reasons
- * nor the set of messages that map to code 18 (SQLITE_TOOBIG) may change.
+ * Classifies errors that have only a message. These come from nodes up to 0.2.0, from SQLite builds before feature
+ * level 6, and from responses stored before that level.
+ *
+ * Replaying old log entries depends on this classification. So never change which reason a message maps to, or which
+ * messages map to code 18 (SQLITE_TOOBIG).
  */
 import type { SqlErrorDetails, SqlFailure, SqlReason } from '../sql-errors.ts'
 
@@ -44,8 +46,9 @@ const REASONS: readonly (readonly [RegExp, SqlReason])[] = [
 ]
 
 /**
- * Conservatively matches SQL that can leave partial changes when it fails: multiple statements, or OR FAIL, whose error
- * message did not always mention those changes.
+ * Matches SQL that may leave partial changes when it fails: multiple statements, or OR FAIL. False positives are
+ * acceptable. OR FAIL must be detected in the SQL, because older error messages did not always mention the partial
+ * changes.
  */
 const MAY_APPLY_IN_PART = /;\s*\S|\bor\s+fail\b/i
 
@@ -53,7 +56,8 @@ const MAY_APPLY_IN_PART = /;\s*\S|\bor\s+fail\b/i
 export function legacyDetails(message: string, text = ''): SqlErrorDetails {
   const reason = REASONS.find(([pattern]) => pattern.test(message))?.[1]
   const extendedCode = CODES.find(([pattern]) => pattern.test(message))?.[1]
-  // A type error can occur without a statement journal, so earlier rows may have been committed. See `standAlone`.
+  // A type error can abort a statement that has no statement journal. SQLite then cannot undo the rows already written,
+  // so they may have been committed. See `standAlone`.
   const isTypeError = extendedCode === 3091 || extendedCode === 20
   return {
     ...(extendedCode && { extendedCode }),

@@ -1,7 +1,7 @@
 /**
- * Divides a node's memory among caches, heaps and threads. From 2 GB upwards, only the cache grows with the memory.
+ * Divides a node's memory among caches, heaps and threads. Beyond 2 GB, more memory enlarges only the cache.
  *
- * These sizes differ between nodes, so they may only affect speed, and never what a log entry does.
+ * These sizes differ between nodes, so they must affect only speed, never the result of applying a log entry.
  */
 import { totalmem } from 'node:os'
 

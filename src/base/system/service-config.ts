@@ -23,7 +23,7 @@ export const duration = () =>
     return z.NEVER
   })
 
-/** The schema of the `version` field. Only version 1 exists, which is also the default. */
+/** The schema of the optional `version` field. Version 1 is the only format, but 0 is accepted too. */
 export const version = () => z.literal([0, 1], { error: 'must be 1' }).optional()
 
 /** Reads a configuration file as text. Throws `SERVICE_CONFIG_INVALID`, naming the file as `what`. */

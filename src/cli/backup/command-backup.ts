@@ -212,7 +212,8 @@ async function saveDatabase(
       yield chunk
     }
   }
-  // `check` is already fed the uncompressed content, so `saveWhole` must not also feed it the file's bytes.
+  // The uncompressed content already goes through `check`. Disable its `add` here, or `saveWhole` would feed it the
+  // file's bytes as well.
   await saveWhole(file, file.endsWith('.gz') ? gzipped(counted()) : counted(), { ...check, add: () => {} })
   return { bytes, leftOut: describeLeftOut(response) }
 }

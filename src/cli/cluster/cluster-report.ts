@@ -54,7 +54,7 @@ function widthOf(table: string): number {
   return Math.max(...table.split('\n').map((line) => stripVTControlCharacters(line).length))
 }
 
-/** Shows only the last cause, which is the most specific. `--json` has the whole chain. */
+/** Extracts the last cause in an error chain, which is the most specific. `--json` shows the whole chain. */
 function reasonOf(error: string): string {
   return error.split(': ').at(-1) ?? error
 }

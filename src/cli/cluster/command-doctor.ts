@@ -66,8 +66,9 @@ interface Examined {
 async function examine(options: DoctorOptions, io: Io): Promise<Examined> {
   const settings = settingsOf(options, io)
   const isInvalid = 'kind' in settings
-  // Stop at invalid settings only if --config was given. Otherwise they may come from environment variables meant for
-  // clients, which accept addresses that nodes reject.
+  // Treat invalid node settings as the final diagnosis only if --config was given. Without it, the settings may come
+  // from environment variables meant for clients, which can hold addresses that are valid for a client but not for a
+  // node.
   if (isInvalid && options.config !== undefined) return { findings: [settings] }
   // Imported lazily, so that help and usage errors do not wait for the server modules to load.
   const { backupNotes, diagnose, leftOutOfBackups } = await import('../../cluster/doctor/index.ts')
@@ -96,7 +97,8 @@ async function examine(options: DoctorOptions, io: Io): Promise<Examined> {
       findings: [{ kind: 'silent', problem, next }],
     })
     if (slow.length > 0) return silent(`${slow.join(', ')} ${NO_RESPONSE}`, NO_RESPONSE_ADVICE)
-    // Skip the settings if the user gave an address but no --config: the defaults say nothing about that node.
+    // Do not examine the local settings if the user gave a node's address but no --config, because default settings say
+    // nothing about that node.
     if (options.config !== undefined || (options.peers ?? given.url) === undefined) {
       const found = isInvalid ? [settings] : await examineSettings(settings, { isRunning, env: io.env })
       if (found.length > 0) return { findings: found }
@@ -114,8 +116,8 @@ async function examine(options: DoctorOptions, io: Io): Promise<Examined> {
 }
 
 /**
- * Connects with a short timeout first. If a node accepts connections, it may just be slow, so retries with the full
- * timeout.
+ * Connects with a short timeout first, to fail fast. If that fails although a node is accepting connections, the node
+ * may just be slow, so this retries with the full timeout.
  */
 async function connect(client: NetworkClient): Promise<void> {
   const { bootstrapPeers, timeoutMs } = client.config()

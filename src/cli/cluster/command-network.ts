@@ -123,15 +123,18 @@ export function addDisconnectCommand(context: CommandContext): void {
   })
 }
 
-/** JSON output keeps the field names and units of the original DeBros CLI, which scripts rely on. */
+/**
+ * Converts durations to nanoseconds for JSON output, which keeps the units and field names of the original DeBros CLI
+ * because scripts rely on them.
+ */
 export const NS_PER_MS = 1_000_000
 
-/** `response_time` is in nanoseconds. */
+/** Converts the health status for JSON output. `response_time` is in nanoseconds. */
 function healthToJson({ status, checks, lastUpdated, responseTimeMs }: HealthStatus): object {
   return { status, checks, last_updated: lastUpdated, response_time: Math.round(responseTimeMs * NS_PER_MS) }
 }
 
-/** `last_seen` is null if unknown. */
+/** Converts a peer for JSON output. `last_seen` is null if unknown. */
 function peerToJson({ apiUrl, peerId, ...peer }: PeerInfo): object {
   const { id, addresses, connected, lastSeen = null, leader, voter, version } = peer
   const { health, load, uptimeMs, wallet = null } = peer

@@ -74,7 +74,7 @@ async function readPeers(path: string): Promise<string> {
   }
 }
 
-/** Only prints errors, because the command itself reports the rest. */
+/** A logger that prints only errors, because the command itself reports everything else. */
 function errorLogger(io: Io): Logger {
   const logger: Logger = { ...silentLogger, error: (_, message) => io.error(message), child: () => logger }
   return logger

@@ -60,7 +60,8 @@ async function fetchStatus(
     const response = await fetch(base + path, { signal: AbortSignal.timeout(timeoutMs) })
     return { ok: response.ok, status: response.status, text: await response.text() }
   }
-  // The node's requests to a frozen member must time out before our request to the node does.
+  // Give the node half of our timeout for querying the other members, so that it still responds in time if one of them
+  // is frozen.
   const timeoutParam = `timeout=${Math.ceil(timeoutMs / 2)}ms`
   try {
     const [status, nodes, readyz] = await Promise.all([

@@ -3,7 +3,10 @@ import { AttemptFailure, DebrosError, Failover, hasErrorCode } from '../../base/
 import { adviseOnApi, describeConnectionError, isTimeout } from './connection-errors.ts'
 import { NO_RESPONSE, NO_RESPONSE_ADVICE, probe } from './probe.ts'
 
-/** Rejects with `NODE_UNREACHABLE` if no node responds. Other errors from `ask` are rethrown without failover. */
+/**
+ * Calls `ask` with each URL until a node responds. Rejects with `NODE_UNREACHABLE` if none does. Other errors from
+ * `ask` are rethrown without failover.
+ */
 export function askAnyNode<T>(
   urls: readonly string[],
   ask: (url: string) => Promise<T>,

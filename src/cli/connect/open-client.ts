@@ -16,7 +16,8 @@ export async function openClient(
   if (operator !== undefined) {
     const credentials =
       config.apiKey === undefined ? (config.credentials ?? toCredentials(operator)) : undefined
-    // Send the credentials only to the local node, whose addresses pin its peer id.
+    // Send the operator's credentials only to the local node. Its addresses include its peer id, so libp2p verifies
+    // that it is the right node.
     return newClient({ ...config, credentials, bootstrapPeers: localAddresses().toReversed() })
   }
   const usual = defaultBootstrapPeers()

@@ -15,7 +15,10 @@ export interface TlsFetchInit {
   readonly insecure: boolean
 }
 
-/** Does not follow redirects. Rejects with the reason why the connection failed. */
+/**
+ * Creates a `fetch` with these TLS settings. It does not follow redirects, and rejects with the underlying error if the
+ * connection fails.
+ */
 export function createTlsFetch({ insecure, ...material }: TlsFetchInit): Fetch {
   return (url, { method = 'GET', headers = {}, body, signal }) =>
     new Promise((resolve, reject) => {

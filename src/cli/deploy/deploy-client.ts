@@ -37,8 +37,8 @@ export class DeployClient {
     if (dev) {
       if (!existsSync(DEV_SECRET))
         throw deployFailed('this project has no development cluster yet; run "npm run dev"')
-      // If another cluster is listening on this port, it rejects the deploy key, which is valid only for this project's
-      // cluster.
+      // It is harmless if another cluster is listening on this port: the deploy key is valid only for this project's
+      // cluster, so the other would reject it.
       this.url = `http://127.0.0.1:${devPortsOf(project).gatewayPort}`
       this.#key = deployKeyOf(readGivenText(DEV_SECRET).trim(), project.namespace, 1)
       return
@@ -63,7 +63,7 @@ export class DeployClient {
       )
   }
 
-  /** Retries while the cluster is unavailable, for example before it has its first certificate. */
+  /** Calls the deploy API. Retries while the cluster is unavailable, for example before it has its first certificate. */
   async call<Name extends keyof DeployCalls>(
     name: Name,
     request: DeployCalls[Name][0],

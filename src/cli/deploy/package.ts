@@ -75,7 +75,7 @@ function checkPaths({ files, server }: Project): void {
     throw deployFailed(`"files" would publish ${exposed}; give the static files a folder of their own`)
 }
 
-/** False for dotfiles, and for symlinks that point outside the folder. */
+/** Whether the file may be published. False for dotfiles, and for symlinks that point outside the folder. */
 function isPublic(root: string, file: string): boolean {
   const parts = relative(realpathSync(root), realpathSync(file)).split(/[/\\]/)
   return !parts.some(isHidden)

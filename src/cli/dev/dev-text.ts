@@ -35,7 +35,7 @@ export interface RunningDevNode {
   readonly pid: number | undefined
 }
 
-/** The address at which clients look for the first node by default. */
+/** The port at which clients look for the first node by default. */
 const CLIENT_PORT = 4001
 
 /** Shown once the cluster is ready. The indented lines can be pasted into a shell. */

@@ -9,8 +9,8 @@ import { filesIn, packageRoot, templatePaths } from './template.ts'
 const ADVICE = 'run "npm pack" in a checkout of debros, and pass the tarball with --package'
 
 /**
- * Packs this installation of debros into a tarball. A path dependency on it would break, because npx runs debros from a
- * cache, and deployment servers lack the checkout.
+ * Packs this installation of debros into a tarball. A new project cannot depend on the installation by path: under npx
+ * it is only in a cache, and a local checkout does not exist on deployment servers.
  */
 export async function ownTarball(): Promise<Uint8Array> {
   const root = isSingleExecutable() ? undefined : packageRoot()

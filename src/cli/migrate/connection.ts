@@ -1,7 +1,8 @@
 /**
  * Runs the statements of migrations, either as a dry run on a draft (an uncommitted transaction) or through the log.
- * Foreign keys are turned off before the transaction begins, and SQLite ignores a file's `PRAGMA foreign_keys` inside a
- * transaction. So the DROP TABLE in a table rebuild never cascades.
+ *
+ * The DROP TABLE in a table rebuild never cascades: foreign keys are turned off before the transaction begins, and a
+ * migration cannot turn them back on, because SQLite ignores `PRAGMA foreign_keys` inside a transaction.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
@@ -31,8 +32,8 @@ export interface MigrationStep {
 
 const IN_TRANSACTION: StepCondition = { type: 'not', cond: { type: 'is_autocommit' } }
 /**
- * Errors after which a dry run is retried: its node failed, or has too many open transactions because many migration
- * runners started together.
+ * Errors after which a dry run is retried. Either the node running it failed, or that node has too many open
+ * transactions because many migration runners started together.
  */
 const RERUN = new Set(['TRANSACTION_EXPIRED', 'TRANSACTION_BUSY', 'SQL_BUSY'])
 const ATTEMPTS_MAX = 8

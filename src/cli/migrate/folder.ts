@@ -36,8 +36,8 @@ export function readMigrations(folder: string, warn: (message: string) => void):
   const found = hasJournal ? listedIn(journal, folder) : entries.flatMap((entry) => fileAt(folder, entry))
   const isDbmate = found.some((file) => file.isDbmate)
   const files = found.filter(({ name }) => !isDbmate || NUMBERED.test(name))
-  // Sort numerically, except for tools with their own order. Prisma and dbmate sort bytewise, so 20260101120000_a comes
-  // before 20260102_b.
+  // Sort numerically, unless the folder belongs to a tool with its own order. For example, Prisma and dbmate sort
+  // bytewise, which puts 20260101120000_a before 20260102_b.
   if (!hasJournal && !isDbmate && !entries.includes('migration_lock.toml'))
     files.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }))
   for (const path of entries.filter((entry) => SQL.test(entry)).map((entry) => join(folder, entry))) {

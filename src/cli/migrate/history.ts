@@ -78,8 +78,8 @@ export async function readMigrationHistory(
         findings.push({ check: 'missing', migration: name, message: `it is in ${table}, but has no file` })
         continue
       }
-      // The first record of a file wins. `debros_migrations` is read first, and holds the updated checksum if an edit
-      // was accepted.
+      // If several history tables record the file, the first wins. That is `debros_migrations`, which has the updated
+      // checksum if the user accepted an edit to the file.
       if (done.has(file)) continue
       done.add(file)
       if (file.name !== name && !matches?.(file))
@@ -133,8 +133,9 @@ export function acceptingSteps({ name, checksums, path }: MigrationFile): Migrat
 }
 
 /**
- * The steps that record a migration, at the start of its transaction. They fail unless the history has exactly
- * `recorded` rows, so concurrent runners and retries need no lock.
+ * The steps that add a migration to the history table, at the start of its transaction. They act as a compare-and-set,
+ * failing unless the table has exactly `recorded` rows. So concurrent runners and retries cannot apply a migration
+ * twice, and need no lock.
  */
 export function recordingSteps({ name, checksums, path }: MigrationFile, recorded: number): MigrationStep[] {
   return [

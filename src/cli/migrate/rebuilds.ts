@@ -14,9 +14,10 @@ const RESTORE = [
 ]
 
 /**
- * Lets a table be rebuilt while a view or trigger refers to it. SQLite would reject the final rename, so it is run with
- * `legacy_alter_table`, which skips that check. Legacy mode does not update references either, so it is used only if
- * nothing else refers to the new table's temporary name.
+ * Lets a table be rebuilt while a view or trigger refers to it. SQLite would reject the rebuild's final rename, because
+ * the reference is dangling at that point, so the rename runs with `legacy_alter_table`, which skips the check. That
+ * mode also leaves references to the renamed table unchanged, so it is used only if nothing else refers to the new
+ * table's temporary name.
  */
 export function keepingViews(statements: Statements): Statements {
   if (statements.some(({ sql }) => namesIn(sql).has('legacy_alter_table'))) return statements

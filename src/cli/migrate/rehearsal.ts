@@ -1,7 +1,7 @@
 /**
- * Dry-runs migrations, and finds the damage that each would do. Pre-existing problems are ignored. Problems that a
- * later migration repairs are ignored too, unless existing rows or triggers are lost. This lets a folder's whole
- * history be applied to a new database.
+ * Dry-runs migrations, and finds the damage that each would do. It ignores problems that existed beforehand. It also
+ * ignores problems that a later migration repairs, so that a folder's whole history can be applied to a new database.
+ * The exception is the loss of existing rows or triggers.
  */
 import { queryResultOfStep } from '../../api/index.ts'
 import { hasErrorCode } from '../../base/index.ts'
@@ -108,8 +108,9 @@ async function runFile(
 }
 
 /**
- * A table's name after a migration: the latest name in its chain of renames that still exists. The final name may be
- * gone, because some rebuilds rename the old table and then drop it.
+ * A table's name after a migration: of all the names that it has had, the latest that still exists. That need not be
+ * its final name, because some rebuilds rename the old table, create a replacement under the original name, and drop
+ * the old one.
  */
 function successorOf(table: string, renames: readonly Rename[], after: DatabaseSurvey): string | undefined {
   const names = [table]

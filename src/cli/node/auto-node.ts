@@ -1,7 +1,7 @@
 /**
- * `debros node --auto`: the first node on a machine bootstraps a cluster, and others started in the same way join it. Each
- * takes the first slot that no running process uses: `bootstrap` (data/bootstrap), then `node` (data/node, data/node3,
- * ...). So a restarted node finds its data, and keeps its role.
+ * `debros node --auto`: the first node on a machine bootstraps a cluster, and others started in the same way join it.
+ * Each takes the first slot (a role and a data directory) that no running process uses: `bootstrap` (data/bootstrap),
+ * then `node` (data/node, data/node3, ...). A restarted node therefore finds its data, and keeps its role.
  */
 import { once } from 'node:events'
 import { existsSync, readFileSync } from 'node:fs'

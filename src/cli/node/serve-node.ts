@@ -103,7 +103,7 @@ export async function serveNode(components: ServeNodeComponents, init: ServeNode
   return failure === undefined ? EXIT_OK : EXIT_FAILURE
 }
 
-/** Returns undefined if the node was stopped during startup. */
+/** Starts the node. Returns undefined if it was stopped during startup. */
 async function startNode(
   init: NodeInit,
   { createNode, signal }: ServeNodeComponents,

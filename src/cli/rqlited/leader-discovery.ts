@@ -38,8 +38,9 @@ export class LeaderDiscovery implements JoinDiscovery {
   }
 
   /**
-   * Tries to claim the leader record. Returns true if that succeeds, or the record already names this node. Retries on
-   * store errors. A node that `hasData` is only restarting, so a different host name in the record is ignored.
+   * Tries to register this node as the leader in the discovery store, retrying on store errors. Returns true if that
+   * succeeds, or the record already names this node. With `hasData`, the node is restarting, so only the record's
+   * address must match, and not its host name.
    */
   async isFirst(options: { attempts: number; intervalMs: number; hasData?: boolean }): Promise<boolean> {
     const { attempts, intervalMs, hasData = false } = options

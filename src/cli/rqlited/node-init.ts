@@ -76,7 +76,7 @@ export function rqlitedNodeInit(
   }
 }
 
-/** With discovery, a node keeps trying to join for at least the bootstrap timeout. */
+/** The number of join attempts. With discovery, it is raised to cover at least the bootstrap timeout. */
 function joinAttempts(values: RqlitedFlagValues): number {
   const attempts = values['join-attempts']
   if (values['disco-mode'] === '') return attempts

@@ -22,7 +22,7 @@ const TTL_MS_MIN = 3_000
 /** Fractions of the lock's TTL that remain when the command gets SIGTERM and SIGKILL, respectively. */
 const END_EARLY = 1 / 4
 const KILL_EARLY = 1 / 20
-/** How many times per TTL to tell the guard process that the lock is still held. */
+/** How many times per TTL to tell the guard process (the command's watchdog) that the lock is still held. */
 const REPORTS = 12
 
 const HELP = `
@@ -144,7 +144,8 @@ async function runGuarded(
   })
   guard.on('error', reject)
   guard.on('exit', () => {
-    // The guard has exited, so kill the command. Otherwise nothing would stop it if this process were killed too.
+    // The guard process has exited, so kill the command now. Without the guard, the command could outlive the lock if
+    // this process were killed too.
     if (target !== undefined) signalTo(target, 'SIGKILL')
     resolve({ code: EXIT_FAILURE, isLate: false }) // no effect if the guard already reported an exit code
   })

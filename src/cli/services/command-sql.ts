@@ -280,7 +280,10 @@ function statementsIn(lines: readonly string[]): string[] {
   return collector.take().map(({ sql = '' }) => sql)
 }
 
-/** An upper bound on the parameter count: a repeated name needs only one parameter, and `?5` needs five. */
+/**
+ * An upper bound on the number of parameters that the SQL takes. It is not exact: a repeated name is counted each time,
+ * and a numbered placeholder such as `?5`, which needs five parameters, makes the result Infinity.
+ */
 function placeholdersAtMost(sql: string): number {
   if (/\?\d/.test(sql)) return Number.POSITIVE_INFINITY
   let count = 0

@@ -20,7 +20,10 @@ Examples:
 const TABLES = `SELECT name, type FROM pragma_table_list WHERE schema = 'main' AND type <> 'shadow'
   AND name NOT GLOB 'sqlite_*' AND name NOT GLOB 'debros_*' ORDER BY name`
 
-/** Lists a table's columns. A primary key without an index must be a rowid alias, because all others have one. */
+/**
+ * Lists a table's columns. A primary key without an index must be a rowid alias, because every other kind of primary
+ * key has an index.
+ */
 const COLUMNS = `SELECT name, type, "notnull" AS "notNull", hidden > 1 AS isGenerated,
   upper(coalesce(dflt_value, 'NULL')) <> 'NULL' AS hasDefault,
   pk AND NOT EXISTS (SELECT 1 FROM pragma_index_list(?1) WHERE origin = 'pk') AS isRowid

@@ -5,8 +5,9 @@ import type { NetworkRow } from '../../client/index.ts'
 const INTEGER_MAX = 2n ** 63n - 1n
 
 /**
- * Converts a string to a number if it is in canonical form, so that `length(name) > ?` compares numbers. A TEXT column
- * converts it back losslessly. Anything else, such as `007`, stays a string.
+ * Converts a command-line parameter to a number if it is written in canonical form, so that `length(name) > ?` compares
+ * numerically. If a string was meant, nothing is lost: a TEXT column converts the number back to the same text.
+ * Anything else, such as `007`, stays a string.
  */
 export function parameterOf(text: string): string | number | bigint {
   if (/^(?:0|-?[1-9]\d{0,18})$/.test(text)) {

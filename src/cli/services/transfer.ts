@@ -107,7 +107,7 @@ async function* putsOf(input: AsyncIterable<Buffer>): AsyncGenerator<NetworkOper
   if (rest.trim() !== '') yield putOf(rest, number + 1)
 }
 
-/** Rejects with `CONFIG_INVALID` if the file cannot be read. */
+/** Streams a file. Rejects with `CONFIG_INVALID` if it cannot be read. */
 async function* chunksOf(file: string): AsyncGenerator<Buffer> {
   try {
     yield* createReadStream(file) as AsyncIterable<Buffer>

@@ -125,7 +125,7 @@ function beginningWith(prefix: string, words: readonly string[]): string[] {
   return [...new Set(found)].sort()
 }
 
-/** Quoted if SQL requires it. */
+/** Quotes an identifier if SQL requires it. */
 function quoted(name: string): string {
   return PLAIN_NAME.test(name) && !KEYWORDS.includes(name.toUpperCase()) ? name : quoteIdentifier(name)
 }

@@ -56,9 +56,9 @@ export class Interpreter {
   }
 
   /**
-   * Processes a line of input. Its statements run, in order, only once all of them are complete, so until then Ctrl-C
-   * discards them all. After an error, the rest of the line is skipped, because it probably depends on the failed
-   * statement. Errors are reported, not thrown.
+   * Processes a line of input. Statements are buffered until all those on the line are complete, and then run in order;
+   * until then, Ctrl-C discards them all. After an error, the rest of the line is skipped, because it probably depends
+   * on the failed statement. Errors are reported, not thrown.
    */
   async line(text: string): Promise<void> {
     // Split at CR too, because a file with CR line endings arrives as one line. Inside an open quote, CR is data.
@@ -117,8 +117,8 @@ export class Interpreter {
 
   /**
    * Whether a line that begins a new statement also ends the previous one. Scripts for rqlite's shell need this,
-   * because they omit semicolons. It is off at a terminal, where a statement would not run until the next one was
-   * typed.
+   * because they omit semicolons. It is off at a terminal, because it would delay each statement until the user typed
+   * the next one.
    */
   get #linesEndStatements(): boolean {
     return this.#session.actsAsRqlite && !this.#isTyped
@@ -141,8 +141,8 @@ export class Interpreter {
       await this.#session.attempt(async () => {
         isDone = await this.#takeStatement(statement)
       })
-      // In a buffered transaction it is safe to continue after a failure, because the transaction will not be
-      // committed.
+      // If the shell is buffering the transaction until COMMIT, it is safe to continue after a failure, because that
+      // transaction will never be committed.
       if (isDone || (this.#transaction.isBuffered && !this.#session.ended)) continue
       const left = statements.length - at - 1
       if (left > 0) await this.#session.explain(`the rest of the line was not run: ${left} more`)

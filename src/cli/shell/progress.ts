@@ -10,7 +10,7 @@ export class TransferProgress implements Disposable {
   #drawnMs = this.#startedMs
   #bytes = 0
 
-  /** Shows nothing without `show`, or if the transfer ends quickly. */
+  /** Progress is displayed only if `show` is given, and not for transfers that end quickly. */
   constructor(show: ((text: string) => void) | undefined, totalBytes?: number) {
     this.#show = show
     this.#totalBytes = totalBytes

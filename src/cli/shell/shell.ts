@@ -98,7 +98,8 @@ async function connect(session: ShellSession, name: ShellName, namespace: string
   const text = await responseText(response)
   if (response.status === 404) throw invalidResponse(`${endpoint.host} has no such API under this prefix`)
   const version = response.status === 200 ? versionOfDebros(text) : undefined
-  // Treat an unidentified server as debros. That is safe even if it is rqlite, as long as writes are not retried.
+  // If `/status` is unavailable, assume that the server is debros. A wrong guess would be unsafe only if writes were
+  // retried, so `knowsKeys` requires a positive identification.
   session.isDebrosServer = version !== undefined || response.status !== 200
   endpoint.knowsKeys = version !== undefined
   if (namespace !== undefined) await useNamespace(session, namespace)

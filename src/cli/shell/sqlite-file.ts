@@ -198,7 +198,7 @@ class Checksum {
     this.#isLittleEndian = isLittleEndian
   }
 
-  /** `size` is a multiple of 8. */
+  /** Adds `size` bytes to the checksum. `size` must be a multiple of 8. */
   add(bytes: Buffer, at: number, size: number): void {
     const view = new DataView(bytes.buffer, bytes.byteOffset + at, size)
     const isLittleEndian = this.#isLittleEndian

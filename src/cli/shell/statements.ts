@@ -56,8 +56,8 @@ async function trySetting(session: ShellSession, sql: string): Promise<ShellResu
     // Append a dummy SELECT, because a node rejects a PRAGMA that no later statement in the request uses.
     return first(await post(session, [sql, 'SELECT 1']), 2)
   } catch (error) {
-    // Remember the PRAGMA even though the request failed, because later statements may rely on it: for example, on
-    // foreign keys being off when they drop a parent table.
+    // Remember the PRAGMA even though the request failed, because later statements may rely on it. For example, a
+    // script may drop a parent table on the assumption that foreign keys are off.
     session.connection.ran(sql)
     throw error
   }
@@ -151,7 +151,7 @@ async function post(
 function pathsFor(statements: readonly string[]): readonly [string, ...string[]] {
   const reads = statements.every((sql) => READS.has(headOf(sql, 1)[0] ?? ''))
   if (!reads) return ['db/request', 'db/execute']
-  // A session PRAGMA is valid for both read-only and write-only users.
+  // Write-only users may also set a session PRAGMA, so fall back to `db/execute` for that too.
   return ['db/request', 'db/query', ...(settingOf(statements[0] ?? '') === undefined ? [] : ['db/execute'])]
 }
 

@@ -16,8 +16,9 @@ import { returnsRows, runStatement, sendTransaction } from './statements.ts'
 const CHARS_MAX = 512 * 1024 * 1024
 
 /**
- * Creates `sqlite_sequence`. A sqlite3 dump deletes from that table if the database ever had an AUTOINCREMENT column,
- * but the table may not exist in the target. sqlite3 continues after that error; an atomic request would fail.
+ * Statements that force SQLite to create `sqlite_sequence`. A sqlite3 dump deletes from that table if the source
+ * database ever had an AUTOINCREMENT column, but the target may not have the table. sqlite3 would continue after that
+ * error, whereas here it would fail the whole transaction.
  */
 const MAKE_SEQUENCE = [
   'CREATE TABLE debros_sequence_maker(id INTEGER PRIMARY KEY AUTOINCREMENT)',

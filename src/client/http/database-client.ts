@@ -44,8 +44,8 @@ export type StatementResult =
   | { readonly error: string }
 
 /**
- * A query result like the client library's, except that the HTTP API converts the values of columns declared as
- * booleans or dates.
+ * The result of a query over HTTP. It matches the native client's result, except that the HTTP API converts the values
+ * of columns declared as booleans or dates.
  */
 export type HttpQueryResult<
   Row = Readonly<Record<string, unknown>>,
@@ -344,7 +344,7 @@ function encodeTyped(value: SqlParameter): string {
   return typeof value === 'number' && !Number.isSafeInteger(value) ? encodeReal(value) : encode(value)
 }
 
-/** Always includes a decimal point or an exponent, which is how a node tells a REAL from an INTEGER. */
+/** Encodes a REAL as JSON, always with a decimal point or an exponent, which is how a node tells it from an INTEGER. */
 function encodeReal(value: number): string {
   const text = encode(value)
   return /^-?\d+$/.test(text) ? `${text}.0` : text

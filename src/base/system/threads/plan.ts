@@ -3,8 +3,8 @@ import { availableParallelism } from 'node:os'
 import { planMemory } from '../memory.ts'
 
 /**
- * The core count from which a machine has cores to spare for I/O workers. With fewer, workers compete with the main,
- * SQL and log threads, which writes keep busy.
+ * The minimum number of cores at which a machine has some to spare for I/O workers. With fewer, the workers would
+ * compete with the main, SQL and log threads, which are all busy under write load.
  */
 const PROCESSORS_TO_SPARE = 4
 /**
@@ -21,7 +21,7 @@ const DEFAULT_COUNT_MAX = 8
 export interface IoWorkerPlan {
   /** The maximum number of I/O workers that serve a port, in addition to the main thread. */
   readonly count: number
-  /** When workers accept connections. `for any load` needs spare cores. */
+  /** Under what load the workers accept connections. `for any load` is chosen only if the machine has spare cores. */
   readonly when: 'always' | 'for any load' | 'for reads'
 }
 

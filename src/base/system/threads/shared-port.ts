@@ -2,9 +2,10 @@ import { type AddressInfo, createServer, type ListenOptions } from 'node:net'
 import { hasErrorCode } from '../../errors.ts'
 
 /**
- * Checks whether several threads can listen on the same port; only Linux balances connections among them. Returns the
- * port (a free one if 0 was given), or undefined if it cannot be shared. Rejects if the port is already in use, because
- * two processes that both enable port sharing would not notice the conflict.
+ * Checks whether several threads can listen on the same port (SO_REUSEPORT); only Linux balances connections among
+ * them. Returns the port (a free one if 0 was given), or undefined if it cannot be shared. Rejects if the port is
+ * already in use. This needs an explicit check, because two processes that both enable SO_REUSEPORT would silently
+ * share the port.
  */
 export async function sharePort(
   address: Pick<ListenOptions, 'host' | 'port' | 'ipv6Only'>,
