@@ -1,4 +1,4 @@
-/** The console's page, which the build puts into one file (scripts/console.ts), and its security headers. */
+/** The console's web page and its security headers. The build bundles the page into one file (scripts/console.ts). */
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { gzipSync } from 'node:zlib'

@@ -92,8 +92,8 @@ export class RenewableSubscription {
   }
 
   /**
-   * Switches to the new subscription once the old one is drained. It counts as drained if a read is still pending after
-   * one event loop iteration.
+   * Switches to the new subscription once the old one is drained, meaning that a read on the old one is still pending
+   * after an event loop iteration.
    */
   #switchIfDrained(): void {
     const reading = this.#reading
@@ -131,8 +131,8 @@ class DeliveredEvents {
   #isOver = false
 
   /**
-   * Call this when the new subscription has taken over. Deduplication by cursor then ends at the first unseen message:
-   * messages arrive in order, so no duplicate can follow it.
+   * Call this when the new subscription has taken over. Deduplication by cursor continues only until the first new
+   * message: messages arrive in order, so no duplicate can follow that message.
    */
   end(): void {
     this.#isOver = true

@@ -87,7 +87,8 @@ export class DeploymentReader {
    */
   async capture(): Promise<AsyncIterable<DeploymentItem>> {
     const chunks = await this.#rows<[string, string]>('SELECT app, hash FROM chunks')
-    // Include states that were restored but not yet activated, so that such an app survives another backup and restore.
+    // Include app states that were restored but not yet activated, so that those apps survive another backup and
+    // restore.
     const states = await this.#rows<[string, Uint8Array]>(
       "SELECT app, value, max(name) FROM records WHERE name IN ('restored', 'state') GROUP BY app",
     )
@@ -152,8 +153,9 @@ export class DeploymentStore extends DeploymentReader {
   }
 
   /**
-   * Garbage-collects chunks: marks those in `used` as just used, then deletes those last used over {@link
-   * UNUSED_SECONDS} earlier. Compares stored times rather than the current time, in case the clock jumps.
+   * Garbage-collects chunks. Refreshes the last-use time of the chunks in `used`, then deletes chunks whose last use is
+   * more than {@link UNUSED_SECONDS} before that time. Compares stored times rather than the current time, in case the
+   * clock jumps.
    */
   async collect(app: string, used: readonly string[]): Promise<void> {
     await this.touch(app, used)

@@ -147,7 +147,7 @@ export class EmbeddedDatabase implements NodeDatabase {
   }
 }
 
-/** `Array.isArray` does not narrow readonly arrays. */
+/** A type guard for statement lists, needed because `Array.isArray` does not narrow readonly arrays. */
 function isList(input: StatementInput | readonly StatementInput[]): input is readonly StatementInput[] {
   return Array.isArray(input)
 }

@@ -120,8 +120,8 @@ export async function createRelay(addresses: readonly string[], logger: Logger) 
       const header = `${caller.gatewayNamespace} ${withoutPrefix(caller.address)}`
       const first = turn++ % addresses.length
       for (const address of [...addresses.slice(first), ...addresses.slice(0, first)]) {
-        // The socket keeps listening to this signal after connecting, so the timeout must not fire once the tunnel is
-        // open.
+        // Use a cancellable timer. The socket keeps listening to this signal after connecting, so a timeout that fired
+        // later would close the open tunnel.
         const late = new AbortController()
         const timer = setTimeout(
           () => late.abort(new Error('the node did not respond in time')),

@@ -1,4 +1,7 @@
-/** Chunked uploads (see `ClientUpload`). They survive a reconnect, and count against their caller's fair share. */
+/**
+ * Chunked uploads (see `ClientUpload`). They survive a reconnect, and count against their caller's fair share of the
+ * memory budget.
+ */
 import { DebrosError, FairSlots } from '../../base/index.ts'
 import { ClientUpload, ClientUploaded, decodeFrame, malformed } from '../../wire/index.ts'
 import { type ClientMethod, NO_RESULT } from './client-call.ts'
@@ -29,7 +32,7 @@ export function uploadMethod(methodOf: (name: string) => ClientMethod | undefine
       upload.isRunning = true
       try {
         const response = await run(components, upload.request, call)
-        upload.forget() // only on success, so that a retry need not upload the request again
+        upload.forget() // deleted only on success, so that a retry need not upload again
         return response
       } finally {
         upload.isRunning = false

@@ -68,9 +68,9 @@ interface ConsoleCaller {
 }
 
 interface Needed {
-  /** The permission that a user needs. Without a credentials file, everybody has it. */
+  /** The permission that a user from the credentials file needs. Without such a file, everybody has this permission. */
   readonly permission: Permission
-  /** The right that API keys and wallets need in their namespace. Undefined: they are always denied. */
+  /** The right that API keys and wallets need in their namespace. If undefined, they are always denied. */
   readonly right: Right | undefined
 }
 

@@ -91,11 +91,14 @@ export interface SqlAnswer {
   readonly ms: number
 }
 
-/** A request in an interactive transaction. Without statements, it is a keep-alive or, if `ends` is set, a rollback. */
+/**
+ * A request in an interactive transaction. A request without statements is a rollback if `ends` is set, and otherwise a
+ * keep-alive.
+ */
 export interface TransactionRequest {
   /**
-   * The statements to run, stopping at the first failure. A failure rolls the transaction back if this request began
-   * it.
+   * The statements to run, stopping at the first failure. If this request began the transaction, a failure also rolls
+   * the transaction back.
    */
   readonly statements?: readonly string[]
   readonly transaction?: string | undefined
@@ -195,7 +198,7 @@ export type ChangeEvent =
       readonly type: 'changes'
       readonly cursor: string
       readonly timeMs: number
-      /** The total number of rows that the transaction changed. `changes` may hold only the first of them. */
+      /** The total number of rows that the transaction changed. `changes` may be truncated to fewer rows. */
       readonly count: number
       readonly changes: readonly ChangedRow[]
     }

@@ -56,7 +56,7 @@ export const SQL = z.object({
   level: z.enum(['none', 'weak', 'linearizable', 'strong', 'auto']).default('weak'),
   transaction: z.boolean().default(false),
   cutAt: z.int().positive().optional(),
-  /** This many leading columns are never truncated, because paging continues from their values. */
+  /** The number of leading columns that form the pagination cursor. Their values are never truncated. */
   keyColumns: z.int().optional(),
 })
 
@@ -71,7 +71,10 @@ const LIST = z.object({ prefix: BYTES, limit: z.int().positive().max(KEYS_MAX), 
 const KEY = z.object({ key: BYTES })
 const PUT = KEY.extend({
   value: BYTES,
-  /** The write fails unless the key still has this revision. 0: it must not exist. Undefined: unconditional. */
+  /**
+   * The expected revision, for a compare-and-swap. 0 means that the key must not exist. If undefined, the write is
+   * unconditional.
+   */
   revision: z.int().min(0).optional(),
   ttlMs: z.int().positive().optional(),
 })

@@ -22,7 +22,7 @@ interface Places {
 
 /** The address from which the page was loaded. */
 interface PagePlace {
-  /** `host:port` */
+  /** The `host:port` in the page's URL. */
   readonly host: string | undefined
   readonly isGateway: boolean
 }
@@ -105,13 +105,13 @@ interface PageRequest {
   readonly isProxied: boolean
 }
 
-/** Whether this server served the page. Throws a 403 on suspected DNS rebinding (see `checkHost`). */
+/** Whether the calling web page was loaded from this server. Throws a 403 on suspected DNS rebinding (see `checkHost`). */
 export function isOwnPage({ headers, host, allowOrigin, isProxied }: PageRequest): boolean {
   // Proxies such as nginx rewrite the Host header by default, so rely on Sec-Fetch-Site. Browsers only send it where
   // the host name cannot be hijacked: over HTTPS, and on localhost.
   if (isProxied && headers['sec-fetch-site'] === 'same-origin') return true
-  // A node that listens on the network may not know all its host names, so it accepts an unknown one if the request has
-  // a credential. Behind a proxy, a credential is always required.
+  // A node that listens on the network may not know all its host names, so it accepts an unknown Host if the request
+  // has a credential. Proxied requests skip the Host check, because they always need a credential.
   const bound = headers.authorization === undefined ? '127.0.0.1' : (host.address?.host ?? '')
   if (!isProxied) checkHost(headers, { bound, advertised: host.advertised, allowOrigin })
   return headers.origin === undefined || hostOf(headers.origin) === headers.host?.toLowerCase()

@@ -270,8 +270,9 @@ export class GatewayApplication implements HttpApplication {
     await this.#admit(remoteAddress, headers)
     const [path = '', search = ''] = splitUrl(url)
     if (path === CLIENT_PATH) {
-      // After a failed WebSocket handshake, the client library sends a plain HTTP request to learn why. If a tunnel to
-      // a node opens, the node is fine, so the error blames a proxy for dropping the upgrade.
+      // After a failed WebSocket handshake, the client library sends a plain HTTP request to learn why. Open a test
+      // tunnel to surface any error from the node. If that succeeds, report that a proxy must have dropped the upgrade
+      // headers.
       const tunnel = await this.#parts.openTunnel({
         address: this.#addressOf(source, headers),
         gatewayNamespace: this.#context.namespace,

@@ -83,7 +83,8 @@ export class Authentication {
         keys.length > 0
           ? await this.#recognizeKey(services, keys, address)
           : user && (await this.#recognizeUser(services, user, address))
-      // Many apps send both a token and an API key. If the token is invalid, use the key, unless its namespace differs.
+      // Many apps send both a token and an API key. If the token is invalid, fall back to the key, unless the token
+      // names a different namespace.
       if (token !== undefined && !(other && !isVisitor(other.principal) && mayBeFor(token, other.namespace)))
         throw isForeign(token) ? invalidKey(known?.refusal) : invalidKey()
       if (other === undefined && !isLasting && hasCredentialInUrl(query)) throw keyInUrl()
@@ -176,7 +177,10 @@ function mayBeFor(token: string, namespace: string): boolean {
   return named === undefined || named === namespace
 }
 
-/** Whether an invalid token may come from a login provider. Then the end user needs to know why it was rejected. */
+/**
+ * Whether an invalid token may come from an external login provider. If so, the error tells the end user why the token
+ * was rejected.
+ */
 function isForeign(token: string): boolean {
   const { iss, sub, namespace } = claimsIn(token)
   return iss !== 'debros-gateway' && (iss !== undefined || (sub !== undefined && namespace === undefined))

@@ -12,7 +12,10 @@ const { keysMax, patternCharsMax, responseCharsMax } = CACHE_LIMITS
 /** The maximum number of concurrent reads per request. Concurrent reads share a round trip to the leader. */
 const READS_MAX = 16
 
-/** Lone surrogates are rejected, because they would all encode to the same UTF-8 bytes. */
+/**
+ * The schema of a name in the cache. Rejects lone surrogates, because they would all encode to the same UTF-8 bytes and
+ * collide.
+ */
 const NAME = z
   .string()
   .min(1)

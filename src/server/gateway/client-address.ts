@@ -19,8 +19,8 @@ export class ClientAddresses {
   }
 
   /**
-   * Proxies append the address from which they received a request. So the caller is the last address that does not
-   * belong to a trusted proxy. Earlier addresses can be spoofed.
+   * Finds the caller's IP address. Each proxy appends the address from which it received the request, so the caller is
+   * the last address that is not a trusted proxy. Earlier addresses can be spoofed.
    */
   find(peer: string, headers: IncomingHttpHeaders): CallerPlace {
     let ip = plain(peer)

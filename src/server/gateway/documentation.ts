@@ -49,7 +49,10 @@ export function describeRoutes(
   }
 }
 
-/** OpenAPI cannot describe server-sent events, so their schema is a named component that the route mentions. */
+/**
+ * Returns the schema of a route's server-sent events as a named component. OpenAPI cannot describe such events, so the
+ * route just mentions that name.
+ */
 function eventOf({ path, event }: Route): [name: string, schema: Json][] {
   return event === undefined ? [] : [[eventName(path), schemaOf(event, 'output')]]
 }
@@ -202,7 +205,7 @@ function sized({ minimum, maximum, ...rest }: Json, isReply: boolean): Json {
   const [least, most] = [Number(minimum ?? 0), Number(maximum ?? 0)]
   return {
     ...rest,
-    // JavaScript's safe integer range only matters in requests.
+    // In responses, omit bounds that merely state JavaScript's safe integer range; they only matter in requests.
     ...(minimum !== undefined && !(isReply && least === Number.MIN_SAFE_INTEGER) && { minimum }),
     ...(maximum !== undefined && !(isReply && most === Number.MAX_SAFE_INTEGER) && { maximum }),
     ...((least < -INT32_MAX || most > INT32_MAX) && { format: 'int64' }),

@@ -29,14 +29,14 @@ import type { GatewayServices } from './types.ts'
 export interface FeedKind<Item = unknown, Change = unknown> {
   readonly path: string
   readonly summary: string
-  /** Describes each parameter. */
+  /** The description of each query parameter, by name. */
   readonly query: Readonly<Record<string, string>>
   readonly needs?: string
   /** The resource on which the caller needs the `read` right. */
   readonly resource: (query: URLSearchParams) => OwnResource
   /**
-   * Whether callers with the right `rows` may subscribe, and get what row-level security allows. @default they get
-   * nothing
+   * Whether restricted callers (those with the `rows` right) may subscribe, with events filtered by row-level security.
+   * @default false
    */
   readonly supportsRowSecurity?: boolean
   readonly follow: (

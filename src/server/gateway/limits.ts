@@ -46,7 +46,7 @@ export const SOCKET_SUBSCRIPTIONS = 1_000
  */
 export const HRANA_STORED_TEXTS = 1_000
 export const HRANA_STORED_CHARS = 1024 * 1024
-/** Length of a batch's SQL, including the stored texts that it refers to. */
+/** Maximum length of a batch's SQL, including any stored SQL that it refers to. */
 export const HRANA_BATCH_CHARS = 64 * 1024 * 1024
 /** The maximum nesting depth of a batch step's condition. */
 export const HRANA_CONDITION_DEPTH = 20

@@ -1,7 +1,7 @@
 /**
- * Locks for HTTP clients, which contend for the same locks as all other clients, such as `debros lock`. Every lock is a
- * FIFO queue of keys with a TTL (tickets), and the oldest key holds the lock (see
- * `src/client/services/network-locks.ts`). The caller has to renew its lock.
+ * Locks over HTTP. These are the same locks that other clients use, such as `debros lock`. A lock is a FIFO queue of
+ * tickets (KV keys with a TTL), and the oldest ticket holds the lock (see `src/client/services/network-locks.ts`). The
+ * caller must renew its lock before the TTL expires.
  */
 
 import { z } from 'zod'

@@ -24,7 +24,7 @@ export interface NodeWide {
    * limit is reached.
    */
   addSocket(address: string): Promise<{ close(): void }>
-  /** Like `addSocket`, but counts against the caller's fair share. */
+  /** Like `addSocket`, but counts the WebSocket against the caller's fair-share quota instead of its address. */
   addCallerSocket(principal: Principal): Promise<{ close(): void }>
   log(request: LoggedRequest): void
   /** Resolves when the configured API keys are registered, or after a timeout. */

@@ -49,7 +49,10 @@ export class Origins {
       : { vary: 'Origin', ...COMMON }
   }
 
-  /** Throws a 403 for origins that are not allowed, because browsers send some requests without a preflight. */
+  /**
+   * Throws a 403 if the origin is not allowed. CORS headers alone are not enough, because browsers send some requests
+   * without a preflight.
+   */
   check(origin: string | undefined): void {
     if (origin === undefined || this.#allowed.isOpen || this.#allowed.names(origin)) return
     const message =
@@ -71,9 +74,9 @@ export class Origins {
   }
 
   /**
-   * Whether the request may come from an untrusted web page: one that is neither local nor on the allowlist. The
-   * browser sends it from the user's machine, so the source address proves nothing. After DNS rebinding, a GET has no
-   * Origin, but can be recognized by its Host and Accept-Language headers.
+   * Whether the request may come from an untrusted web page, meaning a page that is neither local nor on the allowlist.
+   * A local source address proves nothing, because the browser runs on the user's machine. After DNS rebinding, a GET
+   * has no Origin, but can be recognized by its Host and Accept-Language headers.
    */
   isUntrustedPage({ origin, host, 'accept-language': languages }: IncomingHttpHeaders): boolean {
     if (origin !== undefined)

@@ -63,7 +63,7 @@ export interface JsonBody<Body = unknown> {
 }
 
 export interface Route<Body = unknown> {
-  /** `{name}` marks a path parameter. */
+  /** The URL path, in which `{name}` marks a path parameter. */
   readonly path: string
   readonly methods: readonly [Method, ...Method[]]
   readonly access: RouteAccess

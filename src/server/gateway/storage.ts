@@ -17,7 +17,7 @@ const BYTES = 'application/octet-stream'
 const KEY = { key: 'The key', namespace: 'The namespace of the credential' }
 const KEY_IN_BODY = 'Without ?key=, the body is JSON: {key}'
 const TTL = z.string().regex(/^[1-9]\d{0,5}(?:ms|s|m|h)$/)
-/** An invalid limit means the default, as in the original network. */
+/** The schema of a listing's limit. An invalid limit falls back to the default, as in the original network. */
 const LIMIT = z.number().meta({ type: 'integer', minimum: 0 })
 
 export const STORAGE_ROUTES: readonly Route[] = [

@@ -45,7 +45,7 @@ export interface GatewayComponents {
   readonly counters: Counters
   /** Connects a client of `/v1/client` to a node. @default such clients get a 503 */
   readonly openTunnel?: OpenTunnel
-  /** Serves deployed apps. If set, the gateway uses no I/O workers. @default none */
+  /** Intercepts requests for deployed apps. If set, the gateway uses no I/O workers. @default none */
   readonly front?: HttpFront | undefined
   /** I/O workers that can serve the port, too. @default the main thread does everything */
   readonly workers?: PlanWorkers<GatewayServices>

@@ -250,7 +250,7 @@ export class BodyDeadline extends Linked {
  */
 export class BodyDeadlines {
   readonly #timeoutMs: number
-  /** Ordered by expiry time. */
+  /** The pending deadlines, ordered by expiry time. */
   readonly #waiting = new LinkedList<BodyDeadline>()
   #timer: NodeJS.Timeout | undefined
 
@@ -268,7 +268,7 @@ export class BodyDeadlines {
     this.#waiting.delete(deadline)
   }
 
-  /** The timer does not keep the process running; the connections do. */
+  /** Starts the expiry timer. It is unreferenced, because only the connections should keep the process alive. */
   #start(delayMs: number): NodeJS.Timeout {
     return setTimeout(() => this.#expire(), delayMs).unref()
   }

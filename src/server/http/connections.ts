@@ -15,15 +15,15 @@ export abstract class Served extends Linked {
   abstract get isAnswered(): boolean
   /** The request's route label in the metrics. */
   abstract readonly route: string
-  /** Set while a pipelined request waits for earlier ones. Called when they have finished. */
+  /** Resumes a pipelined request once the earlier requests have finished. Set only while the request is waiting. */
   onTurn: (() => void) | undefined
   /** Called once, when the response was sent or the client has disconnected. */
   abstract end(): void
 }
 
 /**
- * Idle connections are evicted once this fraction of the connection limit is in use. {@link EVICT_FRACTION} of the
- * limit is evicted at a time.
+ * Eviction of idle connections starts once this fraction of the connection limit is in use. {@link EVICT_FRACTION} sets
+ * how many are evicted at a time, also as a fraction of the limit.
  */
 const EVICT_THRESHOLD = 0.9
 const EVICT_FRACTION = 0.1
@@ -209,9 +209,9 @@ const FIRST_PROBE_MS = 100
 
 /**
  * Detects whether a client that has half-closed the connection is still there. Some clients (`nc`, HTTP/1.0 scripts,
- * some proxies) half-close after the request, and still wait for the response. A dead client looks the same, until
- * sending it data triggers a TCP reset. So while the request runs, this sends the start of the status line, which is
- * the same in all responses, byte by byte. Those bytes are then omitted from the real response.
+ * some proxies) half-close after the request, and still wait for the response. The only way to tell them from a dead
+ * client is to send data, which a dead client answers with a TCP reset. So while the request runs, this sends the
+ * constant prefix of the status line, one byte at a time. Those bytes are then omitted from the real response.
  */
 function probeCaller(socket: Socket, connection: HttpConnection): void {
   if (connection.answer === 'done') return

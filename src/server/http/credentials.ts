@@ -8,7 +8,10 @@ interface SentCredentials {
   readonly token: string | undefined
   /** API keys, in the order in which they are tried. */
   readonly keys: readonly string[]
-  /** A user of the credentials file. The name is empty if the header is malformed. */
+  /**
+   * The Basic auth username and password, for a user in the credentials file. The name is empty if the header is
+   * malformed.
+   */
   readonly user: Credentials | undefined
 }
 
@@ -42,7 +45,7 @@ export function readCredentials(headers: IncomingHttpHeaders, query?: URLSearchP
   }
 }
 
-/** A token has exactly two dots, and an API key none. */
+/** Whether the credential looks like a JWT, which has exactly two dots. An API key has none. */
 function isToken(text: string): boolean {
   return /^[^.]+\.[^.]+\.[^.]+$/.test(text)
 }

@@ -40,7 +40,7 @@ interface Shared extends ExchangeInit {
   readonly deadlines: BodyDeadlines
 }
 
-/** Only these may run in parallel when they are pipelined (RFC 9112, 9.3.2). */
+/** The safe HTTP methods. Pipelined requests may run in parallel only if all use these methods (RFC 9112, 9.3.2). */
 const SAFE_METHODS = new Set(['GET', 'HEAD', 'OPTIONS'])
 
 export function createRequestListener(init: ExchangeInit): RequestListener {

@@ -37,7 +37,10 @@ export class HttpMetrics {
   readonly #duration: Histogram<'route'>
   readonly #received: Counter
   readonly #sent: Counter
-  /** Bytes already counted per socket, whose counters are cumulative across requests. */
+  /**
+   * The byte counts last recorded for each socket. Socket counters are cumulative, so each request adds only the
+   * difference.
+   */
   readonly #counted = new WeakMap<Socket, { received: number; sent: number }>()
   readonly totals = { requests: 0, ms: 0 }
   readonly #others: HttpMetricsComponents['others']

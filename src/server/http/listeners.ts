@@ -41,7 +41,7 @@ export interface ListenersInit {
   /** Whether other threads listen on the same port. */
   readonly sharesPort: boolean
   readonly secureContextOf?: HttpFront['secureContextOf']
-  /** If this and `secureContextOf` are both undefined, the server uses plain HTTP. */
+  /** The TLS settings. If this and `secureContextOf` are both undefined, the server uses plain HTTP. */
   readonly tls: (HttpTlsInit & { readonly material: TlsMaterial }) | undefined
 }
 

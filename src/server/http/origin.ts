@@ -17,7 +17,7 @@ export function checkOrigin({ origin }: IncomingHttpHeaders, allowOrigin: string
 interface KnownHosts {
   /** The address that the server listens on. */
   readonly bound: string
-  /** `host:port` */
+  /** The server's advertised `host:port`. */
   readonly advertised: string
   readonly allowOrigin: string | undefined
 }
@@ -26,8 +26,9 @@ interface KnownHosts {
  * DNS rebinding protection. After rebinding, a malicious page is same-origin with this server, so its GETs carry no
  * Origin header. They are recognized by an unknown Host together with Accept-Language, which only browsers send.
  *
- * The check is only needed without passwords, because a browser does not send a password to another host. It is skipped
- * if the server listens on the network, where its valid host names are unknown.
+ * The check is only needed if the server requires no password, because a browser would not send the password to the
+ * attacker's host name. The check is skipped if the server listens on the network, where its valid host names are
+ * unknown.
  */
 export function checkHost(headers: IncomingHttpHeaders, known: KnownHosts): void {
   const { bound, advertised, allowOrigin } = known

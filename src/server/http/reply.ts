@@ -7,8 +7,8 @@ export interface HttpReply {
   /** The content type. `metrics` is the Prometheus text format. */
   readonly type?: 'json' | 'ndjson' | 'text' | 'metrics' | 'binary' | 'sql' | 'html'
   /**
-   * Iterables are for large bodies, which are streamed with backpressure. If one throws, the response is aborted, so
-   * that the client notices. The iterator is always closed.
+   * The response body. Use an iterable for a large body, which is then streamed with backpressure. If the iterator
+   * throws, the response is aborted, so that the client notices. The iterator is always closed.
    */
   readonly body?: string | Uint8Array | Iterable<string> | AsyncIterable<Uint8Array>
   readonly headers?: Readonly<Record<string, string>>
@@ -56,7 +56,7 @@ export function errorReply(
   return { status, type: 'text', body: `${message}\n`, headers: all }
 }
 
-/** An error that the server detects itself, in the application's format if it has one. */
+/** Builds the response for an error that the server detects itself, using the application's `errorBody` format if given. */
 export function serverErrorReply(
   errorBody: ((status: number, message: string) => string) | undefined,
   ...[status, message, headers]: Parameters<typeof errorReply>
@@ -86,7 +86,7 @@ export function pageHeaders(allowed: readonly string[]): Readonly<Record<string,
   }
 }
 
-/** `pretty` indents by four spaces. */
+/** Builds a 200 response with a JSON body, indented by four spaces if `pretty` is set. */
 export function jsonReply(value: unknown, pretty: boolean): HttpReply {
   return { status: 200, type: 'json', body: JSON.stringify(value, undefined, pretty ? 4 : undefined) }
 }
@@ -98,7 +98,7 @@ interface EventTextsInit<Event> {
   readonly idleMs: number
 }
 
-/** The body of a response that streams events for as long as the caller listens. Closes the events at the end. */
+/** Streams events as a response body until the client disconnects, then closes the event source. */
 export async function* eventTexts<Event>(
   events: Events<Event>,
   { write, idle, idleMs }: EventTextsInit<Event>,

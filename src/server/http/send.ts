@@ -87,7 +87,7 @@ export class Sender {
     request.on('data', drop).on('end', finish).on('close', finish).resume()
   }
 
-  /** Head and body go out in one write. */
+  /** Sends a response whose body is in memory, with head and body in a single write. */
   #sendText(
     response: ServerResponse,
     answer: HttpReply,
@@ -145,8 +145,8 @@ function setSendTimeout(response: ServerResponse, timeoutMs: number): void {
 }
 
 /**
- * For a pipelined response, clears the send timeout left by the previous one. The client has nothing to read until this
- * response is ready, so it must not time out.
+ * Clears the send timeout that a pipelined response would inherit from the previous response. The client has nothing to
+ * read until this response is ready, so it must not be treated as stalled.
  */
 export function awaitAnswer(response: ServerResponse): void {
   if (response.socket === null) onTurn(response, (socket) => socket.setTimeout(0))

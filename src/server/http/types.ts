@@ -128,9 +128,12 @@ export interface HttpHost {
     readonly totals: Totals
   }
   readonly openConnections: readonly OpenConnection[]
-  /** Collects counters and connections from the I/O workers. Without it, the other fields may be a second out of date. */
+  /**
+   * Collects counters and connections from the I/O workers. Unless this is called first, the reported values may be a
+   * second out of date.
+   */
   refresh(): Promise<void>
-  /** Returns false if the connection does not exist. */
+  /** Closes a connection. Returns false if it does not exist. */
   closeConnection(id: number): boolean
 }
 
@@ -152,7 +155,7 @@ export interface HttpServerInit {
   readonly advertise?: string
   /** Serve only HTTPS on this port. @default plain HTTP */
   readonly tls?: HttpTlsInit
-  /** Included in the metrics. */
+  /** The version and commit to report in the metrics. */
   readonly build: { readonly version: string; readonly commit: string }
   /** Response headers for requests that cannot be parsed, which never reach the application. @default none */
   readonly refusalHeaders?: Readonly<Record<string, string>>
@@ -168,7 +171,7 @@ export interface HttpServerInit {
   readonly writesMax?: number | undefined
 }
 
-/** PEM files, read again when they change. Clients need at least TLS 1.2. */
+/** The TLS settings. The files are PEM, and are reloaded when they change. Clients need at least TLS 1.2. */
 export interface HttpTlsInit {
   /** The server's certificate, with its chain. */
   readonly certFile: string
@@ -189,7 +192,10 @@ export interface HttpLimits {
   readonly loadBytesMax: number
   /** The maximum total size of the request bodies in memory. @default 256 MiB */
   readonly bodyBytesInFlightMax: number
-  /** The maximum total size of large responses in flight. Beyond it, only reads are rejected. @default 512 MiB */
+  /**
+   * The maximum total size of large responses in flight. Beyond it, large responses to reads are rejected, but
+   * responses to writes are still sent. @default 512 MiB
+   */
   readonly answerBytesInFlightMax: number
   /**
    * The maximum size of the request line and headers together. Fits a one-megabyte SELECT in the URL, as in rqlite.
@@ -274,7 +280,7 @@ export interface SharedServer {
 export interface HttpAddress {
   readonly host: string
   readonly port: number
-  /** `http://host:port`, or `https://` */
+  /** The base URL: `http://host:port` or `https://host:port`. */
   readonly url: string
 }
 

@@ -27,7 +27,7 @@ interface Mapping {
   readonly status?: number
   /** Replaces the error's own message, because clients match on rqlite's texts. */
   readonly text?: string
-  /** The text if the outcome is unknown. */
+  /** The replacement message to use when the request's outcome is unknown. */
   readonly unknownText?: string
 }
 
@@ -113,7 +113,7 @@ export function failing(kind: RequestKind, handle: Handler): Handler {
   }
 }
 
-/** 200 with a document that has no results and a top-level `error`. */
+/** Builds a 200 response whose JSON body has no results and a top-level `error`. */
 function documentFailure(message: string): HttpReply {
   return { status: 200, type: 'json', body: encodeFailure(message) }
 }

@@ -73,7 +73,7 @@ export class QueryParameters {
     return new QueryParameters(new Map(), new Map())
   }
 
-  /** Boolean parameters are true by presence: `pretty=false` is true. */
+  /** Whether the parameter is present. Flags ignore their value, so even `pretty=false` enables `pretty`. */
   has(name: string): boolean {
     return this.#values.has(name)
   }

@@ -4,9 +4,9 @@ import { failureReply } from './failures.ts'
 import type { HttpNode } from './types.ts'
 
 /**
- * If the request has the `redirect` parameter, returns a 301 to the leader instead of forwarding it. Returns undefined
- * if this node handles the request. At read level `none`, /db/request is never redirected: only the SQL engine can tell
- * whether it writes, and it is forwarded if it does.
+ * Returns a 301 to the leader if the request has the `redirect` parameter, or undefined if this node should handle the
+ * request. At read level `none`, /db/request is never redirected, because only the SQL engine can tell whether it
+ * writes. If it does write, the node forwards it to the leader.
  */
 export async function redirectToLeader(
   context: RequestContext,

@@ -33,13 +33,13 @@ export interface ApiRoute {
    */
   readonly match: 'prefix' | 'exact'
   readonly methods: readonly string[]
-  /** A caller needs all of these. */
+  /** The permissions that a caller needs; all are required. */
   readonly permissions: readonly Permission[]
   /** Whether `namespace` may differ from `default`. @default false */
   readonly anyNamespace?: boolean
   /** The counter in group `http` that counts requests of this route. */
   readonly counter?: string
-  /** Set if the route runs statements, which I/O workers can do, too. */
+  /** The SQL mode. Set only for routes that run statements, which I/O workers can also serve. */
   readonly mode?: SqlMode
   readonly handle: Handler
 }
@@ -146,7 +146,7 @@ export class Targets {
 
 /**
  * Matches the `/db` routes of a given namespace. The namespace is in the path, so that rqlite and older nodes respond
- * with 404. They might ignore an unknown query parameter, and write to their default database.
+ * with 404. If it were a query parameter, they might ignore it and write to their default database.
  */
 const IN_NAMESPACE = /^\/namespaces\/([^/]+)(\/db\/.*)$/
 

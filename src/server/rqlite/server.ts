@@ -146,7 +146,7 @@ class RqliteApplication implements HttpApplication {
   }
 }
 
-/** Recognizes browsers by their accepting HTML, which clients such as curl do not ask for. */
+/** Whether the request accepts HTML, which distinguishes browsers from clients such as curl. */
 function isBrowser({ headers }: HttpRequest): boolean {
   return headers.accept?.includes('text/html') === true
 }
@@ -199,7 +199,7 @@ const PATH_LENGTH_MAX = 64
 
 const PATHS = API_ROUTES.map((route) => route.path).filter((path) => path !== '/')
 
-/** A 404 with a hint. Unlike rqlite's empty 401, 404 and 405 responses, this server's say what was expected. */
+/** Builds a 404 with a hint. This server's 401, 404 and 405 responses say what was expected, whereas rqlite's are empty. */
 function notFound(path: string): ShortReply {
   const meant = path.length > PATH_LENGTH_MAX ? undefined : suggest(path, PATHS)
   return errorReply(404, meant ? `not found; did you mean ${meant}?` : 'not found; GET / lists what there is')

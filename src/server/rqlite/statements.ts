@@ -13,7 +13,7 @@ export const NO_STATEMENT = 'invalid request: expected SQL as a text, or an arra
 
 const NO_NAMES: SqlStatement['named'] = Object.freeze(Object.create(null))
 
-/** The single statement of a text body or of `q`. */
+/** Builds a statement from plain SQL, as sent in a text body or the `q` parameter. */
 export function textStatement(sql: string): SqlStatement {
   return { sql: sql.toWellFormed(), positional: [], named: {} }
 }

@@ -41,7 +41,7 @@ import { BridgedNode, type ClientsCallable, type WorkerServices } from './bridge
 import type { PeerWorkerContext } from './peers/serve-peers.ts'
 import type { WorkerProtocol } from './peers/worker-streams.ts'
 
-/** The number of multistream-select responses that start the main thread's output. They are framed like RPC messages. */
+/** The main thread's output begins with this many multistream-select responses, which are framed like RPC messages. */
 const NEGOTIATION_FRAMES = 2
 /** A no-op frame that keeps the main thread's session alive. It cancels a call that does not exist. */
 const KEEP_ALIVE = RpcFrame.encode({ call: Number.MAX_SAFE_INTEGER, cancel: {} })
@@ -52,7 +52,7 @@ interface ThreadParts {
   readonly limits: ClientLimits
   readonly counts: ClientCounts
   readonly load: NodeLoad
-  /** The calls that have not been reported to the main thread yet. */
+  /** Call counters that have not been reported to the main thread yet. */
   unreported: Counters
 }
 

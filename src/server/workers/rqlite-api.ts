@@ -22,8 +22,8 @@ import type { HttpWorkerContext } from './http/serve.ts'
 /** Requests with these parameters need services that only the main thread has. */
 const FORWARDED_PARAMETERS = ['queue', 'stream', 'redirect']
 /**
- * Larger bodies are forwarded unparsed. The main thread can parse them incrementally, whereas receiving their cloned
- * statements would block it.
+ * The largest body that a worker parses itself. Larger bodies are forwarded raw, because the main thread can parse them
+ * incrementally, whereas receiving a structured clone of their statements would block its event loop.
  */
 const BODY_BYTES_MAX = 16 * 1024
 const CALLERS_MAX = 10_000

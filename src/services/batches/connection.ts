@@ -58,7 +58,7 @@ const BEGIN_ERRORS = new Set(['SQLITE_BUSY', 'TRANSACTION_BUSY', 'SQL_REFUSED'])
 export class BatchConnection {
   readonly #backend: BatchBackend
   readonly #slots: FairSlots
-  /** The open transaction, or the handle of one that has ended without the caller's ROLLBACK. */
+  /** The open transaction, or the handle of a transaction that has ended but that the caller has not rolled back yet. */
   #transaction: OpenTransaction | TransactionHandle | undefined
 
   constructor(backend: BatchBackend, slots: FairSlots, ended?: TransactionHandle) {
@@ -97,7 +97,8 @@ export class BatchConnection {
         this.open?.close()
         this.#transaction = undefined
         if (isKnown || !(error instanceof DebrosError)) throw error
-        // Never report the batch as applied: even if the current steps were, the later ones did not run.
+        // Report an unknown outcome, never `applied`: even if the current steps were applied, the later ones did not
+        // run.
         throw new DebrosError(error.code, error.message, { outcome: 'unknown', cause: error })
       }
     }
@@ -208,7 +209,7 @@ function partId({ requestId, namespace }: RunningCall, part: number | string): s
   return requestId && namedRequestId(String(part), namespace, Buffer.from(requestId, 'latin1'))
 }
 
-/** The index of the first BEGIN or SAVEPOINT that is not followed by a step that ends a transaction, or -1. */
+/** The index of the first BEGIN or SAVEPOINT whose transaction no later step ends, or -1 if there is none. */
 function openingStep(steps: readonly BatchStep[]): number {
   let opensAt = -1
   for (let at = steps.length - 1; at >= 0; at--) {

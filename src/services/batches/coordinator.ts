@@ -75,8 +75,8 @@ export class Coordinator {
     await this.#find(transaction, caller).entry.describing?.catch(() => {})
     const { entry, position } = this.#find(transaction, caller)
     const digest = hash('sha256', encodeBatchCall(batch))
-    // An older handle means that the client is retrying several requests. Only the last response is retained, and a
-    // COMMIT among them may have been applied, so report an unknown outcome.
+    // A handle that is more than one request behind means that the client is replaying several requests. One of them
+    // may be a COMMIT that was applied, but only the last response is retained, so report an unknown outcome.
     if (position < entry.position - 1) throw responseLost()
     if (position === entry.position - 1 && entry.last?.digest === digest)
       return await (entry.last.response ?? Promise.reject(responseLost()))

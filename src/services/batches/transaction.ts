@@ -31,8 +31,8 @@ export class OpenTransaction {
   #lease: Lease | undefined
   #draft: Draft | undefined
   /**
-   * Whether the draft was just opened or rebased. The next steps then run even if the lease has been lost again,
-   * because a slow rebase could otherwise repeat forever.
+   * Whether the draft (the uncommitted state) was just opened or rebased. If so, the next steps run even without the
+   * write lease. Otherwise, a rebase slow enough to lose the lease again could repeat forever.
    */
   #isFresh = true
 
@@ -44,8 +44,8 @@ export class OpenTransaction {
   }
 
   /**
-   * Opens the draft. A transaction takes one of `slots` only after any wait for the write lease, because the lease's
-   * queue already bounds the number of waiters.
+   * Opens the transaction's draft (its uncommitted state). A slot is taken only after any wait for the write lease.
+   * Waiters need no slot, because the lease's queue already bounds their number.
    */
   async open(state: SessionState, call: RunningCall, slots: FairSlots): Promise<void> {
     const holder = await this.#backend.admit(call)
@@ -97,8 +97,8 @@ export class OpenTransaction {
   ): Promise<StepResult> {
     if (!call.mayWrite) throw new DebrosError('NOT_AUTHORIZED', 'the caller has lost the right to write')
     if (this.#isRehearsal) throw new DebrosError('SQL_REFUSED', 'a rehearsal cannot commit')
-    // The lease only admits the commit id that it was acquired for. With any other id, release it first, or the commit
-    // would block on it.
+    // The write lease admits only the commit id that it was acquired for. If the commit uses another id, release the
+    // lease first, or the commit would wait on our own lease.
     if (requestId !== this.#commitId) this.#lease?.release()
     const { results } = await this.#busy(() => this.#backend.commit(entry, batch, call, requestId))
     this.#lease?.release(true)

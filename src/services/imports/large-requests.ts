@@ -1,7 +1,7 @@
 /**
  * Handles writes that do not fit in a log entry. Like imports, they are replicated in chunks, and applied as one
- * request when the last chunk arrives. The node that received the request splits it, so that the leader, the busiest
- * node, never handles more at a time than for an ordinary write.
+ * request when the last chunk arrives. The receiving node does the splitting, so that the leader, which is the busiest
+ * node, only handles chunks no larger than an ordinary write.
  */
 import { setImmediate } from 'node:timers/promises'
 import type { DatabaseResponse, SqlRequest, StatementInput } from '../../api/index.ts'
@@ -24,8 +24,9 @@ import { inPieces, LOAD_PIECE_BYTES } from './load-source.ts'
 import type { LoadSteps, StepOptions } from './load-steps.ts'
 
 /**
- * A write with more statements and parameters than this is split even if it would fit in a log entry. Each costs the
- * leader's main thread a few microseconds, so forwarding them all together would delay heartbeats.
+ * A write is split if its statements and parameters number more than this, even if it would fit in a log entry. Each
+ * statement or parameter costs the leader's main thread a few microseconds, so forwarding them all together would delay
+ * heartbeats.
  */
 const ENTRY_VALUES_MAX = 50_000
 /** Headroom for the fields that the leader adds to a log entry: a timestamp, a seed and an index. */
@@ -42,8 +43,8 @@ export class LargeRequests {
   /** The bytes available to the request in one log entry. */
   readonly #roomBytes: number
   /**
-   * Limits concurrent large writes, with one per fair-share group. Staging slots are scarce, so a group that is waiting
-   * for the log must not hold them all.
+   * Limits concurrent large writes, allowing at most one per fair-share group. Otherwise a group whose writes are
+   * waiting for the log could hold all of the few staging slots.
    */
   readonly #turns = new FairScheduler({
     capacity: 2,
@@ -76,8 +77,8 @@ export class LargeRequests {
   }
 
   /**
-   * Replicates a request in chunks. Does nothing, and returns undefined, if it fits in one log entry after all. For
-   * `since`, see `sinceFirst`.
+   * Replicates a request in chunks. Does nothing, and returns undefined, if it fits in one log entry after all. `since`
+   * supplies each attempt's log index for deduplication; see `sinceFirst`.
    */
   async write(
     { request, requestId, principal }: Pick<Prepared, 'request' | 'requestId' | 'principal'>,
@@ -119,7 +120,7 @@ export class LargeRequests {
     try {
       return await this.#steps.send(commit, { ...options, requestId, since }, remaining())
     } catch (error) {
-      this.#steps.abandon(load, options) // safe: if the commit reached the log, the abort follows it
+      this.#steps.abandon(load, options) // safe: the abort is ordered after any commit in the log
       throw error
     }
   }
@@ -174,7 +175,7 @@ export function entryBytesOf(statements: readonly StatementInput[]): number {
   return measured(statements, Buffer.byteLength)
 }
 
-/** Like `entryBytesOf`, but much faster, and up to three times as high. */
+/** A much faster but looser bound than `entryBytesOf`: up to three times as high. */
 function bytesAtMost(statements: readonly StatementInput[]): number {
   return measured(statements, (text) => UTF8_BYTES_MAX * text.length)
 }

@@ -71,7 +71,7 @@ export interface StepOptions {
    */
   readonly requestMode?: SqlMode | undefined
   readonly payer?: Payer
-  /** See `sinceFirst`. @default this is the first attempt */
+  /** Supplies each attempt's log index for deduplication; see `sinceFirst`. @default this is the first attempt */
   readonly since?: Since
   readonly sharer?: LogSharer | undefined
 }

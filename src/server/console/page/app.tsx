@@ -255,8 +255,8 @@ function Pulse({ isDetailed }: { readonly isDetailed: boolean }): JSX.Element {
 }
 
 /**
- * Provides the impersonated user. Like the login, it survives a reload; otherwise rerunning a dry-run statement after a
- * reload would apply it for real.
+ * Provides the impersonated user to child components. Impersonation survives a reload, like the login. Otherwise, a
+ * statement meant as a dry run would be applied for real after a reload.
  */
 function WithActing({ children }: { readonly children: ComponentChildren }): JSX.Element {
   const { connection, session } = useShared()

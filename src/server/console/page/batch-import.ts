@@ -49,8 +49,8 @@ interface Step {
 }
 
 /**
- * Merges inserts into multi-row statements. Each gets as few rows as possible, so that an error points to a narrow
- * range of lines.
+ * Merges inserts into multi-row statements to stay within {@link STATEMENTS_MAX}. Each statement gets as few rows as
+ * possible, so that an error points to a narrow range of lines.
  */
 function mergeInserts(all: readonly ImportStatement[]): Step[] {
   const steps: Step[] = all.filter(({ line }) => line === undefined)

@@ -43,7 +43,7 @@ export interface CallOptions {
   readonly signal?: AbortSignal | undefined
   /** Disables the timeout. @default false */
   readonly slow?: boolean
-  /** The call must not be retried, because that would have a visible effect. @default false */
+  /** Disables retries, for calls that are not idempotent. @default false */
   readonly once?: boolean
 }
 
@@ -74,9 +74,9 @@ export class Connection {
   }
 
   /**
-   * Calls each member periodically, so that it refreshes its list of member addresses, which it loses on restart.
-   * Failover depends on this: a member accepts this page's origin only if it learned the serving node's address before
-   * that node died.
+   * Calls each member periodically, which makes that member refresh its list of member addresses (lost on restart).
+   * Failover depends on this list: a member accepts this page's origin only if it learned the address of the page's
+   * node while that node was still alive.
    */
   async #greet(): Promise<void> {
     clearTimeout(this.#greeting)
@@ -148,8 +148,8 @@ export class Connection {
   }
 
   /**
-   * Yields items as they arrive. Throws if the node dies. A background tab that has released its stream throws
-   * `StreamReleased` when it becomes visible again.
+   * Yields a stream's items as they arrive. Throws if the node dies. If the stream was closed to free a connection
+   * while the tab was hidden, throws `StreamReleased` once the tab is visible again.
    */
   async *subscribe<Item>(name: string, body: object, signal: AbortSignal): AsyncGenerator<Item> {
     const given = new AbortController()
@@ -280,7 +280,8 @@ function failureIn(text: string, status: number): Failure {
     return JSON.parse(text) as Failure
   } catch {
     const error = text.trim() || `the node responded with status ${status}`
-    // A proxy may give up on a long call, such as a restore, which the node then completes.
+    // A 5xx other than 503 has an unknown outcome: a proxy may time out on a long call, such as a restore, that the
+    // node still completes.
     const outcome = status >= 500 && status !== 503 ? 'unknown' : 'not-applied'
     return { error, code: UNREADABLE, outcome, retryable: status === 503 }
   }

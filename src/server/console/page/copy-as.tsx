@@ -1,4 +1,4 @@
-/** Offers the last action as a command or as code. */
+/** Lets the user copy the last action as a shell command or as code. */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { useActing } from './acting.tsx'
@@ -73,7 +73,7 @@ function copyBySelection(text: string): void {
   const { activeElement } = document
   const area = document.createElement('textarea')
   area.value = text
-  // Text outside of an open dialog cannot be selected.
+  // Attach the text area to the open dialog, if any, because text outside it cannot be selected.
   const place = document.querySelector('dialog[open]') ?? document.body
   place.append(area)
   area.select()

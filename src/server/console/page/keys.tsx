@@ -88,7 +88,10 @@ export function Keys(): JSX.Element {
   )
 }
 
-/** Shows valid UTF-8 as text, and anything else in hexadecimal. Truncation may have split a character. */
+/**
+ * Shows valid UTF-8 as text, and anything else in hexadecimal. Ignores an incomplete last character in a truncated
+ * value.
+ */
 function Blob({ data, size }: { readonly data: string; readonly size?: number }): JSX.Element {
   const bytes = toBytes(data)
   const isCut = size !== undefined && size > bytes.length

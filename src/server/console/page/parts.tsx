@@ -56,7 +56,10 @@ export function Scroll({
   )
 }
 
-/** A table column. `number` is right-aligned. `unseen` is a heading only for screen readers. */
+/**
+ * A table column's heading. Use `{ number }` for a right-aligned column, and `{ unseen }` for a heading that only
+ * screen readers announce.
+ */
 export type Column = string | { readonly number: string } | { readonly unseen: string }
 
 /** A table with a row for each child. */

@@ -207,7 +207,10 @@ function useDark(): boolean {
 /** Identical events within this window are merged, because nodes report the same election at slightly different times. */
 const SAME_MS = 20_000
 
-/** Newest first. An event that several nodes have reported appears once, at the time of the first report. */
+/**
+ * Merges the nodes' events, newest first. An event that several nodes have reported appears once, at the time of the
+ * first report.
+ */
 export function mergeEvents(events: readonly NodeEvent[]): readonly NodeEvent[] {
   const inOrder = [...events].sort((a, b) => a.timeMs - b.timeMs)
   const seen = new Map<string, number>()

@@ -106,8 +106,8 @@ function curlOf({ api, gateway, call }: Written, context: SnippetContext): strin
       : ''
   const isDefault = namespace === 'default' && !isBound(context)
   const hasApi = url !== session.places.gateway
-  // Users and anonymous callers cannot choose a namespace on a gateway, so outside `default` they need the console API
-  // call.
+  // Users and anonymous callers cannot choose a namespace on a gateway. For namespaces other than `default`, their
+  // snippet therefore calls the console API.
   const rest =
     (isDefault && hasApi ? api : undefined) ?? (isDefault || isBound(context) ? gateway : undefined)
   return `curl -s ${login}${rest ?? callOf(call, context)}`
@@ -408,7 +408,10 @@ function writeIssue({ name, rights, lifetimeMs, patterns }: KeyWanted): Written 
   }
 }
 
-/** Pipes the value in if it cannot be an argument: binary data, a zero byte, or "-", which means standard input. */
+/**
+ * Builds a CLI command with the value as an argument, or piped to standard input if necessary: for binary data, text
+ * with a NUL byte, or "-" (which as an argument means standard input).
+ */
 function given(name: string, to: string, value: Data): Command {
   if (typeof value === 'string' && value !== '-' && !value.includes('\0'))
     return { name, values: [to, value] }

@@ -18,8 +18,8 @@ export interface Batch {
 }
 
 /**
- * Multiple statements run atomically, because later ones probably depend on earlier ones. A script with BEGIN, COMMIT
- * or ROLLBACK controls its own transactions.
+ * Turns the editor's text into a batch. Multiple statements run atomically, because later ones probably depend on
+ * earlier ones. A script with BEGIN, COMMIT or ROLLBACK controls its own transactions.
  */
 export function batchOf(text: string): Batch {
   const all = splitStatements(text)

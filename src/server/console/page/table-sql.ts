@@ -133,8 +133,8 @@ export function pageOf(
   if (key === undefined) return [select()]
   const afterKey = `(${table.key.join(', ')}) ${isAscending ? '>' : '<'} (${table.key.map(() => '?').join(', ')})`
   if (sorted === undefined) return [select(afterKey, key)]
-  // Query ties with the cursor's value, later values and NULLs separately, because SQLite cannot use an index seek for
-  // their union.
+  // Use separate queries for rows that tie with the cursor's sort value, rows after that value, and NULLs. SQLite could
+  // not use an index seek for the combined condition.
   const ties = select(`${sorted} IS ? AND ${afterKey}`, key)
   const [value = null] = key
   if (value === null) return isAscending ? [ties, select(`${sorted} IS NOT NULL`)] : [ties]

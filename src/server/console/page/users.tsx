@@ -130,7 +130,7 @@ function UserList({
   )
 }
 
-/** Quotes a string that would be read as a number or a boolean. */
+/** Formats a cell as a claim value, quoting any string that would otherwise be parsed as a number or a boolean. */
 function claimText(cell: Cell): string {
   const isAmbiguous = typeof cell === 'string' && /^(?:-?(?:0|[1-9]\d*)(?:\.\d+)?|true|false)$/.test(cell)
   return isAmbiguous ? `"${cell}"` : textOfCell(cell)

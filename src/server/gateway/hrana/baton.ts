@@ -1,8 +1,8 @@
 /**
- * A baton is the token with which a Hrana client continues a stream over HTTP. Here it holds the stream's whole state,
- * so it works at any gateway and never expires by itself. It is signed with the caller's credential, which binds it to
- * that credential without a secret shared by gateways. A caller can therefore forge its own batons, so their content is
- * as untrusted as the rest of the request.
+ * A baton is the token with which a Hrana client continues a stream over HTTP. Our batons hold the stream's whole
+ * state, so they work at any gateway and never expire by themselves. The signing key is the caller's credential, which
+ * binds a baton to that credential and needs no secret shared by gateways. A caller can therefore forge its own batons,
+ * so their content is as untrusted as the rest of the request.
  */
 
 import { createHmac, randomUUID, timingSafeEqual } from 'node:crypto'

@@ -46,8 +46,8 @@ const NO_EMBEDDED_REPLICAS =
   'debros does not support embedded replicas (syncUrl): connect with url, or use its offline sync'
 
 /**
- * Tells libSQL's embedded replicas that they are unsupported. Call this for unknown paths. Clients swallow handshake
- * errors, so this lets the handshake succeed and fails the download that follows.
+ * Responds to libSQL's embedded replicas, which are unsupported. Call this for unknown paths. Clients swallow handshake
+ * errors, so the handshake succeeds, and the error is reported on the download that follows.
  */
 export function embeddedReplicaReply(path: string): HttpReply | undefined {
   if (path === '/info') return json({ current_generation: 1 })

@@ -170,7 +170,7 @@ class HranaSocket {
       if (!this.#connection.isOpen) throw invalidRequest('the socket is closed')
       return await run(call)
     })
-    // The tail promise must not keep the response in memory.
+    // Discard the result, so that the queue's tail promise does not keep the response in memory.
     const tail = Promise.allSettled([response]).then(() => {
       if (queue.tail === tail) queue.stream.answered()
     })

@@ -29,9 +29,9 @@ export class StoredTexts {
   }
 
   /**
-   * Returns how many characters of stored SQL were used since the last call, and yields to the event loop if that
-   * number is large. Otherwise a flood of small requests that refer to long SQL and fail without I/O could starve other
-   * callers.
+   * Returns how many characters of stored SQL were expanded since the last call, and yields to the event loop if that
+   * number is large. Small requests can refer to long stored SQL and fail without any I/O, so a flood of them could
+   * otherwise starve other callers.
    */
   async pace(): Promise<number> {
     const chars = this.#usedChars

@@ -84,8 +84,9 @@ export class Stream {
       return { type, result: descriptionToJson(described) }
     }
     const results = await this.#run(request.steps, call)
-    // Reject turning foreign keys off just before the stream closes. Migration tools do that, then drop a table on
-    // another stream, where foreign keys are still on. Before feature level 6, that drop deletes the referencing rows.
+    // Reject turning foreign keys off just before the stream closes, because the setting ends with the stream.
+    // Migration tools do this and then drop a table on another stream, where foreign keys are still on. Before feature
+    // level 6, that drop deletes the referencing rows.
     const turnsKeysOff = session.settings.foreign_keys !== 0 && this.state.session.settings.foreign_keys === 0
     if (turnsKeysOff && !this.#safeDrops && results.length === 1 && (await isLast()))
       throw new DebrosError('SQL_REFUSED', POINTLESS_PRAGMA)
@@ -110,8 +111,8 @@ export class Stream {
       ? { ...call.options, requestId: `${requestId}/${this.#batches++}` }
       : call.options
     try {
-      // If BEGIN was in an earlier batch of this request, a retry would begin a second transaction, which the
-      // idempotency key would not deduplicate.
+      // Reject a commit whose BEGIN was in an earlier batch of this request: a retry would begin a second transaction,
+      // which the idempotency key would not deduplicate.
       if (requestId && this.#hasBegun && kinds.some((kind) => kind === 'commit' || kind === 'release'))
         throw invalidRequest('with an Idempotency-Key, send BEGIN and COMMIT in one batch')
       const response = await call.services.batches.run({ steps, state: session, transaction }, options)

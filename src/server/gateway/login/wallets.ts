@@ -91,8 +91,9 @@ function siteOf({ origin, host = '' }: IncomingHttpHeaders): LoginSite {
 }
 
 /**
- * The site named in the signed message. It may be another gateway, or a web app whose backend makes the request. A
- * browser may only use a signature made for its own origin, or for one on the allowlist.
+ * The site against which to verify a login signature, normally the one named in the signed message. That site may be
+ * another gateway, or a web app whose backend makes the request. A browser may only use a signature made for its own
+ * origin, or for an origin on the allowlist.
  */
 function signedSite(
   origins: Origins,
@@ -250,7 +251,7 @@ function tokenReply({ text, lifetimeMs, namespace }: AccessToken): object {
   return { access_token: text, token_type: 'Bearer', expires_in: lifetimeMs / 1_000, namespace }
 }
 
-/** Clients expect Ethereum addresses without `0x` here. */
+/** Strips the `0x` prefix from an Ethereum address, for responses in which clients expect none. */
 function bare(wallet: string): string {
   return wallet.replace(/^0x/, '')
 }

@@ -63,7 +63,7 @@ export async function send(
   }
 }
 
-/** SNI allows only host names, not IP addresses. */
+/** The server name for TLS. Empty for an IP address, because SNI allows only host names. */
 function serverName(host: string): string {
   return /^[\d.]+$|:/.test(host) ? '' : host
 }
@@ -84,7 +84,7 @@ async function readLimited(response: IncomingMessage): Promise<Buffer> {
   return Buffer.concat(chunks)
 }
 
-/** From IANA's registries of special-purpose addresses (RFC 6890). */
+/** The non-public IPv4 ranges, from IANA's registries of special-purpose addresses (RFC 6890). */
 const SPECIAL_IPV4 = [
   ...['0.0.0.0/8', '10.0.0.0/8', '100.64.0.0/10', '127.0.0.0/8', '169.254.0.0/16', '172.16.0.0/12'],
   ...['192.0.0.0/24', '192.0.2.0/24', '192.88.99.0/24', '192.168.0.0/16', '198.18.0.0/15'],

@@ -105,7 +105,10 @@ async function attempt(
   }
 }
 
-/** Follows redirects only for safe methods. */
+/**
+ * Builds the request that follows a redirect, or returns undefined if there is none to follow. Only safe methods are
+ * redirected.
+ */
 function redirectOf(request: ProxiedRequest, { status, headers }: ProxiedReply): ProxiedRequest | undefined {
   const { location } = headers
   if (![301, 302, 303, 307, 308].includes(status) || location === undefined) return undefined
@@ -145,7 +148,7 @@ function checkLiteral(url: URL): void {
   if (isOwn || (isIP(host) !== 0 && !isPublicAddress(host))) throw notPublic()
 }
 
-/** The address to connect to. All addresses of a name must be public, because the proxy could use any of them. */
+/** Resolves the URL's host to the IP address to connect to. Rejects unless all of the host's addresses are public. */
 async function publicAddressOf(url: URL, resolveName: ResolveName): Promise<string> {
   checkLiteral(url)
   const host = hostOf(url)

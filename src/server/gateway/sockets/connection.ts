@@ -120,8 +120,8 @@ export interface SocketCall
   readonly gateway: GatewayContext
   readonly request: HttpUpgrade['request']
   /**
-   * Authenticates with `credential`, or else with that of the upgrade request, and counts the socket against the
-   * caller's fair share. Used by protocols that send the credential in a message; for those, `caller` is anonymous.
+   * Authenticates the caller, and counts the socket against its fair-share quota. `credential` defaults to the one in
+   * the upgrade request. Used by protocols that send the credential in a message, in which case `caller` is anonymous.
    */
   readonly identify: (credential?: string) => Promise<Call['caller']>
 }
@@ -138,7 +138,7 @@ export type OpenSocket = (call: SocketCall) => Promise<OpenedSocket>
 /** Why the gateway closes a WebSocket. The code tells the client whether to reconnect; docs/gateway.md has the table. */
 interface Closing {
   readonly code: number
-  /** A readable text of at most 123 bytes. */
+  /** A human-readable close reason of at most 123 bytes. */
   readonly reason: string
 }
 

@@ -1,6 +1,6 @@
 /**
- * WebSocket message formats: raw bytes, or a JSON envelope. The network's early clients expect raw bytes, and later
- * ones envelopes. The gateway tells them apart by how they connect.
+ * WebSocket message formats: raw bytes, or a JSON envelope. The original network's older clients expect raw bytes, and
+ * its newer clients expect envelopes. The gateway tells them apart by how they connect.
  */
 
 import type { ReplayEvent } from '../../../api/index.ts'
@@ -14,15 +14,15 @@ const PROTOCOLS: Readonly<Record<string, Format>> = {
   'debros.envelope.v1': 'envelope',
 }
 
-/** The subprotocol to agree on. At `/`, that is the highest version of Hrana. */
+/** Selects a WebSocket subprotocol from those offered. For the path `/`, picks the highest Hrana version. */
 export function protocolFor(url: string, offered: ReadonlySet<string>): string | undefined {
   if (/^\/(?:\?|$)/.test(url)) return ['hrana3', 'hrana2', 'hrana1'].find((name) => offered.has(name))
   return [...offered].find((name) => name in PROTOCOLS)
 }
 
 /**
- * Chooses a socket's message format: by the `format` parameter, else by the subprotocol, else by a heuristic. Only
- * clients that expect envelopes request presence or put credentials in the URL.
+ * Chooses a socket's message format: by the `format` parameter, else by the subprotocol, else by a heuristic. The
+ * heuristic picks envelopes if the client requests presence or has a credential in its URL, which raw clients never do.
  */
 export function formatFor(query: URLSearchParams, protocols: readonly string[], fallback: Format): Format {
   const requested = query.get('format')

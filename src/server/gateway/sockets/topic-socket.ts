@@ -138,7 +138,7 @@ class TopicSocket {
   }
 }
 
-/** Some clients send `{"type":"ping"}` to keep the connection open. */
+/** Whether the message is `{"type":"ping"}`, which some clients send as a keep-alive. */
 function isPing(data: Buffer): boolean {
   if (data.length > 64 || data[0] !== 0x7b) return false
   try {

@@ -9,7 +9,7 @@ import { int64Of } from '../../sql-values.ts'
 import { invalidRequest } from '../errors.ts'
 import { toBase64 } from '../parameters.ts'
 
-/** Whole numbers are bound as 64-bit integers, all others as REAL. */
+/** Converts a JSON value to a SQL parameter. Whole numbers are bound as 64-bit integers, other numbers as REAL. */
 export function toParameter(value: unknown): SqlParameter {
   if (value === null || typeof value === 'boolean') return value
   if (typeof value === 'string') return value.toWellFormed()

@@ -77,8 +77,8 @@ async function prefetchFirst(chunks: AsyncIterable<Uint8Array>): Promise<AsyncIt
 }
 
 /**
- * Gzips a backup. It is sent without `Content-Encoding`, or clients would decompress the file that the caller wanted
- * compressed.
+ * Gzips a backup. The response omits `Content-Encoding`, because HTTP clients would otherwise transparently decompress
+ * the file.
  */
 function compressed(chunks: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
   const gzip = createGzip()
@@ -88,8 +88,8 @@ function compressed(chunks: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array
 }
 
 /**
- * POST /db/load: imports a SQLite file or SQL text, optionally compressed. The Content-Type is ignored. The response
- * has no results for a file, and one for SQL.
+ * POST /db/load: imports a SQLite file or SQL text, optionally compressed. The Content-Type is ignored. The response's
+ * result list is empty for a file, and has one entry for SQL text.
  */
 export async function handleLoad(context: RequestContext): Promise<HttpReply> {
   const { body, server } = context
@@ -130,8 +130,8 @@ function loadOptions({ principal, parameters, server, signal }: RequestContext):
 }
 
 /**
- * Converts a failed import to a response. Importing a SQLite file is safe to retry, so an unknown outcome gets an
- * ordinary error status. For a SQL dump, it is reported as for other writes.
+ * Converts a failed import to a response. Importing a SQLite file is idempotent, so an unknown outcome gets an ordinary
+ * error status. For a SQL dump, an unknown outcome gets a 200 with a top-level `error`, like other writes.
  */
 function failure(error: unknown, { body }: RequestContext): HttpReply {
   const isFile = error instanceof DebrosError && error.code === 'LOAD_FAILED'
@@ -139,15 +139,15 @@ function failure(error: unknown, { body }: RequestContext): HttpReply {
 }
 
 /**
- * Returns the error response. If it is plain text and the body was not fully read, throws it as `BodyRefused` instead,
- * which closes the connection.
+ * Returns the error response `reply`. If `reply` is plain text and the request body was not fully read, throws
+ * `BodyRefused` instead, which closes the connection.
  */
 function refusal(reply: HttpReply, body: RequestContext['body']): HttpReply {
   if (body.isOver || reply.type !== 'text') return reply
   throw new BodyRefused(reply.status, String(reply.body).trimEnd(), reply.headers)
 }
 
-/** GET /backup: everything in the cluster, or in one namespace. Not in rqlite. */
+/** GET /backup: downloads a backup of the whole cluster, or of one namespace. rqlite has no such route. */
 export const handleClusterBackup = failing('read', async (context) => {
   const { parameters, server } = context
   const { servedBy, index, chunks } = await openNode(server).cluster.backup(optionsOf(context))

@@ -86,8 +86,8 @@ async function check(context: RequestContext, node: HttpNode, lines: string[]): 
     if (failure !== undefined) return `sync ${failure}`
     lines.push('[+]sync ok')
   }
-  // Run the test query only if reader threads exist, or readiness polls would start them on idle nodes. Skipping it is
-  // safe, because a node whose SQL engine has failed cannot respond at all.
+  // Run the test query only if reader threads already exist, so that readiness polls do not start them on idle nodes.
+  // Skipping the query is safe, because a node whose SQL engine has failed cannot respond at all.
   if (database.hasReaders) {
     const failure = await failureOf(selectOne(database, options))
     if (failure !== undefined) return `db not ok: ${failure}`

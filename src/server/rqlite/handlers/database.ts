@@ -79,7 +79,10 @@ function isNonEmpty({ sql }: SqlStatement): boolean {
   return sql !== ''
 }
 
-/** The statements of the body, or of `q`. A GET without `q` has none, which is not an error. */
+/**
+ * Reads the statements from the body or, for a GET, from the `q` parameter. A missing `q` yields no statements rather
+ * than an error.
+ */
 async function statementsOf(context: RequestContext<unknown>): Promise<readonly SqlStatement[]> {
   const { method, parameters } = context
   if (method !== 'GET') return await parseBody(context, await readText(context))

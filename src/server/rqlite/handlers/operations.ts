@@ -14,7 +14,7 @@ const MEMBER_BODY_BYTES_MAX = 64 * 1024
 /**
  * Transfers leadership, to the node `id` if the body names one. With `wait`, responds when the transfer is done.
  * Otherwise responds immediately, reporting only errors that prevent the transfer from starting. Followers always
- * forward the request to the leader, unlike in rqlite, where they silently ignore it without `wait`.
+ * forward the request to the leader. (rqlite's followers silently ignore it unless `wait` is set.)
  */
 export async function handleStepdown(context: RequestContext): Promise<HttpReply> {
   const { principal, parameters, server, signal } = context

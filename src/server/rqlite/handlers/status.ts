@@ -24,7 +24,7 @@ import { type HttpReply, type HttpTlsInit, jsonReply } from '../../http/index.ts
 import { type RequestContext, type ServerContext, within } from '../context.ts'
 import type { HttpNode } from '../types.ts'
 
-/** Always 200, even before the node is open, because this page is needed when something is wrong. */
+/** GET /status: always responds with 200, even before the node is open, because it is needed for troubleshooting. */
 export async function handleStatus(context: RequestContext): Promise<HttpReply> {
   const { server, parameters } = context
   const { store, ...others } = await describeNode(server, parameters.timeoutMs)

@@ -46,12 +46,12 @@ export function* encodeDocument(results: readonly SqlResult[], options: Document
   yield `${text}}`
 }
 
-/** The document of a request that failed as a whole. */
+/** Encodes the response to a request that failed as a whole. */
 export function encodeFailure(message: string): string {
   return `{"results":[],"error":${JSON.stringify(message)}}`
 }
 
-/** The document of a queued write, whose result is not known yet. */
+/** Encodes the response to a queued write, whose result is not known yet. */
 export function encodeQueued(sequenceNumber: bigint, time: number | undefined): string {
   const timing = time === undefined ? '' : `"time":${time},`
   return `{"results":[],${timing}"sequence_number":${sequenceNumber}}`

@@ -72,8 +72,9 @@ export function bridgeTo(services: BridgedServices) {
       hasLookups: services.lookups !== undefined,
     }),
     /**
-     * Calls a service method. KV and pub/sub results are trimmed, because cloning a byte view would copy its whole
-     * backing buffer. SQL results come from other threads, so their buffers already have the exact size.
+     * Calls a service method. Byte arrays in KV and pub/sub results are copied to exact-size buffers, because cloning a
+     * view would copy its whole backing buffer. SQL results need no copy: they come from other threads, so their
+     * buffers already have the exact size.
      */
     use: (call: ServiceCall, signal?: AbortSignal) =>
       call.service === 'storage' || call.service === 'pubsub'

@@ -30,7 +30,7 @@ export class CallerCache {
     this.#revision = revision
   }
 
-  /** See `IdentityService`. */
+  /** A cached `IdentityService.authenticate`. */
   async authenticate(credential: Credential, address: string): Promise<Principal> {
     const ask = (): Promise<Principal> =>
       this.#bridge.call('authenticate', { credential, address }).then(receivePrincipal)
@@ -68,14 +68,14 @@ export class CallerCache {
     return request && this.#resolved.get(request)
   }
 
-  /** See `LookupService`. */
+  /** A cached `LookupService.permits`: whether the credentials file allows the principal to make requests in this mode. */
   permits(principal: Principal, mode: SqlMode): Promise<boolean> {
     const request = { principal: sendPrincipal(principal), mode }
     this.#clearIfStale()
     return this.#once(this.#permissions, JSON.stringify(request), () => this.#bridge.call('permits', request))
   }
 
-  /** See `IdentityService`. */
+  /** Calls `ended` when the principal's credential expires or is revoked; see `IdentityService.watch`. */
   watch(principal: Principal, ended: (reason: Error) => void): () => void {
     let isStopped = false
     const opened = this.#bridge.open('watch', sendPrincipal(principal))
@@ -103,8 +103,9 @@ export class CallerCache {
   }
 
   /**
-   * Returns the cached or in-flight result for `key`, or else calls `ask`. Failures are neither cached nor shared: each
-   * wrong password must count towards the login limit, and an unknown API key may have been issued meanwhile.
+   * Returns the cached or in-flight result for `key`, or else calls `ask`. Failures are neither cached nor shared with
+   * concurrent callers: each wrong password must count towards the login limit, and an API key that was unknown may
+   * since have been issued.
    */
   #once<Value>(cache: Map<string, Promise<Value>>, key: string, ask: () => Promise<Value>): Promise<Value> {
     const known = cache.get(key)

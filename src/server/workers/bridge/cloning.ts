@@ -54,8 +54,8 @@ export function receiveOptions(sent: SentOptions, signal: AbortSignal | undefine
 }
 
 /**
- * Makes a topic member cloneable. Its untrusted `meta` may be nested too deeply to clone, so it is sent as JSON, or as
- * null if serializing fails too.
+ * Makes a presence member cloneable. Its untrusted `meta` may be nested too deeply for a structured clone, so `meta` is
+ * sent as a JSON string, or as null if it cannot be serialized either.
  */
 export function sendMember<Member extends TopicMemberInit>(member: Member): Member {
   try {
@@ -99,7 +99,7 @@ class Trimmer {
       this.bytes += value.length
       return value.length === value.buffer.byteLength ? value : ownBytes(value)
     }
-    // Spreading keeps a field named `__proto__` as a field.
+    // Copy by spreading, which keeps a field named `__proto__` as data instead of setting the prototype.
     const copy: Record<string, unknown> = { ...value }
     for (const name in copy) copy[name] = this.#copy(copy[name])
     return copy

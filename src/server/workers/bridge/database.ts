@@ -1,6 +1,6 @@
 /**
- * The SQL service of an I/O worker. It tries to run reads locally, and falls back to the main thread if they fail or
- * exceed their budget. All other requests, including invalid ones, go to the main thread unchanged.
+ * The SQL service of an I/O worker. It tries to run reads in the worker itself, and falls back to the main thread if
+ * they fail or exceed their budget. All other requests, including invalid ones, go to the main thread unchanged.
  */
 
 import {
@@ -42,8 +42,8 @@ import type { CallerCache } from './caller-cache.ts'
 import type { ReadAttempt, WorkerReads } from './reads.ts'
 
 /**
- * The maximum length of a caller's name and claims for a local read. Longer ones go to the main thread, which enforces
- * a higher limit.
+ * A read runs in this worker only if the caller's name and claims fit in this length. Otherwise it goes to the main
+ * thread, which enforces a higher limit.
  */
 const CALLER_LENGTH_MAX = 4_000
 
@@ -145,13 +145,16 @@ function endsTransaction(steps: readonly SqlStatement[]): boolean {
   return kind === 'commit' || kind === 'rollback'
 }
 
-/** True for rare options, and for timeouts that an attempt in this worker could exceed. */
+/**
+ * Whether the read must run on the main thread, because it uses a rare option or has a timeout that an attempt in this
+ * worker could exceed.
+ */
 function needsMainThread(options: SqlOptions): boolean {
   const { timeoutMs = Infinity, linearizableTimeoutMs = Infinity, executionTimeoutMs } = options
   if (options.messages !== undefined || options.qualifyColumns || options.freshnessMs) return true
   if (options.signal?.aborted === true || (executionTimeoutMs || Infinity) < READ_BUDGET.ms) return true
-  // A local read may wait for two round trips to the main thread for a database version: one already in flight, then
-  // its own.
+  // A read in this worker may wait for two round trips to the main thread to get a database version: first for a
+  // request already in flight, then for its own request.
   return Math.min(timeoutMs, linearizableTimeoutMs) <= 2 * LOOKUP_WAIT_MS
 }
 

@@ -12,7 +12,7 @@ export interface HasServices {
 export class BridgedNode {
   readonly #root: Pick<Remote<HasServices>, 'open'>
   readonly #counters: Counters
-  /** Undefined until `open` has succeeded. */
+  /** The node's services. Undefined until `open` has succeeded. */
   services: WorkerServices | undefined
 
   constructor(root: Pick<Remote<HasServices>, 'open'>, counters: Counters) {

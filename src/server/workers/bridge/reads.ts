@@ -30,8 +30,8 @@ const REQUESTS_MAX = 2
  */
 const UNTRUSTED_MS = 10
 /**
- * How often to drop idle read groups, and to advance an idle reader, whose old database version would otherwise pin
- * memory.
+ * The cleanup interval. Cleanup evicts idle read groups, and moves an idle reader to a newer database version, because
+ * its old version would pin memory.
  */
 const CLEANUP_MS = 5_000
 
@@ -56,7 +56,7 @@ interface Waiting {
   readonly resolve: (attempt: ReadAttempt) => void
 }
 
-/** The reads of one level and namespace. */
+/** A group of reads with the same consistency level and namespace, which share version requests. */
 interface Group {
   readonly level: LookupLevel
   readonly namespace: string
@@ -65,8 +65,8 @@ interface Group {
   reads: number
   isIdle: boolean
   /**
-   * Whether a speculative read is likely to be usable. True if the last version request admitted a trusted caller, and
-   * returned neither a permit nor a new version.
+   * Whether a speculative read is likely to be usable. True if the main thread's last response admitted a trusted
+   * caller, kept the same database version, and gave no permit to read without asking.
    */
   isPredictable?: boolean
   permit?: { readonly revision: number | undefined; readonly stamp: number; readonly endsMs: number }
@@ -87,7 +87,7 @@ export class WorkerReads {
   #opened: Opened | undefined
   #opening: Promise<void> | undefined
   #cleanupTimer: NodeJS.Timeout | undefined
-  /** The node's name in responses. */
+  /** The node name that responses report as having served the read. */
   servedBy = ''
 
   constructor(bridge: Remote<Bridge>, counters: Counters) {
@@ -202,8 +202,8 @@ export class WorkerReads {
   }
 
   /**
-   * Schedules a speculative run of a lone trusted read. Call this after requesting a version, so that the request is
-   * sent before the read runs.
+   * If the only waiting read is from a trusted caller, schedules it to run speculatively while the version request is
+   * in flight. Call this after requesting the version, so that the request is sent first.
    */
   #speculate(opened: Opened, group: Group, [only, other]: readonly Waiting[]): Speculation | undefined {
     if (!group.isPredictable || group.permit === undefined) return undefined

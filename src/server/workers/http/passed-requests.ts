@@ -49,7 +49,7 @@ export class PassedRequests {
     this.#post = post
   }
 
-  /** Returns false if the message is not about a request. */
+  /** Handles a worker's message about a forwarded request. Returns false for other messages. */
   handle(message: HttpWorkerMessage): boolean {
     switch (message.kind) {
       case 'request':

@@ -37,8 +37,8 @@ import { PassedRequests } from './passed-requests.ts'
 /** Workers start when this many requests per second would benefit from them. */
 export const START_PER_SECOND = 500
 /**
- * With fewer requests in flight than this, workers only speed up reads. Other requests would just pay for two extra
- * thread wake-ups.
+ * The minimum number of in-flight requests at which workers help with requests other than reads. Below it, such
+ * requests would only pay for two extra thread wake-ups.
  */
 const CONCURRENCY_MIN = 8
 /**

@@ -36,7 +36,7 @@ export interface HttpWorkerContext {
 }
 
 /**
- * Runs this worker's HTTP server. The last two parameters are separate from `data`, because functions cannot be sent
+ * Runs this worker's HTTP server. The callback parameters cannot be part of `data`, because functions cannot be sent
  * between threads.
  */
 export function serveHttp(
@@ -219,7 +219,7 @@ class ForwardingApplication implements HttpApplication {
     })
   }
 
-  /** Returns false if the message is not about a request. */
+  /** Handles the main thread's message about a forwarded request. Returns false for other messages. */
   handle(message: MainMessage): boolean {
     switch (message.kind) {
       case 'reply':

@@ -9,7 +9,7 @@ export interface PeerWorkerData extends PartData {
   readonly part: 'peers'
   /** The multiaddrs to listen on, shared with the main thread. */
   readonly addresses: readonly string[]
-  /** See `pageTransport`. */
+  /** The origins of trusted web pages; see `pageTransport`. */
   readonly trustedOrigins: readonly string[]
   /** The node's private key, in libp2p's protobuf encoding. */
   readonly privateKey: Uint8Array
@@ -26,7 +26,10 @@ export interface SecuredPeer {
   readonly isUntrustedPage: boolean
 }
 
-/** From the I/O worker: the peer has opened a stream. From the main thread: a request to open one. */
+/**
+ * A message about a new stream. An I/O worker sends it when the peer has opened a stream; the main thread sends it to
+ * have one opened.
+ */
 export interface NewStream {
   readonly kind: 'stream'
   readonly id: number

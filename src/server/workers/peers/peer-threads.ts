@@ -44,7 +44,10 @@ interface SharedListenerInit {
   readonly onShared: (address: string) => void
 }
 
-/** A listener whose port workers can share. It creates the real one in `listen`, when libp2p supplies the address. */
+/**
+ * A listener whose port workers can share. The underlying listener is created in `listen`, once libp2p supplies the
+ * address.
+ */
 class SharedListener extends TypedEventEmitter<ListenerEvents> implements Listener {
   readonly #init: SharedListenerInit
   #listener: Listener | undefined

@@ -25,9 +25,9 @@ import type { PeerMainMessage, PeerWorkerData, PeerWorkerMessage } from './messa
 import { type WorkerProtocol, WorkerStreams } from './worker-streams.ts'
 
 /**
- * Listeners that each worker opens per TCP address. The kernel spreads connections evenly over listeners, so this
- * leaves few for the main thread's single listener. That listener cannot simply be closed, because the connections in
- * its accept queue would be reset.
+ * The number of listeners that each worker opens per TCP address. The kernel spreads connections evenly over listeners,
+ * so few connections reach the main thread, which has only one. The main thread cannot simply close its listener,
+ * because the connections in its accept queue would be reset.
  */
 const LISTENERS = 16
 

@@ -109,7 +109,10 @@ export class WorkerStreams {
     stream.addEventListener('message', begin)
   }
 
-  /** Opens a relay end with a late-bound listener, because creating the listener needs that end. */
+  /**
+   * Opens this worker's end of a relayed stream. Events go through `deliver`, because their listener can only be
+   * created once that end exists.
+   */
   #relay(id: number, deliver: (event: (listener: RelayListener) => void) => void): RelayEnd {
     return this.#components.relay.open(id, {
       onData: (bytes) => deliver((listener) => listener.onData(bytes)),
