@@ -62,7 +62,7 @@ export function factsAbout(build: BuildName): BuildFacts {
   return BUILDS[build]
 }
 
-/** Throws `SQL_BUILD_UNKNOWN` if the build was changed. */
+/** Throws `SQL_BUILD_UNKNOWN` on a checksum mismatch. */
 function checkBuild(
   { build, wasm }: { readonly build: BuildName; readonly wasm: Uint8Array },
   path: string,

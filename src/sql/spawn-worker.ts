@@ -6,9 +6,9 @@ import { BUILD_NAMES, type BuildName, buildFor, NEWEST_BUILD, sqliteCode } from 
 import type { WorkerData, WorkerInit } from './threads/protocol.ts'
 
 /**
- * Size of a worker's native stack. SQLite limits its recursion, and the deepest one found uses less than half
- * of this. But it must not be much larger: SQLite's own stack inside WebAssembly (5 MB) has no overflow
- * check, so the native stack has to overflow first.
+ * The size of a worker's native stack. SQLite limits its recursion depth, and the deepest known recursion uses less
+ * than half of this. Do not make it much larger: SQLite's stack inside WebAssembly (5 MB) has no overflow check, so the
+ * native stack must overflow first.
  */
 const STACK_MB = 4
 /** The young generation size. V8's default is larger on large machines, and it rarely releases that memory. */
@@ -47,7 +47,10 @@ export function spawnWorker(init: WorkerInit, module?: URL): Worker {
   return new Worker(program, { ...options, eval: true, execArgv: ['--input-type=commonjs'] })
 }
 
-/** The engine needs every build, to apply old entries. The newest build can read whatever older ones wrote. */
+/**
+ * The SQLite builds that a thread needs. The engine needs all of them, to replay old entries. For reading, the newest
+ * is enough, because it can read whatever older builds wrote.
+ */
 function buildsFor(init: WorkerInit): readonly BuildName[] {
   if (init.role === 'known-blocks') return []
   if (init.role === 'scratch' || init.role === 'draft') return [buildFor(init.featureLevel)]

@@ -1,4 +1,4 @@
-/** The interface of the SQL state machine, which is implemented by `engine.ts`. */
+/** The interface of the SQL state machine. `threads/sql-machine.ts` implements it on top of `engine/engine.ts`. */
 import type { Holder } from '../base/index.ts'
 import type { RequestOutcome, RequestTag } from '../raft/dedup/index.ts'
 import type { NamespaceAction } from '../wire/index.ts'
@@ -68,7 +68,7 @@ export type AnySqlResult = SqlResult | SqlBatchResult
  */
 export type SqlMode = 'execute' | 'query' | 'request'
 
-/** A namespace's limits, as recorded in a log entry. They need TENANT_LEVEL. */
+/** A namespace's limits, as recorded in a log entry. They require the feature level {@link TENANT_LEVEL}. */
 export interface SqlWriteLimits {
   /** Whether `stepsMax` also bounds the work inside instructions, see `execution-guard.ts`. @default false */
   readonly countsWork?: boolean | undefined
@@ -118,11 +118,11 @@ export interface SqlCommand extends SqlWriteLimits {
   readonly deviceSeed?: DeviceSeed
   /** Set if the statements are a sync client's writes, see `sync/device-writes.ts`. Needs OFFLINE_SYNC_LEVEL. */
   readonly device?: DeviceBatch
-  /** The statements are the steps of a batch with this plan, see `batches/plan.ts`. Needs BATCH_LEVEL. */
+  /** The batch plan. Set if the statements are the steps of a batch, see `batches/plan.ts`. Needs BATCH_LEVEL. */
   readonly batch?: EncodedPlan | undefined
   /** Returns internal SQL to run at the end of the transaction. Added at apply time, and never stored in the log. */
   readonly closing?: () => string
-  /** The scope of one write of a sync client. Like `closing`, not stored in entries. */
+  /** The rows and columns to which a sync client's write is confined. Added at apply time, and never stored in the log. */
   readonly scope?: DeviceScope | undefined
 }
 
@@ -176,11 +176,12 @@ export type SqlLoad = {
       readonly offset: number
       readonly data: Uint8Array
       /**
+       * What the imported bytes contain:
        * - `file`: a SQLite file, which replaces the namespace's database;
        * - `text`: SQL in UTF-8, which runs atomically;
-       * - `request`: the result of `encodeSqlParts` for a command. It is applied like that command, with this
-       *   step's time, seed and feature level. Needs feature level 1;
-       * - `branch`: which database to copy here, see `encodeBranch`. Needs `SQLITE_BUILD_LEVEL`.
+       * - `request`: a command encoded by `encodeSqlParts`, which is applied with this step's time, seed and feature
+       * level. Needs feature level 1;
+       * - `branch`: the name of the database to clone, see `encodeBranch`. Needs {@link SQLITE_BUILD_LEVEL}.
        */
       readonly content: 'file' | 'text' | 'request' | 'branch'
       readonly seed: number
@@ -281,7 +282,7 @@ export interface SlowSqlStatement {
 
 export interface SqlActivity {
   readonly running: readonly RunningRead[]
-  /** Makes the read reject with `CALL_ABORTED`. Returns false if it has ended. */
+  /** Cancels a running read, which then rejects with `CALL_ABORTED`. Returns false if it has already finished. */
   end(id: number): boolean
   /** The slow statement log. The machine records reads, and the proposer records writes. */
   readonly slow: {
@@ -336,7 +337,10 @@ export interface SqlOperations {
   rowHistory(namespace: string, after: number, limits: RowHistoryReadLimits): RowHistoryPage
   /** The present version of the pages, for `wipePages`. */
   pagesVersion(): number
-  /** Overwrites the unused slots of the page file. Resolves with false while versions before this one are in use. */
+  /**
+   * Zeroes the unused slots of the page file. Does nothing and resolves with false if a version older than `version` is
+   * still in use.
+   */
   wipePages(version: number): Promise<boolean>
   /** Applies a `NamespaceChange` to the databases, without running its statements. */
   changeNamespace(namespace: string, action: `${NamespaceAction}`, index: number): void
@@ -463,10 +467,10 @@ export interface SqlMachine extends Promised<SqlOperations> {
    */
   snapshotDatabase(namespace: string): Promise<SqlSnapshot>
   /**
-   * A SHA-256, in hex, that identifies the state after the previous calls: replicas have equal digests
-   * exactly if they would write equal snapshots. It is not the hash of the snapshot itself, see `digestSteps`.
-   * Later calls do not wait for it. Parts of a database that were not written since an earlier digest are not
-   * hashed again. `SQL_BUSY` if too many digests are being computed.
+   * Computes a SHA-256 digest, in hex, of the state after the previous calls. Replicas have equal digests if and only
+   * if they would write equal snapshots, although this is not the snapshot's own hash (see `digestSteps`). It does not
+   * block later calls, and rehashes only the blocks written since an earlier digest. Rejects with `SQL_BUSY` if too
+   * many digests are being computed.
    */
   digest(): Promise<string>
   /** Checks the next 256 KiB of the databases on disk against their checksums and the hashes that digests use. */

@@ -104,7 +104,7 @@ class Place implements TestNode {
   current: DebrosNode | undefined
   dataDir: string | MemoryDataDir
   peerId: string | undefined
-  /** Stays the same across restarts, so that peers can reconnect. */
+  /** The node's Raft address. It stays the same across restarts, so that peers can reconnect. */
   readonly raftAddress: string
   wiped = 0
 

@@ -22,7 +22,10 @@ const RuntimeReader = reader(new Uint8Array()).constructor as new (bytes: Uint8A
 const SHORT = 24
 
 class QuickReader extends RuntimeReader {
-  /** Falls back to the runtime for invalid UTF-8 and short non-ASCII strings, which preserves lone surrogates. */
+  /**
+   * Reads a string. Invalid UTF-8 and short non-ASCII strings are left to `protons-runtime`, so that lone surrogates
+   * are preserved.
+   */
   override string(): string {
     const begin = this.pos
     const length = this.uint32()

@@ -7,7 +7,7 @@ export interface RowCaller {
    * visitor.
    */
   readonly id: string | undefined
-  /** The results of `claim(name)`. True and false are 1 and 0. @default {} */
+  /** The values that `claim(name)` returns in SQL, where true and false become 1 and 0. @default {} */
   readonly claims?: Readonly<Record<string, string | number | boolean>>
 }
 

@@ -29,7 +29,10 @@ export interface RowPartsInit {
   readonly createHash?: () => RowHash
 }
 
-/** Rows are buffered before hashing, because each hash call costs as much as hashing a few hundred bytes. */
+/**
+ * The most bytes that one hash bucket buffers before hashing them. Rows are buffered because the overhead of a hash
+ * call equals that of hashing a few hundred bytes.
+ */
 const COLLECTED_BYTES_MAX = 2 * 1024
 /** The limit on buffered bytes across all hash buckets. */
 const ALL_COLLECTED_BYTES_MAX = 8 * 1024 * 1024
@@ -66,7 +69,7 @@ export class RowParts {
   readonly #key: readonly number[]
   readonly #createHash: () => RowHash
   readonly #hashes: (RowHash | undefined)[] = []
-  /** The buffer for bytes not hashed yet: `#room` bytes for each part. */
+  /** The buffer for bytes not hashed yet, with `#room` bytes for each hash bucket. */
   readonly #collected: Uint8Array
   readonly #room: number
   readonly #lengths: Uint16Array
@@ -107,7 +110,7 @@ export class RowParts {
     this.#lengths[part] = before + length
   }
 
-  /** The digests of all parts, in order, with zeros for empty parts. The object cannot be used afterwards. */
+  /** The digests of all hash buckets, in order, with zeros for empty buckets. The object cannot be used afterwards. */
   digests(): Uint8Array {
     const digests = new Uint8Array(this.parts * PART_DIGEST_BYTES)
     for (let part = 0; part < this.parts; part++) {
@@ -135,7 +138,7 @@ export class RowParts {
   }
 }
 
-/** The parts whose digests differ, in order. Throws a `RangeError` if the digests are for different numbers of parts. */
+/** The indexes of the hash buckets whose digests differ, in order. Throws a `RangeError` if the bucket counts differ. */
 export function differingParts(a: Uint8Array, b: Uint8Array): number[] {
   if (a.length !== b.length) throw new RangeError('the digests are for different numbers of parts')
   const differing: number[] = []

@@ -1,4 +1,7 @@
-/** Finds out which actions the rules allow, and which rules are broken, by compiling a statement for each. Reads no rows. */
+/**
+ * Determines which actions the row-level security rules allow, and which rules are broken, by compiling a probe
+ * statement for each action. Reads no rows.
+ */
 import { detailsOf, type SqlFailure } from '../../base/index.ts'
 import { quoteIdentifier } from './quote.ts'
 import type { RowCaller } from './row-caller.ts'

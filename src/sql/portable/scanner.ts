@@ -77,7 +77,7 @@ export class SqlTokens {
     return (this.kind === 'quoted' || this.kind === 'string' ? unquote(text) : text).toLowerCase()
   }
 
-  /** Sets the kind; returns where the token ends. */
+  /** Scans the token at `start`, sets `kind`, and returns the token's end position. */
   #scan(sql: string, start: number): number {
     const code = sql.charCodeAt(start)
     const quote = quoteCloser(code)
@@ -185,7 +185,7 @@ function skipBlanks(sql: string, from: number): number {
       continue
     }
     const closer = commentCloser(sql, position)
-    // At the very end of the text, SQLite takes the opening of a block comment for two operators.
+    // If a block comment's opening delimiter is the last thing in the text, SQLite reads it as two operators.
     if (closer === undefined || (closer === '*/' && position + 2 === sql.length)) break
     position = skipEnclosed(sql, position, closer)
   }

@@ -1,6 +1,6 @@
 /**
- * Finds the semicolons that end statements, by the states and tokens of `sqlite3_complete` (complete.c). The shell, the
- * console and the engine all split texts with it, so a script means the same everywhere.
+ * Finds the semicolons that end statements, using the state machine of `sqlite3_complete` (complete.c). The shell, the
+ * console and the engine all use this module, so they split a script identically.
  */
 import {
   BYTE_ORDER_MARK,
@@ -52,7 +52,7 @@ const KEYWORD_LENGTH_MAX = 'temporary'.length
 
 /** Ends a `--` comment, as does the end of the text. */
 const LINE_END = '\n'
-/** Whitespace for SQLite's parser, but not for `sqlite3_complete`. */
+/** The vertical tab, which SQLite's parser treats as whitespace but `sqlite3_complete` does not. */
 const VERTICAL_TAB = 11
 /** Text without semicolons, parentheses, or the beginning of a quote or comment. */
 const PLAIN = /[^;()'"`[/-]+/y
@@ -162,7 +162,10 @@ export class StatementEnd {
   }
 }
 
-/** The default limit of a request's body is 64 MiB, so a longer statement cannot be sent anyway. */
+/**
+ * The maximum statement length. Request bodies are limited to 64 MiB by default, so a longer statement could not be
+ * sent anyway.
+ */
 export const STATEMENT_CHARS_MAX = 64 * 1024 * 1024
 
 export interface CollectedStatement {

@@ -54,8 +54,8 @@ export class CallerFunctions {
 
   /**
    * Registers `caller()` and `claim()`. With `isConstant`, SQLite evaluates them once per statement and can use the
-   * results for index lookups. That is only safe on restricted connections, which cannot use the functions in an index
-   * definition.
+   * results for index lookups. But it would then also accept them in index definitions, so `isConstant` is only safe on
+   * restricted connections, which cannot create indexes.
    */
   define(connection: Connection, { isConstant }: { readonly isConstant: boolean }): void {
     if (!isConstant) this.#current = undefined

@@ -21,8 +21,8 @@ interface Definition {
 }
 
 /**
- * The claims named in the statements, or in any view, rule, trigger or table that they can reach. Undefined stands for
- * a computed name, which could be any claim.
+ * The claims named in the statements, or in any view, rule, trigger or table that they can reach. The set contains
+ * undefined if a claim's name is computed, and so could be any claim.
  */
 export function claimsReached(
   texts: readonly string[],
@@ -39,7 +39,8 @@ export function claimsReached(
       if (type !== 'table') for (const name of names) tables.add(name)
     }
   }
-  // Iterating over a set also visits items added during the loop. Rules apply through views, but not to rules or triggers.
+  // Iterating over a set also visits items added during the loop. Rules apply to tables reached through views, but not
+  // to tables reached through rules or triggers, so the second loop iterates over a copy.
   for (const table of tables) visit(table, ['view'])
   for (const table of [...tables]) visit(table, ['rule'])
   for (const table of tables) {

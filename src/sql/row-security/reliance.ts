@@ -1,7 +1,8 @@
 /**
- * Detects whether a rule, view, trigger, or column default of an unreadable table relies on the time or on random
- * values. Sync clients choose both for their statements, so they could bypass a rule such as `expires > unixepoch()`,
- * or predict a secret that a trigger generates. The check must never miss a case, so any use of a name counts.
+ * Detects whether the time or random values are used by a rule, a view, a trigger, or a column default of a table that
+ * callers cannot read. A sync client chooses the time and random seed of its statements, so it could bypass a rule such
+ * as `expires > unixepoch()`, or predict a secret that a trigger generates. The check must never miss a case, so any
+ * mention of such a function's name counts.
  */
 import { foldCase, namesIn, wordsOf } from '../portable/index.ts'
 import { claimsReached } from './changed-claims.ts'
@@ -44,7 +45,7 @@ export function relianceOf(rules: Rules, schema: readonly (readonly string[])[])
   if (random.some(({ type }) => type === 'rule' || type === 'view')) return reliance
   const triggers = objects.filter(({ type }) => type === 'trigger')
   const randomIn = new Set(random.map(({ table }) => table))
-  // Also visits names added during the loop.
+  // Computes the transitive closure: the loop also visits names that it adds to the set.
   for (const name of randomIn) {
     for (const { table, names } of triggers) if (names.has(name)) randomIn.add(table)
     // Include parent tables too: a foreign key action can fire the child table's triggers or evaluate its column

@@ -15,7 +15,7 @@ const NO_MEMORY = 7
 export const ACTIONS = ['read', 'insert', 'update', 'delete'] as const
 export type RuleAction = (typeof ACTIONS)[number]
 
-/** The table is created on the first INSERT into it. */
+/** Creates the rules table. Runs automatically before the first INSERT into that table. */
 export const CREATE_RULES_TABLE = `CREATE TABLE IF NOT EXISTS ${RULES_TABLE} (
   on_table TEXT NOT NULL COLLATE NOCASE,
   action TEXT NOT NULL CHECK (action IN ('read', 'insert', 'update', 'delete')),
@@ -64,7 +64,10 @@ export function passRule<T>(
 export interface Pinned {
   /** The rule's SQL, with every column in its subqueries qualified by table name. */
   readonly pinned: string
-  /** What the rule's names resolve to. Contains a `?` if `pinned` cannot preserve every binding. */
+  /**
+   * The tables and columns that the rule's identifiers resolve to. Contains a `?` if qualifying the columns, as
+   * `pinned` does, cannot preserve every binding.
+   */
   readonly bindings: string
 }
 

@@ -7,7 +7,10 @@ import type { Connection } from '../sqlite/connection.ts'
 import type { SqlSegment } from '../text/sql-filter.ts'
 import type { SqliteSession } from './session.ts'
 
-/** Matches every CREATE TABLE AS. False positives are harmless, because their tables are empty. */
+/**
+ * Matches every CREATE TABLE AS, whose initial rows must be captured. False positives are harmless, because other new
+ * tables are empty.
+ */
 const AS_SELECT = /^\s*create\b.*\bas\b/is
 
 export class ChangeKeeping {
@@ -69,7 +72,8 @@ export class ChangeKeeping {
 
   #noteSchema({ sql, verb }: Pick<SqlSegment, 'sql' | 'verb'>, tables: readonly ChangedText[]): void {
     if (tables.length === 0) return
-    // Replayed on a local replica, CREATE TABLE AS could select other rows, so send the resulting definitions.
+    // For CREATE, send the resulting table definitions instead of the statement, because CREATE TABLE AS could select
+    // different rows on a local replica.
     const repeated = verb === 'create' ? tables.map((table) => table.sql).join('; ') : sql
     this.recorder.note(EVENT.schema, JSON.stringify({ sql: repeated, tables }))
   }
@@ -96,7 +100,7 @@ export class TransactionChanges {
     this.#changes = changes
   }
 
-  /** Runs a statement. */
+  /** Runs a statement, tracking its effect on the transaction and its savepoints. */
   around<T>(segment: SqlSegment, run: () => T): T {
     const { mark } = this.#changes.recorder
     let isDone = false

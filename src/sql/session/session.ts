@@ -30,9 +30,9 @@ import type { SqlStatement } from '../types.ts'
 import { hasStoredSetting } from './stored-settings.ts'
 
 /**
- * If a log entry succeeds in an instance with less memory than this, it also succeeds in a fresh instance. The margin
- * up to the 2 GiB limit covers result rows that only some replicas read, which need at most the space of two
- * maximum-size values.
+ * The instance size up to which results are deterministic: a log entry that succeeds in a smaller instance also
+ * succeeds in a fresh one. The headroom up to the 2 GiB limit is for result rows that only some replicas read, which
+ * take at most as much as two maximum-size values.
  */
 const SESSION_BYTES_DETERMINISTIC = 1024 * 1024 * 1024
 
@@ -337,7 +337,10 @@ function changeSourceOf(instance: SqliteInstance): ChangeSource {
   return instance.api._debros_watch === undefined ? new ChangeTriggers(instance) : new ChangeHook(instance)
 }
 
-/** Rethrows with the underlying error from the VFS, because SQLite reports only a generic I/O error. */
+/**
+ * Calls `run`. If it fails because of the VFS, throws with the underlying error, because SQLite reports only a generic
+ * I/O error.
+ */
 export function explained<T>(session: Pick<SqliteSession, 'vfs'>, run: () => T): T {
   try {
     return run()

@@ -25,7 +25,10 @@ export const AUTH_ACTION = {
   savepoint: 32,
   recursive: 33,
 } as const
-/** PRAGMAs used by FTS5 and by dumps. The text of a request must not contain them. */
+/**
+ * PRAGMAs that the authorizer allows because FTS5 and dumps use them internally. They are not allowed in a request's
+ * SQL.
+ */
 const INTERNAL = new Set(['data_version', 'module_list'])
 const PRAGMA_TABLE = /^pragma_/i
 
@@ -35,7 +38,10 @@ export interface StatementJudge {
   readonly reason: string
   /** The `SqlReason` reported for rejected statements. */
   readonly verdict: 'refused' | 'denied'
-  /** Set while an internal statement runs, which may do anything. Undefined if the judge makes no such distinction. */
+  /**
+   * Set while an internal statement runs, which may do anything. Undefined if this authorizer does not exempt internal
+   * statements.
+   */
   isTrusting?: boolean
   /** Installs the authorizer on a connection, given its `sqlite3` pointer. */
   install(handle: number): void

@@ -21,8 +21,8 @@ import type { SqliteInstance } from './sqlite-binary.ts'
 import { Statement } from './statement.ts'
 
 /**
- * The values of `last_insert_rowid()`, `changes()` and `total_changes()`. SQLite loses them with the
- * connection. Here, they are part of the replicated state, because statements can store them.
+ * The connection counters `last_insert_rowid()`, `changes()` and `total_changes()`. SQLite discards them when a
+ * connection closes, but here they are replicated state, because statements can write their values into the database.
  */
 export interface Sticky {
   readonly lastInsertId: bigint

@@ -1,30 +1,32 @@
 /**
- * Stops statements that run for too long. SQLite calls a callback every so many instructions of its virtual
- * machine (VDBE) to ask whether to continue.
+ * Stops statements that run for too long. SQLite's progress callback, called at intervals of VM (VDBE) instructions,
+ * decides whether to continue.
  *
- * - Reads are limited by the clock, and stop when their caller disconnects. The callback checks the clock and a
- *   flag from time to time.
- * - Log entries are limited to a number of instructions, because replicas have different clocks. Their
- *   callback is written in WebAssembly to be fast. To count exactly, it is called for every instruction: with
- *   larger steps, the result would depend on what a cached statement (in a full-text table, for example) had
- *   executed before. To estimate, which costs next to nothing, it is called less often. If an estimate is far
- *   below the limit, so is the exact number; otherwise, the instructions have to be counted. Always counting would
- *   make a single insert take 52 µs instead of 4.
+ * Reads have a deadline, and also stop when their caller disconnects. The callback periodically checks the clock and a
+ * cancellation flag.
  *
- * An exact count must be the same on every replica, so it must not depend on earlier use of a statement: statements
- * are compiled afresh, and a connection with virtual tables, which keep statements of their own, is reopened. Nor may
- * a statement be stopped after it has committed: see packaging/sqlite/failures.ts, and for older builds `standAlone`.
- * The callback never ends VACUUM.
+ * Log entries have an instruction budget instead, because replicas' clocks differ. Their callback is written in
+ * WebAssembly for speed, and either estimates or counts exactly.
  *
- * An estimate counts each run of a statement as at least 16 instructions, and misses only the ends of runs inside it.
- * Budgets below a million are counted from the start. An entry also runs again, in a new instance, if SQLite ran out
- * of memory or the instance has grown beyond 1 GiB, because what ran before must not matter.
+ * An estimate uses infrequent callbacks and is almost free, whereas exact counting makes a single insert take 52 µs
+ * instead of 4. An estimate charges at least 16 instructions per statement run, and misses only the last instructions
+ * of nested statements. So if the estimate is far below the budget, the exact count is within it too; otherwise the
+ * entry is rerun with exact counting. Budgets below a million are counted exactly from the start.
  *
- * One instruction can take seconds. So entries with `countsWork`, and reads, use the meter inside SQLite instead of the
- * callback (packaging/sqlite/meter.h). It also counts bytes, pages, searches and compiling. An exact meter count also
- * needs a new connection: virtual tables cache too much to promise the same count on a used one, and replicas that
- * differ by a single unit would diverge. A used connection may spend a quarter of the budget, so a rerun adds at most
- * that.
+ * An exact count must be the same on every replica, whatever ran before. So the callback runs for every instruction:
+ * with longer intervals, the count would depend on earlier runs of a cached statement, such as one in a full-text
+ * table. Statements are also recompiled, and a connection with virtual tables, which cache their own statements, is
+ * reopened. For the same reason, an entry is rerun in a new instance if SQLite ran out of memory or the instance has
+ * grown beyond 1 GiB.
+ *
+ * A statement must not be interrupted after it has committed: see packaging/sqlite/failures.ts, and `standAlone` for
+ * older builds. The callback never interrupts VACUUM.
+ *
+ * A single instruction can take seconds. So reads, and entries with `countsWork`, use the work meter inside SQLite
+ * (packaging/sqlite/meter.h) instead of the callback. The meter also charges for bytes, pages, searches and
+ * compilation. Exact metering needs a new connection too: the caches of virtual tables could change the count, and
+ * replicas that differ by one unit would diverge. An attempt on a reused connection may spend a quarter of the budget,
+ * so at most that much is wasted if the entry must be rerun.
  */
 import { EngineFailure } from '../errors.ts'
 import type { SqlWriteLimits } from '../types.ts'
@@ -55,16 +57,20 @@ const STEPS_PER_CLOCK_CHECK = 1_000
 /** Instructions between two progress callbacks when the count is only estimated. */
 const STEPS_PER_ESTIMATE = 16
 /**
- * The safety factor for estimated instruction counts. A statement can finish just before the next progress callback, so
- * each run that this guard sees is charged one extra callback interval. The factor covers the runs it cannot see: at
- * most a few per statement, inside SQLite (for full-text tables and table-valued PRAGMAs).
+ * The safety factor for estimated instruction counts. Instructions after a statement's last progress callback go
+ * uncounted, so the guard charges one extra callback interval per statement run. This factor covers the nested
+ * statements that the guard cannot see, which SQLite runs internally for full-text tables and table-valued PRAGMAs: at
+ * most a few per statement.
  */
 const ESTIMATE_FACTOR = 4
 const COUNTER_BYTES = 8
 
 /** Instruction budgets below this are counted exactly from the start, because an estimate would be too coarse. */
 const ESTIMATED_STEPS_MIN = 1_000_000
-/** If value sizes are limited, a read's results may be twice that limit, but at least this many bytes. */
+/**
+ * The floor for a read's result size limit. If value sizes are limited, results are limited to twice the value limit or
+ * to this, whichever is larger.
+ */
 const RESULT_BYTES_MIN = 16 * 1024 * 1024
 
 /** Whether a command's budget is unlimited, or large enough to be checked by an estimate. */

@@ -93,7 +93,8 @@ export class MemoryVfs {
   #journal: BlockFile | undefined
   /**
    * The end of the current transaction's journal. Beyond it, the file holds stale pages from earlier transactions.
-   * SQLite detects those by a random checksum nonce, but our nonces repeat if two log entries have the same seed.
+   * SQLite normally recognizes those by a random checksum nonce, but our nonces repeat if two log entries have the same
+   * seed, so the end is tracked here.
    */
   #journalEnd = 0
   /**
@@ -102,7 +103,7 @@ export class MemoryVfs {
    */
   onJournal: ((drawn: number) => void) | undefined
 
-  /** Provides `database` to the instance, which keeps its VFS for its lifetime. */
+  /** Installs this VFS in the instance, for the instance's lifetime, with `database` as the database file. */
   constructor(instance: SqliteInstance, database: DatabaseFile) {
     this.#instance = instance
     this.#database = database
@@ -128,7 +129,8 @@ export class MemoryVfs {
       this.#temporaryBytesMax = SHARED_TEMPORARY_BYTES_MAX
       return
     }
-    // Fix the limit now: within a transaction, the file size would depend on what SQLite has flushed from its cache.
+    // Compute the limit now, before the transaction: during it, the file size depends on which pages SQLite has flushed
+    // from its cache.
     this.#temporaryBytesMax = Math.max(SQL_TEMPORARY_BYTES_MAX, TEMPORARY_DATABASES * this.#database.size)
   }
 
@@ -202,7 +204,7 @@ export class MemoryVfs {
     set(VFS.fullPathname, 'iiiii', (_vfs: number, name: number, size: number, out: number) =>
       this.#copyName(name, size, out),
     )
-    // Only used to seed the generator, whose state is set before every use.
+    // Constant entropy is fine: SQLite only uses it to seed its random generator, which we reseed before every use.
     set(VFS.randomness, 'iiii', (_vfs: number, count: number, out: number) => this.#entropy(count, out))
     set(VFS.currentTimeInt64, 'iii', (_vfs: number, out: number) => this.#time(out))
   }

@@ -18,9 +18,9 @@ let salted = ''
 const SALT_WORDS = 4
 
 /**
- * Every statement has its own random stream: the key is the command's seed and salt, and the nonce is the statement's
- * position in the command. So the random values of one statement never depend on how many another one used.
- * Valid until the next call.
+ * Returns the seed of a statement's own random stream, valid until the next call. The ChaCha20 key is the command's
+ * seed and salt, and the nonce is the statement's position in the command. So one statement's random values never
+ * depend on how many another statement consumed.
  */
 export function statementSeed(seed: number, statement: number, segment: number, salt = ''): Uint32Array {
   if (salt !== salted) setSalt(salt)

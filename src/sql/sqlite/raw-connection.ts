@@ -154,9 +154,9 @@ export class RawConnection {
   }
 
   /**
-   * Whether the error may really mean an exhausted work budget, which SQLite can report as almost any error. From
-   * feature level 6 on, a constraint violation counts as genuine, because with OR FAIL the statement has already
-   * committed.
+   * Whether this error may really be an exhausted work budget, which SQLite can report as almost any error. From
+   * feature level 6 on, a constraint violation is always taken at face value, because with OR FAIL the statement has
+   * already committed.
    */
   #mayBeDueToMeter(code: number): boolean {
     return code !== OK && code < ROW && !FATAL.has(code) && !(code === CONSTRAINT && this.tracksChanges)
@@ -321,7 +321,10 @@ export class RawConnection {
   }
 }
 
-/** An upper bound of the length in UTF-8, exact where an estimate would waste much memory. */
+/**
+ * An upper bound for the string's length in UTF-8. Long strings are measured exactly, because an overestimate would
+ * waste much memory.
+ */
 export function maxBytes(text: string): number {
   return text.length < 1024 ? text.length * 3 : Buffer.byteLength(text)
 }

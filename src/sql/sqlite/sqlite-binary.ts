@@ -73,7 +73,7 @@ export interface SqliteApi {
   _sqlite3_bind_parameter_name(statement: Handle, index: number): Pointer
   _sqlite3_column_count(statement: Handle): number
   _sqlite3_column_name(statement: Handle, column: number): Pointer
-  /** Returns 0 for expressions. */
+  /** Returns the column's declared type, or a null pointer for an expression. */
   _sqlite3_column_decltype(statement: Handle, column: number): Pointer
   _sqlite3_column_type(statement: Handle, column: number): number
   _sqlite3_column_int64(statement: Handle, column: number): bigint
@@ -108,7 +108,7 @@ export interface SqliteApi {
   /** The following functions are in packaging/sqlite/helpers.c. */
   _debros_seed(words: Pointer): void
   _debros_take_back(word: number): void
-  /** Points to three 64-bit integers: last_insert_rowid, changes, total_changes. */
+  /** Returns a pointer to three 64-bit integers: last_insert_rowid, changes and total_changes. */
   _debros_counters(db: Handle): Pointer
   _debros_set_counters(db: Handle, counters: Pointer): void
   _debros_keeps_changes(statement: Handle): number

@@ -118,8 +118,8 @@ export class Statement {
     if (kind !== VALUE_FIELD.text && kind !== VALUE_FIELD.blob) {
       reader.back(start)
       const value = readParameter(reader)
-      // A string or blob only gets here after an unknown field from a later version. Binding it would overwrite the
-      // values already copied to scratch memory, so fall back to the slow path.
+      // A string or blob reaches this point only if it follows an unknown protobuf field from a later version. Binding
+      // it here would overwrite the values already copied to scratch memory, so fall back to the slow path.
       if (typeof value === 'string' || value instanceof Uint8Array) return undefined
       return this.#bindValue(index, value)
     }
@@ -177,7 +177,7 @@ export class Statement {
     return this.#columns((column) => memory.string(api._sqlite3_column_name(this.#pointer, column)))
   }
 
-  /** The type as written in CREATE TABLE. Undefined for expressions. */
+  /** Each result column's type as written in CREATE TABLE, or undefined for an expression. */
   declaredTypes(): (string | undefined)[] {
     const { api, memory } = this.#connection.instance
     return this.#columns((column) => {

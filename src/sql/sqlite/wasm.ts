@@ -34,7 +34,8 @@ export interface WasmTable {
 export const Wasm = (globalThis as unknown as { WebAssembly: WebAssemblyNamespace }).WebAssembly
 
 /**
- * A function's signature, one letter per value, the result first: `i`: 32 bits, `j`: 64 bits, `v`: nothing.
+ * A function's signature as one letter per type, starting with the return type: `i` is i32, `j` is i64, and `v` is
+ * void.
  */
 export type Signature = string
 export type WasmCallback = (...values: never[]) => number | undefined
@@ -115,13 +116,19 @@ export class InstanceMemory {
     this.#view = new DataView(memory.buffer)
   }
 
-  /** Do not hold this view across a call into the instance. */
+  /**
+   * The instance's memory as a Buffer. Do not hold it across a call into the instance, which may grow the memory and
+   * detach it.
+   */
   get bytes(): Buffer {
     if (this.#bytes.length === 0) this.#renew()
     return this.#bytes
   }
 
-  /** Do not hold this view across a call into the instance. WebAssembly is little-endian. */
+  /**
+   * The instance's memory as a DataView. Like {@link bytes}, it must not be held across a call into the instance.
+   * WebAssembly is little-endian.
+   */
   get view(): DataView {
     if (this.#bytes.length === 0) this.#renew()
     return this.#view

@@ -24,7 +24,10 @@ export class RowKeeper {
     this.#bytesLeft = rememberBytesMax
   }
 
-  /** Resets for a rerun of the request. The rerun reads all rows, to use as much memory as if a caller wanted them. */
+  /**
+   * Resets for a rerun of the request. A rerun reads every row, even if no caller is waiting here. Reading rows takes
+   * SQLite memory, so otherwise only the replica with the caller might run out of it.
+   */
   again(): void {
     this.#bytesLeft = this.#rememberBytesMax
     this.#isAgain = true
@@ -45,7 +48,10 @@ export class RowKeeper {
     return this.#bytesLeft >= 0
   }
 
-  /** Must be called for everything collected while `isGathering` is true. */
+  /**
+   * Counts bytes against the size limit for stored results. Must be called for everything collected while `isGathering`
+   * is true.
+   */
   count(bytes: number): void {
     this.#bytesLeft -= bytes
   }

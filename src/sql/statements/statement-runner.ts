@@ -37,9 +37,9 @@ import type { SqlErrorResult, SqlMode, SqlResult, SqlStatement, SqlValue } from 
 import type { RowKeeper } from './row-keeper.ts'
 
 /**
- * Replaces the client's `PRAGMA optimize`. By default, SQLite only looks at tables that the connection has
- * used, but this connection is new. With this mask, it looks at all tables that have indexes without
- * statistics.
+ * The statement that runs in place of a client's `PRAGMA optimize`. By default, SQLite considers only tables that the
+ * connection has used, and this new connection has used none. The mask makes it consider every table that has indexes
+ * without statistics.
  */
 const OPTIMIZE = 'PRAGMA optimize = 0x10002'
 
@@ -97,16 +97,16 @@ export interface StatementRunnerInit {
   readonly changes?: ChangeKeeping | undefined
   /** Tracks rollbacks for change capture, if statements may begin and end transactions. */
   readonly transactionChanges?: TransactionChanges | undefined
-  /** For batches: binds and runs a compiled statement, whose result is then empty. */
+  /** A hook with which batches bind and run each compiled statement themselves. The runner's own result is then empty. */
   readonly execute?: (segment: SqlSegment, compiled: Statement, statement: SqlStatement) => void
-  /** Receives the error behind a result, unless that is a timeout. */
+  /** Called with the exception behind each error result, except for timeouts. */
   readonly onError?: (error: Error) => void
 }
 
 /**
- * Limits the memory for a request's results. Exceeding it must fail the statement on every replica, so even rows that
- * nobody receives count. RETURNING rows do not count, because the statement has already made its changes when they
- * arrive.
+ * Limits the memory for a request's results. An oversized result must fail on every replica, so rows count even where
+ * no caller receives them. RETURNING rows are exempt, because by the time they arrive, the statement has already made
+ * its changes.
  */
 export class ResultBudget {
   #bytesLeft: number
@@ -171,7 +171,10 @@ export class StatementRunner {
     }
   }
 
-  /** Whether any change of the last SQL text remains. Before feature level 6, only writes to the file count. */
+  /**
+   * Whether any change made by the last SQL text is still in effect. Before feature level 6, this is inferred from
+   * writes to the database file.
+   */
   get keptChanges(): boolean {
     const connection = this.#connection
     if (connection.tracksChanges) return connection.hasChangedSince(this.#textBegun)
@@ -217,7 +220,7 @@ export class StatementRunner {
     }
   }
 
-  /** Whether {@link #runAgain} can run a text that had this outcome. */
+  /** Whether repeats of this SQL text qualify for the fast path {@link #runAgain}, given the outcome of its first run. */
   #isRepeatable({ isPlainWrite, segments }: SqlText, { kind }: Outcome): boolean {
     const { changes, isTransaction, keepStatements, mode, rowSecurity, scope } = this.#init
     const isSimple = kind === 'write' && isPlainWrite && segments.length === 1 && !rowSecurity && !scope
@@ -346,8 +349,9 @@ export class StatementRunner {
   #undoFailed(recorder: ChangeRecorder, mark: number, error: unknown): void {
     if (recorder.mark <= mark) return
     const connection = this.#connection
-    // Older builds must guess whether changes remain, and miss rows that SQLite could not undo for lack of a journal.
-    // The guess must not change, because it affects their snapshots.
+    // Older SQLite builds cannot report whether a failed statement left changes, so this is guessed. The guess misses
+    // rows that SQLite could not undo for lack of a statement journal. It must not be corrected, because it affects the
+    // snapshots of those feature levels.
     const guess = (): boolean =>
       (error instanceof StatementError ? error.isOrFail : undefined) ?? connection.sticky.changes !== 0n
     if (!(connection.tracksChanges ? connection.hasChangedSince(this.#segmentBegun) : guess()))
@@ -393,7 +397,10 @@ export class StatementRunner {
     }
   }
 
-  /** If the whole request is a transaction, a statement must not end it, nor need to run outside of one. */
+  /**
+   * If the whole request is one transaction, rejects a statement that would end the transaction or that only works
+   * outside one.
+   */
   #checkTransaction({ session, sql, verb }: SqlSegment): void {
     if (this.#init.isTransaction !== true || !this.#connection.isInTransaction) return
     if (session === 'transaction' && verb !== 'begin') {
@@ -409,8 +416,8 @@ export class StatementRunner {
 
   /**
    * Returns the guard that may interrupt this statement. A statement must not be interrupted after it has committed,
-   * which only the meter inside SQLite guarantees. So only the meter guards VACUUM (which cannot run in a transaction)
-   * and, from feature level 5 on, COMMIT and RELEASE.
+   * and only the work meter inside SQLite guarantees that. So statements that commit are guarded by the meter or not at
+   * all: VACUUM (which cannot run in a transaction) and, from feature level 5 on, COMMIT and RELEASE.
    */
   guardFor(segment: SqlSegment): ExecutionGuard | undefined {
     const commits =

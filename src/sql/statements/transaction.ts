@@ -1,4 +1,4 @@
-/** Runs the statements of a request in the required transactions. */
+/** Runs a request's statements in autocommit mode, as one transaction, or with their own transaction control. */
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
 import { errorResult, resultOfError, StatementError } from '../errors.ts'
 import type { TransactionChanges } from '../session/change-keeping.ts'
@@ -61,7 +61,7 @@ interface TransactionOptions {
   readonly isSetting?: (statement: SqlStatement) => boolean
   /** Runs inside the transaction, just before the commit. */
   readonly close?: (() => void) | undefined
-  /** Meters the commit, which writes full-text indexes. */
+  /** Charges the commit to the work budget, because committing flushes full-text indexes. */
   readonly meter?: ExecutionGuard | undefined
 }
 

@@ -22,7 +22,7 @@ export interface CopyReadTable {
   readonly where?: readonly RowCondition[]
   /** The columns to sync, see `CopiedTable.columns`. @default all */
   readonly columns?: readonly string[] | undefined
-  /** The `digest` of the {@link CopyTable} that the client has. @default none */
+  /** The schema digest ({@link CopyTable.digest}) of the client's version of the table. @default none */
   readonly schema?: Uint8Array | undefined
   /** The digests of the rows that the client has. @default none */
   readonly have?: TableDigests | undefined

@@ -55,7 +55,7 @@ export class DeviceHooks {
   }
 
   #install(connection: Connection, parts: readonly TablePart[]): void {
-    const json = JSON.stringify(parts, ['table', 'where', 'omitted']) // other fields may nest without limit
+    const json = JSON.stringify(parts, ['table', 'where', 'omitted']) // skip other fields, whose depth is unbounded
     if (json === this.#parts) return
     this.#version++
     this.#parts = ''

@@ -1,13 +1,14 @@
 /**
- * Applies the offline writes of sync clients (devices). Each is a transaction with its own outcome, and is applied
- * exactly once and in order, however late or often it arrives: `debros_devices` records each client's last write. A
- * write that fails only records the reason in that table.
+ * Applies the offline writes of sync clients (devices). Each write is a transaction with its own outcome. It is applied
+ * exactly once and in order, however late or often it arrives, because `debros_devices` records each client's last
+ * write. A failed write changes nothing, except that its reason is recorded in that table.
  *
- * The client has already applied the write optimistically. It runs here with the same time and random values, so that
- * it produces the same rows. If it no longer has the effects that the user saw, it is rejected, see `write-run.ts`.
+ * The client has already applied the write optimistically. The write runs here with the same time and random values, so
+ * that it produces the same rows. If it no longer has the effects that the user saw, it is rejected, see
+ * `write-run.ts`.
  *
- * A client registers with an empty write, and waits for its outcome. That write is idempotent, so a client that was
- * evicted from the table cannot apply anything twice.
+ * A client registers by sending an empty write, and waits for its outcome. Only that idempotent write is accepted from
+ * an unregistered client, so a client that was evicted from the table cannot apply anything twice.
  */
 import { FAILURES_LEVEL, type SqlErrorDetails, WRITE_EFFECTS_LEVEL } from '../../base/index.ts'
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
@@ -118,8 +119,8 @@ export function applyDeviceWrites(
   try {
     const writes = new DeviceWrites(target, command, recorder)
     const answer = writes.apply()
-    // A trial (`isTrial`) that runs out of budget may only be discarded if it left no trace. If it has already applied
-    // or rejected a write, return its result.
+    // A low-budget trial run (`isTrial`) that exhausts its budget is normally discarded. But if it has already applied
+    // or rejected a write, it has changed the database, so its result must be returned.
     const isUndecided = answer.problem === undefined && answer.last < (command.device.writes[0]?.number ?? 0)
     const rejected = (command.featureLevel ?? 0) >= FAILURES_LEVEL ? writes.rejected : []
     return command.isTrial === true && isUndecided ? undefined : [resultOf(answer, rejected)]
@@ -176,8 +177,8 @@ class DeviceWrites {
       if (row.owner !== owner || isCopy) return { problem: 'taken', last }
       if (write.number <= last) continue
       if (write.after !== last) return { problem: 'gap', last }
-      // Drop the outcomes that the client has acknowledged. Keep a rejection numbered above `last`, because it marks
-      // the writes that a restore undid.
+      // Drop the outcomes that the client has acknowledged. Keep a rejection numbered above `last`: it is the
+      // high-water mark of the writes that a restore undid.
       const isNew = ({ number }: { number: number }) =>
         number > (this.#isChecked ? Math.min(known, last) : known)
       const { counts = [], lost = [] }: Partial<StoredDevice> = this.#isChecked ? row : {}
@@ -206,8 +207,8 @@ class DeviceWrites {
   /**
    * Applies the write, or records why it was rejected. A batch blocks other writers, so only its first write may use
    * the full instruction budget, and later writes get a fraction. If a later write exceeds that fraction, nothing
-   * changes and this returns undefined. With `countsWork`, the first write also starts with a fraction, and ends the
-   * batch if it needs more.
+   * changes and this returns undefined. With `countsWork`, the first write also starts with a fraction; if it needs
+   * more, it is rerun with the full budget, and the batch ends after it.
    */
   #write(
     before: StoredDevice,

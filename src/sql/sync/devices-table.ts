@@ -1,6 +1,6 @@
 /**
- * The table that records each sync client's last write. It changes in the same transaction as that write, so backups,
- * branches and restore points have both or neither.
+ * The table `debros_devices`, which records each sync client's last write. It is updated in the same transaction as the
+ * write, so a backup, branch or restore point always contains both the write and its record, or neither.
  */
 import { DEVICE_DAYS_MAX, DEVICES_MAX } from '../limits.ts'
 import { quoteString } from '../portable/index.ts'
@@ -10,7 +10,7 @@ import type { DeviceRow, RefusalRecord } from './copy-read.ts'
 
 export const DEVICES_TABLE = 'debros_devices'
 
-/** The size of a client's unacknowledged outcomes above which it cannot write, see {@link isFull}. */
+/** The size limit for a client's unacknowledged outcomes. Above it, the client cannot write, see {@link isFull}. */
 const REFUSED_BYTES_MAX = 32 * 1024
 const MESSAGE_LENGTH_MAX = 500
 /** The maximum number of clients that one statement evicts. */
@@ -120,7 +120,10 @@ function isRefusal(value: unknown): value is RefusalRecord {
   return typeof number === 'number' && hasTexts && extendedCode >>> 0 === extendedCode
 }
 
-/** Storing only the day means that the column and its indexes change at most once a day. */
+/**
+ * Converts a time to days since the epoch. Storing only the day means that the column and its indexes change at most
+ * once a day.
+ */
 function dayOf(timeMs: number): number {
   return Math.floor(timeMs / DAY_MS)
 }

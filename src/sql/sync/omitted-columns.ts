@@ -21,7 +21,7 @@ export function withoutColumns(
     ...clause,
     column: columns[clause.place]?.toLowerCase() ?? '',
   }))
-  // Iterating over a set also visits items added during the loop.
+  // Computes the transitive closure: the loop runs once more for each column that it adds to the set.
   for (const _ of omitted) {
     for (const { keyword, words, column } of clauses)
       if (keyword === 'as' && reads(words)) omitted.add(column)

@@ -1,8 +1,8 @@
 /**
  * Prevents sync clients from undoing an in-place restore. A restore rewinds a client's row in `debros_devices`, so the
- * client would resend its later writes, including the DELETE that the operator wanted to undo. The log entry that
- * replaces the database therefore records each client's last write number as a high-water mark, and resent writes up to
- * that number are rejected.
+ * client would resend its later writes, perhaps including the very DELETE that the operator wanted to undo. The log
+ * entry that replaces the database therefore records each client's last write number as a high-water mark, and resent
+ * writes up to that number are rejected.
  *
  * The high-water mark is stored in the client's row, as a rejection numbered above `last`. So it is included in
  * snapshots and backups, and expires with the row.

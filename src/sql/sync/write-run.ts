@@ -28,7 +28,10 @@ export interface WriteEffects {
 
 interface SegmentEffects {
   readonly count?: number
-  /** Hashes of the rows that were assigned a primary key. If there are too many, only their checksum `sum` is set. */
+  /**
+   * Hashes of the rows that were assigned a primary key. If there are too many, this is omitted and `sum` holds their
+   * checksum.
+   */
   readonly keys?: readonly number[]
   readonly sum?: number
   /** Hashes of the keys of updated or deleted rows. Absent if there are too many. */

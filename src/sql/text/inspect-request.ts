@@ -5,7 +5,7 @@ import { AnalysisCache } from './analysis-cache.ts'
 import { CHANGE_FUNCTION } from './sql-filter.ts'
 
 export interface RequestInspection {
-  /** The PRAGMA that rqlite rejects with `disallowed pragma`. */
+  /** The PRAGMA in the request, if any, that rqlite would reject with `disallowed pragma`. */
   readonly disallowedPragma: string | undefined
   /** Why the request may not run. */
   readonly refusal: string | undefined
@@ -14,7 +14,10 @@ export interface RequestInspection {
    * decided when the request is applied.
    */
   readonly usesSession: boolean | 'perhaps'
-  /** The settings that the request's PRAGMAs change, if the request has no other statements for them to affect. */
+  /**
+   * The settings that the request's PRAGMAs change. Only listed if the request has no other statements, so that the
+   * settings would affect nothing.
+   */
   readonly settings: readonly Setting[]
 }
 
@@ -71,7 +74,7 @@ export function inspectRequest(
   return { ...PLAIN, refusal, usesSession, settings: usesSession ? settingsAlone(statements) : [] }
 }
 
-/** Whether the inspection finds nothing at all. */
+/** Whether {@link inspectRequest} finds nothing to reject, and no use of session state. */
 export function isPlainRequest(statements: readonly { readonly sql: string }[]): boolean {
   return inspectRequest(statements) === PLAIN
 }

@@ -6,7 +6,7 @@
 type Trait =
   /** The PRAGMA may be queried, that is, used without a value. */
   | 'readable'
-  /** Also allowed with an argument that selects what to report, and as a table. */
+  /** The PRAGMA may take an argument that selects what to report, and may be used as the table `pragma_<name>`. */
   | 'inspecting'
   /** Sets a number in the database file, which is part of the replicated state. */
   | 'stored'
@@ -27,7 +27,7 @@ type Trait =
    * the page size.
    */
   | 'argumentless table'
-  /** SQLite does not offer it as a table. */
+  /** SQLite has no table `pragma_<name>` for this PRAGMA. */
   | 'no table'
 
 /**

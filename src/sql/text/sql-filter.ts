@@ -1,14 +1,14 @@
 /**
- * Inspects SQL text before SQLite sees it: splits it into statements, and rejects what must not run in a
- * replicated database. SQLite executes some PRAGMAs while it compiles them (even after EXPLAIN), so every
- * statement has to pass this filter before it is compiled.
+ * Inspects SQL text before SQLite sees it: splits it into statements, and rejects what must not run in a replicated
+ * database. SQLite executes some PRAGMAs while it compiles them (even after EXPLAIN), so every statement has to pass
+ * this filter before it is compiled.
  *
- * The filter rejects access to anything outside of the replicated state: files and other databases. Connection state
- * (transactions, temporary objects, most PRAGMAs) is marked as such, because it lasts as long as its request.
- * Everything else, errors included, is left to SQLite.
+ * The filter rejects access to anything outside the replicated state: files and other databases. It flags statements
+ * that use session state (transactions, temporary objects, most PRAGMAs), which lasts for one request. Everything else,
+ * errors included, is left to SQLite.
  *
- * Log entries of feature level 0 had no sessions: a statement that used one was
- * rejected individually, and those after it ran. Such entries are replayed as they were applied.
+ * Feature level 0 had no session state: a statement that needed it was rejected individually, and later statements
+ * still ran. Log entries of that level are replayed with the same behaviour.
  */
 import {
   LEFT_PARENTHESIS,
@@ -66,13 +66,16 @@ export interface SqlText {
   readonly usesSession: boolean
   /** A PRAGMA for which rqlite rejects a whole request. */
   readonly disallowedPragma: string | undefined
-  /** Contains only INSERT, REPLACE, UPDATE and DELETE, and no tables that SQLite or debros read internally. */
+  /**
+   * Whether the text has only INSERT, REPLACE, UPDATE and DELETE statements, and names no table that SQLite or debros
+   * reads internally.
+   */
   readonly isPlainWrite: boolean
-  /** May change `debros_rules`. */
+  /** Whether the text may change `debros_rules`. */
   readonly writesRules: boolean
 }
 
-/** EXPLAIN and PRAGMAs such as `database_list` report on the connection, not on the data. */
+/** Whether the statement reports on the connection rather than the data, as EXPLAIN and `PRAGMA database_list` do. */
 export function reportsOnConnection({ effect, explain, pragma = '' }: SqlSegment): boolean {
   return explain || (effect === 'read' && pragmaTableUse(pragma) === 'refused')
 }
@@ -217,7 +220,10 @@ function* judgedSegments(
   return from
 }
 
-/** The transaction control allowed in a dump. The text is rolled back as a whole, never in part. */
+/**
+ * The transaction control statements allowed in a dump. ROLLBACK and savepoints are excluded, because an import is only
+ * ever rolled back as a whole.
+ */
 const LOADABLE_TRANSACTION_VERBS = new Set(['begin', 'commit', 'end'])
 const TRANSACTION_VERBS = new Set(['begin', 'commit', 'end', 'rollback', 'savepoint', 'release'])
 const SCHEMA_VERBS = new Set(['create', 'drop', 'alter', 'analyze', 'reindex', 'vacuum'])
@@ -356,7 +362,7 @@ class SegmentScan {
       refusal: session === undefined ? refusal : undefined,
       refusalAtFirstLevel: refusal,
       disallowedPragma: isDisallowedPragma(name, hasValue) ? name : undefined,
-      // Applies even after EXPLAIN, because a PRAGMA takes effect while it is compiled.
+      // These traits apply even after EXPLAIN, because a PRAGMA takes effect while it is compiled.
       traits: { ...traits(use === 'read' ? 'read' : 'write', use !== 'read'), session, pragma: name },
     }
   }
@@ -432,7 +438,7 @@ class NameWatch {
     this.#judge(token.name(), token.kind)
   }
 
-  /** Whether the statement that ends here contains the name of a statistics table. */
+  /** Returns whether the statement that just ended names a `sqlite_stat` table, and resets that flag. */
   takeStatistics(): boolean {
     const statistics = this.#statistics
     this.#statistics = false

@@ -66,7 +66,7 @@ export function tablesRead(
     texts.set(key, [...(texts.get(key) ?? []), String(text)])
   }
   let usesClock = false
-  // Also visits names added during the loop.
+  // Computes the transitive closure: the loop also visits names that it adds to the set.
   for (const name of names) {
     for (const text of texts.get(name) ?? []) {
       usesClock ||= rules !== undefined && CLOCK.test(text)

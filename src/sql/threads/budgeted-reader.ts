@@ -38,14 +38,14 @@ const SESSIONS_MAX = 16
  */
 const SKIPS_MAX = 1_024
 /**
- * How many of a namespace's reads go straight to the reader pool after the budget has denied a page read. A denial
- * destroys the SQLite instance, and a new one costs as much as dozens of reads. The backoff covers the whole namespace,
- * because with a database on disk, any statement can be affected.
+ * How many of a namespace's reads go straight to the reader pool after one has exceeded its page budget. Exceeding it
+ * destroys the SQLite instance, and a new instance costs as much as dozens of reads. The backoff covers the whole
+ * namespace, because if its database is on disk, any statement can fail in the same way.
  */
 const COLD_SKIPS = 128
 const TEXTS = 128
 
-/** Sent by the main thread. */
+/** The reader's startup data, sent by the main thread. */
 export interface BudgetedReaderInit {
   readonly sqlite: SqliteCode
   /** Shared memory for coordinating versions with the main thread, see {@link FEED}. */
@@ -114,7 +114,7 @@ export class BudgetedReader {
     }
   }
 
-  /** Whether the read is worth trying. Call this once per read. */
+  /** Whether to try the read on this thread rather than in the reader pool. Call this once per read. */
   accepts(read: BudgetedRead): boolean {
     if (this.#isBroken || stepsOfTexts(read.statements) > READ_BUDGET.textSteps) return false
     const cold = this.#cold.get(read.namespace)

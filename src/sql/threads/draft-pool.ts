@@ -216,8 +216,8 @@ export class DraftPool {
   }
 
   /**
-   * Closes the draft. Repeated calls keep the first reason. An in-flight call repeats this when it finishes, in case it
-   * has opened a connection.
+   * Closes the draft. Idempotent: the first reason wins. A call that is in flight closes the draft again when it
+   * finishes, in case it has opened a connection meanwhile.
    */
   #close(draft: OpenDraft, reason: unknown): void {
     this.#drafts.delete(draft)

@@ -1,4 +1,7 @@
-/** Reads and compares the blocks of the last checkpoint in a thread, because that can take as long as reading everything. */
+/**
+ * Looks up and verifies blocks of the last checkpoint on a separate thread, because that can take as long as reading
+ * all databases.
+ */
 import { join } from 'node:path'
 import type { WantedBlock } from '../engine/known-blocks.ts'
 import { engineFailed } from '../errors.ts'

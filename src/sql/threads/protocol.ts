@@ -17,7 +17,7 @@ export interface ApplyArgs {
 }
 
 export type EngineResponse =
-  /** The state to which the following responses refer. */
+  /** A new database version, to which the responses after it refer. */
   | { readonly published: Publication }
   /** The engine has failed outside of a call. */
   | { readonly failed: CallError }

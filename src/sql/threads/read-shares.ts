@@ -1,20 +1,21 @@
 /**
- * Schedules reads fairly on the reader threads. Each read counts against a fair share (see `Holder`). A read's cost is
- * unknown until it has run, so shares are isolated: a thread mixes reads of different shares only while it has no
- * backlog, and keeps an untrusted caller's reads apart from all others.
+ * Schedules reads fairly on the reader threads. Each read is charged to a fair share (see `Holder`). A read's cost is
+ * unknown until it has run, so fair shares are isolated from each other: a thread accepts reads from several of them
+ * only while it has no backlog, and keeps an untrusted caller's reads apart from all others.
  *
- * A trial is an attempt to run a read within a small budget. If it exceeds the budget, the read waits for a regular
- * thread and restarts. Once slow reads occupy all of a share's threads, one extra thread runs its other reads as
- * trials, so that short reads and health checks still pass. Reads that have waited for a thread to start also run as
- * trials, or a short read would wait for one thread startup per slow read ahead of it.
+ * A trial run attempts a read within a small work budget. If the budget is exceeded, the read restarts once a regular
+ * thread is free. When slow reads occupy all threads of a fair share, one extra thread gives its other reads a trial
+ * run, so that short reads and health checks still succeed. Reads that have waited for a thread to start also get a
+ * trial run. Otherwise each slow read would block the next new thread, and a short read would wait for one thread
+ * startup per slow read ahead of it.
  *
- * Untrusted callers also need a scheduler slot (a turn) for each read, and are charged for its running time. While
- * other shares are active, they get an eighth of the cores: a share that has used more pauses between reads, and long
- * reads are throttled as they run.
+ * Untrusted callers also need a scheduler slot (a "turn") for each read, and are charged for its running time. While
+ * other fair shares are active, these callers get an eighth of the cores. Beyond that quota they must pause between
+ * reads, and their long reads are throttled while running.
  *
- * One thread wake-up per read would halve the throughput of an app's end users. So while no other share is active, a
- * statement that was fast last time takes a light turn: it runs as a trial, on the same thread as other light turns of
- * its namespace.
+ * One thread wake-up per read would halve the throughput for an app's end users. So while no other fair share is
+ * active, a statement that was fast last time takes only a fraction of a slot (a "light turn"). It gets a trial run, on
+ * the same thread as the other such reads of its namespace.
  */
 import { availableParallelism } from 'node:os'
 import { FairScheduler, type Holder } from '../../base/index.ts'
@@ -41,7 +42,10 @@ export function isUntrusted(holder: Holder | undefined): holder is Holder & { re
 
 export class ReadShares {
   readonly #readersMax: number
-  /** The limit on full scheduler slots, and on threads, for all untrusted callers of one fair share. */
+  /**
+   * The maximum number of full scheduler slots, and of threads, that the untrusted callers of one fair share may hold
+   * together.
+   */
   readonly #shareCapacity: number
   readonly #threads: ReadonlySet<ReaderThread>
   readonly #turns: FairScheduler
@@ -98,8 +102,8 @@ export class ReadShares {
       (other) => (other !== thread && !other.isStreaming && other.owner) || [],
     )
     /**
-     * Set once a read is waiting to have the thread to itself. Mixing of fast (`isLight`) reads then stops, or they
-     * could starve that read.
+     * Set once a read is waiting for exclusive use of the thread. Fast (`isLight`) reads of different callers then stop
+     * sharing the thread, or they could starve the waiting read.
      */
     let hasWaiter = false
     return (read, first) => {
@@ -132,8 +136,8 @@ export class ReadShares {
   }
 
   /**
-   * Whether the read's group already uses its full thread quota, not counting this thread. Every read without a trial
-   * budget counts, because it may turn out to be slow.
+   * Whether the read's scheduling group already fills its thread quota without this thread. Any read that is not a
+   * low-budget trial run counts as occupying its thread, because it may turn out to be slow.
    */
   #isSpare(thread: ReaderThread, read: Read, nowMs: number): boolean {
     if (this.#threads.size <= this.#readersMax) return false
@@ -168,7 +172,7 @@ export class ReadShares {
     })
   }
 
-  /** Call this regularly. Slows down the long reads of untrusted callers. */
+  /** Throttles the long reads of untrusted callers. Call this periodically. */
   throttle(nowMs: number): void {
     const long = [...this.#threads].filter((thread) => {
       const holder = thread.owner?.holder

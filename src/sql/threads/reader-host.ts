@@ -288,8 +288,8 @@ export class ReaderHost {
     for (const [at, { id, request }] of reads.entries()) {
       const place = (first + at) | 0
       Atomics.store(this.#control, CONTROL.position, place)
-      // Skip reads that were reassigned to another thread. The position must be published first, because the pool only
-      // reassigns reads beyond that position.
+      // Skip reads that the pool has reassigned to another thread. `CONTROL.position` must be stored before this check,
+      // because the pool treats every read beyond that position as not yet started, and may reassign it.
       if (isThrough(place, Atomics.load(this.#control, CONTROL.skipThrough))) continue
       this.#checksLeft = request.isTrial === true ? TRIAL_CHECKS : Number.POSITIVE_INFINITY
       const response = this.#respond(id, request)

@@ -54,7 +54,7 @@ interface ReaderPoolInit {
   /** The maximum number of concurrently streamed results. */
   readonly streamsMax: number
   /**
-   * Records which pages are read in this thread.
+   * The page file, from which this thread reads evicted pages.
    * @default everything is in memory
    */
   readonly disk?: PageDisk | undefined
@@ -90,7 +90,7 @@ export class ReaderPool implements SqlActivity {
   readonly #init: ReaderPoolInit
   readonly #flags = new ReadFlags()
   readonly #state: PublishedState
-  /** Other threads that read the newest version themselves. */
+  /** The consumers of new database versions: threads outside this pool that run reads themselves. */
   readonly #feeds = new Set<VersionUser>()
   readonly #threads = new Set<ReaderThread>()
   /** Limits the number of concurrently streamed results. */
@@ -337,7 +337,7 @@ export class ReaderPool implements SqlActivity {
           turn = { end, beganMs: performance.now() }
           postpone(read, sinceMs)
           if (read.isSettled)
-            endTurn(0) // its previous thread finished it after all
+            endTurn(0) // the read's previous thread has finished it meanwhile
           else if (this.#stopped === undefined) enqueue()
           else read.settle(this.#stopped)
         },
@@ -370,7 +370,10 @@ export class ReaderPool implements SqlActivity {
     await Promise.all(ends.map(({ ended }) => ended))
   }
 
-  /** While a thread is busy, reads from one turn of the event loop share a batch, which saves wake-ups. */
+  /**
+   * Schedules a dispatch. While a thread is busy, all reads from one event loop iteration are sent as one batch, which
+   * saves wake-ups.
+   */
   #schedule(): void {
     if (this.#isScheduled) return
     this.#isScheduled = true
@@ -467,8 +470,8 @@ export class ReaderPool implements SqlActivity {
   }
 
   /**
-   * Requeues reads. Those with a lightweight scheduler slot must first acquire a full one, or one fair share's many
-   * lightweight reads could spread over all threads.
+   * Requeues reads. A read that holds only a fraction of a scheduler slot (`isLight`) must first acquire a full slot.
+   * Otherwise one fair share, which can have many such reads, could occupy all threads.
    */
   #requeue(reads: readonly Read[]): void {
     this.#queue.unshift(...reads.filter(({ isLight }) => !isLight))

@@ -1,6 +1,6 @@
 /**
- * The messages and the shared memory between the machine and its reader threads. Reads are batched by version, and can be
- * withdrawn from a busy thread, so they do not use the call channel.
+ * The messages and shared memory between the SQL state machine and its reader threads. Reads do not use the general RPC
+ * channel, because they are batched by database version, and can be withdrawn from a busy thread.
  */
 
 import { assert, type CallError } from '../../base/index.ts'
@@ -44,7 +44,7 @@ export type ReadRequest = {
   readonly statements: readonly SqlStatement[]
   /** The index of the read's abort flag in `ReaderWorkerInit.readFlags`. */
   readonly flag?: number | undefined
-  /** The thread abandons the read, without a response, once it exceeds a small budget. */
+  /** Makes this a trial run: if the read exceeds a small work budget, the thread abandons it without a response. */
   readonly isTrial?: boolean
 } & (
   | { readonly kind: 'query'; readonly options: Omit<SqlQueryOptions, 'signal'> }

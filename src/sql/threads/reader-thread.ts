@@ -148,7 +148,7 @@ export class ReaderThread {
     this.#backlog.add(publication, freesMemory)
   }
 
-  /** Sends the newest version to an idle thread, which would otherwise keep the memory of an old one. */
+  /** Sends the newest version to an idle thread, which would otherwise keep an old version's memory from being freed. */
   updateIfIdle(version: number, whole: () => Publication): void {
     if (this.#backlog.keepsMemory && this.#isStarted && !this.isBusy)
       this.give([], { version, index: 0 }, whole)
@@ -204,9 +204,9 @@ export class ReaderThread {
   }
 
   /**
-   * Takes back the reads queued behind a running read, for reassignment. Takes none if no read has started: the thread
-   * may just be receiving large parameters, which is equally slow on any thread, so the reads would be reassigned
-   * forever.
+   * Takes back the reads queued behind the running read, for reassignment. Takes none if no read has started yet: the
+   * thread may just be receiving large parameters. That would be equally slow on any other thread, so the reads would
+   * bounce between threads forever.
    */
   withdraw(): readonly Read[] {
     this.#pollPosition(performance.now())

@@ -67,8 +67,8 @@ export interface SqlMachineInit {
   readonly worker?: URL
   readonly reads?: Partial<SqlReadLimits>
   /**
-   * The page cache. Up to `bytes` of pages stay in memory (0 means a quarter of the memory). The rest are in an
-   * unlinked file in `directory`.
+   * The page cache. Up to `bytes` of pages stay in memory (0 means about a quarter of the memory). The rest are in the
+   * file `pages` in `directory`.
    * @default everything is in memory
    */
   readonly cache?: { readonly directory: string; readonly bytes: number } | undefined
@@ -84,17 +84,16 @@ const UNSHARED =
 const RESTORE_WINDOW_BYTES = 1024 * 1024
 
 /**
- * Rejections:
- * - `apply`: `SQL_ENGINE_FAILED`, after which every call fails in the same way until the machine is
- *   restarted;
- * - `query`, `classify`, `parse`: `SQL_TOO_LARGE`, `SQL_READ_TIMEOUT`, `SQL_READ_FAILED`; `query` also
- *   `SQL_TIMEOUT`, `CALL_ABORTED`;
- * - `digest`: `SQL_BUSY`;
- * - `restore`: `SQL_SNAPSHOT_INVALID`, or the error of the chunks; nothing has changed then;
- * - any: `SQL_ENGINE_FAILED` if the worker died, `SQL_NOT_RUNNING` before `start`, after and during `stop`.
+ * Creates the SQL state machine. Throws `SQL_BUILD_UNKNOWN` if its SQLite build is not the one that all replicas run.
+ * The machine is empty after `start`, and `stop` does not wait for calls in flight.
  *
- * `stop` does not wait for running calls. A machine is empty after `start`. Throws `SQL_BUILD_UNKNOWN` if its
- * SQLite is not the one that all replicas run.
+ * Its methods reject as follows:
+ * - `apply`: `SQL_ENGINE_FAILED`, after which every call fails in the same way until the machine is restarted;
+ * - `query`, `classify`, `parse`: `SQL_TOO_LARGE`, `SQL_READ_TIMEOUT`, `SQL_READ_FAILED`;
+ * - `query` only: `SQL_TIMEOUT`, `CALL_ABORTED`;
+ * - `digest`: `SQL_BUSY`;
+ * - `restore`: `SQL_SNAPSHOT_INVALID`, or the error that `chunks` throws, leaving the state unchanged;
+ * - any: `SQL_ENGINE_FAILED` if the worker died, `SQL_NOT_RUNNING` before `start` and once `stop` has begun.
  */
 export function createSqlMachine(
   { logger }: { readonly logger: Logger },
@@ -189,7 +188,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
   }
 
   #connect(worker: Worker): void {
-    // Calls of one turn of the event loop share a message.
+    // Calls made in one event loop iteration are batched into one message.
     const outbox = new Outbox<CallMessage>(
       (calls, transfer) => {
         if (worker === this.#worker) worker.postMessage(calls, transfer)
@@ -419,7 +418,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
   #readerOf(snapshot: number): SqlSnapshot {
     return {
       chunks: () => untilEmpty(() => this.#engine.call('readSnapshot', snapshot)),
-      // If the worker has ended, the snapshot has gone with it.
+      // Errors can be ignored: if the worker has exited, the snapshot is already freed.
       release: () => void this.#engine.call('releaseSnapshot', snapshot).catch(() => {}),
     }
   }

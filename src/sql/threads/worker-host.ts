@@ -1,6 +1,6 @@
 /**
- * The engine's thread: serves the machine's calls in order. Digests and calls that wait for the disk respond later, but
- * for the state at the time of the call.
+ * The engine thread's server, which handles the state machine's calls in FIFO order. Digests and calls that wait for
+ * the disk respond asynchronously, but still reflect the state at the time of the call.
  */
 import { assert, type CallMessage, CallServer, toCallError } from '../../base/index.ts'
 import type { RequestOutcome } from '../../raft/dedup/index.ts'
@@ -204,7 +204,10 @@ export class DigestQueue {
     this.#now = now
   }
 
-  /** Throws `SQL_BUSY` if too many digests are being computed. */
+  /**
+   * Returns the digest of the current state, sharing a computation in progress if possible. Throws `SQL_BUSY` if too
+   * many digests are being computed.
+   */
   request(begin: () => EngineDigest): Promise<string> {
     if (this.#current === undefined) {
       if (this.#tasks.length >= SQL_DIGESTS_MAX) throw tooManyDigests()
@@ -241,7 +244,7 @@ export class DigestQueue {
   }
 }
 
-/** Returns whether the task has settled. */
+/** Runs one step of a digest. Returns true once the task has completed or failed. */
 function step({ digest, resolve, reject }: Task): boolean {
   try {
     const hex = digest.step()

@@ -24,7 +24,7 @@ export function boundsOf(
   changes: readonly Change[],
 ): (read: { readonly invokedAt: number; readonly completedAt: number }) => Bounds {
   // An increase raises the low bound once it must have happened, and the high bound once it may have happened. A
-  // decrease does the opposite.
+  // decrease lowers the high bound once it must have happened, and the low bound once it may have.
   const up = changes.filter(({ amount }) => amount > 0)
   const down = changes.filter(({ amount }) => amount < 0)
   const [surelyUp, surelyDown] = [up, down].map((some) => runningSum(some, effectEndsAt))

@@ -1,4 +1,4 @@
-/** Finds cycles in a graph with several kinds of edges: the nodes on them, and the shortest one. */
+/** Cycle detection in a directed graph with typed edges: finds the nodes that lie on cycles, and the shortest cycle. */
 
 export interface Edge<Kind extends string> {
   readonly from: number
@@ -6,7 +6,7 @@ export interface Edge<Kind extends string> {
   readonly kind: Kind
 }
 
-/** The edges that leave each node. */
+/** A directed graph as an adjacency list: `graph[n]` holds the outgoing edges of node `n`. */
 export type Graph<E extends Edge<string>> = readonly (readonly E[])[]
 
 /**

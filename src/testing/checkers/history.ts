@@ -19,7 +19,7 @@ interface Asked<Input> {
 /** Succeeded: the operation took effect once, between its two times, and returned `output`. */
 export interface OkOperation<Input, Output> extends Asked<Input> {
   readonly kind: 'ok'
-  /** `invokedAt <= completedAt`. */
+  /** When the response arrived. Never before `invokedAt`. */
   readonly completedAt: number
   readonly output: Output
 }

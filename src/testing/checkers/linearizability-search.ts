@@ -1,21 +1,22 @@
 /**
- * Searches for an order of the operations on one part of an object that its model allows and that respects real time.
- * This is the search of Wing & Gong (1993) over a linked list of calls and returns. It remembers configurations it has
- * seen, and places no operation earlier than necessary (Lowe, "Testing for linearizability", 2017).
+ * Searches for a linearization of the operations on one partition of an object: an order that the model allows and that
+ * respects real time. This is the algorithm of Wing & Gong (1993), over a linked list of calls and returns. It memoizes
+ * visited configurations, and linearizes no operation earlier than necessary (Lowe, "Testing for linearizability",
+ * 2017).
  *
- * A configuration consists of the operations placed so far and the model's state. The list only holds operations that
- * are not placed yet. The operation of the first return must be placed before any operation that was called later, so
- * the candidates are the calls before that return.
+ * A configuration consists of the operations linearized ("placed") so far and the model's state. The list holds only
+ * the remaining operations. The operation that returned first must precede any operation called after that return, so
+ * the candidates for the next position are the calls before the list's first return.
  *
- * Operations with an unknown outcome have no return: they stay candidates forever, and need never be placed. Each would
- * double the work. Four rules limit that. They prune an order only if the search still tries another that has
- * at most as many operations, and at most as many unknown ones:
- * - a completed operation that only reads and fits the state goes first, and nothing else is tried there;
+ * Operations with an unknown outcome have no return: they stay candidates forever, and need never be linearized. Each
+ * would double the work, so four rules prune the search. They skip an order only if the search still tries another with
+ * no more operations in total, and no more unknown ones:
+ * - a completed read-only operation that matches the state goes first, and no alternative is tried;
  * - of unknown operations with equal inputs, the earliest goes first;
- * - a configuration is dropped if another one was seen with the same completed operations and state, and with
- *   a subset of its unknown operations;
- * - an unknown operation must matter: if the operations since would have led to the same state without it,
- *   the branch is dropped.
+ * - a configuration is pruned if a visited one has the same completed operations and state, and a subset of its unknown
+ * operations;
+ * - a branch is pruned if an unknown operation made no difference, because the operations after it would have reached
+ * the same state without it.
  */
 import { effectEndsAt, type Operation } from './history.ts'
 import type { Model, Value } from './models.ts'
@@ -110,7 +111,7 @@ export interface SearchOptions {
   readonly stepsMax: number
   /** Approximate memory limit in bytes before giving up. */
   readonly bytesMax: number
-  /** Stop as soon as all operations below this rank are placed, and return the order. */
+  /** Stop and return the order once the first `stopAt` completed operations, in return order, are linearized. */
   readonly stopAt?: number
 }
 
@@ -127,8 +128,8 @@ export class LinearizationSearch<State extends object | Value, Input, Output> {
   readonly #stopAt: number
   readonly #states = new Map<string, Known<State, Input, Output>>()
   /**
-   * The visited configurations. Maps linearized completed operations and model state to the bitsets of unknown-outcome
-   * operations seen with them.
+   * The visited configurations. Each key encodes the model state and the completed operations linearized so far. Its
+   * value lists, as bitsets, the unknown-outcome operations that were linearized on each visit.
    */
   readonly #seen = new Map<string, bigint[]>()
   #steps = 0

@@ -14,14 +14,14 @@ import type { Model, Value } from './models.ts'
 /** A partition of the object whose operations have no valid linearization. */
 export interface NotLinearizable extends Anomaly {
   readonly kind: 'not-linearizable'
-  /** The part, as named by the model's `partition`. Undefined for the whole object. */
+  /** The partition's name, from the model's `partition`. Undefined for the whole object. */
   readonly part: string | undefined
   /**
    * The longest linearizable prefix, in a valid order: everything completed before `blocked`, and other operations that
    * had to be placed. No order of the prefix allows `blocked` next.
    */
   readonly prefix: readonly AnyOperation[]
-  /** The model's key of the state after the prefix. */
+  /** The model's state after `prefix`, serialized by `Model.key`. */
   readonly state: string
   /**
    * The first operation, by completion time, that cannot be linearized, or only in a way that makes a completed
@@ -84,7 +84,7 @@ function explain<State extends object | Value, Input, Output>(
   operations: History<Input, Output>,
   placeable: number,
 ): NotLinearizable {
-  // Repeats the search up to the furthest point, to obtain the order.
+  // Rerun the search, stopping at the furthest point that it reached, to recover the order of the linearizable prefix.
   const search = new LinearizationSearch(model, operations, {
     stepsMax: Number.POSITIVE_INFINITY,
     bytesMax: Number.POSITIVE_INFINITY,

@@ -36,13 +36,13 @@ export type ListAppendHistory = History<ListAppendInput, ListAppendOutput>
 type CycleKind = 'G0' | 'G1c' | 'G-single' | 'G2'
 
 /**
- * Besides the cycles:
+ * The anomaly kinds: the dependency cycles, plus the following.
  * `G1a`: a read returned a failed transaction's append.
- * `G1b`: a read returned a list from between two appends of one transaction.
+ * `G1b`: a read returned an intermediate state, between two appends of one transaction.
  * `internal`: a transaction contradicts itself.
  * `phantom`: a read returned a value that nobody had appended.
  * `duplicate`: a list contains a value twice.
- * `incompatible-order`: of two reads, neither continues the other.
+ * `incompatible-order`: two reads returned lists of which neither is a prefix of the other.
  * `lost-append`: an acknowledged append is missing from a later read.
  */
 export type ListAppendKind =
@@ -101,7 +101,7 @@ function cyclesOf(graph: readonly (readonly Dependency[])[], realtime: boolean):
       const kinds = new Set<DependencyKind>([...path, ...also])
       for (const component of cyclicComponents(graph, new Set([...kinds, closing]))) {
         const members = new Set(component)
-        // A more serious cycle has already been reported for this group.
+        // Skip this component if a more serious cycle in it has already been reported.
         if (found.some((cycle) => cycle.every(({ from }) => members.has(from)))) continue
         const cycle = shortestCycle(graph, component, kinds, closing)
         if (cycle !== undefined) found.push(cycle)
@@ -142,7 +142,7 @@ interface Dependency extends Edge<DependencyKind> {
   readonly describe: (a: string, b: string) => string
 }
 
-/** The dependency graph: the edges that leave each transaction, numbered as in `observations.committed`. */
+/** Builds the dependency graph as an adjacency list. Transactions are numbered as in `observations.committed`. */
 function dependenciesOf({ keys, committed }: Observations, realtime: boolean): Dependency[][] {
   const graph: Dependency[][] = committed.map(() => [])
   const numbers = new Map(committed.map((transaction, i) => [transaction, i]))

@@ -15,13 +15,13 @@ export interface Model<State extends object | Value, Input, Output> {
    */
   step(state: State, input: Input, output: Output | undefined): State | undefined
   /**
-   * Whether the operation, with this output, never changes a state in which it is possible. `false` is always correct;
-   * `true` saves much of the search.
+   * Whether the operation is read-only when it returns this output, whatever the state. `false` is always safe; `true`
+   * prunes much of the search.
    */
   onlyReads?(input: Input, output: Output | undefined): boolean
   /**
-   * Whether the completed operation may become possible in this state or a later one. `true` is always correct; `false`
-   * ends a hopeless search early.
+   * Whether the completed operation could return this output in `state`, or in any state reachable from it. `true` is
+   * always safe; `false` prunes a hopeless branch early.
    */
   mayFollow?(state: State, input: Input, output: Output): boolean
   /** A string that is equal for two states if and only if the states are equal. */

@@ -59,7 +59,7 @@ export interface AnswererInit {
   /** Whether there is room to queue a response of this size. */
   readonly hasRoom: (responseBytes: number) => boolean
   readonly onClosed: (error: Error | undefined) => void
-  /** How long the reader of a stream may pause. @default forever */
+  /** How long a caller may apply backpressure to a streamed response. @default forever */
   readonly pauseMsMax?: number
   /** Another thread that serves calls on this stream. @default none */
   readonly other?: OtherAnswerer
@@ -123,7 +123,10 @@ export class Answerer {
     return this.#calls.size
   }
 
-  /** Whether part of a request is still missing, or data is waiting to be sent because the caller does not read. */
+  /**
+   * Whether progress depends on the caller: a request has only partly arrived, or responses are queued under
+   * backpressure.
+   */
   get waitsForCaller(): boolean {
     return this.#stream.queuedBytes > 0 || [...this.#calls.values()].some(({ request }) => !request.finished)
   }
@@ -141,9 +144,9 @@ export class Answerer {
   }
 
   /**
-   * Sends a keepalive while a large request is arriving. Call this regularly. The caller cannot otherwise see progress,
-   * because buffers hide it and pings queue behind the request. No keepalive is sent for complete requests, or a node
-   * that has stopped handling them would seem alive.
+   * Sends a keepalive while a large request is arriving. Call this periodically. Without it, the caller could not tell
+   * a slow upload from a dead peer, because buffers hide progress and pings queue behind the request. Keepalives stop
+   * once the request is complete, or a node whose handlers hang would seem alive.
    */
   reportProgress(): void {
     const { bytesReceived, queuedBytes, isWithinFrame } = this.#stream

@@ -4,7 +4,7 @@ import type { Uint8ArrayList } from 'uint8arraylist'
 import { NO_LOGS } from './libp2p/no-logs.ts'
 
 interface ByteTransport {
-  /** Returns false if the next write has to wait for `onMuxerDrain`. */
+  /** Writes the bytes. Returns false to signal backpressure: the next write must wait for `onMuxerDrain`. */
   write(bytes: Uint8Array): boolean
   close(): void
 }

@@ -186,7 +186,7 @@ export class RpcCaller {
       const sender = new TurnSender(stream)
       this.#session = { stream, sender }
       this.#init.onOpened?.()
-      // The connection may have been lost unnoticed.
+      // The stream may have closed before `open` resolved, so check for that now.
       if (stream.closed) this.#lost(undefined)
       if (this.#closed) void stream.close()
       const waiting = [...this.#calls.values()]

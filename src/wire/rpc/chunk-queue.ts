@@ -1,8 +1,8 @@
 import { TIMER_MS_MAX } from '../../base/index.ts'
 
 /**
- * Passes chunks from a receiver to a single reader. `onTaken` is called as the reader advances, so that the other side
- * can be allowed to send more. The queue itself is unbounded.
+ * A FIFO queue of received chunks, for a single reader. `onTaken` is called as the reader consumes them, so that the
+ * sender can be granted more flow-control credit. The queue itself is unbounded.
  */
 export class ChunkQueue implements AsyncIterable<Uint8Array> {
   readonly #onTaken: (chunk: Uint8Array) => void
@@ -28,7 +28,7 @@ export class ChunkQueue implements AsyncIterable<Uint8Array> {
     this.#changed.resolve()
   }
 
-  /** The reader gets the error instead of further chunks. */
+  /** Fails the queue, so that the reader gets the error instead of further chunks. */
   fail(error: Error): void {
     if (this.#end !== undefined) return
     this.#end = { error }

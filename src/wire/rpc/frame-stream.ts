@@ -12,9 +12,9 @@ import { takeShortcuts } from './libp2p/shortcuts.ts'
 const WRITE_BYTES = 128 * 1024
 
 /**
- * The first `bytesPerSecond` bytes of each second are sent in writes of at most `bytes`. A receiver sees nothing of a
- * write until all of it has arrived, so on a slow link a large write would look like silence. Flow control keeps a slow
- * link below this rate, so it only gets small writes.
+ * Keeps writes small on slow links. A receiver sees nothing of a write until all of it has arrived, so there a large
+ * write would look like silence. The first `bytesPerSecond` bytes of each second are therefore sent in writes of at
+ * most `bytes`. Flow control keeps a slow link below that rate, so only fast links get larger writes.
  */
 const SMALL_WRITES = { bytes: 16 * 1024, bytesPerSecond: 512 * 1024 }
 
@@ -95,7 +95,7 @@ export class FrameStream {
     }
   }
 
-  /** Bytes that are waiting here for libp2p. */
+  /** The number of bytes in the send queue, not yet passed to libp2p. */
   get queuedBytes(): number {
     return this.#queuedBytes
   }

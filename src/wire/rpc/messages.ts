@@ -10,7 +10,7 @@ import type { FrameStream } from './frame-stream.ts'
 /** Outgoing data that is sent one chunk at a time, interleaved with other messages on the stream. */
 interface Turn {
   readonly finished: boolean
-  /** Sends the next part. */
+  /** Sends the next chunk. */
   sendPart(stream: FrameStream): void
 }
 
@@ -52,7 +52,7 @@ export class OutgoingMessage implements Turn {
 export interface OutgoingMessageInit {
   readonly call: number
   readonly head: MessageHead
-  /** Called when the last part has been passed to the connection. */
+  /** Called when the last chunk has been passed to the connection. */
   readonly onSent: () => void
 }
 
@@ -83,7 +83,7 @@ function partOf(call: number, head: MessageHead, data: Uint8Array): readonly Uin
   return [bytesHead(call, ('request' in head ? TAGS.request : TAGS.response).part, data.length), data]
 }
 
-/** Encodes a frame up to the content of its last field, which is `bytes` long. */
+/** Encodes the start of a frame: everything before the payload of its last field. `bytes` is the payload's length. */
 function bytesHead(call: number, tag: number, bytes: number): Uint8Array {
   return concat([RpcFrame.encode({ call }), Uint8Array.of(tag), framePrefix(bytes)])
 }
@@ -136,14 +136,14 @@ export class IncomingMessage {
     return this.#receivedBytes === this.#sizeBytes
   }
 
-  /** Returns the complete message after its last part. Throws `WIRE_MALFORMED`. */
+  /** Adds a chunk, and returns the message once it is complete. Throws `WIRE_MALFORMED`. */
   add(data: Uint8Array): Uint8Array | undefined {
     if (data.length > RPC_PART_BYTES_MAX) throw malformed(`a part of ${data.length} bytes`)
     const at = this.#receivedBytes
     this.#receivedBytes += data.length
     if (this.#receivedBytes > this.#sizeBytes) throw malformed('more data than announced')
     if (data.length === this.#sizeBytes) return data
-    // Each part must contain data, or the message might never end.
+    // Reject empty chunks, or a peer could send them forever without completing the message.
     if (data.length === 0) throw malformed('an empty part')
     this.#partial ??= new Uint8Array(this.#sizeBytes)
     this.#partial.set(data, at)
@@ -153,9 +153,9 @@ export class IncomingMessage {
 
 interface OutgoingStreamInit {
   readonly call: number
-  /** Aborted when the caller has left. */
+  /** Aborted when the caller cancels or disconnects. */
   readonly signal: AbortSignal
-  /** How long the reader may pause. */
+  /** How long to wait for flow-control credit from the reader. */
   readonly pauseMsMax: number
 }
 
@@ -180,7 +180,10 @@ export class OutgoingStream {
     this.#waker.wake()
   }
 
-  /** Resolves once everything has been passed to the connection. Rejects if the caller has left. */
+  /**
+   * Sends a chunk as flow-control credit allows, and resolves once all of it has been passed to the connection. Rejects
+   * if the caller cancels or disconnects.
+   */
   async send(chunk: Uint8Array): Promise<void> {
     for (let at = 0; at < chunk.length; ) {
       if (this.#credit === 0) await this.#credited()

@@ -1,7 +1,9 @@
 /**
- * Applies backpressure to a stream. libp2p's own methods throw if the stream is being closed.
+ * Pauses and resumes a stream for backpressure. Unlike libp2p's own methods, these do not throw if the stream is
+ * closing.
  *
- * Remove this once `resume` of `AbstractMessageStream` (`@libp2p/utils`) notices a pause that begins during it.
+ * Remove this once `resume` of `AbstractMessageStream` (`@libp2p/utils`) handles a pause that is requested while it
+ * runs.
  */
 import type { Stream } from '@libp2p/interface'
 
