@@ -125,7 +125,7 @@ export class Hosting extends BackgroundJob implements HttpFront {
       throw new Error('the node is starting')
   }
 
-  /** Undefined if this node hosts no app for the namespace. */
+  /** Returns the monitor of the namespace's app, or undefined if this node hosts no app for the namespace. */
   readonly monitorOf = (namespace: string): AppMonitor | undefined => {
     const app = this.#apps.get(namespace)
     return app && monitorOf(app)
@@ -168,7 +168,7 @@ export class Hosting extends BackgroundJob implements HttpFront {
 
   /** Serves port 80: ACME challenges and redirects to HTTPS. */
   async answerPlain({ url, headers }: HttpRequest): Promise<HttpReply> {
-    await this.#untilStarted().catch(() => {}) // on failure, no app is found below
+    await this.#untilStarted().catch(() => {}) // if startup failed, the lookup below finds no app
     const host = hostOf(headers.host ?? '')
     const app = this.#appAt(host)
     const [, token] = /^\/\.well-known\/acme-challenge\/(.*)/.exec(url) ?? []
@@ -188,7 +188,7 @@ export class Hosting extends BackgroundJob implements HttpFront {
     return context
   }
 
-  /** The earliest expiry of an app's automatic certificate. 0 if one is missing. */
+  /** The earliest expiry time among the apps' automatic certificates; 0 if any app has no certificate yet. */
   get certificateExpiresMs(): number | undefined {
     if (this.#init.acmeDirectory === undefined || !this.#hasStarted) return undefined
     return Math.min(

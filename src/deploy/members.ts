@@ -25,7 +25,7 @@ interface MemberResponse<Name extends keyof Calls> {
 
 async function respond(app: HostedApp, name: keyof Calls, argument: unknown): Promise<object> {
   try {
-    return { result: await CALLS[name](app, argument as never) } // `callMembers` has type-checked it
+    return { result: await CALLS[name](app, argument as never) } // `callMembers` has type-checked the argument
   } catch (error) {
     return { error: errorMessage(error) }
   }

@@ -4,8 +4,8 @@ import { seal, unseal } from './format/index.ts'
 import type { HostingNode } from './types.ts'
 
 /**
- * Lock timing. A holder that cannot renew stops (`hold`) well before other nodes may take the lock (`takeOver`). Each
- * node measures on its own monotonic clock.
+ * Lock timing. A holder that cannot renew the lock stops its work after `hold`, well before other nodes may take the
+ * lock after `takeOver`. Each node measures these times on its own monotonic clock.
  */
 const LOCK_MS = { renew: 2_000, hold: 12_000, takeOver: 16_000 }
 
@@ -52,7 +52,7 @@ export class AppRecords {
   }
 
   get<T>(name: string): Versioned<T> {
-    return (this.#known.get(name) as Versioned<T>) ?? { version: 0, value: undefined } // only members can encrypt records
+    return (this.#known.get(name) as Versioned<T>) ?? { version: 0, value: undefined } // safe cast: only members write records
   }
 
   /** Compare-and-swap: stores `value` if the record is still at `version`, and returns whether it did. */

@@ -9,8 +9,8 @@ const RESTART = { delayMs: 200, delayMaxMs: 10_000 }
 /** The uptime after which the restart backoff is reset. */
 const STABLE_MS = 30_000
 /**
- * How long a replaced version keeps running: `idle` after its last response, for background work, and at most `max`,
- * for open streams.
+ * How long a replaced version keeps running. It gets `idle` ms after its last response to finish background work, and
+ * is stopped after `max` ms even if streams are still open.
  */
 const DRAIN_MS = { idle: 30_000, check: 1_000, max: 5 * 60_000 }
 

@@ -23,7 +23,7 @@ export interface HostingNode {
   readonly logger: Logger
 }
 
-/** An app that the operator has named. */
+/** An app that the operator has configured this node to host. */
 export interface AppSite {
   readonly namespace: string
   /** The origin at which the app is served. */
@@ -34,16 +34,19 @@ export interface AppVersion {
   readonly number: number
   readonly timeMs: number
   readonly manifest: Content
-  /** The version that was current before. */
+  /** The number of the version that this one replaced. */
   readonly replaced: number | undefined
 }
 
-/** The record that decides what runs. Replacing it is the one log entry that switches versions. */
+/**
+ * The replicated record that decides which version of an app runs. Switching versions replaces it in a single log
+ * entry.
+ */
 export interface AppState {
   /** Deploy keys of earlier generations are revoked. */
   readonly generation: number
   readonly current?: number | undefined
-  /** Oldest first. */
+  /** The retained versions, oldest first. */
   readonly versions: readonly AppVersion[]
   readonly secrets: Readonly<Record<string, string>>
 }

@@ -8,11 +8,14 @@ export function feedLimit(max: number, what: string): SharedLimit {
 
 /** Limits of change feeds. Each source limits its own history. */
 export const FEED_LIMITS = Object.freeze({
-  /** The memory that the subscribers of one history share: its tail, and pages cached for slower ones. */
+  /**
+   * Limits on the cache that one history's subscribers share: the newest entries (the tail), and older pages for
+   * lagging subscribers.
+   */
   tailEntriesMax: 10_000,
   tailBytesMax: 2 * 1024 * 1024,
   pagesMax: 4,
-  /** The most that is read at a time. */
+  /** The size limits of one page read from a history. */
   pageEntriesMax: 1_000,
   pageBytesMax: 512 * 1024,
   /** Subscriptions per node. */
@@ -54,11 +57,11 @@ export const LIVE_QUERY_LIMITS = Object.freeze({
    */
   querySetValuesMax: 1_000,
   /**
-   * The memory limit per fair share (see `FairSlots`). It covers subquery values, the results of live queries, and the
-   * rows that filtered feeds cache for diffing.
+   * The feed memory limit per fair share of callers (see `FairSlots`). It covers the results of rules' subqueries and
+   * of live queries, and the rows that restricted callers' feeds cache for diffing.
    */
   feedMemoryBytesMax: 512 * 1024 * 1024,
-  /** How long one run may take. */
+  /** The execution time limit for one run of a query. */
   runMs: 5_000,
   /** The time limit of a run, including its wait for a thread. After a migration, all live queries run concurrently. */
   queuedMs: 60_000,
@@ -82,7 +85,7 @@ export const COPY_LIMITS = Object.freeze({
   copiedTablesMax: 100,
   /** The most partitions into which a table is split for comparing digests. */
   partsMax: PARTS_MAX,
-  /** Local replicas that are compared concurrently. The others wait. */
+  /** The most local replicas whose digests are compared concurrently. The others wait. */
   comparingMax: 2,
   /** The read-ahead buffer for all slow sync clients together. */
   aheadBytesMax: 64 * 1024 * 1024,

@@ -45,7 +45,7 @@ export function writeUint32(bytes: Uint8Array, value: number, at: number): void 
   bytes[at + 3] = value
 }
 
-/** The caller must ensure that four bytes are available at `at`. */
+/** Reads a big-endian uint32, without checking that four bytes are available at `at`. */
 export function readUint32(bytes: Uint8Array, at: number): number {
   return ((bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!) >>> 0
 }

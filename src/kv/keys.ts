@@ -24,7 +24,7 @@ export interface KeyRange {
 export const EVERYTHING: KeyRange = { gte: new Uint8Array(0), lt: Uint8Array.of(0xff) }
 /** All keys of all namespaces. */
 export const ALL_NAMESPACES: KeyRange = prefixRange(encoder.encode('ns::'))
-/** The keys of callers, without those of reserved namespaces, whose names begin with `_`. */
+/** The key ranges of user data: all namespaces except the reserved ones, whose names begin with `_`. */
 export const CALLERS_KEYS: readonly KeyRange[] = [
   { gte: encoder.encode('ns::'), lt: encoder.encode('ns::_') },
   { gte: encoder.encode('ns::`'), lt: ALL_NAMESPACES.lt },
@@ -100,7 +100,7 @@ export function splitStoredKey(storedKey: Uint8Array): {
   return { namespace, key: storedKey.subarray(separator + 2) }
 }
 
-/** The namespace, and the key as text if possible, for messages. */
+/** Formats a stored key for error messages: its namespace, and the key as text if possible. */
 export function describeKey(storedKey: Uint8Array): string {
   if (!isNamespacedKey(storedKey)) return 'a key without a namespace'
   const { namespace, key } = splitStoredKey(storedKey)

@@ -19,7 +19,7 @@ export const KV_LIST_LIMIT_DEFAULT = 100
 /** A page ends early, with a cursor, once its keys and values are this many bytes. */
 export const KV_PAGE_BYTES_MAX = 1024 * 1024
 
-/** Carries the exceeded limit, so that callers need not parse the message. */
+/** The error for an exceeded key-value limit. It carries the limit, so that callers need not parse the message. */
 export class KvLimitError extends DebrosError {
   override name = 'KvLimitError'
   readonly limit: number

@@ -41,7 +41,10 @@ export function makeRecord(key: Uint8Array, content: Uint8Array): Uint8Array {
   return sealRecord(key, record)
 }
 
-/** The content, as a view of the record. Undefined if it is corrupt or was written under another key. */
+/**
+ * Verifies a record, and returns its content as a view. Returns undefined on a checksum mismatch: the record is
+ * corrupt, or was written under another key.
+ */
 export function verifyRecord(key: Uint8Array, record: Uint8Array): Uint8Array | undefined {
   if (record.byteLength < CHECKSUM_BYTES) return undefined
   if (readUint32(record, 0) !== crcOf(key, record)) return undefined
@@ -73,9 +76,9 @@ const DEADLINE_BYTES = 8
 const EXPIRES = 0x80
 
 /**
- * The record of a namespace's key. Its content is the revision (8 bytes, big-endian), then the value. If the key
- * expires, the highest bit of the revision is set, and its deadline in log time follows (8 bytes, big-endian).
- * Snapshots contain exactly that.
+ * Encodes the record of a namespace's key. Its content is the revision (8 bytes, big-endian), then the value. If the
+ * key expires, the revision's highest bit is set, and the deadline in log time (8 bytes, big-endian) precedes the
+ * value. Snapshots store this same content.
  */
 export function encodeStored(
   storedKey: Uint8Array,

@@ -24,7 +24,7 @@ export interface KvCommand {
 }
 
 export type KvResult =
-  /** `existed[i]`: whether the key of operation i existed before the command. */
+  /** The command was applied. `existed[i]` says whether the key of operation i existed before the command. */
   | {
       readonly kind: 'applied'
       readonly revision: number
@@ -32,7 +32,10 @@ export type KvResult =
       /** The new values of the counters, one for each increment. Undefined if there were no increments. */
       readonly counts?: readonly number[]
     }
-  /** `operation` is the position of the first failed comparison, `actual` the current entry. */
+  /**
+   * A comparison failed, and nothing was applied. `operation` is the position of the first failed comparison, and
+   * `actual` is its key's current entry.
+   */
   | { readonly kind: 'conflict'; readonly operation: number; readonly actual: KvEntry | undefined }
   /**
    * The command is invalid, and every replica rejects it. This only happens if the proposer did not call
@@ -40,7 +43,7 @@ export type KvResult =
    */
   | { readonly kind: 'invalid'; readonly code: string; readonly message: string }
 
-/** The results that callers get. An invalid command is an error for them. */
+/** The results that are returned to callers. An `invalid` result is thrown as an error instead. */
 export type KvAnswer = Exclude<KvResult, { kind: 'invalid' }>
 
 /** Starts the history of a namespace's keys, or renews its lease. See key-history.ts. */
@@ -55,7 +58,7 @@ export interface KeysFollowed {
 export interface KvKeyChange {
   readonly kind: 'put' | 'delete' | 'expire'
   readonly key: Uint8Array
-  /** Undefined if the key was deleted. */
+  /** The new value, or undefined if the key was deleted. */
   readonly value: Uint8Array | undefined
 }
 
@@ -72,7 +75,7 @@ export interface KvApplyItem {
   readonly change?: NamespaceChange
   /** When the entry was proposed, in milliseconds since the epoch, for readers of streams. @default 0 */
   readonly timeMs?: number
-  /** If several entries have the same request, only the first is applied. */
+  /** Identifies the request for deduplication: of several entries with the same request, only the first is applied. */
   readonly request?: RequestTag | undefined
   /**
    * The proposer's clock reading, which advances log time. Every command that sets a TTL has one. A stamped item
@@ -113,9 +116,8 @@ export interface KvMachine {
   /** The last index whose effects are stored. Items at or below it are skipped by `apply`. */
   readonly appliedIndex: number
   /**
-   * Returns the result of each item. A retried request has the result of its first attempt. Undefined for
-   * items without a command, and for items that were already applied, unless the outcome is still
-   * recorded.
+   * Applies the items, and returns the result of each. A retried request gets the result of its first attempt. The
+   * result is undefined for an item without a command, and for an already applied item whose outcome has been evicted.
    */
   apply(items: readonly KvApplyItem[]): Promise<readonly (RequestOutcome<KvResult> | undefined)[]>
   get(namespace: string, key: Uint8Array): Promise<KvEntry | undefined>
@@ -178,7 +180,7 @@ export interface KvView {
   /** The view includes every key change up to this index. Later entries may have been applied, but changed no keys. */
   readonly appliedIndex: number
   readonly pages: AsyncIterable<readonly KvEntry[]>
-  /** Idempotent. */
+  /** Releases the view's snapshot. Idempotent. */
   release(): void
 }
 
@@ -236,14 +238,14 @@ export interface KvOrigin {
   readonly since?: number
   /** The commands up to `index`, in log order. The snapshot may already contain some of them. */
   items(index: number): Iterable<KvApplyItem>
-  /** The highest available index. */
+  /** The highest log index that this source can rebuild to. */
   readonly through: number
   /**
    * Returns the index up to which `items` can supply commands. Later commands will be passed to `apply` again, because
    * the node is still replaying its log. @default all commands are available
    */
   readonly knownThrough?: (index: number) => number
-  /** Call this once at the end. */
+  /** Releases the source. Call this once, when the rebuild has ended. */
   release(): Promise<void>
 }
 
@@ -254,8 +256,8 @@ export interface KvOrigin {
 export interface StreamName {
   readonly namespace: string
   /**
-   * Any string of up to 64 KiB, chosen by the code that uses the stream. It names the kind of content first, then the
-   * owner.
+   * The stream's name: any string of up to 64 KiB. By convention, it starts with the kind of content, followed by what
+   * that content belongs to.
    */
   readonly name: string
 }
@@ -323,7 +325,7 @@ export interface StreamQuery {
 }
 
 export interface StreamPage {
-  /** Oldest first. */
+  /** The page's records, oldest first. */
   readonly records: readonly StreamRecord[]
   /** The offset of the oldest existing record, and that of the next one to be added. */
   readonly first: number
@@ -344,7 +346,7 @@ export interface KvStreams {
   names(namespace: string): readonly string[]
   /** The number of streams in all namespaces. Filtering by a name prefix scans all of them. */
   size(prefix?: string): number
-  /** Undefined if the stream does not exist. */
+  /** Reads a page of a stream. Resolves with undefined if the stream does not exist. */
   read(stream: StreamName, query: StreamQuery): Promise<StreamPage | undefined>
   /**
    * Calls `wake` once, after the next change to the stream, or after one that may have changed it. Returns a function

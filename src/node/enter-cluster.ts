@@ -50,8 +50,9 @@ export interface Entered {
 }
 
 /**
- * A node without a cluster bootstraps one or joins one. A node that has a cluster sends no join request, unless it lost
- * contact after joining and before receiving any log entries; see {@link askToJoin}.
+ * Determines the node's cluster: resumes the stored one, or else bootstraps or joins one. Resuming sends no join
+ * request. A node that joined but lost contact before receiving any log entries has to ask again, with {@link
+ * askToJoin}.
  */
 export async function enterCluster(
   components: EnterComponents,

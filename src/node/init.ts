@@ -35,7 +35,7 @@ import type { MaintenanceIntervals } from './status/maintenance.ts'
  */
 type Settings = OptionsOf<'node'>
 
-/** For queued writes: `capacity`, `batchSize`, `timeoutMs` and `transaction`. */
+/** The options for queued writes: `capacity`, `batchSize`, `timeoutMs` and `transaction`. */
 export type WriteQueueInit = Partial<Settings['writeQueue']>
 
 /** A node's options: the settings of docs/reference/config.md, plus options for embedding. */
@@ -87,7 +87,7 @@ export interface NodeInit extends Partial<Omit<Settings, 'dataDir' | 'raft' | 'r
   readonly ioWorkers?: { readonly open: OpenIoWorker; readonly threads: number | undefined }
   /** The apps that this node hosts. CLI only, because app code runs in child processes of `debros`. @default none */
   readonly hosting?: Hosting
-  /** Shown in `/nodes`. @default 'unknown' */
+  /** The version string shown in `/nodes`. @default 'unknown' */
   readonly version?: string
   /** Back up the database while this node leads. @default off */
   readonly autoBackup?: AutoBackupConfig

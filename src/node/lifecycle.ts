@@ -20,14 +20,14 @@ export class Cleanup {
     this.#steps.push({ what, undo })
   }
 
-  /** Undoes every step, last first. If one fails, the others are still undone. Can be called again. */
+  /** Runs all cleanup steps in reverse order, continuing after a failure. Can be called again. */
   async run(): Promise<void> {
     for (let step = this.#steps.pop(); step !== undefined; step = this.#steps.pop()) {
       await this.attempt(step.what, step.undo)
     }
   }
 
-  /** Undoes one step now. */
+  /** Runs one cleanup step now, and records its error if it fails. */
   async attempt(what: string, undo: Undo): Promise<void> {
     try {
       await undo()
@@ -83,7 +83,7 @@ export class Servers {
     return this.#first?.url
   }
 
-  /** Stops the last one first. If one fails to stop, the others still do. */
+  /** Stops the servers in reverse order, continuing after a failure. */
   async stop(): Promise<void> {
     for (const server of this.#started.splice(0).reverse()) {
       await this.#cleanup.attempt('server', () => server.stop())

@@ -32,7 +32,7 @@ import { beginSql, openRaft, type Raft } from './open-raft.ts'
 import { openServices, type Services } from './open-services.ts'
 import { recoverAtStart } from './recovery/recovery.ts'
 
-/** Caps the wait for a leadership transfer. The driver gives up after two election timeouts, which may be longer. */
+/** Caps the wait for a leadership transfer, because the driver's own limit of two election timeouts may be longer. */
 const TRANSFER_TIMEOUT_MS = 10_000
 /**
  * How long to wait after a leadership transfer before closing. The new leader may need this node's vote and
@@ -139,7 +139,10 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     this.#knownAddresses = new JoinAddresses({ logger: this.#logger }, { given: [], discover: seen })
   }
 
-  /** The signal cancels the start. Use `stop` for a running node. A failed start leaves nothing running. */
+  /**
+   * Starts the node. The signal only cancels the start; use `stop` for a running node. A failed start leaves nothing
+   * running.
+   */
   async start(signal: AbortSignal): Promise<void> {
     const abort = (): void => this.#lifetime.abort(signal.reason)
     signal.addEventListener('abort', abort)
@@ -148,7 +151,7 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
       await this.#start()
       this.#lifetime.signal.throwIfAborted()
     } catch (error) {
-      // Failures to close have been logged. The reason why the start failed matters more.
+      // Ignore errors from `stop`: they have been logged, and the caller needs the error that made the start fail.
       await this.stop().catch(() => {})
       // A fatal error during startup closes the node while some components are still opening. Clean up again to close
       // those too.
@@ -174,7 +177,8 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     const { peerId } = dataDir.identity
     const nodeId = init.nodeId ?? stored?.nodeId ?? init.firstNodeId ?? `node-${peerId.slice(-8)}`
     await dataDir.writeIdentity({ nodeId, clusterId: stored?.clusterId })
-    // Delete a disabled archive, because the deleted rows in it would never expire.
+    // If archiving is off, delete any existing archive. Nothing would expire it, so it would retain deleted rows
+    // forever.
     if (init.archiveKeepMs === 0 && dataDir.kind !== 'memory')
       await rm(join(dataDir.location, 'archive'), { recursive: true, force: true })
 
@@ -270,7 +274,7 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     void this.#becomeReady(raft, services, { contact, company, selfId: nodeId })
   }
 
-  /** Returns the identity of the directory, after a recovery if one was requested. */
+  /** Performs a recovery if one was requested, and returns the node identity stored in the data directory. */
   async #readStored(
     dataDir: DataDir,
   ): Promise<{ stored: NodeIdentity | undefined; ancestors: readonly string[] }> {

@@ -21,7 +21,7 @@ export interface Network {
   readonly logger: Logger
   /** Maximum number of I/O workers that accept connections. */
   readonly threads: number
-  /** Undefined: connections are direct. */
+  /** The proxy for outbound connections, or undefined to connect directly. */
   readonly proxy: SocksProxy | undefined
 }
 
@@ -63,7 +63,8 @@ export async function openNetwork(
   // Like rqlite, count each time that a pooled connection is found dead and replaced.
   const onReconnected = () => init.counters.add('cluster', 'num_client_force_new_conn')
   const rpc = new RpcService({ host, members, logger, onReconnected })
-  // Register before listening: an early join request would be rejected permanently, and not be retried.
+  // Register the join handler before listening. Otherwise an early join request would get a permanent error, and not be
+  // retried.
   createJoinServer(
     { rpc, host, logger },
     { secret: () => secret.value, onJoin: (request, context) => joinHandler.handle(request, context) },

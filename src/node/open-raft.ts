@@ -74,7 +74,7 @@ export interface Raft {
    * whether all of them have been deleted. See `SegmentFiles.retire`.
    */
   readonly retireLog: () => () => boolean
-  /** Undefined if archiving is disabled, or the node runs in memory. */
+  /** The archive for point-in-time recovery. Undefined if archiving is disabled, or the node runs in memory. */
   readonly archive: Archive | undefined
   /** Whether entries before feature level 5 enforce foreign keys. */
   readonly olderForeignKeys: boolean
@@ -137,7 +137,7 @@ export async function openRaft(
     if (archive !== undefined) archiveStored(archive, stored, appliedNote.left)
   })
   await sql.start()
-  cleanup.add('sql', () => sql.stop()) // added again: `start` above may have undone a concurrent stop
+  cleanup.add('sql', () => sql.stop()) // registered again, in case `start` raced with the first cleanup
   const kv = createKvMachine(
     {
       database: dataDir.kvDatabase,
@@ -303,7 +303,7 @@ function forMembers(
 /** Starts to read the log before the driver asks for it, while the state machines are starting. */
 function readAhead(log: LogStore, onLoad: (stored: StoredLog | undefined) => void): LogStore {
   const loading = promised<StoredLog | undefined>((done) => log.load(done))
-  loading.catch(() => {}) // the driver reports it
+  loading.catch(() => {}) // the driver reports the error
   return {
     load: (done) => {
       loading.then(

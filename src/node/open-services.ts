@@ -87,7 +87,7 @@ export interface OpenServicesInit extends ClusterPlace {
   readonly apiUrl: () => string | undefined
   /** Base URL of the gateway, or undefined if it is off. */
   readonly gatewayUrl: () => string | undefined
-  /** `host:port` where other nodes may be. */
+  /** Returns seed addresses (`host:port`) at which to look for other nodes. */
   readonly seeds: () => Promise<readonly string[]>
 }
 
@@ -118,7 +118,7 @@ export async function openServices(
 }
 
 type LogParts = ReturnType<typeof createLogParts>
-/** The components that most services need. Each service's own type names those that it uses. */
+/** The components that most services need. Each service declares the subset that it uses. */
 type Core = LogParts['core']
 type Access = ReturnType<typeof createAccess>
 type Data = ReturnType<typeof createData>

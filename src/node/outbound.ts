@@ -37,7 +37,7 @@ export interface OutboundComponents {
   readonly backups: Pick<ClusterService, 'backup' | 'restore'>
   /** Index of the last log entry that has changed anything. */
   readonly changedIndex: () => number
-  /** Undefined if this node has no private cluster secret. */
+  /** Returns the cluster secret, or undefined if this node has none or the secret is public. */
   readonly clusterSecret: () => string | undefined
   readonly counters: Counters
   readonly logger: Logger
@@ -99,7 +99,7 @@ export class Outbound {
     if (isFull) this.#fullBackup = this.#createFullBackup(autoBackup)
   }
 
-  /** Rejects if a file of the endpoint's TLS settings cannot be read. */
+  /** Starts the background services. Rejects if a certificate or key file of the CDC endpoint cannot be read. */
   async start(): Promise<void> {
     const { changeCapture: config, nodeId } = this.#init
     if (config === 'off') this.#changes = new ChangeSwitch(this.#changeComponents())

@@ -9,8 +9,8 @@ export const HOST_DEFAULTS = Object.freeze({
   /** Limit on inbound connections from non-members, which could otherwise lock members out. */
   strangersMax: 6_250,
   /**
-   * Concurrent inbound handshakes per port: how many start without queueing, and the total limit. The total is bounded
-   * because all their messages may arrive in one turn of the event loop.
+   * Limits on concurrent inbound handshakes per port. Up to `handshakesUnpaced` start without queueing. `handshakesMax`
+   * caps the total, because the messages of all handshakes may arrive in one turn of the event loop and stall it.
    */
   handshakesUnpaced: 8,
   handshakesMax: 32,
@@ -25,9 +25,9 @@ export const HOST_DEFAULTS = Object.freeze({
   /** The handshake timeout for inbound connections. Same as libp2p's default. */
   handshakeTimeoutMs: 10_000,
   /**
-   * The idle timeout that closes dead connections. Connections are pinged every second between members and every 15 s
-   * otherwise, but pings stop after an unanswered one, so a dead peer's socket goes idle. Until the timeout, a client
-   * whose machine has vanished still appears on its topics.
+   * The idle timeout that closes dead connections. Pings keep a live connection active: every second between members,
+   * and every 15 s otherwise. They stop after an unanswered one, so a dead peer's socket goes idle. Until this timeout,
+   * a client whose machine has vanished still appears in its topics' presence.
    */
   socketInactivityMs: 30_000,
   tcpKeepAliveMs: 10_000,
@@ -74,7 +74,7 @@ export interface LinkTimings {
   readonly connectTimeoutMs: number
   /** How long the peer with the higher id waits for the other to dial, before it dials itself. @default 250 */
   readonly dialHeadStartMs: number
-  /** First and longest wait between attempts; each is shortened at random by up to a half. @default 50, 1_000 */
+  /** The initial and maximum backoff between attempts. Jitter shortens each wait by up to half. @default 50, 1_000 */
   readonly retryDelayMs: number
   readonly retryDelayMaxMs: number
   /** @default 1_000 */
@@ -97,7 +97,10 @@ export const LINK_TIMINGS: LinkTimings = Object.freeze({
   snapshotStallMs: 30_000,
 })
 
-/** The speed of a slow disk. Extends the stall timeout while a receiver rereads its partial transfer. */
+/**
+ * The assumed read speed of a slow disk. It determines how far the stall timeout is extended while a receiver rereads a
+ * partly transferred snapshot.
+ */
 export const SNAPSHOT_REREAD_BYTES_PER_SECOND = 8 * 1024 * 1024
 
 /**

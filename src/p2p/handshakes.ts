@@ -70,7 +70,8 @@ export class HandshakeQueue {
   async #untilTurn(socket: MultiaddrConnection): Promise<void> {
     const address = socket.remoteAddr.getComponents()[0]?.value ?? ''
     const starts = this.#addresses.get(address) ?? []
-    // The last queue slots are reserved for addresses with few connections.
+    // The more connections an address already has queued, the sooner it is rejected. That reserves the last slots for
+    // other addresses.
     if (this.#waiting + starts.length / 8 >= this.#waitingMax) throw new Error('too many handshakes wait')
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     const leave = (): void => reject(new Error('the connection ended while its handshake waited'))

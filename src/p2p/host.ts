@@ -76,9 +76,9 @@ export interface PeerHostInit<Services extends ServiceMap = ServiceMap> {
 export interface HostThreads {
   /** Wraps a transport so that the workers can share its listening ports, except for the port of the address `own`. */
   share(transport: Transport, own: Multiaddr): Transport
-  /** Starts as many workers as this many client connections need. */
+  /** Starts enough workers for this number of client connections. */
   provideFor(connections: number): void
-  /** Resets new connections from now on. */
+  /** Refuses new connections from now on, by resetting them. */
   refuse(): void
   stop(): Promise<void>
 }
@@ -269,7 +269,8 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
         inboundStreamProtocolNegotiationTimeout: HOST_DEFAULTS.negotiationTimeoutMs,
         outboundStreamProtocolNegotiationTimeout: HOST_DEFAULTS.negotiationTimeoutMs,
       },
-      // The monitor would close connections to members whose event loop is busy. Raft links have their own pings.
+      // Disable libp2p's monitor, which would close connections to members whose event loop is busy. Raft links have
+      // their own pings.
       connectionMonitor: { enabled: false },
       connectionGater: {
         denyDialPeer: (peerId) => !this.allows(peerId.toString(), 'outbound'),
@@ -309,7 +310,10 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
     await this.#running?.libp2p.unhandle(protocol)
   }
 
-  /** An open connection to the peer, if there is one. Of several, the preferred one, or else the newest. */
+  /**
+   * Returns an open connection to the peer, if any. If there are several, picks the one passed to {@link prefer}, or
+   * else the newest.
+   */
   connection(peerId: string): Connection | undefined {
     if (this.#running === undefined) return undefined
     const connections = this.#connections(this.#running.libp2p, peerId)
@@ -427,7 +431,7 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
     return this.#components.linkFilter?.(peerId, direction) ?? true
   }
 
-  /** Returns a function that removes the listener. */
+  /** Adds a listener for connections that open or close. Returns a function that removes it. */
   onConnectionEvent(listener: (event: ConnectionEvent) => void): () => void {
     this.#listeners.add(listener)
     return () => this.#listeners.delete(listener)
@@ -478,7 +482,7 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
       .filter((connection) => connection.status === 'open' && !this.#dedicated.has(connection))
   }
 
-  /** Connections to these peers do not count against `strangersMax`. Replaces the previous list. */
+  /** Sets the peers whose connections do not count against `strangersMax`, replacing the previous list. */
   setProtectedPeers(peerIds: readonly string[]): void {
     this.#protectedPeers = new Set(peerIds)
     this.#strangers.clear()

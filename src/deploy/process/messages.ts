@@ -6,7 +6,10 @@ import type { ScheduledEvent } from '../../client/index.ts'
  * client sent.
  */
 export const CALLER_HEADER = 'x-debros-caller'
-/** The files in the process's private directory. The single executable can only `import()` from a real file. */
+/**
+ * The files in the process's private directory. `loader` imports the bundle, because in the single executable,
+ * `import()` only works when called from a real file.
+ */
 export const APP_FILES = { bundle: 'server.mjs', loader: 'load.cjs', socket: 'http' } as const
 
 export interface StartApp {
@@ -24,7 +27,7 @@ export interface StartApp {
 export type ToApp =
   | StartApp
   | { readonly type: 'tick'; readonly event: ScheduledEvent }
-  /** The process kills itself unless the lease is renewed in time, in case its node is frozen. */
+  /** A lease: the process kills itself at `untilMs` unless the lease is renewed. So it stops even if its node is frozen. */
   | { readonly type: 'lease'; readonly untilMs: number }
 
 /**

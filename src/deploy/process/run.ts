@@ -10,7 +10,7 @@ import { startWatchdog } from './watchdog.ts'
 
 const AFTER_RESPONSE: AppContext = { waitUntil: (work) => void Promise.resolve(work).catch(printError) }
 
-/** Never resolves: the node ends the process. */
+/** Runs the app's process. The promise never resolves, because the node kills the process. */
 export function runAppProcess(): Promise<never> {
   const send = (message: FromApp): unknown => process.send?.(message)
   const respond = (work: Promise<unknown>): unknown =>
@@ -51,8 +51,8 @@ async function start(init: StartApp): Promise<{ readonly server: AppServer; read
   }
   Object.assign(process.env, secrets)
   describeDecodedBodies()
-  // Create the listener before loading the bundle, because doing so replaces the global Request and Response with
-  // faster implementations.
+  // Creating the listener replaces the global Request and Response with faster implementations, so do it before loading
+  // the bundle.
   const listener = getRequestListener(
     (request, { incoming }) => {
       const header = incoming.headers[CALLER_HEADER]

@@ -24,7 +24,10 @@ setInterval(() => {
   if (Atomics.add(checks, 0, 1) > ${BLOCKED_MS_MAX / CHECK_MS}) end('the app blocked its event loop for ${BLOCKED_MS_MAX / 1_000} seconds')
 }, ${CHECK_MS})`
 
-/** To set a lease, post its remaining milliseconds to the returned worker. */
+/**
+ * Starts the watchdog thread. Posting a number to the returned worker sets a lease: the process is killed after that
+ * many milliseconds, unless the lease is renewed.
+ */
 export function startWatchdog(memoryMiB: number): Worker {
   const checks = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT))
   setInterval(() => Atomics.store(checks, 0, 0), 5 * CHECK_MS)

@@ -25,7 +25,7 @@ export interface ChangeCaptureTls {
 export interface ChangeCaptureConfig {
   /** `http:` or `https:` URL, or `stdout`. */
   readonly endpoint: string
-  /** Sent to the endpoint with every batch. */
+  /** An identifier that is sent to the endpoint with every batch. */
   readonly serviceId?: string
   /** Omit the contents of rows. @default false */
   readonly rowIdsOnly: boolean
@@ -38,7 +38,7 @@ export interface ChangeCaptureConfig {
   readonly batchDelayMs: number
   /** Timeout of one attempt. @default 5_000 */
   readonly transmitTimeoutMs: number
-  /** How often to retry before a batch is dropped. @default Infinity */
+  /** How many times to retry before a batch is dropped. @default Infinity */
   readonly retriesMax: number
   /** Delay before a retry. @default 1_000 */
   readonly backoffMinMs: number

@@ -23,7 +23,7 @@ const DELIVERED = new Set([200, 202])
 const REDIRECTED = new Set([307, 308])
 const REDIRECTS_MAX = 10
 
-/** Rejects if a file of the TLS settings cannot be read. */
+/** Opens the CDC endpoint. Rejects if a certificate or key file cannot be read. */
 export async function openChangeEndpoint(
   { endpoint, tls = {} }: Pick<ChangeCaptureConfig, 'endpoint' | 'tls'>,
   proxy?: SocksProxy,
@@ -138,7 +138,7 @@ function decode(text: string): string {
   }
 }
 
-/** Writes one line for each batch. The operator has asked for this output. */
+/** The `stdout` endpoint, which prints one line per batch. It is used only if the operator configures it. */
 const STANDARD_OUTPUT: ChangeEndpoint = {
   name: 'stdout',
   send: (body) =>

@@ -95,7 +95,7 @@ export class ChangeSender extends BackgroundJob {
     this.#waker.wake()
   }
 
-  /** Call this whenever something may have changed. */
+  /** Wakes the sender. Call this whenever applied entries may have produced new changes. */
   applied(): void {
     this.#waker.wake()
   }
@@ -163,7 +163,7 @@ export class ChangeSender extends BackgroundJob {
         await this.#waker.woken(seen, signal)
         continue
       }
-      const last = (messages.at(-1) as ChangeMessage).index // not empty
+      const last = (messages.at(-1) as ChangeMessage).index // the batch is not empty
       const sending = this.#deliver(messages, after, signal)
       this.#sending = sending
       if (!(await sending)) continue
@@ -347,7 +347,8 @@ class DeliveryCursor {
   #begin(): void {
     this.#committing ??= this.#commit().finally(() => {
       this.#committing = undefined
-      // This node may have lost and regained leadership meanwhile.
+      // Start another commit if progress is still uncommitted, as when this node lost and regained leadership during
+      // this one.
       if (this.#isBehind && !this.#flushNow.signal.aborted) this.#begin()
     })
   }

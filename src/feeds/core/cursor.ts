@@ -29,7 +29,7 @@ export function cursorOf(
   return `${index}${log === undefined ? '' : `.${log}`}${isPartial ? '+' : ''}`
 }
 
-/** Throws `FEED_CURSOR_INVALID`. */
+/** Parses a cursor. Throws `FEED_CURSOR_INVALID`. */
 export function parseCursor(cursor: Cursor): Position {
   const [, digits, log, mark] = CURSOR.exec(cursor) ?? []
   const index = Number(digits)

@@ -23,8 +23,8 @@ export interface FeedsComponents {
 }
 
 /**
- * How often to mark this node as having readers. The mark lasts a second, during which the node applies entries without
- * delay.
+ * How often feeds tell Raft that this node has readers. For one second after each notice, the node applies committed
+ * entries without delay.
  */
 const READING_MS = 500
 
@@ -40,7 +40,7 @@ export interface RowFeedAccess extends FeedAccess {
 
 /** Describes the feed that a caller subscribes to. */
 export interface FeedSpec<Item, Change> extends FeedAccess {
-  /** Identifies the history. Its subscribers share the pages read from it. */
+  /** The name of the change history to read. Subscribers to the same history share its cached pages. */
   readonly history: string
   /** Whose quota the subscription counts against, if the node subscribes on a caller's behalf. */
   readonly holder?: Holder
@@ -87,8 +87,9 @@ export class Feeds {
   }
 
   /**
-   * Rejects with `NOT_AUTHORIZED`, `FEED_CURSOR_INVALID`, `RPC_BUSY`, `NODE_STOPPED`, or as linearizable reads do. The
-   * timeout limits how long the subscription may take to become live; the signal ends it at any time.
+   * Opens a change feed. The timeout limits how long the subscription may take to become live; the signal ends it at
+   * any time. Rejects with `NOT_AUTHORIZED`, `FEED_CURSOR_INVALID`, `RPC_BUSY`, `NODE_STOPPED`, or as linearizable
+   * reads do.
    */
   async subscribe<Item, Change>(
     spec: FeedSpec<Item, Change>,
@@ -142,7 +143,7 @@ export class Feeds {
       this.#reading = undefined
     })
     this.#reading ??= setInterval(() => {
-      this.#components.consensus.resume(limitsOf({})).catch(() => {}) // the node is stopping
+      this.#components.consensus.resume(limitsOf({})).catch(() => {}) // fails if the node is stopping
     }, READING_MS).unref()
     this.watchCaller(feed, spec, options)
     return feed
@@ -162,7 +163,7 @@ export class Feeds {
     return this.#components.identity.holderOf(principalIn(options), resource.namespace)
   }
 
-  /** Throws `NOT_AUTHORIZED`. */
+  /** Throws `NOT_AUTHORIZED` unless the caller has this right on the resource. */
   authorize({ right, resource }: FeedAccess, options: CallOptions): void {
     enforce(this.#components.identity.decide(principalIn(options), right, resource))
   }

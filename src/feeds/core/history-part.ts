@@ -20,7 +20,7 @@ export class HistoryPart<Change> {
     this.through = index
   }
 
-  /** The page must begin right after `through`. */
+  /** Appends a page to the cached range. The page must begin right after `this.through`. */
   push({ entries, through, completeSince }: FeedPage<Change>): void {
     if (completeSince > this.through) {
       // There is a gap before this page. The cached range must be contiguous, so drop the older entries.
@@ -41,7 +41,7 @@ export class HistoryPart<Change> {
     const { entriesMax, bytesMax } = this.#limits
     while (this.#entries.length - this.#first > 1) {
       if (this.#entries.length - this.#first <= entriesMax && this.#bytes <= bytesMax) break
-      const oldest = this.#entries[this.#first++] as FeedEntry<Change> // there are at least two
+      const oldest = this.#entries[this.#first++] as FeedEntry<Change> // at least two entries remain
       this.#bytes -= oldest.sizeBytes
       this.since = oldest.index
     }

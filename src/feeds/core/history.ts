@@ -13,7 +13,10 @@ import { Subscriber } from './subscriber.ts'
 
 const { tailEntriesMax, tailBytesMax, cursorIntervalMs } = FEED_LIMITS
 const { pageEntriesMax, pageBytesMax, pagesMax } = FEED_LIMITS
-/** Cursors are refreshed in this many groups, because thousands at a time would block the main thread. */
+/**
+ * Idle subscribers get fresh cursors in this many groups, one group at a time, because refreshing thousands at once
+ * would block the event loop.
+ */
 const REFRESH_GROUPS = 100
 const TAIL_LIMITS = { entriesMax: tailEntriesMax, bytesMax: tailBytesMax }
 const PAGE_LIMITS = { entriesMax: pageEntriesMax, bytesMax: pageBytesMax }
@@ -78,19 +81,19 @@ export class FeedHistory<Change> {
     return this.#subscribers.size
   }
 
-  /** The source knows everything up to this index. */
+  /** The log index up to which changes can be read from the source. */
   get applied(): number {
     return this.#applied
   }
 
-  /** Call this when entries have been applied and the source knows everything up to this index. */
+  /** Call this when entries have been applied, and their changes up to this index can be read from the source. */
   applyThrough(index: number): void {
     if (index <= this.#applied) return
     this.#applied = index
     if (this.#isAwaited) this.#proceed()
   }
 
-  /** Throws `FEED_CURSOR_INVALID`. */
+  /** Adds a subscriber to this history. Throws `FEED_CURSOR_INVALID`. */
   subscribe<Item>(init: SubscribeInit<Item, Change>): Subscriber<Item, Change> {
     const from = init.from === undefined ? undefined : parseCursor(init.from)
     this.applyThrough(init.since)
@@ -225,8 +228,8 @@ interface Reading<Change> {
 }
 
 /**
- * Reads and caches older pages for subscribers that are behind. When a node fails, its subscribers all move here
- * together, with almost equal cursors.
+ * Reads and caches older pages for subscribers that are behind. The cache pays off when another node fails: its
+ * subscribers reconnect together, with almost equal cursors, and so need the same pages.
  */
 class PageCache<Change> {
   readonly #source: FeedSource<Change>

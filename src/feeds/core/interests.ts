@@ -5,7 +5,10 @@
 
 /** A subscriber is interested in the changes that have one of these keys. */
 export interface Interest<Change> {
-  /** Interests with the same name have equivalent `keysOf`, so it runs once for all of them. */
+  /**
+   * Identifies the `keysOf` function. Interests with the same name must have equivalent functions, so that one call
+   * serves them all.
+   */
   readonly name: string
   readonly keysOf: (change: Change) => readonly string[]
   readonly keys: Iterable<string>

@@ -1,4 +1,7 @@
-/** Replicas record a namespace's changes only while a lease in the log asks for it. A node with subscribers renews it. */
+/**
+ * Leases on change histories. Replicas record a namespace's changes only while it has a lease in the log, which nodes
+ * with subscribers keep renewing.
+ */
 import { checkNamespace, errorMessage, FEEDS_LEVEL, type Logger } from '../../base/index.ts'
 import {
   type CallLimits,

@@ -1,6 +1,6 @@
 /**
- * Sources of changes, such as the keys of a namespace. A source never pushes anything, it only answers questions about
- * its history. So a slow subscriber costs nothing, and misses nothing as long as the history reaches back far enough.
+ * Sources of changes, such as the keys of a namespace. Sources are pull-based: subscribers read from a retained
+ * history. So a slow subscriber needs no buffering, and misses nothing as long as it stays within the retention.
  */
 import type { ResetReason } from '../../api/index.ts'
 
@@ -17,7 +17,7 @@ export interface FeedEntry<Change> {
 }
 
 export interface FeedPage<Change> {
-  /** In log order, and all after the requested index. */
+  /** The entries after the requested index, in log order. */
   readonly entries: readonly FeedEntry<Change>[]
   /** The last log index that this page covers. Never below the requested index. */
   readonly through: number
@@ -26,7 +26,10 @@ export interface FeedPage<Change> {
 }
 
 export interface FeedSource<Change> {
-  /** Returns about as much as the limits allow, and at least one entry if there is any. */
+  /**
+   * Reads a page of entries after log index `after`. The limits are approximate: the page has at least one entry if any
+   * exists.
+   */
   read(after: number, limits: FeedReadLimits): Promise<FeedPage<Change>>
 }
 
@@ -35,11 +38,11 @@ export interface FeedReadLimits {
   readonly bytesMax: number
 }
 
-/** Everything that exists at one index. */
+/** A feed's initial state: a snapshot of all its items at one log index. */
 export interface FeedState<Item> {
   readonly index: number
   /** The items, page by page. Can be iterated only once. */
   readonly pages: AsyncIterable<readonly Item[]>
-  /** Called at the end, even if not everything was read. */
+  /** Releases the snapshot. Called even if not all pages were read. */
   readonly release?: () => void
 }

@@ -23,7 +23,10 @@ export type SubscriberInit<Item, Change> = Omit<SubscribeInit<Item, Change>, 'fr
   readonly from: Position | undefined
 }
 
-/** The options and the reader for a feed that derives its own events from a history. */
+/**
+ * The subscription options of a feed that derives its own events from a history, which it reads through a {@link
+ * HistoryReader}.
+ */
 export type Watch<Change> = Pick<SubscribeInit<never, Change>, 'select' | 'interests' | 'from'>
 export type HistoryReader<Change> = Pick<Subscriber<never, Change>, 'read' | 'seek' | 'close'>
 
@@ -33,7 +36,7 @@ interface OpenState<Item> {
   readonly release: (() => void) | undefined
 }
 
-/** One event for all subscribers that select the whole entry, so that it is encoded once. */
+/** Caches each entry's event. Subscribers that select the whole entry share that object, so it is encoded only once. */
 const SHARED = new WeakMap<FeedEntry<unknown>, FeedEvent<never, unknown>>()
 
 export class Subscriber<Item, Change> extends LocalFeed<Item, Change> {
@@ -66,7 +69,7 @@ export class Subscriber<Item, Change> extends LocalFeed<Item, Change> {
     } else if (from?.isPartial === true) {
       this.#reset('history-gone', 'the state had not arrived completely')
     } else if (this.#index > since) {
-      // The log has lost its end since the cursor was given out, or the cursor is from another cluster.
+      // The log was truncated since the cursor was issued, or the cursor is from another cluster.
       this.#reset(
         'data-replaced',
         'the cluster was restored to an earlier state, or the cursor is from another one',

@@ -107,7 +107,7 @@ interface KeySourceComponents {
   readonly appliedIndex: () => number
 }
 
-/** The history of a namespace's keys as a source. */
+/** A feed source that reads the change history of a namespace's keys. */
 export class KeySource implements FeedSource<KeyChange> {
   readonly #components: KeySourceComponents
   readonly #stream: ReturnType<typeof historyOfKeys>

@@ -9,7 +9,10 @@ import { feedLimit, LIVE_QUERY_LIMITS } from '../limits.ts'
 import { LiveFeed, type LiveFeedInit, LiveQuery, type LiveQueryInit } from './live-query.ts'
 
 const { queriesMax } = LIVE_QUERY_LIMITS
-/** How much of the history to search for changes since a cursor before sending all rows again. */
+/**
+ * How much history to scan to prove that a query's result is unchanged since a subscriber's cursor. Beyond this limit,
+ * all rows are resent.
+ */
 const SEARCH = { entriesMax: 1_000, bytesMax: 512 * 1024 }
 
 export interface LiveQueriesComponents {
@@ -20,7 +23,10 @@ export interface LiveQueriesComponents {
   readonly applied: () => number
 }
 
-/** The query counts against the quota of its first subscriber's `holder`. */
+/**
+ * A subscription to a live query. A query shared by several subscribers counts against the quota of the first one's
+ * `holder`.
+ */
 export interface LiveSubscription extends Omit<LiveQueryInit, 'statement'> {
   readonly statement: StatementInput
   readonly since: number
@@ -36,7 +42,7 @@ export class LiveQueries {
     this.#components = components
   }
 
-  /** Rejects with `FEED_CURSOR_INVALID`, `FEED_QUERY_FAILED`, `RPC_BUSY`, or as a read does. */
+  /** Subscribes to a live query. Rejects with `FEED_CURSOR_INVALID`, `FEED_QUERY_FAILED`, `RPC_BUSY`, or as a read does. */
   async subscribe(init: LiveSubscription): Promise<LiveFeed> {
     const { namespace, caller, publicCaller, since, check } = init
     const from = init.from === undefined ? undefined : parseCursor(init.from)

@@ -43,7 +43,7 @@ export interface LiveQueryInit extends VisibleChangesInit {
   readonly publicCaller?: RowCaller | undefined
 }
 
-/** A result, and the index it belongs to. */
+/** A query result, and the log index as of which it was read. */
 export interface LiveResult extends RowList {
   readonly index: number
   readonly timeMs: number
@@ -56,7 +56,10 @@ export class LiveQuery {
   /** Subscribers that are still being set up. */
   #joining = 0
   readonly #rerun: VisibleChanges
-  /** The filter reflects all changes up to this index. */
+  /**
+   * The applied index when the query's change filter was last built. The filter accounts for all changes up to this
+   * index.
+   */
   #preparedAt = 0
   #releaseMemory: (() => void) | undefined
   #knowsTables = false
@@ -121,7 +124,7 @@ export class LiveQuery {
     }
   }
 
-  /** Throws if the query has ended. */
+  /** Adds a subscriber. Throws if the query has ended. */
   add(feed: LiveFeed): void {
     this.#rerun.signal.throwIfAborted()
     this.#feeds.add(feed)
@@ -166,14 +169,17 @@ export class LiveQuery {
     return this.#difference.changes
   }
 
-  /** Finds out which changes concern the query, and runs it. Call this only between reads of the history. */
+  /**
+   * Builds the filter for the changes that affect the query, and then runs the query. Call this only between reads of
+   * the history.
+   */
   async #prepare(timeMs: number): Promise<void> {
     this.#knowsTables = false
     this.#preparedAt = this.#components.applied()
     await this.#rerun.prepareQuery(this.#init.statement.sql)
     this.#knowsTables = true
-    // The new filter may drop changes that predate it, and a run already in flight may miss them too. So start a new
-    // run.
+    // Start a fresh run instead of joining one in flight. That run may have missed changes made before the new filter
+    // was built, and the filter may not report them either.
     await this.#running
     await this.#runShared(timeMs)
   }
@@ -248,7 +254,7 @@ function ended(): DebrosError {
   return new DebrosError('NODE_STOPPED', 'the query has ended', { retryable: true })
 }
 
-/** Throws `FEED_QUERY_FAILED`. */
+/** Extracts the rows of a query result. Throws `FEED_QUERY_FAILED` if the query failed or is not one that returns rows. */
 function listOf(result: SqlResult | undefined): RowList {
   if (result?.kind === 'error') throw failed(result.message, result.details)
   if (result?.kind !== 'rows') throw failed('it returns no rows')

@@ -53,12 +53,12 @@ export class AllowedFeed extends LocalFeed<TableRow, RowChange> {
     this.#visible = new VisibleChanges(init, init.selection.hasTable)
   }
 
-  /** Call this first. If it rejects, close the feed. */
+  /** Starts the feed. Call this before any other method, and close the feed if it rejects. */
   async start(): Promise<void> {
     const { continues, named } = this.#init
     await this.#visible.subscribe()
     const rows = await this.#read({ mustBeOpen: named !== undefined })
-    // The rows that were visible to the caller at its cursor are unknown.
+    // A resuming subscriber gets a reset, because there is no record of which rows it could see at its cursor.
     const message = 'the rows that you may read can have changed since the cursor'
     this.#first = this.#begin(rows, continues ? { reason: 'history-gone', message } : undefined)
   }
@@ -73,8 +73,9 @@ export class AllowedFeed extends LocalFeed<TableRow, RowChange> {
   }
 
   /**
-   * Caches the rows if they fit. A feed that rereads its tables cannot work without this cache, so such a feed counts
-   * against the query limit instead of the memory budget.
+   * Caches the subscriber's rows for diffing, if they fit. The cache normally counts against the memory budget. A feed
+   * that rereads its tables is exempt, because it cannot work without the cache; the query limit bounds such feeds
+   * instead.
    */
   #keep(rows: AllowedRows['rows'], bytes: number): void {
     const { isRereading } = this.#visible

@@ -1,7 +1,7 @@
 /**
- * The rows that row-level security lets a caller read. The history contains all rows, and does not record what the
- * rules allowed at the time. So the rows are queried as the caller and compared with the previous result, unless their
- * changes can be filtered.
+ * Reads the rows that row-level security lets a caller see. The change history contains all rows, and does not record
+ * what the rules allowed at the time. So unless the rules can be evaluated on change events, the rows are queried as
+ * the caller and diffed against the previous result.
  */
 import { type RowChange, rowKeyOf, type TableRow } from '../../api/index.ts'
 import { DebrosError, detailsOf } from '../../base/index.ts'
@@ -30,7 +30,7 @@ export interface AllowedRow extends TableRow {
 export interface AllowedRows {
   /** Everything up to this index is included. */
   readonly index: number
-  /** By row identity. */
+  /** The rows, keyed by table name and primary key (or by their values, if they have no complete key). */
   readonly rows: Map<string, AllowedRow>
   /** The columns of each table, as a string. */
   readonly columns: ReadonlyMap<string, string>
@@ -84,7 +84,8 @@ export async function allowedRows(
     const selects = tables.map(selectAll)
     const found = await sql.queryAt(namespace, selects.map(plainStatement), { ...options, caller })
     const [rulesNow] = await ask([RULES])
-    // If the schema or the rules changed meanwhile, the rows may match neither version.
+    // Retry if the schema or the rules changed during the read, because the rows may match neither the old nor the new
+    // version.
     const isSame = JSON.stringify(rulesIn(rulesNow)) === JSON.stringify(rules)
     if (!isSame || (await schema.refresh()) !== described) continue
     const own = new Map<string, OpenTable & KeyedTable>()
@@ -127,7 +128,10 @@ function withKey(table: DescribedTable, [info, indexes]: readonly SqlResult[]): 
   return { ...table, key, isRowId }
 }
 
-/** Columns are qualified, because SQLite would take a dropped column's quoted name for a string. */
+/**
+ * Builds a SELECT of all columns. They are qualified with the table name, or SQLite would read a dropped column's
+ * quoted name as a string literal.
+ */
 function selectAll({ name, columns }: DescribedTable): string {
   return `SELECT ${columns.map((column) => `${quoteIdentifier(name)}.${quoteIdentifier(column)}`).join()} FROM ${quoteIdentifier(name)}`
 }
@@ -174,7 +178,7 @@ function allowedRow(
   return [JSON.stringify([name, identity]), { table: name, rowId, values: byColumn(columns, cells), text }]
 }
 
-/** Deletes come first, because inserted rows may reuse their unique values. */
+/** Diffs two sets of rows. Deletes come first, because an inserted row may reuse a deleted row's unique values. */
 export function changesBetween(
   before: ReadonlyMap<string, AllowedRow>,
   after: ReadonlyMap<string, AllowedRow>,

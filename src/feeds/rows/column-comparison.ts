@@ -45,7 +45,7 @@ function textOf(value: number | bigint): string {
   return `${trimmed(mantissa)}e${power[0]}${power.slice(1).padStart(2, '0')}`
 }
 
-/** `value` must come from `convert`. */
+/** Whether the comparison `is` holds between a column's value, `found`, and `value`, which must come from `convert`. */
 export function comparisonHolds(
   found: SqlValue,
   is: ColumnCondition['is'],

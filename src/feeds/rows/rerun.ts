@@ -30,7 +30,7 @@ export class Rerun<Change> {
   #poll: NodeJS.Timeout | undefined
   #isExpired = false
 
-  /** Everything up to `applied()` has been applied. */
+  /** `applied` returns this node's applied index. */
   constructor(applied: () => number) {
     this.#applied = applied
   }
@@ -39,13 +39,13 @@ export class Rerun<Change> {
     return this.#lifetime.signal
   }
 
-  /** Call this once, before the first run. */
+  /** Attaches the history reader. Call this once, before the first run. */
   async open(changes: Promise<HistoryReader<Change>>): Promise<void> {
     this.changes = await changes
     if (this.signal.aborted) await this.changes.close()
   }
 
-  /** Call this after each run, once `reads` is up to date. */
+  /** Records a run, and updates the throttling interval. Call this after each run, once `reads` is up to date. */
   hasRun(index: number, costMs: number): void {
     this.index = index
     this.#ranMs = monotonicMs()
@@ -64,7 +64,10 @@ export class Rerun<Change> {
     this.#poll = setInterval(poll, isSilent ? lookMs : clockMs).unref()
   }
 
-  /** Whether the result may have changed in a way that the history does not record: by time, or in a virtual table. */
+  /**
+   * Whether the result may have changed without a trace in the history, because it depends on the clock or on a virtual
+   * table.
+   */
   get isDue(): boolean {
     return this.#isExpired || (this.reads.isSilent && this.#applied() > this.index)
   }

@@ -27,7 +27,7 @@ export interface RowSelection {
 /** A condition for the rows of one table. */
 type Condition = (values: RowValues, rowId: RowId) => boolean
 
-/** Throws `FEED_FILTER_INVALID`. `schema` returns the present tables. */
+/** Compiles a row filter. `schema` returns the current tables. Throws `FEED_FILTER_INVALID`. */
 export function selectionOf(
   { tables, where = [] }: Pick<RowFilter, 'tables'> & { readonly where?: readonly RowCondition[] },
   schema: () => SchemaDescription = () => NO_SCHEMA,
@@ -55,7 +55,7 @@ export function selectionOf(
   const checkSchema = (): void => {
     const named = schema().tables.filter(({ name }) => hasTable(name))
     const found = new Set(named.map(({ name }) => name.toLowerCase()))
-    // A table that does not exist yet may be created with any columns.
+    // Check the columns only if all named tables exist, because a missing table may later be created with any columns.
     if (names === undefined || names.isSubsetOf(found))
       checkTables(named, { columns, isNamed: names !== undefined })
   }

@@ -14,7 +14,7 @@ type Row = readonly RowValue[]
 type Table = Pick<DescribedTable, 'name' | 'columns' | 'comparisons'>
 /** A value of SQL's three-valued logic; undefined stands for NULL. */
 type Truth = boolean | undefined
-/** A row predicate. It can only be true for rows that one of its `lookups` finds. */
+/** A row predicate. Its `lookups` are a prefilter: it can only be true for a row that matches at least one of them. */
 type Condition = ((row: Row) => Truth) & { readonly lookups?: readonly Lookup[] }
 
 /**
@@ -151,7 +151,10 @@ class RuleReader {
     return condition
   }
 
-  /** Requires the condition to end here. An operator other than AND or OR would need SQLite's precedence rules. */
+  /**
+   * Requires the condition to end here. If an operator other than AND or OR follows, the rule is left to SQLite,
+   * because this parser does not know the operator's precedence.
+   */
   #end(): void {
     const { word = '', symbol = '' } = this.#words[this.#at] ?? {}
     const isEnd = this.#at >= this.#words.length || symbol === ')' || word === 'and' || word === 'or'
@@ -175,7 +178,7 @@ class RuleReader {
     return operator && compare(left, operator, this.#operand(), false)
   }
 
-  /** `IS TRUE` and `IS FALSE` test truthiness, not equality. */
+  /** Parses the rest of `IS TRUE` or `IS FALSE`, which test truthiness rather than equality. */
   #isTruth(left: Operand): Condition | undefined {
     const { word = '' } = this.#words[this.#at] ?? {}
     if ((word !== 'true' && word !== 'false') || this.#column(word) !== undefined) return undefined
@@ -304,7 +307,8 @@ class RuleReader {
 
 function numberOf(text: string): number {
   const number = /^(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/i.test(text) ? Number(text) : Number.NaN
-  // A JavaScript number cannot represent a REAL such as `1.0`, or an unsafe integer, faithfully.
+  // Leave the rule to SQLite if a JavaScript number cannot represent the literal faithfully, as with the REAL `1.0` or
+  // an unsafe integer.
   if (Number.isNaN(number) || Number.isInteger(number) !== /^\d+$/.test(text)) throw UNKNOWN
   if (Number.isInteger(number) && !Number.isSafeInteger(number)) throw UNKNOWN
   return number

@@ -1,7 +1,7 @@
 /**
- * Turns a subquery of a read rule into a query for the caller's set of values, such as the ids of its teams. SQLite runs
- * that query. If the subquery depends on the row in any other way than expected, the query does not compile, and the
- * rule is left to SQLite as a whole.
+ * Rewrites a subquery of a read rule as a standalone query for the caller's set of values, such as its team ids. If the
+ * subquery refers to the outer row in an unsupported way, the standalone query fails to compile, and SQLite evaluates
+ * the whole rule instead.
  */
 import type { SqlStatement, SqlValue } from '../../sql/index.ts'
 import { namesIn, type RowCaller, type SqlWord, wordsOf } from '../../sql/portable/index.ts'
@@ -63,8 +63,8 @@ export class Subquery {
   }
 
   /**
-   * For EXISTS: removes the condition `inner = outer`, and selects `inner` instead. Returns the name of the outer column,
-   * or undefined if there is no such condition.
+   * Decorrelates an EXISTS subquery: removes the condition `inner = outer`, and selects `inner` instead. Returns the
+   * name of the outer column, or undefined if there is no such condition.
    */
   decorrelate(outerTable: string): string | undefined {
     if (!/^(?:\d+|\*|null)$/i.test(this.#textOf(this.#result))) throw UNKNOWN // an aggregate always yields a row
@@ -165,7 +165,8 @@ function bound(text: string, caller: RowCaller): SqlStatement {
       sql += `${text.slice(copied, start)} ? `
       copied = close.end
     } else if (text[start] === '"') {
-      // Use backticks: SQLite would silently read a double-quoted column of the outer row as a string.
+      // Requote with backticks, so that a reference to the outer row fails to compile. SQLite would silently read an
+      // unknown double-quoted name as a string.
       const quoted = text.slice(start + 1, end - 1).replaceAll('""', '"')
       sql += `${text.slice(copied, start)} \`${quoted.replaceAll('`', '``')}\` `
       copied = end

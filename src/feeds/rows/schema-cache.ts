@@ -18,9 +18,9 @@ export const NO_AFFINITY: ColumnComparison = { affinity: 'none', collation: 'BIN
 
 export interface DescribedTable {
   readonly name: string
-  /** Changes of rows are only reported for a `table`. */
+  /** The kind of table. Row changes are reported only for the type `table`. */
   readonly type: 'table' | 'view' | 'virtual' | 'internal'
-  /** Excludes generated columns, whose values are not reported. */
+  /** The column names, excluding generated columns, whose values are not reported. */
   readonly columns: readonly string[]
   /** The generated columns, in lower case. */
   readonly generated: ReadonlySet<string>
@@ -47,7 +47,7 @@ export interface SchemaCacheComponents {
 }
 
 export const ROW_IDS = ['rowid', '_rowid_', 'oid']
-/** How often a read is retried because tables or rules changed during it. */
+/** The most attempts at a read that keeps being invalidated by concurrent changes to tables or rules. */
 export const ATTEMPTS_MAX = 10
 /**
  * The query for the schema's version. The version includes the DDL, because a restored database can have different
@@ -64,8 +64,8 @@ export class SchemaCache {
 
   constructor({ sql, applied }: SchemaCacheComponents, namespace: string) {
     this.query = async (statements) => {
-      // The results are valid at this index even if they report a lower one: no entry in between has changed a
-      // database.
+      // `queryAt` may report an index below the applied index. Its results are valid at the applied index too, because
+      // no entry in between has changed a database.
       const index = applied()
       const found = await sql.queryAt(namespace, statements.map(plainStatement))
       return { index: Math.max(index, found.index), results: found.results }

@@ -1,11 +1,11 @@
 /**
  * Filters the history down to the rows that one caller may read, and signals when the rows must be reread instead.
  *
- * A rule with a subquery (a team rule) needs the subquery's result set as of each log entry, but SQLite can only query
- * the current state. So the caller's sets are valid for a range of the log only if no entry in that range touches the
- * rows that they derive from. After such an entry, the sets are recomputed. Even if they turn out unchanged, they may
- * have differed in between. So all entries up to the recomputation are merged into one step, whose start and end are
- * both filtered by the correct sets.
+ * A rule with a subquery (a team rule) needs the subquery's result as of each log entry, but SQLite can only query the
+ * current state. So a cached result stays valid only until an entry touches the rows that it derives from, and is then
+ * recomputed. Even if it turns out unchanged, it may have differed in between, so the entries up to the recomputation
+ * cannot be filtered one by one. They are merged into one step, because the result is known to be correct at both its
+ * ends.
  */
 import type { Cursor } from '../../api/index.ts'
 import type { Holder } from '../../base/index.ts'
@@ -93,8 +93,8 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
   #matches = new Map<string, RowMatch[]>()
   #interests: readonly Interest<CopiedEvent>[] = []
   /**
-   * A lower bound for the index at which the rules and their subquery results were read. Undefined once they are known
-   * to be valid at `index`.
+   * The applied index just before the rules and their subquery results were read. Reset to undefined once they are
+   * known to be still valid at `index`.
    */
   #preparedAt: number | undefined
   #releases: ((() => void) | undefined)[] = []
@@ -107,7 +107,10 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
     this.#device = device === undefined ? [] : [rowsWith(DEVICES_TABLE, 0, device)]
   }
 
-  /** Whether the caller's rows can change although none of them is written, and no rule or table is altered. */
+  /**
+   * Whether the set of visible rows can change without a write to those rows or a change to a rule or the schema, as
+   * when a rule reads another table.
+   */
   get isIndirect(): boolean {
     return this.isRereading || this.#sets.length > 0
   }
@@ -165,7 +168,10 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
     this.#watch(new Map(filtered.map((rule) => [rule.table, rule])))
   }
 
-  /** Like `prepare`, for a live query, which gets its events from `read` and checks {@link outdatesFilter} itself. */
+  /**
+   * Builds the change filter for a live query. Unlike users of `prepare`, a live query gets its events from `read`, and
+   * must check {@link outdatesFilter} itself.
+   */
   async prepareQuery(text: string): Promise<void> {
     const { caller, namespace, sql } = this.#init
     const questions = caller === undefined ? TABLES_QUESTIONS : RULED_QUESTIONS
@@ -213,9 +219,9 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
   }
 
   /**
-   * Resumes from the cursor index `from` without reading any rows. That index must have been applied before `prepare`.
-   * A subscriber can forge a cursor, so this returns false unless the history proves that the rules and their subquery
-   * results are unchanged since `from`.
+   * Resumes from the cursor index `from` without reading any rows. This node must have applied `from` before `prepare`
+   * was called. Cursors can be forged, so this returns false unless the history proves that the rules and their
+   * subquery results are unchanged since `from`.
    */
   async resume(from: number): Promise<boolean> {
     const through = this.index

@@ -36,7 +36,7 @@ export class Copies implements CopyService {
   }
 }
 
-/** Throws `REQUEST_INVALID`, `FEED_FILTER_INVALID` or `FEED_CURSOR_INVALID`. */
+/** Validates a sync request. Throws `REQUEST_INVALID`, `FEED_FILTER_INVALID` or `FEED_CURSOR_INVALID`. */
 function checkRequest({ device, from, have, tables, cursors }: CopyRequest): void {
   if (!DEVICE.test(device)) throw invalid('a sync client id must be 32 hexadecimal digits')
   if (tables.length === 0 || tables.length > copiedTablesMax)

@@ -117,7 +117,10 @@ export class CopyFeed extends LocalStream<CopyMessage> {
     yield [{ type: 'reset', reason: stale }]
   }
 
-  /** Subscribes to the history. If the client can resume from its cursor, returns the SQL index changes to send first. */
+  /**
+   * Subscribes to the history. If the client can resume from its cursor, returns the schema messages to send first,
+   * which only change SQL indexes. Otherwise returns undefined.
+   */
   async #resume(): Promise<readonly CopyMessage[] | undefined> {
     const { applied, log, request } = this.#init
     const cursors = (request.cursors ?? [request.from ?? '0']).map((cursor) => {
@@ -133,8 +136,8 @@ export class CopyFeed extends LocalStream<CopyMessage> {
     const keepsRows = news.every(
       (one) => one.type === 'schema' && one.tables.every((table) => table.keepsRows),
     )
-    // A client that sends per-table cursors asserts that its conditions are unchanged, and any change of a rule shows
-    // up in the history. So in that case only the caller has to match, not the whole scope.
+    // With per-table cursors, only the caller has to match, not the whole scope hash. The rest of the scope is covered
+    // otherwise: the client asserts that its conditions are unchanged, and any rule change shows up in the history.
     const isSame =
       keepsRows &&
       this.#scope !== '' &&
@@ -302,7 +305,7 @@ export class CopyFeed extends LocalStream<CopyMessage> {
   protected release(): void {
     this.#visible.stop()
     // Close the generator: if it stayed suspended at a `yield`, it would never release its read-ahead memory.
-    this.#messages.return().catch(() => {}) // nobody reads it any more
+    this.#messages.return().catch(() => {}) // the feed has no reader left to report an error to
   }
 }
 

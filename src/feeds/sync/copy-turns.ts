@@ -22,9 +22,10 @@ export function turnsFor(count: number): FairScheduler {
 }
 
 /**
- * Limits how many local replicas are compared at a time, per fair share. Each comparison occupies a reader thread, so
- * without a limit, clients that reconnect together after an outage would starve all other reads. `begin` is called when
- * a slot is free. The slot is released with the first rows, because from then on the client sets the pace.
+ * Limits how many local replicas have their digests compared at a time, per fair share. Each comparison occupies a
+ * reader thread, so without a limit, clients that reconnect together after an outage would starve all other reads.
+ * `begin` is called when a slot is free. The slot is released when the first rows are yielded, so that a slow client
+ * cannot hold it.
  */
 export async function* inTurn(
   begin: () => Promise<AsyncIterable<CopyPiece>>,
@@ -54,7 +55,10 @@ export async function* inTurn(
 /** The read-ahead bytes buffered by all sync feeds of this process. */
 export const ahead = { bytes: 0 }
 
-/** Reads chunks ahead of a slow client, because the reader thread stays occupied until all chunks are read. */
+/**
+ * Buffers chunks ahead of a slow client, to free the reader thread sooner: the thread stays occupied until all chunks
+ * are read.
+ */
 export async function* readAhead(
   pieces: AsyncIterable<CopyPiece>,
   { aheadBytesMax } = COPY_LIMITS,

@@ -32,7 +32,7 @@ const STAGING = 'new'
 const CURRENT = 'CURRENT'
 /** The most attempts to get a consistent copy of the files. Retries are cheap, because each copies only what is new. */
 const ATTEMPTS_MAX = 1_000
-/** The size of Node's thread pool for file I/O. */
+/** How many files are copied concurrently. Matches the size of Node's thread pool for file I/O. */
 const PARALLEL_COPIES = 4
 
 const isTable = (name: string): boolean => /\.(ldb|sst)$/.test(name)
@@ -106,10 +106,10 @@ export class LevelCheckpoints {
       ]
       const rest = names.values()
       const copyRest = async (): Promise<void> => {
-        for (const name of rest) await copy(name).catch(unlessMissing) // LevelDB has deleted it meanwhile
+        for (const name of rest) await copy(name).catch(unlessMissing) // LevelDB may have deleted the file
       }
       const copying = Array.from({ length: PARALLEL_COPIES }, copyRest)
-      await Promise.allSettled(copying) // so that no copy outlives an error and writes into the next checkpoint
+      await Promise.allSettled(copying) // drain all copies, or one could write into the next checkpoint
       await Promise.all(copying)
       if ((await sizeOf(join(this.#path, manifest))) !== sizeBytes) continue
       const unneeded = new Set([...links, ...copies.keys()]).difference(new Set(names))
@@ -172,7 +172,7 @@ export class LevelCheckpoints {
     await rm(this.#dir, { recursive: true, force: true })
   }
 
-  /** Deletes what an interrupted process has left. */
+  /** Deletes the incomplete and obsolete checkpoints that an interrupted process has left behind. */
   async clean(): Promise<void> {
     const earlier = (await checkpointsIn(this.#dir)).slice(0, -2).map(({ path }) => path)
     for (const path of [join(this.#dir, STAGING), ...earlier])

@@ -31,7 +31,10 @@ const OPEN_MARK = 'open'
 const UNCHECKED = 'unchecked'
 /** The pause between checking two table files, so that the event loop can run other work. */
 const CHECK_REST_MS = 10
-/** Contains the boot id under which LevelDB was written. After another boot, unsynced writes may be missing. */
+/**
+ * The file that records the OS boot id under which LevelDB was written. If the id has changed, writes that were not
+ * fsynced may be missing.
+ */
 const BOOT_FILE = 'boot'
 /** A marker file that exists while the database's other files are being deleted or replaced. */
 const REPLACING_MARK = 'replacing'
@@ -59,7 +62,7 @@ class LevelFiles implements KvDatabase {
   #checking: Promise<void> | undefined
   #isChecked = true
   #damage: unknown
-  /** Resolves when nothing is being copied. */
+  /** Resolves when the checkpoint in progress has finished copying files. */
   #copied: Promise<void> | undefined
 
   constructor(path: string, bootId: () => Promise<string | undefined>) {
@@ -68,7 +71,7 @@ class LevelFiles implements KvDatabase {
     this.#copies = new LevelCheckpoints(path)
   }
 
-  /** Throws `Damage`, or the errors of `Level`. */
+  /** Opens the database. Throws `Damage`, or the errors of `Level`. */
   async open(): Promise<void> {
     await mkdir(this.#path, { recursive: true })
     let names = await readdir(this.#path)
@@ -77,8 +80,8 @@ class LevelFiles implements KvDatabase {
       names = []
     }
     await this.#copies.clean()
-    // After a reboot, the manifest may lack the newest tables. LevelDB would reuse their names, and so overwrite files
-    // that are hard-linked into the checkpoint.
+    // Do not open these files after a reboot: the manifest may lack the newest tables. LevelDB would reuse their names,
+    // and so overwrite files that are hard-linked into the checkpoint.
     if (names.length > 0 && (await this.#copies.exists()) && !(await this.#isOfThisBoot())) {
       throw new SystemRestarted()
     }
@@ -187,7 +190,7 @@ class LevelFiles implements KvDatabase {
     try {
       await checkTableFile(join(this.#path, name), options)
     } catch (error) {
-      // The file has been replaced meanwhile.
+      // A missing file is no error: LevelDB has replaced it in the meantime.
       if (!hasErrorCode(error, 'ENOENT')) throw error
     }
   }

@@ -53,7 +53,7 @@ class BufferedSnapshot implements KvDatabaseSnapshot {
   constructor(taken: Promise<KvDatabaseSnapshot>, users: Set<object>) {
     this.#users = users.add(this)
     this.taken = taken
-    taken.catch(() => {}) // its readers get the error
+    taken.catch(() => {}) // readers of the snapshot get the error
   }
 
   async close(): Promise<void> {
@@ -113,9 +113,10 @@ class BufferedDatabase implements KvDatabase {
   }
 
   /**
-   * Forces LevelDB to rewrite every file. A compaction skips files that nothing in the level above overlaps. So this
-   * writes the sentinel keys in {@link BOUNDS} and reopens the database, which puts them into a top-level file that
-   * overlaps all others. The first compaction merges all levels, and the second rewrites the last level completely.
+   * Forces LevelDB to rewrite every file. A compaction skips any file that no file in the level above overlaps. So this
+   * writes the sentinel keys in {@link BOUNDS} and reopens the database, which flushes them into a top-level file that
+   * overlaps all others. It compacts this way twice: first to merge all levels, and then to rewrite the whole last
+   * level.
    */
   async rewrite(signal: AbortSignal): Promise<void> {
     for (const type of ['put', 'put', 'del'] as const) {
@@ -264,7 +265,7 @@ class BufferedDatabase implements KvDatabase {
     if (range === ALL_NAMESPACES) this.#knowsKeys = true
   }
 
-  /** Later writes wait until the snapshot is taken. */
+  /** Takes a snapshot that includes the buffered writes. Later writes are not flushed until it has been taken. */
   snapshot(): KvDatabaseSnapshot {
     const taken = this.#flush().then(() => this.#db.snapshot())
     this.#settled = taken
@@ -354,7 +355,7 @@ interface Filter {
  * before. It has no false negatives, and one false positive in a thousand.
  */
 export class KeyFilter {
-  /** The newest first. */
+  /** The Bloom filters, newest first. */
   #filters: Filter[] = []
   #isFull = false
 

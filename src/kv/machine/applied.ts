@@ -42,7 +42,10 @@ export function putApplied({ index, entriesSum, outcomesSum, clock }: AppliedMar
   return { type: 'put', key: APPLIED_KEY, value: makeRecord(APPLIED_KEY, content) }
 }
 
-/** Throws {@link Damage}, and `DATA_DIR_UNREADABLE` if another version wrote the database. */
+/**
+ * Decodes the applied-index record. Throws {@link Damage} if it is corrupt, and `DATA_DIR_UNREADABLE` if it has another
+ * version's format.
+ */
 export function decodeApplied(
   record: Uint8Array,
   location: string,
@@ -66,8 +69,8 @@ export function decodeApplied(
 }
 
 /**
- * Writes that mark the state as being replaced, until {@link endReplacing}. Either write would be enough, but
- * corruption might destroy a single marker.
+ * The writes that mark the state as being replaced, until {@link endReplacing}. The two are redundant on purpose,
+ * because corruption could destroy a single marker.
  */
 export const BEGIN_REPLACING: readonly KvDatabaseOperation[] = [
   { type: 'put', key: RESTORING_KEY, value: new Uint8Array(0) },

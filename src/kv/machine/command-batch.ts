@@ -177,8 +177,8 @@ export class CommandBatch {
   }
 
   /**
-   * Validates only the namespace. Limits are not checked here: they differ between versions, and all replicas must give
-   * the same result.
+   * Plans a command's operations, validating only its namespace. Limits are not checked here, because they differ
+   * between versions, and all replicas must give the same result.
    */
   #plan({ namespace, operations }: KvCommand): PlannedOperation[] | undefined {
     if (!isStorableNamespace(namespace)) return undefined

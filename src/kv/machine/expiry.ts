@@ -49,7 +49,7 @@ export function putExpiry(expiring: Expiring): KvDatabasePut {
   return { type: 'put', key, value: makeRecord(key, EMPTY) }
 }
 
-/** Throws {@link Damage}. */
+/** Decodes a record of the expiry index. Throws {@link Damage} if it is corrupt. */
 export function readExpiry(key: Uint8Array, record: Uint8Array): Expiring {
   const storedKey = key.subarray(PREFIX_BYTES + DEADLINE_BYTES)
   if (verifyRecord(key, record)?.byteLength !== 0 || !isNamespacedKey(storedKey)) {

@@ -36,7 +36,7 @@ interface ObservedCommand {
   readonly moment: StreamMoment
 }
 
-/** Records how a batch of commands changes keys, in the histories of their namespaces, if these exist. */
+/** Records a batch's key changes in the change history of each namespace that has one. */
 export class KeyHistories {
   readonly #batch: StreamBatch
   readonly #touch: (storedKey: Uint8Array) => TouchedKey
@@ -130,9 +130,7 @@ class ObservedKeys {
 const KINDS = ['put', 'delete', 'expire'] as const
 const HEAD_BYTES = 9
 
-/**
- * Each change begins with the number of its kind (1 byte), and the lengths of key and value (4 bytes each, big-endian).
- */
+/** Encodes key changes. Each begins with its kind (1 byte), and the lengths of key and value (4 bytes each, big-endian). */
 function encodeKeyChanges(changes: readonly KvKeyChange[]): Uint8Array {
   let sizeBytes = 0
   for (const { key, value } of changes) sizeBytes += HEAD_BYTES + key.byteLength + (value?.byteLength ?? 0)

@@ -42,7 +42,7 @@ export interface KvMachineComponents {
   /** Creates the database without opening it. Called by every `start`. See `levelDatabase`. */
   readonly database: () => KvDatabase
   readonly logger: Logger
-  /** Identifies this run of the operating system. @default Linux's boot id */
+  /** Identifies the current boot of the operating system. @default Linux's boot id */
   readonly bootId?: () => Promise<string | undefined>
   /**
    * Throttles a digest: awaited after each step, with the step's duration. `stop` may have to wait for it.
@@ -55,7 +55,7 @@ export interface KvMachineComponents {
    */
   readonly origin?: () => Promise<KvOrigin>
   /**
-   * Called when corruption was found that no `origin` can repair, perhaps repeatedly. The remedy is to `restore`
+   * Called, possibly more than once, on corruption that cannot be repaired from `origin`. The remedy is to `restore`
    * another member's state.
    */
   readonly onLost?: (error: DebrosError) => void
@@ -266,7 +266,7 @@ class LevelKvMachine implements KvMachine {
     try {
       return await digestOf(encodeKvSnapshot(readState(view), view.clock), async (stepMs) => {
         await rest(stepMs)
-        if (!this.#database.isOpen(view.db)) throw kvNotRunning() // `stop` waits for the digest
+        if (!this.#database.isOpen(view.db)) throw kvNotRunning() // end early, because `stop` waits for the digest
       })
     } catch (error) {
       throw this.#database.readError(view.db, error)

@@ -6,7 +6,7 @@ import { KV_LIST_LIMIT_DEFAULT, KV_LIST_LIMIT_MAX, KV_PAGE_BYTES_MAX, KvLimitErr
 import { deadlineOf, entryOf, openStored } from '../record.ts'
 import type { KvEntry, KvListOptions, KvPage } from '../types.ts'
 
-/** The first byte of a cursor, in case there will be another kind. */
+/** The format version, which is the first byte of a cursor. */
 const CURSOR_VERSION = 1
 /** How much one iterator step reads ahead. */
 const STEP_ENTRIES = 256
@@ -24,7 +24,7 @@ interface ListQuery {
   readonly keysOnly: boolean
 }
 
-/** Throws `NAMESPACE_INVALID`, `KV_LIMIT_INVALID` or `KV_CURSOR_INVALID`. */
+/** Validates the options of a listing. Throws `NAMESPACE_INVALID`, `KV_LIMIT_INVALID` or `KV_CURSOR_INVALID`. */
 export function parseList(namespace: string, options: KvListOptions): ListQuery {
   const { prefix = new Uint8Array(0), limit = KV_LIST_LIMIT_DEFAULT, cursor, keysOnly = false } = options
   const namespaceStart = namespacePrefix(namespace)
@@ -66,7 +66,7 @@ export async function readPage(
   return { entries, cursor: undefined }
 }
 
-/** The next page starts after the last key of this one, even if that key is deleted meanwhile. */
+/** Builds the cursor for the next page, which starts after this page's last key, even if that key is deleted meanwhile. */
 function cursorAt(entries: readonly KvEntry[]): Uint8Array {
   const last = entries.at(-1)?.key ?? new Uint8Array(0)
   return concat(Uint8Array.of(CURSOR_VERSION), last).slice() // copied out of the pooled slab

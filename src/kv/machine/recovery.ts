@@ -1,13 +1,12 @@
 /**
- * Decides what a start can continue from. Writes are not synced, so that depends on how the last run ended:
- * - The process stopped or crashed. Everything it wrote is in the system's page cache, and is trusted.
- * - The system went down. The database's journal may have lost writes in its middle and kept later ones, and
- *   the database opens without noticing. Nothing is trusted.
- * - The state was being replaced. Only a part is there.
+ * Decides which stored state can be used at startup. Writes are not fsynced, so that depends on how the last run ended:
+ * - The process stopped or crashed. Everything it wrote is in the OS page cache, and is trusted.
+ * - The OS went down. LevelDB's journal may have holes that go unnoticed when it opens. Nothing is trusted.
+ * - The state was being replaced, and is incomplete.
  *
- * State that is not trusted is replaced by the database's checkpoint, which was synced, and the log after it is applied
- * again. Without a checkpoint, it is deleted, including the outcomes of requests, and the applied index becomes 0. Then a
- * snapshot and the log have to restore the state.
+ * An untrusted state is replaced by the database's checkpoint, which was fsynced, and the log after it is replayed.
+ * Without a checkpoint, the state is deleted, including the request outcomes, and the applied index becomes 0. It must
+ * then be restored from a snapshot and the log.
  */
 import type { DedupTable } from '../../raft/dedup/index.ts'
 import { ALL_NAMESPACES, APPLIED_KEY, BOOT_KEY, EXPIRY, HISTORY, RESTORING_KEY, SIZES } from '../keys.ts'

@@ -1,12 +1,12 @@
 /**
  * A key-value machine that repairs itself. Its database can be derived from the Raft log plus a snapshot or checkpoint.
- * So if corruption is found, the whole database is replaced and rebuilt from them, up to the index it had reached.
- * Nothing less would undo all consequences of the corruption, or find corruption elsewhere. A checkpoint shares files
- * with the database, so it is checked first.
+ * So if corruption is found, the whole database is rebuilt from them, up to the index it had reached. A partial repair
+ * could miss the corruption's consequences, or corruption elsewhere. A checkpoint shares files with the database, so it
+ * is verified first.
  *
- * Meanwhile, changes wait, and reads fail with a retryable error. If no source can be read, the database stays as it
- * is: reads of corrupt records fail, and so does a change that depends on one. The only remedy then is to `restore`
- * another member's state, which is at another index and so replaces the node's other state, too.
+ * During a repair, changes wait, and reads fail with a retryable error. If no source can be read, the database stays as
+ * it is: reads of corrupt records fail, and so do changes that depend on them. The only remedy then is to `restore`
+ * another member's state. That state is at a different index, so the rest of the node's state must be replaced too.
  */
 import { assert, DebrosError, errorMessage, hasErrorCode, type Logger } from '../../base/index.ts'
 import { eraseDatabase, type KvDatabase } from '../leveldb/database.ts'
@@ -26,7 +26,7 @@ import type {
 import { applySteps } from './expiry.ts'
 import type { KvClock } from './log-clock.ts'
 
-/** How many commands are applied again at a time. */
+/** How many commands are replayed per batch. */
 const REPLAY_STEP_ITEMS = 256
 /**
  * How long to wait after a failed repair. Otherwise, every failed read would cause a whole snapshot to be
@@ -35,7 +35,7 @@ const REPLAY_STEP_ITEMS = 256
 const RETRY_AFTER_MS = 60_000
 
 const DAMAGED = 'the key-value store of this node was damaged'
-/** The errors of reads while the database is being closed. */
+/** The error codes that a read can get while a repair is closing the database. */
 const FAILURES = ['KV_NOT_RUNNING', 'KV_ENGINE_FAILED', 'KV_DAMAGED']
 
 interface RepairComponents {
@@ -190,7 +190,8 @@ export class RepairingKvMachine implements KvMachine {
     if (this.#broken !== undefined || this.#failedRepair !== undefined) {
       return await this.#replacing(() => this.#replace({ chunks, appliedIndex }))
     }
-    // A repair may have rebuilt the store from the same snapshot that is being restored now.
+    // Skip the restore if a repair has just reached its index, for example by rebuilding the store from this same
+    // snapshot.
     if (this.appliedIndex > before && this.appliedIndex >= appliedIndex) return
     try {
       await this.#machine.restore(chunks, appliedIndex)
@@ -243,7 +244,7 @@ export class RepairingKvMachine implements KvMachine {
     while (this.#repairing !== undefined) await this.#repairing.catch(() => {})
   }
 
-  /** Rejects with `KV_DAMAGED` if the repair is not possible. */
+  /** Starts a repair, or joins the one in progress. Rejects with `KV_DAMAGED` if no repair is possible. */
   #repair(found: DebrosError): Promise<void> {
     return this.#repairing ?? this.#replacing(() => this.#rebuild(found))
   }
@@ -317,7 +318,7 @@ export class RepairingKvMachine implements KvMachine {
     logger.info({ index, tookMs }, 'rebuilt the key-value store')
   }
 
-  /** Finds a source to rebuild from. If none reaches the applied index, the machine keeps its current state. */
+  /** Finds a source to rebuild from. If none reaches the applied index, rejects and leaves the current state as it is. */
   async #findOrigin(found: DebrosError): Promise<KvOrigin> {
     const { database, logger, onLost } = this.#components
     let origin: KvOrigin | undefined

@@ -16,7 +16,7 @@ import type { StateView } from './state-view.ts'
 import { OutcomeRecords, RequestBatch, recallOutcome } from './stored-history.ts'
 import { KnownKeys, readTouched } from './touched-key.ts'
 
-/** Room for about ten thousand keys of the usual length. */
+/** The size of the key metadata cache: room for about ten thousand keys of typical length. */
 const KNOWN_KEYS_BYTES = 8 * 1024 * 1024
 /** The most expired keys that one entry deletes. The same on all replicas. */
 const EXPIRED_MAX = 256
@@ -99,7 +99,7 @@ export class KvState {
     await readTouched(db, batch.touched(), { keys: this.#known, heads: this.streams.knownHeads })
     expiry.run({ index, nowMs: clock.timeMs }, timeMs)
     for (const purge of purges) purge({ index, nowMs: clock.timeMs })
-    // Set this before the write, which may lower it by setting new deadlines for streams.
+    // Set `#nextExpiryMs` before the write, because the write may lower it by setting new deadlines for streams.
     this.#nextExpiryMs = first[due.length]?.deadlineMs
     await this.#write(db, batch, {
       index,
@@ -107,7 +107,7 @@ export class KvState {
     })
   }
 
-  /** Redacts the outcomes of failed comparisons, which contain the key and its value. */
+  /** Redacts the stored outcomes of compare-and-swap conflicts, because they contain the key and its value. */
   #redact(): KvDatabaseOperation[] {
     this.history.redact((outcome) => decodeResult(outcome)?.kind === 'conflict')
     return this.records.rewrite([...this.history.entries()])
@@ -118,7 +118,8 @@ export class KvState {
     if (last === undefined) return []
     const batch = new CommandBatch(items, this.#clock)
     const requests = new RequestBatch(this.history, this.records)
-    // Any failure in here is final, because the in-memory request outcomes may then be ahead of the database.
+    // Any failure in this block is fatal to the store, because the in-memory request outcomes may then be ahead of the
+    // database.
     return this.#database.write(async () => {
       await readTouched(db, batch.touched(), { keys: this.#known, heads: this.streams.knownHeads })
       const outcomes = batch.run(requests)

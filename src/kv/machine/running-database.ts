@@ -1,6 +1,6 @@
 /**
- * The database of a key-value machine: opens and closes it, lets one change at a time use it, and turns its errors into
- * those of the machine.
+ * Manages a key-value machine's database: opens and closes it, allows one change at a time, and translates LevelDB's
+ * errors into the machine's.
  */
 import { assert, DebrosError, errorMessage, type Logger } from '../../base/index.ts'
 import {
@@ -114,7 +114,7 @@ export class RunningDatabase {
     })
   }
 
-  /** Replaces a state that is not trusted by the checkpoint, if there is one, or by an empty state. */
+  /** Replaces an untrusted state with the checkpoint, or with an empty state if there is no checkpoint. */
   async #replace(db: KvDatabase, distrust: string): Promise<void> {
     const { logger, begin } = this.#components
     const location = this.#location
@@ -215,7 +215,10 @@ export class RunningDatabase {
     }
   }
 
-  /** Runs part of a change. A failure is final, because the database might lose later writes. */
+  /**
+   * Runs a write that is part of a change. After a failure, the database is not used again, because it might lose later
+   * writes.
+   */
   async write<T>(run: () => Promise<T>): Promise<T> {
     try {
       return await run()

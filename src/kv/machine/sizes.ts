@@ -1,10 +1,10 @@
 /**
- * The size of each namespace's keys and durable topics, for storage quotas. It is derived from the data, so snapshots and
- * digests do not contain it, and no entry's effect depends on it.
+ * The size of each namespace's keys and durable topics, for storage quotas. It is derived from the data, so snapshots
+ * and digests do not contain it, and no entry's effect depends on it.
  *
- * The first request for the sizes reads a snapshot of the database while writes continue. From then on every batch updates
- * them. From feature level 5 they are also saved with each batch, so that a start need not count again. Not earlier,
- * because an older version would write without updating them.
+ * The first request for the sizes scans a snapshot of the database while writes continue. From then on, every batch
+ * updates them. From feature level 5, they are also persisted with each batch, so that a restart needs no scan. Below
+ * that level, an older version could write to the database and leave the persisted sizes stale.
  */
 import { ALL_NAMESPACES, concat, keyText, SIZES, splitStoredKey } from '../keys.ts'
 import { type KvDatabase, type KvDatabaseOperation, readRange } from '../leveldb/database.ts'
@@ -14,7 +14,7 @@ import { decodeHead, firstOffset } from '../streams/stream-head.ts'
 import { isHeadKey, isHeadOf, streamOfHead } from '../streams/stream-keys.ts'
 import type { KvCommand, KvMachine, KvSizes, StreamCommand, StreamOperation } from '../types.ts'
 
-/** Counted for each key, topic and message besides its content, so that empty ones are not free. */
+/** The overhead charged for each key, topic and message on top of its content, so that empty ones are not free. */
 const ENTRY_BYTES = 64
 
 const NAMESPACE_AT = ALL_NAMESPACES.gte.byteLength
@@ -74,7 +74,7 @@ export class NamespaceSizes {
   #unsaved: Set<string> | undefined
   #writing: Promise<void> | undefined
 
-  /** Throws `Damage`. */
+  /** Loads the persisted sizes. Throws `Damage` if they are corrupt. */
   async load(db: KvDatabase): Promise<this> {
     for await (const step of readRange(db, { ...SIZES, snapshot: undefined }, STEP_ENTRIES)) {
       this.#sizes ??= new Map()
@@ -114,7 +114,10 @@ export class NamespaceSizes {
     }
   }
 
-  /** Call this for each changed record, and then {@link write} without awaiting anything. */
+  /**
+   * Adds a record's change in size to its namespace. Call this for each changed record, and then call {@link write}
+   * with no `await` in between.
+   */
   add(storedKey: Uint8Array, bytes: number): void {
     if (bytes === 0 || this.#sizes === undefined) return
     const owner = splitStoredKey(storedKey).namespace

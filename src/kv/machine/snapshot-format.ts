@@ -37,7 +37,7 @@ const FIELD_BYTES_MAX = 64 * 1024 * 1024
 /** A few records of the database, in key order. */
 export type RecordStep = readonly (readonly [Uint8Array, Uint8Array])[]
 
-/** Chunks have at most 64 KiB. */
+/** Encodes a snapshot, in chunks of at most 64 KiB. */
 export async function* encodeKvSnapshot(
   steps: AsyncIterable<RecordStep>,
   clock: KvClock | undefined,
@@ -182,10 +182,13 @@ function invalidSnapshot(reason: string): DebrosError {
   return new DebrosError('KV_SNAPSHOT_INVALID', `the key-value part of a snapshot is not one: ${reason}`)
 }
 
-/** The size of one write. */
+/** The size of each write batch during a restore. */
 const STEP_BYTES = 256 * 1024
 
-/** Writes a snapshot to an empty database. `entriesSum`: the sum of the checksums of all namespaces' records. */
+/**
+ * Writes a snapshot to an empty database. The returned `entriesSum` is the sum of the checksums of all namespaces'
+ * records.
+ */
 export async function restoreState(
   chunks: AsyncIterable<Uint8Array>,
   write: (operations: KvDatabasePut[]) => Promise<void>,

@@ -20,7 +20,7 @@ const STEP_BYTES = 256 * 1024
 export interface StateView {
   readonly db: KvDatabase
   readonly snapshot: KvDatabaseSnapshot
-  /** Oldest first. */
+  /** The request outcomes stored for deduplication, oldest first. */
   readonly outcomes: EncodedOutcomes
   readonly forgottenThrough: number
   /** The sum of the checksums of all namespaces' records. */
@@ -58,7 +58,7 @@ export async function* readState(view: StateView): AsyncGenerator<RecordStep, vo
   if (expiring !== 0) throw new Damage('the list of keys that expire does not fit to the keys')
 }
 
-/** The callers' data for a backup, without cluster-internal keys. The keys of a namespace come together, in order. */
+/** Yields the user data for a backup, without cluster-internal keys. Keys are grouped by namespace, and in order. */
 export async function* contentsOf(view: StateView): AsyncGenerator<readonly KvContent[], void> {
   const nowMs = view.clock?.timeMs ?? 0
   for await (const step of readState(view)) {
@@ -88,8 +88,8 @@ function contentOf(storedKey: Uint8Array, content: Uint8Array, nowMs: number): K
 const DIGEST_STEP_BYTES = 256 * 1024
 
 /**
- * Hex SHA-256 of all chunks together. Awaits `rest` after each step, with the time that reading and hashing
- * took. An error of `rest` ends the digest.
+ * The hex SHA-256 of the concatenated chunks. To throttle itself, it awaits `rest` after each step, passing the step's
+ * duration. If `rest` rejects, so does the digest.
  */
 export async function digestOf(
   chunks: AsyncIterable<Uint8Array>,

@@ -278,8 +278,8 @@ export function recallOutcome(
   index: number,
 ): RequestOutcome<KvResult> | undefined {
   const found = history.lookup(request)
-  // Ignore an outcome from a later entry: a request with a caller-chosen id may have been evicted and then applied
-  // again.
+  // Ignore an outcome from a later entry. If the caller chose the request id, the request may have been applied a
+  // second time after its first outcome was evicted.
   if (found.kind !== 'known' || found.remembered.index > index) return undefined
   return outcomeOf(found.remembered)
 }

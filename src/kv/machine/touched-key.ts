@@ -79,15 +79,15 @@ export class TouchedKey {
     this.deadlineMs = value === undefined ? undefined : deadlineMs
   }
 
-  /** Changes only the TTL, and keeps value and revision. The value has to be known. */
+  /** Changes only the TTL, keeping the value and revision. The value must have been loaded. */
   live(deadlineMs: number | undefined): void {
-    if (this.entry === undefined) return // the same command has deleted it
+    if (this.entry === undefined) return // the same command has deleted the key
     this.written = true
     this.deadlineMs = deadlineMs
   }
 }
 
-/** Throws {@link Damage}. */
+/** Loads the current state of a batch's keys, from the caches or the database. Throws {@link Damage}. */
 export async function readTouched(
   db: KvDatabase,
   touched: Iterable<TouchedKey>,
@@ -105,8 +105,9 @@ export async function readTouched(
     const stored = await db.getMany(step.map(({ storedKey }) => storedKey))
     for (const [i, each] of step.entries()) each.find(stored[i])
   }
-  // Corruption can make an existing key look absent. If a write then replaces the key, the sum of all checksums reveals
-  // that later. A comparison leaves no such trace, so double-check the compared keys now.
+  // Corruption can make an existing key look absent. If the key is then overwritten, a mismatch in the sum of all
+  // checksums reveals the error later. But a wrong comparison would go unnoticed, so double-check the compared keys
+  // now.
   const missing = unread.filter(({ compared, present }) => compared && !present)
   await checkMissing(db, missing)
 }
@@ -124,7 +125,7 @@ type KnownRecord =
   | 'absent'
   | { readonly checksum: number; readonly deadlineMs: number | undefined; readonly bytes: number }
 
-/** The size of an entry besides its name, which takes a byte per character. */
+/** The memory overhead of a cache entry, on top of one byte per character of its name. */
 const ENTRY_BYTES = 64
 
 /**
@@ -147,7 +148,7 @@ export class KnownKeys {
     this.#bytesMax = bytesMax
   }
 
-  /** Undefined if the key is not in the cache. */
+  /** The key's cached record metadata, or undefined on a cache miss. */
   record(name: string): KnownRecord | undefined {
     return this.#young.get(name) ?? this.#old.get(name)
   }

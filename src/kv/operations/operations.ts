@@ -15,8 +15,8 @@ interface Definition<Operation> {
   /** The feature level that the operation requires. @default the first level, unless the operation has a TTL */
   readonly needs?: Requirement
   /**
-   * The precondition. If it fails, nothing of the command is applied, and the result is a conflict.
-   * @default always
+   * The operation's precondition. If it fails, the whole command has no effect, and the result is a conflict.
+   * @default no precondition
    */
   readonly mayRun?: (operation: Operation, entry: Held | undefined) => boolean
   readonly effect: Effect<Operation>
@@ -80,7 +80,7 @@ export interface Computed {
   readonly count?: number
 }
 
-/** Rejects the whole command. Replicas store the message, so its text can never change. */
+/** An error that rejects the whole command. Its message becomes replicated state, so the text can never change. */
 export interface Refusal {
   readonly code: string
   readonly message: string
@@ -246,7 +246,7 @@ export function definitionOf<Operation extends KvOperation>({ kind }: Operation)
   return OPERATIONS[kind] as unknown as Definition<Operation> // looked up by the operation's kind
 }
 
-/** Throws `REQUEST_INVALID`. */
+/** Validates an operation. Throws `REQUEST_INVALID`. */
 export function checkKvOperation(operation: KvOperation): void {
   expect(operation?.key instanceof Uint8Array, 'a key must be a Uint8Array')
   expect(Object.hasOwn(OPERATIONS, operation.kind), NOT_AN_OPERATION)
@@ -276,7 +276,7 @@ export function kvOperationToWire(operation: KvOperation): WireOperation {
 
 const DEFINITIONS = Object.values(OPERATIONS)
 
-/** Throws `KV_OPERATION_UNKNOWN`. */
+/** Decodes an operation. Throws `KV_OPERATION_UNKNOWN` if this version does not know its kind. */
 export function kvOperationFromWire(wire: WireOperation): KvOperation {
   for (const { fromWire } of DEFINITIONS) {
     const operation = fromWire(wire)

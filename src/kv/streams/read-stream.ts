@@ -19,7 +19,7 @@ export interface StreamView {
   readonly appliedIndex: number
 }
 
-/** Throws {@link Damage}. */
+/** Reads a page of a stream. Throws {@link Damage}. */
 export async function readStream(
   view: StreamView,
   stream: StreamName,
@@ -105,7 +105,10 @@ async function readBack(
   return found.reverse()
 }
 
-/** The offset of the first record after a position. Below the stream's first offset if that record was trimmed. */
+/**
+ * The offset of the first record after a position. If the position includes an offset, the result may refer to a record
+ * that has been trimmed.
+ */
 async function offsetAfter(records: Records, head: StreamHead, after: StreamPosition): Promise<number> {
   const { groups, next } = head
   if (after.index < head.since) return firstOffset(head)

@@ -87,7 +87,7 @@ export class StoredStreams implements KvStreams {
 
 const HEADS_MAX = 1_000
 
-/** Caches the heads of streams. Every command that adds a record needs the head. */
+/** Caches each stream's head (its summary record), which every append needs. */
 export class KnownHeads {
   /** The cached heads, by stored key as a string. Most recently used last. */
   readonly #entries = new Map<string, KvEntry>()
@@ -119,7 +119,7 @@ const STREAMS_MAX = 64
 export interface StreamChange {
   /** The stored key of the stream's head, as a string. */
   readonly name: string
-  /** Undefined if the stream was deleted. */
+  /** The stream's new head, or undefined if the stream was deleted. */
   readonly head: StreamHead | undefined
   readonly added: readonly StreamRecord[]
 }
@@ -138,7 +138,7 @@ interface Recent {
  * which takes several steps.
  */
 class RecentRecords {
-  /** By the head's key, as text. Most recently read last. */
+  /** Each stream's cached records, by its head's key as a string. Most recently read last. */
   readonly #streams = new Map<string, Recent>()
 
   /**

@@ -44,7 +44,7 @@ export class StreamBatch {
     this.#touch = touch
   }
 
-  /** Call this before the batch runs. The stream can be used once its head was read. */
+  /** Opens a stream for this batch. Call this before the batch runs; the stream is usable once its head has been read. */
   open(name: StreamName): OpenStream {
     const storedKey = headKey(name)
     const text = keyText(storedKey)
@@ -71,7 +71,7 @@ export class StreamBatch {
     return this.open(streamOfHead(storedKey))
   }
 
-  /** The change of each stream that has changed. Call this after `writes`. */
+  /** Describes how the batch has changed each stream. Call this after `writes`. */
   changes(): StreamChange[] {
     return [...this.#streams].flatMap(([name, stream]) => {
       const change = stream.change
@@ -104,7 +104,7 @@ export class StreamBatch {
 }
 
 interface Records {
-  /** Returns the checksum of the record. */
+  /** Adds a record, and returns its checksum. */
   add(offset: number, index: number, content: Uint8Array): number
   remove(from: number, to: number, checksum: number): void
 }
@@ -168,14 +168,17 @@ export class OpenStream {
     }
   }
 
-  /** Deletes the stream if it has at most this many records, and otherwise its oldest group. */
+  /**
+   * Deletes the whole stream if it has at most `recordsMax` records. Otherwise deletes only its oldest group of
+   * records.
+   */
   shrink(recordsMax: number, moment: StreamMoment): void {
     const head = this.#current
     if (head !== undefined && head.next - firstOffset(head) > recordsMax) this.dropGroups(1, moment)
     else this.keep(undefined, moment)
   }
 
-  /** Does nothing if the stream does not exist. Readers get `timeMs` as the record's time. */
+  /** Appends a record with the timestamp `timeMs`. Does nothing if the stream does not exist. */
   append(data: Uint8Array, timeMs: number, moment: StreamMoment): void {
     const head = this.#current
     if (head === undefined) return

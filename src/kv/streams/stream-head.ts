@@ -14,7 +14,7 @@ export interface StreamHead {
   since: number
   /** The offset of the next record. The first record of a stream has the offset 1. */
   next: number
-  /** Oldest first. */
+  /** The groups of records, oldest first. */
   groups: RecordGroup[]
 }
 
@@ -48,7 +48,7 @@ export function firstOffset({ groups, next }: StreamHead): number {
   return groups[0]?.first ?? next
 }
 
-/** Returns the offset of the record. */
+/** Accounts for a new record in the stream's head, and returns the record's offset. */
 export function addRecord(head: StreamHead, { index, bytes, checksum, nowMs }: AddedRecord): number {
   const offset = head.next++
   const last = head.groups.at(-1)
@@ -104,7 +104,7 @@ export function deadlineOfHead({ limits, groups }: StreamHead): number | undefin
 
 const VERSION = 1
 
-/** Encodes everything as unsigned varints. */
+/** Encodes a stream's head as a sequence of unsigned varints. */
 export function encodeHead({ limits, since, next, groups }: StreamHead): Uint8Array {
   const numbers = [VERSION, limits.count, limits.ageMs ?? 0, limits.bytes, since, next]
   for (const { first, beganMs, endedMs, lastIndex, bytes, checksum } of groups) {

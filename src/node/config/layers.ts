@@ -117,7 +117,10 @@ class LayerReader {
     return { path, raw, value: defaultOf(path), source: 'default', origin: undefined }
   }
 
-  /** An invalid value is reported and then replaced by the default, so that the other checks can continue. */
+  /**
+   * Parses a setting's value. An invalid value is reported and replaced by the default, so that the other checks can
+   * continue.
+   */
   #read(
     path: SettingPath,
     given: unknown,

@@ -34,7 +34,7 @@ type NameIn<Owner extends string, F = keyof Filled> = F extends `${Owner}.${infe
 
 type AsReadonly<T> = T extends readonly (infer Item)[] ? readonly Item[] : T
 
-/** `valueAt` returns a setting's parsed value. */
+/** Builds the options object for `owner`. `valueAt` returns a setting's parsed value. */
 export function optionsFromSettings<Owner extends OptionOwner>(
   owner: Owner,
   valueAt: (path: SettingPath) => unknown,

@@ -178,7 +178,7 @@ export function checkGatewayTls(values: LayeredValues): Problem[] {
 interface CertificateSettingPaths {
   readonly cert: SettingPath
   readonly key: SettingPath
-  /** Settings that would look secure, but have no effect without a certificate. */
+  /** The other TLS settings, which suggest security but have no effect without a certificate. */
   readonly others: readonly SettingPath[]
   readonly what: string
 }

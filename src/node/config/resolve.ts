@@ -226,7 +226,10 @@ function withoutPassword(url: string): string {
   return shown.href
 }
 
-/** The settings of a gateway, with or without a node. `listen`: the default address. */
+/**
+ * The settings of a gateway, whether it is standalone or part of a node. `listen` is used if no listen address is
+ * configured.
+ */
 export function gatewaySettings(values: LayeredValues, listen: HostPort): GatewaySection {
   const certFile = values.get('gateway.tls_cert_file')
   const keyFile = values.get('gateway.tls_key_file')

@@ -21,7 +21,7 @@ export interface ConfigEntry {
 export interface HttpSettings extends OptionsOf<'http'> {
   /** The advertised address. */
   readonly advertise: HostPort
-  /** Undefined: plain HTTP. */
+  /** The TLS settings, or undefined for plain HTTP. */
   readonly tls: HttpTlsSettings | undefined
 }
 
@@ -41,11 +41,11 @@ export interface NodeCertificateSettings extends HttpTlsSettings {
 
 export interface GatewaySection {
   readonly options: OptionsOf<'gateway'>
-  /** An empty `host` means every interface. */
+  /** The address to listen on. An empty `host` means all interfaces. */
   readonly listen: HostPort
-  /** As configured: `key` or `key:namespace`, separated by commas. */
+  /** The configured API keys, unparsed: a comma-separated list of `key` or `key:namespace`. */
   readonly apiKeys: string
-  /** `host:port`. Undefined if there is no proxy. */
+  /** The SOCKS proxy's `host:port`, or undefined if there is no proxy. */
   readonly socksProxy: string | undefined
   readonly tls: { readonly certFile: string; readonly keyFile: string } | undefined
   /** The nodes that a standalone gateway connects to. If empty, it uses nodes on this machine. */
@@ -57,7 +57,7 @@ export type OutboundSettings = OptionsOf<'outbound'>
 
 export type LoggingSettings = OptionsOf<'logging'>
 
-/** The options of a node that are settings, or follow from settings alone. */
+/** The node options that come from settings, either directly or derived from several. */
 export interface NodeSettings extends OptionsOf<'node'> {
   /** `host:port` of members' node-to-node listeners. */
   readonly joinAddresses: readonly string[]
@@ -72,12 +72,15 @@ export interface NodeSettings extends OptionsOf<'node'> {
 
 /** The complete configuration of a node process, checked, with all defaults filled in. */
 export interface NodeConfig {
-  /** A bootstrap node has no address to join. */
+  /** The node's role: `bootstrap` if it has no join address, and otherwise `node`. */
   readonly role: 'bootstrap' | 'node'
   readonly node: NodeSettings
   /** The listener for other nodes, and the address at which they reach it. */
   readonly raft: HostPort & { readonly advertise: HostPort }
-  /** At most one of the two is set. See `cluster-secret.ts` for the fallback. */
+  /**
+   * The cluster secret, or the file that contains it; never both. See `cluster-secret.ts` for what happens with
+   * neither.
+   */
   readonly clusterSecret: { readonly value: string | undefined; readonly file: string | undefined }
   /** The file of users and their permissions. Without it, everyone may do everything. */
   readonly authFile: string | undefined
@@ -89,7 +92,7 @@ export interface NodeConfig {
   readonly copies: number
   readonly outbound: OutboundSettings
   readonly http: HttpSettings
-  /** Undefined if the node runs no gateway. */
+  /** The gateway's settings, or undefined if the node runs no gateway. */
   readonly gateway: GatewaySection | undefined
   readonly apps: {
     readonly sites: readonly { readonly namespace: string; readonly url: string }[]

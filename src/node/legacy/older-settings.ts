@@ -16,16 +16,21 @@ interface OlderSettings {
   readonly archived?: string | undefined
 }
 
-/** Call this when the node bootstraps or joins a cluster. */
+/**
+ * Stores the foreign-key setting for entries below feature level 5. Call this when the node bootstraps or joins a
+ * cluster.
+ */
 export async function rememberForeignKeys(dataDir: DataDir, foreignKeys: boolean): Promise<void> {
   const settings: OlderSettings = { foreignKeys, archived: (await archivedLogs(dataDir))[0] }
   await dataDir.olderSettings.write(`${JSON.stringify(settings)}\n`)
 }
 
 /**
- * Returns whether entries before feature level 5 enforce foreign keys. Call this before the archive is opened. An older
- * version, as after a downgrade, ignores the stored record, but each of its runs starts an archive file that contains
- * its setting. So an archive file newer than the record takes precedence. With neither, the current setting is used.
+ * Returns whether entries before feature level 5 enforce foreign keys. Call this before the archive is opened.
+ *
+ * The stored record may be stale, because an older version, run after a downgrade, ignores it. But each run of that
+ * version starts an archive file that contains its setting, so an archive file newer than the record takes precedence.
+ * If there is neither, the current setting is used.
  */
 export async function olderForeignKeys(
   dataDir: DataDir,

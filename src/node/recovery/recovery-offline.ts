@@ -23,9 +23,9 @@ import { parsePeersFile, planRecovery, type RecoveryPlan, refused, type StoredNo
 export interface DataDirReport {
   readonly dataDir: string
   readonly nodeId: string
-  /** Undefined if the node's key is stored elsewhere. */
+  /** The node's peer id. Undefined if its key is stored outside the data directory. */
   readonly peerId: string | undefined
-  /** Undefined if the node was never a member. */
+  /** The id of the node's cluster. Undefined if the node was never a member. */
   readonly clusterId: string | undefined
   /** Ids the cluster had before recoveries, oldest first. */
   readonly ancestors: readonly string[]
@@ -78,7 +78,10 @@ export async function previewRecovery(
   })
 }
 
-/** `confirm` must be the cluster's current id. Errors as for {@link previewRecovery}. */
+/**
+ * Recovers the data directory with these peers. `peers.confirm` must be the cluster's current id. Errors as for {@link
+ * previewRecovery}.
+ */
 export async function recoverDataDir(
   dataDir: string,
   peers: ConfirmedPeers,

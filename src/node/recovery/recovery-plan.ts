@@ -25,7 +25,7 @@ export interface StoredNode {
   readonly identity: NodeIdentity | undefined
   readonly log: LogContents | undefined
   readonly recovery: RecoveryRecord | undefined
-  /** Derived from the node's key. Undefined if the key is stored outside the data directory. */
+  /** The peer id, derived from the node's key. Undefined if the key is stored outside the data directory. */
   readonly peerId: string | undefined
 }
 
@@ -43,7 +43,7 @@ export interface RecoveryPlan {
   readonly done: boolean
 }
 
-/** Throws `RECOVERY_REFUSED`, with advice. */
+/** Plans a recovery without changing anything. Throws `RECOVERY_REFUSED`, with advice for the operator. */
 export function planRecovery(stored: StoredNode, peers: readonly PeerEntry[]): RecoveryPlan {
   const { identity, log, recovery: last } = stored
   if (identity?.clusterId === undefined || log === undefined || log.configs.length === 0) {
@@ -98,7 +98,7 @@ export function recoveredClusterId(from: string, members: readonly Member[]): st
 
 function resolveMember(stored: StoredNode, log: LogContents, peer: PeerEntry): Member {
   const { id, address, voter } = peer
-  // Use the newest configuration that lists the member. The very last configuration may have been removing that member.
+  // Use the newest configuration that lists the member, because the last configuration may have removed it.
   const known = log.configs.flatMap(({ members }) => members).find((member) => member.id === id)
   const peerId = peer.peerId ?? known?.peerId
   if (peerId === undefined) {
@@ -145,7 +145,10 @@ export interface PeerEntry {
 
 const FIELDS = ['id', 'address', 'non_voter', 'peer_id']
 
-/** Throws `PEERS_FILE_INVALID` with the file name (`where`) and all problems, so that operators can fix them in one pass. */
+/**
+ * Parses `peers.json`. Throws `PEERS_FILE_INVALID` with the file name (`where`) and all problems, so that operators can
+ * fix them in one pass.
+ */
 export function parsePeersFile(text: string, where: string): readonly PeerEntry[] {
   let parsed: unknown
   try {

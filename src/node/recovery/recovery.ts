@@ -41,7 +41,7 @@ export interface RecoveryTarget {
   readonly location: string
   readonly log: LogDirectory
   readonly snapshots: Snapshots
-  /** Derived from the node's key. Undefined if the key is stored outside the data directory. */
+  /** The peer id, derived from the node's key. Undefined if the key is stored outside the data directory. */
   readonly peerId: string | undefined
 }
 
@@ -133,7 +133,7 @@ async function replace(target: RecoveryTarget, plan: RecoveryPlan): Promise<void
   await rewriteMembership(log, { nodeId, config, recovery })
 }
 
-/** Checks that the snapshot is complete, and contains nothing that the log could still revert. */
+/** Checks that the snapshot is complete, and includes no effects of log entries that a new leader could still truncate. */
 async function checkSnapshot(target: RecoveryTarget, { log, alone }: RecoveryPlan): Promise<void> {
   const { snapshot } = log
   if (snapshot === undefined) return

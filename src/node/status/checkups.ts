@@ -127,7 +127,7 @@ export class Checkups {
       (error: NodeJS.ErrnoException) => ({ diskMs: 0, diskProblem: error.code ?? errorMessage(error) }),
     )
     const { commit, applied } = consensus.status
-    // Omit names, because anyone who can read a namespace can request a checkup.
+    // Omit the names of what backups leave out, because anyone who can read a single namespace can request a checkup.
     const leftOut = outbound.backsUpAll
       ? []
       : await leftOutOf(this.#components, { namespace: DEFAULT_NAMESPACE, showsNames: false })
@@ -174,7 +174,7 @@ function archiveState({ status, copy }: Pick<ArchiveService, 'status' | 'copy'>)
   const { spans, behindMs, problem = '' } = status
   const { behindMs: copyBehindMs, problem: copyProblem, cannotDelete: copyCannotDelete } = copy ?? {}
   return {
-    fromMs: spans.at(-1)?.from.timeMs ?? 0, // earlier spans are followed by a gap
+    fromMs: spans.at(-1)?.from.timeMs ?? 0, // only the last span has no gap after it
     behindMs,
     problem,
     copyBehindMs,

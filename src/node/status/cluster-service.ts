@@ -130,8 +130,8 @@ export class Cluster implements ClusterService {
   }
 
   /**
-   * Records why this node is detached from the cluster. The reason is reported only while the node is retired from
-   * Raft.
+   * Records why this node is detached from the cluster. The reason is reported only while the node takes no part in
+   * Raft (`retired`).
    */
   detach(detached: Detached): void {
     this.#detached = detached
@@ -345,7 +345,7 @@ function registrationOf(info: NodeInfo): NodeRegistration {
   return { ready, wallet, multiaddrs, cpu, memoryBytes, connections, uptimeMs, leaderPriority }
 }
 
-/** rqlite's state names, which have no pre-vote state. */
+/** Maps Raft roles to rqlite's state names. rqlite has no pre-vote state. */
 const STATE_NAMES: Readonly<Record<Role, NodeStatus['raft']['state']>> = {
   leader: 'Leader',
   follower: 'Follower',

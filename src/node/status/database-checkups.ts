@@ -65,7 +65,7 @@ class Scan<Label extends string> {
 export class DatabaseCheckups {
   readonly #featureLevel: Components['featureLevel']
   readonly #schemas: Scan<'ruled' | 'broken' | 'unenforced'>
-  /** A separate scan, because it reads rows and can take much longer. */
+  /** The scan for orphaned rows. It is separate from the schema scan, because reading rows can take much longer. */
   readonly #rows: Scan<'orphans'>
 
   constructor({ sql, featureLevel }: Components) {

@@ -46,7 +46,7 @@ const CHAIN_PROBLEMS: Readonly<Record<string, string>> = Object.freeze({
   INVALID_PURPOSE: 'it was issued for another purpose',
 })
 
-/** PEM files, read again when they change. Open connections stay open. */
+/** The node's certificate settings. The PEM files are reloaded when they change, without closing open connections. */
 export interface NodeCertificateInit extends CertificatePaths {
   /** Trust all nodes, even those without a certificate. `verifyClient` still applies. @default false */
   readonly noVerify?: boolean
@@ -64,7 +64,7 @@ export interface CertificateGuardInit extends NodeCertificateInit {
 }
 
 export interface CertificateGuardComponents {
-  /** This node. */
+  /** This node's identity. */
   readonly identity: { readonly peerId: string }
   readonly logger: Logger
 }
@@ -182,7 +182,7 @@ export class CertificateGuard {
     if (begun !== undefined) return begun
     const judged = Promise.withResolvers<string | undefined>()
     const proven = this.#prove(connection, host, judged.resolve)
-    // A proof that ends without a verdict has either failed or was not required.
+    // Settle `judged` even if the exchange ends without a verdict, because it failed or no proof was required.
     proven.then(
       () => judged.resolve(undefined),
       (error: unknown) => judged.resolve(errorMessage(error)),

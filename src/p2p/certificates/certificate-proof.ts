@@ -1,13 +1,12 @@
 /**
- * Proves a node's X.509 certificate to another node, on a connection that is already encrypted and whose ends know each
- * other's keys. One stream of that connection carries a TLS handshake: TLS proves possession of the certificate's
- * private key, and verifies chain, dates and purpose. (With TLS instead of Noise, every member would have to switch at
- * the same time.)
+ * Proves a node's X.509 certificate to another node, on a connection that Noise has already encrypted and authenticated
+ * by key. One stream of that connection carries a TLS handshake, which proves possession of the certificate's private
+ * key, and verifies chain, dates and purpose. (Replacing Noise with TLS would force all members to switch at the same
+ * time.)
  *
- * The handshake is bound to the connection by its application protocol (ALPN), which contains the peer ids of both
- * ends. Each end fills in the ids that it knows itself, and TLS signatures cover them. So a node in the middle cannot
- * pass off a handshake as its own, whether it takes it from another node or from an HTTPS server with the same
- * certificate.
+ * For channel binding, the handshake's ALPN protocol name contains the peer ids of both ends. Each end builds that name
+ * from the ids it knows, and TLS signatures cover it. So a man in the middle cannot relay a handshake, whether from
+ * another node or from an HTTPS server with the same certificate.
  */
 import { once } from 'node:events'
 import { Duplex } from 'node:stream'
@@ -71,7 +70,8 @@ export async function proveAsClient(stream: Duplex, init: ClientProofInit): Prom
     checkServerIdentity: () => undefined,
   })
   const verdicts = new Verdicts(socket)
-  // The peer may end the stream during the handshake. Only `verdicts.received` rejects in that case.
+  // If the peer ends the stream during the handshake, only `verdicts.received` rejects, so race against it to avoid
+  // hanging.
   await Promise.race([once(socket, 'secureConnect'), verdicts.received]).catch(explained)
   const certificate = socket.getPeerCertificate()
   const problem = bindingProblem(socket, protocol) ?? init.judge(socket)

@@ -34,7 +34,7 @@ export class PeerBook {
     this.#logger = logger
   }
 
-  /** An unreadable book is replaced by an empty one, because nothing depends on it. */
+  /** Loads the address book. If it is unreadable, starts with an empty one, because the addresses are only hints. */
   async load(): Promise<void> {
     try {
       const text = await this.#store.read()

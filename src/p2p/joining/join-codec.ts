@@ -50,10 +50,12 @@ export interface JoinRequest {
 }
 
 /**
- * - `accepted`: the node is a member (a learner, until it has caught up), with the list of members; for a
- *   lookup, the members that the asked node knows;
- * - `redirect`: another node leads, ask that node;
- * - `waiting`: the state of the asked node, for a node that waits to bootstrap a cluster.
+ * The response to a join request:
+ * - `accepted`: the sender is a member (a learner until it has caught up), and gets the member list;
+ * - `redirect`: the sender should ask the leader instead;
+ * - `waiting`: the responder's bootstrap state, for a sender that is waiting to bootstrap a cluster.
+ *
+ * For a lookup, `accepted` only lists the members that the responder knows.
  */
 export type JoinResponse =
   | {

@@ -25,7 +25,7 @@ export async function addChecksums(db: KvDatabase, index: number): Promise<Appli
   return applied
 }
 
-/** Returns the sum of the records' checksums. */
+/** Adds a checksum to every record in the range, and returns the sum of the checksums. */
 async function seal(
   db: KvDatabase,
   range: KeyRange,

@@ -14,8 +14,8 @@ export const DATABASE_SETTINGS = {
     flag: 'foreign-keys',
     env: ['DEBROS_FOREIGN_KEYS'],
   },
-  // The default is ten times what the heaviest measured statements take on a million rows (creating two indexes,
-  // updating an indexed column). It is also short enough for a caller with a 30-second timeout to get the result.
+  // The default is ten times the duration of the slowest statements measured on a million rows (creating two indexes,
+  // updating an indexed column). It is still short enough for a caller with a 30-second timeout to get the result.
   'database.write_timeout': {
     schema: s.durationMs(0),
     kind: 'text',

@@ -1,4 +1,4 @@
-/** The columns of the settings table. */
+/** The fields that define one setting in the settings table. */
 import type { z } from 'zod'
 
 export type SettingGroup =
