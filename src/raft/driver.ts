@@ -245,7 +245,6 @@ export class RaftDriver {
     this.#send(ready.messages)
     const notWaiting = this.#log.add(ready)
     this.#send(notWaiting)
-    this.#proposals.overwritten(ready.entries)
     this.#state.add(ready)
   }
 

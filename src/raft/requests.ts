@@ -83,6 +83,10 @@ export interface Applied {
   readonly result: unknown
 }
 
+/**
+ * A proposal counts as dropped only once another entry is committed at its index. Being overwritten in this node's log
+ * proves nothing: a later leader can still commit another node's copy (Raft paper, figure 8).
+ */
 export class PendingProposals {
   readonly #byIndex = new TransitMap<number, { readonly term: number; readonly done: Callback<Applied> }>()
 
@@ -91,21 +95,10 @@ export class PendingProposals {
   }
 
   add(index: number, term: number, done: Callback<Applied>): void {
-    // Fail any earlier proposal at this index: the index is reused only if that entry was overwritten.
-    this.#lose(index)
+    const overwritten = this.#byIndex.get(index)
+    this.#byIndex.delete(index)
     this.#byIndex.set(index, { term, done })
-  }
-
-  /**
-   * Call this when `entries` are appended to the log. Fails any pending proposal whose index now holds an entry of a
-   * different term.
-   */
-  overwritten(entries: readonly Entry[]): void {
-    if (this.#byIndex.size === 0) return
-    for (const entry of entries) {
-      const pending = this.#byIndex.get(entry.index)
-      if (pending !== undefined && pending.term !== entry.term) this.#lose(entry.index)
-    }
+    overwritten?.done(leadershipLost(), undefined as never)
   }
 
   awaits(entry: Entry): boolean {
@@ -115,18 +108,11 @@ export class PendingProposals {
   applied(entry: Entry, result: unknown): void {
     const pending = this.#byIndex.get(entry.index)
     if (pending === undefined) return
-    if (pending.term !== entry.term) {
-      this.#lose(entry.index)
+    this.#byIndex.delete(entry.index)
+    if (pending.term === entry.term) {
+      pending.done(undefined, { index: entry.index, term: entry.term, result })
       return
     }
-    this.#byIndex.delete(entry.index)
-    pending.done(undefined, { index: entry.index, term: entry.term, result })
-  }
-
-  #lose(index: number): void {
-    const pending = this.#byIndex.get(index)
-    if (pending === undefined) return
-    this.#byIndex.delete(index)
     const message = 'a new leader replaced the write before it was committed'
     pending.done(new DebrosError('RAFT_PROPOSAL_DROPPED', message, { retryable: true }), undefined as never)
   }

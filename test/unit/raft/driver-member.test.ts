@@ -101,12 +101,26 @@ describe('driver of a member', () => {
     kept?.bench.receive(append(3, [command(4, 3)], { prev: 3, prevTerm: 2, commit: 4 }))
     kept?.bench.finishAll()
     expect(kept?.outcome).toMatchObject({ error: undefined, value: { index: 3, result: 'result of 3' } })
-    // The next leader lacks the entry, and replaces it with one of its own.
-    replaced?.bench.receive(append(3, [command(3, 3)], { prev: 2, prevTerm: 2 }))
+    // The next leader lacks the entry, and commits one of its own in its place.
+    replaced?.bench.receive(append(3, [command(3, 3)], { prev: 2, prevTerm: 2, commit: 3 }))
+    replaced?.bench.finishAll()
     expect(replaced?.outcome.error).toMatchObject({ code: 'RAFT_PROPOSAL_DROPPED', outcome: 'not-applied' })
     // No message arrives, and the caller must not wait forever.
     for (const timer of undecided?.bench.timers ?? []) timer.run()
     expect(undecided?.outcome.error).toMatchObject({ code: 'RAFT_LEADERSHIP_LOST', outcome: 'unknown' })
+  })
+
+  // Figure 8 of the Raft paper, as the first leader sees it. It takes five voters for the last leader to be elected.
+  test('lead lost - a write that an uncommitted entry has replaced can still commit', () => {
+    const bench = leaderOfThree()
+    const outcome = bench.propose(bytes(1))
+    bench.run()
+    bench.finishWrite()
+    bench.receive(append(3, [command(3, 3)], { prev: 2, prevTerm: 2 }))
+    bench.finishAll()
+    bench.receive(append(4, [command(3, 2), command(4, 4)], { prev: 2, prevTerm: 2, commit: 4 }))
+    bench.finishAll()
+    expect(outcome).toMatchObject({ error: undefined, value: { index: 3, term: 2 } })
   })
 
   test('roles - every change is reported, the loss of the lead at once', () => {
