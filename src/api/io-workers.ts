@@ -63,7 +63,7 @@ export interface LookupService {
 }
 
 export type LookupShare = {
-  /** Returns the settings for the worker's `BudgetedReader`, and the identity service's revision counter. */
+  /** `init` configures the worker's `BudgetedReader`. `revision` is the identity service's revision counter. */
   describe(): { readonly init: unknown; readonly revision: Int32Array }
   /**
    * Resolves once the newest database version is fresh enough for the reads received before this call. Resolves with

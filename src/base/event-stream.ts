@@ -14,7 +14,7 @@ export interface Events<Event> extends AsyncIterable<Event>, AsyncDisposable {
   close(): Promise<void>
 }
 
-/** Events that arrived together. Never changed. */
+/** An immutable batch of events that arrived together. */
 export type EventBatch<Event> = readonly Event[]
 
 /** Reads batches, falling back to `read` if the stream has no `readBatches`. Empty at the end of the stream. */

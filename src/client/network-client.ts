@@ -164,7 +164,7 @@ class StreamClient implements NetworkClient {
   /** The anonymous greeting (a connection's first request), used until a credential is presented. */
   #anonymous: Uint8Array
   #greeting: Uint8Array
-  /** The last greeting that a node has accepted. */
+  /** The last accepted handshake payload, restored if presenting a new credential fails. */
   #accepted: Uint8Array
   #link: ClusterLink | undefined
   /** The link used for login calls while the client has no credential. */

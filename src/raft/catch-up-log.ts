@@ -87,7 +87,7 @@ export class CatchUpLog {
     this.#dropWhile(core, () => this.#bytes > catchUpDiskBytes)
   }
 
-  /** Drops chunks that no follower needs any more. Call this in every pass. */
+  /** Drops chunks that no follower needs any more. Call this on every iteration of the Raft driver loop. */
   release(core: RaftCore): void {
     if (this.#chunks.length === 0) return
     const needed = this.#neededAfter(core)

@@ -17,7 +17,7 @@ export const SQL_READ_VALUE_BYTES_MAX = 1_000_000_000
  */
 export const SQL_PATTERN_BYTES_MAX = 16 * 1024
 
-/** The maximum number of bytes in the rows of one request's queries. The same on every replica. */
+/** Maximum total result size per request, in bytes. The same on every replica. */
 export const SQL_RESULT_BYTES_MAX = 128 * 1024 * 1024
 
 /**

@@ -64,7 +64,7 @@ export class Quotas extends BackgroundJob {
   readonly #reserved = new Map<string, number>()
   /** The request ids of the key and message writes in flight. */
   readonly #inFlight = new Set<string>()
-  /** The size of each database when its growth was last charged to the disk. */
+  /** Each database's size already counted against the disk budget, so that growth is not counted twice. */
   readonly #countedBytes = new Map<string, number>()
   /**
    * Sizes of the wallet-claimed namespaces, cached at the first write of each interval. `active` lists those written

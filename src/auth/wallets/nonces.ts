@@ -1,6 +1,6 @@
 /**
- * Nonces that wallets sign to log in. Issuing one stores nothing, so nobody can fill the database with them, and needs
- * no leader: a nonce itself proves that a node of this cluster made it, when, and for whom. Only used nonces are
+ * Stateless login nonces for wallets: an HMAC binds each to this cluster, its issue time and its recipient.
+ * Issuing needs no leader and cannot fill the database. Only used nonces are
  * stored, until they expire.
  *
  * They consist of letters and digits, because wallets reject messages with other characters (EIP-4361):

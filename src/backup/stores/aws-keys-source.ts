@@ -1,6 +1,6 @@
 /**
- * Finds AWS credentials that are not in the configuration, through the standard AWS environment variables. Only
- * addresses named by a variable are contacted: there is no built-in metadata service address.
+ * Finds AWS credentials that are not in the configuration, through the standard AWS environment variables. Metadata
+ * endpoints have no built-in address, so a variable must name them. Web identity defaults to the regional STS endpoint.
  */
 import { existsSync } from 'node:fs'
 import { BlockList, isIP } from 'node:net'

@@ -110,7 +110,7 @@ export class LoadShedder {
     }
   }
 
-  /** One delay, shared by all requests rejected meanwhile. */
+  /** Delays a rejection. Concurrent rejections share one timer. */
   #rejectionDelay(): Promise<void> {
     this.#pause ??= (this.#init.pause ?? sleep)(REJECTION_DELAY_MS).then(() => {
       this.#pause = undefined

@@ -178,7 +178,7 @@ function isAscending(items: readonly KvApplyItem[]): boolean {
 
 /** Wakes callers that wait for a key to change. Only stores the keys they wait for, so other keys cost nothing. */
 export class KeyWatchers {
-  /** The wake-up callbacks for each watched key, by the stored key as a string. */
+  /** Maps each watched storage key (as a string) to its callbacks. */
   readonly #waking = new Map<string, Set<() => void>>()
 
   /** Calls `wake` once, after the next change. Returns a function that stops watching. */

@@ -39,7 +39,7 @@ export class RunningDatabase {
   #db: KvDatabase | undefined
   /** The call that is currently changing the state, if there is one. */
   #change: Promise<unknown> | undefined
-  /** The state that reads use from the start of a restore until it succeeds. */
+  /** The pre-restore snapshot that serves reads until the restore succeeds. */
   #view: KvDatabaseSnapshot | undefined
   /** Set once a write has failed, which leaves the database in an unknown state. */
   #failure: DebrosError | undefined

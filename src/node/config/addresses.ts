@@ -20,7 +20,7 @@ export function isUnspecified(host: string): boolean {
   return host === '0.0.0.0' || host === '::' || host === '0:0:0:0:0:0:0:0'
 }
 
-/** The problem with an address to listen on. Undefined if there is none. */
+/** Validates a listen multiaddr. Returns an error message, or undefined if it is valid. */
 export function listenAddressProblem(text: string): string | undefined {
   const parts = multiaddrParts(text)
   if (parts === undefined) return 'is not a multiaddr'

@@ -102,7 +102,7 @@ export class Level4Access implements RowPolicy, Barriers {
 
   #analyses: Texts | undefined
 
-  /** The SQL rewritten for restricted callers. Call this before its statements run. */
+  /** Returns `sql` rewritten for restricted callers. Call this before executing it. */
   get(sql: string): SqlText {
     const known = this.#examined.get(sql)
     this.#current = known ?? this.#examine(sql)

@@ -1,4 +1,4 @@
-/** Brings other threads of this process to the newest version of the databases. */
+/** Propagates database versions to other threads, as merged deltas or in full. */
 import type { Publication, PublishedDatabase, PublishedState } from '../engine/publication.ts'
 import type { FileChange } from '../pages/block-file.ts'
 import { type PagesChange, SLOT_BYTES } from '../pages/pages.ts'

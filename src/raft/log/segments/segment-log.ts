@@ -30,7 +30,7 @@ export interface SegmentLogInit extends LogName {
   readonly segmentBytesMax?: number
 }
 
-/** The file that is written to. */
+/** The active segment. */
 interface Current {
   readonly segment: Segment
   readonly file: LogFile

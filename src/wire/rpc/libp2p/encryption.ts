@@ -115,8 +115,8 @@ export function readingCheaply(encrypter: ConnectionEncrypter): ConnectionEncryp
 }
 
 /**
- * Replaces Noise's record decoder with one that checks lengths instead of throwing. Does nothing if Noise's internals
- * change, which only costs speed.
+ * Replaces Noise's record decoder with one that detects incomplete records by length, avoiding exceptions.
+ * Only an optimization: a no-op if Noise's internals change.
  */
 function lookBeforeReading({ decoder }: NoiseStream): void {
   const buffer = decoder?.buffer
