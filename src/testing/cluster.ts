@@ -272,7 +272,7 @@ class InProcessCluster implements TestCluster {
     await Promise.all(this.#clients.map((client) => client.disconnect()))
     const running = this.#places.filter((place) => place.running)
     // Stop one node gracefully, which is enough to check shutdown, and kill the rest. Prefer a follower, because a
-    // leader would wait in vain to transfer leadership.
+    // leader would wait for a leadership transfer that cannot succeed.
     const isFollower = ({ node }: Place): boolean => node.cluster.leader()?.id !== node.id
     const stopping = running.find(isFollower) ?? running[0]
     const ended = await Promise.allSettled(
