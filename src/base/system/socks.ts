@@ -159,8 +159,9 @@ export async function connectThrough(
   target: HostPort,
   signal: AbortSignal,
 ): Promise<Socket> {
+  signal.throwIfAborted()
   const socket = connect({ ...proxy, ...CONNECTING, noDelay: true })
-  const abort = (): void => void socket.destroy(new Error('the time is over'))
+  const abort = (): void => void socket.destroy(new Error('the connection attempt timed out'))
   signal.addEventListener('abort', abort)
   try {
     const reader = new Reader(socket)
@@ -204,7 +205,7 @@ function nameBytes(name: string): Uint8Array {
 /** Converts an IP address to bytes. The URL parser normalizes IPv6 to hex groups, but leaves `::` to be expanded here. */
 function bytesOf(address: string): Uint8Array {
   if (isIPv4(address)) return Uint8Array.from(address.split('.').map(Number))
-  const [head = '', tail] = address.split('::')
+  const [head = '', tail] = new URL(`http://[${address}]`).hostname.slice(1, -1).split('::')
   const groupsOf = (text = ''): number[] =>
     text === '' ? [] : text.split(':').map((group) => Number.parseInt(group, 16))
   const [before, after] = [groupsOf(head), groupsOf(tail)]
