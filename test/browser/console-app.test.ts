@@ -119,6 +119,8 @@ for (const one of SCREENS)
       await press('Run')
       await shows(/1 row changed.*The rule for insert on teams\s+owner = caller\(\).*Rolled back/s)
       await inspect('denial')
+      await open('sql')
+      expect(await field('SQL').inputValue()).not.toContain('DELETE')
       expect(await board.sql("SELECT status FROM tasks WHERE team = 'office'")).toEqual([['done']])
     })
 

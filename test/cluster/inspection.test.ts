@@ -45,6 +45,36 @@ test('inspection - a dry run applies new rules, and changes nothing', async () =
   expect((await node.database.query('SELECT * FROM notes', [], admin)).rows).toHaveLength(2)
 })
 
+test('inspection - a dry run has the same results as the real write', async () => {
+  const options = { ...admin, namespace: `${namespace}-dry` }
+  await node.database.query(
+    `CREATE TABLE notes (id INTEGER PRIMARY KEY, owner, body UNIQUE); INSERT INTO notes VALUES (1, 'bob', 'rose');
+    INSERT INTO debros_rules SELECT 'notes', value, 'owner = caller()' FROM json_each('["read","insert","update","delete"]')`,
+    [],
+    options,
+  )
+  const caller = { id: 'ann' }
+  const summary = ({ kind, rowsAffected, values, message }) => ({ kind, rowsAffected, values, message })
+  for (const [sql, fails] of [
+    ["INSERT INTO notes VALUES (NULL, 'ann', 'tulip') RETURNING id", false],
+    ["INSERT INTO notes VALUES (NULL, 'bob', 'lily')", true],
+    ["UPDATE notes SET body = 'rose'", true],
+    ["UPDATE notes SET owner = 'bob'", true],
+    ['DELETE FROM notes', false],
+  ]) {
+    await cluster.converged()
+    const predicted = await inspection.dryRun([{ caller, statements: [sql] }], options)
+    const { results } = await node.database.request([sql], { ...options, caller })
+    expect(results[0].kind === 'error', sql).toBe(fails)
+    expect(predicted.map(summary), sql).toEqual(results.map(summary))
+  }
+  const statements = ['DROP TABLE notes']
+  await expect(inspection.dryRun([{ caller, statements }], options)).rejects.toThrow('DROP is not allowed')
+  await expect(node.database.request(statements, { ...options, caller })).rejects.toThrow(
+    'DROP is not allowed',
+  )
+})
+
 test("inspection - is only for the namespace's administrators", async () => {
   for (const { principal } of [
     await holderOf(['read', 'write']),
@@ -115,6 +145,13 @@ test('request log - is deleted with its namespace', async () => {
   await node.namespaces.delete(gone.namespace)
   await cluster.converged()
   expect(await requests(gone)).toEqual([])
+})
+
+test('request log - leaves out a badly quoted value that was split at a semicolon', () => {
+  const log = new FailureLog('n')
+  const statements = ['SELECT 1', "INSERT INTO t VALUES ('I'm here", "bring a tulip along')"]
+  log.add({ operation: 'x', options: { namespace }, statements, tookMs: 1 })
+  expect(log.of(namespace)[0].sql).toBe('SELECT ?;\nINSERT INTO t VALUES ( …')
 })
 
 test('request log - is bounded, counts repeats, and keeps denials through a burst of slow requests', () => {

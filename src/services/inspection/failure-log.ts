@@ -3,7 +3,7 @@ import { isBound, ownerName } from '../../api/access/index.ts'
 import type { CallOptions, FailedRequest, RowSecurityOptions } from '../../api/index.ts'
 import { DEFAULT_NAMESPACE, detailsOf, type SqlFailure } from '../../base/index.ts'
 import { VISITOR } from '../../sql/portable/index.ts'
-import { redactReason, redactSql, SQL_CHARS_MAX } from './redact.ts'
+import { redactReason, redactStatements } from './redact.ts'
 
 /** The limit per kind of record, so that a burst of slow requests does not evict the denials. */
 const RECORDS_MAX = 50
@@ -36,12 +36,7 @@ export class FailureLog {
     const why = failure && detailsOf(failure).reason
     const isDenied = why === 'denied' || failure?.code === 'NOT_AUTHORIZED'
     const kind = failure === undefined ? 'slow' : isDenied ? 'denied' : 'failed'
-    const sql = structuredClone(
-      statements
-        .map((text) => redactSql(text, why === 'syntax'))
-        .join(';\n')
-        .slice(0, SQL_CHARS_MAX),
-    )
+    const sql = structuredClone(redactStatements(statements, why === 'syntax'))
     const reason = failure === undefined ? '' : bounded(redactReason(failure, sql))
     const caller = bounded(callerOf(options))
     const records = this.of(namespace)

@@ -2,7 +2,7 @@
 import { detailsOf, type SqlFailure } from '../../base/index.ts'
 import { NOTHING, type SqlWord, wordsOf } from '../../sql/portable/index.ts'
 
-export const SQL_CHARS_MAX = 1_000
+const SQL_CHARS_MAX = 1_000
 const SQLITE_CONSTRAINT_TRIGGER = 1811
 /** SQLite's extended codes for size, type and constraint errors. Their messages quote only the schema, never values. */
 const SAFE_SQLITE_CODES = new Set([18, 20, 275, 787, 1299, 1555, 2067, 2579, 3091])
@@ -16,8 +16,18 @@ const SAFE_REASONS = new Set([
 ])
 const SAFE_CODES = new Set(['NOT_AUTHORIZED', 'LIMIT_EXCEEDED', 'CALL_TIMEOUT', 'SQL_READ_TIMEOUT'])
 
+/**
+ * Redacts and joins statements. Stops after the first truncated one: a badly quoted value may contain a semicolon, so
+ * the next "statement" may be the rest of that value.
+ */
+export function redactStatements(statements: readonly string[], hasSyntaxError: boolean): string {
+  const redacted = statements.map((sql) => redactSql(sql, hasSyntaxError))
+  const truncated = redacted.findIndex((sql) => sql.endsWith('…'))
+  return (truncated < 0 ? redacted : redacted.slice(0, truncated + 1)).join(';\n').slice(0, SQL_CHARS_MAX)
+}
+
 /** Replaces literals with `?`, and drops comments. */
-export function redactSql(whole: string, hasSyntaxError = false): string {
+function redactSql(whole: string, hasSyntaxError: boolean): string {
   const sql = whole.slice(0, SQL_CHARS_MAX)
   const words = wordsOf(sql)
   // With bad quoting, as in 'O'Brien', parts of a value look like identifiers and would escape redaction. So broken SQL

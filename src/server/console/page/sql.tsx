@@ -68,7 +68,8 @@ export function Sql(): JSX.Element {
     const ended = new AbortController()
     setRunning(ended)
     setProblem(undefined)
-    setHistory(addToHistory(text))
+    // The history prefills the editor in other tabs and logins, where a dry run's write would run for real.
+    if (!user || statements.every(isRead)) setHistory(addToHistory(text))
     try {
       const sent = statements.map((sql) => prefix + sql)
       const isWhole = batch.transaction && prefix === '' && !isInteractive
