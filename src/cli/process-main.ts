@@ -78,6 +78,8 @@ export function report(error: unknown, io: Io): number {
   const debug = io.env.LOG_LEVEL?.toLowerCase() === 'debug'
   const unexpected = !(error instanceof DebrosError)
   io.error(`debros: ${errorMessage(error)}${unexpected && !debug ? ' (LOG_LEVEL=debug for details)' : ''}`)
+  if (!unexpected && error.code === 'CLUSTER_REQUEST_FAILED' && error.outcome === 'unknown')
+    io.error('The outcome is unknown. Check "debros status" before you retry.')
   if (debug && error instanceof Error && error.stack) io.error(error.stack)
   return exitCodeOf(error)
 }

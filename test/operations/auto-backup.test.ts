@@ -2,8 +2,10 @@
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { Readable } from 'node:stream'
 import { gunzipSync } from 'node:zlib'
 import { expect, test, vi } from 'vitest'
+import { encrypted } from '../../src/backup/format/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { stockCheck, stockRows } from '../stock-sqlite.ts'
 import { debros } from '../unit/cli/fake-io.ts'
@@ -138,6 +140,17 @@ test('automatic backup - that of the whole cluster is made for keys alone, and o
     expect(await debros(restore)).toMatchObject({ code: 0, error: '' })
     const entry = await nodeAt(other, 0).storage.get(Buffer.from('a'), { namespace: 'shop' })
     expect(String(Buffer.from(entry!.value))).toBe('1')
+
+    // An encrypted dump must not be uploaded as if its ciphertext were SQL.
+    const dump = join(directory, 'dump.sql.age')
+    await writeFile(
+      dump,
+      encrypted(Readable.from([Buffer.from('CREATE TABLE t (a);')]), { passphrase: cluster.secret }),
+    )
+    expect(await debros(restore.with(1, dump))).toMatchObject({
+      code: 1,
+      error: expect.stringContaining('age --decrypt'),
+    })
   } finally {
     await rm(directory, { recursive: true })
   }

@@ -99,8 +99,12 @@ function parseTimeline(text: string): number {
 }
 
 async function isFullBackup(file: string, { keyFile }: RestoreOptions): Promise<boolean> {
-  const { start, chunks } = await openLayers(createReadStream(file), readKey(keyFile))
+  const { start, chunks, isEncrypted } = await openLayers(createReadStream(file), readKey(keyFile))
   await chunks[Symbol.asyncIterator]().return?.()
+  if (isEncrypted && !isBackup(start)) {
+    const message = `${file} is encrypted, but is not a cluster backup. Decrypt it with "age --decrypt", then restore the result`
+    throw new DebrosError('BACKUP_FILE_INVALID', message)
+  }
   return isBackup(start)
 }
 

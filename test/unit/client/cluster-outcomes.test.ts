@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { report } from '../../../src/cli/process-main.ts'
 import { createClusterClient } from '../../../src/client/index.ts'
 
 test.each([
@@ -13,4 +14,7 @@ test.each([
   })
   await expect(client.finalize()).rejects.toMatchObject({ outcome })
   await expect(client.members()).rejects.toMatchObject({ outcome: 'not-applied' })
+  const printed = []
+  await client.finalize().catch((error) => report(error, { env: {}, error: (line) => printed.push(line) }))
+  expect(printed.join().includes('The outcome is unknown')).toBe(outcome === 'unknown')
 })
