@@ -137,10 +137,14 @@ const done = Object.entries(STEPS)
   .filter(([name]) => asked.length === 0 || asked.includes(name))
   .map(([name, { what, check }]) => {
     console.log(`\n=== ${name}: ${what}`)
-    return { name, what, failure: check() }
+    const startMs = performance.now()
+    const failure = check()
+    return { name, what, failure, minutes: Math.round((performance.now() - startMs) / 60_000) }
   })
 console.log('\nChecked:')
-for (const { name, what, failure } of done) {
-  console.log(`${failure === undefined ? 'ok    ' : 'FAILED'} ${name.padEnd(10)} ${failure ?? what}`)
+for (const { name, what, failure, minutes } of done) {
+  console.log(
+    `${failure === undefined ? 'ok    ' : 'FAILED'} ${name.padEnd(11)} ${failure ?? what} (${minutes} min)`,
+  )
 }
 process.exitCode = done.some(({ failure }) => failure !== undefined) ? 1 : 0
