@@ -111,7 +111,7 @@ export class DirectoryStore implements ObjectStore {
         path: join(this.#directory, basename(name)),
       }
     } catch (error) {
-      const message = `${METADATA_NAME} cannot be read: ${errorMessage(error)}`
+      const message = `${this.#metadataName} cannot be read: ${errorMessage(error)}`
       throw new DebrosError('BACKUP_DIRECTORY_INVALID', message)
     }
   }

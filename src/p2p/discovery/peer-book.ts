@@ -58,7 +58,7 @@ export class PeerBook {
     } catch (error) {
       this.#logger.warn(
         { error: errorMessage(error) },
-        'cannot save peer addresses; after a restart, members that have moved may be harder to find',
+        'failed to save peer addresses to disk; after a restart, this node may dial outdated addresses',
       )
     }
   }

@@ -78,7 +78,7 @@ export interface SqlMachineInit {
 const FAILURES = ['SQL_ENGINE_FAILED', 'SQL_DATABASE_DAMAGED']
 
 const UNSHARED =
-  'this SQLite build cannot batch writes into one transaction without changing their random numbers; applying them one by one, which takes about twice as long'
+  'write batching is disabled, because random() would not be deterministic with this SQLite build; writes take about twice as long to apply'
 
 /** The most bytes of a snapshot in flight to the worker. */
 const RESTORE_WINDOW_BYTES = 1024 * 1024

@@ -301,7 +301,7 @@ describe('sql machine - lifecycle', () => {
     machines.push(machine)
     await machine.start()
     expect(logger.lines).toContainEqual(
-      expect.objectContaining({ message: expect.stringMatching(/cannot batch writes/) }),
+      expect.objectContaining({ message: expect.stringMatching(/write batching is disabled/) }),
     )
   })
 
