@@ -27,8 +27,8 @@ export const CONFLICT =
   'database is locked: another write has changed what the transaction saw; retry the transaction'
 
 /**
- * The error for `PRAGMA foreign_keys` inside a transaction. It is replicated state and cannot change, although its
- * advice is misleading for the PRAGMA that ends a table rebuild.
+ * The error message for `PRAGMA foreign_keys` inside a transaction. Its advice is misleading if the PRAGMA restores the
+ * setting after a table rebuild. But the message is replicated state, so it cannot change.
  */
 export const LATE_FOREIGN_KEYS = 'PRAGMA foreign_keys has no effect in a transaction: put it in front of it'
 /** The message that callers see instead of {@link LATE_FOREIGN_KEYS}. */
@@ -49,8 +49,8 @@ export function resultOfError(error: Error, keptChanges = false, message = error
 }
 
 /**
- * Returns the error details that are safe to act on while applying a log entry. Before feature level 6, they are
- * inferred from the message, even if the message is misleading.
+ * Returns an error's details in the form that all replicas agree on, so that they can be acted on while applying a log
+ * entry. Before feature level 6, they are inferred from the message, even if the message is misleading.
  */
 export function replicatedDetails(
   error: SqlErrorResult,
@@ -159,7 +159,7 @@ export class OutOfMemory extends EngineFailure {
   override name = 'OutOfMemory'
 }
 
-/** An entry may have exceeded its instruction budget. Only an exact count can tell. */
+/** The estimated instruction count cannot tell whether a log entry exceeded its budget, so an exact count is needed. */
 export class StepsInDoubt extends Error {
   override name = 'StepsInDoubt'
 }

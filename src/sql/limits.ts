@@ -2,13 +2,16 @@ import { DebrosError } from '../base/index.ts'
 import type { SqlStatement } from './types.ts'
 
 /**
- * The longest value and row, in bytes. SQLite's own limit is 1 GB, but no instance has room for two values of
- * that size. Running out of memory would stop a replica, whereas this limit causes an ordinary error. The
- * same on every replica.
+ * The maximum size of a value or row, in bytes. SQLite's own limit is 1 GB, but a SQLite instance has no room for two
+ * values of that size. Running out of memory would stop a replica, whereas exceeding this limit is an ordinary error.
+ * Must be the same on every replica.
  */
 export const SQL_VALUE_BYTES_MAX = 128 * 1024 * 1024
 
-/** The value size limit for reads, equal to SQLite's own. Earlier versions could import files with oversized values. */
+/**
+ * The value size limit for reads, equal to SQLite's own. It exceeds the limit for writes, because earlier versions
+ * could import files with oversized values.
+ */
 export const SQL_READ_VALUE_BYTES_MAX = 1_000_000_000
 
 /**
@@ -46,7 +49,7 @@ export const SQL_STEPS_PER_MILLISECOND = 40_000
 const STATEMENT_STEPS = 400
 const CHARACTER_STEPS = 16
 
-/** The work of analyzing statements, which happens outside SQLite. A repeated text is analyzed once. */
+/** The cost, in VM instructions, charged for analyzing statements outside SQLite. A repeated SQL text is analyzed once. */
 export function stepsOfTexts(statements: readonly (string | Pick<SqlStatement, 'sql'>)[]): number {
   const texts = statements.map((each) => (typeof each === 'string' ? each : each.sql))
   const characters = texts.reduce(
@@ -92,8 +95,8 @@ export const CHANGE_LOG_BYTES_MAX = 64 * 1024 * 1024
 export const CHANGE_LOG_MESSAGES_MAX = 100_000
 
 /**
- * The largest size of one log entry's changes, as JSON. Larger ones are reported as missing. The same on
- * every replica.
+ * The maximum size of one log entry's captured changes, as JSON. If they exceed it, they are reported as missing. Must
+ * be the same on every replica.
  */
 export const CHANGE_MESSAGE_BYTES_MAX = 16 * 1024 * 1024
 
@@ -123,7 +126,8 @@ export const SQL_LOAD_YIELD_MS = 60_000
 /** Settings for reads. */
 export interface SqlReadLimits {
   /**
-   * The maximum number of reader threads per fair share. Threads beyond the first exist only while reads are slow.
+   * The maximum number of reader threads per fair share (a group of callers with a common quota). Threads beyond the
+   * first exist only while reads are slow.
    * @default 4
    */
   readonly readersMax: number

@@ -11,7 +11,10 @@ import type { WorkerData, WorkerInit } from './threads/protocol.ts'
  * native stack must overflow first.
  */
 const STACK_MB = 4
-/** The young generation size. V8's default is larger on large machines, and it rarely releases that memory. */
+/**
+ * The size of a worker's young generation. V8's default is larger on large machines, and V8 rarely releases that
+ * memory.
+ */
 const YOUNG_MB = 3 * planMemory().semiSpaceMb
 
 const NAMES = {
@@ -37,8 +40,9 @@ export function spawnWorker(init: WorkerInit, module?: URL): Worker {
     resourceLimits: { stackSizeMb: STACK_MB, maxYoungGenerationSizeMb: YOUNG_MB },
   }
   if (module !== undefined) return new Worker(module, options)
-  // From source, the worker is a module. The build bundles it into one file (scripts/bundle.ts). This module must stay
-  // directly in src/sql, so that the file has the same relative path for the programs and for the library.
+  // When running from source, load the worker's TypeScript module. Otherwise load its single-file bundle
+  // (scripts/bundle.ts). spawn-worker.ts must stay directly in src/sql, so that the bundle has the same relative path
+  // for the executables and for the library.
   if (import.meta.url.endsWith('.ts'))
     return new Worker(new URL('./threads/worker.ts', import.meta.url), options)
   program ??= (

@@ -35,8 +35,8 @@ export type SqlResult =
       readonly kind: 'rows'
       readonly columns: readonly string[]
       /**
-       * Declared types in lower case. For expressions, the storage class in the first row; "" if there is
-       * none.
+       * The columns' declared types, in lower case. For an expression, this is the storage class of its value in the
+       * first row, or "" if there is no such value.
        */
       readonly types: readonly string[]
       readonly values: readonly (readonly SqlValue[])[]
@@ -72,7 +72,10 @@ export type SqlMode = 'execute' | 'query' | 'request'
 export interface SqlWriteLimits {
   /** Whether `stepsMax` also bounds the work inside instructions, see `execution-guard.ts`. @default false */
   readonly countsWork?: boolean | undefined
-  /** The largest new value or row. Larger ones that are already stored stay usable. Needs `countsWork`. */
+  /**
+   * The maximum size of a newly written value or row. Larger ones that are already stored stay usable. Needs
+   * `countsWork`.
+   */
   readonly valueBytesMax?: number | undefined
   /**
    * The database size quota. A command that grows the used pages beyond it is rolled back entirely. 0 forbids any
@@ -86,7 +89,10 @@ export interface SqlWriteLimits {
   readonly isTrial?: boolean | undefined
 }
 
-/** A replicated request. Everything that could differ between replicas is in it. */
+/**
+ * A replicated request. It carries every input that could otherwise differ between replicas, such as the time and
+ * random seed.
+ */
 export interface SqlCommand extends SqlWriteLimits {
   readonly namespace: string
   readonly mode: SqlMode
@@ -306,7 +312,10 @@ export interface SqlShare {
   next(): Promise<() => unknown>
   /** Whether the thread holds otherwise unused memory, which it releases when it gets the next version. */
   readonly isStale: boolean
-  /** Makes the thread request an update before its next read. Every new version has the same effect. */
+  /**
+   * Makes the thread request a version update before its next read. This also happens whenever a new version is
+   * published.
+   */
   expire(): void
   /** Call this when the thread has ended. */
   close(): void

@@ -64,7 +64,7 @@ export class FrameDecoder {
     while (at < chunk.length) {
       if (this.#frameBytes === undefined) {
         at = this.#readPrefix(chunk, at)
-        // An empty frame is complete with its prefix.
+        // An empty frame has no body to wait for, so it is delivered as soon as its length prefix is read.
         if (this.#frameBytes !== 0) continue
       }
       const taken = chunk.subarray(at, at + this.#missingBytes)

@@ -11,16 +11,19 @@ import type { SqlCommand } from '../types.ts'
 import type { EngineItem } from './applier.ts'
 
 /**
- * The maximum number of statements in a shared transaction, though the last command may overshoot it. A higher limit
- * would save little.
+ * The maximum number of statements in a transaction that several commands share. The last command may overshoot the
+ * limit. A higher limit would save little time.
  */
 const SHARING_MAX = 256
 /**
- * Sharing a transaction pays off if at least this many statements succeed between failures. A failure is costly,
- * because the commands before it must run again.
+ * Running several commands in one transaction pays off if at least this many statements succeed between failures. A
+ * failure is costly, because the earlier commands of that transaction must run again.
  */
 const BREAK_EVEN_STATEMENTS = 32
-/** Backoff after a failure: the number of statements that run unshared. Doubles with each failure, up to the maximum. */
+/**
+ * The backoff after a shared transaction fails: how many statements then run without sharing a transaction. It starts
+ * at the minimum, and doubles with each failure up to the maximum.
+ */
 const ALONE_MIN = 32
 const ALONE_MAX = 4096
 
@@ -45,8 +48,9 @@ export class Sharing {
   }
 
   /**
-   * Returns the consecutive items, starting at `from`, that can share a transaction, and whether sharing is worthwhile.
-   * The first item is always included, even if it cannot share.
+   * Takes the consecutive items, starting at `from`, that can run in one transaction. Returns them as `together` if
+   * that is worthwhile, and otherwise as `alone`. If the first item cannot share a transaction, only that item is
+   * returned.
    */
   take(
     items: readonly EngineItem[],
@@ -89,7 +93,7 @@ export class Sharing {
     if (command.device !== undefined || command.deviceSeed !== undefined) return false
     if (command.caller !== undefined || command.qualifyColumns === true || !isEstimated(command)) return false
     if (hasSettings(command)) return false
-    let before: string | undefined // in an import, all texts are the same
+    let before: string | undefined // the previous statement's SQL, which a bulk import repeats for every row
     return command.statements.every(({ sql }) => {
       const isPlain = sql === before || this.#analyses.get(sql).isPlainWrite
       before = sql

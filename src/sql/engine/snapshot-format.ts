@@ -142,8 +142,8 @@ export function* writeCheckpoint(
 }
 
 /**
- * Yields everything between the magic and the checksum. Files are yielded as snapshots, whose bytes the caller must
- * write.
+ * Yields everything between the magic and the checksum. A database file is yielded as a `FileSnapshot` rather than as
+ * bytes, and the caller must serialize it.
  */
 function* snapshotParts(state: EngineState): Generator<Uint8Array | FileSnapshot> {
   for (const part of stateParts(state, { withSections: hasSections(state) })) {
@@ -288,8 +288,8 @@ const STEP_BYTES = 256 * 1024
 /** The fixed cost, counted against {@link STEP_BYTES}, of hashing a snapshot part that is not a file. */
 const PART_BYTES = 1024
 /**
- * The cost per byte, counted against {@link STEP_BYTES}, of hashing a snapshot part that is not a file. It exceeds 1
- * because request outcomes must be concatenated first.
+ * A weight for hashing data other than database files: each such byte counts as this many against {@link STEP_BYTES}.
+ * It exceeds 1 because request outcomes must be concatenated before they are hashed.
  */
 const GATHERED_BYTES = 4
 

@@ -43,11 +43,14 @@ export type StateFile = Pick<BlockFile, 'size' | 'read' | 'write' | 'adopt'>
 interface StateReaderInit<File extends StateFile> {
   /** Creates the files for the databases. */
   readonly newFile: () => File
-  /** Opens the file with the pages of a checkpoint. Throws if it is not there. @default there are no checkpoints */
+  /**
+   * Opens the page file that a checkpoint refers to, and throws if it is missing. @default checkpoints are not
+   * supported
+   */
   readonly adopt?: ((storeId: Uint8Array) => void) | undefined
 }
 
-/** Parses the stream. All methods throw `SQL_SNAPSHOT_INVALID`. */
+/** Parses a snapshot or checkpoint stream. Any method can throw `SQL_SNAPSHOT_INVALID`. */
 export class StateReader<File extends StateFile> {
   readonly #newFile: () => File
   readonly #adopt: StateReaderInit<File>['adopt']
@@ -128,7 +131,7 @@ export class StateReader<File extends StateFile> {
     const checksum = this.#checksum
     const expected = viewOf(yield* this.#take(CHECKSUM_BYTES)).getUint32(0)
     if (checksum !== expected) throw snapshotInvalid('its checksum is wrong')
-    if (this.#isCheckpoint) return // this node wrote the files, and reads them lazily
+    if (this.#isCheckpoint) return // no check: this node wrote the files, and reads their pages on demand
     for (const [name, { file }] of this.#databases) checkFile(name, file)
   }
 
@@ -238,7 +241,7 @@ export class StateReader<File extends StateFile> {
     return taken
   }
 
-  /** Reads at least one byte and at most this many. Valid until the next call. */
+  /** Reads between 1 and `lengthMax` bytes. The returned view is valid until the next call. */
   *#some(lengthMax: number): Generator<undefined, Uint8Array, Uint8Array> {
     return this.#use((yield).subarray(0, lengthMax))
   }

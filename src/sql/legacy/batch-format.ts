@@ -1,6 +1,6 @@
 /**
- * Batches that were made at feature level 5. The plan is JSON. The results are a row with the outcome as a BLOB, followed
- * by the last error of a step, if any. A description is a row with JSON.
+ * The batch encoding of feature level 5. A plan is JSON. A batch's results are one row that holds the outcome as a
+ * BLOB, followed by the error of the last failed step, if any. A statement's description is one row of JSON.
  */
 import type { AppliedBatch } from '../batches/outcome.ts'
 import type { BatchPlan } from '../batches/plan.ts'

@@ -39,8 +39,8 @@ export interface Write {
 /** The SQL fragments that limit a restricted caller's statement to the rows that it may access. */
 export interface Barriers {
   /**
-   * CTEs that shadow these tables with the rows that the caller may read. They are evaluated before the rest of the
-   * statement.
+   * Returns a CTE for each named table, which shadows the table and holds only the rows that the caller may read.
+   * SQLite evaluates these CTEs before the rest of the statement.
    */
   first(names: ReadonlySet<string>): readonly string[]
   /** Conditions for the rows that the caller may change. `row`: the quoted name of the table in the statement. */
@@ -111,7 +111,7 @@ function writeOf(sql: string, words: readonly SqlWord[]): Write | undefined {
 /** The position of the first keyword after `WITH a AS (…), b AS (…)`. */
 function verbAt(words: readonly SqlWord[]): number {
   if (words[0]?.word !== 'with') return 0
-  // A CTE can be named like a verb, but its name never follows a closing parenthesis.
+  // Require a preceding `)`, to tell the statement's verb from a CTE that is named like a verb.
   return outermost(
     words,
     1,

@@ -35,12 +35,15 @@ import {
 const TRIGGER_PREFIX = 'sys_row_change_'
 const TRIGGER_KINDS = ['insert', 'update', 'delete', 'before_insert', 'before_update'] as const
 
-/** The maximum number of column values per function call. SQLite allows at least 100 arguments, and four carry metadata. */
+/**
+ * The maximum number of column values that a trigger passes in one function call. SQLite allows at least 100 arguments,
+ * four of which are needed for metadata.
+ */
 const VALUES_MAX = 96
 
 /**
- * Limits the memory for rows that REPLACE might remove. If IGNORE skips a new row, its conflicting rows stay tracked
- * until the statement ends.
+ * The memory limit for tracking rows that REPLACE might delete. Such rows can pile up: if IGNORE skips a new row, the
+ * rows that conflict with it stay tracked until the statement ends.
  */
 const REPLACED_SIZE_MAX = 4 * CHANGE_MESSAGE_BYTES_MAX
 
@@ -61,7 +64,10 @@ type Operation = (typeof OPERATIONS)[number]
 const EVENTS = [EVENT.insert, EVENT.update, EVENT.delete, EVENT.copied] as const
 
 const POINTER_BYTES = 4
-/** The position of the first value among the arguments. Before it: table, kind, old and new rowid. */
+/**
+ * The index of the first column value among the change function's arguments. It follows the table, the kind of call,
+ * and the old and new rowids.
+ */
 const FIRST_VALUE = 4
 
 /** A trigger's call of the change function. `values` is the address of `count` argument pointers. */
@@ -74,7 +80,7 @@ interface Call {
 
 /** Codes that a trigger can pass to the change function instead of an operation. */
 const KINDS = {
-  /** The call only passes values ahead to the next call, because the row is too wide for one. */
+  /** The call carries only some of the values of a row that is too wide for one call. The next call continues the row. */
   more: -1,
   /** An initial row of a newly created table. */
   copied: 3,
@@ -130,9 +136,9 @@ export class ChangeTriggers implements ChangeSource {
   }
 
   /**
-   * Whether the error reported for a row with several violations may depend on earlier statements. An earlier statement
-   * may have installed the BEFORE INSERT triggers that detect replaced rows, and any such trigger makes SQLite check
-   * STRICT types first.
+   * Whether the error for a row that violates several constraints may depend on what this connection ran before. An
+   * earlier statement may have installed the BEFORE INSERT triggers that detect replaced rows. With such a trigger,
+   * SQLite checks STRICT column types first, and so may report a different violation.
    */
   get misreports(): boolean {
     return this.#isStrict && this.#looksForReplaced && !this.#schemaReplaces
@@ -158,8 +164,8 @@ export class ChangeTriggers implements ChangeSource {
     connection.define(CHANGE_FUNCTION, this.#callback)
     this.#tables.clear()
     this.#lastNumber = 0
-    // Without schema capture, install the REPLACE triggers eagerly: older versions may apply the same entry, and the
-    // instruction counts must match.
+    // Unless schema changes are captured, install the triggers that detect REPLACE now rather than on demand. Nodes on
+    // older versions may apply the same entry, and this node's instruction count must match theirs.
     this.#looksForReplaced = watch.withSchema !== true
     this.refresh(connection, watch)
   }

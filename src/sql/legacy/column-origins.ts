@@ -87,7 +87,7 @@ function shadowOf(connection: Connection, table: string): ShadowTable {
   )) {
     if (unique !== '1' || partial !== '0' || origin === 'pk') continue
     const columns = connection.texts(`PRAGMA main.index_info(${quoteString(index)})`)
-    // For an expression or the rowid, there is a negative number in place of a column.
+    // Skip index terms that are expressions or the rowid, which have negative column ids.
     const named = columns
       .filter(([, id]) => Number(id) >= 0)
       .map(([, , column = '']) => quoteIdentifier(column))

@@ -100,7 +100,7 @@ function isAlias(before: SqlWord = NOTHING, next: SqlWord): boolean {
 function isEarlyFrom({ word }: SqlWord, next: SqlWord, before: boolean): boolean {
   // SQLite pushes HAVING conditions down into WHERE where it can.
   if (word === 'from' || word === 'where' || word === 'having') return true
-  // Conflict clauses only act on rows that the caller may read.
+  // ON CONFLICT ends the part that may see hidden rows, because it acts only on rows that the caller may read.
   return before && !LATE.has(word) && !(word === 'on' && next.word === 'conflict')
 }
 

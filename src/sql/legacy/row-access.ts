@@ -91,8 +91,8 @@ export class Level4Access implements RowPolicy, Barriers {
   }
 
   /**
-   * Call this before a request. Creates all views and triggers up front, because doing so later would consume the
-   * statements' random numbers.
+   * Call this before a request. Creates all views and triggers up front, because creating them during the request would
+   * consume random numbers meant for its statements.
    */
   begin(caller: RowCaller, statements: readonly SqlStatement[], analyses: Texts): void {
     this.#init.functions.current = caller

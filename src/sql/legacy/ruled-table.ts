@@ -154,7 +154,7 @@ export class RuledTable {
     const keys = [this.#table.key.map((name) => ({ name, collation: '' })), ...this.#table.unique]
     const conflicts = keys.map((columns) => {
       const isSame = columns.map(({ name, collation }) => {
-        if (name === undefined) return '1' // an expression index may conflict
+        if (name === undefined) return '1' // an indexed expression: assume that it conflicts
         const as = collation === '' ? '' : ` COLLATE ${quoteIdentifier(collation)}`
         return `${keyName(name)} = NEW.${keyName(name)}${as}`
       })

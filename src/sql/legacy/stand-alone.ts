@@ -41,7 +41,8 @@ export function standAlone<T>(connection: Connection, meter: ExecutionGuard | un
     return result
   } catch (error) {
     if (error instanceof Interrupted) connection.rollBack()
-    // A virtual table whose shadow tables were overwritten reports corruption. That is an ordinary error.
+    // Treat a corruption report as an ordinary error, because a virtual table reports corruption if its shadow tables
+    // were overwritten.
     else if (error instanceof StatementError || error instanceof CorruptionReport) commit(connection, meter)
     throw error
   }

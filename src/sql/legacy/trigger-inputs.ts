@@ -88,12 +88,12 @@ export function jsonOf({ api, memory }: SqliteInstance, value: number): string {
   }
 }
 
-/** Records the argument of a SQL function. Returns the length of a text or blob, and 0 for the rest. */
+/** Copies an argument of a SQL function to the recorder. Returns its length if it is a string or blob, and otherwise 0. */
 export function copyValue(recorder: ChangeRecorder, { api, memory }: SqliteInstance, value: number): number {
   const type = api._sqlite3_value_type(value)
   if (type === TYPE.text || type === TYPE.blob) {
     const length = api._sqlite3_value_bytes(value) // in UTF-8, even if the database is not
-    if (length > CHANGE_MESSAGE_BYTES_MAX) return length // the value will not be used
+    if (length > CHANGE_MESSAGE_BYTES_MAX) return length // too large to record, so skip the copy
     const from = api._sqlite3_value_blob(value)
     recorder.putBytes(type, memory.bytes, from, length)
     return length

@@ -43,7 +43,10 @@ export interface VfsFile {
   truncate(size: number): void
 }
 
-/** A file whose changes can be undone. SQLite's own journal is not enough: it ends with every autocommit statement. */
+/**
+ * A file whose changes can be undone, even after SQLite has committed them. SQLite's own journal cannot do that,
+ * because it is discarded after each autocommit statement.
+ */
 export interface UndoableFile extends VfsFile {
   /** Starts an undo scope. Earlier changes become permanent. */
   begin(): void
@@ -59,8 +62,8 @@ export interface FileSnapshot {
   /** Copies up to `target.length` bytes from `offset`. Returns the number of bytes. */
   read(target: Uint8Array, offset: number): number
   /**
-   * SHA-256 of the {@link FILE_BLOCK_BYTES} from `position * FILE_BLOCK_BYTES` on. Bytes after the end count as zeros.
-   * Valid until the next call.
+   * Returns the SHA-256 of block number `position`. A block has {@link FILE_BLOCK_BYTES}, padded with zeros past the
+   * end of the file. The result is valid until the next call.
    */
   blockHash(position: number): Uint8Array
   release(): void
@@ -80,7 +83,7 @@ export interface StoredSnapshot extends FileSnapshot {
 export interface FileChange {
   /** Set for the first version, which includes the whole slot table. */
   readonly isWhole: boolean
-  /** With `isWhole`: the slot table to which `moved` applies. */
+  /** The complete slot table, to which the changes in `moved` apply. Only set if `isWhole` is true. */
   readonly base?: WholeTable['base'] | undefined
   readonly size: number
   /** SQLite's schema cookie, which changes whenever the schema does. */
@@ -99,7 +102,10 @@ export interface Budget {
 interface Before {
   readonly size: number
   readonly count: number
-  /** Pairs of a page index and its previous slot. Only the first pair of a page counts. */
+  /**
+   * The undo log: pairs of a page index and its previous slot. If a page appears repeatedly, its first pair has the
+   * original slot.
+   */
   readonly changed: number[]
 }
 
@@ -150,7 +156,7 @@ export class BlockFile implements UndoableFile {
     }
     const found = hash.digest()
     if (!found.equals(this.#hashes.get(block) ?? found)) throw new EngineFailure(DAMAGED)
-    this.#hashes.set(block, found) // for the next scrub; a lone node computes no digests that would cache it
+    this.#hashes.set(block, found) // cache it for the next scrub: without peers, no state digest would do so
     return rewritten
   }
 
@@ -199,7 +205,7 @@ export class BlockFile implements UndoableFile {
 
   begin(): void {
     this.settle()
-    this.#versions.close() // so that later writes copy their pages
+    this.#versions.close() // freeze the current pages, so that later writes copy them
     this.#before = { size: this.#size, count: this.#count, changed: [] }
   }
 
@@ -260,7 +266,7 @@ export class BlockFile implements UndoableFile {
   /** Another file with the same content. Both share their pages until they change. */
   copy(): BlockFile {
     this.#versions.touch()
-    this.#versions.close() // so that later writes copy their pages
+    this.#versions.close() // freeze the shared pages, so that later writes copy them
     const copy = new BlockFile(this.#store)
     copy.#table = this.#table.slice(0, this.#count)
     copy.#count = this.#count
@@ -332,7 +338,7 @@ export class BlockFile implements UndoableFile {
     this.#isDiscarded = true
   }
 
-  /** The changes since the last call, if any. For shared files, call this when their version is closed. */
+  /** Returns the changes since the last call, if any. If other threads read the file, close the current version first. */
   takeChange(): FileChange | undefined {
     if (!this.#isChanged) return undefined
     const isWhole = this.#moved === undefined

@@ -11,7 +11,10 @@ const HASH_BYTES = 32
 const ENTRY_BYTES = 1 + HASH_BYTES
 const NONE = new Uint8Array(0)
 
-/** The known hashes of a file's blocks, in one array: an object for each would take 10 MB for a gigabyte. */
+/**
+ * The cached hashes of a file's blocks. They are packed into one array, because an object per hash would take 10 MB of
+ * memory per gigabyte of file.
+ */
 export class BlockHashes {
   #entries = NONE
 

@@ -9,7 +9,7 @@ import { pageSizeIn, withoutFreePages } from './free-pages.ts'
 /** The journal mode in a database file's header: `wal` for a write-ahead log, `delete` for a rollback journal. */
 export type JournalMode = 'wal' | 'delete'
 
-/** The two mode bytes after the magic and the page size: for writing and for reading. */
+/** The offset of the two header bytes that encode the journal mode: the file format's write version and read version. */
 const FORMAT_VERSIONS_AT = 18
 const FORMAT_VERSION = { delete: 1, wal: 2 } as const
 
@@ -47,7 +47,8 @@ export function normalizeHeader(file: VfsFile): void {
   }
   if (file.size % pageBytes !== 0) throw imageInvalid('it ends in the middle of a page')
   const pages = file.size / pageBytes
-  // The header's page count is valid only if these two counters match: old SQLite versions do not update it.
+  // Old SQLite versions do not update the header's page count. So trust it only if the change counter (offset 24)
+  // matches the version-valid-for number (offset 92).
   const counted = view.getUint32(24) === view.getUint32(92) ? view.getUint32(28) : 0
   if (counted > pages) throw imageInvalid(`it should have ${counted} pages, and has ${pages}`)
   if (counted > 0 && counted < pages) file.truncate(counted * pageBytes)
@@ -59,7 +60,10 @@ export function normalizeHeader(file: VfsFile): void {
   file.write(header, 0)
 }
 
-/** The file without the contents of free pages, for copying a database. Never empty. */
+/**
+ * Returns the file with its free pages zeroed, for copying a database. A zero-length file becomes a one-page empty
+ * database.
+ */
 export function imageOf(file: FileSnapshot): FileSnapshot {
   return file.size === 0 ? emptyImage() : withoutFreePages(file)
 }
@@ -81,7 +85,7 @@ function emptyImage(): FileSnapshot {
   }
 }
 
-/** One page: a header, and the root of an empty schema, as SQLite writes it. */
+/** Builds an empty database as SQLite would write it: one page, with the file header and the root of an empty schema. */
 export function emptyDatabase(): Uint8Array<ArrayBuffer> {
   const page = new Uint8Array(PAGE_BYTES)
   const view = new DataView(page.buffer)

@@ -70,7 +70,8 @@ export class FileView implements UndoableFile {
   /** Moves to the next version in which the file was changed. */
   apply({ base, size, schema, moved }: FileChange): void {
     if (base !== undefined) this.#table.reset(base)
-    // Stale slot table entries past a truncation are harmless, because a file that regrows lists all its new pages.
+    // After a truncation, the slot table keeps stale entries past the file's end. They are harmless: if the file grows
+    // again, `moved` lists all new pages and overwrites those entries.
     for (let i = 0; i < moved.length; i += 2) this.#table.set(moved[i] as number, moved[i + 1] as number)
     this.#size = size
     this.#schema = schema

@@ -21,7 +21,7 @@ import { dirname, join } from 'node:path'
 import { errorMessage, hasErrorCode, syncDirectorySync } from '../../base/index.ts'
 import { databaseDamaged, EngineFailure } from '../errors.ts'
 
-/** The maximum number of 1 MiB slabs, each with a one-byte read counter: enough for 4 TiB. */
+/** The maximum number of 1 MiB slabs, enough for 4 TiB. Each slab has a one-byte read counter. */
 const SLABS_MAX = 4 * 1024 * 1024
 
 const MAGIC = 'DBPAGES1'

@@ -36,7 +36,7 @@ const READS_TO_LOAD = 4
  * consecutive `warmCache` intervals.
  */
 const READS_TO_REPLACE = 64
-/** The most slabs loaded per call, because writes wait meanwhile. */
+/** The maximum number of slabs loaded into the cache at a time, because loading blocks writes. */
 const LOADS_MAX = 4
 /** The fixed part of the unused space, in slabs, that the file may have before compaction starts. */
 const SLACK_SLABS = 64
@@ -178,7 +178,7 @@ export class PageStore {
     return this.#changed.size > 0
   }
 
-  /** The changes since the last call, if any. Only for shared memory. */
+  /** Returns the slab changes since the last call, if any, for other threads. Requires a store in shared memory. */
   takeChange(): PagesChange | undefined {
     if (this.#changed.size === 0) return undefined
     const change = this.pages.describe(this.#changed)
@@ -325,8 +325,8 @@ export class PageStore {
   }
 
   /**
-   * The number of slots beyond the compaction target, if truncation is waiting for recent checkpoints to release their
-   * pages. Otherwise 0.
+   * The number of slots beyond compaction's target size that cannot be truncated yet, because recent checkpoints still
+   * hold pages. 0 if compaction is not waiting for checkpoints.
    */
   get #excessSlots(): number {
     const isWaiting = this.#end !== Number.POSITIVE_INFINITY && this.#retired.obsolete > 0
@@ -337,7 +337,8 @@ export class PageStore {
   #planCompaction(): void {
     const needed = Math.ceil(this.#slots / SLAB_SLOTS)
     const slabs = this.#used.length
-    // Exclude retired slots, because each moved page occupies two slots until later checkpoints release the old one.
+    // Check whether the live data has outgrown the target size. Retired slots are excluded, or a moved page would count
+    // twice until later checkpoints release its old slot.
     const isOutgrown = this.#slots - this.#retired.count > 0.9 * this.endSlot
     if (this.#end !== Number.POSITIVE_INFINITY && (slabs <= this.#end || isOutgrown)) {
       this.shrinkTo(Number.POSITIVE_INFINITY)

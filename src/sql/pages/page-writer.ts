@@ -6,7 +6,10 @@ import type { DurableDisk, PageDisk } from './page-disk.ts'
 import { type Pages, pageChecksum, SLAB_SLOTS, SLOT_BYTES, type Slab } from './pages.ts'
 import { grown } from './shared-memory.ts'
 
-/** How much a step of a checkpoint writes before it syncs, so that the Raft log's fsyncs are not delayed for long. */
+/**
+ * The number of slots that a checkpoint writes between fsyncs. It is small, so that the Raft log's fsyncs are not
+ * delayed for long.
+ */
 const STEP_SLOTS = 256
 
 /** The state of a slot that is free, or whose content is already on disk. */
@@ -72,7 +75,7 @@ export class PageWriter {
   async *persist(disk: DurableDisk, isIncluded: (slot: number) => boolean): AsyncGenerator<number> {
     let count = 0
     for (let slab = 0; slab < this.#pages.memory.length; slab++) {
-      while (this.#busy !== undefined) await this.#busy.settled // writes of an abandoned checkpoint
+      while (this.#busy !== undefined) await this.#busy.settled // drain an abandoned checkpoint's writes
       const memory = this.#pages.memory[slab]
       if (memory === undefined) continue // the slab was written on eviction
       const runs = this.#runs(slab, isIncluded)

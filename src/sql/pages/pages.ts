@@ -71,8 +71,8 @@ export class Pages {
   }
 
   /**
-   * Copies up to `target.length` bytes from `offset` of a file of `size` bytes, whose pages are in the slots of the
-   * table. Returns the number of bytes.
+   * Copies up to `target.length` bytes of a file, starting at `offset`, and returns the number copied. `table` maps the
+   * file's pages to slots, and `size` is its length in bytes.
    */
   read(table: Int32Array, size: number, target: Uint8Array, offset: number): number {
     const end = Math.min(offset + target.length, size)
@@ -196,7 +196,7 @@ export const SECTION_SLOTS = 1024
 
 /** A complete slot table: `base` with the changes in `moved` applied. */
 export interface WholeTable {
-  /** Immutable, because threads share it. */
+  /** The base slot table. It is immutable, because threads share it. */
   readonly base: Int32Array
   /** Pairs of a table index and its slot. */
   readonly moved: Int32Array<ArrayBuffer>

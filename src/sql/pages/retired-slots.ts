@@ -41,7 +41,7 @@ export class RetiredSlots {
   /** Caches the pinned version most recently found to contain a retired slot. */
   #lastHolder = 0
   #count = 0
-  /** The number of slots ever retired: now, and at the last two checkpoints. */
+  /** `#total` counts all slots ever retired. `#totals` holds its values at the last two checkpoints. */
   #total = 0
   #totals = [0, 0]
 

@@ -22,7 +22,10 @@ export function noteUnused(slabs: readonly (Slab | undefined)[]): void {
   collectIfDue()
 }
 
-/** Like `noteUnused`, for a table. Small ones are collected soon anyway. */
+/**
+ * Call this for an array, such as a slot table, that the thread no longer uses. Small arrays are ignored, because V8
+ * collects them soon anyway.
+ */
 export function noteUnusedTable({ byteLength }: ArrayBufferView): void {
   if (byteLength < TABLE_BYTES_MIN) return
   unusedBytes += byteLength

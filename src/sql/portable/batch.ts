@@ -38,7 +38,10 @@ export interface SessionState {
 
 export const NEW_SESSION: SessionState = { lastInsertId: 0n, changes: 0n, totalChanges: 0n, settings: {} }
 
-/** Begins a transaction that cannot commit. So it needs no write lease, and neither delays writers nor conflicts with them. */
+/**
+ * Begins a dry-run transaction. Because it cannot commit, it needs no write lease, and neither delays writers nor
+ * conflicts with them.
+ */
 export const BEGIN_REHEARSAL = 'SAVEPOINT debros_rehearsal'
 /**
  * Lists the `table`, `action` and `problem` of each rule that does not compile. Must be the only step of its batch, in
@@ -71,7 +74,7 @@ export interface StepError {
    */
   readonly code: string
   readonly message: string
-  /** Absent if the error is not about SQL. Before feature level 6, it may be absent for SQL errors too. */
+  /** Structured details of a SQL error. Absent for other errors, and sometimes for SQL errors before feature level 6. */
   readonly details?: SqlErrorDetails | undefined
 }
 
@@ -104,7 +107,7 @@ export interface StatementDescription {
 }
 
 export function parseDescription(json: string): StatementDescription | StepError {
-  // JSON has null for undefined parameter names, and leaves out undefined types.
+  // Restore the undefined values that JSON lost: such parameter names became null, and such types were omitted.
   const found: StatementDescription | StepError = JSON.parse(json)
   if (found.kind === 'error') return found
   const columns = found.columns.map(({ name, declaredType }) => ({ name, declaredType }))

@@ -59,8 +59,8 @@ const SEPARATORS = [',', ';', '\t', '|'] as const
 const SAMPLE_LINES = 20
 
 /**
- * Guesses the separator: the candidate for which the most lines have the same field count. It is not always a comma,
- * because locales with a decimal comma use others.
+ * Guesses the separator, by picking the candidate that gives the most lines an equal field count. A comma cannot be
+ * assumed, because locales with a decimal comma use other separators.
  */
 function guessed(lines: readonly string[]): string {
   let best = { separator: ',', lines: 0, columns: 0 }
@@ -310,8 +310,8 @@ function filled({ fields }: CsvRow): number {
 }
 
 /**
- * Whether `top` looks like a title rather than a header. A title fills the first cell and leaves most others empty,
- * whereas if a header has an empty cell, it is usually the first.
+ * Whether the row `top` looks like a title rather than a header. A title fills the first cell and leaves most others
+ * empty. A header's empty cell, if it has one, is usually the first.
  */
 function mayBeTitle(top: CsvRow, next: CsvRow): boolean {
   return top.fields[0] !== '' && filled(top) * 2 <= filled(next)

@@ -1,4 +1,7 @@
-/** Names the rule behind a denial. The messages are those of packaging/sqlite/row-security.c, and are replicated, so they are stable. */
+/**
+ * Identifies the row-level security rule that denied access, by parsing the error message. The messages come from
+ * packaging/sqlite/row-security.c. They are replicated state, so their wording is stable.
+ */
 
 const DENIALS: readonly (readonly [RegExp, readonly string[]])[] = [
   [/^the rules of (.*) do not allow this row$/s, ['insert']],
@@ -9,7 +12,7 @@ const DENIALS: readonly (readonly [RegExp, readonly string[]])[] = [
 
 export interface Denial {
   readonly table: string
-  /** The candidate actions: for one of them, the rule denied access or is missing. */
+  /** The actions that may have caused the denial. One of them has no rule, or its rule denied access. */
   readonly actions: readonly string[]
 }
 

@@ -8,7 +8,10 @@ export function quoteString(text: string): string {
   return `'${text.replaceAll("'", "''")}'`
 }
 
-/** An expression for the string, without a literal CR: SQLite's shell converts CR LF to LF even within strings. */
+/**
+ * Returns a SQL expression for the string. The expression contains no literal CR, because SQLite's shell converts CR LF
+ * to LF even within strings.
+ */
 export function stringExpression(text: string): string {
   const quoted = quoteString(text)
   if (!text.includes('\r')) return quoted

@@ -91,7 +91,10 @@ function literalOf(value: Value): string {
   return value.toExponential().replace('Infinity', '9e999')
 }
 
-/** The message `ClientCopyCondition` of `proto/copy.proto`. Released nodes reject `in` and `(` as unknown operators. */
+/**
+ * A condition's wire form, `ClientCopyCondition` in `proto/copy.proto`. Older nodes reject IN lists and OR groups,
+ * because they do not know the operators `in` and `(`.
+ */
 interface WireCondition {
   readonly column: string
   readonly is: string

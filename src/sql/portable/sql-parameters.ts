@@ -15,14 +15,17 @@ interface SqlReal {
   readonly real: number
 }
 
-/** `true` and `false` bind as 1 and 0. Safe integers bind as INTEGER, other numbers as REAL. */
+/**
+ * A value that can be bound to a placeholder. Booleans bind as 1 and 0, safe integers as INTEGER, and other numbers as
+ * REAL.
+ */
 export type SqlParameter = SqlValue | boolean | SqlReal
 
 export interface SqlStatement {
   readonly sql: string
   /** Bound in order to `?` placeholders. */
   readonly positional: readonly SqlParameter[]
-  /** Bound by name, without prefix: `n` matches `:n`, `@n` and `$n`. */
+  /** The named parameters. Keys have no prefix: `n` matches `:n`, `@n` and `$n`. */
   readonly named: Readonly<Record<string, SqlParameter>>
 }
 

@@ -59,8 +59,8 @@ export function tokenName(token = ''): string {
 export const WRITES = new Set(['INSERT', 'REPLACE', 'UPDATE', 'DELETE'])
 
 /**
- * Whether the statement is of a kind that changes rows. For other kinds, SQLite reports the stale row count of the last
- * such statement.
+ * Whether the statement is of a kind that changes rows, and so has its own affected-row count. For other statements,
+ * SQLite repeats the count of the last INSERT, UPDATE or DELETE.
  */
 export function countsRows(sql: string): boolean {
   const [verb = ''] = headOf(sql, 1)

@@ -39,8 +39,9 @@ export function claimsReached(
       if (type !== 'table') for (const name of names) tables.add(name)
     }
   }
-  // Iterating over a set also visits items added during the loop. Rules apply to tables reached through views, but not
-  // to tables reached through rules or triggers, so the second loop iterates over a copy.
+  // The first loop also visits the tables that it adds to the set, so it follows nested views. The second loop iterates
+  // over a copy, because rules apply to tables reached through views, but not to tables reached through other rules or
+  // triggers.
   for (const table of tables) visit(table, ['view'])
   for (const table of [...tables]) visit(table, ['rule'])
   for (const table of tables) {

@@ -16,7 +16,10 @@ export interface Reliance {
   readonly random: boolean
   /** The claims that these statements can depend on, see `claimsReached`. */
   readonly claimsOf?: (texts: readonly string[]) => ReadonlySet<string | undefined>
-  /** The tables and views through which a statement can reach a use of random values. If undefined, any statement can. */
+  /**
+   * The tables and views whose use can lead to random values being generated. Undefined means that any statement can
+   * lead to that.
+   */
   readonly randomIn?: ReadonlySet<string> | undefined
 }
 

@@ -65,8 +65,8 @@ export interface Pinned {
   /** The rule's SQL, with every column in its subqueries qualified by table name. */
   readonly pinned: string
   /**
-   * The tables and columns that the rule's identifiers resolve to. Contains a `?` if qualifying the columns, as
-   * `pinned` does, cannot preserve every binding.
+   * The tables and columns that the rule's identifiers resolve to. Contains a `?` if the qualified SQL in `pinned` is
+   * not enough to keep every identifier resolving to the same thing.
    */
   readonly bindings: string
 }

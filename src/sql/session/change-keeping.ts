@@ -72,8 +72,8 @@ export class ChangeKeeping {
 
   #noteSchema({ sql, verb }: Pick<SqlSegment, 'sql' | 'verb'>, tables: readonly ChangedText[]): void {
     if (tables.length === 0) return
-    // For CREATE, send the resulting table definitions instead of the statement, because CREATE TABLE AS could select
-    // different rows on a local replica.
+    // For CREATE, send local replicas the resulting table definitions instead of the statement. If they replayed CREATE
+    // TABLE AS, it could select different rows.
     const repeated = verb === 'create' ? tables.map((table) => table.sql).join('; ') : sql
     this.recorder.note(EVENT.schema, JSON.stringify({ sql: repeated, tables }))
   }

@@ -30,9 +30,9 @@ import type { SqlStatement } from '../types.ts'
 import { hasStoredSetting } from './stored-settings.ts'
 
 /**
- * The instance size up to which results are deterministic: a log entry that succeeds in a smaller instance also
- * succeeds in a fresh one. The headroom up to the 2 GiB limit is for result rows that only some replicas read, which
- * take at most as much as two maximum-size values.
+ * The memory size of a SQLite instance up to which results are deterministic. If a log entry succeeds without the
+ * instance exceeding this size, it also succeeds in a fresh instance. The rest of the 2 GiB limit is headroom for
+ * result rows, which only some replicas read. These rows need at most as much memory as two maximum-size values.
  */
 const SESSION_BYTES_DETERMINISTIC = 1024 * 1024 * 1024
 
@@ -169,7 +169,8 @@ export class SqliteSession {
   }
 
   /**
-   * Applies the current rules to the caller's next statements, after {@link admit}. Returns the analyzer for their SQL.
+   * Applies the current row-level security rules to the caller's next statements, and returns the analyzer to use for
+   * their SQL. Call {@link admit} first.
    */
   limit(caller: RowCaller, statements: readonly SqlStatement[], analyses: Texts): Texts {
     this.#renewRules()

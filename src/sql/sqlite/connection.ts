@@ -78,15 +78,17 @@ const STATEMENT_LENGTH_MAX = 4096
 
 /**
  * The PRAGMAs for every connection, and their reasons:
- * - No fsync, because the database is in memory. The VFS has no locks, because nobody else writes while it is open.
- * - The journal is a VFS file: still in the worker's memory, but outside the instance's 2 GiB limit. `journal_mode`
- * MEMORY is 15 % faster for single rows, but a transaction beyond that limit would stop every replica. Sorts and VACUUM
- * use files (`temp_store`) for the same reason.
+ * - No fsync, because the Raft log and checkpoints provide durability. The VFS has no locks, because nobody else writes
+ *   while the database is open.
+ * - The journal is a temporary VFS file, so it does not count against the instance's 2 GiB limit. `journal_mode` MEMORY
+ *   is 15 % faster for single rows, but a transaction beyond that limit would stop every replica. Sorts and VACUUM use
+ *   files (`temp_store`) for the same reason.
  * - `secure_delete` zeroes deleted data. Otherwise free space within pages would keep old data, and replicas with equal
- * contents would not be byte-identical.
+ *   contents would not be byte-identical.
  * - Pages are 4 KiB (the default), because a commit copies every touched page into the file, and most commits touch one
- * row in each of a few pages.
- * - The cache is 4 MiB per namespace. A miss costs only a memory copy, and larger caches measured no faster.
+ *   row in each of a few pages.
+ * - The cache is 4 MiB per namespace. A miss costs only a memory copy if the page store has the page in memory, and
+ *   larger caches measured no faster.
  * - `max_page_count` makes the database report that it is full at the same statement on every replica.
  */
 const SETTINGS: readonly string[] = [
@@ -121,7 +123,8 @@ export class Connection extends RawConnection {
     this.#foreignKeys = foreignKeys
     this.run(`PRAGMA locking_mode = ${locking}`)
     for (const setting of SETTINGS) this.run(`PRAGMA ${setting}`)
-    // Only builds before feature level 4 lack an authorizer, and they keep the original size limit.
+    // A connection without an authorizer uses a SQLite build from before feature level 4, so the old size limit
+    // applies.
     const bytesMax = authorizer === undefined ? SQL_FIRST_DATABASE_BYTES_MAX : SQL_DATABASE_BYTES_MAX
     this.run(`PRAGMA max_page_count = ${bytesMax / this.#pageBytes()}`)
     this.run(`PRAGMA foreign_keys = ${foreignKeys ? 'ON' : 'OFF'}`)

@@ -68,8 +68,8 @@ const COUNTER_BYTES = 8
 /** Instruction budgets below this are counted exactly from the start, because an estimate would be too coarse. */
 const ESTIMATED_STEPS_MIN = 1_000_000
 /**
- * The floor for a read's result size limit. If value sizes are limited, results are limited to twice the value limit or
- * to this, whichever is larger.
+ * The lowest limit on a read's result size. A read with a value size limit may return twice that limit or this many
+ * bytes, whichever is more.
  */
 const RESULT_BYTES_MIN = 16 * 1024 * 1024
 
@@ -122,8 +122,8 @@ export class ExecutionGuard {
   }
 
   /**
-   * This guard if it uses the work meter inside SQLite, otherwise undefined. Unlike a plain instruction count, the
-   * meter also covers compiling and committing.
+   * Returns this guard if it uses the work meter inside SQLite, and otherwise undefined. Use it to guard compiling and
+   * committing, which the meter covers but a plain instruction count does not.
    */
   get meter(): this | undefined {
     return this.#isMetered ? this : undefined
@@ -161,7 +161,10 @@ export class ExecutionGuard {
     else this.#instance.api._sqlite3_progress_handler(handle, this.#stepsPerCall, callback, this.#counter)
   }
 
-  /** Stops enforcing the limit. Returns whether the metered budget is exhausted, which SQLite may report as any error. */
+  /**
+   * Stops enforcing the limit, and returns whether the work meter's budget ran out. SQLite's result code does not
+   * reveal that, because an exhausted budget can surface as any error.
+   */
   leave(handle: number): boolean {
     if (this.#isMetered) this.#isMeterSpent = this.#instance.api._debros_meter_leave?.(handle) === 1
     else this.#instance.api._sqlite3_progress_handler(handle, 0, 0, 0)

@@ -1,5 +1,5 @@
 /**
- * A SQLite VFS (sqlite.org/c3ref/vfs.html) that keeps files in memory and supplies controlled time and entropy.
+ * A SQLite VFS (sqlite.org/c3ref/vfs.html) that keeps files in page stores and supplies controlled time and entropy.
  *
  * Our SQLite builds contain an empty VFS, whose methods are filled in here. Only one database name can be opened, so a
  * connection cannot reach other databases. Snapshots cost nothing, and commits are cheap.
@@ -54,8 +54,9 @@ const SECTOR_BYTES = 4096
 const UNIX_EPOCH_MS = 210_866_760_000_000n
 
 /**
- * Fields of the database header that count writes and name the writer's version. They differ between
- * replicas. Only this process writes the file, so they are not needed.
+ * The size of the database header, and the offsets of its fields that count writes and record SQLite's version. These
+ * fields would differ between replicas, so they are overwritten with constants. That is safe because only this process
+ * writes the file.
  */
 const HEADER_BYTES = 100
 const CHANGE_COUNTER = 24
@@ -98,8 +99,9 @@ export class MemoryVfs {
    */
   #journalEnd = 0
   /**
-   * Called with the checksum nonce that SQLite has just generated for a journal, at a transaction's first write. Unless
-   * the generator is rewound, a statement's random numbers would depend on whether it is the first to write.
+   * Called at a transaction's first write, with the random checksum nonce that SQLite has generated for the journal.
+   * The callback can then rewind the random generator. Otherwise, a statement's random numbers would depend on whether
+   * it is the transaction's first write.
    */
   onJournal: ((drawn: number) => void) | undefined
 
@@ -197,7 +199,8 @@ export class MemoryVfs {
       this.#open(table, name, file, flags, out),
     )
     set(VFS.delete, 'iiii', () => OK)
-    // Only open files exist, so there is never a journal to roll back.
+    // Report that the file does not exist. Files exist only while open, so there is never a leftover journal to roll
+    // back.
     set(VFS.access, 'iiiii', (_vfs: number, _name: number, _flags: number, out: number) =>
       this.#setOutput(out, 0),
     )
@@ -221,7 +224,7 @@ export class MemoryVfs {
 
   #open(table: number, name: number, file: number, flags: number, flagsOut: number): number {
     const { memory } = this.#instance
-    memory.setUint32(file + FILE_METHODS, 0) // nothing to close if this fails
+    memory.setUint32(file + FILE_METHODS, 0) // if opening fails, SQLite must not call xClose
     const opened = this.#fileNamed(name)
     if (opened === undefined) return CANTOPEN
     const free = this.#files.indexOf(undefined)

@@ -4,7 +4,7 @@ import { assert } from '../../base/index.ts'
 import { EngineFailure } from '../errors.ts'
 import type { SqliteInstance } from './sqlite-binary.ts'
 
-/** The 12 words that follow ChaCha20's constants: a key of 8, a counter of 1, a nonce of 3. */
+/** The size of a seed in 32-bit words: ChaCha20's key (8), counter (1) and nonce (3), which follow its constants. */
 const SEED_WORDS = 12
 const COUNTER = 8
 
@@ -49,7 +49,10 @@ export function deviceStatementSeed(seed: Uint8Array, statement: number, segment
   return deviceWords
 }
 
-/** A pool of random seeds. A system call per read would cost a fifth of a point read's time in SQLite. */
+/**
+ * A pool of random seeds, refilled in bulk. A system call for each seed would add a fifth to the time that a point read
+ * spends in SQLite.
+ */
 const fresh = new Uint32Array(64 * SEED_WORDS)
 let freshUsed = fresh.length
 

@@ -173,8 +173,8 @@ export class RawConnection {
   }
 
   /**
-   * Whether a change made after `clock` is still in effect or, with `committed`, whether a commit after `clock` has
-   * made a change durable. Needs {@link tracksChanges}.
+   * Whether the database has changed since the change clock was at `clock`. With `remains`, a later change must still
+   * be in effect. With `committed`, a later commit must have made a change durable. Needs {@link tracksChanges}.
    */
   hasChangedSince(clock: number, what: 'remains' | 'committed' = 'remains'): boolean {
     return (this.instance.api._debros_changed_at?.(this.handle, Number(what === 'committed')) ?? 0) > clock
@@ -244,8 +244,9 @@ export class RawConnection {
       isOrFail,
     }
     if (code === TOO_BIG && authorizer) {
-      // Reading stored rows raises the value size limit, and a fresh connection may read more of them than this one
-      // did. So only an exact rerun can decide whether the value is too large.
+      // The value size limit rises when SQLite reads a stored row that exceeds it. A fresh connection may read more
+      // rows than this one did, and so get a higher limit. Only a rerun with exact counting can decide whether the
+      // value is too large.
       if (guard?.valueBytesMax !== undefined && guard.isEstimate) throw new StepsInDoubt()
       const bytesMax = Math.min(guard?.valueBytesMax ?? Infinity, SQL_VALUE_BYTES_MAX)
       throw new StatementError(`${message}: a value and a row can have at most ${bytesMax} bytes`, init)

@@ -124,7 +124,7 @@ export interface SqliteApi {
    * trigger or a foreign key.
    */
   _debros_is_direct?(context: Pointer, count: number, values: Pointer): void
-  /** Seeds the generation of omitted primary keys. Available from feature level 4 on. */
+  /** Seeds the generator of primary keys for rows that are inserted without one. Available from feature level 4 on. */
   _debros_draw_keys?(words: Pointer): void
   /**
    * Sets foreign key enforcement, even inside a transaction, and returns the previous setting. Available from feature

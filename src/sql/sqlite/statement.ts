@@ -210,8 +210,8 @@ export class Statement {
   }
 
   /**
-   * Reads the current row. Values longer than `bytesMax` are skipped, because SQLite might have to materialize them
-   * first.
+   * Reads the current row. Blobs longer than `bytesMax` are skipped, because reading one could force SQLite to
+   * materialize it.
    */
   row(bytesMax = Number.POSITIVE_INFINITY): SqlValue[] {
     this.#rowBytes = 0

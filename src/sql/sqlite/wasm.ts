@@ -22,7 +22,7 @@ export interface WasmMemory {
   grow(pages: number): number
 }
 
-/** Functions by index. C's function pointers are such indexes. */
+/** A WebAssembly function table. A C function pointer is an index into this table. */
 export interface WasmTable {
   readonly length: number
   /** Grows by this many entries. Returns the previous length. */

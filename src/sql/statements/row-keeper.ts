@@ -25,8 +25,9 @@ export class RowKeeper {
   }
 
   /**
-   * Resets for a rerun of the request. A rerun reads every row, even if no caller is waiting here. Reading rows takes
-   * SQLite memory, so otherwise only the replica with the caller might run out of it.
+   * Resets for a rerun of the request. A rerun reads every row on every replica, whether or not a caller is waiting
+   * there. Otherwise the caller's replica would need more SQLite memory than the others, and could be the only one to
+   * run out.
    */
   again(): void {
     this.#bytesLeft = this.#rememberBytesMax

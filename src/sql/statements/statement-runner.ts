@@ -61,8 +61,8 @@ export interface StatementRunnerInit {
    */
   readonly keeper: RowKeeper
   /**
-   * Use the statement cache. Must be false if the schema changes during the request, because the first error reported
-   * would then depend on the cache.
+   * Whether to use the statement cache. Must be false if the request changes the schema, or else the cache's contents
+   * could affect which error is reported.
    */
   readonly keepStatements: boolean
   /** The random seed for a statement at this position in the request. */
@@ -76,8 +76,8 @@ export interface StatementRunnerInit {
   /** Whether the whole request runs as one transaction. @default autocommit */
   readonly isTransaction?: boolean
   /**
-   * Returns the number of writes to the database file, from which builds before feature level 6 infer whether a failed
-   * statement left changes. Undefined if a failure rolls everything back.
+   * Returns the number of writes to the database file. Before feature level 6, this count is used to infer whether a
+   * failed statement left changes behind. Undefined if a failure rolls everything back.
    */
   readonly writes?: (() => number) | undefined
   /** The table that each column of a statement comes from, if known. @default unknown */
@@ -104,9 +104,9 @@ export interface StatementRunnerInit {
 }
 
 /**
- * Limits the memory for a request's results. An oversized result must fail on every replica, so rows count even where
- * no caller receives them. RETURNING rows are exempt, because by the time they arrive, the statement has already made
- * its changes.
+ * Limits the memory for a request's results. An oversized result must fail on every replica, so rows are counted even
+ * on replicas where no caller is waiting. RETURNING rows are exempt, because the statement has already made its changes
+ * when they arrive.
  */
 export class ResultBudget {
   #bytesLeft: number

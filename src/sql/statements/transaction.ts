@@ -61,7 +61,7 @@ interface TransactionOptions {
   readonly isSetting?: (statement: SqlStatement) => boolean
   /** Runs inside the transaction, just before the commit. */
   readonly close?: (() => void) | undefined
-  /** Charges the commit to the work budget, because committing flushes full-text indexes. */
+  /** The work meter that the commit is charged to. A commit can be expensive, because it flushes full-text indexes. */
   readonly meter?: ExecutionGuard | undefined
 }
 

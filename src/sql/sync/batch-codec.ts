@@ -1,4 +1,4 @@
-/** Writes of a sync client as they are in log entries: the message `SqlDevice` of `proto/command.proto`. */
+/** Encodes and decodes a sync client's writes for log entries, as the message `SqlDevice` of `proto/command.proto`. */
 import { type ByteReader, checkEnd, messageEnd, skipField, unreadableCommand } from '../bytes/byte-reader.ts'
 import type { ByteWriter } from '../bytes/byte-writer.ts'
 import { DEVICE_SEED_BYTES } from '../sqlite/random.ts'

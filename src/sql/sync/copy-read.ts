@@ -34,8 +34,8 @@ export interface TableDigests {
   /** The concatenated digests, 16 bytes per hash bucket, see `RowParts`. */
   readonly digests: Uint8Array
   /**
-   * The number of leading rows that the digests cover, when resuming an interrupted download. @default 0: the whole
-   * table
+   * How many of the table's first rows the digests cover. Set when resuming an interrupted download.
+   * @default 0: the whole table
    */
   readonly rows?: number
 }
@@ -118,8 +118,8 @@ export interface DeviceRow {
   /** The number of the last write that was applied or rejected. */
   readonly last: number
   /**
-   * A prefix of the last write's seed, in hex. Detects a cloned client that sends a different write with the same
-   * number.
+   * A prefix of the last write's random seed, in hex. It exposes a cloned client that sends a different write under the
+   * same sequence number.
    */
   readonly mark: string
   /** Rejected writes that the client may not know about yet. */

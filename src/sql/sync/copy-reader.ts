@@ -265,8 +265,8 @@ class CopyReader {
   }
 
   /**
-   * Returns the query `rows` if the caller may read the table. Returns undefined if the caller has lost access, so that
-   * its local copy of the table is emptied. Throws if it never had access.
+   * Returns the SQL query `rows` unchanged if the caller may read the table. Returns undefined if the caller has lost
+   * access, so that the table is emptied in its local replica. Throws if the caller never had access.
    */
   #allowed({ name }: CopyTable, rows: string, hadAccess: boolean): string | undefined {
     if (this.#read.caller === undefined) return rows
@@ -288,7 +288,10 @@ class CopyReader {
     return limited.segments[0]?.sql ?? sql
   }
 
-  /** Counts only the rows that the caller may read, so that not even the number of hash buckets reveals hidden rows. */
+  /**
+   * Counts only the rows that the caller may read. The number of hash buckets derives from this count, and would
+   * otherwise reveal hidden rows.
+   */
   #count(rows: string | undefined): number {
     let count = 0
     this.#each(rows && `SELECT count(*) FROM (${rows})`, ([found]) => {

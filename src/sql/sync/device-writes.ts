@@ -56,8 +56,8 @@ export type DeviceProblem = 'unknown' | 'taken' | 'gap' | 'full'
 interface DeviceAnswer {
   readonly problem: DeviceProblem | undefined
   /**
-   * The number of the client's last processed write. If `problem` is undefined, any later writes must be resent,
-   * because applying them in one entry would have taken too long.
+   * The sequence number of the client's last processed write. If the batch has later writes and `problem` is undefined,
+   * they would have made the log entry take too long, and the client must resend them.
    */
   readonly last: number
 }
@@ -80,8 +80,8 @@ const MARK_BYTES = 8
 /** The maximum number of rejected writes that `StoredDevice.lost` remembers per client. */
 const LOST_MAX = 200
 /**
- * The maximum number of table layouts to check, because column lookups are not charged to the work budget. A local
- * replica has at most 100 tables at a time.
+ * The maximum number of tables whose column layouts are checked. A limit is needed because these lookups are not
+ * charged to the work budget. A local replica has at most 100 tables at a time.
  */
 const LAYOUTS_MAX = 200
 const TIMEOUT = 'execute timeout'
@@ -177,8 +177,8 @@ class DeviceWrites {
       if (row.owner !== owner || isCopy) return { problem: 'taken', last }
       if (write.number <= last) continue
       if (write.after !== last) return { problem: 'gap', last }
-      // Drop the outcomes that the client has acknowledged. Keep a rejection numbered above `last`: it is the
-      // high-water mark of the writes that a restore undid.
+      // Drop the outcomes that the client has acknowledged. But keep a rejection whose number is above `last`, because
+      // it records the highest write number that a database restore undid.
       const isNew = ({ number }: { number: number }) =>
         number > (this.#isChecked ? Math.min(known, last) : known)
       const { counts = [], lost = [] }: Partial<StoredDevice> = this.#isChecked ? row : {}
@@ -360,9 +360,9 @@ class DeviceWrites {
   }
 
   /**
-   * Chooses a write's time and random seed. The client's values are used unless a rule, a trigger or an unreadable
-   * table's default relies on them. Generated primary keys always come from the client's seed, since a caller could
-   * choose its keys anyway.
+   * Chooses the time and random seed with which a write runs. Normally these are the client's. But they are not trusted
+   * if they are used by a rule, a trigger, or a column default of a table that callers cannot read. Generated primary
+   * keys always come from the client's seed, since a caller could choose its keys anyway.
    */
   #timeAndSeedOf(
     { number, timeMs, seed }: Write,

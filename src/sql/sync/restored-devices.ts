@@ -43,9 +43,9 @@ export function devicesIn(connection: Connection): DeviceRow[] {
 }
 
 /**
- * Builds the transaction that records, in a restored database, each client's last write from `before` the restore. With
- * `registers`, it also adds missing clients, so that they learn which writes were undone and cannot re-register and
- * replay them.
+ * Builds the transaction that records each sync client's last pre-restore write in the restored database. `before`
+ * holds the clients' rows from before the restore. With `registers`, clients missing from the restored database are
+ * added, so that they learn which writes were undone and cannot re-register and replay them.
  */
 export function recordingUndone(
   restored: Connection,

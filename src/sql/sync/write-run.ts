@@ -10,7 +10,10 @@ import type { RowCaller } from '../portable/index.ts'
 import type { ClaimEntry } from '../row-security/changed-claims.ts'
 import type { ColumnLayout } from './column-layouts.ts'
 
-/** What a sync client's write did when it was made. Plain data, which the client stores with the write. */
+/**
+ * The effects of a sync client's write when it first ran on the client. Plain data, which the client stores with the
+ * write.
+ */
 export interface WriteEffects {
   /** The number of rows that each statement changed. */
   readonly counts: readonly number[]
@@ -78,11 +81,17 @@ const KEY_ROOM = 256 * 1024
  */
 const FOUND_MAX = 32
 const HASH_LENGTH = 12
-/** The maximum number of tables and omitted columns of a write. SQLite's hash tables take quadratic time for many more. */
+/**
+ * The maximum number of tables plus omitted columns that a write may list. With many more names, SQLite's hash tables
+ * would take quadratic time.
+ */
 const NAMES_MAX = 10_000
 
 interface WriteRunInit {
-  /** The effects that the first run recorded. Undefined during that run, and for writes from released clients. */
+  /**
+   * The effects recorded when the write first ran on the client. Undefined during that run, and for writes from older
+   * clients.
+   */
   readonly expected?: Pick<WriteEffects, 'segments'> | undefined
   /** Maps a primary key's hash to the pending write that assigned the key. Only set for the first run. */
   readonly origins?: ReadonlyMap<number, string>
@@ -208,7 +217,8 @@ export class WriteRun {
       return 'changes only other rows in the cluster than on the device. Check the current rows, and select them by key'
     const [shown, written] = [new Set(keys), new Set(this.#rows.hashes)]
     if (sum === undefined ? shown.isSubsetOf(written) : sum === this.#rows.sum) return undefined
-    // Skipping rows whose keys already exist is not a conflict, as long as no unexpected rows were inserted instead.
+    // Some expected rows were not inserted. That is no conflict if their keys already exist, and no unexpected rows
+    // were inserted instead.
     if (written.isSubsetOf(shown) && existing() === keys?.length) return undefined
     return 'gives its rows other keys in the cluster than on the device. Generate keys in the app, upsert on the primary key, and give INSERT … SELECT an ORDER BY'
   }
@@ -216,7 +226,7 @@ export class WriteRun {
 
 /** Returns a stable id for a write. Its number cannot serve, because that changes when the client re-registers. */
 export function tagOf(seed: Uint8Array): string {
-  return Buffer.from(seed.subarray(-4)).toString('hex') // the first bytes are the time
+  return Buffer.from(seed.subarray(-4)).toString('hex') // skip the timestamp at the start of the seed
 }
 
 const SHAPE_AT_5 = {

@@ -15,8 +15,8 @@ export interface RequestInspection {
    */
   readonly usesSession: boolean | 'perhaps'
   /**
-   * The settings that the request's PRAGMAs change. Only listed if the request has no other statements, so that the
-   * settings would affect nothing.
+   * The settings that the request's PRAGMAs change in vain: a setting lasts for one request, and this request has no
+   * other statements. Empty if it has any.
    */
   readonly settings: readonly Setting[]
 }

@@ -1,6 +1,6 @@
 /**
- * An approximate LRU cache. A lookup costs only one access, because the order is kept as just two
- * generations: a used entry moves to the younger one, and when that is full, the older one is dropped.
+ * An approximate LRU cache with two generations instead of an exact order, so that a lookup costs only one access. A
+ * used entry moves to the young generation. When the young generation is full, the old one is evicted.
  */
 export class Recent<V> {
   readonly #generationMax: number

@@ -28,7 +28,7 @@ export const CHANGE_FUNCTION = 'sys_row_change'
 export interface SqlSegment {
   /** Its text, with the semicolon if there is one. */
   readonly sql: string
-  /** The first keyword, in lower case. After EXPLAIN, the one that follows. */
+  /** The statement's first keyword, in lower case, not counting an EXPLAIN prefix. */
   readonly verb: string
   readonly explain: boolean
   /** Whether the statement reads or writes. `ask` means that only SQLite can tell, as for WITH. */
@@ -198,7 +198,8 @@ function* judgedSegments(
     if (more) {
       names.see(tokens)
       const isEnd = end === undefined ? scan.endsAt(tokens) : end >= 0 && tokens.end >= end
-      // The semicolon may be part of a token, as in Tcl's $a(;).
+      // Only a separate semicolon token ends the statement. One inside a token, as in the Tcl placeholder $a(;), does
+      // not.
       if (!isEnd || !tokens.isSymbol(SEMICOLON)) {
         if (scan.isEmpty) at = tokens.start
         scan.see(tokens)

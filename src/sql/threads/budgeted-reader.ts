@@ -104,8 +104,8 @@ export class BudgetedReader {
 
   /** Calls `read`, which may run queries, unless the version update with this stamp has expired. */
   ifCurrent<Result>(stamp: number, read: () => Result): Result | undefined {
-    // Pin the version before checking the stamp. In a race, either this thread sees the new stamp, or the main thread
-    // sees the pin.
+    // Pin the version, then check that it has not expired. If the main thread expires it concurrently, this order
+    // ensures that either this thread sees the changed stamp, or the main thread sees the pin.
     Atomics.store(this.#words, FEED.finished, this.#place - 1)
     try {
       return Atomics.load(this.#words, FEED.stamp) === stamp ? read() : undefined
@@ -166,8 +166,8 @@ class Budget extends Pages {
   #endsMs = 0
 
   /**
-   * Resets the budget. Each statement gets one extra meter callback, because the engine also calls {@link isSpent}
-   * before every statement.
+   * Resets the budget, which is counted in calls of {@link isSpent}. One extra call per statement is allowed, because
+   * the engine makes one before each statement starts.
    */
   renew(statements: number): void {
     this.#slices = READ_BUDGET.slices + statements

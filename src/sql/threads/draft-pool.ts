@@ -118,8 +118,8 @@ export class DraftPool {
     for (const thread of this.#threads) thread.publish(publication, freesMemory)
     if (!publication.isReset && !publication.databases.some(({ change }) => change?.isWhole)) return
     for (const draft of this.#drafts) {
-      // Close drafts whose database file was replaced. Drafts on an empty database are exempt, because a namespace's
-      // first write also creates a new file.
+      // Close drafts whose database file was replaced. Drafts on an empty database are exempt: a namespace's first
+      // write also creates a new file, and must not be mistaken for a replacement.
       if (!draft.pin.file?.size || draft.pin.view === this.#readers.published.file(draft.namespace)) continue
       this.#close(draft, draftConflict('the database was loaded, restored or deleted'))
     }

@@ -46,8 +46,8 @@ export type WorkerData = WorkerInit & {
 }
 
 /**
- * The methods that the state machine forwards to its engine. After a method marked `writes`, new digest requests cannot
- * reuse a digest that is already in progress.
+ * The methods that the state machine forwards to its engine. Those marked `writes` can change the state, so a digest
+ * requested after such a call cannot reuse a computation that began before it.
  */
 export const OPERATIONS: Readonly<Record<keyof SqlOperations, 'reads' | 'writes'>> = {
   configureChanges: 'writes',

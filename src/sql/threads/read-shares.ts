@@ -78,8 +78,8 @@ export class ReadShares {
   }
 
   /**
-   * Records whether a statement was fast. Call this when a read finishes or exceeds its trial budget. Trial reads are
-   * judged by work done rather than by time, which a busy machine inflates.
+   * Records whether a statement was fast. Call this when a read finishes, or exceeds the small work budget of a trial
+   * run. A trial run is judged by its work rather than its duration, which a busy machine would inflate.
    */
   noteCost(read: Read, usedMs: number): void {
     const key = statementKey(read)
@@ -136,8 +136,9 @@ export class ReadShares {
   }
 
   /**
-   * Whether the read's scheduling group already fills its thread quota without this thread. Any read that is not a
-   * low-budget trial run counts as occupying its thread, because it may turn out to be slow.
+   * Whether the read's scheduling group already occupies its full quota of threads, not counting `thread`. A read
+   * occupies its thread as soon as it is assigned, because it may turn out to be slow. Low-budget trial runs are the
+   * exception.
    */
   #isSpare(thread: ReaderThread, read: Read, nowMs: number): boolean {
     if (this.#threads.size <= this.#readersMax) return false

@@ -342,7 +342,7 @@ export class ReaderHost {
     const { kind, namespace, statements, flag } = request
     if (kind === 'classify' || kind === 'parse') return this.#engine[kind](namespace, statements)
     const isAbandoned = (): boolean => {
-      if (this.#held.length > 0) this.#reportIfDue() // flush, since this read may never end
+      if (this.#held.length > 0) this.#reportIfDue() // send earlier reads' responses: this read may never end
       this.#restIfThrottled() // the only chance to pause while a statement runs
       return --this.#checksLeft < 0 || (flag !== undefined && this.#isRaised(flag))
     }

@@ -308,14 +308,15 @@ export class ReaderPool implements SqlActivity {
           take(piece, next)
         }),
       settle(response, index = 0) {
-        if (read.isSettled) return // a reassigned read can finish on both threads
+        if (read.isSettled) return // a reassigned read can finish on its old and its new thread
         read.isSettled = true
         flag?.release()
         const usedMs = response instanceof Error ? turn && performance.now() - turn.beganMs : response.ms
         holder?.count?.('readTimeMs', usedMs ?? 0)
         if (turn && 'result' in response) shares.noteCost(read, response.ms)
         endTurn(usedMs)
-        // The first reads include a thread's startup time, so they are not recorded as slow.
+        // Reads made before the first thread was ready include its startup time, so keep them out of the slow statement
+        // log.
         if (wasReady && take === undefined) slow.note('read', request, performance.now() - read.askedMs)
         if (response instanceof Error) reject(response)
         else if ('error' in response) reject(fromCallError(response.error))
@@ -470,8 +471,8 @@ export class ReaderPool implements SqlActivity {
   }
 
   /**
-   * Requeues reads. A read that holds only a fraction of a scheduler slot (`isLight`) must first acquire a full slot.
-   * Otherwise one fair share, which can have many such reads, could occupy all threads.
+   * Requeues reads. A read that was expected to be fast (`isLight`) holds only a fraction of a scheduler slot, and must
+   * first acquire a full one. Otherwise a single fair share could occupy all threads with its many light reads.
    */
   #requeue(reads: readonly Read[]): void {
     this.#queue.unshift(...reads.filter(({ isLight }) => !isLight))

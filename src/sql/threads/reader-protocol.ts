@@ -61,7 +61,7 @@ export interface ReadResults {
   query: readonly SqlResult[]
   /** The final rows, which were not sent in earlier chunks. */
   stream: readonly SqlResult[]
-  /** Empty, because all data is streamed in chunks. */
+  /** A sync read's result is empty, because all its data is streamed in chunks. */
   copy: readonly []
   classify: readonly boolean[]
   parse: readonly (string | undefined)[]

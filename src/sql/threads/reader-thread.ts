@@ -141,8 +141,8 @@ export class ReaderThread {
   }
 
   /**
-   * Queues a new version for the thread. `freesMemory` says whether it leaves some memory of the previous version
-   * unused.
+   * Queues a new database version for the thread. `freesMemory` means that the thread can release memory by moving to
+   * this version.
    */
   publish(publication: Publication, freesMemory: boolean): void {
     this.#backlog.add(publication, freesMemory)
@@ -204,9 +204,9 @@ export class ReaderThread {
   }
 
   /**
-   * Takes back the reads queued behind the running read, for reassignment. Takes none if no read has started yet: the
-   * thread may just be receiving large parameters. That would be equally slow on any other thread, so the reads would
-   * bounce between threads forever.
+   * Takes back the reads queued behind the running read, for reassignment. Takes none if no read has started yet,
+   * because the thread may just be receiving large parameters. Any other thread would take as long to receive them, so
+   * the reads would bounce between threads forever.
    */
   withdraw(): readonly Read[] {
     this.#pollPosition(performance.now())

@@ -21,8 +21,8 @@ export class Backlog {
   }
 
   /**
-   * Merges a new version into the backlog. `freesMemory` says whether it leaves some memory of the previous version
-   * unused.
+   * Merges a new database version into the backlog. `freesMemory` means that the thread can release memory by moving to
+   * this version.
    */
   add(publication: Publication, freesMemory: boolean): void {
     this.#keepsMemory ||= freesMemory
@@ -173,8 +173,8 @@ export class VersionFeed {
   }
 
   /**
-   * Drops the updates older than the last one that the thread has finished. Returns the sequence number of that
-   * finished update.
+   * Returns the sequence number of the last version update that the worker has finished with, and drops all earlier
+   * updates.
    */
   #forgetFinished(): number {
     const finished = Atomics.load(this.#words, FEED.finished)

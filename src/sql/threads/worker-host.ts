@@ -155,9 +155,9 @@ export class WorkerHost {
   }
 
   /**
-   * Sends the responses, preceded by the new version, so that a caller can read the state that its response refers to.
-   * `hadFailed` means that the engine failed before or during these calls, so their responses already report the
-   * failure.
+   * Sends the new database version and then the responses, so that a caller who gets a response can already read the
+   * resulting state. `hadFailed` means that the engine failed before or during these calls, so their responses already
+   * report the failure.
    */
   #send(batch: EngineResponse[], hadFailed = this.#engine.failure !== undefined): void {
     const published = this.#engine.publish()
@@ -169,13 +169,13 @@ export class WorkerHost {
 }
 
 /**
- * While writes are ongoing, digest computation pauses for this multiple of its running time. This matters for the first
- * digest after an import, which reads everything and takes minutes.
+ * Throttles digests while writes are ongoing: for each millisecond of work, the computation pauses for this many. This
+ * matters for the first digest after an import, which reads everything and takes minutes.
  */
 const WRITERS_PARTS = 3
 /** Writes count as ongoing for this long after the last one. */
 const WRITING_MS = 100
-/** The minimum pause. Shorter ones are accumulated, because timers are too imprecise for them. */
+/** The shortest pause of a digest computation. Timers are too imprecise for shorter pauses, so those are added up first. */
 const PAUSE_MS_MIN = 5
 
 /** Runs a function after `pauseMs`. With 0, it only yields to the event loop, so that pending calls run first. */

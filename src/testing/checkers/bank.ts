@@ -21,7 +21,10 @@ export type BankInput =
   | { readonly type: 'transfer'; readonly from: string; readonly to: string; readonly amount: number }
   | { readonly type: 'read' }
 
-/** The balance of each account for a read, `null` for a transfer. A rejected transfer is `fail`. */
+/**
+ * An operation's output: each account's balance for a read, or `null` for a transfer. A rejected transfer has the
+ * outcome `fail` instead.
+ */
 export type BankOutput = Readonly<Record<string, number>> | null
 
 export interface BankAnomaly extends Anomaly {

@@ -1,6 +1,7 @@
 /**
- * Computes the range of values that a read of a sum may return, from what had certainly been added before the read
- * began and what may have been added by its end. Each operation counts at most once.
+ * Computes the range of values that a read of a running total may return. The bounds follow from the changes that
+ * certainly took effect before the read began, and those that may have taken effect by its end. Each operation counts
+ * at most once.
  */
 import { type AnyOperation, effectEndsAt } from './history.ts'
 

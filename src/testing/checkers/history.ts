@@ -16,7 +16,7 @@ interface Asked<Input> {
   readonly input: Input
 }
 
-/** Succeeded: the operation took effect once, between its two times, and returned `output`. */
+/** A successful operation: it took effect once, between `invokedAt` and `completedAt`, and returned `output`. */
 export interface OkOperation<Input, Output> extends Asked<Input> {
   readonly kind: 'ok'
   /** When the response arrived. Never before `invokedAt`. */
@@ -24,13 +24,13 @@ export interface OkOperation<Input, Output> extends Asked<Input> {
   readonly output: Output
 }
 
-/** Rejected: it did not take effect and never will. */
+/** A rejected operation: it did not take effect and never will. */
 export interface FailedOperation<Input> extends Asked<Input> {
   readonly kind: 'fail'
   readonly completedAt: number
 }
 
-/** Unknown: it took effect once at any time after `invokedAt`, perhaps much later, or never. */
+/** An operation with an unknown outcome: it takes effect at most once, at any time after `invokedAt`, however late. */
 export interface UnknownOperation<Input> extends Asked<Input> {
   readonly kind: 'unknown'
   /** When the client gave up waiting. Absent if it never did. Says nothing about the effect. */
@@ -88,7 +88,7 @@ export function historyProblems(history: History<unknown, unknown>): string[] {
   return problems
 }
 
-/** Throws an AssertionError unless the history is well-formed, because checking it would prove nothing. */
+/** Throws an AssertionError if the history is malformed, because checking such a history would prove nothing. */
 export function assertWellFormed(history: History<unknown, unknown>): void {
   const problems = historyProblems(history)
   assert(problems.length === 0, `not a history: ${problems.slice(0, 5).join('; ')}`)

@@ -17,8 +17,8 @@ export interface NotLinearizable extends Anomaly {
   /** The partition's name, from the model's `partition`. Undefined for the whole object. */
   readonly part: string | undefined
   /**
-   * The longest linearizable prefix, in a valid order: everything completed before `blocked`, and other operations that
-   * had to be placed. No order of the prefix allows `blocked` next.
+   * The longest linearizable prefix, in a valid order. It holds every operation that completed before `blocked`, plus
+   * any others needed to linearize those. `blocked` cannot come next, however the prefix is ordered.
    */
   readonly prefix: readonly AnyOperation[]
   /** The model's state after `prefix`, serialized by `Model.key`. */

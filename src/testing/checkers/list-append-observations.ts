@@ -41,7 +41,10 @@ export interface KeyObservation {
 
 export interface Observations {
   readonly keys: readonly KeyObservation[]
-  /** All transactions that took effect: acknowledged ones, and unknown ones whose appends were read. */
+  /**
+   * All transactions that took effect: those that were acknowledged, and those with an unknown outcome whose appends
+   * were read.
+   */
   readonly committed: readonly Transaction[]
   readonly anomalies: readonly ListAppendAnomaly[]
 }

@@ -1,6 +1,7 @@
 /**
- * Checks unique inserts: acknowledged ones must be present from then on, failed ones never, and unknown ones at most
- * once. Takes linear time, so it suits runs that are too long for a search.
+ * Checks inserts of unique elements. An acknowledged insert must appear in all later reads, and a failed one in none.
+ * An insert with an unknown outcome may take effect at most once. The check takes linear time, so it suits runs that
+ * are too long for a linearizability search.
  */
 import {
   type Anomaly,
@@ -75,7 +76,7 @@ function unexpectedElements(read: Read, additions: ReadonlyMap<string, AnyOperat
 
 /** Elements that later reads should have returned, each reported once. */
 function missing(reads: readonly Read[], additions: ReadonlyMap<string, AnyOperation>): SetAnomaly[] {
-  // For each element, the earliest-ending operation that proves its presence.
+  // For each element, the first operation to complete that proves the element is in the set.
   const proofs = new Map<string, AnyOperation>()
   for (const [element, addition] of additions) if (isOk(addition)) proofs.set(element, addition)
   for (const read of reads) {

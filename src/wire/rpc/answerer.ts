@@ -65,7 +65,7 @@ export interface AnswererInit {
   readonly other?: OtherAnswerer
 }
 
-/** A second server for calls on the same stream. It sends its frames with `Answerer.send`. */
+/** A server in another thread that handles some of this stream's calls. It sends its frames with `Answerer.send`. */
 export interface OtherAnswerer {
   /**
    * Whether the other thread serves this call. That thread also receives all frames for calls that this thread does not

@@ -20,7 +20,7 @@ import { IncomingMessage, OutgoingMessage, TurnSender } from './messages.ts'
 
 const OPEN_TIMEOUT_MS = 5_000
 
-/** The metadata of a call besides its method. Empty between members. */
+/** The metadata of a call besides its method. Calls between cluster members have none. */
 export interface CallHead {
   readonly namespace?: string | undefined
   readonly timeoutMs?: number | undefined

@@ -12,9 +12,9 @@ import { takeShortcuts } from './libp2p/shortcuts.ts'
 const WRITE_BYTES = 128 * 1024
 
 /**
- * Keeps writes small on slow links. A receiver sees nothing of a write until all of it has arrived, so there a large
- * write would look like silence. The first `bytesPerSecond` bytes of each second are therefore sent in writes of at
- * most `bytes`. Flow control keeps a slow link below that rate, so only fast links get larger writes.
+ * Keeps writes small on slow links. A receiver sees nothing of a write until all of it has arrived, so a large write on
+ * a slow link would make the sender seem silent. In each second, the first `bytesPerSecond` bytes are therefore sent in
+ * writes of at most `bytes`. Flow control keeps a slow link below that rate, so only fast links get larger writes.
  */
 const SMALL_WRITES = { bytes: 16 * 1024, bytesPerSecond: 512 * 1024 }
 
@@ -208,7 +208,7 @@ export class FrameStream {
       this.#writing = true
       try {
         this.#stream.send(this.#takeBytes())
-        // Send the rest in another microtask, or the connection would coalesce the writes again.
+        // Send the rest in another microtask. If it were sent now, the connection would merge it with this write.
         if (this.#queuedBytes > 0) this.#scheduleWrite()
       } catch (error) {
         this.abort(toError(error))
@@ -243,7 +243,8 @@ export class FrameStream {
     this.#queue.splice(0, isSplit ? pieces.length - 1 : pieces.length)
     this.#queuedBytes -= length
     this.#bytesSent += length
-    // Encryption concatenates the pieces anyway. Copy only small writes, for which a list costs more than the copy.
+    // Avoid copying the buffers, because encryption concatenates them anyway. Small writes are the exception: copying
+    // them is cheaper than building a list.
     return length < COPIED_BYTES ? concat(pieces, length) : new Uint8ArrayList(...pieces)
   }
 

@@ -238,7 +238,7 @@ export class OutgoingStream {
     }
   }
 
-  /** Waits for any change. Rejects if the caller has left. */
+  /** Waits until the stream's state changes. Rejects if the caller has cancelled or disconnected. */
   async #woken(): Promise<void> {
     const { signal } = this.#init
     signal.throwIfAborted()
