@@ -1,6 +1,6 @@
 /**
- * The clock, and the timeouts that are short enough for a process stall to trigger them spuriously. Tests override
- * these through the `timing` option of a node or client, which is not in the public types.
+ * The clock, and the short timeouts that can fire spuriously when a process stalls. Tests override both through the
+ * `timing` option of a node or client, which is not in the public types.
  */
 export interface Timing {
   /** The monotonic clock that refills the rate limiters of namespaces and their callers. */

@@ -1,6 +1,6 @@
 /**
- * A condition variable without lost wake-ups: a loop can wait for changes, and still notices one that came just before
- * it started to wait.
+ * A condition variable without lost wake-ups. A loop that waits for changes does not miss a change made just before the
+ * wait began.
  */
 export class Waker {
   #count = 0

@@ -72,7 +72,7 @@ const COMMANDS: Readonly<Record<string, (context: CommandContext) => unknown>> =
   version: addVersionCommand,
 }
 
-/** Adds the command `name`, or all commands if there is none with this name, so that the help is complete. */
+/** Registers only the command `name`. If there is no such command, registers them all, so that help can list them. */
 export async function addCommands(name: string | undefined, context: CommandContext): Promise<void> {
   const add = name !== undefined && Object.hasOwn(COMMANDS, name) ? COMMANDS[name] : undefined
   if (add !== undefined) await add(context)

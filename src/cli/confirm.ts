@@ -3,7 +3,10 @@ import { createInterface } from 'node:readline/promises'
 import { DebrosError } from '../base/index.ts'
 import { type Io, processStreams } from './io.ts'
 
-/** Throws `NOT_CONFIRMED` unless the user agrees, by typing `name` if one is given. Scripts pass `--yes` instead. */
+/**
+ * Asks for confirmation, and throws `NOT_CONFIRMED` unless the user agrees. If `name` is given, the user must type it
+ * to agree. Scripts pass `--yes` instead.
+ */
 export async function confirm(
   io: Io,
   question: string,

@@ -9,7 +9,7 @@ import { paint, type Style } from './io.ts'
 
 export interface Logging {
   readonly logger: Logger
-  /** The signals that reopen the log file, for rotation. They must not stop the process. */
+  /** The signals that reopen the log file, for rotation. The caller must not treat them as stop signals. */
   readonly signals: readonly string[]
   /** Changes the minimum log level. */
   setLevel(level: LoggingSettings['level']): void

@@ -64,7 +64,7 @@ function subcommandTerm(command: Command): string {
   return command.name() + args.join('')
 }
 
-/** Puts descriptions below long options, because there is no room beside them. */
+/** Formats a help item. If the option names leave too little room beside them, the description goes on the next line. */
 function formatItem(term: string, termWidth: number, description: string, helper: Help): string {
   const width = helper.helpWidth ?? 80
   if (width - termWidth >= 45)

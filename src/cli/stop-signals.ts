@@ -44,7 +44,7 @@ export function watchStopSignals(
   }
 }
 
-/** An uncaught error is a bug. The state can no longer be trusted, so the process reports it and ends. */
+/** Reports an uncaught error and exits. Such an error is a bug, so the process's state can no longer be trusted. */
 export function watchUncaught(source: SignalSource, report: (error: unknown) => Promise<void>): Disposable {
   // Node passes the error as the first argument of both events.
   const end = ((error: unknown) => void report(error).finally(() => source.exit(EXIT_FAILURE))) as () => void

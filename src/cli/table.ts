@@ -4,7 +4,7 @@ const EDGES = ['top', 'bottom'].flatMap((edge) => [edge, `${edge}-mid`, `${edge}
 const LINES = ['left', 'left-mid', 'mid', 'mid-mid', 'right', 'right-mid']
 const NO_FRAME = Object.fromEntries([...EDGES, ...LINES].map((name) => [name, '']))
 
-/** Columns of text without a frame or colours, so that other tools can read them, too. */
+/** Formats a table without borders or colours, so that other tools can parse it. */
 export function formatTable(head: readonly string[], rows: readonly (readonly string[])[]): string {
   const table = new Table({
     head: [...head],

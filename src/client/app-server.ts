@@ -20,8 +20,8 @@ export interface ScheduledEvent {
 
 export interface AppContext {
   /**
-   * Registers background work. A scheduled run is not finished until the work is. In a request handler, the work
-   * continues after the response, unless the process exits.
+   * Registers background work. A scheduled run counts as finished only once this work has completed. In a request
+   * handler, the work continues after the response, unless the process exits.
    */
   waitUntil(work: Promise<unknown>): void
 }

@@ -97,7 +97,7 @@ export interface NetworkClient extends AsyncDisposable {
    * replicas stay on disk. The client remains usable and calls `getAccessToken` again. Works offline; revokes nothing.
    */
   logOut(): Promise<void>
-  /** Rejects if no node responds or the credential is invalid. Safe to call again. */
+  /** Connects to a node. Rejects if none responds or the credential is invalid. Safe to call again. */
   connect(options?: NetworkCallOptions): Promise<void>
   /**
    * Opens a local replica of tables, for offline reads and writes (docs/offline-sync.md). Resolves when the replica is
@@ -111,14 +111,19 @@ export interface NetworkClient extends AsyncDisposable {
   /** Runs all health checks. Never rejects. */
   health(options?: NetworkCallOptions): Promise<HealthStatus>
   /**
-   * Switches the open connection to a new credential; if it is invalid, rejects and keeps the old one. Calls,
-   * subscriptions, feeds and locks move to the new credential when the old one ends. Feeds opened by a visitor, or by a
-   * different end user of a login provider, end immediately with `FEED_CALLER_CHANGED`.
+   * Switches the open connection to a new credential. If that credential is invalid, this rejects and keeps the old
+   * one. Running calls, subscriptions, feeds and locks move to the new credential once the old one is no longer valid.
+   *
+   * The exception is feeds opened by an anonymous visitor, or by a different end user of a login provider. They end
+   * immediately with `FEED_CALLER_CHANGED`.
    */
   renew(credential: ClientCredential, options?: NetworkCallOptions): Promise<void>
   /** Whether a subscription or feed is open. */
   readonly isFollowing: boolean
-  /** The same service interfaces as an embedded node has, for code that runs with both. KV keys are bytes. */
+  /**
+   * The services with an embedded node's interfaces, so that the same code can use a client or a node. KV keys are
+   * bytes.
+   */
   services(): ClientServices
   config(): ResolvedClientConfig
 }
@@ -264,7 +269,7 @@ class StreamClient implements NetworkClient {
     let last = greeting()
     return new ClusterLink({
       addresses: this.#config.bootstrapPeers,
-      // A retried call must not go out with the credential of the next user.
+      // After a logout, this link keeps its last credential, so that a retried call is not sent as the next user.
       greeting: () => {
         if (logouts === this.#logouts) last = greeting()
         return last
@@ -309,7 +314,7 @@ class StreamClient implements NetworkClient {
 
   async #openReplica(options: ReplicaOptions, isRemoving: boolean): Promise<LocalReplica> {
     const checkLogin = this.#loginGuard()
-    // Apps reopen a local replica when the user changes, so refetch the token.
+    // Refetch the token, because the app may be reopening the replica for a different user.
     this.#tokens?.doubt()
     const { openReplica, ownerOf, openPlatformThread } = await import('./replica/open-replica.ts')
     const { appName, namespace, timeoutMs } = this.#config

@@ -1,7 +1,9 @@
 /**
- * Creates a URL for a file: a data URL for SVG, and an object URL otherwise. An object URL has the app's origin, so a
- * script in an SVG opened in a tab could read the user's tokens. A data URL has an opaque origin. Giving the SVG a
- * harmless MIME type is no alternative, because `<img>` would not show it.
+ * Creates a URL for a file: a data URL for SVG, and an object URL otherwise.
+ *
+ * An SVG can contain scripts, which run if it is opened in a tab. With an object URL, they would have the app's origin
+ * and could read the user's tokens, whereas a data URL has an opaque origin. Changing the SVG's MIME type instead would
+ * stop `<img>` from showing it.
  */
 import { type RowFile, safeMediaType } from '../api/index.ts'
 

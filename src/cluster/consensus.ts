@@ -96,7 +96,8 @@ export class Consensus {
    * Runs `first`, and meanwhile holds all other proposals and read index requests in a FIFO queue. `first` gets a
    * `Consensus` whose calls bypass the queue. A later `holdFor` replaces the current hold.
    *
-   * Once used, this method must be called on every role change, because a new leader queues all calls until it is.
+   * After the first use, call this on every role change. Otherwise a node that becomes the leader would queue its calls
+   * indefinitely, waiting for the next `holdFor`.
    */
   async holdFor(first: (consensus: Consensus) => Promise<void>): Promise<void> {
     this.#wasLeader = this.isLeader
@@ -109,7 +110,8 @@ export class Consensus {
   }
 
   readonly #inTurn: typeof withinLimits = (limits, outcome, start) => {
-    // The driver reports a role change slightly late, so a new leader must queue calls even before `holdFor` is called.
+    // A node that has just become the leader must already queue calls. `holdFor` has not run yet, because the driver
+    // reports role changes slightly late.
     const isHoldDue = this.#wasLeader === false && this.isLeader
     if (this.#hold === undefined && !isHoldDue) return withinLimits(limits, outcome, start)
     let call = (): void => {}
@@ -176,7 +178,7 @@ export class Consensus {
   }
 
   /**
-   * Resolves with false if the last snapshot already covers everything applied. See {@link
+   * Takes a snapshot. Resolves with false if the last one already covers everything applied. See {@link
    * RaftDriver.takeSnapshot}.
    */
   takeSnapshot(trailingEntries: number | undefined, limits: CallLimits): Promise<boolean> {

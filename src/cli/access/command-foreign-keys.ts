@@ -50,7 +50,7 @@ async function turnOn(call: Call): Promise<number> {
     return EXIT_NO
   }
   await store(call.client, 'ON')
-  // Check again, in case rows were written since the first check.
+  // Check again, because violating rows may have been written between the first check and turning enforcement on.
   const code = await check(call)
   return call.options.force ? EXIT_OK : code
 }

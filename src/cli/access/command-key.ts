@@ -97,7 +97,7 @@ function keyInit({ name, rights, keys, topics, tables, expires }: IssueOptions):
 
 /**
  * Creates an API key with `make` and prints it. Only the key goes to standard output, so that scripts can capture it.
- * The output file is opened first, so that a bad path does not leave an orphaned key.
+ * Any output file is opened first, so that a bad path fails before a key is created.
  */
 async function issueAndPrint(
   { options, json, io }: CommandCall<{ readonly out?: string }>,
@@ -122,7 +122,7 @@ async function issueAndPrint(
   else io.out(out === undefined ? key.text : `Wrote key ${key.id} to ${out}`)
 }
 
-/** Creates a private file for an API key. Fails if the file exists, because other users may be able to read it. */
+/** Creates a private file for an API key. Never reuses an existing file, which other users might be able to read. */
 function createKeyFile(path: string): number {
   try {
     return openSync(path, 'wx', 0o600)

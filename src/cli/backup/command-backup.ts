@@ -162,7 +162,8 @@ async function saveAll(call: BackupCall, file: string, options: BackupOptions, i
 async function saveBackup(backup: AsyncIterable<Buffer>, file: string, io: Io): Promise<void> {
   const checked = new CheckedCopy()
   const chunks = checked.of(backup)
-  // A no-op check, because `CheckedCopy` already verifies the stream before the file is renamed into place.
+  // Give `saveWhole` a no-op check, because `CheckedCopy` already verifies the stream before the file is renamed into
+  // place.
   const check = { add: () => {}, problem: () => undefined }
   await saveWhole(file, file.endsWith('.gz') ? gzipped(chunks) : chunks, check, { mode: 0o600 })
   const { namespaces } = checked.summary as BackupSummary // set once the stream has ended
@@ -212,8 +213,8 @@ async function saveDatabase(
       yield chunk
     }
   }
-  // The uncompressed content already goes through `check`. Disable its `add` here, or `saveWhole` would feed it the
-  // file's bytes as well.
+  // `counted` already feeds `check` the uncompressed bytes. Pass a no-op `add`, so that `saveWhole` does not feed it a
+  // second time.
   await saveWhole(file, file.endsWith('.gz') ? gzipped(counted()) : counted(), { ...check, add: () => {} })
   return { bytes, leftOut: describeLeftOut(response) }
 }

@@ -98,8 +98,8 @@ async function restoreNamespace(
   if (!(await replayed.replay.hasData(namespace))) {
     const similar = suggest(namespace, await replayed.replay.databases())
     const nothing = `the namespace ${namespace} had no data after ${when}`
-    // The namespace was empty at the restore point, so its name may be a typo. To be sure that a typo destroys nothing,
-    // allow this only for an in-place restore of an existing namespace.
+    // The namespace was empty at the restore point, which suggests a mistyped name. Restoring would wipe the target, so
+    // continue only if the namespace exists now and is being restored onto itself (no --as).
     if (as !== undefined || (await isUnknownNamespace(call, namespace))) {
       const hint = similar === undefined ? 'Check --namespace and the time' : `Did you mean ${similar}?`
       throw new DebrosError('NAMESPACE_NOT_FOUND', `${nothing}, so nothing was changed. ${hint}`)

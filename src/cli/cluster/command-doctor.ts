@@ -66,9 +66,8 @@ interface Examined {
 async function examine(options: DoctorOptions, io: Io): Promise<Examined> {
   const settings = settingsOf(options, io)
   const isInvalid = 'kind' in settings
-  // Treat invalid node settings as the final diagnosis only if --config was given. Without it, the settings may come
-  // from environment variables meant for clients, which can hold addresses that are valid for a client but not for a
-  // node.
+  // Stop at invalid node settings only if --config was given. Otherwise the error may be a false alarm: the settings
+  // may come from a client's environment variables, whose addresses need not be valid for a node.
   if (isInvalid && options.config !== undefined) return { findings: [settings] }
   // Imported lazily, so that help and usage errors do not wait for the server modules to load.
   const { backupNotes, diagnose, leftOutOfBackups } = await import('../../cluster/doctor/index.ts')
@@ -97,8 +96,8 @@ async function examine(options: DoctorOptions, io: Io): Promise<Examined> {
       findings: [{ kind: 'silent', problem, next }],
     })
     if (slow.length > 0) return silent(`${slow.join(', ')} ${NO_RESPONSE}`, NO_RESPONSE_ADVICE)
-    // Do not examine the local settings if the user gave a node's address but no --config, because default settings say
-    // nothing about that node.
+    // Skip the local settings if the user gave a node's address but no --config. They would only be defaults, and not
+    // the settings of that node.
     if (options.config !== undefined || (options.peers ?? given.url) === undefined) {
       const found = isInvalid ? [settings] : await examineSettings(settings, { isRunning, env: io.env })
       if (found.length > 0) return { findings: found }
@@ -166,7 +165,7 @@ async function examineSettings(
   { isRunning, env }: { readonly isRunning: boolean; readonly env: Io['env'] },
 ): Promise<Finding[]> {
   const local = isRunning ? [] : [...(await unusableFiles(config, env)), ...(await takenPorts(config))]
-  // A bootstrap node generates its secret when it starts.
+  // A bootstrap node need not have a cluster secret yet, because it generates one when it starts.
   if (config.role === 'bootstrap') return local
   const next = 'copy cluster.secret from the data directory of a member'
   let secret: ConfiguredSecret | undefined
@@ -187,7 +186,7 @@ async function examineSettings(
     }
   })
   const failures = await Promise.all(tried)
-  // One working address is enough.
+  // Report join failures only if every address failed, because one working address is enough to join.
   const findings = failures.filter((finding) => finding !== undefined)
   return [...local, ...(findings.length < failures.length ? [] : findings)]
 }

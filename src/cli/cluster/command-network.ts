@@ -124,8 +124,8 @@ export function addDisconnectCommand(context: CommandContext): void {
 }
 
 /**
- * Converts durations to nanoseconds for JSON output, which keeps the units and field names of the original DeBros CLI
- * because scripts rely on them.
+ * Nanoseconds per millisecond. JSON output gives durations in nanoseconds, because scripts rely on the units and field
+ * names of the original DeBros CLI.
  */
 export const NS_PER_MS = 1_000_000
 

@@ -29,7 +29,10 @@ interface ClientActionInit<Options> {
   readonly waitsForLeader?: boolean
 }
 
-/** How long to wait before reporting that no node listens. Calls in progress get more time. */
+/**
+ * The timeout of the first connection attempt, kept short to fail fast if no node is listening. A node that is merely
+ * slow gets a second, longer attempt.
+ */
 const LISTENER_TIMEOUT_MS = 1_000
 const CONNECT_TIMEOUT_MS = 10_000
 

@@ -87,7 +87,7 @@ export function clientConfig(options: ClientOptions, io: Pick<Io, 'env' | 'error
   const apiKey =
     given(options.key, options.keyFile, io) ?? (hasUser(options) ? undefined : io.env.DEBROS_API_KEY?.trim())
   const user = given(options.user, options.userFile, io) ?? io.env.DEBROS_USER
-  // The same default as in `debros shell` and the HTTP API, so that all show the same tables.
+  // Default to the same namespace as `debros shell` and the HTTP API, so that they all show the same tables.
   const namespace = options.namespace ?? (apiKey?.split(':')[1] || DEFAULT_NAMESPACE)
   const url = options.url ?? (peers ? undefined : io.env.DEBROS_URL || undefined)
   return {

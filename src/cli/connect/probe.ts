@@ -43,7 +43,8 @@ export async function probePeers(
 ): Promise<{ readonly slow: string[]; readonly other: string[] }> {
   const states = await Promise.all(addresses.map(probe))
   const inState = (...wanted: unknown[]): string[] => addresses.filter((_, i) => wanted.includes(states[i]))
-  // A node that responds to the probe was just slow, unless the error had a specific cause, such as a wrong peer id.
+  // Classify a node that responds to the probe as slow only if the original error was a timeout. Otherwise it has some
+  // other problem, such as a wrong peer id.
   const isTimedOut = code === 'PEER_CALL_TIMEOUT' || (code === 'PEER_UNREACHABLE' && cause === undefined)
   if (!isTimedOut) return { slow: inState('silent'), other: inState('other', 'libp2p') }
   return { slow: inState('silent', 'libp2p'), other: inState('other') }

@@ -37,8 +37,8 @@ export class DeployClient {
     if (dev) {
       if (!existsSync(DEV_SECRET))
         throw deployFailed('this project has no development cluster yet; run "npm run dev"')
-      // It is harmless if another cluster is listening on this port: the deploy key is valid only for this project's
-      // cluster, so the other would reject it.
+      // There is no risk of deploying to another cluster that happens to use this port, because only this project's
+      // cluster accepts the deploy key.
       this.url = `http://127.0.0.1:${devPortsOf(project).gatewayPort}`
       this.#key = deployKeyOf(readGivenText(DEV_SECRET).trim(), project.namespace, 1)
       return

@@ -22,7 +22,7 @@ export async function deployProject(
   io: Io,
 ): Promise<Switched | undefined> {
   const { project } = client
-  // In development, the bundler serves the files.
+  // Leave out the static files in development, where the bundler serves them.
   const { manifest, chunks } = await packageOf(options.dev ? { ...project, files: undefined } : project)
   await client.call('list', {})
   await upload(client, chunks, io)

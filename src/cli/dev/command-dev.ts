@@ -81,7 +81,7 @@ export function addDevCommand({ program, io, finish }: CommandContext): void {
         {
           io,
           program: [process.execPath, ...process.execArgv, ...script],
-          // bin/debros passes the command that the user typed.
+          // bin/debros sets DEBROS_COMMAND to the command that the user typed.
           shownProgram: io.env.DEBROS_COMMAND
             ? [io.env.DEBROS_COMMAND]
             : [shortPath(process.execPath), ...process.execArgv, ...script.map(shortPath)],

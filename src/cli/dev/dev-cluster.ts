@@ -108,7 +108,7 @@ export class DevCluster {
       ended.resolve()
     }
     child.once('error', (error) => end(error.message))
-    // `close` comes after the last line of output.
+    // Wait for `close` rather than `exit`, because `close` fires only after the child's last output.
     child.once('close', (code, signal) => end(signal ? `killed by ${signal}` : `exit code ${code}`))
     return member
   }
@@ -154,7 +154,7 @@ async function isReady(node: DevNode): Promise<boolean> {
   }
 }
 
-/** Environment variables that the nodes inherit, because one value suits them all. */
+/** The environment variables that the nodes inherit: settings that can have the same value on every node. */
 const COMMON_SETTINGS: ReadonlySet<string> = new Set([
   ...[
     'LOG_LEVEL',

@@ -1,6 +1,6 @@
 /**
- * The services of a standalone gateway, backed by one client per caller. The nodes therefore check each caller's rights,
- * and the gateway needs none of its own.
+ * The services of a standalone gateway. Each caller gets a separate client with that caller's credentials, so the nodes
+ * check access, and the gateway needs no rights of its own.
  */
 import { hash } from 'node:crypto'
 import { ANONYMOUS, isLoopback, type Principal } from '../../api/access/index.ts'

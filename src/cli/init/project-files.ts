@@ -23,8 +23,8 @@ export async function projectFiles(dir: string): Promise<[path: string, text: st
 }
 
 /**
- * Derives a namespace from the directory name. It doubles as the login provider's name, so it must meet the stricter
- * rules for those names.
+ * Derives a namespace name from the directory name. The project's login provider gets the same name, so it must also
+ * meet the stricter rules for provider names.
  */
 async function namespaceOf(dir: string): Promise<string> {
   const { isProviderName } = await import('../../auth/index.ts')
@@ -54,6 +54,6 @@ function devPortIn(file: string): number {
   try {
     return Number(JSON.parse(readFileSync(file, 'utf8')).devPort)
   } catch {
-    return Number.NaN // another project's broken file must not stop this one
+    return Number.NaN // ignore a sibling project's broken file
   }
 }

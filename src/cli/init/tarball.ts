@@ -1,4 +1,4 @@
-/** A new project gets its own tarball of debros, because the name on the npm registry is not ours. */
+/** Packs debros into a tarball for a new project to depend on, because we do not own the package name on npm. */
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { gunzipSync, gzipSync } from 'node:zlib'

@@ -26,7 +26,7 @@ import {
 
 export interface MigrationStep {
   readonly sql: string
-  /** The step's file and line, for error messages. Rows are returned only for steps without a `place`. */
+  /** The step's file and line, for error messages. If set, the step's result rows are not returned. */
   readonly place?: string
 }
 

@@ -78,8 +78,8 @@ export async function readMigrationHistory(
         findings.push({ check: 'missing', migration: name, message: `it is in ${table}, but has no file` })
         continue
       }
-      // If several history tables record the file, the first wins. That is `debros_migrations`, which has the updated
-      // checksum if the user accepted an edit to the file.
+      // If several history tables record the file, use only the first record. `debros_migrations` comes first, and has
+      // the updated checksum if the user accepted an edit to the file.
       if (done.has(file)) continue
       done.add(file)
       if (file.name !== name && !matches?.(file))

@@ -14,10 +14,11 @@ const RESTORE = [
 ]
 
 /**
- * Lets a table be rebuilt while a view or trigger refers to it. SQLite would reject the rebuild's final rename, because
- * the reference is dangling at that point, so the rename runs with `legacy_alter_table`, which skips the check. That
- * mode also leaves references to the renamed table unchanged, so it is used only if nothing else refers to the new
- * table's temporary name.
+ * Rewrites statements so that a table can be rebuilt while a view or trigger refers to it.
+ *
+ * A rebuild drops the old table, and then renames the new one into its place. SQLite rejects that rename, because the
+ * view or trigger now refers to a missing table. `legacy_alter_table` skips this check, but also stops the rename from
+ * updating references. So it is turned on only if nothing else refers to the new table's temporary name.
  */
 export function keepingViews(statements: Statements): Statements {
   if (statements.some(({ sql }) => namesIn(sql).has('legacy_alter_table'))) return statements

@@ -1,7 +1,7 @@
 /**
- * Dry-runs migrations, and finds the damage that each would do. It ignores problems that existed beforehand. It also
- * ignores problems that a later migration repairs, so that a folder's whole history can be applied to a new database.
- * The exception is the loss of existing rows or triggers.
+ * Dry-runs migrations, and finds the damage that each would do. Problems that existed beforehand are ignored. So are
+ * problems that a later migration repairs, which lets a folder's whole history be applied to a new database. However,
+ * losing existing rows or triggers is reported even if a later migration recreates them.
  */
 import { queryResultOfStep } from '../../api/index.ts'
 import { hasErrorCode } from '../../base/index.ts'
@@ -108,9 +108,8 @@ async function runFile(
 }
 
 /**
- * A table's name after a migration: of all the names that it has had, the latest that still exists. That need not be
- * its final name, because some rebuilds rename the old table, create a replacement under the original name, and drop
- * the old one.
+ * Finds a table's name after a migration: follows its renames, and returns the latest name that still exists. For
+ * example, if a rebuild renames `t` to `t_old`, creates a new `t` and drops `t_old`, the result is `t`.
  */
 function successorOf(table: string, renames: readonly Rename[], after: DatabaseSurvey): string | undefined {
   const names = [table]
@@ -138,8 +137,8 @@ function* losses(
     const table = successors.get(owner)
     if (table === undefined || after.triggers.has(name) || dropped.has(name.toLowerCase())) continue
     const message = `${table} loses the trigger ${name}; create it again at the end of this migration`
-    // For an existing table, recreating the trigger in a later migration is no repair: writes between the two
-    // migrations would not fire it.
+    // Recreating the trigger in a later migration counts as a repair only for a new table. An existing table may
+    // receive writes between the two migrations, and those would not fire the trigger.
     const isRepaired = (later: Change, now: string): boolean =>
       later.dropped.has(name.toLowerCase()) ||
       !later.after.rows.has(now) ||

@@ -6,8 +6,8 @@ import type { MigrationFinding } from './findings.ts'
 interface MigrationProgress {
   readonly name: string
   /**
-   * `recorded` means that `--baseline` marked the migration as applied without running it. `skipped` means that another
-   * runner applied it first.
+   * The migration's status. `recorded` means that `--baseline` marked it as applied without running it. `skipped` means
+   * that another runner applied it first.
    */
   readonly status: 'rehearsed' | 'applied' | 'recorded' | 'skipped' | 'unknown'
   readonly ms?: number

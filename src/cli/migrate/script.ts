@@ -39,7 +39,7 @@ export function parseMigration(file: MigrationFile, warn: (message: string) => v
     const names = wordsOf(sql).flatMap(({ kind, name }) => (kind === 'symbol' || name === 'main' ? [] : name))
     const [verb, subject = ''] = names
     if (kind === 'begin' || kind === 'commit') {
-      // A BEGIN or COMMIT without a semicolon would swallow the next statement.
+      // Reject extra words after BEGIN or COMMIT. If the semicolon is missing, the next statement would be swallowed.
       if (!names.slice(1).every((name) => /^(?:deferred|immediate|exclusive|transaction)$/.test(name)))
         throw invalidMigration(`${place}: expected a semicolon after ${verb?.toUpperCase()}`)
       begunAt = kind === 'begin' ? place : undefined
@@ -61,8 +61,8 @@ function upSections({ text, path }: MigrationFile): string {
     .map((line, at) => {
       const [, direction] = SECTION.exec(line) ?? []
       if (direction === undefined) return isUp === false ? '' : line
-      // A down marker with no up marker before it may be an ordinary comment, so it is unsafe either to run or to skip
-      // the rest of the file.
+      // Reject a down marker with no up marker before it. It may be an ordinary comment, so we cannot tell whether to
+      // run the rest of the file or skip it.
       if (isUp === undefined && /down/i.test(direction))
         throw invalidMigration(`${path}:${at + 1}: reword this comment, or mark the up section before it`)
       isUp = direction.toLowerCase() === 'up'

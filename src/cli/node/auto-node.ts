@@ -131,7 +131,8 @@ function slotAt(i: number, { configs, flags: given, env }: AutoNodeInit): Slot {
   const base = isDefault ? `./data/${name}` : first.config.node.dataDir
   const data = i > 1 ? `${base}${i + 1}` : base
   const hasData = existsSync(join(data, 'raft'))
-  // A node's id is fixed at its first start. If nodes share a config file, only the first can use the id in that file.
+  // Generate an id for the third and later nodes, which share the second node's config file and cannot reuse its id.
+  // Otherwise generate one only for a new node with no configured id, because an id is fixed at first start.
   const needsName = i > 1 || (!hasData && first.config.node.nodeId === undefined)
   const flags = { ...given, data, ...(needsName && { id: `node${i + 1}` }) }
   const { config } = readConfig({ file, flags, env })

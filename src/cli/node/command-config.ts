@@ -38,7 +38,7 @@ function addInit(parent: Command, io: Io): void {
     if (basis !== undefined) {
       throw new DebrosError('CONFIG_INVALID', '--config is for existing files; pass the new file without it')
     }
-    // This uses the environment of this shell. The node's may differ.
+    // Leave out this shell's environment variables, because the node may run with different ones.
     const text = configFileText(readConfig({ flags }).entries, flags)
     if (file === '-') return io.out(text)
     try {

@@ -105,7 +105,7 @@ async function addressTowards(host: string): Promise<string | undefined> {
       socket.close()
     }
   } catch {
-    return undefined // the host may resolve later; if our address is then unusable, the leader reports it
+    return undefined // not fatal: the host may resolve later, and the leader reports an unusable address
   }
 }
 

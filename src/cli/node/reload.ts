@@ -1,6 +1,6 @@
 /**
- * SIGHUP reads the configuration again. Settings that can change while the node runs take effect immediately. The log lists
- * the others, which take effect at the next start. A file with errors changes nothing.
+ * Reloads the configuration on SIGHUP. Settings that can change at runtime take effect immediately. Other changed
+ * settings are logged, and take effect at the next start. A file with errors changes nothing.
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { DebrosNode } from '../../api/index.ts'

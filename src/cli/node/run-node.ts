@@ -26,7 +26,7 @@ export interface RunNodeComponents extends ServeNodeComponents {
   readonly started?: (node: DebrosNode) => void
 }
 
-/** Returns the exit code; rejects if the node could not be started. See {@link serveNode}. */
+/** Runs a node, and returns the exit code. Rejects if the node could not be started. See {@link serveNode}. */
 export async function runNode(resolved: ResolvedConfig, components: RunNodeComponents): Promise<number> {
   const { build } = components
   const config = await withOwnAddress(resolved)

@@ -123,7 +123,10 @@ async function startNode(
   }
 }
 
-/** Returns why the node stopped. Always an Error, because nobody requested the stop. */
+/**
+ * Waits for the node to stop unexpectedly, and returns the reason. Even a clean stop yields an Error, because nobody
+ * requested it.
+ */
 async function failureOf(stopped: Promise<void>): Promise<Error> {
   try {
     await stopped

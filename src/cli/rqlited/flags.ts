@@ -6,7 +6,7 @@ export interface RqlitedFlag extends GoFlag {
   readonly group: string
   /** Why the flag has no effect. Logged at startup if the value is not the default. */
   readonly noEffect?: string
-  /** Set if only the default value is accepted. Says what to use instead. */
+  /** Marks a flag that accepts only its default value. The text tells the user what to use instead. */
   readonly refused?: string
   /** How the flag differs from rqlite's. */
   readonly differs?: string

@@ -39,8 +39,8 @@ export class LeaderDiscovery implements JoinDiscovery {
 
   /**
    * Tries to register this node as the leader in the discovery store, retrying on store errors. Returns true if that
-   * succeeds, or the record already names this node. With `hasData`, the node is restarting, so only the record's
-   * address must match, and not its host name.
+   * succeeds, or if the stored record already has this node's address. Set `hasData` for a restarting node, to skip the
+   * check of the record's host name.
    */
   async isFirst(options: { attempts: number; intervalMs: number; hasData?: boolean }): Promise<boolean> {
     const { attempts, intervalMs, hasData = false } = options

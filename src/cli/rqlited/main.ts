@@ -1,5 +1,5 @@
 #!/usr/bin/env node
 import { runProcess } from '../process-main.ts'
 
-// Imported only after V8 has been tuned.
+// Import dynamically, so that `runProcess` can tune V8 before the program loads.
 await runProcess(async (io) => await (await import('./run.ts')).runRqlited(process.argv.slice(2), io))

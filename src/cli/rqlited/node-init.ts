@@ -9,7 +9,10 @@ import { addressList, parseListenAddress, type RqlitedCommandLine } from './comm
 import type { JoinDiscovery } from './discovery.ts'
 import type { RqlitedFlagValues } from './flags.ts'
 
-/** How many heartbeats a leader sends within a heartbeat timeout, so that a few may be late. */
+/**
+ * How many heartbeats a leader sends per heartbeat timeout. There are enough that a few late ones do not trigger an
+ * election.
+ */
 const HEARTBEATS_PER_TIMEOUT = 10
 
 /**

@@ -29,7 +29,7 @@ const ENVIRONMENT = [
   'DEBROS_CLUSTER_SECRET_FILE',
 ]
 
-/** Returns the exit code. Like rqlited, it exits with 1 for every error. */
+/** Runs `debros rqlited`, and returns the exit code. As in rqlited, the code is 1 for every error. */
 export async function runRqlited(args: readonly string[], io: Io): Promise<number> {
   return await run(args, io, readBuildInfo()).catch((error) => Math.min(EXIT_FAILURE, report(error, io)))
 }
@@ -87,7 +87,7 @@ export async function startRqlited(
   const clusterSecret = await joinSecret({ ...config, dataDir: line.dataDir }, logger, { certified })
   const context = { clusterSecret, authorization, outbound, build }
   return await serveNode(components, {
-    // The first node has nobody to join.
+    // The first node gets no discovery, because it bootstraps the cluster instead of joining.
     node: rqlitedNodeInit(line, { ...context, discovery: leaders?.isFirst ? undefined : discovery }),
     http: rqlitedHttpInit(line, { build, discovery }),
     ...(leaders && { started: async (node) => leaders.discovery.report(node) }),

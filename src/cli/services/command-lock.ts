@@ -159,7 +159,7 @@ async function runGuarded(
   tell({ kind: 'start', ...start, until: until() })
   const reports = setInterval(() => tell({ kind: 'held', until: until() }), ttlMs / REPORTS)
   signals.passOn = (signal) => {
-    // Do not forward Ctrl-C on a terminal, which has already sent SIGINT to the command.
+    // On a terminal, do not forward SIGINT, because Ctrl-C has already sent it to the command.
     if (signal !== 'SIGINT' || process.stdin.isTTY !== true) tell({ kind: 'signal', signal })
   }
   try {

@@ -186,7 +186,7 @@ async function listen(
     ? pubsub.subscribe(topic, undefined, who)
     : pubsub.subscribe(topic, undefined, { ...who, from }))
   const timer = listenMs === undefined ? undefined : setTimeout(() => subscription.unsubscribe(), listenMs)
-  // Scripts can wait for this line before they publish.
+  // Scripts can wait for this message, to be sure that the subscription is active before they publish.
   io.error(`Subscribed to topic: ${topic}`)
   if (PATTERN.test(topic))
     io.error('This is a literal topic name, not a pattern: subscribe to each topic separately.')

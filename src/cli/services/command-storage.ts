@@ -54,7 +54,7 @@ export function addStorageCommand(context: CommandContext): void {
     .hook('preAction', () => {
       const { prefix, all } = remove.opts<DeleteOptions>()
       exactlyOne(remove, { keys: remove.args[0], '--prefix': prefix, '--all': all })
-      // An empty prefix usually comes from an unset variable in a script.
+      // Reject an empty prefix, which would delete every key. It usually comes from an unset variable in a script.
       if (prefix === '') remove.error('error: every key begins with ""; --all deletes them all')
     })
   onCluster(remove, context, deleteKeys)

@@ -50,7 +50,7 @@ export async function writeFeed<Item, Change>(
       for (const event of events) {
         if (json) await output.write(`${JSON.stringify(eventToJson(event, style))}\n`)
         else for (const line of linesOf(event, style)) await output.write(`${line}\n`)
-        // Scripts can wait for this line before they write.
+        // Scripts can wait for this message, to be sure that the subscription is active before they write.
         if (event.type === 'live' && !isLive) io.error(`Subscribed from cursor ${event.cursor}`)
         if (event.type === 'live') isLive = true
         if (event.type === 'reset') io.error(`debros: changes are missing: ${event.message}`)

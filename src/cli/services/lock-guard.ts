@@ -1,8 +1,10 @@
 /**
  * The guard process between `debros lock` and its command. If `debros lock` is killed or paused and stops renewing the
  * lock, the guard terminates the command before the lock expires. If the guard is killed, `debros lock` terminates the
- * command. The command can outlive the lock only if both are stopped, for example with the whole machine. The fencing
- * token protects against that.
+ * command.
+ *
+ * The command can outlive the lock only if both the guard and `debros lock` stop, for example when the whole machine is
+ * suspended. The fencing token covers that case.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { constants } from 'node:os'
@@ -79,8 +81,8 @@ class Guard {
   }
 
   #start({ command: [file, ...args], env, until }: Extract<ToGuard, { kind: 'start' }>): void {
-    // At a terminal, the command stays in the foreground. Elsewhere, it gets its own process group, so that everything
-    // it has started can be ended, too.
+    // At a terminal, the command must stay in the foreground process group. Otherwise it gets its own group, so that
+    // its child processes can be killed with it.
     const isGroup = process.stdin.isTTY !== true
     const child = spawn(file, args, { stdio: 'inherit', detached: isGroup, env: { ...process.env, ...env } })
     child.on('error', (error) => this.#finish({ kind: 'failed', message: error.message }))

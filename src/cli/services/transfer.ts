@@ -33,7 +33,7 @@ export async function writeInBatches(
   }
   for await (const operation of operations) {
     const size = operation === undefined ? 0 : sizeOf(operation)
-    // An undefined operation means that the input may stall, so flush the batch now.
+    // `undefined` is a flush hint: the input may stall, so write the partial batch now.
     if (operation === undefined || batch.length === BATCH_OPERATIONS || bytes + size > BATCH_BYTES)
       await write()
     if (operation === undefined) continue

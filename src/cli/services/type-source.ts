@@ -70,7 +70,8 @@ function fieldOf(table: CatalogTable, column: CatalogColumn, { kysely, bigint }:
   const type = AFFINITIES.find(([pattern]) => pattern.test(declared))?.[1] ?? 'string | number | bigint'
   const isNullable = !column.notNull && !column.isRowid
   const write = isNullable ? `${type} | null` : type
-  // libSQL's client returns BLOBs as ArrayBuffers, and throws for integers beyond 2^53.
+  // With Kysely, reads yield no bigints, and ArrayBuffers for BLOBs. That matches libSQL's client, which throws for
+  // integers beyond 2^53.
   const narrowed = kysely || !bigint ? write.replace(' | bigint', '') : write
   const field = {
     key: keyOf(column.name),
@@ -82,8 +83,8 @@ function fieldOf(table: CatalogTable, column: CatalogColumn, { kysely, bigint }:
 }
 
 /**
- * Gives each table a unique PascalCase name. Keywords and globals cannot clash, because a suffix such as `Row` is added
- * later.
+ * Gives each table a unique PascalCase name. The names cannot clash with keywords or globals, because a suffix such as
+ * `Row` is added later.
  */
 function byTypeName(tables: readonly CatalogTable[]): ReadonlyMap<string, CatalogTable> {
   const named = new Map<string, CatalogTable>()

@@ -52,8 +52,8 @@ export const SETTING_COMMANDS: readonly DotCommand[] = [
 ]
 
 /**
- * Switches to another namespace, and then checks that it can be used. A failed check does not undo the switch, because
- * a script continues after errors, and must not go on writing to the previous namespace.
+ * Switches to another namespace, and then checks that it can be used. The switch stands even if the check fails.
+ * Otherwise a script, which continues after errors, would go on writing to the previous namespace.
  */
 export async function useNamespace(
   { endpoint, transaction, signal, place }: ShellSession,

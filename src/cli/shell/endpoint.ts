@@ -131,7 +131,8 @@ export class Endpoint {
           throw error
         })
         if (!isInDoubt || response.status === 200) return response
-        // An earlier attempt may have applied the write, so this error response must not be reported as its outcome.
+        // Do not return this error response. It would suggest that the write failed, but an earlier attempt may have
+        // applied it.
         response.discard()
         throw new AttemptFailure(response.statusLine, { outcome: 'not-applied', retryAt: 'nowhere' })
       },

@@ -141,8 +141,8 @@ export class Interpreter {
       await this.#session.attempt(async () => {
         isDone = await this.#takeStatement(statement)
       })
-      // If the shell is buffering the transaction until COMMIT, it is safe to continue after a failure, because that
-      // transaction will never be committed.
+      // Inside a buffered transaction, it is safe to continue after a failure, because the failure prevents the
+      // transaction from committing.
       if (isDone || (this.#transaction.isBuffered && !this.#session.ended)) continue
       const left = statements.length - at - 1
       if (left > 0) await this.#session.explain(`the rest of the line was not run: ${left} more`)
@@ -215,8 +215,8 @@ async function readFile(
 }
 
 /**
- * A construct from another database's SQL scripts, recognized by how it begins. It must be skipped: some such
- * constructs lack a semicolon and would swallow the next statement, and others contain data that must not run as SQL.
+ * Syntax specific to another database's SQL scripts, recognized by how it begins. The shell must skip it, because it
+ * may lack a semicolon and swallow the next statement, or contain data that must not run as SQL.
  */
 interface Foreign {
   readonly message: string
@@ -274,12 +274,14 @@ const UNENDED = new Set(
 const OPERATOR = /^[^\p{L}\p{N}_"'`[\])*?$]$/u
 
 /**
- * Whether `line` begins a new statement instead of continuing the current one. The current statement must have no open
- * quote or parenthesis. Its text (`soFar`) may be very long, so it is only inspected if the line is ambiguous.
+ * Whether `line` begins a new statement instead of continuing the current one. Scripts for rqlite's shell need this,
+ * because that shell runs each line by itself, so they omit semicolons.
  *
- * Scripts for rqlite's shell omit semicolons, because that shell runs each line by itself. If in doubt, this returns
- * false, and at worst the server rejects the joined statement. A fragment, such as a DELETE whose WHERE is on the next
- * line, must never run by itself.
+ * If in doubt, this returns false. Wrongly joined lines are at worst rejected by the server, but a wrong split could
+ * run a DELETE without its WHERE.
+ *
+ * The current statement must have no open quote or parenthesis. Its text (`soFar`) may be very long, so it is only
+ * inspected if the line is ambiguous.
  */
 export function beginsAnother(line: string, soFar: () => string): boolean {
   const [first = '', second] = headOf(line, 2)

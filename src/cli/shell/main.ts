@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 import { runProcess } from '../process-main.ts'
 
-// Imported only after V8 has been tuned.
+// Import dynamically, so that `runProcess` can tune V8 before the program loads.
 await runProcess(
   async (io) => await (await import('./command-shell.ts')).runRqlite(process.argv.slice(2), io),
 )

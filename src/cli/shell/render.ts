@@ -143,7 +143,7 @@ export function renderTree(document: Readonly<Record<string, unknown>>, indent =
   return text
 }
 
-/** The value after a key: on the same line, or on lines of its own. */
+/** Renders the value part of a `key: value` entry, either inline or on the following lines. */
 function renderValue(value: unknown, indent: string): string {
   if (Array.isArray(value)) {
     if (!value.some(isContainer)) return ` [${value.map(scalarText).join(' ')}]\n`

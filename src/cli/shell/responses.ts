@@ -83,7 +83,7 @@ export function invalidResponse(message: string, cause?: unknown): DebrosError {
 /** Returns the value if it is a JSON object, and otherwise an empty object. */
 export function asObject(value: unknown): Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
-    ? (value as Record<string, unknown>) // read by key only
+    ? (value as Record<string, unknown>) // safe: callers only look up keys
     : {}
 }
 
@@ -102,7 +102,7 @@ export type ShellResult =
   | { readonly kind: 'rows'; readonly rows: ResultRows; readonly seconds: number }
   | {
       readonly kind: 'write'
-      /** A decimal string, because the number may be too large for a double. */
+      /** The number of rows affected, as a decimal string, because it may be too large for a double. */
       readonly rowsAffected: string
       readonly lastInsertId: string
       readonly seconds: number

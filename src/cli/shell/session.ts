@@ -86,7 +86,10 @@ export class ShellSession {
     this.showProgress = init.showProgress
   }
 
-  /** Whether to print the welcome and exit messages. In a pipe they would look like data, but rqlite scripts expect them. */
+  /**
+   * Whether to print the welcome and exit messages. They are normally omitted in a pipe, where they would look like
+   * data, but scripts written for rqlite's shell expect them.
+   */
   get greets(): boolean {
     return this.interactive || this.actsAsRqlite
   }

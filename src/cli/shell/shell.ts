@@ -28,8 +28,8 @@ const WELCOME: Readonly<Record<ShellName, string>> = {
 }
 
 /**
- * Runs the shell, and returns the exit code: 1 if any part of a script failed, but 0 at a terminal, where the user has
- * seen the errors. When started as `rqlite`, a failed script returns 1 only with `--bail`.
+ * Runs the shell, and returns the exit code. A script returns 1 if any part of it failed (when started as `rqlite`,
+ * only with `--bail`). A terminal session returns 0, because the user has already seen the errors.
  */
 export async function runShell(
   name: ShellName,
@@ -98,8 +98,8 @@ async function connect(session: ShellSession, name: ShellName, namespace: string
   const text = await responseText(response)
   if (response.status === 404) throw invalidResponse(`${endpoint.host} has no such API under this prefix`)
   const version = response.status === 200 ? versionOfDebros(text) : undefined
-  // If `/status` is unavailable, assume that the server is debros. A wrong guess would be unsafe only if writes were
-  // retried, so `knowsKeys` requires a positive identification.
+  // If `/status` is unavailable, assume that the server is debros. But do not assume that it supports idempotency keys
+  // (`knowsKeys`): if it does not, a retried write could be applied twice.
   session.isDebrosServer = version !== undefined || response.status !== 200
   endpoint.knowsKeys = version !== undefined
   if (namespace !== undefined) await useNamespace(session, namespace)

@@ -57,7 +57,7 @@ async function trySetting(session: ShellSession, sql: string): Promise<ShellResu
     return first(await post(session, [sql, 'SELECT 1']), 2)
   } catch (error) {
     // Remember the PRAGMA even though the request failed, because later statements may rely on it. For example, a
-    // script may drop a parent table on the assumption that foreign keys are off.
+    // script may turn foreign keys off and then drop a parent table.
     session.connection.ran(sql)
     throw error
   }

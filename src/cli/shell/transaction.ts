@@ -16,9 +16,9 @@ import { returnsRows, runStatement, sendTransaction } from './statements.ts'
 const CHARS_MAX = 512 * 1024 * 1024
 
 /**
- * Statements that force SQLite to create `sqlite_sequence`. A sqlite3 dump deletes from that table if the source
- * database ever had an AUTOINCREMENT column, but the target may not have the table. sqlite3 would continue after that
- * error, whereas here it would fail the whole transaction.
+ * Statements that force SQLite to create `sqlite_sequence`. A sqlite3 dump contains `DELETE FROM sqlite_sequence` if
+ * its source ever had an AUTOINCREMENT column, and that fails if the target lacks the table. sqlite3 continues after
+ * the error, but here it would abort the whole transaction.
  */
 const MAKE_SEQUENCE = [
   'CREATE TABLE debros_sequence_maker(id INTEGER PRIMARY KEY AUTOINCREMENT)',
@@ -148,7 +148,7 @@ export class TransactionBuffer {
     }
     const { interactive, isDebrosServer } = this.#session
     if (interactive && isDebrosServer && !isSavepoint && statement.place === undefined) {
-      const { InteractiveTransaction } = await import('./interactive-transaction.ts') // lazy: loads the servers
+      const { InteractiveTransaction } = await import('./interactive-transaction.ts') // loads server modules
       this.#current.interactive = await new InteractiveTransaction(this.#session).begin(sql)
       if (this.#current.interactive !== undefined) return true
     }
@@ -181,7 +181,7 @@ export class TransactionBuffer {
 
   async #rollBack({ statements, isRollbackOnly }: OpenTransaction): Promise<boolean> {
     await this.drop()
-    // The buffered statements are being rolled back, so run them only if they return rows to show.
+    // Nothing will be committed, so the buffered statements only need to run if some return rows to show.
     const shows = this.#session.isDebrosServer && statements.some(({ sql }) => returnsRows(sql))
     const done = isRollbackOnly || !shows || (await sendTransaction(this.#session, statements, 'rollback'))
     if (done) await this.#session.confirm('the transaction was rolled back')

@@ -91,8 +91,7 @@ export class ReplicaDrizzle<Schema extends Tables = Record<string, never>> exten
     const { statements, isWrite, map } = this.prepareBatch(queries)
     if (isWrite)
       return await this.$client.write(statements).then((write) => map((i) => runResultOf(write, i)))
-    // A read-only batch is not queued for the cluster. Run it in one call, so that all its queries see the same
-    // snapshot.
+    // A read-only batch runs only locally. Run it in one call, so that all its queries see the same snapshot.
     checkParameters(statements)
     const results = queryResultsOf(await (this.$client as ChannelReplica).ask('read', statements), undefined)
     return map((i) => results[i])
@@ -123,7 +122,8 @@ function withOutcome<T extends object>(fields: T, write: LocalWrite): T & Omit<L
   return {
     ...fields,
     id: write.id,
-    // Use a getter, so that nothing waits for the outcome unless the caller asks: waiting keeps the process alive.
+    // Use a getter, so that we only wait for the outcome if the caller asks for it. A pending wait keeps the process
+    // alive.
     get outcome() {
       return write.outcome
     },

@@ -142,13 +142,13 @@ export class DrizzleStatement extends SQLitePreparedQuery<PreparedQueryConfig & 
     const { source } = this.#session
     if (source === undefined || this.isWrite) return undefined
     const statement = toStatement({ ...this.query, params: fillPlaceholders(this.query.params, {}) })
-    // Unchanged rows keep their identity, so that memoized components need not render again.
+    // Cache the mapped rows, so that an unchanged row stays the same object, and memoized components do not re-render.
     const mapped = new WeakMap<RowValues, unknown>()
     let ordered: string[] | undefined
     const map = async (rows: readonly RowValues[]): Promise<unknown[]> => {
       const keys = Object.keys(rows[0] ?? {})
-      // Drizzle maps columns by position, but JavaScript objects list numeric keys first. If there is one, as in
-      // `SELECT name, 1`, run the query to get the real column order.
+      // Drizzle maps columns by position, but JavaScript objects list numeric keys first. So if a column has a numeric
+      // name, as in `SELECT name, 1`, run the query to get the real column order.
       if (/^\d+$/.test(keys[0] ?? '')) ordered ??= uniqueNames((await source.query(statement)).columns)
       return rows.map((row) => {
         if (!mapped.has(row)) mapped.set(row, this.#mapRow((ordered ?? keys).map((key) => row[key])))

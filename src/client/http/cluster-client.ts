@@ -48,8 +48,8 @@ export function createClusterClient(init: ClusterClientInit): ClusterClient {
 }
 
 /**
- * Extra time to wait for a response. The node applies the caller's timeout too, so its response may arrive just after
- * that.
+ * Extra time to wait for a response, beyond the caller's timeout. The node applies the same timeout, so its response
+ * may arrive just after the deadline.
  */
 const RESPONSE_SLACK_MS = 1_000
 
@@ -159,7 +159,7 @@ function memberOf(node: Record<string, unknown>): ClusterMember {
 }
 
 function objectOf(value: unknown): Record<string, unknown> {
-  return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : {} // read by key only
+  return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : {} // only used for lookups
 }
 
 /** Removes control characters, so that an untrusted response cannot control the terminal. */

@@ -37,7 +37,7 @@ export type StatementResult =
   | {
       readonly columns: readonly string[]
       readonly types: readonly string[]
-      /** Integers beyond 2^53 are `bigint`; BLOBs are base64 text. */
+      /** The result rows. Integers beyond 2^53 are `bigint`, and BLOBs are base64 strings. */
       readonly values?: readonly (readonly unknown[])[]
     }
   | { readonly last_insert_id?: number | bigint; readonly rows_affected?: number }

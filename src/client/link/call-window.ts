@@ -4,7 +4,10 @@
  */
 import { DebrosError, TIMER_MS_MAX } from '../../base/index.ts'
 
-/** Half of a node's per-connection limit, because long polls and subscriptions also count toward that limit. */
+/**
+ * The most calls in flight. This is half of a node's per-connection limit, to leave room for long polls and
+ * subscriptions.
+ */
 const CALLS_IN_FLIGHT_MAX = 512
 const BYTES_IN_FLIGHT_MAX = 32 * 1024 * 1024
 

@@ -13,8 +13,8 @@ interface ClusterLinkInit {
   /** Addresses of nodes, in order of preference. */
   readonly addresses: readonly string[]
   /**
-   * Returns the first request of every connection, which presents the credential. It returns the same object until the
-   * credential changes.
+   * Returns the greeting: the first request on every connection, which carries the credential. The same object is
+   * returned until the credential changes.
    */
   readonly greeting: () => Uint8Array
   /** Resolves once `greeting` has a valid credential. Returns undefined if there is no need to wait. */
@@ -28,23 +28,23 @@ export interface LinkCall {
   readonly method: string
   readonly request: Uint8Array
   readonly head?: CallHead
-  /** The call changes nothing, so a failed one can always be reported as not applied. */
+  /** Whether the call is read-only. A failed read is always reported as not applied. */
   readonly isRead: boolean
   /** The call has no request ID, so it is not retried if it may have been applied. */
   readonly isNonIdempotent?: boolean
   /** The caller does the retrying. */
   readonly isTriedOnce?: boolean
   /**
-   * The caller retries with its own backoff. So the link does not keep retrying when every node is unreachable or a
-   * feed's table is missing, but fails the call.
+   * Set if the caller retries with its own backoff. The link then fails the call, instead of retrying, when every node
+   * is unreachable or a feed's table is missing.
    */
   readonly backsOff?: boolean | undefined
   /**
-   * The RPC method to use for retries once an attempt may have been applied. This method rejects if the cluster cannot
-   * deduplicate the call. The caller then gets the error of the in-doubt attempt.
+   * The RPC method to use instead of `method` when retrying an attempt that may have been applied. The cluster rejects
+   * such a retry if it cannot deduplicate it, and the caller then gets the earlier attempt's error.
    */
   readonly retryMethod?: string
-  /** Bypasses the call window, because the call is a long poll or other calls depend on it. */
+  /** Exempts the call from the limit on calls in flight. Set for long polls, and for calls that other calls depend on. */
   readonly bypassesWindow?: boolean | undefined
   /** Whether to keep retrying while no reachable node knows a leader. @default true */
   readonly waitsForLeader?: boolean | undefined
@@ -77,7 +77,10 @@ const NO_RESPONSE = new Set(['PEER_UNREACHABLE', 'PEER_CALL_LOST', 'PEER_CALL_TI
 /** Timeouts, either waiting for the node or inside the cluster. */
 const TIMED_OUT = new Set(['PEER_CALL_TIMEOUT', 'CALL_TIMEOUT'])
 
-/** Errors that reject a credential. The client may have replaced the credential since sending it. */
+/**
+ * Errors with which a node rejects a credential. A retry may succeed if the client has replaced the credential in the
+ * meantime.
+ */
 const AUTH_REJECTED = new Set(['AUTH_INVALID', 'AUTH_REQUIRED', 'NOT_AUTHORIZED'])
 
 /** Permanent errors: retrying at the same address cannot succeed. */
@@ -151,14 +154,14 @@ export class ClusterLink {
     return this.#nodes[this.#current] as NodeLink // the list of nodes is never empty
   }
 
-  /** Presents the credential. Returns the response. */
+  /** Authenticates with the current credential, and returns the node's response. */
   async greet(options: Pick<LinkCall, 'timeoutMs' | 'signal'>): Promise<Uint8Array> {
     const left = countdown(options)
     await this.#ready(options)
     return await this.present(left())
   }
 
-  /** Presents a credential that has just changed. Unlike `greet`, it does not wait for `ready`. */
+  /** Authenticates with a credential that has just changed. Unlike `greet`, this does not wait for `ready`. */
   async present(options: Pick<LinkCall, 'timeoutMs' | 'signal'>): Promise<Uint8Array> {
     const call = { method: GREETING, request: this.#init.greeting(), isRead: true, bypassesWindow: true }
     return await this.call({ ...call, ...options })
@@ -270,7 +273,8 @@ export class ClusterLink {
       const leftMs = Math.min(patienceMs, deadlineMs - performance.now())
       try {
         node.heartbeat.begin()
-        // A retried greeting sends the latest credential, so that it cannot replace a newer one with a stale one.
+        // Retry a greeting with the latest credential. Resending the original could switch the connection back to a
+        // stale one.
         const request = isGreeting ? presented : call.request
         const attemptMs = isGreeting ? Math.max(leftMs, this.#init.connectMsMin ?? 0) : leftMs
         return await attempt(node.caller, within(call, method, request, attemptMs), presented)
@@ -285,7 +289,8 @@ export class ClusterLink {
           method = call.retryMethod
           doubt ??= error
         }
-        // A retry that timed out near the deadline is less informative than the node's earlier error.
+        // If this retry timed out with little of the time budget left, keep the node's earlier error, which is more
+        // informative.
         const isCutShort = error.code === 'PEER_CALL_TIMEOUT' && leftMs < timeoutMs / 2
         if (!isCutShort || !latest.has(node)) latest.set(node, error)
         const isUnreachable = error.code === 'PEER_UNREACHABLE'
@@ -298,7 +303,7 @@ export class ClusterLink {
         // The node may be partitioned from the cluster. Reconnect, so that a load balancer can pick another node.
         if (error.code === 'RAFT_NO_LEADER' && isUrl(node.address))
           node.caller.abort('the node knows no leader')
-        // Fail over immediately, but back off after each full round.
+        // Fail over immediately, but back off each time all nodes have been tried.
         const waitMs = nodeFailed && failures % this.#nodes.length !== 0 ? 0 : backoff.next()
         const again =
           (isSlow ||
@@ -310,9 +315,10 @@ export class ClusterLink {
             call.backsOff &&
             (dialErrors.size === this.#nodes.length || error.code === 'FEED_FILTER_INVALID')
           ) &&
-          error.code !== 'DEVICE_BEHIND' && // the same request would fail again: it must acknowledge more outcomes
+          error.code !== 'DEVICE_BEHIND' && // fails until the sync client acknowledges more write outcomes
           !(isNonIdempotent && error.outcome === 'unknown') &&
-          // If the write may have been applied, wait for a leader anyway: the next leader can report the outcome.
+          // Ignore `waitsForLeader: false` if the write may have been applied, because the next leader can report its
+          // outcome.
           !(call.waitsForLeader === false && !mayHaveHappened && this.#isLeaderless(latest))
         if (!again || performance.now() + waitMs >= deadlineMs) {
           const reported = mostInformative(error, latest.values())
@@ -433,8 +439,9 @@ const SILENT_MS = 2_000
 const PING = { method: 'ping', request: new Uint8Array(), timeoutMs: 5_000 }
 
 /**
- * Detects a node that no longer responds, so that calls continue at another one. When a process dies, its connections
- * end; when a machine dies, nothing more arrives. Nodes are only pinged while calls wait, so idling costs nothing.
+ * Detects a node that no longer responds, so that calls fail over. This takes pings, because a dead machine, unlike a
+ * dead process, does not close its connections. Pings are only sent while calls are in flight, so an idle client costs
+ * nothing.
  */
 class Heartbeat {
   readonly #caller: RpcCaller

@@ -29,7 +29,10 @@ export interface DialingPeer {
   stop(): Promise<void>
 }
 
-/** A libp2p peer factory for each transport. Each is imported only when an address needs it: browsers have no TCP. */
+/**
+ * A libp2p peer factory for each transport. Each is imported only when an address needs it, so that browsers never load
+ * the TCP transport.
+ */
 const PEERS = {
   tcp: async () => await (await import('./tcp-peer.ts')).createTcpPeer(),
   ws: async () => await (await import('./web-peer.ts')).createWebPeer(),
@@ -40,7 +43,7 @@ export async function createDialer(): Promise<Dialer> {
   const peerFor = (address: string, place: Multiaddr): Promise<DialingPeer> => {
     const kind = place.getComponents().some(({ name }) => /^wss?$/.test(name)) ? 'ws' : 'tcp'
     if (kind === 'tcp' && isBrowser()) throw undialable(address)
-    const peer = peers.get(kind)?.catch(PEERS[kind]) ?? PEERS[kind]() // a failed import may succeed now
+    const peer = peers.get(kind)?.catch(PEERS[kind]) ?? PEERS[kind]() // retries a failed import
     peers.set(kind, peer)
     return peer
   }

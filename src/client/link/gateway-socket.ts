@@ -41,7 +41,7 @@ export async function dialGateway(base: string, signal: AbortSignal): Promise<By
 
 async function newSocket(url: string): Promise<WebSocket> {
   if (isBrowser()) return new WebSocket(url)
-  // Node's own WebSocket would keep an idle process alive.
+  // Use the `ws` package, because Node's built-in WebSocket would keep an idle process alive.
   const socket = new (await import('ws')).WebSocket(url)
   socket.once('upgrade', (response) => response.socket.unref())
   return socket as unknown as WebSocket // it implements the standard's interface

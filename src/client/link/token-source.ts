@@ -41,8 +41,8 @@ export class TokenSource {
   /** When to call `get` again. */
   #dueMs = 0
   /**
-   * The number of {@link doubt} calls. The token is stale until a successful `get` brings `#invalidationsHandled` up to
-   * this count.
+   * How often {@link doubt} has invalidated the token. The token is stale while this exceeds `#invalidationsHandled`,
+   * which a successful `get` advances.
    */
   #invalidations = 0
   #invalidationsHandled = 0
@@ -105,7 +105,7 @@ export class TokenSource {
     const isNew = token !== this.#token
     try {
       if (isNew) await this.#init.present(token)
-      // Set only after `present` succeeds: otherwise the client still uses the previous token.
+      // Update the expiry only after `present` succeeds, because the client keeps using the previous token if it fails.
       this.#expiresMs = expiryOf(token)
     } finally {
       if (stops === this.#stops) this.#scheduleRenewal()

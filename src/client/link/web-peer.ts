@@ -65,7 +65,7 @@ async function upgrade(
     const { connection, remotePeer, streamMuxer } = await encrypter.secureOutbound(socket, { signal })
     if (streamMuxer === undefined) await select(connection, muxers.protocol, { signal })
     const muxer = muxers.createStreamMuxer(connection)
-    // Nodes open streams to identify their peers, but a client serves no protocols.
+    // Reject incoming streams. Nodes open them to identify their peers, but a client serves no protocols.
     muxer.addEventListener('stream', ({ detail }) => detail.abort(new Error('this is a client')))
     return {
       remotePeer,

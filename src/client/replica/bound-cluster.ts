@@ -1,6 +1,6 @@
 /**
- * Binds a replica to the caller for whom it was first synced, as identified by the cluster. The credential of a client
- * can change at any time, so it is checked before the replica subscribes or sends anything.
+ * Binds a local replica to the first caller that syncs it, as identified by the cluster. A client's credential can
+ * change at any time, so the caller is rechecked before each subscription or write.
  */
 import type { ClusterSide } from '../../api/index.ts'
 import { DebrosError, hasErrorCode } from '../../base/index.ts'
@@ -40,7 +40,8 @@ const PROBE = { number: 2 ** 31, timeMs: 0, seed: new Uint8Array(16), statements
 export function bindCluster({ cluster, identify, bind, onOther }: BoundClusterInit): BoundCluster {
   const check = async (signal: AbortSignal): Promise<KnownCaller> => {
     const known = await identify(signal)
-    // Applications with full access count as one caller: they see the same rows, and may rotate their API keys.
+    // Treat all applications with full read access as the same caller. They see the same rows, and rotating an API key
+    // must not lock one out of its replica.
     const readsAll = known.rights.includes('read') || known.rights.includes('admin')
     const isProgram = known.kind === 'anonymous' || (known.kind === 'key' && readsAll)
     const caller = isProgram ? '' : `${known.kind} ${known.name}`
@@ -69,7 +70,7 @@ export function bindCluster({ cluster, identify, bind, onOther }: BoundClusterIn
     async *follow(request, options) {
       const { isCurrent } = await check(options.signal)
       let hasBegun = false
-      // A stream's caller is fixed when it starts, so the credential only needs rechecking at the first event.
+      // A stream keeps the credential that it started with, so check for a changed credential only at the first event.
       for await (const event of cluster.follow(request, options)) {
         if (!hasBegun && !isCurrent()) throw offline('the credential has changed')
         hasBegun = true

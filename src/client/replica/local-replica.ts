@@ -48,7 +48,7 @@ export interface ReplicaStatus {
   readonly progress?: ReplicaProgress
   /** The tables that have not been downloaded yet with their current conditions and columns. */
   readonly missingTables?: readonly string[]
-  /** The tables that the cluster does not sync now, and why. The others are not affected. */
+  /** The tables that the cluster is currently not syncing, each with the reason. Other tables keep syncing. */
   readonly closedTables?: readonly ClosedTable[]
 }
 
@@ -300,7 +300,7 @@ export class ChannelReplica implements LocalReplica {
     const inputs = Array.isArray(input) ? input : [input as StatementInput]
     if (typeof parameters === 'object' && inputs.length > 1)
       throw new DebrosError('REQUEST_INVALID', 'in a list, each statement has its own parameters')
-    // When `write` is passed to `map`, `parameters` is the array index.
+    // Ignore a non-object `parameters`: in `list.map(write)`, it is the array index.
     const given = typeof parameters === 'object' ? parameters : undefined
     const statements = toStatements(inputs).map((one) => owned(statementOf(one, given)))
     if (statements.length === 0)
@@ -404,9 +404,9 @@ export class ChannelReplica implements LocalReplica {
   }
 
   /**
-   * Resolves when all tables have arrived, or when a replica is already stored and its missing tables cannot be fetched
-   * now. If no replica is stored, rejects with `REPLICA_NOT_COMPLETE` after `timeoutMs` without progress, or earlier on
-   * a non-retryable error.
+   * Resolves when all tables have been downloaded. With a stored replica, also resolves if the missing tables cannot be
+   * fetched now. Without one, rejects with `REPLICA_NOT_COMPLETE` after `timeoutMs` without progress, or earlier on a
+   * non-retryable error.
    */
   async ready({
     timeoutMs = this.#init.timeoutMs ?? 10_000,
@@ -447,8 +447,8 @@ export class ChannelReplica implements LocalReplica {
   }
 
   async close(): Promise<void> {
-    // Subscribers hear of a removal before it completes and may react by closing the replica, so let the removal finish
-    // first.
+    // Let a removal in progress finish first. Subscribers are notified before it completes, and may react by calling
+    // `close`.
     if (this.#removing) await this.#removing.catch(() => {})
     this.fail(new DebrosError('REPLICA_CLOSED', 'the local replica was closed'))
     this.#closing ??= Promise.resolve(this.#init.onClosed?.())
@@ -460,7 +460,7 @@ export class ChannelReplica implements LocalReplica {
       this.#removing = this.ask('remove', undefined)
       await this.#removing
     } catch (error) {
-      // The removal notice can arrive before the response.
+      // `REPLICA_REMOVED` means success here: the removal notice can arrive before the response to this call.
       if (!(error instanceof DebrosError && error.code === 'REPLICA_REMOVED')) throw error
     }
     await this.close()

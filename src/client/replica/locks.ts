@@ -1,7 +1,7 @@
 /**
  * Works around stale Web Locks. Chromium binds the locks of a page or worker to the site's storage at first use. Once
  * site data is cleared, those locks are **stale**: new pages and workers do not see them. A page with stale locks
- * therefore has a new worker hold locks on its behalf.
+ * therefore starts a new worker, which holds locks on the page's behalf.
  */
 import { type Port, type WebWorker, web } from './web.ts'
 
@@ -10,8 +10,8 @@ export interface Locks {
 }
 
 /**
- * A page's request that a worker hold a lock for it. Over `port`, the worker reports the grant, and the page asks for
- * the release.
+ * A message that asks a worker to hold a lock on a page's behalf. The worker uses `port` to report that it has the
+ * lock, and the page uses it to request the release.
  */
 export interface LockRequest {
   readonly type: 'lock'
@@ -20,8 +20,8 @@ export interface LockRequest {
 }
 
 /**
- * Whether the lock is held. Returns false for a held lock if the holder's or the caller's locks are stale, after site
- * data was cleared.
+ * Whether the lock is held. May wrongly return false after site data was cleared, because pages from before and after
+ * that point do not see each other's locks.
  */
 export async function isHeld(name: string): Promise<boolean> {
   return await navigator.locks.request(name, { ifAvailable: true, mode: 'shared' }, (lock) => lock === null)

@@ -99,8 +99,8 @@ export async function openTab(init: ReplicaThreadInit): Promise<ReplicaThread> {
     tab = undefined
   }
   removal.onmessage = ({ data: cleared }) => {
-    // `cleared` is the id of the worker whose replica was removed, or null for all workers. A suspended tab has no
-    // worker id to compare, so it treats its replica as removed.
+    // `cleared` is the id of the worker whose replica was removed, or null for all workers. A suspended tab is not
+    // connected to any worker, so it assumes that the removal applies to it.
     if (cleared === null || (isOpen && (tab?.worker ?? cleared) === cleared)) fail(replicaRemoved())
   }
   const { signal } = closing

@@ -26,8 +26,8 @@ export const PROTOCOL = 5
 export type BusMessage =
   | { readonly type: 'serving'; readonly worker: string }
   /**
-   * A liveness check. The worker and its tab both respond, because either may be blocked for long, by a query or a
-   * dialog.
+   * A liveness check. Both the worker and its tab respond, because a long query can block the worker, and a dialog can
+   * block the tab.
    */
   | { readonly type: 'ping' | 'pong' }
   | { readonly type: 'join'; readonly tab: string; readonly connection: string; readonly protocol: number }
@@ -38,7 +38,7 @@ interface Welcome {
   readonly protocol: number
 }
 
-/** The first message from a tab to the worker that it has started. Calls go through the channel instead. */
+/** The first message from a tab to the worker that it has started. Later RPC calls go through `port`. */
 export interface StartWorker {
   readonly type: 'start'
   readonly protocol: number
@@ -66,8 +66,8 @@ export const leaderLock = (copy: string): string => `debros/${copy}`
 export const lifeLock = (id: string): string => `debros/life/${id}`
 export const busName = (copy: string): string => `debros/${copy}`
 /**
- * The name of the channel that announces the replica's removal, as on logout. It is the only channel that suspended
- * tabs keep open, because receiving any message evicts a page from the back/forward cache.
+ * The name of the channel that announces the replica's removal, as on logout. Suspended tabs close all channels but
+ * this one, because receiving any message evicts a page from the back/forward cache.
  */
 export const removalName = (copy: string): string => `debros/removal/${copy}`
 export const connectionName = (connection: string): string => `debros/connection/${connection}`
@@ -281,7 +281,7 @@ interface TabServer {
 /** How long a removal waits for other tabs, because a suspended tab never responds. */
 const GIVE_UP_MS = 2_000
 
-/** The worker's side: connects all tabs with the replica. Call this once it is open. */
+/** Runs in the worker, and accepts connections from tabs. Call this once the replica is open. */
 export function serveTabs({ copy, worker, admits, attach, onNewer }: ServeTabsInit): TabServer {
   const bus = new web.BroadcastChannel(busName(copy))
   const tabs = new Map<string, PortChannel>()
@@ -340,8 +340,8 @@ export function serveTabs({ copy, worker, admits, attach, onNewer }: ServeTabsIn
 }
 
 /**
- * Tells the tabs that the replica was removed. If `worker` is given, only tabs connected to that worker are affected,
- * because other tabs may already have a new replica after site data was cleared.
+ * Tells the tabs that the replica was removed. Pass `worker` to affect only that worker's tabs: after site data was
+ * cleared, other tabs may already have created a new replica.
  */
 export function announceRemoval(copy: string, worker: string | null = null): void {
   const removal = new web.BroadcastChannel(removalName(copy))

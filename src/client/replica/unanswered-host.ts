@@ -1,7 +1,7 @@
 /**
- * A stand-in for the replica's worker, used while the hosting tab is suspended with the files open, which prevents a
- * takeover. It reports the problem in the status, lets subscriptions wait, and fails all other calls instead of letting
- * them hang.
+ * A stand-in for the replica's worker while the hosting tab is suspended. That tab still has the files open, so no
+ * other tab can take over. The stand-in reports the problem in the status, lets subscriptions wait, and fails all other
+ * calls so that they do not hang.
  */
 import { DebrosError } from '../../base/index.ts'
 import { type Channel, localChannel } from './channel.ts'

@@ -27,8 +27,8 @@ export function remoteBatches(context: ServiceContext): BatchService {
       options,
     )
     try {
-      // An open transaction bypasses the call window, which may be full of calls that are waiting for the transaction's
-      // write lease.
+      // Exempt an open transaction from the limit on calls in flight. Otherwise it could deadlock, if all slots are
+      // taken by calls waiting for its write lease.
       return await context
         .link()
         .call(batch.transaction === undefined ? made : { ...made, bypassesWindow: true })

@@ -105,8 +105,9 @@ export interface NetworkTable {
 }
 
 /**
- * A failed statement rejects with `SQL_FAILED` and changes nothing. An `outcome` of `unknown` means that the cluster
- * could not be reached in time, or that the SQL could not run as one transaction and may be partly applied.
+ * The client's SQL API. A failed statement rejects with `SQL_FAILED` and changes nothing. If an error's `outcome` is
+ * `unknown`, either the cluster could not be reached in time, or the SQL could not run as one transaction and may be
+ * partly applied.
  */
 export interface NetworkDatabase {
   /** Runs one read or write. Several statements in one string run atomically and return the last result. */
@@ -296,8 +297,9 @@ type RequestOptions = Omit<NonNullable<Parameters<DatabaseService['request']>[1]
 type Mode = 'execute' | 'query' | 'request'
 
 /**
- * The bytes that each download reserves in the call window, since its real size is unknown, and how long it may queue.
- * This size allows four concurrent downloads, which a node can buffer.
+ * Flow control for file downloads. A file's size is unknown in advance, so each download counts as `bytes` towards the
+ * limit on bytes in flight. That allows four at a time, which a node can buffer. Further downloads queue for up to
+ * `waitMs`.
  */
 const DOWNLOAD = { bytes: 8 * 1024 * 1024, waitMs: 600_000 } as const
 
@@ -374,8 +376,8 @@ const SELECT = /^\s*select\b[^;]*(?:;\s*)?$/i
 
 /**
  * Picks the mode in which to send statements. Plain SELECTs use `query`, which is cheaper: `request` needs a request
- * ID, and makes the node ask SQLite whether the SQL writes. A SELECT that may read from a stale replica still uses
- * `request`, which falls back to the leader if the replica lacks the table.
+ * ID, and makes the node ask SQLite whether the SQL writes. But if the read level allows stale data, even a SELECT uses
+ * `request`, because that mode falls back to the leader if a lagging node lacks the table.
  */
 function modeFor(statements: readonly SqlStatement[], options: RequestOptions): Mode {
   const { level = 'weak', requestId, transaction } = options

@@ -123,7 +123,8 @@ export abstract class ResumedStream<Received, Event> extends EventStream<Event> 
         if (next.done !== true) return next.value
       } catch (error) {
         if (this.isOver) break
-        // The token can expire while the connection is down. The next attempt asks for another.
+        // Retry if the access token expired while the connection was down. The next attempt asks the app for a new
+        // token.
         const isExpired = hasErrorCode(error, 'AUTH_INVALID') && this.context.isTokenExpired?.() === true
         const needsToken =
           isTokenUnavailable(error) || (isExpired && this.#tokenRetries++ < TOKEN_RETRIES_MAX)
@@ -191,7 +192,8 @@ export async function follow<Item, Change>(
       await feed.begin()
       return feed
     } catch (error) {
-      // Opening the feed may itself have fetched a different end user's token. If so, retry as that user.
+      // Retry if the end user changed while the feed was opening. Opening can itself cause that, by fetching a token
+      // for a different user.
       if (!left?.aborted) throw error
     }
   }

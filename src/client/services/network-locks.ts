@@ -55,8 +55,8 @@ const REACH_MS = 5_000
 /** How often a ticket is renewed within its TTL. */
 const BEATS = 3
 /**
- * The TTL divided by this number is the timeout of one renewal attempt, after which the client fails over. It is short
- * because a node can fail silently, and `debros lock` stops its command when only a quarter of the TTL is left.
+ * Each renewal attempt times out after the TTL divided by this number, and the client then fails over. An unresponsive
+ * node must be abandoned quickly, because `debros lock` stops its command when only a quarter of the TTL is left.
  */
 const ATTEMPTS_PER_TTL = 6
 /** How long one call waits for a change before the queue is read again. */
@@ -93,7 +93,8 @@ export class StreamLocks implements NetworkLocks {
       throw new DebrosError('REQUEST_INVALID', `a lock needs a ttlMs of at least ${TTL_MS_MIN}, not ${ttlMs}`)
     }
     const { namespace = this.#context.namespace } = options
-    // Bypass the call window, so that a backlog of application writes cannot make a lock expire.
+    // Exempt lock calls from the limit on calls in flight, so that a backlog of application writes cannot delay
+    // renewals until the lock expires.
     const timeoutMs = Math.min(this.#context.timeoutMs, Math.max(waitMs, REACH_MS))
     const context = { ...this.#context, namespace, timeoutMs, bypassesWindow: true }
     const storage = new StreamStorage(context)

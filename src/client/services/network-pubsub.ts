@@ -100,7 +100,8 @@ export interface NetworkSubscription<Event = TopicEvent> extends TopicSubscripti
 
 /**
  * Pub/sub in the client library. If the node fails during {@link publish}, the call rejects with the outcome `unknown`
- * and is not retried. On a durable topic, the client retries on another node, and the message is stored once.
+ * and is not retried. Durable topics are the exception: the client retries on another node, and the message is stored
+ * once.
  */
 export interface NetworkPubSub extends PubSubService {
   publish(topic: string, data: NetworkBytes, options?: NetworkWriteOptions): Promise<void>

@@ -18,7 +18,10 @@ import { decodeStream, mayWorkLater } from './network-feed.ts'
 import { type NetworkCallOptions, RemoteService, readCall, type ServiceContext } from './service-call.ts'
 import { upload } from './upload.ts'
 
-/** Limits of one call, unless a single write is larger. Nodes reject calls with more writes. */
+/**
+ * The size limits of one call. A single write may exceed the byte limit, but nodes reject calls that exceed the write
+ * count.
+ */
 const CALL_WRITES_MAX = 500
 const CALL_BYTES_MAX = 512 * 1024
 

@@ -12,8 +12,8 @@ import type { ServiceContext } from './service-call.ts'
 const PIECE = { bytesMin: 8 * 1024, bytesMax: 1024 * 1024, growthMax: 8, ms: 1_000 }
 
 /**
- * Uploads the request and returns the call to make instead. Returns `call` unchanged if it is small, or if the node
- * does not support chunked uploads.
+ * Uploads the request in chunks, and returns a replacement call that refers to the upload. Returns `call` unchanged if
+ * it is small, or if the node does not support chunked uploads.
  */
 export async function upload({ link }: ServiceContext, call: LinkCall): Promise<LinkCall> {
   const { method, request } = call

@@ -81,7 +81,7 @@ export type Command =
   | { readonly kind: 'changes-configure'; readonly settings: ChangeSettings | undefined }
   | { readonly kind: 'changes-delivered'; readonly through: number }
   /**
-   * Puts a feature level that all members support into force from this entry on. From level 5, it also sets
+   * Raises the cluster's feature level, from this entry on, to one that all members support. From level 5, it also sets
    * `foreignKeys`.
    */
   | { readonly kind: 'rules-raised'; readonly featureLevel: number; readonly foreignKeys?: boolean }
@@ -225,8 +225,8 @@ export function readCommand(bytes: Uint8Array): Exclude<Command, { kind: 'sql' }
 }
 
 /**
- * Decodes a log entry's command. Throws if no released version can have written these bytes, which is fatal for the
- * replica.
+ * Decodes a log entry's command. Throws if the bytes are not a valid command of any released version. That error is
+ * fatal for the state machine.
  */
 export function decodeCommand(bytes: Uint8Array): Command {
   if (readSqlEntryHead(bytes) !== undefined) {

@@ -26,8 +26,8 @@ export interface PrincipalFields {
 }
 
 /**
- * Encodes a principal in a form that all members understand. `inForce` is the cluster's feature level, which bounds how
- * old a member can be.
+ * Encodes a principal in a form that all members understand. `inForce` is the cluster's feature level, which every
+ * member is known to support.
  */
 export function principalToWire(
   principal: Principal,
@@ -73,8 +73,9 @@ function claimsIn(text: string): Claims {
 }
 
 /**
- * Encodes a principal that holds an API key or access token. It can always use the `principal` field, because such
- * credentials exist only once all members support that field. Members that predate end users treat one as anonymous.
+ * Encodes a principal that holds an API key or access token. No legacy encoding is needed, because such credentials
+ * exist only once all members support the `principal` field. A member too old to support end users treats an end user
+ * as anonymous.
  */
 export function encodeHolder(principal: BoundPrincipal): PrincipalFields {
   if (principal.kind === 'key') return { principal: WirePrincipal.encode({ key: { id: principal.id } }) }

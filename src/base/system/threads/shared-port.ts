@@ -3,9 +3,10 @@ import { hasErrorCode } from '../../errors.ts'
 
 /**
  * Checks whether several threads can listen on the same port (SO_REUSEPORT); only Linux balances connections among
- * them. Returns the port (a free one if 0 was given), or undefined if it cannot be shared. Rejects if the port is
- * already in use. This needs an explicit check, because two processes that both enable SO_REUSEPORT would silently
- * share the port.
+ * them. Returns the port (a free one if 0 was given), or undefined if it cannot be shared.
+ *
+ * Rejects if the port is already in use. Listening with SO_REUSEPORT would not detect that: if the other process also
+ * enabled it, the two would silently share the port.
  */
 export async function sharePort(
   address: Pick<ListenOptions, 'host' | 'port' | 'ipv6Only'>,
@@ -25,7 +26,7 @@ async function tryToListen(options: ListenOptions): Promise<number> {
   await new Promise<void>((resolve, reject) => {
     server.once('error', reject).listen(options, resolve)
   })
-  const { port } = server.address() as AddressInfo // it listens on TCP
+  const { port } = server.address() as AddressInfo // a TCP server always has an AddressInfo
   await new Promise((resolve) => server.close(resolve))
   return port
 }

@@ -2,8 +2,9 @@
  * Caches the files (BLOBs) of columns that a replica omits from sync. The cache is part of the confirmed state, so a
  * file is stored, and removed, in the same checkpoint as its row.
  *
- * An omitted column holds NULL unless a pending write has set it. A write may also set it to NULL, so to tell the two
- * cases apart, triggers record such writes in `debros_local_written`. That table only has rows in the optimistic view.
+ * NULL in an omitted column is ambiguous: either the value was not synced, or a pending write set it to NULL. To tell
+ * these apart, triggers record pending writes to such columns in `debros_local_written`. That table only has rows in
+ * the optimistic view.
  */
 import {
   type CopiedSchema,
@@ -65,8 +66,9 @@ export function isPartial({ omitted = [] }: CopiedSchema): boolean {
 }
 
 /**
- * The file cache's CREATE statements, which `LocalSchema` installs. The triggers must fire only for pending writes.
- * They test `unixepoch() > 0`, because rows from the cluster are applied with SQLite's clock set to 0.
+ * The file cache's CREATE statements, which `LocalSchema` installs. The triggers must fire for pending writes, but not
+ * for rows from the cluster. Those rows are applied with SQLite's clock set to 0, so the triggers test `unixepoch() >
+ * 0`.
  */
 export function fileSchema(synced: readonly CopiedSchema[]): string[] {
   const triggers = synced.flatMap(({ name, key, omitted = [] }) =>

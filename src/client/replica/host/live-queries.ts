@@ -39,7 +39,10 @@ export class LocalQuery {
   readonly #statement: SqlStatement
   readonly #init: LocalQuerySource
   readonly #signal: AbortSignal
-  /** The tables that the query reads. Undefined if unknown, or if some of their changes are not reported. */
+  /**
+   * The tables that the query reads. Undefined, so that any change reruns the query, if they are unknown or can change
+   * without notification.
+   */
   #tables: ReadonlySet<string> | undefined
   #seen: RowList | undefined
   #isDue = true
@@ -67,7 +70,7 @@ export class LocalQuery {
     for (;;) {
       this.#signal.throwIfAborted()
       if (this.#isDue) {
-        // Changes that arrive together cause one run. The first rows come immediately.
+        // Wait before a rerun, to coalesce changes that arrive together. The first run does not wait.
         if (this.#seen !== undefined)
           await this.#init.sleep(Math.max(0, this.#nextRunMs - performance.now()), this.#signal)
         this.#isDue = false

@@ -195,9 +195,11 @@ const FOREIGN_KEYS = `SELECT id, "table", on_delete, on_update, "from",
   (SELECT coalesce(dflt_value, 'NULL') FROM pragma_table_xinfo(?1) WHERE name = "from") FROM pragma_foreign_key_list(?1)`
 
 /**
- * Triggers that emulate a table's foreign-key actions, because SQLite's own enforcement would reject rows whose parents
- * are not synced. The triggers fire only for pending writes, since rows from the cluster already reflect the actions.
- * They recognize such rows by SQLite's clock, which is set to 0 while those are applied.
+ * Builds triggers that emulate a table's foreign-key actions. SQLite's own enforcement cannot be used, because it would
+ * reject rows whose parents are not synced.
+ *
+ * The triggers fire only for pending writes, since the cluster has already run the actions for the rows that it sends.
+ * Those rows are applied with SQLite's clock set to 0, which the triggers test for.
  */
 function actionsOf(
   database: LocalDatabase,

@@ -137,8 +137,8 @@ export class LocalTables {
   }
 
   /**
-   * Applies the changes of one transaction. Unique values may have moved between rows, so all changed rows are removed
-   * before any is added.
+   * Applies the changes of one transaction. All changed rows are deleted before any is inserted, so that a value that
+   * moved between rows does not violate a UNIQUE constraint.
    */
   apply(changes: readonly CopyChange[]): void {
     const statements: SqlStatement[] = []
@@ -184,8 +184,9 @@ export function statement(sql: string, positional: readonly SqlParameter[] = [])
 }
 
 function run(database: LocalDatabase, statements: readonly (SqlStatement | string)[]): void {
-  // The cluster has accepted these rows, but a CHECK may still fail here: it can depend on the caller or the time, or
-  // the cluster may have ignored it. Changing a PRAGMA is slow, so checks are disabled only on the retry.
+  // On failure, retry with CHECK constraints off. A row that the cluster accepted can fail a CHECK here, if the CHECK
+  // depends on the caller or the time, or if the cluster ignored it. The first attempt leaves them on, because changing
+  // a PRAGMA is slow.
   const failed =
     failureOf(database, statements) &&
     failureOf(database, ['PRAGMA ignore_check_constraints = ON', ...statements])
@@ -207,7 +208,7 @@ export function selectAll(database: LocalDatabase, query: SqlStatement): readonl
   throw differs(result?.kind === 'error' ? result.message : 'it has no rows')
 }
 
-/** The replica has diverged from the cluster. This error triggers a new comparison of digests. */
+/** The error for a replica that has diverged from the cluster. It triggers a resync by comparing digests. */
 function differs(reason: string): DebrosError {
   return new DebrosError('REPLICA_DIFFERS', `the local replica does not match the cluster: ${reason}`, {
     retryable: true,

@@ -61,8 +61,8 @@ export async function openNodeStorage(directory: string): Promise<DeviceStorage>
 }
 
 /**
- * Locks the directory with two locks. POSIX drops a process's file lock when any descriptor of the file is closed, so a
- * failed second attempt from this process would release a single lock.
+ * Locks the directory with two locks. One would not be enough: POSIX drops a process's file lock when any descriptor of
+ * the file is closed, so a failed second open in this process would release the first opener's lock.
  *
  * `gate` is taken first. It excludes other openers in this process, through LevelDB's list of locked paths, which all
  * threads share. Only the holder of `gate` takes `lock`, which excludes other processes.

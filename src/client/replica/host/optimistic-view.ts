@@ -72,7 +72,7 @@ export class OptimisticView {
       filters.widen(view)
       run = new WriteRun({ origins: this.#origins })
       results = this.#apply(view, write, run)
-      filters.widen(view) // covers rows that one statement moved outside a filter and a later one uses
+      filters.widen(view) // again: a statement may use rows that an earlier one moved outside a filter
     }
     const parts = [...filters.parts, ...this.#scope.parts]
     const names = write.statements.map(({ sql }) => namesIn(sql))

@@ -113,7 +113,7 @@ function contentOf(file: DeviceFile): Content | undefined {
   while (end + RECORD_HEADER_BYTES <= bytes.length) {
     const from = end + RECORD_HEADER_BYTES
     const to = from + view.getUint32(end)
-    // A lost write leaves zeros, which parse as an empty record. Real records are never empty.
+    // Stop at a torn record. That includes an empty one: a lost write leaves zeros, and real records are never empty.
     if (to === from || to > bytes.length || view.getUint32(end + 4) !== crc32(bytes.subarray(from, to))) break
     records.push(bytes.subarray(from, to))
     end = to

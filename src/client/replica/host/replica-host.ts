@@ -289,7 +289,8 @@ export class ReplicaHost {
       if (write === undefined) return false
       const { number, outcome } = write
       if (outcome !== undefined) return outcome.kind === 'refused' && outcome.code === CANCELLED.code
-      // A sent write cannot be cancelled. But a send in flight may still fail without effect, so wait for its result.
+      // A write cannot be cancelled once sent. If the send is still in flight, wait for it: should it fail without
+      // effect, the write can be cancelled after all.
       if (number <= copy.queue.sentThrough) return sync.isSending ? undefined : false
       this.#touch(copy.refuse(number, CANCELLED))
       return true

@@ -142,8 +142,8 @@ export class ReplicaState {
       this.#closed = closed
       this.#isStored = this.isComplete
     }
-    // Use the stored outcomes only if they belong to the queue's sync client id. After a change of id, the queue may
-    // have been saved while the replica was not.
+    // Use the stored write outcomes only if they belong to the queue's sync client id. The ids differ if the id changed
+    // and only the queue was saved afterwards.
     if (deviceId === this.queue.device) this.#decide(device)
   }
 
@@ -273,7 +273,7 @@ export class ReplicaState {
     this.#isChanged = true
   }
 
-  /** The files that the newly confirmed writes have set, so that their author need not download them. */
+  /** The files that this client uploaded in its newly confirmed writes. Caching them saves downloading them back. */
   #uploadedFiles({ last, refused }: DeviceState): readonly CacheEntry[] {
     const { database, tables } = this.#confirmed
     const partial = new Set(tables.schema.filter(isPartial).map(({ name }) => name.toLowerCase()))
@@ -324,9 +324,9 @@ export class ReplicaState {
   }
 
   /**
-   * Applies a write immediately. `stored` resolves when it will survive a crash; if it rejects, the write is rolled
-   * back. A retried call with the same id does nothing. Throws `SQL_FAILED` if a statement fails, and nothing has
-   * happened then.
+   * Applies a write locally, immediately. `stored` resolves once the write is durable; if `stored` rejects, the write
+   * is rolled back. A retried call with the same id does nothing. If a statement fails, throws `SQL_FAILED` and changes
+   * nothing.
    */
   write({ id, statements }: NewWrite): {
     /** The queued write. Undefined for local-only tables, whose writes are never sent. */
@@ -360,7 +360,8 @@ export class ReplicaState {
     const write = { statements, timeMs: this.#now, seed: 0, deviceSeed: { bytes: this.#randomSeed() } }
     const results = this.#checked(() => writeLocally(this.#confirmed.database, id, write))
     this.#isChanged = true
-    // Pending writes cannot use local-only tables, so the view needs no rebase.
+    // Apply the write directly to the view and the staged state too. No rebase is needed, because pending writes cannot
+    // use local-only tables.
     for (const branch of [this.#view.current, this.#staged?.database])
       this.#checked(() => branch && writeLocally(branch, id, write))
     const stored = this.save().catch((error: unknown) => {
@@ -469,7 +470,10 @@ export class ReplicaState {
     else if (this.#side !== undefined) this.#side.cursor = event.cursor
   }
 
-  /** Whether this event needs the staged state while a side load is using it. If so, resubscribe with `isCompared`. */
+  /**
+   * Whether this event cannot be applied, because it needs the staged state, which a side load (a download of missing
+   * tables) is using. If so, resubscribe with `isCompared`.
+   */
   isBlocked({ type }: CopyEvent): boolean {
     return this.#side !== undefined && !this.#isJoining && !['live', 'changes', 'progress'].includes(type)
   }
@@ -576,8 +580,9 @@ export class ReplicaState {
       this.#decide(device)
       return touched
     }
-    // The cluster reports fewer writes than before. Either it was restored from a backup, or it deleted this sync
-    // client's record. If no rows differed, so that nothing was staged, there was no restore.
+    // The cluster reports fewer of this client's writes than before. Either it was restored from a backup, or it
+    // deleted this sync client's record. A restore is only suspected if rows differed too, in which case they were
+    // staged.
     const mayBeRestored = staged !== undefined
     if (device.last === 0)
       return this.renew('the cluster no longer knows this sync client', { mayBeRestored })
@@ -595,12 +600,12 @@ export class ReplicaState {
   }
 
   /**
-   * Continues under a new sync client id. Writes that were sent under the old id, or are numbered up to `through`, get
-   * the outcome `unknown`.
+   * Switches to a new sync client id. Pending writes that were sent under the old id, or are numbered up to `through`,
+   * get the outcome `unknown`.
    *
-   * Set `mayBeRestored` if the cluster may have been restored to a time before this client registered. Confirmed writes
-   * then become `unknown` too. The exception is writes so old that the cluster may simply have expired this client's
-   * record.
+   * Set `mayBeRestored` if the cluster may have been restored to a time before this client registered. That would have
+   * undone confirmed writes, so they become `unknown` too. Writes older than {@link DEVICE_MS} stay confirmed, because
+   * after that long the cluster may simply have expired this client's record.
    */
   renew(reason: string, { through = 0, mayBeRestored = false } = {}): Touched {
     this.#view.invalidate()

@@ -31,7 +31,7 @@ const BACKOFF = { delayMs: 500, delayMaxMs: 15_000 }
 /** Limits of one batch. A larger write is sent alone. */
 const BATCH = { writes: 200, bytes: 256 * 1024 } as const
 
-/** These codes concern the caller or the connection: the write itself may be valid. */
+/** Matches error codes that blame the caller or the connection, and so do not mean that the write is invalid. */
 const CONNECTION_ERROR = /^(?:AUTH|NOT_AUTHORIZED|CLIENT|PEER|RPC|CALL|REPLICA|NODE|RAFT)/
 /** The abort reason for a deliberate resubscription, during which the replica still counts as connected. */
 const REFRESH = new DebrosError('CALL_ABORTED', 'the local replica subscribes again')
@@ -95,9 +95,9 @@ export class ReplicaSync {
   }
 
   /**
-   * Requests a new subscription. Returns a predicate that becomes true once the replica has everything that the cluster
-   * had committed at the time of this call. That takes a new subscription, because each starts with a linearizable
-   * read. A download in progress is completed first.
+   * Requests a new subscription, after any download in progress. Returns a predicate that becomes true once the replica
+   * has everything that the cluster had committed at the time of this call. Resubscribing guarantees this, because
+   * every subscription starts with a linearizable read.
    */
   refresh(): () => boolean {
     const rounds = this.#rounds
@@ -183,7 +183,8 @@ export class ReplicaSync {
       try {
         return await this.#loadSideOnce(signal)
       } catch (error) {
-        // A failed side load must not interrupt the tables that are already live, unless the replica itself has failed.
+        // Report a failed download of missing tables without rethrowing, so that the other tables keep syncing. Aborts
+        // and failures of the replica itself are rethrown.
         if (signal.aborted || !(error instanceof DebrosError) || error.code.startsWith('REPLICA')) throw error
         this.#sideProblem = error
         this.#init.onStatus()
@@ -219,8 +220,8 @@ export class ReplicaSync {
       else if (event.type === 'live') {
         if (!this.#isLive) this.retryNow() // pending writes need not wait out their backoff
         this.#isLive = true
-        // Only the `live` event reliably reports the last write that the cluster has decided, even after a restore.
-        // Replayed `changes` events report older writes.
+        // Take the number of the last applied or rejected write from the `live` event, which is accurate even after a
+        // restore. Replayed `changes` events carry outdated numbers.
         this.#decidedThrough = copy.device.last
         if (touched === 'all') this.#reloads++
         if (copy.hasAllTables) {
@@ -311,8 +312,8 @@ export class ReplicaSync {
   #batch(writesMax: number): readonly DeviceWrite[] {
     const { copy } = this.#init
     const { waiting, sentThrough } = copy.queue
-    // Writes are only sent once the registration is confirmed, so having sent one proves that this client is
-    // registered.
+    // If any ordinary write has been sent, this client must be registered, because writes wait until the registration
+    // is confirmed.
     const registered = sentThrough > REGISTRATION ? REGISTRATION : 0
     let before = Math.max(copy.device.last, this.#decidedThrough, registered)
     const due = waiting.filter(({ number }) => number > before)

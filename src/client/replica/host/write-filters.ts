@@ -1,9 +1,10 @@
 /**
  * The row filters that limit which rows a partial replica's write may touch in the cluster.
  *
- * A pending write can move a row outside its table's filter. The row stays visible locally, and a later write must be
- * able to reach it, for example to undo the move. Finding such rows takes a table scan. To avoid that, a write first
- * runs with `traps`: conditions that raise an error if the write meets such a row.
+ * A pending write can move a row outside its table's filter. The row stays visible locally, so the filters of later
+ * writes must be widened to include it, for example to let them undo the move. Finding such rows takes a table scan. So
+ * a write first runs with `traps`, conditions that raise an error on such a row, and the scan only happens if that run
+ * fails.
  */
 import type { LocalDatabase } from '../../../sql/embedded.ts'
 import type { TablePart } from '../../../sql/index.ts'

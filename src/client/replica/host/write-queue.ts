@@ -2,12 +2,12 @@
  * A sync client's write queue: the pending writes, and the latest decided (applied or rejected) ones. Every change is
  * logged to a file, and replaying the log restores the queue.
  *
- * A write's outcome is only logged once the confirmed state that reflects it is durable. Until then, the write would be
- * needed again after a crash.
+ * A write's outcome is only logged once the confirmed state that includes the write is durable. Otherwise, after a
+ * crash, the write would be in neither the confirmed state nor the pending writes.
  *
- * The cluster records a write's number and its "mark": the first bytes of its random seed, which hold the client's
- * latest write timestamp. A device restored from a backup compares its pending writes with that timestamp: newer writes
- * cannot have reached the cluster.
+ * The cluster records each client's last write by its number and its "mark". The mark is the first bytes of the write's
+ * random seed, which encode the client's latest write timestamp. It tells a device restored from a backup which pending
+ * writes cannot have reached the cluster: those made after that timestamp.
  */
 
 import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js'
@@ -28,7 +28,7 @@ export type WriteOutcome =
   | { readonly kind: 'unknown'; readonly message: string }
 
 export interface ReplicaWrite extends Omit<DeviceWrite, 'after'> {
-  /** Chosen by the caller, so that a retried call is deduplicated. */
+  /** The write's id. The caller chooses it, so that a retried call is deduplicated. */
   readonly id: string
   /** Size on the device. */
   readonly bytes: number
@@ -55,7 +55,10 @@ type QueueRecord =
     }
   | { readonly type: 'write'; readonly write: ReplicaWrite }
   | { readonly type: 'sent'; readonly through: number }
-  /** All writes up to `through` have an outcome. Those not listed were applied, with the same row counts as locally. */
+  /**
+   * Records that all writes up to `through` have an outcome. Only exceptions are listed: any other write was applied,
+   * with the same row counts as in its local run.
+   */
   | {
       readonly type: 'decided'
       readonly through: number
@@ -106,7 +109,10 @@ export class ReplicaWriteQueue {
   #byId: Map<string, ReplicaWrite> | undefined
   readonly #unwritten: (PromiseWithResolvers<void> & { readonly record: QueueRecord })[] = []
   #isWriting = false
-  /** The next change must rewrite the whole file, because the file is new or may be out of date. */
+  /**
+   * Whether the next save must rewrite the whole file instead of appending, because the file is new or may be out of
+   * date.
+   */
   #needsRewrite = true
   /** The file's size after the last compaction. */
   #compactedBytes = 0
@@ -203,8 +209,9 @@ export class ReplicaWriteQueue {
   }
 
   /**
-   * Durably marks the writes up to `through` as sent; call this before sending them. Otherwise, after a crash, a sent
-   * write could look unsent, and a write whose number was skipped could look applied.
+   * Persists the queue, with the writes up to `through` marked as sent. Call this before sending them. Otherwise, after
+   * a crash, a sent write could look unsent, and a locally rejected write, whose number the cluster has skipped, could
+   * look applied.
    */
   async sending(through: number): Promise<void> {
     if (through > this.#sentThrough) await this.#change({ type: 'sent', through })
@@ -266,8 +273,8 @@ export class ReplicaWriteQueue {
       const codes = extendedCode === undefined ? {} : sqlCodesFor(code, message, details)
       if (number <= last) outcomes.set(number, { kind: 'refused', code, message, ...codes })
     }
-    // A write that was resent after a restore may have been rejected. If the device crashed before storing that
-    // rejection, the write still shows its old outcome, `done`, so correct it.
+    // Correct stale `done` outcomes. After a cluster restore, an applied write is resent, and may be rejected this
+    // time. If the device crashes before storing that rejection, the write still shows `done`.
     this.#decided = this.#decided.map((write) => {
       const outcome = outcomes.get(write.number)
       if (write.outcome?.kind !== 'done' || outcome?.kind !== 'refused') return write
@@ -298,12 +305,12 @@ export class ReplicaWriteQueue {
     await this.#change({ type: 'seen', ids })
   }
 
-  /** Requeues the retained writes after `last`, because the cluster was restored to the point just after that write. */
+  /** Handles a cluster restore that undid all writes after number `last`: requeues those that the queue still holds. */
   rewind(last: number, timeMs: number): void {
     const lost = this.#decided.filter(({ number, outcome }) => number > last && outcome?.kind === 'done')
     const isLost = new Set(lost)
-    // Set the numbers of rejected writes after `last` to 0. These writes are not resent, so under their old numbers
-    // they would wait for a decision that never comes.
+    // Rejected writes after `last` are not resent, so clear their numbers. Otherwise they would wait forever for the
+    // cluster to report an outcome for those numbers.
     this.#decided = this.#decided
       .filter((write) => !isLost.has(write))
       .map((write) => (write.number > last ? { ...write, number: 0 } : write))
@@ -321,8 +328,8 @@ export class ReplicaWriteQueue {
   }
 
   /**
-   * Continues under a new sync client id, to which unsent writes carry over. Sent writes, all writes up to `through`,
-   * and applied writes made after `doubtsAfterMs` get the outcome `unknown`.
+   * Switches to a new sync client id. Unsent writes stay pending under the new id. Sent writes, all writes up to
+   * `through`, and applied writes made after `doubtsAfterMs` get the outcome `unknown`.
    */
   renew(message: string, { through = 0, doubtsAfterMs = Number.POSITIVE_INFINITY } = {}): void {
     const outcome = { kind: 'unknown', message } as const
@@ -388,8 +395,8 @@ export class ReplicaWriteQueue {
   }
 
   /**
-   * Adds decided writes and evicts the oldest. Keeps undismissed rejections, and writes whose outcome is not yet
-   * durable, which a crash would otherwise lose.
+   * Adds applied or rejected writes to the history, and evicts the oldest. Never evicts a rejection that the app has
+   * not dismissed, or a write whose outcome is not yet durable, since a crash would then lose it.
    */
   #remember(writes: readonly ReplicaWrite[]): void {
     this.#decided.push(...writes)
@@ -436,7 +443,8 @@ export class ReplicaWriteQueue {
         for (const { resolve } of taken) resolve()
       } catch (error) {
         this.#needsRewrite = true
-        // Fail the queued changes too: they could persist and send a write that is about to be rolled back.
+        // Also fail the changes queued behind this batch. Otherwise they could cause a write that is about to be rolled
+        // back to be persisted and sent.
         for (const { reject } of [...taken, ...this.#unwritten.splice(0)]) reject(error)
       }
     }
@@ -476,8 +484,8 @@ function done({ effects }: ReplicaWrite): WriteOutcome {
 }
 
 /**
- * Copies the cluster's row counts into the write's effects. A write that is requeued after a restore may turn out to be
- * applied already, and the cluster does not report its counts twice.
+ * Saves the cluster's row counts in the write's effects, before the write is requeued after a restore. If the write
+ * then turns out to be still applied, the cluster will not report its counts again.
  */
 function withClusterCounts(write: ReplicaWrite): ReplicaWrite {
   const { effects, outcome } = write

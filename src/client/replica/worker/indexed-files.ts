@@ -36,8 +36,8 @@ export async function openIndexedFiles(name: string, onCleared = (): void => {})
       opening.result.createObjectStore(SIZES)
     }
     const database = await done(opening)
-    // The browser closes the database when site data is cleared, but also after an I/O error. Check that it is really
-    // gone, so that an I/O error does not delete the pending writes.
+    // The browser closes the database when site data is cleared, but also after an I/O error. `onCleared` deletes the
+    // replica with its pending writes, so call it only if the database is really gone.
     database.onclose = async () => {
       const databases = await indexedDB.databases().catch(() => undefined)
       if (databases?.every((one) => one.name !== databaseName(name))) onCleared()

@@ -88,8 +88,8 @@ export async function openPrivateFiles(
 }
 
 /**
- * Finds or creates the marker: an empty file whose random name distinguishes this directory from one that another tab
- * recreates after site data was cleared.
+ * Finds or creates the directory's marker, an empty file with a random name. If site data is cleared and another tab
+ * recreates the directory, the missing marker reveals that it is not the same directory.
  */
 async function markerIn(directory: FileSystemDirectoryHandle): Promise<string> {
   for await (const name of directory.keys()) if (name.startsWith(MARKER)) return name
@@ -131,7 +131,7 @@ async function openExclusively(file: FileSystemFileHandle): Promise<FileSystemSy
 class PrivateFile implements DeviceFile {
   readonly #handle: FileSystemSyncAccessHandle
   readonly #verify: () => Promise<void>
-  /** Cached, because `getSize` is slow. */
+  /** The file's size, cached because `getSize` is slow. */
   #size: number
 
   constructor(handle: FileSystemSyncAccessHandle, verify: () => Promise<void>) {
