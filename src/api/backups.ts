@@ -24,8 +24,8 @@ export interface Restored {
   readonly keys: number
   readonly messages: number
   /**
-   * Whether API keys, owners and rights were restored. A cluster that restores its own backup keeps its current ones,
-   * so that revoked credentials stay revoked.
+   * `taken` if API keys, owners and rights were restored from the backup; `kept` if the current ones were left in
+   * place. They are kept when a cluster restores its own backup, so that revoked credentials stay revoked.
    */
   readonly access: 'taken' | 'kept'
   /** When the backup was made, in milliseconds since the epoch. */
@@ -46,8 +46,8 @@ export interface ArchiveMoment {
 
 export interface FoundMoment extends ArchiveMoment {
   /**
-   * A log entry that precedes the restore point but has a later timestamp. Set if a clock went backwards, in which case
-   * the requested time matches several log positions, and the last match is the restore point.
+   * Set if a clock went backwards, so that the requested time matches several log positions. The restore point is then
+   * the last match, and this field is an earlier log entry that has a later timestamp.
    */
   readonly laterBefore?: ArchiveMoment
 }

@@ -15,15 +15,18 @@ import type { CallOptions, RequestOptions } from './options.ts'
  */
 export type TransactionHandle = string
 
-// The handles of ended transactions contain their whole state, so they never expire.
+// The handles below represent ended transactions. They need no state on a node, so they never expire.
 
 /**
- * The handle after a failed COMMIT. Drivers then send ROLLBACK, which must succeed, or its error would hide the
- * COMMIT's error.
+ * The transaction handle returned after a failed COMMIT. Drivers send ROLLBACK next, and this handle lets it succeed. A
+ * failed ROLLBACK would hide the COMMIT's error.
  */
 export const COMMIT_FAILED: TransactionHandle = 'commit-failed'
 
-/** The handle after an automatic rollback. It keeps the transaction's remaining steps from autocommitting. */
+/**
+ * The transaction handle returned after an error has rolled the transaction back. Without a handle, the client's
+ * remaining steps would run in autocommit mode.
+ */
 export function abortedHandle({ code, message }: Pick<StepError, 'code' | 'message'>): TransactionHandle {
   return `aborted ${code} ${message.slice(0, 1000)}`
 }
@@ -55,8 +58,8 @@ export interface InTransaction {
 
 export interface BatchResponse extends BatchOutcome, InTransaction {
   /**
-   * Set if the steps turned foreign keys off, and the cluster's feature level has safe drops: on libSQL streams, DROP
-   * TABLE then keeps child rows even with foreign keys on.
+   * True if the feature level supports safe drops: on libSQL streams, DROP TABLE keeps child rows even with foreign
+   * keys on. Reported only if this batch turned foreign keys off.
    */
   readonly safeDrops?: boolean | undefined
 }

@@ -60,8 +60,8 @@ export type CopyMessage =
 type Alternatives = Extract<RowCondition, { readonly or: unknown }>
 
 /**
- * For backward compatibility: applications written before `or` conditions existed read these fields from any condition,
- * without narrowing its type.
+ * Keeps older applications compiling. Code written before `or` conditions existed reads these fields from any
+ * condition, without narrowing its type first.
  */
 // biome-ignore lint/suspicious/noExplicitAny: with any other type, they would not compile
 type ColumnFields = { readonly [Field in 'column' | 'is' | 'value']?: any }
@@ -83,8 +83,9 @@ export interface CopyRequest {
   readonly device: string
   readonly tables: readonly CopiedTable[]
   /**
-   * Resume after this cursor, if the history still covers it. Otherwise the node sends only the differences from
-   * `have`, or a `reset` if `have` is missing. Omit the cursor if the conditions in `where` have changed.
+   * The cursor to resume after. If the change history no longer reaches back that far, the node compares its rows with
+   * the digests in `have` and sends the differences; without `have`, it sends a `reset`. Omit the cursor if the
+   * conditions in `where` have changed.
    */
   readonly from?: Cursor
   /** Digests of the replica's rows. @default none: all rows are sent, unless `from` is set */
@@ -96,9 +97,11 @@ export interface CopyRequest {
   /** Whether large events may be compressed in transit. @default false */
   readonly acceptsGzip?: boolean
   /**
-   * One cursor per table, overriding `from`. The replica is then inconsistent until the `live` event. Older nodes
-   * ignore this field. To make them respond with a `reset`, also send `from` with its scope suffix removed (see {@link
-   * SCOPE_MARK}).
+   * A separate resume cursor for each table, overriding `from`. With these, the local replica is inconsistent until the
+   * `live` event.
+   *
+   * Older nodes ignore this field. So also send `from`, without the hashes after {@link SCOPE_MARK}, which makes those
+   * nodes respond with a `reset`.
    */
   readonly cursors?: readonly Cursor[]
 }
@@ -130,13 +133,19 @@ export interface CopiedSchema {
   readonly sql: readonly string[]
   /** The columns of the primary key. */
   readonly key: readonly string[]
-  /** Columns that are not synced, and generated columns that depend on them. `sql` lets them be NULL. @default none */
+  /**
+   * Columns that are not synced, and generated columns that depend on them. The table definition in `sql` makes them
+   * nullable. @default none
+   */
   readonly omitted?: readonly string[]
   /** Whether the table has foreign keys, and the cluster enforces them. @default false */
   readonly enforcesForeignKeys?: boolean
   /** Identifies this definition. Send it back as `schema` of {@link CopiedTable}. */
   readonly digest: Uint8Array
-  /** True: only indexes have changed, so replace them and keep the rows. False: the table is new and empty. */
+  /**
+   * True if only the indexes have changed: the replica replaces them and keeps its rows. False if the table starts out
+   * new and empty.
+   */
   readonly keepsRows: boolean
 }
 
@@ -148,7 +157,10 @@ export interface CopiedSchema {
 export type CopyEvent =
   /** The tables whose definitions differ from the replica's, if any. Precedes all rows. */
   | { readonly type: 'schema'; readonly tables: readonly CopiedSchema[] }
-  /** The table is split into `parts` hash buckets. Delete the local rows in the `differing` ones; new rows follow. */
+  /**
+   * The table's rows are hashed into `parts` buckets. The replica must delete its rows in the buckets listed in
+   * `differing`; their replacements follow.
+   */
   | {
       readonly type: 'parts'
       readonly table: string

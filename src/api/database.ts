@@ -21,8 +21,8 @@ export interface MessageOptions {
 
 export interface CountOptions {
   /**
-   * Omit the counts for a statement that changes no rows, such as CREATE TABLE. Otherwise its result repeats the counts
-   * of the last statement that changed rows, as in SQLite and rqlite. @default false
+   * Omit the row counts from the result of a statement that changes no rows, such as CREATE TABLE. By default, as in
+   * SQLite and rqlite, such a result repeats the counts of the last statement that did change rows. @default false
    */
   readonly ownCounts?: boolean
   /**
@@ -66,7 +66,7 @@ export interface ReadOptions extends CallOptions, RequestOptions, ExecutionOptio
 /** A statement, with or without parameters. */
 export type StatementInput = string | (Pick<SqlStatement, 'sql'> & Partial<SqlStatement> & ParameterAliases)
 
-/** The parameters as other libraries name them: Drizzle's `toSQL()` has `params`, and libSQL has `args`. */
+/** Alternative field names for a statement's parameters: Drizzle's `toSQL()` uses `params`, and libSQL uses `args`. */
 type ParameterAliases = Readonly<Partial<Record<'params' | 'args', StatementParameters | readonly unknown[]>>>
 
 /** A list for `?`, or an object for `:name`, `@name` and `$name`. */

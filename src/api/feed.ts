@@ -49,7 +49,10 @@ export interface ChangesEvent<Change> extends FeedPoint {
   readonly changes: readonly Change[]
 }
 
-/** Changes up to `cursor` are no longer available, so reread all data. With the option `state`, the feed resends it. */
+/**
+ * Reports that changes up to `cursor` are no longer available, so the subscriber must reread all data. With the option
+ * `state`, the feed resends the data itself.
+ */
 export interface ResetEvent extends FeedPoint {
   readonly type: 'reset'
   readonly reason: ResetReason

@@ -86,8 +86,8 @@ export async function fileDigest(bytes: Uint8Array): Promise<string> {
 }
 
 /**
- * The allowed media types, with their magic bytes. Whatever follows those bytes, browsers never run scripts from these
- * types in the origin that displays them.
+ * The media types that are safe to serve, with their magic bytes. Whatever such a file contains, browsers never run
+ * scripts from it in the origin that displays it.
  */
 const SIGNATURES = Object.entries({
   'image/png': /^\x89PNG/,

@@ -72,8 +72,8 @@ export interface RotateOptions extends CallOptions {
  */
 export interface IdentityService {
   /**
-   * A shared-memory counter that other threads check to invalidate their cached results of `authenticate` and `decide`.
-   * The counter changes before a cached result becomes stale, except when the cause is a credential's expiry.
+   * A counter in shared memory. When it changes, other threads must drop their cached results of `authenticate` and
+   * `decide`. It changes before any such result becomes stale, but does not track the expiry of credentials.
    * @internal @deprecated Only for the node's own servers.
    */
   readonly revision: Int32Array
@@ -108,7 +108,7 @@ export interface IdentityService {
   holderOf?(principal: Principal): Holder
   /** Creates a key. Needs `admin` in the whole namespace. Also rejects with `KEY_INVALID` and `KEY_LIMIT_REACHED`. */
   issue(init?: KeyInit, options?: CallOptions): Promise<IssuedKey>
-  /** Like `issue`, for a key that the caller has created (`makeApiKey`), so its text is never sent. Idempotent. */
+  /** Like `issue`, but the caller generates the key (`makeApiKey`) and sends only its hash. Idempotent. */
   register(key: KeyHash, init?: KeyInit, options?: CallOptions): Promise<ApiKey>
   /** The keys of the namespace in `options`, newest first, including revoked ones. Needs `admin`. */
   list(options?: CallOptions): Promise<readonly ApiKey[]>
@@ -160,7 +160,7 @@ export function patternsFromWire({ lists }: ClientPatterns): Patterns {
   return Object.fromEntries(lists.map(({ kind, patterns }) => [kind, patterns]))
 }
 
-// Apps registered in a namespace have no rights of their own: the list is for information.
+// Registering an app in a namespace is purely informational, and gives the app no rights.
 
 export interface App {
   /** `app_` and 16 characters. */

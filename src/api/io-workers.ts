@@ -7,14 +7,14 @@ import type { Principal } from './access/index.ts'
 import type { ReadLevel } from './database.ts'
 
 /**
- * How long a batch of point reads waits for the main thread's permission to run (its grant). After that, each read
- * waits separately, up to its own timeout.
+ * How long a batch of point reads waits for a grant, which is the main thread's permission to run them. After this
+ * time, each read waits separately, up to its own timeout.
  */
 export const LOOKUP_WAIT_MS = 500
 
 /**
- * How long an I/O worker may keep serving reads without asking the main thread again, counted from when the worker
- * requested this permit. For `weak` reads, the leader's lease must outlast the permit.
+ * The duration of a permit, which lets an I/O worker serve reads without asking the main thread again. It counts from
+ * when the worker requested the permit. For `weak` reads, the leader's lease must outlast the permit.
  */
 export const LOOKUP_PERMIT_MS = 100
 
@@ -38,8 +38,8 @@ export interface LookupRequest {
 
 export interface LookupGrant {
   /**
-   * Moves the worker's `BudgetedReader` to the granted database version. Each update is a delta on the previous one, so
-   * send it immediately to keep the updates in order.
+   * A delta that advances the worker's `BudgetedReader` to the granted database version. Deltas must arrive in order,
+   * so send each to the worker immediately.
    */
   readonly update: unknown
   /**
@@ -48,8 +48,9 @@ export interface LookupGrant {
    */
   readonly admitted: readonly ('trusted' | 'untrusted' | undefined)[]
   /**
-   * The identity service's revision, set if the grant includes a permit. A permit lets the worker serve reads that have
-   * no {@link LookupCaller} without another grant, while this revision and the database version remain current.
+   * Set if the grant includes a permit, which lets the worker serve further reads without asking the main thread. The
+   * value is the identity service's revision: the permit ends when that revision or the database version changes. A
+   * permit covers only reads without a {@link LookupCaller}.
    */
   readonly permitRevision?: number | undefined
   readonly servedBy: string
@@ -63,7 +64,10 @@ export interface LookupService {
 }
 
 export type LookupShare = {
-  /** `init` configures the worker's `BudgetedReader`. `revision` is the identity service's revision counter. */
+  /**
+   * Returns a worker's startup data: the configuration of its `BudgetedReader`, and the identity service's revision
+   * counter.
+   */
   describe(): { readonly init: unknown; readonly revision: Int32Array }
   /**
    * Resolves once the newest database version is fresh enough for the reads received before this call. Resolves with

@@ -40,7 +40,7 @@ export interface WalletProof {
   readonly wallet: string
   readonly chain?: WalletChain
   readonly nonce: string
-  /** Ethereum: 65 bytes in hex. Solana: 64 bytes in base64 or base58. */
+  /** The wallet's signature: 65 bytes in hex for Ethereum, or 64 bytes in base64 or base58 for Solana. */
   readonly signature: string
   /** The text that the wallet signed. Needed only if it is neither the nonce nor the challenge's `message`. */
   readonly message?: string

@@ -12,11 +12,11 @@ export interface PeerInfo {
   readonly addresses: readonly string[]
   /** Whether the peer responds to the queried node. */
   readonly connected: boolean
-  /** The queried node's last contact with the peer: now, if the peer responds. Undefined if unknown. */
+  /** When the queried node last heard from the peer; the current time if the peer is responding. Undefined if unknown. */
   readonly lastSeen: Date | undefined
   readonly leader: boolean
   readonly voter: boolean
-  /** Leadership moves to the healthy voter with the highest priority. Undefined if it is unknown. */
+  /** The peer's leadership priority, if known. Leadership moves to the healthy voter with the highest priority. */
   readonly leaderPriority?: number | undefined
   readonly version: string
   /** Base URL of its HTTP API; "" if it does not respond. */

@@ -79,7 +79,10 @@ export interface DebrosNode extends NodeServices, AsyncDisposable {
   readonly apps: AppService
   readonly namespaces: NamespaceService
   readonly pubsub: NodePubSub
-  /** @internal @deprecated Rejects with `REQUEST_INVALID`: the encoding was private to the servers. Use `database`. */
+  /**
+   * @internal @deprecated Always rejects with `REQUEST_INVALID`. It used to accept writes in an encoding private to the
+   * servers. Use `database`.
+   */
   readonly encodedWrites: { execute(write: object, options: object): Promise<DatabaseResponse> }
   readonly peerId: string
   /** `host:port` of its node-to-node listener, as other nodes reach it. */
@@ -112,7 +115,7 @@ export interface NodeDatabase extends DatabaseService {
     parameters?: StatementParameters,
     options?: ReadOptions & RowSecurityOptions,
   ): Promise<QueryResult<Row, Values>>
-  /** Like rqlite's `/db/query`: resolves even if statements fail, and rejects those that write. */
+  /** Runs a list of reads, like rqlite's `/db/query`. Writes are not allowed. The call resolves even if statements fail. */
   query(
     statements: readonly StatementInput[],
     options?: ReadOptions & CountOptions,

@@ -85,12 +85,12 @@ export interface PublishOptions extends CallOptions, RequestOptions {
 export interface HistoryOptions extends CallOptions {
   /** Return the messages before this cursor. @default the newest messages */
   readonly before?: Cursor
-  /** 1 to 1,000. A page may have fewer if messages are large. @default 100 */
+  /** The maximum number of messages per page, 1 to 1,000. A page may have fewer if messages are large. @default 100 */
   readonly limit?: number
 }
 
 export interface HistoryPage {
-  /** Oldest first. Each has a cursor. */
+  /** The page's messages, oldest first. Each has a cursor. */
   readonly messages: readonly TopicMessage[]
   /** The cursor to pass as `before` for the next older page. Undefined if there are no older messages. */
   readonly before: Cursor | undefined
@@ -128,8 +128,8 @@ export type ReplayEvent = TopicEvent | LiveEvent | ResetEvent
  */
 export interface TopicSubscription<Event = TopicEvent> extends Events<Event> {
   /**
-   * On a durable topic: the cursor from which to resume after everything that `read` has returned. When iterating, use
-   * the `cursor` of the last event instead, because later events may already be buffered.
+   * The resume cursor of a durable topic, positioned after the last event that `read` has returned. If you iterate
+   * instead of calling `read`, use the last event's own `cursor`, because the iterator may have read ahead.
    */
   readonly cursor?: Cursor | 'start' | undefined
   /** Changes the member's `meta`. Only with the option `member`. */
@@ -239,7 +239,7 @@ export function topicMessageFromWire(message: ClientTopicMessage): TopicMessage 
     publishedMs,
     data: ownData(data),
     ...(run !== 0 && { origin: { run, number } }),
-    // Omit unset fields, because applications print messages.
+    // Omit unset fields, so that they do not show up as `undefined` when an application prints the message.
     ...(cursor !== undefined && { cursor }),
   }
 }

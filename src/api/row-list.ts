@@ -107,7 +107,7 @@ function keptRows(before: readonly string[], after: readonly string[]): [number,
   return kept
 }
 
-/** The pairs ascend by their first number. Returns the longest subsequence that also ascends by the second. */
+/** Given pairs sorted by their first number, returns the longest subsequence in which the second number also increases. */
 function longestIncreasing(pairs: readonly [number, number][]): [number, number][] {
   /**
    * `ends[n]` is the index of the pair that ends the best increasing subsequence of length n + 1 so far, where best

@@ -1,4 +1,7 @@
-/** Convenient SQL calls: a failed statement rejects, because an error among results is easily overlooked. */
+/**
+ * Convenience wrappers for SQL calls. They reject if a statement fails, because an error in a list of results is easily
+ * overlooked.
+ */
 import { detailsOf, type SqlFailure, sqlFailed } from '../base/index.ts'
 import type { SqlParameter, SqlResult, SqlStatement, SqlValue } from '../sql/index.ts'
 import { SEMICOLON, SqlTokens, type StepResult } from '../sql/portable/index.ts'
@@ -83,9 +86,10 @@ export async function* rowsOfParts<Row>(
 }
 
 /**
- * Converts SQL results to query results, and throws on the first error. `text` is the request's SQL, used to tell
- * whether a failure left changes behind; pass undefined for a transaction. Pass `statements` if they may write, so that
- * rows changed with RETURNING are counted.
+ * Converts SQL results to query results, and throws on the first error.
+ *
+ * `text` is the request's SQL, which is inspected to tell whether a failure left partial changes. Pass undefined for a
+ * transaction. `statements` is needed only to count the rows changed by writes with RETURNING.
  */
 export function queryResultsOf(
   results: readonly SqlResult[],

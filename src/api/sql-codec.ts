@@ -33,8 +33,8 @@ export interface SqlRequest extends SqlWriteLimits {
   /** The caller to whom row-level security applies. See `SqlCommand`. */
   readonly caller?: RowCaller | undefined
   /**
-   * A caller who sees all rows, but has a restricted caller's limits (see `SqlQueryOptions`). Each node derives it from
-   * the principal.
+   * Set if the caller may see all rows, but is subject to the same resource limits as a restricted caller (see
+   * `SqlQueryOptions`). Each node derives this field from the principal.
    */
   readonly publicCaller?: RowCaller | undefined
   /**

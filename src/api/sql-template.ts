@@ -9,8 +9,8 @@ export interface SqlTemplate {
    */
   readonly before: readonly (string | null)[]
   /**
-   * Set if the template's text has explicit placeholders: `repeating` if they only refer to earlier values, like `?1`,
-   * and `shifting` if they may shift the positions of interpolated values.
+   * Set if the template also has hand-written placeholders. `repeating`: they only reuse earlier interpolated values,
+   * as `?1` does. `shifting`: they may change the parameter numbers of the interpolated values.
    */
   readonly placeholders?: 'repeating' | 'shifting'
   /** Whether the template ends inside a quote or a block comment. */
@@ -20,8 +20,8 @@ export interface SqlTemplate {
 const scanned = new WeakMap<readonly string[], SqlTemplate>()
 
 /**
- * Scans a template. Throws `REQUEST_INVALID` if SQLite would not recognize a value's placeholder, which would bind the
- * value to the next placeholder.
+ * Scans a template. Throws `REQUEST_INVALID` if a value is interpolated inside quotes or directly before a digit.
+ * SQLite would not recognize that value's `?`, so the value would be bound to the next placeholder instead.
  */
 export function templateOf(texts: readonly string[]): SqlTemplate {
   const known = scanned.get(texts)

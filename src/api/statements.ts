@@ -5,8 +5,8 @@ import type { StatementInput, StatementParameters } from './database.ts'
 import { type SqlTemplate, templateOf } from './sql-template.ts'
 
 /**
- * Brands the fragments created by the `sql` tag, which alone are spliced in as SQL. JSON has no symbols, so a request
- * body cannot pose as a fragment.
+ * Marks the fragments created by the `sql` tag. Only marked values are spliced in as SQL text. JSON has no symbols, so
+ * a request body cannot pose as a fragment.
  */
 const FRAGMENT = Symbol.for('debros.sql')
 
@@ -18,7 +18,8 @@ type TagValue = SqlParameter | SqlStatement | readonly TagValue[]
  * WHERE id = ${id}` ``. An array after IN or VALUES becomes a list, and another `sql` fragment is inserted with its values.
  */
 export function sql(text: TemplateStringsArray, ...values: readonly TagValue[]): SqlStatement {
-  // A template part with an invalid escape sequence is undefined. Skipping that part could drop a WHERE clause.
+  // JavaScript passes undefined for a template segment with an invalid escape sequence. Reject the template, because
+  // skipping that segment could drop a WHERE clause.
   if (!Array.isArray(text) || text.includes(undefined))
     throw invalid('write sql`…` without parentheses, and double its backslashes')
   return fragmentOf(text, values, templateOf(text))
@@ -52,8 +53,8 @@ function fragmentOf(
     if (placeholders && (before === null || Array.isArray(value) || isFragment(value)))
       placeholders = 'shifting'
     if (before === null) return '?' // commented out, so nothing is bound
-    // Expand an array only where the SQL expects a list. Otherwise the input ["admin"] would pass an application's `!==
-    // 'admin'` check, and then run as ('admin').
+    // Expand an array only where the SQL expects a list. Otherwise an attacker could send ["admin"] in place of a
+    // string: it would pass an application's check for 'admin', and then expand to ('admin'), which equals 'admin'.
     if (Array.isArray(value)) {
       if (before === 'in') return `(${listOf(value, 2)})`
       if (before === 'in(') return listOf(value, 2)
@@ -81,7 +82,7 @@ function isFragment(value: unknown): value is Fragment {
   return typeof value === 'object' && value !== null && FRAGMENT in value
 }
 
-/** A single statement with its parameters. Throws `REQUEST_INVALID`, including when the text is empty. */
+/** Combines a single statement with its parameters. Throws `REQUEST_INVALID` for invalid input, including empty SQL. */
 export function statementOf(input: StatementInput, parameters?: StatementParameters): SqlStatement {
   const statement = withParameters(nativeOf(input), parameters)
   if (statement.sql === '') throw invalid('the text of the statement is empty')
@@ -103,7 +104,7 @@ function withParameters(statement: SqlStatement, parameters: object | undefined)
     : { ...statement, named: parameters as SqlStatement['named'] } // it is not a list
 }
 
-/** The statements of a request. An empty text has no effect. Throws `REQUEST_INVALID`. */
+/** Validates and normalizes a request's statements. Empty SQL is allowed, and is a no-op. Throws `REQUEST_INVALID`. */
 export function toStatements(inputs: readonly StatementInput[]): SqlStatement[] {
   if (Array.isArray(inputs)) return inputs.map(toStatement)
   const hint = typeof inputs === 'string' ? ' (for one statement, there is `query`)' : ''
@@ -137,8 +138,8 @@ function nativeOf(input: StatementInput): SqlStatement {
     throw invalid(`a statement is text, or an object with the text in \`sql\`, not ${nameOf(input)}${hint}`)
   }
   const { sql, positional = [], named = {} } = input
-  // Checked here and not in the `sql` tag, because the caller may still add the missing parameters: `{ ...statement,
-  // named }`.
+  // Reject a mix of hand-written placeholders and interpolated values. The `sql` tag cannot check this itself, because
+  // the caller may supply the missing parameters afterwards, as in `{ ...statement, named }`.
   if (isFragment(input) && input[FRAGMENT].placeholders === 'shifting' && positional.length > 0)
     throw invalid('the sql tag cannot mix its values with ? or :name: interpolate every value')
   return { sql, positional, named }

@@ -77,7 +77,7 @@ export interface NodeStatus {
   /** The usage of this node's busiest namespaces, busiest first, followed by the total of the rest as `_other`. */
   readonly usage?: readonly (NamespaceUsage & { readonly namespace: string })[]
   readonly outbound: OutboundStatus
-  /** The SOCKS5 proxy for connections to addresses that are not local. Undefined: they are direct. */
+  /** The SOCKS5 proxy for connections to non-local addresses. Undefined if no proxy is used. */
   readonly proxy?:
     | { readonly address: string; readonly reachable: boolean; readonly error: string | undefined }
     | undefined
@@ -143,7 +143,7 @@ export interface AutoBackupStatus {
   readonly leftOut?: readonly string[]
   /** The last backup that this process made, if any. */
   readonly last: { readonly timeMs: number; readonly durationMs: number; readonly bytes: number } | undefined
-  /** Name of the full cluster backup stored alongside. Undefined if none is made. */
+  /** The name of the full cluster backup stored next to the SQLite backup. Undefined if none is made. */
   readonly full?: string | undefined
   /** Time of the newest good backup by any node, in milliseconds since the epoch. Undefined: unknown, or none. */
   readonly newestMs?: number | undefined

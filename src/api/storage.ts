@@ -29,7 +29,7 @@ export interface StoragePutOptions extends StorageWriteOptions {
 
 /** A change to a key. An event lists each key once, with its state after the transaction. */
 export interface KeyChange {
-  /** `expire`: the key was deleted because its TTL elapsed. */
+  /** The kind of change. `expire` means that the key was deleted because its TTL elapsed. */
   readonly kind: 'put' | 'delete' | 'expire'
   readonly key: Uint8Array
   /** The key's new value. Undefined if the key was deleted. */
@@ -52,8 +52,8 @@ export interface StorageService {
     options?: StorageWriteOptions,
   ): Promise<KvResult>
   /**
-   * Waits for a key to change. Resolves with the entry once its revision differs from `revision` (undefined: the key
-   * does not exist), or after `timeoutMs`.
+   * Waits for a key to change. Resolves with the entry once its revision differs from `revision`, or after `timeoutMs`.
+   * Pass undefined as `revision` to wait for the key to be created.
    */
   changed(key: Uint8Array, revision: number | undefined, options?: CallOptions): Promise<KvEntry | undefined>
   /**

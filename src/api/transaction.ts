@@ -42,8 +42,8 @@ export async function runInteractive<T>(
   work: TransactionWork<T>,
   { readOnly = false, attemptsMax = 8, signal, ...options }: TransactionOptions = {},
 ): Promise<T> {
-  // Reject these unsupported options: ignoring them would bypass row-level security, lose messages or apply a retry
-  // twice.
+  // Reject unsupported options. Silently ignoring `caller` would bypass row-level security, ignoring `messages` would
+  // lose them, and ignoring `requestId` could apply a retry twice.
   const [unsupported] =
     Object.entries(options).find(([name, value]) => /^(caller|messages|requestId)$/.test(name) && value) ?? []
   if (unsupported) throw misuse(`the option ${unsupported} needs a list of statements instead of a callback`)
@@ -62,8 +62,8 @@ export async function runInteractive<T>(
       await attempt.commit()
       return value
     } catch (error) {
-      // Decide whether to retry from the attempt's recorded failure, because the callback may have caught or wrapped
-      // that error.
+      // Base the retry decision on the failure that the attempt recorded, not on the thrown error: the callback may
+      // have caught or wrapped the original.
       const { failure } = attempt
       await attempt.rollBack()
       const isSafe = failure instanceof DebrosError && failure.outcome === 'not-applied'
@@ -214,8 +214,9 @@ class Scope implements SqlTransaction {
 }
 
 /**
- * Corrects the outcome of a failed request: only COMMIT can be in doubt. The transport reports every lost request's
- * outcome as unknown, even if the retry finds the transaction expired.
+ * Corrects the `outcome` of a failed request within a transaction. The transport reports `unknown` for every lost
+ * request, even if a retry finds that the transaction has expired. But nothing is applied before COMMIT, so only a
+ * COMMIT can be in doubt.
  */
 function rejectionOf(cause: DebrosError, isCommit: boolean): DebrosError {
   const { retryable, details } = cause

@@ -1,7 +1,9 @@
 /**
- * Backs up and restores access data: API keys, owners, wallet rights, limits and secrets. A restore must not bring back
- * revoked access, and a key that is in the cluster's own backup but no longer in the cluster must have expired or been
- * revoked. So a cluster imports access data only from another cluster's backup, and only once.
+ * Backs up and restores access data: API keys, owners, wallet rights, limits and secrets.
+ *
+ * A restore must not bring back revoked access. If an API key is in a cluster's own backup but no longer in the
+ * cluster, it has expired or been revoked. So a cluster never imports access data from its own backups, and imports
+ * another cluster's access data only once.
  */
 
 import { detailsOf } from '../base/index.ts'
@@ -43,7 +45,10 @@ interface Table {
   readonly conflict?: string
 }
 
-/** The tables in restore order. Logins are omitted, because some may have been revoked since: wallets log in again. */
+/**
+ * The tables to back up, in restore order. Logins are omitted, because a restore could revive revoked ones. Wallets
+ * have to log in again.
+ */
 const TABLES: Readonly<Record<string, Table>> = {
   // Wallets' API keys are derived from the root secret, so it may only be replaced while no wallet has a key.
   secrets: {
@@ -136,7 +141,10 @@ export class AccessCopy {
     }
   }
 
-  /** Marks the import as complete. From then on, a missing key counts as expired or revoked. */
+  /**
+   * Records that the import from this cluster is complete. Later restores do not repeat it, because an API key that is
+   * missing by then has expired or been revoked.
+   */
   async taken({ id }: Origin, namespace: string | undefined, limits: CallLimits): Promise<void> {
     const sql = `INSERT INTO origins (cluster, for_namespace, taken) VALUES (:id, :scope, ${NOW}) ON CONFLICT DO NOTHING`
     const named = { id, scope: namespace ?? EVERYTHING }

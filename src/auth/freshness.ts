@@ -16,9 +16,9 @@ export interface RevocationFreshnessComponents {
 }
 
 /**
- * Revocation freshness: whether this node's view of API keys and access tokens is recent enough to accept them. It
- * learns of revocations from the leader. So the view is stale after a while without a leader, and after each start
- * until the node has caught up.
+ * Tracks whether this node's knowledge of revocations is recent enough to accept API keys and access tokens.
+ * Revocations come from the leader, so that knowledge becomes stale after a while without a leader. It is also stale at
+ * startup, until the node has caught up.
  */
 export class RevocationFreshness {
   readonly #components: RevocationFreshnessComponents
@@ -48,11 +48,11 @@ export class RevocationFreshness {
   #check(): void {
     if (this.#heardMs === undefined) return
     const { clock, consensus } = this.#components
-    // Check freshness before updating the contact time: after a process pause, a deposed leader still believes that it
-    // leads, and queued messages look recent.
+    // Update the time of the last leader contact only if the view is still fresh. After a long process pause, Raft's
+    // status is misleading: a deposed leader still believes that it leads, and old queued messages look recent.
     if (this.isFresh) {
-      // Never move the time backwards: a deposed leader reports its last contact with its predecessor, which may be
-      // long ago.
+      // Never move the contact time backwards. A leader that has just stepped down reports when it last heard from the
+      // previous leader, which may be long ago.
       this.#heardMs = Math.max(this.#heardMs, clock.now() - (consensus.status.lastContactMs ?? Infinity))
       return
     }

@@ -124,8 +124,8 @@ export class Identity extends KeyAdministration implements IdentityService {
     })
     this.logins = new LoginRights({ ring: this.ring, ruled: this.ruled, endUsers: components.endUsers })
     const hasLimits = (): boolean => {
-      // A snapshot can both raise the feature level and add exemptions from limits, so do not enforce limits until
-      // those exemptions are loaded.
+      // Start enforcing limits only when no load is pending. A snapshot can both enable limits (by raising the feature
+      // level) and exempt namespaces from them, and those exemptions must be loaded first.
       this.#hasLimits ||= this.#loadsPending === 0 && components.featureLevel.inForce >= TENANT_LEVEL
       return this.#hasLimits
     }
@@ -356,9 +356,9 @@ export class Identity extends KeyAdministration implements IdentityService {
   decide(principal: Principal, right: Right, resource: Resource): Decision {
     const decision = this.#decide(principal, right, resource)
     const next = decision.allowed ? undefined : this.#rotation.successor(principal)
-    // After a credential rotation, the new credential applies only once the old one has expired or been revoked. That
-    // never happens to the principal shared by all anonymous callers, so one of them cannot inherit another's new
-    // credential.
+    // If the caller has switched credentials, fall back to the new one only after the old one has expired or been
+    // revoked. This also keeps anonymous callers from using each other's new credentials: they all share one principal,
+    // but it never expires.
     if (next === undefined || !this.#hasEnded(principal)) return decision
     // A feed filtered by row-level security must not continue under another caller's identity.
     const isOther = right === 'rows' && !isDeepStrictEqual(rowCallerOf(principal), rowCallerOf(next))
@@ -398,7 +398,8 @@ export class Identity extends KeyAdministration implements IdentityService {
 
   #decide(principal: Principal, right: Right, resource: Resource): Decision {
     const { authorizer } = this.#components
-    // Deletion needs an explicit check, because rights configured in a login provider's settings outlive the namespace.
+    // Check explicitly for a deleted namespace. Rights that come from a login provider's settings are not removed when
+    // the namespace is deleted.
     if (isBound(principal) && this.#isDeleted(principal))
       return { allowed: false, reason: namespaceDeleted().message }
     const policy = { authorizer, nowMs: this.#nowMs, ...this.logins.policyFor(principal, resource.namespace) }
@@ -502,8 +503,8 @@ export class Identity extends KeyAdministration implements IdentityService {
   }
 
   /**
-   * Why the principal's API key is no longer valid, or undefined if it still is. If a key and its access token end at
-   * the same time, this is the reason reported.
+   * Why the principal's API key is no longer valid, or undefined if it still is. If the key and an access token for it
+   * become invalid together, the caller is given this reason instead of the token's.
    */
   #endOfKey(principal: Principal): Error | undefined {
     if (principal.kind !== 'key') return undefined
@@ -564,7 +565,7 @@ export class Identity extends KeyAdministration implements IdentityService {
 
 const END = 'end:'
 
-/** The ids to watch for the caller's credential: one for each API key or expiry time that it depends on. */
+/** The watch ids for everything that can invalidate the caller's credential: its API key and its expiry time. */
 function watchedBy(principal: BoundPrincipal): readonly string[] {
   const ends = principal.expiresMs === undefined ? [] : [`${END}${principal.expiresMs}`]
   if (principal.kind === 'key') return [principal.id, ...ends]

@@ -45,7 +45,7 @@ export const LOGINS_AT_ONCE = 200
 export const LOGINS_REGAINED_MS = 5_000
 /** The maximum number of addresses that the login rate limiter tracks. */
 export const LOGIN_ADDRESSES = 10_000
-/** Entries of the audit log, over all namespaces. Older ones are deleted. */
+/** The maximum number of audit log entries across all namespaces. Beyond it, the oldest are deleted. */
 export const AUDIT_ENTRIES_MAX = 10_000
 /** The maximum number of audit log entries shown at a time. */
 export const AUDIT_ENTRIES_SHOWN = 200

@@ -103,15 +103,15 @@ export class NamespaceChanges {
     const seen = stateMachine.tombstones.records.get(change.namespace)?.index ?? 0
     await featureLevel.require(TENANT_LEVEL, limits, 'deleting and erasing namespaces')
     const deadlineMs = performance.now() + limits.timeoutMs
-    // Wait until the deleted namespace's keys are purged, which removes its purge marker. The marker is also absent
-    // before the key-value store has applied the deletion, so check the store's applied index too.
+    // If the namespace was deleted, wait until the key-value store has purged its keys and removed the purge marker. A
+    // missing marker proves this only once the store has applied the deletion, so check its applied index too.
     while (kv.appliedIndex < seen || (await kv.exists(PURGING, Buffer.from(change.namespace)))) {
       if (performance.now() > deadlineMs) throw callTimeout(limits.timeoutMs, 'not-applied')
       await sleep(PURGE_POLL_MS)
     }
     await system.write(statements, limits, { ...change, seen }).catch((error: unknown) => {
-      // This error only means that `seen` is stale: an earlier attempt or another caller has already made the same
-      // change.
+      // `NAMESPACE_DELETED` is harmless here. It means that the tombstone has changed since it was read, because an
+      // earlier attempt or another caller has already made the same change.
       if (!hasErrorCode(error, 'NAMESPACE_DELETED')) throw error
     })
   }

@@ -1,6 +1,6 @@
 /**
- * The statements for the database `_system`. Every replica runs them, with the time of their log entry. Each returns
- * the complete rows that it changed, so that every node stays up to date without reading.
+ * The statements for the database `_system`. Every replica runs them, using the log entry's timestamp as the current
+ * time. Each returns the complete rows that it changed, so that nodes can update their caches without a query.
  */
 
 import { ownerName, type Principal } from '../api/access/index.ts'
@@ -16,9 +16,11 @@ const CALLER_IS_VALID = `(:caller IS NULL OR EXISTS (SELECT 1 FROM keys WHERE id
 const HAS_ROOM = `(SELECT count(*) FROM keys WHERE namespace = :namespace AND ${VALID}) < :max`
 
 /**
- * A suffix on a stored list of rights, marking them as obtained only by logging in. It is used for the grant that opens
- * a namespace to all wallets, and for rights that a wallet delegates in a namespace it has claimed. Earlier versions
- * parse the suffix as an empty list item, so mixed clusters and backups stay compatible.
+ * A suffix that marks a stored list of rights as obtained merely by logging in. Two kinds of lists have it: the grant
+ * that opens a namespace to all wallets, and rights that a wallet delegates in a namespace it has claimed.
+ *
+ * The suffix is a comma, which earlier versions parse as an empty list item. This keeps mixed-version clusters and
+ * backups compatible.
  */
 export const BY_LOGIN = ','
 /** A pseudo-grantee, whose row records that the owner claimed the namespace by logging in. */
@@ -185,8 +187,8 @@ export const AUDIT_SCHEMA = `CREATE TABLE IF NOT EXISTS deeds (
 ) STRICT`
 
 /**
- * A condition that holds if this transaction created or revoked `:key`. Use it only for audit entries about API keys:
- * the `keys` table does not exist until the first key does.
+ * A SQL condition that holds if this transaction created or revoked the API key `:key`. Do not use it for other kinds
+ * of audit entries, because the `keys` table may not exist yet.
  */
 const IF_CHANGED = `WHERE EXISTS (SELECT 1 FROM keys WHERE id = :key AND max(created, ifnull(revoked, 0)) = ${NOW})`
 

@@ -1,6 +1,7 @@
 /**
- * The replicated database `_system`. The first write creates it, once all members support it: older versions would expose
- * it to callers. Only this class accesses it. Its writes are forwarded by a separate, members-only RPC.
+ * The replicated database `_system`, which only this class accesses. It is created by the first write, but not until
+ * all members support it, because older versions would expose it to callers. Its writes are forwarded by a separate,
+ * members-only RPC.
  */
 
 import {
@@ -38,7 +39,7 @@ import type { Rpc } from '../p2p/index.ts'
 import type { SqlMachine, SqlParameter, SqlResult } from '../sql/index.ts'
 import { DatabaseRequest, DatabaseResponse, NamespaceAction, type NamespaceChange } from '../wire/index.ts'
 
-/** The settings for `_system`. The deployments database is another reserved database that works the same way. */
+/** The settings for `_system`. The same class also serves the deployments database, with different settings. */
 const SYSTEM = {
   namespace: SYSTEM_NAMESPACE,
   method: 'system/write',
@@ -130,12 +131,12 @@ export class SystemDatabase {
     await this.#requireLevel(limits)
     const results = await this.#writer.submit(request, { sharer: limits.sharer }, left())
     if (!consensus.isLeader) {
-      // The write has happened, whether or not this node catches up in time.
+      // Ignore a failure to catch up, because the write is already committed.
       await consensus.readIndex(left()).catch(() => {})
     }
     const failure = results.find((result) => result.kind === 'error')
-    // Match on the message, which is all that a trigger can report. Callers cannot spoof it, because they cannot add
-    // triggers here.
+    // Match on the error message, because a trigger can report nothing else. Callers cannot spoof the message, because
+    // they cannot add triggers to this database.
     if (failure?.message === 'NAMESPACE_DELETED') throw namespaceDeleted()
     if (failure !== undefined)
       throw new Error(`the database of ${this.#init.what} rejected a write: ${failure.message}`)

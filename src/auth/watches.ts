@@ -23,7 +23,7 @@ export class KeyWatch {
   /** Calls `ended` when the key expires or is revoked. Returns a function that stops watching. */
   add(id: string, ended: (reason: Error) => void): () => void {
     const watched = this.#watched.get(id) ?? { listeners: new Set(), timer: undefined }
-    // A wrapper, because the same function may be added twice.
+    // Wrap `ended`, so that adding the same function twice creates two entries in the set.
     const listener = (reason: Error): void => ended(reason)
     watched.listeners.add(listener)
     this.#watched.set(id, watched)
@@ -76,8 +76,8 @@ export class RightsWatch {
   add(namespace: string, check: () => void): () => void {
     const checks = this.#checks.get(namespace) ?? new Set()
     this.#checks.set(namespace, checks.add(check))
-    // Check once, because rights may have changed since admission. Defer the check until the caller has the unsubscribe
-    // function.
+    // Run an initial check, because rights may have changed since the request was authorized. Defer it until the caller
+    // has the unsubscribe function.
     queueMicrotask(() => {
       if (checks.has(check)) check()
     })

@@ -11,7 +11,7 @@ export function assert(condition: unknown, message: string): asserts condition {
   if (!condition) throw new AssertionError(message)
 }
 
-/** Ends an exhaustive `switch`: the compiler proves it unreachable, the runtime checks it. */
+/** Marks the default case of an exhaustive `switch`. A missing case is a compile error, and throws at runtime. */
 export function assertNever(value: never): never {
   throw new AssertionError(`unexpected value: ${JSON.stringify(value)}`)
 }

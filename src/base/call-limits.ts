@@ -40,8 +40,8 @@ export function withinLimits<T>(
 }
 
 /**
- * Waits for `work` until the caller times out or aborts. `work` is not cancelled then, because other callers may share
- * it. It must therefore make no changes on behalf of this caller, who is told that nothing was applied.
+ * Waits for `work`, but gives up if the caller times out or aborts. `work` keeps running, because other callers may
+ * share it. The error then reports `not-applied`, so `work` must not make changes on this caller's behalf.
  */
 export function waitWithin<T>(limits: CallLimits, work: Promise<T>): Promise<T> {
   work.catch(() => {}) // avoids an unhandled rejection if the signal is already aborted

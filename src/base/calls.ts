@@ -44,8 +44,8 @@ export interface Remote<Type extends Callable<Type>> {
 
 export interface CallRequest {
   /**
-   * For `open`, the server keeps the result as a remote object under the request's `id`. For `tell`, it sends no
-   * response.
+   * How the server handles the result. `call` returns it, `open` keeps it as a remote object under the request's `id`,
+   * and `tell` sends no response.
    */
   readonly kind: 'call' | 'open' | 'tell'
   readonly id: number

@@ -8,9 +8,9 @@ const UTF8 = new TextDecoder('utf-8', { fatal: true })
 const BLOCK_BYTES = 64 * 1024
 
 /**
- * Decodes strictly: invalid bytes are never replaced or guessed at, and the error gives the position of the first one.
- * `charset` is a Content-Type charset. All expected input starts with an ASCII character, so UTF-16 can also be
- * recognised by its zero bytes.
+ * Decodes text strictly: invalid bytes cause an error that gives the position of the first one. `charset` is the
+ * charset from a Content-Type header. UTF-16 is detected even without a byte-order mark, because all expected input
+ * starts with an ASCII character, which has a zero byte in UTF-16.
  */
 export function decodeText(bytes: Uint8Array, charset?: string): string {
   const utf16 = utf16Of(bytes, charset)

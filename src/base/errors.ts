@@ -34,8 +34,8 @@ export type SqlCodes = Pick<DebrosError, 'sqlCode' | 'sqliteCode' | 'sqliteExten
 
 /** Derives the SQL code fields of an error. Returns undefined if the error is not a statement failure. */
 export function sqlCodesFor(code: string, message: string, details?: SqlErrorDetails): SqlCodes | undefined {
-  // Conflict and limit errors can carry `details` too, but get no SQL codes, because applications would then wrongly
-  // blame the statement.
+  // Only statement failures get SQL codes. Conflict and limit errors can also have `details`, but SQL codes on them
+  // would wrongly suggest that the statement was at fault.
   if (!STATEMENT_ERRORS.has(code) && !(details && code === 'FEED_QUERY_FAILED')) return undefined
   const { extendedCode = 0, reason } = details ?? legacyDetails(message)
   const constraint = CONSTRAINTS[extendedCode]
@@ -63,7 +63,10 @@ export interface DebrosErrorOptions {
   /** @default 'not-applied' */
   readonly outcome?: Outcome
   readonly cause?: unknown
-  /** Details of a failed statement. If absent, as from nodes up to 0.2.0, the SQL codes are guessed from the message. */
+  /**
+   * Details of a failed statement. Nodes up to 0.2.0 send none, in which case the SQL codes are inferred from the
+   * message.
+   */
   readonly details?: SqlErrorDetails | undefined
 }
 

@@ -1,7 +1,7 @@
 /**
- * Divides a resource fairly at two levels: among shares (groups of callers, typically one per tenant), then among each
- * share's callers. {@link FairSlots} limits long-held resources by count; {@link FairScheduler} orders work by measured
- * time used.
+ * Divides a resource fairly at two levels: first among shares (groups of callers, typically one per tenant), then among
+ * each share's callers. {@link FairSlots} limits how many long-lived resources each may hold. {@link FairScheduler}
+ * orders work by how much time each has used.
  */
 import { type CallLimits, withinLimits } from './call-limits.ts'
 
@@ -38,8 +38,8 @@ export class FairSlots {
 
   /**
    * Acquires `count` slots. Returns an idempotent release function, or undefined if `who` has used up its fair share.
-   * Without `who`, any free slot may be taken. The admission check ignores `count`, so that large requests do not
-   * starve.
+   * Without `who`, any free slot may be taken. A caller that may take one slot gets all `count` of them, so that large
+   * requests do not starve.
    */
   take(who?: Holder, count = 1): (() => void) | undefined {
     const share = who && this.#shares.get(who.share)
@@ -126,7 +126,7 @@ const WEIGHT_UNIT = 2 ** -10
 
 /** The recent usage of a share or a caller. */
 class Account<Member> {
-  /** For a fair share, its waiting callers. For a caller, its queued requests in FIFO order. */
+  /** The wait queue: a fair share's waiting callers, or a caller's requests in FIFO order. */
   readonly waiting = new Set<Member>()
   running = 0
   activeMs = 0

@@ -46,8 +46,8 @@ export const NEWEST_LEVEL = 6
 export const REVISION = 8
 
 /**
- * The revision of each feature level. Level 5 stays listed because 0.2.0 nodes accept it only with its final revision.
- * Earlier levels had no revisions.
+ * The revision of each feature level. Level 5 must stay listed, because 0.2.0 nodes reject that level unless it comes
+ * with its final revision number. Earlier levels had no revisions.
  */
 const REVISIONS: Readonly<Record<number, number>> = { 5: 5, [NEWEST_LEVEL]: REVISION }
 
@@ -58,7 +58,7 @@ interface RevisedLevel {
 }
 
 /**
- * The highest feature level that activates automatically, because the version that introduced this level did so. Higher
+ * The highest feature level that activates without an operator, as it did in the release that introduced it. Higher
  * levels take effect when an operator finalizes an upgrade, or immediately in a new cluster.
  */
 export const AUTO_UPGRADE_LEVEL_MAX = 2
@@ -166,7 +166,7 @@ export function checkRevised(found: RevisedLevel): number {
   )
 }
 
-/** For operators: the level in force, and whether an upgrade awaits `finalize`. */
+/** Describes the feature level in force for operators, and says whether an upgrade awaits `finalize`. */
 export function describeFeatureLevel(inForce: number, supported: number = NEWEST_LEVEL): string {
   if (inForce >= supported) return `level ${inForce}`
   return `level ${inForce}; the upgrade to level ${supported} is pending: run "debros cluster finalize" once every member is upgraded`

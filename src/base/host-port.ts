@@ -29,8 +29,8 @@ export function hostKind(host: string): HostKind | undefined {
 }
 
 /**
- * Splits `host:port`, with IPv6 addresses in brackets. Undefined if it is invalid, or if the port is not in
- * `portMin`..65535. Port 0, any free one, only makes sense for a listener.
+ * Parses `host:port`, with IPv6 addresses in brackets. Returns undefined if it is invalid, or if the port is not in
+ * `portMin`..65535. Only listeners should allow port 0, which means any free port.
  */
 export function parseHostPort(text: string, portMin: 0 | 1 = 1): HostPort | undefined {
   const match = /^(?:\[([^\]]*)\]|([^[\]:]*)):(\d{1,5})$/.exec(text)

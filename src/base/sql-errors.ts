@@ -1,6 +1,6 @@
 /**
- * Why a SQL statement failed, as data. Its message is only for humans: it can quote values, and a trigger can raise any
- * text.
+ * Structured reasons for a failed SQL statement. Code must not rely on the error message, which can quote user values
+ * or be any text that a trigger raises.
  */
 
 /** Failure reasons that SQLite's result codes do not distinguish. Later versions may add more. */

@@ -14,7 +14,7 @@ export interface Authenticated {
   readonly principal: Principal
 }
 
-/** The server-facing form of a service: the options of every call are required, and name the principal. */
+/** A service as the protocol servers see it: every method requires its options argument, which must name the principal. */
 export type Guarded<Service, Options = Authenticated> = {
   readonly [Name in keyof Service]: Service[Name] extends (...args: infer Args) => infer Result
     ? Required<Args> extends [...infer Head, infer Last extends object]
@@ -23,7 +23,7 @@ export type Guarded<Service, Options = Authenticated> = {
     : Service[Name]
 }
 
-/** Authorization options that differ between the released protocols. No combination skips the check. */
+/** Options that adapt SQL authorization to each released protocol. No combination of them disables authorization. */
 export interface SqlAccessOptions extends Authenticated {
   /** Authorize using only the credentials file, as in rqlite, where a user may have permission to write but not to read. */
   readonly byPermissions?: boolean
@@ -50,14 +50,14 @@ export interface Decider {
 }
 
 /**
- * A caller's access to SQL. With `read-only`, the request must run as a query, which rejects writes. With a
- * `RowCaller`, row-level security applies.
+ * The SQL access that a caller was granted. `read-only` means that the request must run in query mode, which rejects
+ * writes. A `RowCaller` means that row-level security applies.
  */
 export type SqlAccess = 'full' | 'read-only' | RowCaller
 
 /**
- * Returns the call's principal. Throws `NOT_AUTHORIZED` if it is missing, which the types cannot prevent in JavaScript
- * callers or messages between threads.
+ * Returns the call's principal, or throws `NOT_AUTHORIZED` if it is missing. This needs a runtime check, because
+ * JavaScript callers and messages between threads are not type-checked.
  */
 export function requirePrincipal(options: Authenticated | undefined): Principal {
   if (options?.principal) return options.principal
@@ -112,14 +112,18 @@ export function authorizeSql(
 }
 
 /**
- * Returns the caller's identity for row-level security, or undefined if the request is authorized by the rights `read`
- * and `write` instead. `may` tests the caller's rights on the database.
+ * Returns the caller's identity if row-level security applies, that is, if the caller has the right `rows` but not
+ * `read`. Otherwise returns undefined, and the rights `read` and `write` decide. `may` tests whether the caller has a
+ * right on the database.
  */
 export function limitedCaller(principal: Principal, may: (right: Right) => boolean): RowCaller | undefined {
   return may('read') || !may('rows') ? undefined : rowCallerOf(principal)
 }
 
-/** The owner name that `debros_devices` records for a sync client. Pass `caller` for a restricted caller. */
+/**
+ * The name under which the table `debros_devices` records a sync client's owner. If row-level security applies, pass
+ * the caller's identity as `caller`.
+ */
 export function deviceOwner(principal: Principal, caller = rowCallerOf(principal)): string {
   return caller === undefined ? '' : (caller.id ?? VISITOR)
 }

@@ -61,7 +61,7 @@ export function decide(principal: Principal, right: Right, resource: Resource, p
   }
 }
 
-/** The stored form of an owner. Undefined for callers without a name. */
+/** The name under which the principal is stored as an owner, such as `user:anna`. Undefined for callers without a name. */
 export function ownerName(principal: Principal): string | undefined {
   if (principal.kind === 'user') return `user:${principal.username.normalize()}`
   if (principal.kind === 'wallet') return `wallet:${principal.wallet}`
@@ -90,7 +90,7 @@ function decideForLogin(
     const who = login.kind === 'wallet' ? 'wallets' : 'you'
     return refused(`the namespace does not give ${who} the right "${right}"`)
   }
-  // Clients of the gateway match this text.
+  // Do not reword this message: clients of the gateway match on it.
   if (login.kind === 'wallet') return refused('not an owner of namespace')
   return refused(
     `you have no access to the namespace "${resource.namespace}"; ask its administrator for a grant`,

@@ -1,11 +1,10 @@
 /**
- * Identifies who makes a request. The node that receives a request from a client turns the credentials in it
- * into a principal. From then on the principal stands for the client, within this node and in requests
- * forwarded to the leader.
+ * A principal identifies who makes a request. The node that receives a request turns the client's credentials into a
+ * principal, which then represents the client within this node and in requests forwarded to the leader.
  *
- * Every node decides by its own credentials file. So the principal of a user contains a salted digest of the
- * password that the client gave. A leader can compare it with the password in its file without receiving the
- * password, and rejects a user that was removed there or has another password.
+ * Every node authorizes against its own credentials file. A user's principal therefore contains a salted digest of the
+ * password, which lets the leader verify the password without receiving it. The leader rejects the request if its own
+ * file lacks the user or has a different password.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { VISITOR } from '../../sql/portable/index.ts'
@@ -60,7 +59,7 @@ export interface WalletPrincipal {
   readonly kind: 'wallet'
   /** The address as `parseWallet` writes it. */
   readonly wallet: string
-  /** The namespace that the wallet logged in to. A login is valid for only one. */
+  /** The namespace that the wallet logged in to. The login is not valid in any other namespace. */
   readonly namespace: string
   /** The serial number (from 1) of the API key that the wallet presented. Undefined if it presented an access token. */
   readonly keyNumber: number | undefined
@@ -79,7 +78,7 @@ export interface PersonPrincipal {
    * provider.
    */
   readonly name: string
-  /** The login provider's namespace. A provider serves only one. */
+  /** The only namespace that the end user's login provider serves. */
   readonly namespace: string
   readonly claims: Claims
   /** When the token expires, in milliseconds since the epoch. */
@@ -166,8 +165,8 @@ export function isSamePrincipal(a: Principal, b: Principal): boolean {
 }
 
 /**
- * Whether subscriptions opened by `principal` may continue as `next`. If either is an end user, both must be the same
- * user with the same claims.
+ * Whether subscriptions opened by `principal` may stay open when the caller switches to the credential `next`. If
+ * either principal is an end user, both must be the same user with the same claims.
  */
 export function mayContinue(principal: Principal, next: Principal): boolean {
   if (principal.kind !== 'person' && next.kind !== 'person') return true
@@ -176,8 +175,9 @@ export function mayContinue(principal: Principal, next: Principal): boolean {
 }
 
 /**
- * Credentials that `authorizer` can check. A principal from another node has only a digest, so the authorizer's own
- * credentials for that user are returned if the digest matches.
+ * Returns the user's plaintext credentials, for `authorizer` to check. A principal forwarded by another node has only a
+ * password digest. In that case, this looks up the user in `authorizer`, and returns the stored credentials if they
+ * match the digest.
  */
 function credentialsOf(authorizer: Authorizer, principal: UserPrincipal): Credentials | undefined {
   const credentials = given.get(principal)

@@ -1,10 +1,13 @@
-/** A caller's rights in a namespace, and an API key's settings. Rights over the cluster are permissions (users.ts). */
+/**
+ * Defines rights, which apply within a namespace, and the settings of API keys. Cluster-wide privileges are called
+ * permissions, and are in users.ts.
+ */
 import { DebrosError } from '../../base/index.ts'
 import type { Permission } from './users.ts'
 
 /**
- * Each right's description for help texts, and the rqlite permission that grants it to a user. The mapping is needed
- * because rqlite has no namespaces or topics.
+ * Maps each right to its help text, and to the rqlite permission that gives that right to a user of the credentials
+ * file. Rights and permissions differ, because rqlite has no namespaces or topics.
  */
 export const RIGHT_TABLE = {
   read: { allows: 'read the SQL database and the key-value store', permission: 'query' },
@@ -20,14 +23,20 @@ export type Right = keyof typeof RIGHT_TABLE
 
 export const RIGHTS = Object.keys(RIGHT_TABLE) as readonly Right[]
 
-/** The default rights of new API keys, and of wallets in a shared namespace. `read` makes `rows` unnecessary. */
+/**
+ * The default rights of new API keys, and of wallets in a shared namespace. `rows` is omitted, because `read` already
+ * covers every row.
+ */
 export const USUAL_RIGHTS = RIGHTS.filter((right) => right !== 'admin' && right !== 'rows')
 
 /** What a request accesses. Each resource belongs to one namespace. */
 export type Resource =
   /** The namespace itself, for example its API keys. */
   | { readonly kind: 'namespace'; readonly namespace: string }
-  /** The SQL database. A statement can reach any of its tables, for example through a trigger. */
+  /**
+   * The whole SQL database. Tables are not separate resources, because a statement can reach any table, for example
+   * through a trigger.
+   */
   | { readonly kind: 'database'; readonly namespace: string }
   /** One key of the key-value store. */
   | { readonly kind: 'key'; readonly namespace: string; readonly key: Uint8Array }
@@ -67,7 +76,7 @@ interface KeySettings {
   readonly lifetimeMs: number | undefined
 }
 
-/** Fills in the defaults. Throws `KEY_INVALID`. */
+/** Validates an API key's settings, and fills in the defaults. Throws `KEY_INVALID`. */
 export function checkKeySettings(given: { readonly [Key in keyof KeySettings]?: unknown }): KeySettings {
   const { name = '', rights = USUAL_RIGHTS, patterns, lifetimeMs } = given
   if (typeof name !== 'string' || name.length > KEY_NAME_LENGTH_MAX || /\p{Cc}/u.test(name)) {

@@ -33,9 +33,9 @@ export function withoutPrefix(address: string): string {
 }
 
 /**
- * Whether a caller at this IP address needs no credential. A credentials file turns authentication on. Anonymous
- * callers then have the permissions that the file gives to everybody. Without the file everything is open, but only to
- * processes on the same machine.
+ * Decides whether to admit an unauthenticated caller from this IP address. With a credentials file, such callers get
+ * the permissions that the file gives to everybody. Without one, processes on this machine may do everything, and other
+ * callers are denied. Untrusted web pages are always denied.
  */
 export function admitStranger(address: string, authorizer: Authorizer): Decision {
   if (address.startsWith(PAGE)) {

@@ -68,7 +68,7 @@ export const CLUSTER_SECRET_FILE_NAME = 'cluster.secret'
 
 // Salted digests all have the same length, so comparing them does not reveal a password's length.
 
-/** Random for each process, so that digests cannot be looked up in a precomputed list. */
+/** The salt for password digests. It is random for each process, which defeats precomputed tables. */
 export const SALT = randomBytes(32).toString('hex')
 
 /**
@@ -116,7 +116,7 @@ export interface CredentialsFile {
   readonly warnings: readonly string[]
 }
 
-/** Errors: `CREDENTIALS_FILE_UNREADABLE`, `CREDENTIALS_FILE_INVALID`. */
+/** Reads and parses a credentials file. Rejects with `CREDENTIALS_FILE_UNREADABLE` or `CREDENTIALS_FILE_INVALID`. */
 export async function readCredentialsFile(file: string): Promise<CredentialsFile> {
   let text: string
   let mode: number
@@ -163,7 +163,7 @@ class FileAuthorizer implements Authorizer {
 
   recognizes({ username, password }: Credentials): boolean {
     const user = this.#find(username)
-    // Checking an unknown user takes as long as checking a known one.
+    // Compare a digest even for an unknown user, so that timing does not reveal which users exist.
     const same = isSameDigest(passwordDigest(password), user?.digest ?? NO_DIGEST)
     return user !== undefined && same
   }

@@ -16,7 +16,10 @@ export const ANY_NAMESPACE = '*'
  * restricted caller separately, on top of the namespace-wide limits.
  */
 export interface NamespaceLimits {
-  /** Execution time of a SQL write. It is enforced as a budget of work, which is the same on every replica. */
+  /**
+   * The time limit of a SQL write. It is converted to a deterministic work budget, so that the write has the same
+   * outcome on every replica.
+   */
   readonly writeTimeMs?: number
   /** Execution time of a SQL read. */
   readonly readTimeMs?: number

@@ -78,7 +78,8 @@ export abstract class KeyAdministration {
     const { name, rights, patterns, lifetimeMs } = checkKeySettings(init)
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
     const principal = this.requireAdmin(namespace, options)
-    // Issuing a key reopens a deleted namespace. Only operators pass the admin check for such a namespace.
+    // Issuing a key reopens the namespace if it was deleted. Only operators can do this, because nobody else passes the
+    // admin check for a deleted namespace.
     await this.#components.namespaceChanges.reopen(namespace, [], limitsOf(options))
     const mark = this.logins.isByLogin(principal, namespace) ? BY_LOGIN : ''
     const values = { id, hash, namespace, name, rights: rights.join(',') + mark, max: KEYS_MAX }
@@ -185,7 +186,8 @@ export abstract class KeyAdministration {
   async claim(options: CallOptions = {}): Promise<string> {
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
     const principal = principalIn(options)
-    // Many keys and wallets may write to an unowned namespace such as `default`, so claiming it requires `admin`.
+    // API keys and wallets need `admin` to claim a namespace. `write` is not enough, because many of them may be
+    // allowed to write to an unowned namespace such as `default`.
     const right = isBound(principal) ? 'admin' : 'write'
     enforce(this.decide(principal, right, { kind: 'namespace', namespace }))
     const owner = ownerName(principal)
@@ -195,8 +197,8 @@ export abstract class KeyAdministration {
   }
 
   /**
-   * The call limits for a write to `_system` on a caller's behalf. An untrusted caller's write counts against the same
-   * fair share as logins.
+   * The timeout and scheduling options for a write to `_system` on a caller's behalf. An untrusted caller's write is
+   * scheduled in the same fair share as logins.
    */
   writeLimitsOf(options: CallOptions): SystemLimits {
     const principal = principalIn(options)
@@ -226,7 +228,7 @@ export abstract class KeyAdministration {
       if ('ended' in validity) throw validity.ended
       return { principal, namespace }
     }
-    // A caller that may not see a key does not learn whether it exists.
+    // Report the key as unknown, so that an unauthorized caller cannot learn whether it exists.
     if (!this.decide(principal, 'admin', { kind: 'namespace', namespace }).allowed) throw unknown(id)
     return { principal, namespace }
   }

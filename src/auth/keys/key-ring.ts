@@ -81,7 +81,10 @@ export class KeyRing {
     return Array.from({ length: number - old }, (_, i) => walletKeyId(namespace, wallet, old + i))
   }
 
-  /** Drops the owner and the grants. API keys stay, so that they are known to be revoked. */
+  /**
+   * Drops the namespace's owner and grants from the cache. Its API keys stay cached, so that they are recognized as
+   * revoked.
+   */
   forget(namespace: string): void {
     this.#owners.delete(namespace)
     this.#grants.delete(namespace)

@@ -216,7 +216,7 @@ function endUserIn(payload: JWTPayload, provider: ResolvedProvider): PersonPrinc
   }
   return {
     kind: 'person',
-    // Subjects are only unique within a tenant.
+    // Include the tenant id for a multi-tenant provider, because subjects are unique only within a tenant.
     name: `${provider.name}:${provider.tenants === undefined ? '' : `${payload.tid}:`}${sub}`,
     namespace: provider.namespace,
     claims,

@@ -16,11 +16,11 @@ import {
 import { type Environment, invalid } from '../../base/system/index.ts'
 
 export interface LoginProvider {
-  /** A short name. End users are called `name:subject` in the database, so it cannot change later. */
+  /** The provider's short name. Do not change it later, because end users are stored as `name:subject`. */
   readonly name: string
   /** The issuer, exactly as in the discovery document. Multi-tenant Microsoft Entra ID has `{tenantid}` in it. */
   readonly issuer: string
-  /** For a multi-tenant issuer: the tenants whose end users may log in, as `name:tenant:subject`. */
+  /** The tenants whose end users may log in, if the issuer is multi-tenant. These users are named `name:tenant:subject`. */
   readonly tenants?: 'any' | readonly string[]
   /** The namespace that the provider's end users can access. */
   readonly namespace: string
@@ -35,7 +35,7 @@ export interface LoginProvider {
   readonly claims?: readonly string[]
   /** Claims that must have this value, or contain it if they are lists. @default none */
   readonly require?: Readonly<Record<string, string | number | boolean>>
-  /** Default rights of users without a grant; not `admin`. @default nothing */
+  /** The rights of end users who have no explicit grant. Must not include `admin`. @default nothing */
   readonly rights?: readonly Right[]
   /** URL of the provider's signing keys. @default from the discovery document */
   readonly jwks_uri?: string

@@ -29,7 +29,8 @@ export class DailyBytes {
   }
 
   of(namespace: string, caller: string): { readonly stored: Promise<number>; added: number } {
-    // Hash the counter's key, because the names in it can be long, and must not remain in the store after an erasure.
+    // Hash the counter's key, because namespace and caller names can be long, and must not remain in the store after
+    // the namespace's data has been erased.
     const key = hash('sha256', `${Math.floor(Date.now() / DAY_MS)} ${namespace} ${caller}`, 'base64')
     const count = this.#counts.get(key) ?? { stored: this.#read(key), added: 0, saved: 0 }
     this.#counts.set(key, count)

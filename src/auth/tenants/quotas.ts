@@ -1,12 +1,14 @@
 /**
- * Storage quotas: `storedBytes` per namespace and for all wallet-claimed namespaces together,
+ * Enforces storage quotas: `storedBytes` per namespace and for all wallet-claimed namespaces together,
  * `callerWrittenBytesPerDay`, and the free space on the leader's disk. The leader checks them just before it proposes
  * an entry.
  *
- * The size of a key or message write is known in advance, so the leader rejects it directly if it does not fit, and
- * reserves space for it while it is in flight. A SQL write's growth is known only afterwards, so its entry carries a
- * maximum database size, and the write is rolled back if the database grows beyond that. The maximum is a total size,
- * not an increment, so concurrent writes cannot each use all the free space.
+ * The size of a key or message write is known in advance. The leader rejects the write if it does not fit, and
+ * otherwise reserves the space while the write is in flight.
+ *
+ * The size of a SQL write is known only after it has run. Its log entry therefore carries a maximum database size, and
+ * the write is rolled back if the database grows beyond that. The maximum is a total size, not an increment, so
+ * concurrent writes cannot each use all the free space.
  */
 import { MAINTAINER, NODE, type Principal, rowCallerOf } from '../../api/access/index.ts'
 import type { SqlRequest, StoredBytes } from '../../api/index.ts'
@@ -67,8 +69,8 @@ export class Quotas extends BackgroundJob {
   /** Each database's size already counted against the disk budget, so that growth is not counted twice. */
   readonly #countedBytes = new Map<string, number>()
   /**
-   * Sizes of the wallet-claimed namespaces, cached at the first write of each interval. `active` lists those written
-   * since then.
+   * Caches the sizes of all wallet-claimed namespaces, so that not every write has to add them up. It is rebuilt at the
+   * first write of each interval. Only the namespaces written since then (`active`) are measured again.
    */
   #wallets: { idle: Map<string, number>; idleBytes: number; active: Set<string> } | undefined
 
@@ -82,7 +84,8 @@ export class Quotas extends BackgroundJob {
     await repeat(INTERVAL_MS, this.signal, async () => {
       this.#wallets = undefined
       this.#countedBytes.clear()
-      // Every node computes sizes in advance, so that writes need not wait for them after an election.
+      // Followers also keep the key-value sizes computed, so that a newly elected leader can check quotas without
+      // delaying writes.
       if (this.#isInForce) this.#components.kv.sizes(true).catch(() => {})
       await this.#daily.save({ timeoutMs: INTERVAL_MS }).catch(() => {}) // another node may lead now
     })
@@ -140,7 +143,7 @@ export class Quotas extends BackgroundJob {
     const tenant = this.#tenantOf(namespace, payer)
     let bytes = writtenBy(command)
     this.#components.identity.tenants.usage.add(namespace, 'writtenBytes', bytes)
-    // `keep` operations skip the disk check, because lowering a topic's retention frees space.
+    // Changes to a topic's retention (`keep`) skip the disk check, because lowering the retention frees space.
     if (this.#diskRoom < Infinity && command.operations.some(({ kind }) => kind !== 'keep')) {
       const { disk, kv } = this.#components
       const growth =
@@ -152,8 +155,8 @@ export class Quotas extends BackgroundJob {
     const roomNow = await this.#roomFor(tenant, payer)
     // Computing the net growth means reading the replaced values, so do it only if the gross size does not fit.
     if (bytes > roomNow().bytes) bytes = await growthOf(command, this.#components.kv)
-    // Retries skip the quota: they are deduplicated, and must get their outcome even if the first attempt used up the
-    // space.
+    // Retries skip the quota check. They are deduplicated, so they need no space, and must return the original outcome
+    // even if the first attempt filled the quota.
     if (this.#inFlight.has(id) || this.#components.kv.hasApplied(id)) return await propose()
     const room = roomNow()
     if (bytes > room.bytes) throw room.exceeded()
@@ -183,7 +186,8 @@ export class Quotas extends BackgroundJob {
     propose: (databaseBytesMax?: number) => Promise<T>,
   ): Promise<T> {
     const { sql, disk } = this.#components
-    // VACUUM copies every page without growing the database, so no limit in the entry would stop it.
+    // Check disk space for VACUUM up front. It copies every page without growing the database, so the size limit in the
+    // log entry would not stop it.
     const isVacuum = this.#watchesDisk && request.statements?.some((one) => /^\s*vacuum\b/i.test(one.sql))
     if (isVacuum && 2 * sql.usedBytes(request.namespace) > (disk.space?.availableBytes ?? Infinity))
       return Promise.reject(diskFull())
@@ -204,9 +208,12 @@ export class Quotas extends BackgroundJob {
     const has = (pattern: RegExp): boolean => statements.some((statement) => pattern.test(statement.sql))
     const before = sql.usedBytes(namespace)
     const { availableBytes = 0 } = disk.space ?? {}
-    // Normally a write is proposed even when disk space is low, so that a retry gets its original outcome; the database
-    // size limit in its entry stops any growth. But that limit does not count the log or copy-on-write pages, so writes
-    // that could use up the disk's reserve through them are rejected before they are proposed.
+    // When the disk is full, most writes are still proposed, so that a retry gets its original outcome. The size limit
+    // in the log entry keeps them from growing the database.
+    //
+    // That limit does not cover the Raft log or copy-on-write pages, which could use up the disk's reserve. So besides
+    // offline writes, two cases are rejected up front: an UPDATE on a database that is large compared with the free
+    // space, and any write that deletes nothing once the reserve is low.
     const endangersReserve = () =>
       (before > availableBytes / 2 && has(/(?:^|;)\s*update\b/i)) ||
       (disk.isBelow(DELETIONS_ONLY) && !statements.some(onlyDeletes) && !has(/(?:^|;)\s*(?:delete|drop)\b/i))
@@ -237,8 +244,8 @@ export class Quotas extends BackgroundJob {
     const roomNow = await this.#roomFor(tenant, payer)
     const slackBytes = Math.floor(sql.usedBytes(namespace) * DELETION_SLACK)
     const { bytes, exceeded } = roomNow(request.statements?.every(onlyDeletes) ? slackBytes : 0)
-    // Recording sync clients and their rejected writes grows the database even when it is at its quota. To bound that
-    // growth, tell sync clients to retry later once the database is far over quota.
+    // Offline writes grow the database even when it is at its quota, because sync clients and their rejected writes are
+    // recorded in it. To bound that growth, tell sync clients to retry later once the database is far over quota.
     if (request.device !== undefined && roomNow(slackBytes + DEVICES_SLACK_BYTES).bytes === 0)
       throw new DebrosError('LIMIT_EXCEEDED', exceeded().message, { retryable: true })
     const outcome = await propose(Math.min(sql.usedBytes(namespace) + bytes, Number.MAX_SAFE_INTEGER))
@@ -254,8 +261,8 @@ export class Quotas extends BackgroundJob {
   }
 
   /**
-   * Charges database growth to callers' daily quotas at apply time, because a caller may not wait for its write's
-   * result.
+   * Charges database growth to the callers' daily quotas. This happens when the write is applied, so that a caller is
+   * charged even if it does not wait for the result.
    */
   published({ growth = [] }: PublishedSchemas): void {
     const { consensus } = this.#components

@@ -1,10 +1,10 @@
 /**
  * An in-memory cache of the limits in the database `_system`, which has one row per namespace and limit. Like
- * `KeyRing`, the cache is updated from the results of log entries, and ignores rows older than its own.
+ * `KeyRing`, it is updated from the results of log entries, and never replaces a row with an older version.
  *
- * Defaults are not stored. They apply wherever there is no row, so no code path that creates a namespace can omit them.
- * To spare namespaces that predate limits, finalizing the upgrade stores exemptions for them before it raises the
- * feature level.
+ * Default limits are not stored. They apply wherever there is no row, so every new namespace gets them automatically.
+ * Namespaces created before limits existed must not get them, so finalizing the upgrade stores exemptions for those
+ * namespaces before it raises the feature level.
  */
 import { LIMIT_NAMES, type LimitChanges, type NamespaceLimits } from '../../api/index.ts'
 import type { SqlResult } from '../../sql/index.ts'

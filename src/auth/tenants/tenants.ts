@@ -78,16 +78,16 @@ export class Tenants {
   readonly #isDeleted: (namespace: string) => boolean
   readonly #readTimeMs: number
   /**
-   * Caches the resolved limits by namespace. All unclaimed namespaces without stored limits use the key '', so made-up
-   * names cannot fill the cache.
+   * Caches the effective limits by namespace. Namespaces that are neither wallet-claimed nor have stored limits all
+   * share the entry '', so that requests for made-up names cannot fill the cache.
    */
   readonly #resolved = new Map<string, Resolved>()
   /** Namespaces and callers have separate token buckets, so that a flood of callers cannot evict a namespace's bucket. */
   readonly #namespaceRates: Allowance
   readonly #callerRates: Allowance
   /**
-   * Detects contention: the fair share and time of the latest request, and the time of the latest request from any
-   * other share.
+   * Used to detect whether several fair shares are active. `share` and `atMs` describe the latest request; `otherAtMs`
+   * is the time of the latest request from any other share.
    */
   readonly #last = { share: '', atMs: Number.NEGATIVE_INFINITY, otherAtMs: Number.NEGATIVE_INFINITY }
 
@@ -113,8 +113,8 @@ export class Tenants {
   }
 
   /**
-   * Returns a request's fair share and limits. Synchronous and cheap, because every request needs it. If the request
-   * has a `RowCaller`, pass it as `given`: when a backend acts for several end users, each is then counted separately.
+   * Returns a request's fair share and limits. It is synchronous and cheap, because every request needs it. Pass the
+   * request's `RowCaller`, if any, as `given`, so that end users behind the same backend are counted separately.
    */
   of(principal: Principal, namespace: string, given: boolean | RowCaller = false): Tenant {
     const restricted = given || (this.#logins.publicCaller(principal, namespace) ?? false)
@@ -132,8 +132,9 @@ export class Tenants {
   }
 
   /**
-   * The fair share of the log that a request uses, or undefined for trusted callers. A caller is untrusted if it is
-   * restricted, is an end user, or uses a namespace that is wallet-claimed or has a write time limit.
+   * The fair share under which a request's log entries are scheduled, or undefined for trusted callers. Restricted
+   * callers and end users are untrusted. So is any caller in a namespace that is wallet-claimed or has a write time
+   * limit.
    */
   sharerOf(principal: Principal, namespace: string, restricted: boolean | RowCaller): LogSharer | undefined {
     if ((principal.kind === 'node' && restricted === false) || !this.#isInForce()) return undefined
@@ -186,7 +187,8 @@ export class Tenants {
     if (namespace === SYSTEM_NAMESPACE) return builtIn
     const chosen = this.stored.of(ANY_NAMESPACE, builtIn)
     if (this.#logins.claimIn(namespace) === undefined) return chosen
-    // Anybody can claim a namespace, so the operator's defaults may only lower a claimed namespace's built-in limits.
+    // Anybody with a wallet can claim a namespace, so claimed namespaces have built-in limits. The operator's defaults
+    // can lower those limits, but never raise them.
     const claimed = claimedDefaults(this.#readTimeMs)
     const lower = LIMIT_NAMES.filter((name) => (chosen[name] ?? Infinity) < (claimed[name] ?? Infinity))
     return { ...claimed, ...Object.fromEntries(lower.map((name) => [name, chosen[name]])) }
@@ -252,8 +254,8 @@ export class Tenants {
   }
 
   /**
-   * Counts a rejection and returns its error, which names the limit and who can raise it. Pass `share` if the limit is
-   * one of `shareLimits`.
+   * Counts a rejected request and returns its error, which names the limit and who can raise it. Pass 'share' as `of`
+   * if the limit applies to all wallet-claimed namespaces together.
    */
   exceeded(tenant: Tenant, name: LimitName, of: 'namespace' | 'share' = 'namespace'): DebrosError {
     this.usage.add(tenant.namespace, 'rejections')

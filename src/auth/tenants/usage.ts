@@ -6,8 +6,8 @@ type Counts = { -readonly [Name in keyof NamespaceUsage]: number }
 
 const UNUSED: NamespaceUsage = { requests: 0, writeTimeMs: 0, readTimeMs: 0, writtenBytes: 0, rejections: 0 }
 /**
- * The maximum number of tracked namespaces, since callers can make up names. Beyond it, the half with the fewest
- * requests is evicted.
+ * The maximum number of namespaces whose usage is tracked. A cap is needed because callers can make up names. When it
+ * is exceeded, the half with the fewest requests is evicted.
  */
 const NAMESPACES_MAX = 10_000
 
@@ -21,15 +21,15 @@ const LISTED_MAX = 20
  * flap.
  */
 const LISTED_BONUS = 2
-/** For ranking: the rough cost of a request besides its SQL. */
+/** The estimated cost of a request, excluding its SQL time. Used to rank namespaces by load. */
 const REQUEST_MS = 0.1
 
 export class UsageCounts {
   readonly #counts = new Map<string, Counts>()
   #listed = new Set<string>()
   /**
-   * The total usage of namespaces not reported individually. Past usage stays here when a namespace starts being
-   * reported, so that counters are monotonic.
+   * The combined usage of the namespaces that are not reported individually. If one of them is later reported
+   * individually, its past usage stays in this total, so that the counters never decrease.
    */
   readonly #other: Counts = { ...UNUSED }
 

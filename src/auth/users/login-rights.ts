@@ -42,7 +42,10 @@ export class LoginRights {
     return this.#components.ring.owner(namespace) === WALLET + wallet && this.claimIn(namespace) !== undefined
   }
 
-  /** Whether the caller's rights come only from logging in. Rights that it delegates are marked likewise. */
+  /**
+   * Whether the caller got its rights merely by logging in. If so, any rights that it delegates count as login rights
+   * too.
+   */
   isByLogin(principal: Principal, namespace: string): boolean {
     const { ring } = this.#components
     if (principal.kind === 'key') return ring.get(principal.id)?.isByLogin === true
@@ -75,8 +78,8 @@ export class LoginRights {
     }
     if (grant !== undefined || principal.kind !== 'person' || isVisitor(principal))
       return { owner, granted: grant?.rights }
-    // End users inherit only `rows` from the `*` grant. Its other rights are not trusted, because in earlier versions a
-    // mere login could grant them.
+    // The grant to `*` gives end users only the right `rows`. Its other rights are ignored, because in earlier versions
+    // a wallet could create that grant merely by logging in.
     const all = ring.grantTo(namespace, EVERY_WALLET)
     const hasRows = all?.isByLogin === false && all.rights.includes('rows')
     return { owner, granted: [...endUsers.rightsOf(principal.name), ...(hasRows ? (['rows'] as const) : [])] }
@@ -95,9 +98,9 @@ export class LoginRights {
   }
 
   /**
-   * Throws if a write mentions the rules table and the caller's rights come only from a login. A lagging node may not
-   * know yet that the namespace has rules, and must not let such a caller drop them. A substring search suffices,
-   * because SQL has no other way to spell a table's name.
+   * Throws if a caller that got its rights merely by logging in sends a write that mentions the rules table. Such
+   * callers are normally suspended once rules exist, but a lagging node may not know of the rules yet, and would let
+   * the caller drop them. A substring search suffices, because SQL has no other way to spell a table's name.
    */
   checkWrite(principal: Principal, request: SqlRequest): void {
     if (request.mode === 'query' || request.caller || !this.isByLogin(principal, request.namespace)) return
@@ -107,8 +110,8 @@ export class LoginRights {
   }
 
   /**
-   * The grants that an operator must review: they are suspended, or come from versions that did not mark rights
-   * obtained by logging in.
+   * Lists the grants that an operator should review: suspended grants, and grants from older versions, which did not
+   * record whether rights were obtained merely by logging in.
    */
   async findings(): Promise<Required<Pick<CheckupFindings, 'openToWallets' | 'claimedByWallets'>>> {
     const { ring, endUsers, ruled } = this.#components

@@ -176,8 +176,8 @@ export class WalletLogin implements NodeLogin {
   }
 
   /**
-   * Rejects a wallet without rights in the namespace. Its login would otherwise be stored, and its token would open the
-   * routes that need only authentication.
+   * Rejects a wallet that has no rights in the namespace. Otherwise its login would be stored, and its token would give
+   * access to routes that require authentication but no rights.
    */
   async #checkGranted(wallet: string, namespace: string, options: CallOptions): Promise<void> {
     await this.#catchUp(options)
@@ -370,8 +370,8 @@ async function verifySignature(
   const publicKey = verifyWalletSignature(wallet, signature, ready === undefined ? [nonce] : [nonce, ready])
   const isElsewhere = asked !== undefined && site !== undefined && asked.domain !== site.domain
   if (!isElsewhere) return publicKey
-  // The challenge was issued for another site, which could be replaying the message that the wallet signed there to log
-  // in here. So accept only a signature of the bare nonce, which names no site.
+  // The challenge was issued for another site. That site could be replaying the login message that the wallet signed
+  // for it. So reject a signature of that message, and accept only one of the bare nonce, which names no site.
   try {
     return verifyWalletSignature(wallet, signature, [nonce])
   } catch {
@@ -392,8 +392,8 @@ async function messageFor(
 }
 
 /**
- * Whether any column has this value. Ignoring the column is safe, because the values are random or the result has only
- * one column.
+ * Whether the value occurs anywhere in the result. A match in the wrong column is not a concern: either the value is
+ * random, or the result has only one column.
  */
 function hasValue(result: SqlResult, value: string): boolean {
   return result.kind === 'rows' && result.values.some((row) => row.includes(value))
@@ -431,7 +431,7 @@ export class LoginQuota {
     this.#logins = new Allowance(limits, nowMs)
   }
 
-  /** Counts a login. Throws `AUTH_THROTTLED`. */
+  /** Counts a login from this address. Throws `AUTH_THROTTLED` if the address is over its rate limit. */
   take(address: string): void {
     if (isLoopback(address)) return
     const network = networkOf(address)

@@ -19,7 +19,10 @@ import { addSigningKey, keepSecret, READ_SECRETS } from './login-statements.ts'
 
 const ROOT = 'root'
 const ALGORITHM = 'RS256'
-/** How long secrets are cached. They never change more often than this, and a cache miss is looked up immediately. */
+/**
+ * How long secrets are cached. Caching is safe, because secrets change less often than this, and a cache miss triggers
+ * an immediate reload.
+ */
 const CACHED_MS = 60_000
 
 export interface SigningKey {
@@ -68,7 +71,7 @@ export class Secrets {
       const value = randomBytes(32).toString('base64url')
       await this.#components.system.write(keepSecret({ name: ROOT, value }), limitsOf({}))
     }
-    return (await this.#find(({ root }) => root, create)) as string // it was created
+    return (await this.#find(({ root }) => root, create)) as string // `create` ensures that it exists
   }
 
   /** The root secret, without creating it. If undefined, no nonce or wallet API key has been derived yet. */
@@ -87,7 +90,7 @@ export class Secrets {
       // Rotate the signing key in the background. If that fails, the next login retries.
       this.#make(() => this.#addSigningKey()).catch(() => {})
     }
-    return key as SigningKey // it was added
+    return key as SigningKey // a key is added if none exists
   }
 
   async verifier(id: string): Promise<CryptoKey | undefined> {

@@ -88,7 +88,7 @@ function digits(value: bigint, length: number): string {
 function siteForNonce(site: LoginSite | undefined): string {
   if (site === undefined) return ''
   const { domain, uri } = site
-  // The URI usually repeats the domain, so shorten that part to a space. This is unambiguous, because domains and URIs
+  // To save space, replace the domain within the URI by a space character. This is reversible, because domains and URIs
   // contain no spaces.
   const bytes = Buffer.from(`${domain} ${uri.replace(domain, ' ')}`)
   return bytes.length > SITE_BYTES_MAX ? '' : toBase62(BigInt(`0x${bytes.toString('hex')}`))

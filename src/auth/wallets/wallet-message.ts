@@ -17,7 +17,7 @@ export interface LoginMessage {
 
 const STATEMENT = 'Log in. This costs nothing and sends no transaction.'
 const CHAIN_NAMES = { ethereum: 'Ethereum', solana: 'Solana' } as const
-/** The id of Ethereum's main network, and the name of Solana's. No network is contacted, so any would do. */
+/** The chain ids for login messages: each blockchain's main network. Any id would work, because no network is contacted. */
 const CHAIN_IDS = { ethereum: '1', solana: 'mainnet' } as const
 /** How far clients' clocks may be ahead. */
 const SKEW_MS = 60_000

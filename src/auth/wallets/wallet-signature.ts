@@ -97,7 +97,7 @@ function isSignedBy(key: Uint8Array, signature: Uint8Array, message: Uint8Array)
   }
 }
 
-/** The gateway's clients send base64; Solana's tools print base58. */
+/** Decodes a Solana signature from base64, which the gateway's clients send, or base58, which Solana's tools print. */
 function decodeSolanaSignature(text: string): Uint8Array | undefined {
   const base58 = decodeBase58(text)
   if (base58?.length === SOLANA_BYTES) return base58
@@ -107,8 +107,8 @@ function decodeSolanaSignature(text: string): Uint8Array | undefined {
 const OFF_CHAIN = Buffer.from('\xffsolana offchain', 'latin1')
 
 /**
- * The byte strings that a hardware wallet may have signed: the text prefixed with the original or the later version of
- * the off-chain message header (https://docs.anza.xyz/proposals/off-chain-message-signing).
+ * The byte strings that a hardware wallet may have signed. Such wallets prefix the text with an off-chain message
+ * header, which exists in two versions (https://docs.anza.xyz/proposals/off-chain-message-signing).
  */
 function offChainForms(text: string, key: Uint8Array): readonly Uint8Array[] {
   const message = Buffer.from(text)

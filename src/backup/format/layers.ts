@@ -16,8 +16,8 @@ const IDENTITY = /^AGE-SECRET-KEY-/
 const START_BYTES = 262
 
 /**
- * Deliberately low: a cluster secret is 32 random bytes and cannot be brute-forced, so a higher work factor would only
- * slow each backup.
+ * The scrypt cost for encrypting with the cluster secret. It is deliberately low: the secret is 32 random bytes and
+ * cannot be brute-forced, so a higher cost would only slow each backup.
  */
 export const SCRYPT_WORK_FACTOR = 12
 

@@ -50,8 +50,8 @@ export async function capture(
         databases.push({ namespace: name, bytes, snapshot: await sql.snapshotDatabase(name) })
       }
       keys = await kv.snapshot()
-      // Omit limits until the feature level supports them. A failed `finalize` may have stored some, and the previous
-      // version must still be able to restore this backup.
+      // Omit namespace limits until the feature level supports them, so that the previous version can still restore
+      // this backup. Limits can exist before then if a `finalize` failed partway.
       const hasLimits = stateMachine.featureLevel >= TENANT_LEVEL
       const rows = (await access.read(namespace)).filter(({ table }) => hasLimits || table !== 'limits')
       // Filter out deleted namespaces, whose keys may not be purged yet.

@@ -1,4 +1,7 @@
-/** Restores a checked backup. Each namespace is replaced part by part: its database atomically, then keys and topics. */
+/**
+ * Restores a validated backup. Each namespace is replaced in stages: first its database, atomically, and then its keys
+ * and topics.
+ */
 import { MAINTAINER } from '../../api/access/index.ts'
 import type { DatabaseService, StorageService } from '../../api/index.ts'
 import type { AccessCopy, NamespaceChanges } from '../../auth/index.ts'
@@ -40,8 +43,8 @@ export class Restoration {
   readonly #plan: RestorePlan
   readonly #limits: CallLimits
   /**
-   * Each topic's origin, by namespace and topic. Held until the messages arrive, because a backup lists all namespaces'
-   * topics first.
+   * The data for translating each topic's old cursors, by namespace and topic. It is held until the topic's messages
+   * are restored, because a backup lists all topics before any messages.
    */
   readonly #origins = new Map<string, Map<string, TopicOrigin>>()
   /** The parts restored so far, for error messages. */

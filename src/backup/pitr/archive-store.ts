@@ -57,8 +57,8 @@ export interface ArchiveStoreInit {
   /** Called after a corrupt file was dropped or shortened. */
   readonly onCorrupt?: (name: string, error: unknown) => void
   /**
-   * Runs `call` with exclusive access to the store. Streams of open files need this to change the store, because they
-   * run concurrently with its other calls. @default runs `call` immediately
+   * Runs `call` with exclusive access to the store. A stream of {@link OpenFiles} runs concurrently with other calls,
+   * so it must use this whenever it changes the store. @default runs `call` immediately
    */
   readonly inTurn?: (call: () => Promise<void>) => Promise<void>
 }
@@ -79,7 +79,10 @@ export class ArchiveStore {
   readonly #init: ArchiveStoreInit
   readonly #log: ArchiveLog
   #bases: readonly BaseFile[] = []
-  /** The high-water mark of lost entries: entries up to this index existed, even if the archived log ends earlier. */
+  /**
+   * The highest log index covered by any log file found to be corrupt. Entries up to this index are known to have
+   * existed, even if the archived log now ends earlier.
+   */
   lostThrough = 0
   /** How many times the archive was emptied because it conflicted with the node's log. */
   resets = 0
@@ -232,7 +235,7 @@ export class ArchiveStore {
     onCorrupt?.(file.name, error)
   }
 
-  /** Call this if the node's state has diverged, because its base snapshots may be wrong, too. */
+  /** Deletes all base snapshots. Call this if the node's state has diverged, because the snapshots may be wrong too. */
   async dropBases(): Promise<void> {
     await this.#remove(this.#bases)
   }
@@ -355,8 +358,8 @@ export class ArchiveStore {
 }
 
 /**
- * Fsyncs the last log file and the directories, which a killed process may have left unsynced. Older files must be
- * durable, because opening the archive verifies only the newest log file.
+ * Fsyncs the last log file and the directories, which a killed process may have left unsynced. That file must be
+ * durable before a newer one is created, because only the newest log file is verified at startup.
  */
 async function syncInherited(directory: string, lastLog: ArchiveLogFile | undefined): Promise<void> {
   await using file = lastLog && (await open(join(directory, lastLog.name), 'r+'))

@@ -102,8 +102,8 @@ export class Archive {
   }
 
   /**
-   * Enables base snapshots, which `take` supplies. Call this once the node has caught up. None is taken while
-   * `isDiverged` returns true.
+   * Starts taking base snapshots, using `take` to capture the node's state. Call this once the node has caught up. No
+   * snapshot is taken while `isDiverged` returns true.
    */
   takeStates(take: () => Promise<FullState>, isDiverged = () => false): void {
     this.#isDiverged = isDiverged
@@ -240,8 +240,8 @@ export class Archive {
     }
     const limits = { sinceMs: this.#now() - keepMs, bytesMax: this.#limit.bytes }
     await store.prune(limits)
-    // Normally the next base snapshot lets old files be deleted. If none can be taken, enforce the limits even at the
-    // cost of restore points.
+    // Old files are normally deleted only once a new base snapshot replaces them. If no snapshot can be taken, delete
+    // files anyway to stay within the limits, even though that loses restore points.
     if (this.#noBaseReason !== undefined && this.#baseInProgress === undefined) await store.enforce(limits)
   }
 
@@ -270,7 +270,8 @@ export class Archive {
     )
       return
     const { bytes, snapshot } = bytesSinceSnapshot(store.files)
-    // Do not snapshot an unchanged state again: a newer timestamp would keep older files from expiring.
+    // Skip the snapshot if nothing has changed since the last one. Retaking it would advance its timestamp, and older
+    // files expire only once that timestamp is past the retention period.
     if (
       snapshot !== undefined &&
       snapshot.index >= Math.max(lastIndexIn(store.files), wanted, store.lostThrough)
@@ -307,7 +308,7 @@ export class Archive {
     const state = await take()
     try {
       const { availableBytes } = await diskSpaceOf(this.#init.directory)
-      // The old and the new snapshot must fit at the same time.
+      // Allow only half the space, because the old and the new snapshot must fit at the same time.
       const bytesMax = Math.min(this.#limit?.bytes ?? Infinity, availableBytes) / 2
       const { signal } = this.#lifetime
       const base = await store.writeBase(state, { timeMs: this.#now(), bytesMax, signal })

@@ -40,9 +40,9 @@ export function archivedMachine(
 }
 
 /**
- * Archives entries that the previous process applied but may not have archived. Log replay at startup is not enough: it
- * omits the entries before the snapshot, and does not run at all if the state is corrupt, which is when the archive is
- * needed most.
+ * Archives entries that were applied before a restart, but may not have been archived. The normal log replay at startup
+ * cannot be relied on for this. It skips the entries before the Raft snapshot, and it does not run at all if the state
+ * is corrupt, which is when the archive is needed most.
  */
 export function archiveStored(
   archive: Pick<Archive, 'applied'>,
@@ -65,7 +65,8 @@ interface FullStateComponents {
 export async function fullState({ stateMachine, sql, kv }: FullStateComponents): Promise<FullState> {
   return await stateMachine.withApplyPaused(async (index) => {
     const [databases, keys] = await Promise.all([sql.snapshot(), kv.snapshot()])
-    // The key-value store's applied index can lag, because unrelated entries may bypass it.
+    // Use the higher index. The key-value store's applied index can lag, because it may not see entries that do not
+    // affect it.
     const about = stateMachine.about(Math.max(index, keys.appliedIndex))
     const chunks = async function* () {
       yield* aboutFrame(about)

@@ -104,9 +104,9 @@ export function outdated(files: ArchiveFiles, { sinceMs, bytesMax }: Retention):
 }
 
 /**
- * The extra files to delete, beyond {@link outdated}, while no new base snapshot can be taken. If the archive is too
- * large, even the newest snapshot is deleted. The newest log files are kept for upload to the off-site archive, but
- * only as many as leave room for a snapshot.
+ * The additional files to delete, beyond {@link outdated}, while no new base snapshot can be taken. If the archive is
+ * too large, all base snapshots are deleted. The newest log files are kept for upload to the off-site archive, up to
+ * half of `bytesMax`, which leaves room for a new snapshot.
  */
 export function surplus(files: ArchiveFiles, { sinceMs, bytesMax }: Retention): readonly ArchiveFile[] {
   if (baseSnapshotsOf(files).length > 0 && totalBytes(files) <= bytesMax) return []
@@ -122,8 +122,8 @@ export function surplus(files: ArchiveFiles, { sinceMs, bytesMax }: Retention): 
 }
 
 /**
- * Returns the `files` to delete in order to erase all data up to this index. Deleting them would also lose the newest
- * restore points, unless there is a base snapshot at index `base` or later; `isReady` says whether there is.
+ * Plans the erasure of all data up to this index. `files` are the files to delete. The newest restore points survive
+ * the deletion only if there is a base snapshot at index `base` or later. `isReady` is true if that snapshot exists.
  */
 export function erasable({ bases, logs }: ArchiveFiles, index: number) {
   const oldLogs = logs.filter(({ from }) => from <= index)

@@ -24,8 +24,8 @@ const CATALOG_NAME = 'catalog.json'
 const DELETE_CONCURRENCY = 16
 const UNDELETABLE_MAX = 10_000
 /**
- * The catalog's list of timelines counts as lost only after this many consecutive misses, because a 403 may be
- * transient.
+ * How many consecutive times the object that lists the timelines must appear missing before it counts as lost. Once is
+ * not enough, because a transient 403 looks like a missing object.
  */
 const LIST_MISSES = 5
 
@@ -105,7 +105,10 @@ export class Catalog {
   #text: string | undefined
   #list: { readonly name: string; readonly timelines: string } | undefined
   #trash: readonly OffSiteFile[] = []
-  /** Objects whose deletion was denied. Kept out of the catalog, which would grow forever without delete permission. */
+  /**
+   * Objects whose deletion was denied. They are tracked only in memory, because the catalog would otherwise grow
+   * forever if the credentials lack delete permission.
+   */
   #undeletable: readonly string[] = []
   #listMisses = 0
   /**
@@ -137,9 +140,9 @@ export class Catalog {
   /**
    * Reads the catalog, and returns whether it has changed since the last read or write.
    *
-   * Writers pass `mayReplace`, a list of cluster ids. If the catalog belongs to one of those clusters and its list of
-   * timelines is lost, it is treated as empty, so that it can be overwritten. With `mayReplace`, read access is also
-   * verified before an object counts as missing.
+   * Writers pass `mayReplace`, the ids of the clusters whose catalog they may overwrite. It has two effects:
+   * - If such a catalog has lost its list of timelines, it is treated as empty instead of corrupt.
+   * - An object counts as missing only after read access to the store has been verified.
    */
   async read(signal: AbortSignal, mayReplace?: readonly string[]): Promise<boolean> {
     const find = async (name: string): Promise<string | null> => {
@@ -148,7 +151,8 @@ export class Catalog {
       await this.#store.checkReadable(signal)
       return await this.#store.versionOf(name, signal)
     }
-    // Read the version first: if the content is newer, the next write fails instead of overwriting unseen changes.
+    // Read the version before the content. If the catalog changes in between, the version is stale, so the next
+    // conditional write fails instead of overwriting unseen changes.
     const version = await find(CATALOG_NAME)
     if (version === this.#version && version) return false
     const text = version === null ? '' : (await this.#download(CATALOG_NAME, signal)).toString()
@@ -217,9 +221,11 @@ export class Catalog {
   }
 
   /**
-   * Deletes orphaned uploads: files that never got into the catalog, because another writer changed it first. Only this
-   * node knows of them, and it may never write the catalog again, so they would otherwise escape expiry and erasure.
-   * Call this after `read`.
+   * Deletes orphaned uploads: files that never got into the catalog, because another writer changed it first. Call this
+   * after `read`.
+   *
+   * The cleanup cannot wait for this node's next catalog write, which may never come. No other node knows of these
+   * files, so they would never be expired or erased.
    */
   async deleteOvertaken(signal: AbortSignal): Promise<void> {
     const settled = this.#uncommitted.filter(
@@ -272,8 +278,8 @@ export class Catalog {
     this.#list = list
     this.#listMisses = 0
     this.timelines = timelines
-    // Unreferenced uploads can be queued for deletion only now. Until this write succeeded, an earlier catalog write
-    // that lists them could still have been in flight, and have taken effect.
+    // Only now is it safe to queue unreferenced uploads for deletion. Before this write succeeded, an earlier catalog
+    // write that was still in flight could have added them to the catalog.
     const named = new Set([...filesOf(timelines).flatMap(objectsOf), ...this.objects])
     this.#trash = [
       ...trash,
@@ -282,8 +288,8 @@ export class Catalog {
   }
 
   /**
-   * Deletes the files dropped from the catalog. Returns false if deletion is denied; those files are retried the next
-   * time there is something to delete.
+   * Deletes the files that were dropped from the catalog. Returns undefined if there are none, and false if deletion is
+   * denied. Denied deletions are retried the next time there is something to delete, or if `retryNow` is set.
    */
   async emptyTrash(signal: AbortSignal, { retryNow = false } = {}): Promise<boolean | undefined> {
     const names = this.#trash.flatMap(objectsOf)

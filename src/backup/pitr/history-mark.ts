@@ -1,6 +1,6 @@
 /**
- * Proves that an off-site timeline and a node's local archive have the same history, by comparing a history hash
- * (`Mark`): the hash of the entries from the last timestamped one to the end.
+ * Proves that an off-site timeline and a node's local archive have the same history. They are compared by a history
+ * hash (`Mark`), which covers the last timestamped entry and all entries after it.
  *
  * Comparing indexes and terms is not enough, because both are reused after a recovery, or when data directories are
  * replaced by older copies. But every timestamped entry has a random request id, so only one leader can have put it at
@@ -19,8 +19,8 @@ const READ_BYTES = 1024 * 1024
 type Source = Pick<Archive, 'framesAfter'>
 
 /**
- * Extends the history hash `before` with the consecutive entries that follow it. Undefined if no entry so far
- * identifies the history uniquely.
+ * Returns the history hash after appending `entries` to a log whose hash is `before`. The hash restarts at index 1 and
+ * at every timestamped entry. Undefined until such an entry has been seen.
  */
 export function markAfter(before: Mark | undefined, entries: readonly Entry[]): Mark | undefined {
   const start = entries.findLastIndex((entry) => entry.index === 1 || timeOfEntry(entry))

@@ -67,8 +67,8 @@ export class LocalArchive {
   }
 
   /**
-   * The last index known to have existed, even if it cannot be restored. Returning the last restorable index instead
-   * would pass off an earlier state as the latest.
+   * The highest log index known to have existed, even if it cannot be restored. If this were the highest restorable
+   * index instead, restoring the latest state could silently produce an older one.
    */
   get newestIndex(): number {
     const { doubt, entries } = this.#tail

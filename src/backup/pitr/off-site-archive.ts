@@ -15,7 +15,10 @@ import { baseSnapshotFor, baseSnapshotsOf, lastIndexIn, spansOf } from './base-s
 import { Catalog, type OffSiteFile, type OffSiteLog, objectsOf, type Timeline } from './catalog.ts'
 import { archiveAbout, damaged } from './frames.ts'
 
-/** Downloads are retried, because a running cluster may merge files while they are being downloaded. */
+/**
+ * The maximum number of download attempts. Retries are needed because a running cluster may merge files during the
+ * download.
+ */
 const ATTEMPTS = 3
 
 interface OffSiteArchiveInit {
@@ -87,7 +90,7 @@ export class OffSiteArchive {
     return this.#candidates[0]?.id
   }
 
-  /** The timelines to search, newest first: only the chosen one, if there is one. */
+  /** The timelines to search, newest first. If a timeline has been chosen, only that one is searched. */
   get #candidates(): readonly Timeline[] {
     return this.#catalog.timelines.filter(({ id }) => id === (this.#chosen ?? id)).toReversed()
   }
@@ -198,7 +201,10 @@ export class OffSiteArchive {
     return damaged(`${what} is ${isCorrupt ? 'corrupt' : 'missing'} (${errorMessage(error)}). ${advice}`)
   }
 
-  /** A local archive with exactly these files. Files already present are not downloaded again. */
+  /**
+   * Downloads these files, and opens them as a local archive that contains nothing else. Files already present are not
+   * downloaded again.
+   */
   async #fetch(timeline: Timeline, files: readonly (BaseFile | OffSiteLog)[]): Promise<ArchiveStore> {
     const { key, signal } = this.#init
     const directory = join(this.#init.directory, `timeline-${timeline.id}`)

@@ -50,15 +50,16 @@ const PARTS_MAX = 256
 const SMALL_BYTES = 64 * 1024
 const FRAMES_JOINED = 16
 /**
- * Batches a trickle of writes, because each upload has about a kilobyte of overhead. After `burst` uploads with less
- * than `bytes` of log each, entries are held until they reach `bytes`, or for at most `waitMs`.
+ * Settings for batching small uploads, because each upload has about a kilobyte of overhead. An upload is small if it
+ * has less than `bytes` of log. After about `burst` small uploads, entries are buffered until they add up to `bytes`,
+ * or `waitMs` has passed.
  */
 const TRICKLE = { bytes: 512, burst: 256, waitMs: 15_000 }
 /** How long the status keeps reporting that two clusters write to the same destination. */
 const RIVAL_MS = 10 * 60_000
 /**
- * How often, in polls, a leader that keeps no archive asks whether other voters keep one. It asks on every poll if
- * there are off-site files to delete, or a problem is outstanding.
+ * A leader with archiving turned off asks the other voters whether they keep an archive, once per this many polls. It
+ * asks on every poll if there are off-site files to delete, or a problem is unresolved.
  */
 const POLLS_PER_CHECKUP = 20
 const ENCRYPTED = '.age'
@@ -172,8 +173,8 @@ export class OffSiteWriter {
   }
 
   /**
-   * Uploads the last entries, even on a follower: a stopping leader has already transferred leadership, and its
-   * successor may be stopping, too.
+   * Uploads the remaining entries and stops. It uploads even if this node is now a follower, because a leader transfers
+   * leadership before it stops, and the new leader may be stopping too.
    */
   async stop(): Promise<void> {
     this.#stopped ??= (async () => {
@@ -265,8 +266,8 @@ export class OffSiteWriter {
     const { archive } = this.#components
     const { signal } = this.#lifetime
     signal.throwIfAborted()
-    // Pass `owners` only if this node has an archive. Otherwise it uploads nothing, so it can skip the extra check that
-    // tells a missing object from denied access.
+    // Passing `owners` makes the read check whether an object is really missing or just unreadable. A node without an
+    // archive uploads nothing, so it skips that check.
     const owners = [this.#cluster.id, ...this.#cluster.ancestors, this.#init.takeOver ?? '']
     const isChanged = await this.#catalog.read(signal, 'about' in archive ? owners : undefined)
     await this.#catalog.deleteOvertaken(signal)
@@ -281,8 +282,8 @@ export class OffSiteWriter {
       this.#work = undefined
       this.#work = await this.#chooseTimeline(archive, resets)
     }
-    // The local archive was reset because it was wrong. A base snapshot uploaded from it may be wrong too, so ask for a
-    // new one.
+    // The local archive was reset because it conflicted with the node's log. A base snapshot uploaded before the reset
+    // may be wrong too, so request a new one.
     if (this.#work && before && before.resets !== resets)
       this.#work.wantedBase ??= lastIndexIn(this.#work.timeline)
     const work = this.#work
@@ -365,8 +366,9 @@ export class OffSiteWriter {
       timeline.cluster === cluster && (timeline.keyId ?? keyId) === keyId
     const continued = async (timeline: Timeline): Promise<Work | undefined> => {
       const mark = fits(timeline) ? await sharedMark(archive, timeline) : undefined
-      // Older versions recorded neither a history hash nor a key id, and may have mixed two histories or keys. A new
-      // base snapshot makes restores independent of their files.
+      // Request a new base snapshot if an older version wrote this timeline, so that restores no longer depend on its
+      // files. Older versions recorded neither a history hash nor a key id, so they may have mixed two histories or
+      // encryption keys.
       const wantedBase =
         mark === timeline.mark && timeline.keyId === keyId ? undefined : lastIndexIn(timeline)
       return mark && { archive, resets, timeline: { ...timeline, mark, untilMs: undefined }, wantedBase }
@@ -417,8 +419,8 @@ export class OffSiteWriter {
     const snapshot = baseSnapshotsOf(timeline).at(-1)
     const base = timeline.bases.at(-1)
     if (snapshot === undefined) return true
-    // Replace the base snapshot if a diverged node uploaded it. A diverged leader transfers leadership before it is
-    // repaired, so its successor has to do the replacing.
+    // Replace the base snapshot if the node that uploaded it has diverged. That node cannot replace it itself, because
+    // it gives up leadership before it is repaired.
     const diverged = this.#components.diverged?.() ?? []
     if (diverged.includes(base?.node ?? '') && !diverged.includes(this.#init.selfId ?? '')) return true
     const timeMs =
@@ -522,7 +524,8 @@ export class OffSiteWriter {
       const from = logs.findLast((log) => log.from <= base.index && (log.times || log.from === 1))?.from
       mark = from === undefined ? undefined : (await survey(work.archive, from, base.index))?.mark
     }
-    // A snapshot that is uploaded again keeps its timestamp, so that older files still expire.
+    // Keep the original timestamp when a snapshot is uploaded again. A newer timestamp would postpone the expiry of the
+    // files before it.
     const timeMs = bases.find(({ index }) => index === base.index)?.timeMs ?? base.timeMs
     bases = [
       ...bases.filter(({ index }) => index < base.index),
@@ -658,8 +661,9 @@ export class OffSiteWriter {
 }
 
 /**
- * Returns frames with the entries after `end` and up to `last`, plus the entries needed for the history hash (`Mark`).
- * A few small frames are merged. Other frames pass through unchanged, to avoid blocking Raft's event loop.
+ * Prepares the entries after index `end`, up to `last`, for upload. Returns their frames (`encoded`), and the entries
+ * needed for the history hash (`marked`). If there are only a few small frames, they are merged into one. Otherwise
+ * whole frames are reused, because re-encoding them would block Raft's event loop.
  */
 async function repacked(frames: readonly ArchiveFrame[], end: number, last: number) {
   const wanted = frames.filter(({ header }) => header.kind === 'log' && header.from <= last)

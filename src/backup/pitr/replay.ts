@@ -1,7 +1,7 @@
 /**
- * Rebuilds the state at a restore point by replaying the log onto a base snapshot, as a node would, in separate stores.
- * All namespaces and the request deduplication state start at the same index, so a request that is in the log twice is
- * applied once.
+ * Rebuilds the state at a restore point by replaying the log onto a base snapshot. It applies entries as a node would,
+ * but to stores of its own. The request deduplication state is restored to the same index as all namespaces, so a
+ * request that is in the log twice is applied once.
  */
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -80,8 +80,8 @@ export class Replay {
       if (header.kind === 'about') {
         this.#about ??= header
         this.#parts ??= await this.#start()
-        // In older versions, foreign key enforcement could change at each restart. Each process wrote its own files, so
-        // use the setting from this file's header.
+        // Use the foreign key setting from this file's header. In older versions the setting could change at any
+        // restart, but each restart also began a new file.
         await this.#parts.stateMachine.useOlderForeignKeys(header.foreignKeys)
       } else if (header.kind === 'base') {
         const state = new BaseFrames(frame, frames)
@@ -237,7 +237,10 @@ class BaseFrames {
   }
 }
 
-/** Adds an empty database for a namespace that had no data. Otherwise a restore would keep its current data. */
+/**
+ * Adds an empty database to the backup if the namespace had none at the restore point. Otherwise the restore would
+ * leave the namespace's current data in place.
+ */
 async function* withDatabase(
   files: AsyncIterable<BackupFile>,
   namespace: string,

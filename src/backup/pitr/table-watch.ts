@@ -48,8 +48,9 @@ const SCHEMA_WORDS = /\b(?:create|drop|alter)\b/i
 /** The start of the placeholder message for changes too large to record, or for a replaced database. */
 const MISSING = Buffer.from('[{"error":')
 /**
- * The query that detects when an ordinary table is dropped and recreated. Testing for any row is enough, because the
- * new table is empty. The key is a table name suffix, as in {@link VIRTUAL_SAMPLES}.
+ * The fingerprint query for an ordinary table, used to detect that it was dropped and recreated. Checking whether it
+ * has any rows is enough, because a recreated table is empty. The key '' means the table itself, as opposed to a shadow
+ * table in {@link VIRTUAL_SAMPLES}.
  */
 const ORDINARY_SAMPLE = { '': 'SELECT 1 FROM ? LIMIT 1' }
 /**
@@ -79,7 +80,7 @@ interface TableState {
    * to.
    */
   readonly fingerprint: string
-  /** Set for a virtual table: whether triggers may write to it. */
+  /** Set only for a virtual table: `triggered` if triggers may write to it, and otherwise `direct`. */
   readonly virtual?: 'direct' | 'triggered'
 }
 
@@ -91,7 +92,7 @@ export class TableWatch {
   readonly changes: TableChange[] = []
   /** The tables and views that the database had at any time, in lower case. */
   readonly tables = new Set<string>()
-  /** Whether a batch changed more rows than the database could report. Replay again with `oneByOne`. */
+  /** Whether a batch changed more rows than the database could report. If so, repeat the replay with `oneByOne`. */
   hasMissed = false
 
   constructor(watched: WatchedTable) {
@@ -238,9 +239,11 @@ function affectedBy(result: CommandResult | undefined): number {
 }
 
 /**
- * Whether `name` is this request's idempotency key, such as its `Idempotency-Key` header. The log has only an id
- * derived from that key and the request as the client sent it. A node may since have added limits or made the request a
- * transaction, so the id is recomputed for each possible original.
+ * Whether `name` is this request's idempotency key, such as its `Idempotency-Key` header.
+ *
+ * The log does not store the key, only an id derived from the key and the client's original request. A node may have
+ * added limits to the request or made it a transaction before logging it, so the id is recomputed with and without
+ * those changes.
  */
 function isNamed(name: string, { request, sql }: Extract<Command, { kind: 'sql' }>): boolean {
   const { countsWork, valueBytesMax, databaseBytesMax, ...sent } = sql

@@ -36,7 +36,7 @@ export interface AutoBackupComponents {
   /** Index of the last log entry that may have changed a database; 0: none has. */
   readonly dbAppliedIndex: () => number
   /**
-   * The end of the log. A node that has just started has not applied all of it.
+   * Returns the last log index. It can be ahead of the applied index on a node that has just started.
    * @default dbAppliedIndex
    */
   readonly logIndex?: () => number
@@ -90,20 +90,23 @@ export class AutoBackup {
   readonly #init: AutoBackupInit
   readonly #name: string
   /**
-   * True if backups go to a bucket under timestamped names. The newest backup then cannot be found, and none is ever
-   * overwritten.
+   * True if backups go to a bucket under timestamped names. Buckets are never listed, so the newest backup cannot be
+   * found. No backup is ever overwritten in this mode.
    */
   readonly #cannotFindNewest: boolean
   readonly #lifetime = new AbortController()
   #running: Promise<void> | undefined
-  /** The index that the newest backup covers. Undefined: unknown, because another node may have made it. */
+  /** The log index that the newest backup covers. Undefined if unknown, as when another node may have made that backup. */
   #lastIndex: number | undefined
   #last: AutoBackupStatus['last']
   /** When the newest backup was made, by any node. Undefined if unknown, or if there is none. */
   #newestMs: number | undefined
   /** When the next backup is due, on the monotonic clock. Undefined until this node has looked for the newest one. */
   #dueMs: number | undefined
-  /** When the next successful backup is expected if data has changed (monotonic clock). Failures do not postpone it. */
+  /**
+   * The monotonic time by which the next backup should succeed, if data has changed. Failed attempts do not postpone
+   * it.
+   */
   #expectedMs = 0
   /** When to check again that the newest backup still exists, on the monotonic clock. */
   #recheckMs = 0
@@ -211,7 +214,7 @@ export class AutoBackup {
   }
 
   async #backUpIfChanged(): Promise<void> {
-    // Read before the backup is taken, so the backup covers at least this index.
+    // Read the index before taking the backup, so that the backup covers at least this index.
     const { dbAppliedIndex, logIndex = dbAppliedIndex } = this.#components
     const index = dbAppliedIndex()
     const wasCurrent = this.#isCurrent
@@ -229,7 +232,7 @@ export class AutoBackup {
     if (ours === undefined && !this.#cannotFindNewest) this.#newestMs = undefined
     const foreign = newest && foreignOwner(newest, this.#init.owners, logIndex())
     if (foreign !== undefined) throw new Error(foreign)
-    // If it is unknown what the newest backup covers, an additional one does no harm.
+    // Back up even if the newest backup might already be current: a redundant backup is harmless.
     await this.#backUp(index)
   }
 
@@ -254,12 +257,15 @@ export class AutoBackup {
     )
   }
 
-  /** Prepares the backup in a file, and has SQLite check it before it replaces the previous one. Returns its size. */
+  /**
+   * Writes the backup to a staging file, verifies it with SQLite, and only then replaces the previous backup. Returns
+   * the size in bytes.
+   */
   async #upload(index: number, timeMs: number): Promise<number> {
     const { store, check } = this.#components
     const { compress, timestamp, nodeId, owners } = this.#init
     const { signal } = this.#lifetime
-    // Other nodes may stage their files in the same directory.
+    // Derive the file name from the node id, because other nodes may use the same staging directory.
     const stem = join(store.stagingDirectory, `.${hash('sha256', nodeId).slice(0, 16)}`)
     const upload = async (path: string): Promise<number> => {
       const chunks = compress ? gzipped(this.#chunks()) : this.#chunks()
@@ -282,8 +288,8 @@ export class AutoBackup {
   }
 
   /**
-   * Streams the backup. It starts lazily, once the output file is open, because a node allows only a few unread backups
-   * at a time.
+   * Streams the backup. The backup is not requested until the output file is open and reading begins, because a node
+   * limits how many unread backups it holds.
    */
   async *#chunks(): AsyncGenerator<Uint8Array> {
     const { vacuum } = this.#init
@@ -311,8 +317,9 @@ export class AutoBackup {
 }
 
 /**
- * Why the newest backup must not be overwritten, or undefined if it may be. Earlier versions recorded no owner; such a
- * backup counts as another cluster's if it is ahead of `index`, the end of this cluster's log.
+ * Returns why the newest backup must not be overwritten, or undefined if it may be. Backups by earlier versions do not
+ * record their cluster. Such a backup is assumed to be another cluster's if its log index exceeds `index`, the end of
+ * this cluster's log.
  */
 function foreignOwner(newest: StoredBackup, owners: Owners | undefined, index: number): string | undefined {
   const { id, cluster } = newest

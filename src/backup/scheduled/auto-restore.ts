@@ -82,7 +82,8 @@ export async function restoreOnce(
       const { start, chunks } = await openLayers(createReadStream(path), key)
       const isFull = isBackup(start)
       if (!isFull) await chunks[Symbol.asyncIterator]().return?.()
-      // The time limit covers reading only. Loading takes longer for larger files.
+      // The time limit covers only reading the backup, not importing it, because import time grows with the file's
+      // size.
       if (isFull) await restoreAll(chunks, { signal })
       else await load(databaseIn(path, limit, count), { ...ANY_SIZE, timeoutMs: config.timeoutMs, signal })
       counters.add(GROUP, 'num_downloads_ok')

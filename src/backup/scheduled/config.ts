@@ -40,7 +40,7 @@ export interface AutoBackupConfig {
 export interface AutoRestoreConfig {
   /** The absolute path of the backup directory. '' if `storage` is set. */
   readonly directory: string
-  /** Name of the file in the directory. Undefined: the newest SQLite file. */
+  /** The name of the backup file in the directory. If undefined, the newest SQLite file is used. */
   readonly name: string | undefined
   /** Timeout for reading or downloading the backup. @default 30_000 */
   readonly timeoutMs: number

@@ -1,6 +1,6 @@
 /**
- * Finds AWS credentials that are not in the configuration, through the standard AWS environment variables. Metadata
- * endpoints have no built-in address, so a variable must name them. Web identity defaults to the regional STS endpoint.
+ * Finds AWS credentials through the standard AWS environment variables, if the configuration has none. A metadata
+ * endpoint is used only if a variable gives its address. Web identity defaults to the regional STS endpoint.
  */
 import { existsSync } from 'node:fs'
 import { BlockList, isIP } from 'node:net'

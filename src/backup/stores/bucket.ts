@@ -28,8 +28,8 @@ import { withStagingFile, writeDurably } from './staging.ts'
 export const PROBE = 'probe'
 
 /**
- * Separates the backup id from the cluster id in a backup's label. This is safe if rqlite reads the label: it expects a
- * bare backup id, so it finds no match and simply makes a new backup.
+ * Separates the backup id from the cluster id in a backup's label. rqlite expects only a backup id there, but the
+ * addition is harmless: rqlite sees an id that does not match, and makes a new backup.
  */
 const OF_CLUSTER = ' of '
 
@@ -77,7 +77,7 @@ export class BucketStore implements ObjectStore {
           save(await library.download(key, signal)),
         )
       } catch (error) {
-        // The SDKs retry failures before the first byte, but not those in mid-stream.
+        // Retry here, because the SDKs do not retry a download that fails after its first byte.
         if (signal.aborted || count === STORAGE_ATTEMPTS || error instanceof StorageRejection) throw error
         await sleep(backoff.next(), undefined, { signal })
       }
@@ -143,9 +143,9 @@ export class BucketStore implements ObjectStore {
       return id === undefined ? undefined : { id, cluster, timeMs }
     } catch (error) {
       if (!(error instanceof StorageRejection) || error.status >= 500) throw error
-      // Only 404 proves that there is no backup, but credentials without list permission get 403 even for a missing
-      // object. So on any other rejection, let the conditional upload find out whether a backup exists. If the upload
-      // fails too, its response gives a reason, which a HEAD response does not.
+      // Only a 404 proves that there is no backup. Other statuses are ambiguous: without list permission, even a
+      // missing object gives 403. In that case, the next upload is made conditional on the object not existing. If the
+      // upload is rejected too, its response says why, which a HEAD response does not.
       this.#isHidden = error.status !== 404
       return undefined
     }

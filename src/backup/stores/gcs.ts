@@ -113,8 +113,8 @@ export class GcsLibrary implements StorageLibrary {
     const { endpoint, credentialsPath } = this.#config
     return new Storage({
       authClient: await googleClient(credentialsPath, this.#agents),
-      // A project id is only needed to create buckets, but without this placeholder the library would query a metadata
-      // service.
+      // Set a dummy project id, or the library would query a metadata service for one. The id is used only to create
+      // buckets.
       projectId: 'none',
       ...(endpoint !== undefined && { apiEndpoint: endpointOf(endpoint) ?? endpoint }),
       useAuthWithCustomEndpoint: true,

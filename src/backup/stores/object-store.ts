@@ -16,8 +16,8 @@ export interface ObjectStore {
    */
   versionOf(name: string, signal: AbortSignal): Promise<string | null>
   /**
-   * Rejects unless this node can read back what it writes. Until this check passes, an object that appears missing may
-   * exist but be unreadable.
+   * Rejects unless this node can read back what it writes. Call this before concluding that an object is missing,
+   * because denied access can look the same.
    */
   checkReadable(signal: AbortSignal): Promise<void>
   /** Streams the object to `save`. If the connection breaks, calls `save` again, starting from the first byte. */
@@ -37,8 +37,8 @@ export interface ObjectStore {
    */
   putBackup(name: string, file: StagedFile, label: BackupLabel, signal: AbortSignal): Promise<void>
   /**
-   * Returns the label (backup id, time and cluster) from the latest {@link putBackup} by any node. A bucket looks only
-   * at the object `name`; a store that has {@link list} finds the backup under any name.
+   * Returns the label (backup id, time and cluster) from the latest {@link putBackup} by any node. A bucket checks only
+   * the object called `name`. A store that supports {@link list} finds the newest backup whatever its name.
    */
   newestBackup(name: string, signal: AbortSignal): Promise<StoredBackup | undefined>
   close(): void

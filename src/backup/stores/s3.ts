@@ -130,8 +130,8 @@ export function createClient(config: S3Config, { http, https }: Agents): S3Clien
 }
 
 /**
- * Buckets with Object Lock reject uploads without a checksum. Some S3-compatible stores lack Amazon's newer algorithms,
- * but all support MD5.
+ * Adds an MD5 checksum to uploads, because buckets with Object Lock require a checksum. MD5 is used because some
+ * S3-compatible stores lack Amazon's newer algorithms.
  */
 function addMd5(client: S3Client): void {
   client.middlewareStack.add(

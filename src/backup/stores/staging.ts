@@ -4,8 +4,8 @@ import { dirname } from 'node:path'
 import type { Chunks } from './object-store.ts'
 
 /**
- * Creates the file's directory, and deletes the file after `use`. With a fixed path, leftovers of a crash are
- * overwritten and do not accumulate.
+ * Runs `use` with a temporary file at `path`, creating the directory first and deleting the file afterwards. Reuse the
+ * same path, so that files left by a crash are overwritten instead of accumulating.
  */
 export async function withStagingFile<T>(
   path: string,
@@ -22,7 +22,7 @@ export async function withStagingFile<T>(
 
 /** Writes and fsyncs the file. Returns the number of bytes written. */
 export async function writeDurably(path: string, chunks: Chunks): Promise<number> {
-  // A backup contains all data, so it is as private as the data directory.
+  // Restrict the file to its owner, because a backup is as sensitive as the data directory.
   await using file = await open(path, 'w', 0o600)
   let bytes = 0
   for await (const chunk of chunks) {

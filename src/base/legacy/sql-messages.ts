@@ -40,8 +40,8 @@ const REASONS: readonly (readonly [RegExp, SqlReason])[] = [
   [/^PRAGMA foreign_keys has no effect in a transaction: /, 'late-foreign-keys'],
   [/^the transaction was still open at the end /, 'left-open'],
   [/^the rule for \w+ on .* is wrong: /s, 'rule-broken'],
-  // `[^']*` keeps the phrases from matching inside a value that SQLite quotes in its message. The last phrase is the
-  // wording of feature level 4.
+  // SQLite's messages can quote user values, so `[^']*` allows a match only before the first quote. "callers whom rules
+  // limit" is the wording used at feature level 4.
   [/^(?:the rules of |no rule allows |[^']*(?:restricted callers|callers whom rules limit))/, 'denied'],
 ]
 
@@ -56,8 +56,8 @@ const MAY_APPLY_IN_PART = /;\s*\S|\bor\s+fail\b/i
 export function legacyDetails(message: string, text = ''): SqlErrorDetails {
   const reason = REASONS.find(([pattern]) => pattern.test(message))?.[1]
   const extendedCode = CODES.find(([pattern]) => pattern.test(message))?.[1]
-  // A type error can abort a statement that has no statement journal. SQLite then cannot undo the rows already written,
-  // so they may have been committed. See `standAlone`.
+  // A type error may leave partial changes. It can abort a statement that has no statement journal, and SQLite then
+  // cannot undo the rows already written. See `standAlone`.
   const isTypeError = extendedCode === 3091 || extendedCode === 20
   return {
     ...(extendedCode && { extendedCode }),

@@ -221,8 +221,8 @@ async function signatureOf({ certFile, keyFile, caFile }: CertificatePaths): Pro
 
 const DAY_MS = 86_400_000
 /**
- * Warnings begin this long before a certificate expires. Most certificates are renewed earlier, so they never trigger
- * one.
+ * How long before a certificate expires to start warning. Most certificates are renewed earlier, and never cause a
+ * warning.
  */
 const SOON_MS = 21 * DAY_MS
 /** For short-lived certificates, warnings begin when this fraction of the validity period is left. */

@@ -21,7 +21,7 @@ export class Outbox<Message> {
     if (transfer.length > 0) this.#transfer.push(...transfer)
   }
 
-  /** Like `add`, but sends immediately. For messages that were already batched. */
+  /** Like `add`, but sends immediately. Use it for a message that is already a batch. */
   send(message: Message, ...transfer: readonly ArrayBuffer[]): void {
     this.#messages.push(message)
     this.#transfer.push(...transfer)

@@ -3,7 +3,7 @@ import { availableParallelism } from 'node:os'
 import { planMemory } from '../memory.ts'
 
 /**
- * The minimum number of cores at which a machine has some to spare for I/O workers. With fewer, the workers would
+ * The number of cores from which a machine counts as having spare cores for I/O workers. With fewer, the workers would
  * compete with the main, SQL and log threads, which are all busy under write load.
  */
 const PROCESSORS_TO_SPARE = 4
@@ -21,7 +21,10 @@ const DEFAULT_COUNT_MAX = 8
 export interface IoWorkerPlan {
   /** The maximum number of I/O workers that serve a port, in addition to the main thread. */
   readonly count: number
-  /** Under what load the workers accept connections. `for any load` is chosen only if the machine has spare cores. */
+  /**
+   * When the workers accept connections: always, under any kind of load, or only under read load. `for any load` is
+   * chosen only if the machine has spare cores.
+   */
   readonly when: 'always' | 'for any load' | 'for reads'
 }
 
@@ -41,8 +44,8 @@ export function planIoWorkers(
 }
 
 /**
- * The plan for a port with long-lived connections, which cannot move between threads. It gets workers only if cores are
- * spare.
+ * Plans the I/O workers for a port with long-lived connections, which cannot move between threads. Unless the thread
+ * count is configured, such a port gets workers only if the machine has spare cores.
  */
 export function planLastingIoWorkers(given: number | undefined): IoWorkerPlan | undefined {
   const plan = planIoWorkers(given)
