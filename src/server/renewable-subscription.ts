@@ -16,8 +16,9 @@ export type TopicReader = Pick<RenewableSubscription, 'read' | 'renew' | 'close'
 export type Subscribe = (topic: string, options: RenewableOptions) => Promise<TopicReader>
 
 /**
- * A topic subscription that can switch to another credential without a gap. It deduplicates events by object identity, so
- * it has to run on the main thread, where the topic is.
+ * A topic subscription that can switch to another credential without missing events. The old and new subscriptions
+ * overlap briefly, and duplicates are detected by object identity. Cloning events to a worker would lose that identity,
+ * so this class must run on the main thread.
  */
 export class RenewableSubscription {
   readonly #subscribe: (options: RenewableOptions) => Promise<Source>
@@ -27,7 +28,10 @@ export class RenewableSubscription {
   #reading: Promise<readonly ReplayEvent[]> | undefined
   /** The new subscription, which takes over once the current source is drained. */
   #next: { readonly source: Source; readonly done: () => void } | undefined
-  /** The events delivered during a switch. The new subscription receives them too, so they must be deduplicated. */
+  /**
+   * The events already delivered during a credential switch. The old and new subscriptions both receive them, so this
+   * is used to drop duplicates.
+   */
   #delivered: DeliveredEvents | undefined
   #isClosed = false
 
@@ -77,8 +81,8 @@ export class RenewableSubscription {
   }
 
   /**
-   * Switches to this caller's credential, and resolves when done. The switch happens only while a `read` is pending.
-   * Calls must not overlap.
+   * Resubscribes with `caller`'s credential, and resolves once the new subscription has replaced the old one. That only
+   * happens while a `read` is pending, so keep reading. Calls must not overlap.
    */
   async renew(caller: CallOptions): Promise<void> {
     this.#delivered = new DeliveredEvents()
@@ -131,8 +135,8 @@ class DeliveredEvents {
   #isOver = false
 
   /**
-   * Call this when the new subscription has taken over. Deduplication by cursor continues only until the first new
-   * message: messages arrive in order, so no duplicate can follow that message.
+   * Call this when the new subscription has taken over. The remembered cursors are then discarded at the first message
+   * that is not a duplicate: messages arrive in order, so no duplicate can follow it.
    */
   end(): void {
     this.#isOver = true

@@ -19,9 +19,9 @@ export function openIoWorkers(): OpenIoWorker {
     execArgv: [] as string[],
     resourceLimits: { maxYoungGenerationSizeMb: YOUNG_MB },
   }
-  // When running from source, load the worker as a module. Otherwise use its single-file bundle (scripts/bundle.ts).
-  // This module must stay directly in src/server, so that the bundle's relative path is the same in the executables and
-  // the library.
+  // When running from source, load the worker as a module. Otherwise use its single-file bundle (scripts/bundle.ts). Do
+  // not move this file out of src/server or into a subfolder: the relative path from here to the bundle must be the
+  // same in the executables and in the library build.
   if (import.meta.url.endsWith('.ts')) {
     const module = new URL('./workers/worker.ts', import.meta.url)
     return createIoWorkerPool(() => new Worker(module, options))

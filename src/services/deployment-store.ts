@@ -82,8 +82,8 @@ export class DeploymentReader {
   }
 
   /**
-   * Captures the deployments for a backup. Call this while applying of log entries is paused. Chunks are immutable, so
-   * their data is read later, one at a time.
+   * Captures the deployments for a backup. Call this while the state machine is paused. Chunks are only listed now:
+   * they are immutable, so their data can be read later, one chunk at a time.
    */
   async capture(): Promise<AsyncIterable<DeploymentItem>> {
     const chunks = await this.#rows<[string, string]>('SELECT app, hash FROM chunks')
@@ -153,9 +153,9 @@ export class DeploymentStore extends DeploymentReader {
   }
 
   /**
-   * Garbage-collects chunks. Refreshes the last-use time of the chunks in `used`, then deletes chunks whose last use is
-   * more than {@link UNUSED_SECONDS} before that time. Compares stored times rather than the current time, in case the
-   * clock jumps.
+   * Garbage-collects an app's chunks. Stamps the chunks in `used` with the current time, then deletes chunks last used
+   * more than {@link UNUSED_SECONDS} before that stamp. The cutoff comes from the stored stamp rather than a second
+   * clock reading, in case the clock jumps in between.
    */
   async collect(app: string, used: readonly string[]): Promise<void> {
     await this.touch(app, used)

@@ -130,7 +130,10 @@ export class Namespaces {
     await namespaceChanges.delete(name, this.#authorize(name, options), identity.writeLimitsOf(options))
   }
 
-  /** Erases a namespace's data. The namespace need not exist, because deleting its last key already makes it disappear. */
+  /**
+   * Erases a namespace's data. It is not an error if the namespace does not exist, because a namespace disappears as
+   * soon as its last key is deleted.
+   */
   async erase(name: string, options: CallOptions = {}): Promise<Erased> {
     checkPermission(this.#components.authorizer, { principal: principalIn(options) }, 'all')
     checkNamespace(name)

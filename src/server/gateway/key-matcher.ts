@@ -41,8 +41,8 @@ async function run(pattern: string, keys: string[]): Promise<string[]> {
     worker = undefined
   })
   worker.unref()
-  // Translate from Go's regexp syntax, which the SDK's users write: it allows leading flags such as `(?i)`, and
-  // escaping any punctuation.
+  // Translate the pattern from Go's regexp syntax, which SDK users write, to JavaScript's. Go allows leading flags such
+  // as `(?i)`, and a backslash before any punctuation character.
   const [start = '', flags = ''] = /^\(\?([ims]+)\)/.exec(pattern) ?? []
   const escaped = (pair: string): string => `\\u{${pair.charCodeAt(1).toString(16)}}`
   const source = pattern.slice(start.length).replace(/\\[^a-z\d]/gi, escaped)

@@ -29,8 +29,8 @@ export const SOCKETS_PER_SHARE = 16_000
 /** The maximum size of an incoming WebSocket message. Fits a 1 MiB topic message after base64 encoding. */
 export const SOCKET_MESSAGE_BYTES = 1536 * 1024
 /**
- * The high-water mark of a WebSocket's send buffer, which one message may overshoot. Further messages wait in the
- * subscription.
+ * The high-water mark of a WebSocket's send buffer. The buffer may exceed it by one message; further messages stay
+ * queued in their subscription.
  */
 export const SOCKET_UNSENT_BYTES = 256 * 1024
 /** The high-water mark for bytes received from a WebSocket but not yet handled. Beyond it, reading pauses. */

@@ -74,9 +74,9 @@ export class Origins {
   }
 
   /**
-   * Whether the request may come from an untrusted web page, meaning a page that is neither local nor on the allowlist.
-   * A local source address proves nothing, because the browser runs on the user's machine. After DNS rebinding, a GET
-   * has no Origin, but can be recognized by its Host and Accept-Language headers.
+   * Whether the request may come from a web page that is neither local nor on the allowlist. The source address cannot
+   * tell, because such a page runs in a browser on the user's own machine. A page that uses DNS rebinding sends GETs
+   * without an Origin. They are recognized by a non-local name in Host, together with the browser's Accept-Language.
    */
   isUntrustedPage({ origin, host, 'accept-language': languages }: IncomingHttpHeaders): boolean {
     if (origin !== undefined)

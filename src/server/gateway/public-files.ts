@@ -57,7 +57,7 @@ interface Found {
   readonly stats: Stats
 }
 
-/** Finds a file under `root`. Follows symlinks only to files that could also be requested directly. */
+/** Finds a file under `root`. A symlink is followed only if its target is also under `root`, and is not hidden. */
 async function find(root: string, name: string): Promise<Found | undefined> {
   try {
     const base = await realpath(root)
@@ -76,8 +76,8 @@ async function send({ name, real, stats }: Found, request: HttpRequest): Promise
   // @ts-expect-error: the package has no types
   const known: string = (await import('mime')).default.getType(name) ?? 'application/octet-stream'
   const type = known.replace('application/javascript', 'text/javascript') // RFC 9239
-  // Base the ETag on mtime, which is the same across machines. npm and Nix reset mtime to a fixed date before 2000; for
-  // such files, use ctime.
+  // Prefer mtime for the ETag, because it is the same on every machine. But npm and Nix set all mtimes to a fixed date
+  // before 2000, which would hide changes, so use ctime for such files.
   const etag = `"${stats.size}-${stats.mtime.getFullYear() > 2000 ? stats.mtimeMs : stats.ctimeMs}"`
   const headers = {
     etag,

@@ -44,7 +44,7 @@ export interface Call<Body = unknown> extends CallerRights {
   readonly query: URLSearchParams
   /** The body as parsed by the route's schema. Undefined if the route has none. */
   readonly body: Body
-  /** Reads the body, then refreshes the caller's rights. For handlers that need the body to know what to authorize. */
+  /** Reads the body, then refreshes the caller's rights. Use it in handlers whose permission check depends on the body. */
   readonly readBody: () => Promise<Buffer>
   readonly options: CallerOptions
 }

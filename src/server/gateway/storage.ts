@@ -104,7 +104,8 @@ function operationRoute([kind, offer]: [string, Offer]): Route {
     handle: async (call) => {
       const requested = await readKey(call)
       const { name, key } = requested
-      // Check the rights early, to avoid reading the value of a denied request. The service checks them again.
+      // Authorize early, so that a denied request's body is not read just to get the value. The service authorizes
+      // again.
       call.check('write', { kind: 'key', key })
       call.check('read', { kind: 'key', key })
       const operation = {
@@ -178,7 +179,7 @@ function ttlOf({ query }: Call): { readonly ttlMs?: number } {
 async function put(call: Call): Promise<HttpReply> {
   const requested = await readKey(call)
   const { name, key } = requested
-  // Check the right early, to avoid reading the value of a denied request. The service checks it again.
+  // Authorize early, so that a denied request's body is not read just to get the value. The service authorizes again.
   call.check('write', { kind: 'key', key })
   const lifetime = ttlOf(call)
   const bytes = await valueIn(call, requested)

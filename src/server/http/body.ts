@@ -210,7 +210,10 @@ export class GatheredBody {
 /** Requests whose callers wait for permission to send the body (`Expect: 100-continue`). */
 const waiting = new WeakSet<IncomingMessage>()
 
-/** Sends `100 Continue` only when a handler starts to read the body, so a rejected request costs no upload. */
+/**
+ * Defers `100 Continue` until a handler starts to read the body, so that the client does not upload the body of a
+ * rejected request.
+ */
 export function continueOnRead(request: IncomingMessage, response: ServerResponse): void {
   waiting.add(request)
   const onListener = (event: string | symbol): void => {

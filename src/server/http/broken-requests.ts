@@ -42,7 +42,10 @@ function refuseUnlessArrived(socket: Socket, init: RefusalInit): void {
   })
 }
 
-/** Closes a connection with an error response. Omits the response if the client would attribute it to another request. */
+/**
+ * Sends an error response and closes the connection. Closes without responding if the client would mistake the error
+ * for the response to an earlier pipelined request.
+ */
 function refuseConnection(
   socket: Socket,
   status: string,

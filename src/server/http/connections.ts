@@ -48,7 +48,10 @@ export class HttpConnection {
   #idleSinceMs = this.sinceMs
   /** Whether the connection was upgraded to a WebSocket. */
   isUpgraded = false
-  /** The number of responses since the last database read. Used to decide when to move the client to another thread. */
+  /**
+   * The number of consecutive responses to requests other than database reads. It decides when to close the connection,
+   * so that the client may reconnect to a better-suited thread.
+   */
   sinceRead = 0
 
   constructor({ remoteAddress = '', bytesRead }: Pick<Socket, 'remoteAddress' | 'bytesRead'>) {
@@ -86,8 +89,8 @@ export class HttpConnection {
   }
 
   /**
-   * Whether a protocol error response can be sent now without being misattributed. The client takes any response as
-   * belonging to its oldest pending request.
+   * Whether an error response to a malformed request can be sent now. HTTP clients match responses to requests in
+   * order, so the error must not be sent while an earlier request still awaits its response.
    */
   get canRefuse(): boolean {
     const { first } = this.#requests
@@ -109,7 +112,10 @@ export class HttpConnection {
     return first.isAnswered ? 'begun' : 'owed'
   }
 
-  /** Estimates the size of an incomplete request head. A lower bound: data that arrived between two calls may be missed. */
+  /**
+   * Estimates how many bytes of an incomplete request head have arrived. This is a lower bound: if another request
+   * began since the last call, all bytes received so far are attributed to that other request.
+   */
   partialHeadBytes(bytesRead: number): number {
     if (this.#hasBegun || this.#requests.last?.isComplete === false) this.#receivedBytes = bytesRead
     this.#hasBegun = false
@@ -176,7 +182,7 @@ export class Connections {
     for (const { socket } of idle.slice(0, closed)) socket.destroy()
   }
 
-  /** Stops tracking a socket. Call this when its connection continues on another socket object. */
+  /** Stops tracking a socket, because it has closed or has been replaced by a wrapper (see raw-url.ts). */
   forget(socket: Socket): void {
     this.#connections.delete(socket)
     this.#count()
@@ -202,8 +208,8 @@ export function requestAborted(message: string): DebrosError {
 const RESPONSE_PREFIX = 'HTTP/1.1 '
 
 /**
- * The delay before `probeCaller` sends its first byte to a half-closed client. It doubles for each further byte. Most
- * responses are ready sooner.
+ * How long `probeCaller` waits before sending its first probe byte to a half-closed client. The delay doubles for each
+ * further byte. Most responses are ready sooner, and so need no probe.
  */
 const FIRST_PROBE_MS = 100
 

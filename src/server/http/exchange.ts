@@ -158,8 +158,8 @@ class Exchange extends Served implements HttpRequest {
   }
 
   /**
-   * Charges a large request head to the memory budget, because it stays in memory as long as a body does. It counts
-   * twice: raw and decoded.
+   * Charges a large request head to the memory budget, because, like a body, it stays in memory for the whole request.
+   * Its size is counted twice, for the raw and the decoded copy.
    */
   #countHead(): void {
     const { rawHeaders, url = '' } = this.#request

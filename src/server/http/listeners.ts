@@ -125,7 +125,8 @@ export class Listeners {
     const server =
       tls === undefined ? http.createServer(options, onRequest) : this.#createTlsServer(options, tls)
     server.maxConnections = limits.connectionsMax
-    // A client may half-close after its request (see `probeCaller`). Node's types lack this property.
+    // Keep the connection open if the client half-closes after its request (see `probeCaller`). `Object.assign` is
+    // needed because Node's types lack this property.
     Object.assign(server, { httpAllowHalfOpen: true })
     server.on('checkContinue', (request: http.IncomingMessage, response: http.ServerResponse) => {
       continueOnRead(request, response)
@@ -175,7 +176,7 @@ export class Listeners {
   }
 
   #checkCommonName(socket: TLSSocket, expected: string): void {
-    if (!(socket instanceof TLSSocket)) return // a connection restarted by raw-url.ts, already checked
+    if (!(socket instanceof TLSSocket)) return // a wrapper from raw-url.ts, whose socket was already checked
     const name = socket.getPeerCertificate().subject?.CN
     if (name === expected) return
     const fields = { remoteAddress: socket.remoteAddress, commonName: name, expected }

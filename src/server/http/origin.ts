@@ -26,9 +26,9 @@ interface KnownHosts {
  * DNS rebinding protection. After rebinding, a malicious page is same-origin with this server, so its GETs carry no
  * Origin header. They are recognized by an unknown Host together with Accept-Language, which only browsers send.
  *
- * The check is only needed if the server requires no password, because a browser would not send the password to the
- * attacker's host name. The check is skipped if the server listens on the network, where its valid host names are
- * unknown.
+ * A server that requires a password does not need this check, because a browser would not send the password to the
+ * attacker's host name. A server that listens on the network skips the check, because it cannot know all the host names
+ * by which clients may reach it.
  */
 export function checkHost(headers: IncomingHttpHeaders, known: KnownHosts): void {
   const { bound, advertised, allowOrigin } = known

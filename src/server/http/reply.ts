@@ -73,7 +73,10 @@ export function escapeHtml(text: string): string {
   return text.replaceAll(/[&<>"']/g, (character) => `&#${character.charCodeAt(0)};`)
 }
 
-/** Security headers for a page that handles credentials. It may only load and contact what `allowed` lists. */
+/**
+ * Security headers for a web page that handles credentials. Its Content Security Policy blocks everything except what
+ * the directives in `allowed` permit.
+ */
 export function pageHeaders(allowed: readonly string[]): Readonly<Record<string, string>> {
   const policy = ["default-src 'none'", ...allowed, "frame-ancestors 'none'", "base-uri 'none'"]
   return {

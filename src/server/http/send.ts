@@ -96,7 +96,7 @@ export class Sender {
   ): undefined {
     response.writeHead(answer.status, this.#headers(answer, options.close, Buffer.byteLength(body)))
     response.end(body)
-    // No send timeout is needed if the kernel has accepted everything.
+    // Set a send timeout only if some data is still buffered, rather than already accepted by the kernel.
     if (response.socket?.writableLength !== 0) setSendTimeout(response, options.timeoutMs)
   }
 

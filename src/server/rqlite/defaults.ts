@@ -1,6 +1,9 @@
 export const DEFAULT_RQLITE_VERSION = '10'
 
-/** The maximum rate of overload rejections. Further rejections are delayed. */
+/**
+ * How many requests per second are rejected immediately under overload. Beyond this rate, the error responses are
+ * delayed.
+ */
 export const REFUSALS_PER_SECOND = 500
 
 /** Bodies with more characters than this are parsed incrementally; see `large-body.ts`. */

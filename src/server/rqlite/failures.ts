@@ -119,7 +119,10 @@ function documentFailure(message: string): HttpReply {
 }
 
 const TICK_MS = 5
-/** The target time for draining the queue of delayed rejections. The rejection rate rises if needed to meet it. */
+/**
+ * The target time for draining the queue of delayed overload responses. If the queue is too long for that, they are
+ * sent faster than the normal rate.
+ */
 const DRAIN_MS = 2_000
 
 /**

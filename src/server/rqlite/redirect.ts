@@ -5,8 +5,8 @@ import type { HttpNode } from './types.ts'
 
 /**
  * Returns a 301 to the leader if the request has the `redirect` parameter, or undefined if this node should handle the
- * request. At read level `none`, /db/request is never redirected, because only the SQL engine can tell whether it
- * writes. If it does write, the node forwards it to the leader.
+ * request. At read level `none`, /db/request is assumed to be a local read and is not redirected, because only the SQL
+ * engine can tell whether the statements write. If they do, the node forwards them to the leader.
  */
 export async function redirectToLeader(
   context: RequestContext,

@@ -121,8 +121,8 @@ export interface Target {
 }
 
 /**
- * Limits of the cache of parsed URLs. They can be small: clients reuse a few short URLs, while URLs that contain data
- * are long or never repeated.
+ * Limits of the cache of parsed URLs: the number of entries, and the URL length. Both can be small, because clients
+ * reuse only a few short URLs. URLs that contain data are long or unique, and not worth caching.
  */
 const CACHED_MAX = 256
 const CACHED_LENGTH_MAX = 128

@@ -68,7 +68,7 @@ function parseStatement(element: unknown): SqlStatement {
       positional.push(toParameter(parameter))
       continue
     }
-    // Has no prototype, so that parameter names from a caller have no special meaning.
+    // Use a null prototype, so that a caller's parameter name such as `__proto__` is just an ordinary key.
     named ??= Object.create(null) as Record<string, SqlParameter>
     for (const [name, value] of Object.entries(parameter)) named[name] = toParameter(value)
   }
@@ -77,8 +77,8 @@ function parseStatement(element: unknown): SqlStatement {
 
 function toParameter(value: unknown): SqlParameter {
   if (value === null || typeof value === 'boolean') return value
-  // Plain numbers are exact, because lossy ones arrive as NumberText. Normalize -0 to 0, since an INTEGER has no
-  // negative zero.
+  // A plain `number` is exact here, because numbers that would lose precision are parsed as NumberText. Normalize -0 to
+  // 0, since an INTEGER has no negative zero.
   if (typeof value === 'number') return value === 0 ? 0 : value
   if (value instanceof NumberText) return toNumber(value.text)
   if (typeof value === 'string') return hexBlob(value) ?? value.toWellFormed()

@@ -1,7 +1,7 @@
 /**
- * rqlite's API in an I/O worker. It runs the statement handlers on the bridged database, for small requests from
- * callers that the main thread has already authorized for the same route. All other requests are forwarded, so
- * passwords and origins are checked in one place.
+ * rqlite's API in an I/O worker. The worker handles a SQL request itself only if it is small, and the main thread has
+ * already authorized the same caller for the same route. All other requests are forwarded, so passwords and origins are
+ * checked only on the main thread.
  */
 
 import { principalOf } from '../../api/access/index.ts'
@@ -22,8 +22,9 @@ import type { HttpWorkerContext } from './http/serve.ts'
 /** Requests with these parameters need services that only the main thread has. */
 const FORWARDED_PARAMETERS = ['queue', 'stream', 'redirect']
 /**
- * The largest body that a worker parses itself. Larger bodies are forwarded raw, because the main thread can parse them
- * incrementally, whereas receiving a structured clone of their statements would block its event loop.
+ * The largest body that a worker parses itself. Larger bodies are forwarded unparsed. The main thread can parse them
+ * incrementally, whereas already parsed statements would arrive as one large structured clone, and block its event
+ * loop.
  */
 const BODY_BYTES_MAX = 16 * 1024
 const CALLERS_MAX = 10_000

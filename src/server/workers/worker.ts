@@ -10,8 +10,8 @@ import type { PeerWorkerData } from './peers/messages.ts'
 import { WorkerApi } from './rqlite-api.ts'
 
 /**
- * The increase in an I/O worker's nice value. Under CPU contention, it gives Raft's thread three times a worker's CPU
- * time.
+ * How much an I/O worker raises its nice value. Under CPU contention, Raft's thread then gets three times as much CPU
+ * time as a worker.
  */
 const NICENESS = 5
 

@@ -34,8 +34,8 @@ export interface BatchBackend {
   readIndex(namespace: string, limits: CallLimits): Promise<void>
   draft(call: RunningCall, state: SessionState): Promise<Draft>
   /**
-   * Proposes the log entry that commits a draft (an open transaction). `batch` holds the committing step, whose result
-   * is returned.
+   * Proposes the log entry that commits an open transaction. `batch` holds the statement that ends the transaction,
+   * such as COMMIT, and that statement's result is returned.
    */
   commit(
     entry: NonNullable<DraftOutcome['commit']>,

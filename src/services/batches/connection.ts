@@ -1,9 +1,10 @@
 /**
- * Runs batches as a SQLite connection would, by splitting them into parts. Steps in a transaction that stays open after
- * the batch run on a draft, which holds its uncommitted state. Other steps run together, as one read or one log entry.
+ * Emulates a SQLite connection for batches of statements (steps). If a transaction stays open after the batch, its
+ * steps run on a draft, which holds the uncommitted state. Other consecutive steps run together, as one read or one log
+ * entry.
  *
- * The split is predicted from the SQL text. If a part unexpectedly leaves a transaction open, the engine rolls that
- * transaction back, and reports the step at which it began.
+ * Where to split a batch is predicted from the SQL text. If the prediction is wrong, and a read or log entry leaves a
+ * transaction open, the engine rolls that transaction back and reports which step began it.
  */
 import {
   abortedHandle,
@@ -97,8 +98,8 @@ export class BatchConnection {
         this.open?.close()
         this.#transaction = undefined
         if (isKnown || !(error instanceof DebrosError)) throw error
-        // Report an unknown outcome, never `applied`: even if the current steps were applied, the later ones did not
-        // run.
+        // Report the outcome as unknown even if the error says `applied`. That would only be true of the steps
+        // attempted so far; the rest of the batch has not run.
         throw new DebrosError(error.code, error.message, { outcome: 'unknown', cause: error })
       }
     }

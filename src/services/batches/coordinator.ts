@@ -71,7 +71,8 @@ export class Coordinator {
   ): Promise<BatchResponse> {
     const { transaction = '' } = batch
     if (!hasDraft(batch.transaction)) return await this.#runFirst(batch, caller, limits)
-    // Wait for any `describe` in flight, because interactive tools send those in the background as keep-alives.
+    // Wait for any in-flight `describe` instead of rejecting this request as concurrent. Interactive tools send
+    // `describe` in the background as a keep-alive.
     await this.#find(transaction, caller).entry.describing?.catch(() => {})
     const { entry, position } = this.#find(transaction, caller)
     const digest = hash('sha256', encodeBatchCall(batch))
@@ -108,8 +109,8 @@ export class Coordinator {
   abandon(handle: TransactionHandle, caller: BatchCaller): void {
     const { entry } = this.#find(handle, caller)
     entry.endsMs = 0
-    // Keep the entry if a request is in flight: it may be a commit, which runs to completion and whose response must be
-    // retained.
+    // If a request is in flight, close the draft but keep tracking the transaction. The request may be a commit, which
+    // cannot be cancelled, and its response must be retained for retries.
     if (entry.isBusy) entry.connection.open?.draft.close()
     else if (entry.connection.open) this.#remove(entry)
   }

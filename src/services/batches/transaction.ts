@@ -15,8 +15,8 @@ import {
 import type { BatchBackend, Lease, RunningCall } from './backend.ts'
 
 /**
- * The fraction of a call's timeout that may be spent waiting for the write lease or the draft. The rest leaves time to
- * tell the caller that nothing was applied.
+ * The fraction of a call's timeout that may be spent waiting for the write lease or the draft. Giving up early leaves
+ * time to tell the caller that nothing was applied.
  */
 const WAIT_SHARE = 0.9
 
@@ -31,8 +31,8 @@ export class OpenTransaction {
   #lease: Lease | undefined
   #draft: Draft | undefined
   /**
-   * Whether the draft (the uncommitted state) was just opened or rebased. If so, the next steps run even without the
-   * write lease. Otherwise, a rebase slow enough to lose the lease again could repeat forever.
+   * Whether the draft (the uncommitted state) was just opened or rebased. If so, the next steps run even if the write
+   * lease has been lost. This prevents a livelock in which a slow rebase loses the lease, which forces another rebase.
    */
   #isFresh = true
 
@@ -44,8 +44,8 @@ export class OpenTransaction {
   }
 
   /**
-   * Opens the transaction's draft (its uncommitted state). A slot is taken only after any wait for the write lease.
-   * Waiters need no slot, because the lease's queue already bounds their number.
+   * Opens the transaction's draft (its uncommitted state). `slots` limits this node's open transactions. A transaction
+   * that is still waiting for the write lease takes no slot, because the lease's wait queue has its own limit.
    */
   async open(state: SessionState, call: RunningCall, slots: FairSlots): Promise<void> {
     const holder = await this.#backend.admit(call)
@@ -97,8 +97,8 @@ export class OpenTransaction {
   ): Promise<StepResult> {
     if (!call.mayWrite) throw new DebrosError('NOT_AUTHORIZED', 'the caller has lost the right to write')
     if (this.#isRehearsal) throw new DebrosError('SQL_REFUSED', 'a rehearsal cannot commit')
-    // The write lease admits only the commit id that it was acquired for. If the commit uses another id, release the
-    // lease first, or the commit would wait on our own lease.
+    // While the write lease is held, it blocks all writes except the commit whose id it was acquired with. So if the
+    // commit uses a different request id, release the lease first, or the transaction would block itself.
     if (requestId !== this.#commitId) this.#lease?.release()
     const { results } = await this.#busy(() => this.#backend.commit(entry, batch, call, requestId))
     this.#lease?.release(true)

@@ -1,7 +1,7 @@
 /**
  * Handles writes that do not fit in a log entry. Like imports, they are replicated in chunks, and applied as one
- * request when the last chunk arrives. The receiving node does the splitting, so that the leader, which is the busiest
- * node, only handles chunks no larger than an ordinary write.
+ * request when the last chunk arrives. The node that receives the write from the client splits it. This spares the
+ * leader, the busiest node, from handling anything larger than an ordinary write.
  */
 import { setImmediate } from 'node:timers/promises'
 import type { DatabaseResponse, SqlRequest, StatementInput } from '../../api/index.ts'
@@ -43,8 +43,8 @@ export class LargeRequests {
   /** The bytes available to the request in one log entry. */
   readonly #roomBytes: number
   /**
-   * Limits concurrent large writes, allowing at most one per fair-share group. Otherwise a group whose writes are
-   * waiting for the log could hold all of the few staging slots.
+   * Limits concurrent large writes, to at most one per fair-share group of callers. Replicas can stage only a few
+   * chunked writes at a time, so one group whose writes are queued for the log could otherwise lock out all others.
    */
   readonly #turns = new FairScheduler({
     capacity: 2,
@@ -78,7 +78,8 @@ export class LargeRequests {
 
   /**
    * Replicates a request in chunks. Does nothing, and returns undefined, if it fits in one log entry after all. `since`
-   * supplies each attempt's log index for deduplication; see `sinceFirst`.
+   * is used for deduplication: it gives a log index up to which the request cannot have been applied (see
+   * `sinceFirst`).
    */
   async write(
     { request, requestId, principal }: Pick<Prepared, 'request' | 'requestId' | 'principal'>,
@@ -175,7 +176,10 @@ export function entryBytesOf(statements: readonly StatementInput[]): number {
   return measured(statements, Buffer.byteLength)
 }
 
-/** A much faster but looser bound than `entryBytesOf`: up to three times as high. */
+/**
+ * An upper bound on the statements' size in a log entry. Much faster than `entryBytesOf`, but up to three times as
+ * high.
+ */
 function bytesAtMost(statements: readonly StatementInput[]): number {
   return measured(statements, (text) => UTF8_BYTES_MAX * text.length)
 }

@@ -123,7 +123,10 @@ async function* bounded(chunks: AsyncIterable<Uint8Array>, bytesMax: number): As
   }
 }
 
-/** Rechunks text for replication, however small the input chunks are. Rejects with `LOAD_INVALID` if it is not UTF-8. */
+/**
+ * Regroups text into chunks of the size used for replication, even if the input chunks are tiny. Rejects with
+ * `LOAD_INVALID` if the text is not UTF-8.
+ */
 export async function* textPieces(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, undefined> {
   const decoder = new TextDecoder('utf-8', { fatal: true })
   const check = (piece?: Uint8Array): void => {

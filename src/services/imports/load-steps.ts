@@ -71,7 +71,10 @@ export interface StepOptions {
    */
   readonly requestMode?: SqlMode | undefined
   readonly payer?: Payer
-  /** Supplies each attempt's log index for deduplication; see `sinceFirst`. @default this is the first attempt */
+  /**
+   * Gives each attempt a log index up to which the step cannot have been applied, for deduplication; see `sinceFirst`.
+   * @default this is the first attempt
+   */
   readonly since?: Since
   readonly sharer?: LogSharer | undefined
 }
@@ -146,7 +149,10 @@ export class LoadSteps {
     this.send({ ...load, step: 'abort' }, options, { timeoutMs: ABORT_TIMEOUT_MS }).catch(() => {})
   }
 
-  /** Waits for the feature level that added split requests, so that older members never receive one. */
+  /**
+   * If the step belongs to a request that is split across log entries, waits until the cluster's feature level supports
+   * such requests, so that older members never receive one.
+   */
   async #requireLevel({ requestMode }: Pick<StepOptions, 'requestMode'>, limits: CallLimits): Promise<void> {
     if (requestMode === undefined) return
     await this.#components.featureLevel.require(SPLIT_REQUESTS_LEVEL, limits, 'requests of this size')

@@ -136,8 +136,8 @@ export class Loads {
   }
 
   /**
-   * Imports a SQL script. A short, plain script is replicated directly; others first pass through a scratch database's
-   * thread.
+   * Imports a SQL script. A single-chunk script that needs no inspection is replicated as is. Any other script is first
+   * inspected, and rewritten if necessary, in a scratch database's thread.
    */
   async #loadText(load: Load, chunks: AsyncIterable<Uint8Array>): Promise<DatabaseResponse> {
     const pieces = textPieces(chunks)

@@ -5,7 +5,10 @@ import { DEFAULT_NAMESPACE, detailsOf, type SqlFailure } from '../../base/index.
 import { VISITOR } from '../../sql/portable/index.ts'
 import { redactReason, redactStatements } from './redact.ts'
 
-/** The limit per kind of record, so that a burst of slow requests does not evict the denials. */
+/**
+ * The maximum number of records of each kind. Kinds are limited separately, so that a burst of slow requests cannot
+ * evict the records of denied requests.
+ */
 const RECORDS_MAX = 50
 const NAMESPACES_MAX = 64
 const TEXT_CHARS_MAX = 300
@@ -30,8 +33,8 @@ export class FailureLog {
 
   add({ operation, options, failure, tookMs, statements }: ObservedRequest): void {
     const { principal, namespace: requested = DEFAULT_NAMESPACE } = options
-    // Prefer the credential's namespace, so that a tenant cannot write to another tenant's log by requesting that
-    // namespace.
+    // File the record under the credential's namespace, if it has one, rather than the requested namespace. Otherwise a
+    // tenant could add records to another tenant's log just by naming that tenant's namespace.
     const namespace = bounded(principal && isBound(principal) ? principal.namespace : requested)
     const why = failure && detailsOf(failure).reason
     const isDenied = why === 'denied' || failure?.code === 'NOT_AUTHORIZED'

@@ -66,7 +66,10 @@ function observe(response: Promise<unknown>, report: Report): Promise<unknown> {
   )
 }
 
-/** A stream is never reported as slow, because its reader sets the pace. */
+/**
+ * Passes a stream through, and reports any failure. A stream is never reported as slow, because its duration depends on
+ * the consumer.
+ */
 async function* observeStream(items: AsyncIterable<unknown>, report: Report): AsyncGenerator<unknown> {
   try {
     yield* items
@@ -81,8 +84,8 @@ function rethrow(error: unknown, report: Report): never {
 }
 
 /**
- * Extracts the SQL to log from `input`: a statement, a list of statements or a batch, possibly invalid. `at` is the
- * position of the failed statement; without it, any statement may have failed.
+ * Extracts the SQL to log from `input`, which is an unvalidated statement, list of statements or batch. Returns only
+ * the failed statement if its index `at` is known, and otherwise the first few statements.
  */
 function statementsOf(input: unknown, at: number | undefined): string[] {
   const given = Object(input).steps ?? input

@@ -1,4 +1,4 @@
-/** Removes values from statements and errors. Only text that is known to be free of them is kept. */
+/** Redacts user data from SQL statements and error messages. Text is kept only if it is known to contain no values. */
 import { detailsOf, type SqlFailure } from '../../base/index.ts'
 import { NOTHING, type SqlWord, wordsOf } from '../../sql/portable/index.ts'
 
@@ -70,10 +70,11 @@ export function redactUnknownNames(sql: string, names: ReadonlySet<string>): str
 export function redactReason(failure: SqlFailure & { readonly code?: string }, sql: string): string {
   const { code = 'SQL_FAILED', message } = failure
   const { reason, extendedCode = 0 } = detailsOf(failure)
-  // Without details, the reason was guessed from the message. A trigger can raise any message, so such a guess is not
-  // trusted.
+  // Trust `reason` only if the failure has structured `details`. Otherwise it was inferred from the message, and a
+  // trigger can raise a message that looks safe but contains user data.
   const isSafe = failure.details && (SAFE_REASONS.has(reason ?? '') || SAFE_SQLITE_CODES.has(extendedCode))
-  // This message begins with the statement's first word, which may be part of a badly quoted value.
+  // The "not allowed for restricted callers" message quotes the statement's first word. Replace that word, because it
+  // may be part of a badly quoted value.
   if (isSafe) return message.replace(/^.*(?= is not allowed for restricted callers)/s, 'this statement')
   if (SAFE_CODES.has(code)) return message.replace(/(?<=(?:publish|subscribe) to )".*/s, 'this topic')
   const [fixed] =

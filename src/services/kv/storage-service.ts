@@ -248,8 +248,8 @@ export class KvService implements GuardedStorage {
       if (readsKey(operation) && !(hidesEntries && operation.kind === 'compare-and-swap'))
         checkRight(this.#components.identity, principal, 'read', resource)
     }
-    // An empty batch needs no access right, so it must not consume another namespace's rate limit. Callers bound to a
-    // namespace are always charged to that namespace.
+    // Charge the rate limit. A caller bound to a namespace is always charged to its own. Other callers are not charged
+    // for an empty batch: it passes without any access check, so anybody could use it to exhaust a namespace's limit.
     if (isBound(principal)) this.#components.identity.admit(principal, principal.namespace)
     else if (operations.length > 0) this.#components.identity.admit(principal, namespace)
   }

@@ -162,8 +162,8 @@ export class BatchWriter {
 }
 
 /**
- * Counts how many of a batch's requests ran. They share one time limit, so no request starts after a statement has
- * timed out.
+ * Counts how many of a batch's requests ran. The batch has a single time limit, so if a statement timed out, its
+ * request counts as the last one, and the later requests never started.
  */
 function writtenOf(batch: readonly QueuedRequest[], results: readonly SqlResult[]): number {
   const ended = results.findIndex(isEnded)
@@ -235,7 +235,8 @@ const HELD_STATEMENT_BYTES = 256
 const HELD_PARAMETER_BYTES = 32
 
 /**
- * Roughly the memory that the statements take. For small ones, that is many times their size in a log entry.
+ * Estimates the memory that the statements occupy. For small statements, this is many times their encoded size in a log
+ * entry.
  */
 export function heldBytesOf(statements: readonly StatementInput[]): number {
   let bytes = entryBytesOf(statements) + HELD_STATEMENT_BYTES * statements.length

@@ -1,7 +1,7 @@
 /**
- * Backups. Replicas that have applied the same entries hold the same bytes, so any node can make one: it gets
- * a read index, applies that much, and copies its own database. The copy shares memory with the database
- * until either is written to.
+ * Database backups. Replicas that have applied the same entries are byte-identical, so any node can make a backup: it
+ * gets a read index, waits until it has applied the log up to that index, and takes a copy-on-write snapshot of its own
+ * database.
  */
 
 import type { Backup, BackupOptions } from '../../api/index.ts'

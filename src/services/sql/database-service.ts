@@ -261,8 +261,8 @@ export class SqlService implements GuardedDatabase {
     if (caller !== undefined) return !inspectCallerRequest(statements).writes
     // Check the SQL text first, because asking the database takes a round trip to another thread.
     if (statements.some(({ sql }) => beginsAsWrite(sql))) return false
-    // Wait for log replay after a restart. A read of a table that does not exist here yet would be classified as a
-    // write, and need a leader.
+    // After a restart, wait for log replay before classifying the statements. A SELECT from a table that has not been
+    // replayed yet would fail to compile, so it would be classified as a write and need a leader.
     if (this.#reads.effectiveLevel(options.level) === 'none') await this.#reads.resumed(namespace, options)
     return !(await this.#components.sql.classify(namespace, statements)).includes(false)
   }
@@ -326,16 +326,17 @@ export class SqlService implements GuardedDatabase {
       })
       const decided = await deciding.catch((cause: unknown) => {
         if (rest === writes || !(cause instanceof DebrosError)) throw cause
-        // Earlier log entries of this request were applied, so report an unknown outcome. If told that nothing was
-        // applied, the sync client would conclude that a clone of itself had made those writes.
+        // Some of this request's writes were already applied in earlier log entries, so report an unknown outcome. If
+        // the sync client were told that nothing was applied, and later found those writes applied, it would wrongly
+        // conclude that a clone with its identity had sent them.
         throw new DebrosError(cause.code, cause.message, {
           outcome: 'unknown',
           retryable: cause.retryable,
           cause,
         })
       })
-      // A log entry with expensive writes stops before it has run them all. Size the next entry by how many writes this
-      // entry completed, or the remaining writes would be logged repeatedly.
+      // If the writes are expensive, applying an entry stops partway, and the rest must be logged again. To avoid
+      // logging the same writes over and over, limit the next entry to twice as many writes as this one completed.
       count = Math.min(countMax, 2 * rest.writes.filter(({ number }) => number <= decided).length || 1)
       rest = { ...rest, writes: rest.writes.filter(({ number }) => number > decided) }
       if (rest.writes.length === 0) return
@@ -355,7 +356,8 @@ export class SqlService implements GuardedDatabase {
       throw new DebrosError('REQUEST_INVALID', 'a queued write cannot have messages')
     }
     const { namespace = DEFAULT_NAMESPACE } = options
-    // A merged batch skips this check, because each of its requests was already accepted.
+    // Skip this check for a batch merged from several queued requests, because each of them was already accepted
+    // individually.
     if (isOneRequest) this.#init.timeLimits.checkTexts({ namespace, mode: 'execute' }, inputs)
     const prepared = prepare('execute', inputs, { ...options, foreignKeys: this.#enforcesKeys })
     const mayBeLarge = this.#checkWrite(prepared)
@@ -435,7 +437,7 @@ export class SqlService implements GuardedDatabase {
   /** Requires unrestricted access, for writes to which row-level security cannot be applied. Throws `NOT_AUTHORIZED`. */
   authorizeWrite(options: CallOptions & SqlAccessOptions): void {
     if (this.#authorize('execute', options) === 'full') return
-    // Authorizes again, to throw an error with the reason.
+    // Access is restricted. Ask for access to all rows, which fails with an error that explains why.
     this.#authorize('execute', { ...options, allRows: true })
   }
 
@@ -509,8 +511,8 @@ export class SqlService implements GuardedDatabase {
   }
 
   /**
-   * Sends a request through the log. A transaction's commit bypasses the load shedder, because the writes that occupy
-   * the shedder may be waiting for that commit.
+   * Sends a request through the log. A transaction's commit bypasses the load shedder, whose capacity may be used up by
+   * writes that are themselves waiting for that commit.
    */
   async #throughLog(prepared: Prepared, limits: CallLimits, isCommit = false): Promise<DatabaseResponse> {
     const mayBeLarge = this.#checkWrite(prepared)
@@ -550,14 +552,16 @@ export class SqlService implements GuardedDatabase {
   ): Promise<DatabaseResponse> {
     const { requestId, principal, asked, executionTimeoutMs, usesSession, messages } = prepared
     const { featureLevel } = this.#components
-    // Only writes through the log need the effective mode. Other requests keep the mode that the caller asked for.
+    // Preparing the request may have changed its mode, but that matters only if the request goes through the log.
+    // Otherwise, restore the mode that the caller asked for.
     const request = logged ? prepared.request : { ...prepared.request, mode: asked }
     const kind = !logged || request.mode === 'query' ? 'read' : 'write'
     const caller = () => principalToWire(principal, featureLevel)
     const write = { request, logged, executionTimeoutMs, usesSession, messages }
     const sharer = this.#sharerOf(prepared)
     const send = () => this.#proposer.submit(write, { requestId, since, caller, kind, sharer }, limits)
-    // Checked before forwarding, because an older leader would run the statements one by one.
+    // If the statements share session state, require the feature level for that before forwarding them. An older leader
+    // would run each statement separately.
     return logged && needsSessions(featureLevel, prepared)
       ? featureLevel.require(SESSION_LEVEL, limits).then(send)
       : send()

@@ -1,7 +1,7 @@
 /**
- * Offline writes of sync clients (src/sql/sync). A client cannot continue until its write has a recorded outcome, so
- * success or failure is decided when the write is applied. This module rejects only requests that no real client would
- * send.
+ * Handles the offline writes of sync clients (src/sql/sync). A client is blocked until its write has a recorded
+ * outcome, so even a bad write must go through the log, and fail when it is applied. This module rejects up front only
+ * requests that no real client would send.
  */
 
 import { deviceOwner, type SqlAccessOptions } from '../../api/access/index.ts'

@@ -1,6 +1,6 @@
 /**
- * Reads a stored file with the caller's rights. The caller's cached digest is compared only after the read, so knowing
- * a digest grants no access.
+ * Reads a stored file with the caller's rights. A caller may send the digest of its cached copy, but that is compared
+ * only after the authorized read, so knowing a digest grants no access.
  */
 import {
   checkFileRef,
@@ -17,8 +17,8 @@ import { sqlFailed } from '../../base/index.ts'
 import type { SqlStatement, SqlValue } from '../../sql/index.ts'
 
 /**
- * The two ways to run a query. Restricted callers cannot query the catalog themselves, so `inCatalog` looks up column
- * names for them. These names are not secret.
+ * Query functions for reading a file. `asCaller` runs with the caller's rights. `inCatalog` looks up column names on
+ * behalf of restricted callers, who cannot query the catalog. That is safe, because column names are not secret.
  */
 type Reads = Record<'asCaller' | 'inCatalog', (statement: SqlStatement) => Promise<DatabaseResponse>>
 

@@ -103,8 +103,8 @@ export class LocalReads {
   }
 
   /**
-   * Streams the statement's rows from the local database. Any node can be as fresh as the leader, so large results never
-   * travel between nodes.
+   * Streams the statement's rows from the local database. The read is never forwarded: any node can catch up to the
+   * leader's state, which avoids sending large results between nodes.
    */
   async *stream(
     { request, executionTimeoutMs }: Reading,

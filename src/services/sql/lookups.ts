@@ -30,7 +30,10 @@ import { READ_BUDGET, type SqlMachine, type SqlMode } from '../../sql/index.ts'
  * serve.
  */
 const BUSY_READS = 32
-/** After failing to catch up, a follower forwards weak reads for this long, because the leader can respond immediately. */
+/**
+ * After a follower fails to catch up, it forwards `weak` reads to the leader for this long, since the leader can serve
+ * them without waiting.
+ */
 const LAGGING_MS = 2_000
 
 interface LookupsComponents {
@@ -103,8 +106,8 @@ export class Lookups implements LookupService {
     const { consensus, router } = this.#components
     const limits = { timeoutMs: LOOKUP_WAIT_MS }
     const scope = namespace === undefined ? undefined : sqlScope(namespace)
-    // Call `resume` even if the node is already readable. As a side effect, a follower applies entries without delay
-    // for longer than the I/O worker's read permit lasts.
+    // Call `resume` even if the node can already serve reads, for its side effect. A follower may delay applying
+    // committed entries, and `resume` suspends that delay for longer than an I/O worker's read permit lasts.
     if (level === 'none') await consensus.resume(limits, scope)
     else if (level === 'weak' && consensus.isLeader) await untilLeading(consensus, limits)
     else if (level === 'weak' && (reads <= BUSY_READS || performance.now() < this.#lagsUntilMs)) return false
@@ -119,8 +122,8 @@ export class Lookups implements LookupService {
     if (namespace === undefined || stateMachine.tombstones.has(namespace)) return { admitted: [] }
     const admitted = callers.map((caller) => this.#admitOne(namespace, caller))
     if (!admitted.includes('trusted')) return { admitted }
-    // Some namespaces are throttled to a fair share of the log while trusted callers are active. Reads of such a
-    // namespace must not count as trusted activity, or the namespace would throttle itself.
+    // Record that a trusted caller is active, which throttles certain namespaces to a fair share of the log. Skip this
+    // if the namespace being read is one of them, or its own reads would throttle its writes.
     if (identity.tenants.sharerOf(ANONYMOUS, namespace, false) === undefined) admission.noteTrusted()
     const { share, limits } = identity.tenants.of(ANONYMOUS, namespace)
     const hasRate = share === WALLETS_SHARE || limits.requestsPerSecond !== undefined
@@ -151,8 +154,8 @@ export class Lookups implements LookupService {
 }
 
 /**
- * Whether every read that fits an I/O worker's budget also fits the tenant's limits. Workers do not know those limits,
- * so they cannot enforce them.
+ * Whether the tenant's limits are at least as generous as an I/O worker's fixed read budget. Workers enforce only that
+ * budget, so they must not serve a tenant with stricter limits.
  */
 function allowsBudget({ limits }: Tenant): boolean {
   const { readTimeMs = Infinity, callerReadTimeMs = Infinity } = limits

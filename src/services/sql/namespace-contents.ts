@@ -20,8 +20,9 @@ export async function hasData({ sql, kv }: Stores, namespace: string): Promise<b
 }
 
 /**
- * Throws `NAMESPACE_NOT_FOUND` unless the namespace has data, an API key or an owner. The error reveals no other names.
- * Namespaces are created by their first write, so a misspelt name would look like an empty namespace.
+ * Throws `NAMESPACE_NOT_FOUND` unless the namespace has data, an API key or an owner. Namespaces are created
+ * implicitly, so without this check a misspelt name would be treated as an empty namespace. The error does not reveal
+ * the names of other namespaces.
  */
 export async function checkKnown(stores: Stores, namespace: string): Promise<void> {
   if (namespace === DEFAULT_NAMESPACE || (await hasData(stores, namespace))) return
@@ -57,7 +58,8 @@ export async function leftOutOf(
   const { namespaces } = await sql.stats()
   const filled = namespaces.flatMap(({ name, sizeBytes }) => (sizeBytes > 0 ? [name] : []))
   const others = filled.filter((name) => name !== namespace && isNamespace(name))
-  // The store is unreadable during a repair. Assume that it has keys, because an unused store needs no repair.
+  // `hasKeys` fails while the KV store is being repaired. Assume that there are keys in that case, because an unused
+  // store would not need repair.
   const hasKeys = await kv.hasKeys().catch(() => true)
   const hasAccess = filled.includes(SYSTEM_NAMESPACE) && (await hasAccessTables(sql))
   return [

@@ -89,8 +89,8 @@ export class TimeLimits {
   }
 
   /**
-   * Returns the error's message, naming any exceeded limit, and counts the rejection. Errors of all routes pass through
-   * here, so this also replaces outdated wording.
+   * Returns the message to show for a SQL error. If a limit was exceeded, names that limit and counts the rejection.
+   * Outdated error wording is also replaced here, because the errors of all routes pass through this method.
    */
   explain(request: Target, error: SqlFailure): string {
     const { message } = error

@@ -1,7 +1,8 @@
 /**
- * Runs libSQL's `ALTER TABLE t ALTER COLUMN a TO a <definition>`. libSQL only edits the schema, which leaves rows and indexes
- * that contradict it. Here the table is rebuilt: its rows move to a temporary table, and back into a new one of the same
- * name. So SQLite converts and checks them as in any INSERT, and whatever refers to the table needs no change.
+ * Runs libSQL's `ALTER TABLE t ALTER COLUMN a TO a <definition>`. libSQL only edits the schema, so existing rows and
+ * indexes may not match the new definition. This implementation rebuilds the table instead: it copies the rows to a
+ * temporary table, recreates the table, and inserts them again. SQLite thus converts and checks the rows as in any
+ * INSERT. The table keeps its name, so references to it need no change.
  */
 import { primaryKeyOf, rowIdAlias, UNSPEAKABLE } from '../changes/watched-schema.ts'
 import { CorruptionReport, Interrupted, StatementError } from '../errors.ts'
@@ -100,8 +101,8 @@ class TableRebuild {
     const representation = this.#representation()
     const counter = this.#counter()
 
-    // The unary plus removes the column affinity. Copying also materializes the default values that older rows did not
-    // store.
+    // Copy the rows to a temporary table. The unary plus strips each column's affinity, so that values are copied
+    // unconverted. Copying also materializes the default values that older rows did not store.
     const rowId = this.#hasRowIds ? rowIdAlias(names) : undefined
     const copied = [...names.keys()].filter((i) => i === position || before[i]?.[HIDDEN] === '0')
     const values = copied.map((i) => `+${quoteIdentifier(names[i] ?? '')} AS c${i}`)
@@ -119,8 +120,8 @@ class TableRebuild {
         'ALTER COLUMN cannot add or remove PRIMARY KEY: keep it as it is in the definition',
       )
 
-    // An INTEGER PRIMARY KEY column is listed after the rowid, so its value wins. OR ABORT overrides the table's ON
-    // CONFLICT clauses.
+    // If the table has an INTEGER PRIMARY KEY, the INSERT sets the rowid twice; the key column is listed later, so its
+    // value wins. OR ABORT overrides the table's ON CONFLICT clauses.
     const stored = copied.filter((i) => after[i]?.[HIDDEN] === '0')
     const targets = [...(rowId ? [rowId] : []), ...stored.map((i) => quoteIdentifier(names[i] ?? ''))]
     const sources = [...(rowId ? ['id'] : []), ...stored.map((i) => `c${i}`)]

@@ -1,7 +1,7 @@
 /**
- * The results of a request with a batch: its outcome, followed by the errors of its steps as ordinary results. Step
- * errors thus get the same hints and timeout checks as other errors. A request that was rolled back as a whole has only
- * its error.
+ * Encodes a batch's outcome as a list of request results. The first result holds the outcome, and the errors of the
+ * steps follow as ordinary error results, so that they get the same hints and timeout checks as other errors. If the
+ * whole request was rolled back, the list holds only that error.
  */
 import { detailsOf, type SqlReason } from '../../base/index.ts'
 import { type AppliedStep, AppliedSteps, type StepColumn } from '../../wire/steps/index.ts'
@@ -25,8 +25,8 @@ import { stateFromWire, stateToWire } from './plan.ts'
 
 export interface AppliedBatch extends BatchOutcome {
   /**
-   * The position of the step that began a transaction which the batch left open, if any. That transaction was rolled
-   * back, so `results` and `state` are as of before that step.
+   * If the batch left a transaction open, the index of the step that began it. That transaction was rolled back, so
+   * `results` and `state` reflect only the earlier steps.
    */
   readonly openAt?: number | undefined
 }

@@ -1,11 +1,11 @@
 /**
  * A batch is sent as an ordinary request, so it is forwarded, logged and split into chunks like any other. The request
- * holds the statements, and a plan that encodes the rest of the batch. Only these functions create plans, and replicas
- * trust them.
+ * holds the statements, and a "plan" with everything else, such as session state and step conditions. Only this module
+ * creates plans, and replicas trust them.
  *
- * A plan keeps the encoding of the feature level at which it was made, and the outcome and digests use the matching
- * encoding. So even if the level is raised meanwhile, the sender can decode its results, and an open transaction can
- * commit.
+ * A plan's encoding is fixed by the feature level at its creation, and determines the encoding of the batch's outcome
+ * and result digests. So even if the level is raised while the batch is in flight, the sender can still decode the
+ * results, and an open transaction can still commit.
  */
 import { DebrosError, FAILURES_LEVEL } from '../../base/index.ts'
 import { type BatchCondition, type BatchState, StepsPlan } from '../../wire/steps/index.ts'

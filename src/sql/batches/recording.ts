@@ -1,7 +1,8 @@
 /**
  * Runs an interactive transaction, and records each step with its time and a digest of its result. The transaction
- * first runs on a draft. Its commit replays the steps on every replica: if all digests are equal, the caller has seen
- * exactly what it would have seen at that point of the log.
+ * first runs on a draft, a private view of the database. At commit, every replica replays the steps. If all digests
+ * match the recorded ones, the caller saw the same results as if the transaction had run at the commit's position in
+ * the log.
  */
 import { createHash } from 'node:crypto'
 import { ByteWriter } from '../bytes/byte-writer.ts'
@@ -75,8 +76,8 @@ export class Recording extends StepRunner {
       const result = this.#run(step, timeMs, false)
       this.#steps.push(step)
       if (digest !== this.#digest.end(result) && digest !== '') return false
-      // After a schema change, a step may fail as recorded but now also end the transaction. Stop then, or later steps
-      // would run outside the transaction.
+      // A matching digest is not enough: after a schema change, a step may fail with the recorded error, but now also
+      // roll back the transaction. Stop in that case, or the later steps would autocommit.
       return this.isInTransaction || (i === steps.length - 1 && result.kind === 'done')
     })
   }

@@ -70,8 +70,8 @@ function runSteps(
 }
 
 /**
- * Like `runSteps`, but replays a recorded transaction. Even a failed replay may have committed, because a COMMIT that
- * failed when it was recorded can succeed now.
+ * Like `runSteps`, but replays a recorded transaction. The database may have changed even if this returns an error: a
+ * COMMIT that failed during recording can succeed on replay, and the mismatch is only detected afterwards.
  */
 function commit(runner: Recording, statements: readonly SqlStatement[], records: readonly StepRecord[]) {
   const recorded = statements.map(({ sql, positional, named }, at) => {

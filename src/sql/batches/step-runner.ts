@@ -1,6 +1,7 @@
 /**
- * Runs the steps of batches on a connection, for entries, reads and drafts alike. `StatementRunner` filters, seeds, limits
- * and records each statement. This adds strict arguments, typed results, error codes, and the state of the caller's session.
+ * Runs a batch's steps on a connection, whether for a log entry, a read or an open transaction. It wraps
+ * `StatementRunner`, which filters each statement, seeds its randomness, enforces limits and records changes. This
+ * layer adds strict argument binding, typed results, error codes, and the caller's session state.
  */
 import type { SqlReason } from '../../base/index.ts'
 import { alterColumnOf } from '../alter-column/alter-column.ts'
@@ -128,8 +129,8 @@ export class StepRunner {
   }
 
   /**
-   * The last error. A timeout takes precedence, because it shows that a trial run (a first attempt with a tiny budget)
-   * must be stopped.
+   * The timeout error if a step timed out, and otherwise the last error. A later error must not hide a timeout, which
+   * is the signal to stop a trial run (a first attempt with a tiny budget).
    */
   get failure(): StepError | undefined {
     return this.timeout ?? this.errors.at(-1)
@@ -137,8 +138,9 @@ export class StepRunner {
 
   /** The error, if any, that aborts the batch and rolls back all its steps. */
   get fatal(): SqlErrorResult | undefined {
-    // Every replica builds the results, so every part of them counts towards the limit. Exceeding it aborts the batch,
-    // because RETURNING yields its rows only after the write is done.
+    // Every replica has to build the results, so everything in them counts towards the size limit. Exceeding the limit
+    // aborts the whole batch rather than one step, because a statement with RETURNING has already made its changes by
+    // the time it yields rows.
     if (this.#resultBytes > this.#resultBytesMax) return errorResult(RESULTS_TOO_LARGE, 'results-too-large')
     // In a shared transaction, any error is fatal: it may have ended the transaction, and the next step would then
     // autocommit.
@@ -158,7 +160,10 @@ export class StepRunner {
     }
   }
 
-  /** Runs one step. `at` selects its random seed. Throws only errors that are not the statement's fault. */
+  /**
+   * Runs one step. Its index `at` determines its random seed. Errors caused by the statement are returned as the
+   * result; only other errors are thrown.
+   */
   runAt(step: SqlStatement, at: number, wantsRows = true, isLast = false): StepResult {
     const text = this.#textOf(step.sql)
     this.#wantsRows = wantsRows
@@ -272,8 +277,9 @@ export class StepRunner {
   #execute(segment: SqlSegment, compiled: Statement, statement: SqlStatement): void {
     const { keeper, keepStatements, onRow } = this.init
     const guard = this.#runner.guardFor(segment)
-    // Reject double-quoted strings by compiling the statement with backticks instead. SQLite's own option for this
-    // would also affect views and triggers, and what SQLite has cached about them.
+    // Reject double-quoted string literals by test-compiling the statement with backticks in place of double quotes,
+    // since backticks can only quote identifiers. SQLite's own option for this is unsuitable: it would also affect
+    // views and triggers, and what SQLite has cached about them.
     if (this.#settings.strict_quotes === 1 && DATA_VERBS.has(segment.verb) && segment.sql.includes('"'))
       this.#connection[keepStatements ? 'use' : 'useOnce'](withBackticks(segment), () => undefined)
     if (!(segment.explain && this.#connection.tracksChanges && hasNoArguments(statement)))

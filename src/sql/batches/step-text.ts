@@ -13,7 +13,10 @@ const BEGIN =
 const analyses = new AnalysisCache()
 const backticked = new WeakMap<SqlSegment, string>()
 
-/** Whether the steps can run as a read. A step that turns out to write then fails. */
+/**
+ * Whether the steps look read-only, judging by their SQL text. If they are run as a read, any step that does write
+ * fails.
+ */
 export function onlyReads(steps: readonly Pick<SqlStatement, 'sql'>[]): boolean {
   return steps.every(({ sql }) =>
     analyses.get(sql).segments.every((segment) => {

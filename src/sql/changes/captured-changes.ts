@@ -25,7 +25,7 @@ export interface CapturedChanges {
   readonly length: number
   /** An upper bound for the size of the events as JSON. */
   readonly jsonBytesMax: number
-  /** The number of events. Set only if all are of kinds that CDC reports. */
+  /** The number of events. Undefined if any event is of a kind that CDC does not report. */
   readonly count?: number | undefined
   /** Why there are no events. Set if the changes were too large to record. */
   readonly missing?: string
@@ -60,7 +60,10 @@ export type CapturedEvent =
   | CapturedRow
   | { readonly kind: (typeof EVENT)['json' | 'schema' | 'reset']; readonly text: string }
 
-/** Decodes the exact values: a whole REAL is `{ real }`, and only integers beyond the safe range are bigints. */
+/**
+ * Decodes captured events without losing type information: a whole-number REAL becomes `{ real }`, to distinguish it
+ * from an INTEGER. Integers are numbers, or bigints beyond the safe range.
+ */
 export function* capturedEvents({
   tables,
   bytes,

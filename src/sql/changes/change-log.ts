@@ -285,9 +285,9 @@ export function checkTableFilter(text: string): string | undefined {
 }
 
 /**
- * Compiles the regular expression that selects the captured tables. The expression is replicated state, and uses Go's
- * syntax for leading flags (`(?i)`), because it comes from files written for Go. "" matches every name. Throws a
- * SyntaxError.
+ * Compiles the regular expression that selects the captured tables. The expression is replicated state. It may start
+ * with Go-style flags such as `(?i)`, because it comes from configuration files written for Go. An empty expression
+ * matches every table. Throws a SyntaxError if the expression is invalid.
  */
 export function compileTableFilter(text: string): RegExp {
   const [front = '', flags = ''] = /^\(\?([ims]+)\)/.exec(text) ?? []

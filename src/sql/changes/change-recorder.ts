@@ -84,8 +84,8 @@ export class ChangeRecorder implements RecordedChanges {
   #shared = new Uint8Array(0)
   #sharedLength = SHARED_BYTES
   /**
-   * The changed tables. Only the first `#tableCount` items are valid: truncating the array would cost more than the
-   * rest of the recording.
+   * The changed tables. The array is reused, and only the first `#tableCount` items are valid. Truncating it for each
+   * log entry would take longer than recording the entry's changes.
    */
   readonly #tables: ChangedTable[] = []
   #tableCount = 0
@@ -234,7 +234,10 @@ export class ChangeRecorder implements RecordedChanges {
     if (this.#jsonBytesMax > this.#bytesMax) this.#measureJson()
   }
 
-  /** Measures the exact JSON size, because the limit applies to JSON and all replicas must agree on an overflow. */
+  /**
+   * Measures the events' exact size as JSON. The size limit is defined in JSON bytes, and all replicas must agree on
+   * whether it was exceeded.
+   */
   #measureJson(): void {
     this.#jsonBytes ??= []
     const sizes = this.#jsonBytes

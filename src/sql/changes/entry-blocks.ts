@@ -146,14 +146,17 @@ class EntrySlice implements Iterable<RowHistoryEntry> {
 }
 
 /**
- * A FIFO queue of log entries with their changes. New entries are tentative, and become readable once they are settled
- * (committed).
+ * A FIFO queue of log entries with their changes. A new entry is tentative: it can still be rolled back, and is hidden
+ * from readers until it is "settled" (committed).
  */
 export class EntryBlocks {
   readonly #blocks: Block[] = [new Block(BLOCK_BYTES_MIN)]
   /** Where the oldest entry is in the first block. */
   #oldestAt = 0
-  /** Where the tentative entries begin: the block, the offset in it, and how many `metadata` its settled entries use. */
+  /**
+   * The boundary between settled and tentative entries: the number of blocks up to and including the boundary's block,
+   * the offset in that block, and how many of that block's `metadata` items the settled entries use.
+   */
   #settledBlocks = 1
   #settledAt = 0
   #settledMetadata = 0

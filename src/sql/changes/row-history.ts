@@ -1,13 +1,13 @@
 /**
- * The recent row changes of namespaces that have subscribers, for any number of readers with separate cursors. This is
- * replicated state, so a cursor means the same on every node.
+ * Row histories: the recent row changes of each namespace that has subscribers. Any number of readers can follow a
+ * history, each with its own cursor. This is replicated state, so a cursor means the same on every node.
  *
  * A log entry starts a history, which expires unless a later entry renews it. Expiry follows the timestamps in the log,
- * so a faulty node cannot end a history on its own. Timestamps come from wall clocks, which may jump, so a history ages
- * only by the gaps between consecutive entries, each capped at a minute.
+ * so a faulty node cannot end a history on its own. Those timestamps come from wall clocks, which may jump. So a
+ * history's age is the sum of the time gaps between consecutive entries, with each gap capped at a minute.
  *
- * A history is bounded by count and size. If changes are missing, readers learn the index after which the history is
- * complete.
+ * A history is bounded by count and size. Readers can detect missing changes, because they are told the log index after
+ * which the history has no gaps.
  */
 import { ROW_HISTORY_LIMITS } from '../limits.ts'
 import { EntryBlocks, type RecordedChanges } from './entry-blocks.ts'
@@ -96,7 +96,10 @@ export class RowHistories {
     return known === undefined
   }
 
-  /** Drops all entries, so that cursors before `index` are reset. */
+  /**
+   * Clears a namespace's row history, and restarts it at log index `index`. Subscribers with an older cursor get a
+   * reset.
+   */
   empty(namespace: string, index: number): void {
     const history = this.#histories.get(namespace)
     if (history === undefined) return
@@ -140,8 +143,8 @@ export class RowHistories {
   }
 
   /**
-   * Adds an entry tentatively: {@link settle} or {@link takeBack} must come next, and until then all entries must be of
-   * one namespace. Has no effect if the namespace has no history.
+   * Tentatively adds a log entry's changes to the namespace's history, if it has one. Commit them with {@link settle},
+   * or roll them back with {@link takeBack}. Until then, further entries may be added only for the same namespace.
    */
   try(
     namespace: string,

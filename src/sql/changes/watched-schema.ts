@@ -18,8 +18,8 @@ export function isWatchable(name: string): boolean {
 
 /**
  * Lists all tables, except SQLite's internal tables and virtual tables (whose contents are in shadow tables). This
- * module uses PRAGMAs rather than their table-valued functions, such as `pragma_table_list`, which a client's table of
- * the same name could shadow.
+ * module uses PRAGMA statements rather than table-valued functions such as `pragma_table_list`, because a user table
+ * with the same name would hide the function.
  */
 export function tableNames(connection: Connection): string[] {
   const names = tableList(connection).filter(({ type }) => type === 'table')
@@ -86,7 +86,10 @@ function isOrdinary(connection: Connection, name: string): boolean {
   return describe(connection, name).type === 'table' && isWatchable(name)
 }
 
-/** Whether this is a rowid table, as `CREATE TABLE AS` creates. Matching the SQL text alone gives false positives. */
+/**
+ * Whether `name` is an ordinary rowid table, the only kind that `CREATE TABLE AS` creates. This check is needed because
+ * recognizing that statement from its SQL text gives false positives.
+ */
 export function isWithRowIds(connection: Connection, name: string): boolean {
   const { type, withoutRowId } = describe(connection, name)
   return type === 'table' && withoutRowId === 0

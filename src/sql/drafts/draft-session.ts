@@ -1,7 +1,7 @@
 /**
- * The SQLite connection of a draft (an uncommitted interactive transaction), independent of threading. It can be
- * rebuilt from the recorded steps: on the same database version to continue in another thread, or on a newer version to
- * rebase.
+ * The SQLite connection of a draft (an uncommitted interactive transaction). This module knows nothing about threads. A
+ * draft can be rebuilt by replaying its recorded steps: on the same database version, to move it to another thread, or
+ * on a newer version, to rebase it.
  */
 import { DebrosError, FAILURES_LEVEL, type SqlReason } from '../../base/index.ts'
 import { commitRequest, type RecordedStep, type RecordedTransaction } from '../batches/plan.ts'
@@ -19,8 +19,9 @@ import { type OverlayBase, OverlayFile } from './overlay-file.ts'
 import type { DraftInit, DraftOutcome } from './types.ts'
 
 /**
- * The fraction of a transaction's budget that its draft may use. The rest is headroom for the replay at commit, which
- * may, for example, have to load data that `describe` had cached on the draft.
+ * The fraction of a transaction's budget that its draft may use. The rest is headroom, because replaying the same steps
+ * at commit can cost more. For example, the draft may have benefited from data cached by `describe`, which is not
+ * replayed.
  */
 const BUDGET_SHARE = 0.9
 /** The encoded size of a parameter that is neither a string nor a blob. */
@@ -94,8 +95,8 @@ export class DraftSession {
   }
 
   /**
-   * The memory and disk space that this draft holds, including any growth of its SQLite instance under earlier drafts.
-   * Recorded steps count twice, because two threads hold them.
+   * The memory and disk space that this draft holds. SQLite instances are reused, so this includes any memory growth
+   * caused by earlier drafts. Recorded steps count twice, because two threads each hold a copy.
    */
   get heldBytes(): number {
     if (!this.#recording.isInTransaction) return 0 // the session is about to be closed
@@ -157,8 +158,9 @@ export class DraftSession {
   }
 
   /**
-   * Runs `run` under the draft's limits. Exceeding a limit ends the whole transaction, because the replay at commit
-   * would not fail at the same point, so the result digests would differ.
+   * Runs `run` under the draft's limits. Exceeding a limit aborts the whole transaction, not just the step. It could
+   * not commit anyway: the replay at commit would not hit the limit at the same point, so its results would not match
+   * the recorded ones.
    */
   #limited<T>(run: () => T): T {
     const { guard, vfs } = this.#session

@@ -65,7 +65,10 @@ class LayeredFile implements DatabaseFile, UndoableFile {
     this.#top = this.#overlay()
   }
 
-  /** Nothing to do: the next undo scope is layered on top of these changes. */
+  /**
+   * Keeps the changes made since `begin`. This is a no-op, because the next `begin` stacks a new overlay on top of
+   * them.
+   */
   settle(): void {}
 
   /** Frees the temporary files without waiting for the garbage collector. */

@@ -23,7 +23,10 @@ export interface DumpedTable extends SchemaEntry {
   readonly kind: 'rows' | 'documents' | 'virtual' | 'shadow' | 'covered' | 'own'
   /** For a shadow table, the name of its virtual table. Otherwise the table's own name. */
   readonly owner: string
-  /** True for a virtual table with external content. The content may come from a view, so views are dumped first. */
+  /**
+   * Whether the table is dumped after the views. True for a virtual table with external content, which may come from a
+   * view, and for its shadow tables.
+   */
   readonly isLate: boolean
 }
 

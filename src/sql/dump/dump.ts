@@ -2,9 +2,10 @@
  * Dumps a database as SQL, in the format of rqlite and SQLite's shell: the tables in name order, each with its rows,
  * then indexes, triggers and views. Running the dump on an empty database reproduces the original.
  *
- * A full-text table is dumped as its documents. If it stores none (it has external content or is contentless), or has
- * data that documents cannot express, its shadow tables are dumped instead. Creating the table also creates those
- * shadow tables, so the dump empties and refills them. SQLite's internal tables come last, when they already exist.
+ * A full-text table is dumped as INSERTs of its documents. Its shadow tables are dumped instead if it stores no
+ * documents (it has external content or is contentless), or if the documents alone cannot restore it. Creating the
+ * table also creates those shadow tables, so the dump empties and refills them. SQLite's internal tables follow the
+ * ordinary tables, because they only exist once earlier statements have made SQLite create them.
  */
 import { isUtf8 } from 'node:buffer'
 import { quoteIdentifier, STORED_SETTINGS, stringExpression, wordsOf } from '../portable/index.ts'
@@ -37,7 +38,8 @@ function* statements(
   for (const table of tables) if (late.has(table.name)) yield* tableOf(connection, table)
   for (const { table, sql } of others) if (late.has(table)) yield ended(sql)
   if (isWhole) yield* numbersOf(connection)
-  // Forces a schema reload: an open R*Tree still caches the depth that it had before it was filled.
+  // Make the dump reload the schema. Otherwise an R*Tree would keep using the tree depth that it cached before its
+  // shadow tables were filled.
   if (tables.some(({ kind }) => kind === 'virtual')) yield 'PRAGMA writable_schema=RESET;\n'
   yield 'COMMIT;\n'
 }

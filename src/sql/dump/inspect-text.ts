@@ -81,8 +81,8 @@ function objectOf(head: readonly string[]): string {
 }
 
 /**
- * The names of the shadow tables and indexes that store the graphs of libSQL's vector indexes. In a dump, they precede
- * the vector indexes themselves.
+ * Collects the names of the shadow tables and indexes in which libSQL stores the graphs of its vector indexes. This
+ * needs a separate pass, because a dump lists them before the vector indexes that they belong to.
  */
 function vectorShadows(text: BlockFile): Set<string> {
   const names: string[] = []

@@ -1,6 +1,7 @@
 /**
- * Finds reasons why a database cannot be loaded although SQLite would open it. Missing modules, functions and
- * collations, and oversized rows, only fail once a statement touches the affected table.
+ * Finds problems that should block an import even though SQLite can open the database: missing modules, functions or
+ * collations, and oversized rows. Without these checks, they would surface only when a statement touches the affected
+ * table.
  */
 import { StatementError } from '../errors.ts'
 import { SQL_VALUE_BYTES_MAX } from '../limits.ts'

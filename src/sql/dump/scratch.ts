@@ -121,7 +121,8 @@ export class Scratch {
   }
 
   /**
-   * Converts the file, which is a SQL text, for replication. Throws `LOAD_INVALID` if it cannot be loaded.
+   * Treats the file as a SQL script, and yields it in the form to replicate, rewritten if necessary. Throws
+   * `LOAD_INVALID` if it cannot be imported.
    */
   text(): Generator<Uint8Array<ArrayBuffer>> {
     try {
@@ -160,7 +161,8 @@ function checkSchema(connection: Connection): void {
     const { segments, refusalAtFirstLevel: refusal } = analyses.get(sql)
     if (refusal !== undefined) throw new Error(refusal)
     if (segments.length !== 1 || segments[0]?.verb !== 'create') throw new Error('its schema is damaged')
-    // SQLite always normalizes this prefix, and other code relies on it to identify virtual tables.
+    // SQLite always stores a virtual table's SQL with exactly this prefix, so any other spelling means corruption.
+    // Other code relies on the prefix to identify virtual tables.
     if (isVirtual(sql) && !sql.startsWith('CREATE VIRTUAL TABLE ')) throw new Error('its schema is damaged')
   }
 }

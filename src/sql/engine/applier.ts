@@ -71,12 +71,12 @@ export class SqlApplier {
   }
 
   /**
-   * Applies at least one item, in one SQLite transaction if possible. Stops after the first item that fails in that
-   * transaction, and includes its outcome.
+   * Applies a non-empty prefix of `items`, in one SQLite transaction if possible, and returns the outcomes of that
+   * prefix. If an item fails in the shared transaction, the prefix ends with that item.
    */
   #applyTogether(items: readonly SharingItem[]): SqlOutcome[] {
-    // When a row history expires, the set of watched tables changes. The effect must not depend on how entries were
-    // batched, so if a history expires during these items, they are applied one by one.
+    // Apply the items one by one if a row history expires partway through them. Expiry changes the set of watched
+    // tables, and must take effect at the same entry on every replica, however the entries were batched.
     const expiresHistory = this.#state.captures.rowHistories.endsDuring(
       items.map(({ command }) => command.timeMs),
     )
@@ -95,8 +95,8 @@ export class SqlApplier {
   }
 
   /**
-   * Applies the items in one transaction, and returns one outcome per item. A shorter list means that everything was
-   * rolled back, and the list's length is the position of the failed item. Returns undefined if the items cannot share
+   * Applies the items in one transaction, and returns one outcome per item. If item N (zero-based) fails, the whole
+   * transaction is rolled back, and the returned list has only N elements. Returns undefined if the items cannot share
    * a transaction.
    */
   #share(items: readonly SharingItem[]): SqlOutcome[] | undefined {
@@ -222,8 +222,8 @@ export class SqlApplier {
   }
 
   /**
-   * Commits an import. Any import can rewind the progress of sync clients in `debros_devices`, so this also records the
-   * undone writes (see `restored-devices.ts`).
+   * Commits an import. An import can rewind a sync client's last applied write number in `debros_devices`. So this also
+   * records which writes the import undid, to reject them if the client resends them (see `restored-devices.ts`).
    */
   #commit(load: LoadCommit, content: BlockFile, recorder: ChangeRecorder | undefined): SqlResult[] {
     const { databases } = this.#state
@@ -233,9 +233,10 @@ export class SqlApplier {
     const results = loadContent({ ...load, databases, recorder }, content)
     if (devices.length === 0 || results.some(({ kind }) => kind === 'error')) return results
     const database = databases.obtain(namespace)
-    // After a file import, sync clients missing from `debros_devices` are registered again. After a SQL script they are
-    // not, because deleting a client's row is not a restore. Conversely, these changes are captured only for a script,
-    // because subscribers reread everything after a file import.
+    // Files and SQL scripts are treated differently in two ways. First, sync clients missing from `debros_devices` are
+    // re-registered only after a file import; a script that deletes a client's row is an ordinary deletion, not a
+    // restore. Second, the updates to that table are captured for subscribers only after a script; after a file import,
+    // subscribers reread everything anyway.
     const isText = load.content === 'text'
     const undone = recordingUndone(database.open().connection, devices, { timeMs, registers: !isText })
     if (undone.statements.length === 0) return results

@@ -1,7 +1,7 @@
 /**
- * A batch of log entries on its way to the worker, and its results on their way back. Each is a single buffer, because
- * copying objects between threads costs several times as much as applying them. Rare and large items (loads, rows) are
- * passed as objects beside the bytes.
+ * Serializes a batch of log entries for the SQL worker thread, and the results that it sends back. Each direction uses
+ * a single buffer, because cloning entries as objects costs several times as much as applying them. Rare or large
+ * items, such as imports and result rows, are passed as objects alongside the buffer.
  */
 import { assert } from '../../base/index.ts'
 import type { RequestOutcome } from '../../raft/dedup/index.ts'
@@ -121,8 +121,9 @@ function packOutcome(outcome: SqlOutcome, beside: SqlOutcome[]): void {
 }
 
 /**
- * Whether a result is too large to encode into the buffer: a large batch outcome, or any rows other than a single small
- * BLOB (the form of a batch outcome at feature level 5).
+ * Whether a result should be passed as an object instead of being encoded into the buffer. That applies to a large
+ * batch outcome, and to any result with rows. The exception is a single small BLOB, which is how feature level 5
+ * represents a batch outcome.
  */
 function hasManyBytes(result: AnySqlResult): boolean {
   if (result.kind === 'batch') return result.outcome.length > PACKED_BLOB_BYTES_MAX

@@ -43,7 +43,8 @@ export function traitsOf(command: Inspected, analyses: Texts): CommandTraits {
     if (!isBatch) refusal ??= text.refusal
     if (session === 'transaction' || session === 'savepoint') usesTransactions = true
     else usesSession ||= text.usesSession
-    // In a batch, the step that adds the first rule creates the rules table.
+    // A batch that writes row-level security rules may change the schema, because adding the first rule creates the
+    // rules table.
     reshapes ||= text.segments.some((segment) => segment.reshapes) || (isBatch && text.writesRules)
     inspectsConnection ||= !text.isPlainWrite && text.segments.some(reportsOnConnection)
     writesRules ||= text.writesRules

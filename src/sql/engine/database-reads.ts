@@ -27,8 +27,9 @@ export interface EngineReadOptions extends Omit<SqlQueryOptions, 'signal'> {
   /** Whether the caller has cancelled, in which case the remaining statements fail. Called often. */
   readonly isAbandoned?: (() => boolean) | undefined
   /**
-   * Streams the leading rows of a large result, whose index is `result`. The final result holds only the remaining
-   * rows. If the statement then fails, the streamed rows must be discarded. @default all rows are in the result
+   * A callback that streams the rows of a large result as they are produced; `result` is that result's index. The
+   * result that is finally returned holds only the rows not yet streamed. If the statement fails, the receiver must
+   * discard the streamed rows. @default all rows are in the result
    */
   readonly handOver?: ((result: number, values: SqlValue[][], columns: Columns) => void) | undefined
   /** The maximum number of bytes of all results together. @default SQL_RESULT_BYTES_MAX */
@@ -57,8 +58,8 @@ export class DatabaseReads {
   }
 
   /**
-   * Runs a command of mode `query`. It changes nothing and only runs if a caller waits for its results, so it
-   * may also be cancelled when that caller disconnects.
+   * Runs a read that went through the log (mode `query`). A read changes nothing, so it only runs if a caller is
+   * waiting for the results, and it can safely be cancelled if that caller disconnects.
    */
   readLogged(
     command: SqlCommand,

@@ -80,8 +80,8 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
     }
     const { refusal, writesRules, reshapes, usesSession, inspectsConnection } = this.#traitsOf(command)
     if (refusal !== undefined) return [errorResult(refusal, 'refused')]
-    // Reopening the connection rereads the whole schema, which is not metered. So a command that reopens it cannot run
-    // as a low-budget trial.
+    // Stop a trial run (a first attempt with a tiny budget) if the command would reopen the connection. Reopening
+    // rereads the whole schema, and that work is not counted against the budget.
     const isLegacy = (command.featureLevel ?? FIRST_LEVEL) < FAILURES_LEVEL
     const reopens = writesRules || reshapes || usesSession || (inspectsConnection && !isLegacy)
     if (command.isTrial === true && reopens) return TRIAL_STOPPED
@@ -148,9 +148,9 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
   }
 
   /**
-   * Tries the command with increasingly expensive strategies, the last of which is a fresh SQLite instance. All run the
-   * same code, and each either gives up or yields the result that a fresh instance would. So this replica's caches
-   * affect the number of attempts, but never the result.
+   * Tries increasingly expensive ways to run the command, ending with a fresh SQLite instance. Every attempt runs the
+   * same code, and either gives up or returns exactly what a fresh instance would. So this replica's caches can affect
+   * the number of attempts, but never the result.
    */
   #attempt(command: SqlCommand, keeper: RowKeeper, recorder: ChangeRecorder | undefined): SqlResult[] {
     const before = this.sticky
@@ -215,8 +215,8 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
       if (guard?.isEstimate === true && guard.isSpent) return undefined
       if (session.isLarge) return undefined
       if (session.misreports && !mayReplace(command) && hasError(results)) return undefined
-      // Reopen the connection if needed, so that its in-memory schema matches that of a replica that starts from this
-      // state.
+      // Reopen the connection if needed, so that its cached schema is the same as on a replica that has just opened
+      // this database file.
       if (
         usesSession ||
         reshapes ||
@@ -238,8 +238,8 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
   #applyInFreshInstance(command: SqlCommand, keeper: RowKeeper, recorder?: ChangeRecorder): SqlResult[] {
     const { stepsMax = 0, countsWork, valueBytesMax, statements } = command
     const isLimited = countsWork === true || command.databaseBytesMax !== undefined
-    // A restricted caller's counters, such as `last_insert_rowid()`, are reset for each `#run`, so all its statements
-    // must go into one call.
+    // Each call of `#run` resets a restricted caller's counters, such as `last_insert_rowid()`. So run all of that
+    // caller's statements in one call, or the counters would be lost between statements.
     const hasOwnCounters =
       command.caller !== undefined && this.components.analyses.featureLevel >= FAILURES_LEVEL
     const isSession = hasOwnCounters || command.batch !== undefined || this.#traitsOf(command).usesSession
@@ -258,8 +258,8 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
       if (!session.connection.ranOutOfMemory) return results
       recorder?.undo(mark)
       const undone = this.#outOfMemory(session, before, results)
-      // A command with session state was undone as a whole, including what it had committed, so only the error is
-      // returned.
+      // If a non-transactional command ran as one unit, even its committed statements have now been undone. Drop their
+      // results, and return only the error.
       return isWhole && !command.transaction ? undone.slice(-1) : undone
     }
     const numbered = [...statements.entries()]
@@ -269,8 +269,8 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
   }
 
   /**
-   * Undoes a command that ran out of memory. Throws if the host denied memory below SQLite's maximum, because other
-   * replicas might then reach a different result.
+   * Undoes a command that ran out of memory. This is deterministic only if SQLite reached its own memory limit. If the
+   * host ran out of memory first, other replicas may have succeeded, so this throws instead.
    */
   #outOfMemory(session: SqliteSession, before: Sticky, results: readonly SqlResult[]): SqlResult[] {
     if (!session.canGrowToMaximum()) throw new EngineFailure('the system refuses memory to SQLite')
@@ -280,8 +280,8 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
   }
 
   /**
-   * Opens a new SQLite instance. Nothing else has used its memory, so running out of memory counts as a statement
-   * error.
+   * Opens a new SQLite instance. Its memory usage does not depend on earlier commands, so running out of memory is
+   * deterministic, and can be reported as an ordinary statement error.
    */
   #openFreshInstance(timeMs: number, access?: SessionAccess): SqliteSession {
     const session = this.open({ isNew: true, access })
@@ -412,15 +412,16 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
   }
 
   /**
-   * Starts the guard that enforces the command's instruction budget. An exact count needs a reopened connection, or it
-   * would depend on the connection's history: some statements compile others, which costs fewer instructions once the
-   * schema is cached, and virtual tables cache their own compiled statements.
+   * Starts the guard that enforces the command's instruction budget. For an exact count, the connection is reopened
+   * first, so that its caches cannot affect the count. Two caches matter: the cached schema makes statements that
+   * internally compile other statements cheaper, and virtual tables cache their own compiled statements.
    */
   #guardFor(session: SqliteSession, command: SqlCommand, isExact: boolean): ExecutionGuard | undefined {
     const { stepsMax = 0, countsWork, valueBytesMax } = command
     if (stepsMax === 0) return undefined
-    // With `countsWork`, the only significant error in an estimated instruction count comes from the caches of virtual
-    // tables. So without virtual tables, an estimate is accurate enough for any budget.
+    // Estimate the instruction count where possible, to avoid reopening the connection. With `countsWork`, only the
+    // caches of virtual tables can significantly skew the estimate, so in a database without them it is accurate enough
+    // for any budget.
     const canEstimate = isEstimated(command) || (countsWork && !session.connection.hasVirtualTables())
     const kind = canEstimate && !isExact ? 'steps-estimate' : 'steps'
     if (kind === 'steps') session.reopen(session.connection.sticky)
@@ -440,7 +441,7 @@ function accessOf({ caller }: Pick<SqlCommand, 'caller'>): SessionAccess {
 }
 
 /**
- * Whether changes were rolled back without a virtual table noticing. Full-text search, for example, keeps
+ * Whether a rollback may have left a virtual table with stale in-memory state. A full-text table, for example, keeps
  * using a setting that was rolled back.
  */
 function mayHaveUndone(connection: Connection, mayRollBack: boolean): boolean {

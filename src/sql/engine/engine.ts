@@ -112,9 +112,9 @@ export class SqlEngine implements SqlOperations {
   }
 
   /**
-   * Applies the items, and returns one outcome per item. Its results are empty unless the item asks for them. `readers`
-   * lists the versions that other threads are reading now. Throws `SQL_ENGINE_FAILED` after an internal error; the
-   * state can then no longer be trusted, so every later call throws too.
+   * Applies the items, and returns one outcome per item. An outcome includes results only if its item asks for them.
+   * `readers` lists the database versions that other threads are reading now. Throws `SQL_ENGINE_FAILED` after an
+   * internal error; the state can then no longer be trusted, so every later call throws too.
    */
   apply(items: readonly EngineItem[], readers?: ReaderVersions, timesMs?: number[]): SqlOutcome[] {
     const { databases } = this.#state.check()

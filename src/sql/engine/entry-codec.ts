@@ -1,8 +1,8 @@
 /**
- * SQL commands in the form that they have in the log: the message `Command` of `proto/command.proto`, of the kind `sql`
- * or, above the first feature level, `leveled_sql`. Every replica decodes every entry, so this is written by hand; a test
- * compares it with the generated codec. The thread that commits entries only reads the beginning (`readSqlEntryHead`),
- * and the one that applies them decodes the rest.
+ * Encodes and decodes SQL commands as log entries. The format is the `Command` message of `proto/command.proto`, of the
+ * kind `sql` or, above the first feature level, `leveled_sql`. The codec is handwritten for speed, because every
+ * replica decodes every entry; a test compares it with the generated codec. The thread that commits entries decodes
+ * only their head (`readSqlEntryHead`), and the thread that applies them decodes the rest.
  */
 import { checkLevel, FIRST_LEVEL, SALT_LEVEL, SYSTEM_NAMESPACE } from '../../base/index.ts'
 import { REQUEST_ID_BYTES, type RequestTag } from '../../raft/dedup/index.ts'
@@ -191,8 +191,8 @@ export function readSqlEntryHead(bytes: Uint8Array): SqlEntryHead | undefined {
 }
 
 /**
- * Decodes only a SQL entry's namespace. Returns undefined for other kinds of entry. The namespace is not part of the
- * head, because the apply path does not need it there.
+ * Decodes only a SQL entry's namespace. Returns undefined for other kinds of entry. This is separate from
+ * `readSqlEntryHead`, whose callers on the apply path do not need the namespace.
  */
 export function readSqlEntryNamespace(bytes: Uint8Array): string | undefined {
   const reader = new ByteReader(bytes)
@@ -413,8 +413,8 @@ export class SqlEntryDecoder {
   }
 
   /**
-   * Reads a SQL text, reusing the previous string if it is equal. SQL texts are map keys, and the same string instance
-   * is found without comparing characters.
+   * Reads a SQL text, and returns the previous string instance if the text is the same. SQL texts are used as map keys,
+   * and a lookup with the same instance is faster, because it skips comparing characters.
    */
   #text(reader: ByteReader): string {
     if (reader.skipIf(this.#sqlBytes)) return this.#sql

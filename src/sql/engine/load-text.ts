@@ -1,7 +1,7 @@
 /**
  * Runs a SQL script atomically, in one outer transaction. A dump's own BEGIN and COMMIT are accepted, and have no
- * effect. The script may switch foreign keys on or off before anything else, where SQLite would allow it; that setting
- * lasts until the script ends.
+ * effect. The script may set `PRAGMA foreign_keys` before its other statements, where SQLite would allow it too. That
+ * setting lasts until the script ends.
  */
 import { alterColumn, alterColumnOf } from '../alter-column/alter-column.ts'
 import { CorruptionReport, resultOfError, StatementError } from '../errors.ts'
@@ -27,8 +27,8 @@ interface LoadTextInit {
   readonly changes?: ChangeKeeping | undefined
   readonly dialect: Dialect
   /**
-   * Whether an error message begins with the line number. That is part of the result, so it depends on the feature
-   * level.
+   * Whether error messages begin with the script's line number. This depends on the feature level, because the message
+   * is part of the result, which must be the same on all replicas.
    */
   readonly tellsLines: boolean
 }

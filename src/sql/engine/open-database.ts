@@ -116,7 +116,8 @@ export class OpenDatabase<File extends DatabaseFile> {
       const wasInTransaction = session.connection.isInTransaction
       const result = explained(session, () => run(session))
       session.connection.sticky = sticky // EXPLAIN of a write changes the counters
-      // An interrupted `optimize()` leaves its savepoint open. Later writes would join it and never commit.
+      // Discard the session if the read left a transaction open, as an interrupted `optimize()` does with its
+      // savepoint. Later writes would run inside that transaction, and never commit.
       const isLeftOpen = !wasInTransaction && session.connection.isInTransaction
       if (session.vfs.refusedWrite || isLeftOpen) this.discardSession(sticky)
       return result

@@ -13,7 +13,10 @@ import type { HistoryState, RestoredHistory } from './snapshot-format.ts'
 export class ResultHistory {
   readonly outcomes: DedupTable
   readonly #encoder = new ResultEncoder()
-  /** A placeholder for results that are too large to store. Only its length matters. */
+  /**
+   * A placeholder for results that are too large to store. Its content is irrelevant: its length alone marks it as
+   * oversized.
+   */
   readonly #tooLarge: Uint8Array
   /** The maximum stored size of one request's results. */
   readonly bytesMax: number

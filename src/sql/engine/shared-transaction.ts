@@ -3,13 +3,14 @@
  * into the journal and into the file, and small writes mostly touch the same few pages. Sharing a transaction halves
  * their cost.
  *
- * Replicas batch the log differently, so nothing may reveal which commands shared a transaction. Sharing is therefore
- * limited to plain writes (`SqlText.isPlainWrite`), to databases where a commit has no side effects (`canShare`), and
- * to runs in which every statement succeeds. If anything goes wrong, the database is restored and the commands run one
- * by one, so that errors have their usual meaning.
+ * Replicas batch the log differently, so results and state must not depend on which commands shared a transaction.
+ * Sharing is therefore limited to plain writes (`SqlText.isPlainWrite`), to databases where a commit has no side
+ * effects (`canShare`), and to groups in which every statement succeeds. If anything goes wrong, the database is
+ * reverted and the commands run one by one, so that each fails exactly as it would on its own.
  *
- * A savepoint per command would undo only the failed command, but cost as much as sharing saves. Recording the batch
- * boundaries in the log would require the leader to know how each batch ends.
+ * Two alternatives were rejected. A savepoint per command would allow undoing only the failed command, but costs as
+ * much as sharing saves. Recording the batch boundaries in the log would require the leader to know in advance how each
+ * batch ends.
  */
 import { runBatch } from '../batches/run-batch.ts'
 import type { ChangeRecorder } from '../changes/change-recorder.ts'

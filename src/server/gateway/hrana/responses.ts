@@ -90,7 +90,8 @@ export function responseOf(type: 'execute' | 'batch' | 'sequence', results: read
   if (type === 'batch') return { type, result: { step_results: done, step_errors: errors } }
   const failed = results.find((result) => result.kind === 'error')
   if (failed !== undefined) {
-    // A sequence's error must say whether earlier statements wrote anything. Only writes have a `lastInsertId`.
+    // A `sequence` request can fail midway, so its error must say whether earlier statements wrote anything. A write is
+    // recognized by its `lastInsertId`, which reads lack.
     const keptChanges = results.some((result) => result.kind === 'done' && result.lastInsertId !== undefined)
     throw asThrown(keptChanges ? { ...failed, details: { ...failed.details, keptChanges } } : failed)
   }

@@ -1,6 +1,7 @@
 /**
- * Hrana over a WebSocket. References to ids and stored SQL are resolved as each message arrives. The request then joins
- * its stream's FIFO queue, so streams never block each other, unless the whole socket has too many pending requests.
+ * Hrana over a WebSocket. The ids and stored SQL that a request refers to are looked up as soon as it arrives. The
+ * request then waits in its own stream's FIFO queue, so a slow stream does not block the others. Backpressure is the
+ * exception: if too many requests are pending, the whole socket is paused.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -16,8 +17,8 @@ import { Stream, type StreamCall } from './stream.ts'
 const MALFORMED = { code: 1002, reason: 'expected Hrana messages in JSON, beginning with hello' }
 
 /**
- * How long to wait for a pipelined `close_stream` when checking whether a request is its stream's last. The close may
- * arrive slightly after the request.
+ * How long to wait for a `close_stream` message before concluding that a request is not the last on its stream. Even if
+ * the client pipelines the two, `close_stream` may arrive slightly later.
  */
 const CLOSE_DELAY_MS = 100
 
@@ -115,8 +116,8 @@ class HranaSocket {
 
   #send(message: object): void {
     this.#connection.send(JSON.stringify(message))
-    // Enforce a hard memory limit, because backpressure bounds neither the responses of in-flight requests nor cursors
-    // that are never closed.
+    // Terminate the socket if it holds too much unread data. Backpressure alone does not bound memory: requests already
+    // in flight still produce responses, and a client may never close its cursors.
     let unread = this.#connection.unsentBytes
     for (const { bytes } of this.#cursors.values()) unread += bytes
     if (unread > LIMITS.unreadBytesMax) this.#connection.terminate()

@@ -61,8 +61,8 @@ export class Stream {
   }
 
   /**
-   * Call this once all pending requests have been answered. The client then knows of any failed BEGIN, so later
-   * statements need no longer be rejected.
+   * Clears the "BEGIN failed" state, which rejects the statements pipelined behind a failed BEGIN. Call this once all
+   * pending requests have been answered, because the client has then been told of the failure.
    */
   answered(): void {
     if (this.state.transaction === BEGIN_FAILED) this.state = { session: this.state.session }
@@ -84,9 +84,9 @@ export class Stream {
       return { type, result: descriptionToJson(described) }
     }
     const results = await this.#run(request.steps, call)
-    // Reject turning foreign keys off just before the stream closes, because the setting ends with the stream.
-    // Migration tools do this and then drop a table on another stream, where foreign keys are still on. Before feature
-    // level 6, that drop deletes the referencing rows.
+    // Reject a lone `PRAGMA foreign_keys=OFF` if the stream closes right after it, because the setting lasts only as
+    // long as the stream. Migration tools do this, and then run DROP TABLE on a new stream, where foreign keys are
+    // still on. Before feature level 6, that would delete the rows that reference the dropped table.
     const turnsKeysOff = session.settings.foreign_keys !== 0 && this.state.session.settings.foreign_keys === 0
     if (turnsKeysOff && !this.#safeDrops && results.length === 1 && (await isLast()))
       throw new DebrosError('SQL_REFUSED', POINTLESS_PRAGMA)
@@ -140,7 +140,10 @@ export class Stream {
     }
   }
 
-  /** Rolls back any open transaction. Never rejects, because an unreachable transaction ends through its idle timeout. */
+  /**
+   * Rolls back any open transaction. Never rejects: if the transaction's node is unreachable, the idle timeout there
+   * rolls it back.
+   */
   async close({ services, options: { principal, namespace } }: StreamCall): Promise<void> {
     const { transaction } = this.state
     this.state = NEW_STREAM

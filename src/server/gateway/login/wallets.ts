@@ -91,9 +91,9 @@ function siteOf({ origin, host = '' }: IncomingHttpHeaders): LoginSite {
 }
 
 /**
- * The site against which to verify a login signature, normally the one named in the signed message. That site may be
- * another gateway, or a web app whose backend makes the request. A browser may only use a signature made for its own
- * origin, or for an origin on the allowlist.
+ * Returns the site against which to verify a login signature. This is normally the site named in the signed message,
+ * which need not be this gateway: it may be another gateway, or a web app whose backend relays the login. A browser,
+ * however, may only present a signature made for its own origin or for an allowlisted one.
  */
 function signedSite(
   origins: Origins,

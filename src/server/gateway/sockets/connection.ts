@@ -120,8 +120,9 @@ export interface SocketCall
   readonly gateway: GatewayContext
   readonly request: HttpUpgrade['request']
   /**
-   * Authenticates the caller, and counts the socket against its fair-share quota. `credential` defaults to the one in
-   * the upgrade request. Used by protocols that send the credential in a message, in which case `caller` is anonymous.
+   * Authenticates the caller after the handshake, and counts the socket against the caller's fair-share quota. This is
+   * for protocols that send the credential in a WebSocket message; with them, the `caller` field is anonymous.
+   * `credential` defaults to the credential in the upgrade request.
    */
   readonly identify: (credential?: string) => Promise<Call['caller']>
 }

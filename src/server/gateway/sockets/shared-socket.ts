@@ -19,7 +19,10 @@ import { envelopeOf } from './format.ts'
 
 const ID = z.string().min(1).max(64)
 
-/** A subscription to a change feed. Other fields are the parameters of its route, as text. */
+/**
+ * A request to subscribe to a change feed. Any extra fields must be strings, and are treated as the query parameters of
+ * the feed's HTTP route.
+ */
 const FEED_REQUEST = z
   .object({
     op: z.literal('subscribe'),

@@ -15,7 +15,10 @@ const TABLE = /^[A-Za-z_][A-Za-z0-9_]*$/
 
 const MOUNTS = ['/v1/rqlite', '/v1/db']
 
-/** Rejects the client library's `caller` option. Ignoring it would return all rows instead of one user's. */
+/**
+ * Rejects a `caller` field, which the client library uses to run a query as a given user. If the field were silently
+ * ignored, the query would return all rows instead of only that user's.
+ */
 const caller = z.never().optional()
 
 const STATEMENT = z.object({ sql: z.string().min(1), args: ARGS, caller })
@@ -122,8 +125,8 @@ export const SQL_ROUTES: readonly Route[] = MOUNTS.flatMap((mount) => [
       const from = alias ? `${table} AS ${quoted(alias)}` : table
       const limited = one ? { ...parts, limit: 1 } : parts
       const { items } = rowsOf(await run(call, selectOf(from, whereOf(where ?? []), limited)))
-      // Return a single row both at the top level and in `items`, because clients differ in where they look. A column
-      // named `items` or `count` overrides that field.
+      // When the request asks for one row, return that row both as top-level fields and in `items`, because clients
+      // differ in where they look. A column named `items` or `count` overwrites the response field of that name.
       return found(one && items[0] ? { items, count: 1, ...items[0] } : { items, count: items.length })
     },
   }),

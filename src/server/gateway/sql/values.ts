@@ -49,7 +49,10 @@ export function changesOf(result: SqlResult | undefined): object {
   return { rows_affected: result?.kind === 'rows' ? result.values.length : 0, last_insert_id: 0 }
 }
 
-/** The lossless format. It tags values, because JSON has neither bytes nor large integers. */
+/**
+ * A SQL value in the lossless JSON format. Values that JSON cannot represent, such as BLOBs and large integers, are
+ * wrapped in an object that names their type.
+ */
 export type Cell =
   | null
   | number

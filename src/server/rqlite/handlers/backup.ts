@@ -130,8 +130,9 @@ function loadOptions({ principal, parameters, server, signal }: RequestContext):
 }
 
 /**
- * Converts a failed import to a response. Importing a SQLite file is idempotent, so an unknown outcome gets an ordinary
- * error status. For a SQL dump, an unknown outcome gets a 200 with a top-level `error`, like other writes.
+ * Converts a failed import to a response. If the outcome is unknown, a SQLite file gets an ordinary error status,
+ * because importing it again is safe. A SQL dump is not idempotent, so, like other writes, it gets a 200 with a
+ * top-level `error`, which discourages retries.
  */
 function failure(error: unknown, { body }: RequestContext): HttpReply {
   const isFile = error instanceof DebrosError && error.code === 'LOAD_FAILED'

@@ -66,8 +66,8 @@ async function check(context: RequestContext, node: HttpNode, lines: string[]): 
   const options = { signal, ...parameters.givenTimeout }
   // A node that is not a member will never become ready. Say so, so that callers stop waiting.
   if (cluster.detached !== undefined) return `not a member: ${cluster.detached.message}`
-  // While catching up, do not probe the leader: the RPC would queue behind log entries, and heartbeats already show
-  // that it is alive.
+  // Skip the leader probe while this node is catching up. The RPC would queue behind log entries, and heartbeats
+  // already show that the leader is alive.
   if (cluster.catchingUp) {
     lines.push('[+]leader ok')
     return 'store not ready'
@@ -95,8 +95,8 @@ async function check(context: RequestContext, node: HttpNode, lines: string[]): 
   lines.push('[+]db ok')
   const { availableBytes = Infinity, reserveBytes = 0 } = cluster.disk ?? {}
   if (availableBytes < reserveBytes / 100) return 'disk exhausted'
-  // A node that is down to its disk reserve still reports ready, so that load balancers keep sending it reads and
-  // deletions.
+  // A node with only its reserved disk space left still reports ready, because it can still serve reads and deletions,
+  // and load balancers should keep sending those.
   if (availableBytes < reserveBytes) lines.push('[+]disk full: only its reserve is left')
   return undefined
 }

@@ -53,8 +53,8 @@ async function run(context: RequestContext, mode: Mode): Promise<HttpReply> {
 }
 
 /**
- * The core of /db/execute, /db/query and /db/request, which I/O workers also run. Pass the statements as `read` if they
- * are already parsed.
+ * Runs the statements of a /db/execute, /db/query or /db/request call, on the main thread or in an I/O worker. If the
+ * statements are already parsed, pass them in the `read` parameter.
  */
 export async function runStatements(
   context: RequestContext<StatementServer>,
@@ -187,8 +187,8 @@ function queuedReply({ parameters, receivedAt, server }: RequestContext, queued:
 }
 
 /**
- * /db/query?stream: the rows of one statement, however many there are. The first line has the columns, each further line
- * a row, and the last line the row count or an error.
+ * /db/query?stream: streams one statement's result, with no limit on the number of rows. The first line lists the
+ * columns, each following line is a row, and the last line holds the row count or an error.
  */
 async function handleStream(context: RequestContext): Promise<HttpReply> {
   const [statement, ...others] = await statementsOf(context)

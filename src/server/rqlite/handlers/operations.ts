@@ -42,8 +42,9 @@ export async function handleStepdown(context: RequestContext): Promise<HttpReply
 }
 
 /**
- * Reads the target of a leadership transfer; `""` and `null` mean any node. Unlike rqlite, this honours a JSON body
- * without a JSON Content-Type, as curl sends it, so that the caller's choice is not ignored.
+ * Reads the target of a leadership transfer; `""` and `null` mean any node. Unlike rqlite, this parses a JSON body even
+ * without a JSON Content-Type, which curl does not set by default. Otherwise the requested target would be silently
+ * ignored.
  */
 async function readTarget(context: RequestContext): Promise<string | undefined> {
   const text = await readText(context, MEMBER_BODY_BYTES_MAX)

@@ -379,8 +379,8 @@ const NAMES = ['busy_timeout', 'foreign_keys', 'journal_mode', 'synchronous', 'w
 const READ_TIMEOUT_MS = 1_000
 
 /**
- * The pragmas in `/status`, as reported by the engine. They are read once: only `foreign_keys` changes while a node
- * runs, and `describeStore` takes that from the status.
+ * Reads the pragmas for `/status` from the SQL engine once, and caches them. Only `foreign_keys` can change while a
+ * node runs, and its current value is taken from the node's status instead.
  */
 export class PragmaReader {
   #known: Readonly<Record<string, string>> | undefined

@@ -20,7 +20,10 @@ export interface DocumentOptions {
 
 type Rows = Extract<SqlResult, { kind: 'rows' }>
 
-/** The approximate chunk length, in characters. It also applies after indentation, which can multiply the text's size. */
+/**
+ * The approximate length of a response chunk, in characters. Pretty-printed output is rechunked to this length, because
+ * indentation can multiply its size.
+ */
 const PIECE_LENGTH = 64 * 1024
 
 /** Yields the JSON response in one or more chunks. Fields are in rqlite's order. */
@@ -103,8 +106,8 @@ interface RowForm {
 }
 
 /**
- * Yields the text buffered in `members`, then the field `name` with the array of rows. Even a single row or value may
- * span chunks, because it can be as large as a whole result.
+ * Appends a field `name`, holding the array of rows, to the partial JSON object `members`, and yields the text in
+ * chunks. A single row or value can be as large as a whole result, so it too may span chunks.
  */
 function* list(
   members: ObjectText,

@@ -95,8 +95,8 @@ function encodeDate(value: SqlValue): string | undefined {
 }
 
 /**
- * Whether a value of a boolean or date column is an INTEGER. Those columns have NUMERIC affinity, so SQLite stores
- * every whole number as one.
+ * Whether a value from a boolean or date column is stored as an INTEGER. Such columns have NUMERIC affinity, so SQLite
+ * stores whole numbers in them as INTEGER rather than REAL.
  */
 function isInteger(value: SqlValue): value is number | bigint {
   return typeof value === 'bigint' || Number.isSafeInteger(value)

@@ -18,8 +18,8 @@ const SLICE_LENGTH = 128 * 1024
 const LITERALS: Readonly<Record<string, SqlParameter>> = { true: true, false: false, null: null }
 
 /**
- * Parses a large body. Rejects with a 400 or 413: immediately for invalid JSON or an exceeded limit, but only at the
- * end of the body for an invalid statement.
+ * Parses a large body. Rejects with a 400 or 413. Invalid JSON or an exceeded limit fails immediately, whereas an
+ * invalid statement is reported only once the whole body has proved to be valid JSON.
  */
 export async function parseLargeBody(text: string): Promise<SqlStatement[]> {
   const steps = new LargeBody(text).read()
@@ -65,7 +65,7 @@ class LargeBody {
 
   *#statement(): Generator<undefined, SqlStatement> {
     const positional: SqlParameter[] = []
-    // Has no prototype, so that parameter names from a caller have no special meaning.
+    // Use a null prototype, so that a caller's parameter name such as `__proto__` is just an ordinary key.
     const named: Record<string, SqlParameter> = Object.create(null)
     const first = this.#json.peek()
     if (first === '"') return { sql: this.#json.string().toWellFormed(), positional, named }

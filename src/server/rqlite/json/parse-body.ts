@@ -30,9 +30,9 @@ export async function readText(
 }
 
 /**
- * Parses a body as JSON statements or, for `text/plain`, as a single SQL statement. `fetch` labels JSON strings as
- * `text/plain`, so a body that starts like JSON (as SQL never does) is still parsed as JSON. Throws a 400, or a 503 if
- * the memory budget shared by all requests is exhausted.
+ * Parses a body as JSON statements or, for `text/plain`, as a single SQL statement. A `text/plain` body that starts
+ * like JSON is still parsed as JSON, because `fetch` uses that type by default, and SQL never starts that way. Throws a
+ * 400, or a 503 if the memory budget shared by all requests is exhausted.
  */
 export async function parseBody(
   { body, contentType }: RequestContext<unknown>,

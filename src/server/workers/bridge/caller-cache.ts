@@ -10,7 +10,10 @@ import type { SqlMode } from '../../../sql/index.ts'
 import type { Bridge } from './bridge.ts'
 import { receivePrincipal, sendPrincipal } from './cloning.ts'
 
-/** The cache's TTL, because login providers and a custom authorizer change decisions without bumping the revision. */
+/**
+ * The cache's TTL. The revision counter is not enough for invalidation, because login providers and a custom authorizer
+ * can change their decisions without bumping it.
+ */
 const TTL_MS = 1_000
 /** The cache's capacity. Entries expire after a second, so only a flood of distinct callers can fill it. */
 const ENTRIES_MAX = 10_000
@@ -39,7 +42,10 @@ export class CallerCache {
     return hasExpired(principal) ? await ask() : principal
   }
 
-  /** A snapshot of the main thread's authorization decisions for this caller and namespace. Use it immediately. */
+  /**
+   * Returns a snapshot of the main thread's authorization decisions for this caller and namespace. Use it immediately,
+   * because it does not reflect later changes of rights.
+   */
   deciderFor(principal: Principal, namespace: string): Promise<Decider> {
     const ask = (): Promise<Decider> => {
       const request = this.#bridge
@@ -103,9 +109,9 @@ export class CallerCache {
   }
 
   /**
-   * Returns the cached or in-flight result for `key`, or else calls `ask`. Failures are neither cached nor shared with
-   * concurrent callers: each wrong password must count towards the login limit, and an API key that was unknown may
-   * since have been issued.
+   * Returns the cached or in-flight result for `key`, or else calls `ask`. A failure is never reused, even for
+   * concurrent callers; each of them calls `ask` again. This way, every wrong password counts towards the login limit,
+   * and a newly issued API key is recognized immediately.
    */
   #once<Value>(cache: Map<string, Promise<Value>>, key: string, ask: () => Promise<Value>): Promise<Value> {
     const known = cache.get(key)

@@ -54,8 +54,8 @@ export function receiveOptions(sent: SentOptions, signal: AbortSignal | undefine
 }
 
 /**
- * Makes a presence member cloneable. Its untrusted `meta` may be nested too deeply for a structured clone, so `meta` is
- * sent as a JSON string, or as null if it cannot be serialized either.
+ * Prepares a topic's presence member for sending to another thread. The client-supplied `meta` may be nested too deeply
+ * for a structured clone, so it is sent as a JSON string, or as null if `JSON.stringify` fails too.
  */
 export function sendMember<Member extends TopicMemberInit>(member: Member): Member {
   try {

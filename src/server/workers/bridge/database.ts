@@ -42,8 +42,8 @@ import type { CallerCache } from './caller-cache.ts'
 import type { ReadAttempt, WorkerReads } from './reads.ts'
 
 /**
- * A read runs in this worker only if the caller's name and claims fit in this length. Otherwise it goes to the main
- * thread, which enforces a higher limit.
+ * The maximum JSON length of a caller's name and claims for a read in this worker. Reads that exceed it go to the main
+ * thread, which enforces its own, higher limit.
  */
 const CALLER_LENGTH_MAX = 4_000
 
@@ -146,15 +146,15 @@ function endsTransaction(steps: readonly SqlStatement[]): boolean {
 }
 
 /**
- * Whether the read must run on the main thread, because it uses a rare option or has a timeout that an attempt in this
- * worker could exceed.
+ * Whether the read must run on the main thread: either it uses an option that workers do not support, or its timeout is
+ * so short that it could expire during an attempt in this worker.
  */
 function needsMainThread(options: SqlOptions): boolean {
   const { timeoutMs = Infinity, linearizableTimeoutMs = Infinity, executionTimeoutMs } = options
   if (options.messages !== undefined || options.qualifyColumns || options.freshnessMs) return true
   if (options.signal?.aborted === true || (executionTimeoutMs || Infinity) < READ_BUDGET.ms) return true
-  // A read in this worker may wait for two round trips to the main thread to get a database version: first for a
-  // request already in flight, then for its own request.
+  // Before reading, this worker must ask the main thread which database version to use. That can take two round trips:
+  // one for a version request that is already in flight, and one for this read's own request.
   return Math.min(timeoutMs, linearizableTimeoutMs) <= 2 * LOOKUP_WAIT_MS
 }
 

@@ -1,14 +1,15 @@
 /**
- * In an I/O worker: runs reads on a database version that is fresh enough for their consistency level and namespace.
- * The worker requests that version from the main thread, which also counts the reads against rate limits. Reads that
- * arrive meanwhile are batched into the next version request.
+ * Runs reads in an I/O worker. Before reading, the worker asks the main thread for a database version (a snapshot) that
+ * is fresh enough for the namespace and consistency level. The main thread also counts the reads against rate limits.
+ * Reads that arrive in the meantime are batched into the next version request.
  *
- * The response may include a permit. It lets trusted callers read without a version request, until a revision counter
- * in shared memory changes. The main thread bumps the counter before it acknowledges a write, which ensures
- * read-your-writes.
+ * The main thread's response may include a permit, which lets the worker serve trusted callers without asking again.
+ * The permit is void as soon as a revision counter in shared memory changes. The main thread bumps that counter before
+ * it acknowledges a write, which ensures read-your-writes.
  *
- * Without a permit, a lone read from a trusted caller runs speculatively during the round trip. Its result is used only
- * if the main thread admits the read, and grants the same version that the read ran on.
+ * Without a permit, if the only waiting read is from a trusted caller, it runs speculatively on the previous version
+ * while the request is in flight. Its result is used only if the main thread admits the read and the version has not
+ * changed.
  */
 
 import { LOOKUP_PERMIT_MS, type LookupCaller, type LookupLevel } from '../../../api/index.ts'
@@ -25,8 +26,8 @@ import type { Bridge } from './bridge.ts'
 /** The maximum number of in-flight version requests to the main thread, per read level and namespace. */
 const REQUESTS_MAX = 2
 /**
- * The time that untrusted callers' reads may take per batch. The remaining reads fall back to the reader pool's fair
- * queue.
+ * The total time that a worker spends on untrusted callers' reads in one batch. Once it is used up, their remaining
+ * reads go to the reader pool, which schedules them fairly.
  */
 const UNTRUSTED_MS = 10
 /**
@@ -65,8 +66,9 @@ interface Group {
   reads: number
   isIdle: boolean
   /**
-   * Whether a speculative read is likely to be usable. True if the main thread's last response admitted a trusted
-   * caller, kept the same database version, and gave no permit to read without asking.
+   * Whether it is worth running a read speculatively, before the main thread has responded to the version request. True
+   * if the last response admitted a trusted caller, left the database version unchanged, and included no permit (which
+   * would make asking unnecessary).
    */
   isPredictable?: boolean
   permit?: { readonly revision: number | undefined; readonly stamp: number; readonly endsMs: number }
@@ -177,7 +179,8 @@ export class WorkerReads {
       const granting = opened.share.call('grant', { level, namespace, callers, reads })
       speculation = this.#speculate(opened, group, waiting)
       group.isPredictable = false
-      // Version updates must be applied in order, so await nothing else between this and the call of `move`.
+      // Do not add another `await` between this one and `reader.move`, or version updates could be applied out of
+      // order.
       const grant = await granting
       if (grant === undefined) return
       const update = grant.update as VersionUpdate

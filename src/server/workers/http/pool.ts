@@ -37,13 +37,13 @@ import { PassedRequests } from './passed-requests.ts'
 /** Workers start when this many requests per second would benefit from them. */
 export const START_PER_SECOND = 500
 /**
- * The minimum number of in-flight requests at which workers help with requests other than reads. Below it, such
- * requests would only pay for two extra thread wake-ups.
+ * The number of in-flight requests at which it pays to move non-read traffic to I/O workers, too. At lower concurrency,
+ * going through a worker only adds two thread wake-ups to each request.
  */
 const CONCURRENCY_MIN = 8
 /**
  * After this many consecutive writes, a worker closes the connection, so that the client may reconnect to the main
- * thread. Without spare cores, writes are 25% faster there.
+ * thread. On a machine without spare cores, writes are 25% faster when sent directly to the main thread.
  */
 export const WRITES_MAX = 64
 /** How long to wait for the workers' reports. A late report is left out of the response. */

@@ -203,7 +203,7 @@ class ForwardingApplication implements HttpApplication {
     return await this.#pass(request, isSent ? await request.body.read(SENT_BYTES_MAX) : undefined)
   }
 
-  /** Forwards a request to the main thread. Pass the body as `read` if it has already been read. */
+  /** Forwards a request to the main thread. The `read` parameter is the request body, if it has already been consumed. */
   #pass(request: HttpRequest, read: Uint8Array | undefined): Promise<HttpReply> {
     const id = ++this.#lastId
     const { method, url, headers, remoteAddress } = request

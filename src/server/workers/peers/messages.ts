@@ -1,6 +1,6 @@
 /**
- * Messages between the main thread and the I/O workers that accept client connections. Each connection and each stream
- * has an id in the relay between the two threads, but only streams carry bytes.
+ * Messages between the main thread and the I/O workers that accept client connections. The two threads communicate
+ * through a relay, in which every connection and every stream has an id. Bytes are relayed only for streams.
  */
 import type { CallAnswer, CallMessage } from '../../../base/index.ts'
 import type { PartData } from '../../../base/system/index.ts'
@@ -27,8 +27,8 @@ export interface SecuredPeer {
 }
 
 /**
- * A message about a new stream. An I/O worker sends it when the peer has opened a stream; the main thread sends it to
- * have one opened.
+ * A message about a new stream. From an I/O worker, it reports that the peer has opened a stream. From the main thread,
+ * it tells the worker to open one.
  */
 export interface NewStream {
   readonly kind: 'stream'

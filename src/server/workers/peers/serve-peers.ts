@@ -25,9 +25,9 @@ import type { PeerMainMessage, PeerWorkerData, PeerWorkerMessage } from './messa
 import { type WorkerProtocol, WorkerStreams } from './worker-streams.ts'
 
 /**
- * The number of listeners that each worker opens per TCP address. The kernel spreads connections evenly over listeners,
- * so few connections reach the main thread, which has only one. The main thread cannot simply close its listener,
- * because the connections in its accept queue would be reset.
+ * The number of listeners that each worker opens per TCP address. The kernel spreads connections evenly over all
+ * listeners, and the main thread has only one, so this steers most connections to workers. Closing the main thread's
+ * listener is not an option, because the connections in its accept queue would be reset.
  */
 const LISTENERS = 16
 

@@ -11,9 +11,9 @@ import { type NewStream, relayIds, type SecuredPeer } from './messages.ts'
 export interface WorkerProtocol {
   readonly name: string
   /**
-   * Takes over a stream, after its protocol proposal has been relayed to the main thread, which serves the stream as
-   * usual. Use `main` to write to the main thread. The returned listener receives the main thread's output, which
-   * starts with two negotiation responses.
+   * Intercepts a stream in this worker. The client's multistream-select proposal has already been relayed, so the main
+   * thread also serves the stream, as usual. Write to `main` to pass data on to the main thread. The returned listener
+   * receives the main thread's output, which starts with two multistream-select responses.
    */
   serve(stream: Stream, main: RelayEnd, source: Source): RelayListener
 }
@@ -110,8 +110,8 @@ export class WorkerStreams {
   }
 
   /**
-   * Opens this worker's end of a relayed stream. Events go through `deliver`, because their listener can only be
-   * created once that end exists.
+   * Opens this worker's end of a relayed stream. It takes a `deliver` callback instead of a listener to break a
+   * circular dependency: creating the listener requires the `RelayEnd` that this method returns.
    */
   #relay(id: number, deliver: (event: (listener: RelayListener) => void) => void): RelayEnd {
     return this.#components.relay.open(id, {
