@@ -100,7 +100,7 @@ export class MemoryDataDir {
   olderSettings: string | undefined
   /** @internal @deprecated */
   clusterSecret: string | undefined
-  /** @internal @deprecated How slow a disk to report; for tests. */
+  /** @internal @deprecated The disk latency to report, in milliseconds. Used by tests. */
   diskMs = 0
 }
 
@@ -127,7 +127,7 @@ async function openDirectory(
       { cause: error },
     )
   }
-  await adjustBallast(path).catch(() => {}) // opening the log reports what is wrong with the directory
+  await adjustBallast(path).catch(() => {}) // if the directory is unusable, opening the log reports why
   // Open the log first, because its lock guards the whole data directory against other processes.
   const raft = await openLogDirectory(join(path, 'raft'), { groupId: GROUP })
   if (raft.isConverted) {
@@ -145,7 +145,8 @@ async function openDirectory(
     const appliedFile = join(path, 'applied')
     const kvPath = join(path, 'kv')
     if ((await logRecords.readIdentity()) === undefined) {
-      // These files belong to a deleted log, and the new log may be another cluster's.
+      // The log is new, so these files are left over from a deleted log. Remove them, because the node may now join a
+      // different cluster.
       for (const one of [appliedFile, `${kvPath}.checkpoint`, kvPath])
         await rm(one, { recursive: true, force: true })
     }

@@ -4,9 +4,9 @@
 export const DEFAULT_TIMEOUT_MS = 10_000
 
 /**
- * Load shedding settings, see load-shedder.ts. `waitMs` is the target queueing delay, not a hard bound, and is chosen
- * to hold even with ten times the callers that a small machine can serve. `stallMs` exceeds the length of an election,
- * during which no request completes.
+ * Load shedding settings, see load-shedder.ts. `waitMs` is the target queueing delay, not a hard bound. It is chosen so
+ * that a small machine still meets it at ten times the callers it can serve. `stallMs` is longer than an election, so
+ * that an election, during which no request completes, does not count as a stall.
  */
 export const DEFAULT_SHEDDING = Object.freeze({
   waitMs: 100,
@@ -16,9 +16,9 @@ export const DEFAULT_SHEDDING = Object.freeze({
 })
 
 /**
- * The number of admission slots per node, for requests that are subject to fair sharing (admission.ts). A request takes
- * one slot, plus one per {@link BYTES_PER_PLACE}. The callers of one fair share get at most half of the slots, so they
- * cannot exhaust the node's limit on forwarded requests.
+ * The number of admission slots per node, which bound the requests in flight that are subject to fair sharing
+ * (admission.ts). A request takes one slot, plus one per {@link BYTES_PER_PLACE}. Each fair share (a group of callers)
+ * gets at most half of the slots, so it cannot exhaust the node's limit on forwarded requests.
  */
 export const PLACES_MAX = 4_096
 export const BYTES_PER_PLACE = 16 * 1024

@@ -48,7 +48,8 @@ export async function renewCertificate(
   // still applies: otherwise, nodes configured with different CAs would replace each other's certificate every minute.
   if (Date.now() < Math.max(retryMs, issued?.directoryUrl === directoryUrl ? issued.renewMs : 0)) return
   const { logger } = app.node
-  // Record the attempt as failed up front, so that nodes which keep crashing back off too.
+  // Record the attempt as failed before it starts, so that the backoff applies even if this node crashes during the
+  // order.
   const delayMs = (RETRY_MINUTES[Math.min(failures, RETRY_MINUTES.length - 1)] ?? 0) * MINUTE_MS
   const attempt = { ...state, failures: failures + 1, retryMs: Date.now() + delayMs }
   await app.records.withLock<CertificateState>(`certificate ${host}`, attempt, async (lock) => {

@@ -58,8 +58,8 @@ export async function switchTo(
 }
 
 /**
- * The app's state, merged with any state restored from a backup. Through this merge, the first change after a restore
- * adds the restored version to the history, without starting it, so that later backups include it.
+ * The app's state, merged with any state restored from a backup. So the first change after a restore also adds the
+ * restored version to the app's history. The version is not started, but later backups include it.
  */
 function withRestored(app: HostedApp): AppState {
   const [{ state }, restored] = [app, restoredOf(app)]
@@ -132,8 +132,9 @@ export function rolledBack(state: AppState, to: number | undefined): AppState {
 }
 
 /**
- * The state after activating the restored deployment. This cluster's secrets take precedence over restored ones. The
- * exception is a generated secret that lacks the restored value, which is needed to decrypt the restored data.
+ * Returns the state after activating the deployment restored from a backup. This cluster's secrets normally override
+ * restored ones. But the restored data can only be decrypted with the restored generated secrets, so each of those wins
+ * unless the current secret already includes it as an older version.
  */
 export async function activated(app: HostedApp, state: AppState): Promise<AppState> {
   const restored = restoredOf(app)

@@ -1,4 +1,4 @@
-/** Serves the calls of `debros deploy`. Only a deploy key is accepted, wherever the caller is. */
+/** Serves the calls of `debros deploy`. Every caller needs a deploy key, even one on this machine. */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { z } from 'zod'
 import { DebrosError, errorMessage } from '../base/index.ts'

@@ -106,7 +106,7 @@ export class Hosting extends BackgroundJob implements HttpFront {
     this.#jobs.add(name)
     const failed = async (error: unknown): Promise<void> => {
       app.log.add(`debros: "${job}" failed, and will be retried: ${errorMessage(error)}`)
-      // Write this to the node's log too, because the app's log cannot be fetched without a certificate.
+      // Write certificate errors to the node's log too, because fetching the app's log needs a working TLS certificate.
       if (job === 'certificate')
         app.node.logger.warn({ error: errorMessage(error) }, 'could not order a TLS certificate; retrying')
       await pause(JOB_RETRY_MS, this.signal)

@@ -69,9 +69,9 @@ export class AppRecords {
   }
 
   /**
-   * Locks the record, runs `work`, and stores the result. While `work` runs, the record's value is `meanwhile`; if this
-   * node fails or `work` rejects, that value stays and the lock expires. Does nothing if another node holds the lock or
-   * has changed the record.
+   * Locks the record, runs `work`, and stores its result in the record. `meanwhile` is stored as an interim value while
+   * `work` runs. If this node fails or `work` rejects, the interim value stays and the lock expires. Does nothing if
+   * another node holds the lock or has changed the record.
    */
   async withLock<T extends Lockable>(
     name: string,

@@ -6,7 +6,7 @@ import { type AppSchedule, cronOf, type ScheduleRun } from './format/index.ts'
 import type { HostedApp } from './hosted-app.ts'
 import type { Lockable } from './records.ts'
 
-/** The limit on crashes per tick, so that a tick that keeps killing its process does not block all later ticks. */
+/** How often one scheduled run (tick) may crash its process before it is skipped, so that it cannot block later runs. */
 const CRASHES_MAX = 3
 const START_RETRY_MS = 10_000
 
@@ -27,7 +27,7 @@ export function lastRunOf({ records }: HostedApp, schedule: AppSchedule): Schedu
   return records.get<Progress>(scheduleName(schedule)).value?.last
 }
 
-/** The tick that is due. After an outage, missed ticks are coalesced into the last one. */
+/** The time of the scheduled run that is due, if any. After an outage, only the latest missed run is due. */
 export function dueTick(schedule: AppSchedule, throughMs: number, nowMs: number): number | undefined {
   const cron = cronOf(schedule)
   const after = (ms: number): number => cron.nextRun(new Date(ms))?.getTime() ?? Infinity

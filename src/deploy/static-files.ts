@@ -10,8 +10,8 @@ import type { HostedApp } from './hosted-app.ts'
 type StaticFile = Manifest['files'][string]
 
 /**
- * Matches scripts, styles, fonts and images whose names may contain a bundler's hash. Only these files are still served
- * after a new deployment omits them.
+ * Matches scripts, styles, fonts and images whose names may contain a bundler's content hash. If a new deployment omits
+ * such a file, it is still served from another version of the app. Other omitted files are not.
  */
 const HASHED =
   /[-./][\w-]{8,}\.(?:m?js|css|wasm|woff2?)$|^\/(?:assets|static|_\w+)\/.*[-.][\w-]{8,}\.(?:png|jpe?g|svg|webp|avif|gif|[ot]tf)$/

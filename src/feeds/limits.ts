@@ -39,7 +39,10 @@ export const KEY_HISTORY = Object.freeze({
 export const LIVE_QUERY_LIMITS = Object.freeze({
   /** Distinct live queries per node. A query counts once, however many subscribers it has. */
   queriesMax: 10_000,
-  /** Feeds per node that must reread their tables, because their security rules cannot be evaluated on change events. */
+  /**
+   * The most feeds per node that reread their tables after each change. A feed must do so if its row-level security
+   * rules cannot be evaluated on change events alone.
+   */
   rereadingMax: 1_000,
   rowsMax: 10_000,
   resultBytesMax: 4 * 1024 * 1024,
@@ -57,13 +60,16 @@ export const LIVE_QUERY_LIMITS = Object.freeze({
    */
   querySetValuesMax: 1_000,
   /**
-   * The feed memory limit per fair share of callers (see `FairSlots`). It covers the results of rules' subqueries and
-   * of live queries, and the rows that restricted callers' feeds cache for diffing.
+   * The memory limit for the feeds of one fair share (a group of callers, see `FairSlots`). It covers live query
+   * results, the results of subqueries in security rules, and the rows cached for diffing in restricted callers' feeds.
    */
   feedMemoryBytesMax: 512 * 1024 * 1024,
   /** The execution time limit for one run of a query. */
   runMs: 5_000,
-  /** The time limit of a run, including its wait for a thread. After a migration, all live queries run concurrently. */
+  /**
+   * The time limit for one run of a query, including its wait for a thread. It is generous, because a schema migration
+   * makes all live queries rerun at the same time.
+   */
   queuedMs: 60_000,
   /** A query is not throttled as long as a run takes no longer than this. */
   cheapMs: 10,

@@ -60,8 +60,8 @@ export function outcomeIndex(key: Uint8Array): number | undefined {
 }
 
 /**
- * The grammar of namespaces, including names that begin with `_`, which are reserved. Part of the format, so it must be
- * the same on every replica, forever.
+ * The syntax of namespace names, including the reserved names that begin with `_`. It is part of the storage format, so
+ * it must be the same on every replica, and can never change.
  */
 const STORABLE_NAMESPACE = /^[A-Za-z0-9_][A-Za-z0-9_-]{0,62}$/
 

@@ -20,8 +20,8 @@ export class Damage extends Error {
 }
 
 /**
- * Thrown after an OS restart, which counts as corruption because any unsynced write may be missing, not only the
- * latest.
+ * Thrown after an OS restart. The database then counts as corrupt, because any write that was not fsynced may be
+ * missing, even if later writes survived.
  */
 export class SystemRestarted extends Damage {
   constructor() {
@@ -52,8 +52,8 @@ export function verifyRecord(key: Uint8Array, record: Uint8Array): Uint8Array | 
 }
 
 /**
- * The checksum as a number. The sum over many records, modulo 2^32, shows whether any of them is missing,
- * outdated, or has reappeared.
+ * A record's checksum as a number. Summing these over many records, modulo 2^32, detects a record that is missing, is
+ * stale, or has reappeared after deletion.
  */
 export function recordCrc(record: Uint8Array): number {
   return readUint32(record, 0) | 0

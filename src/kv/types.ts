@@ -38,8 +38,8 @@ export type KvResult =
    */
   | { readonly kind: 'conflict'; readonly operation: number; readonly actual: KvEntry | undefined }
   /**
-   * The command is invalid, and every replica rejects it. This only happens if the proposer did not call
-   * `checkKvCommand`.
+   * The command is invalid, and every replica rejects it. Either the proposer did not call `checkKvCommand`, or the
+   * current state does not allow the command, as when incrementing a value that is not a counter.
    */
   | { readonly kind: 'invalid'; readonly code: string; readonly message: string }
 
@@ -78,8 +78,8 @@ export interface KvApplyItem {
   /** Identifies the request for deduplication: of several entries with the same request, only the first is applied. */
   readonly request?: RequestTag | undefined
   /**
-   * The proposer's clock reading, which advances log time. Every command that sets a TTL has one. A stamped item
-   * without a command deletes a bounded number of expired keys.
+   * The proposer's clock reading, which advances log time. Every command that sets a TTL has a stamp. An item with a
+   * stamp but no command deletes a bounded number of expired keys.
    */
   readonly stamp?: KvStamp | undefined
   /** Outcomes of requests up to this index are evicted. @default none */
@@ -128,9 +128,9 @@ export interface KvMachine {
   /** Whether any non-reserved namespace has keys. */
   hasKeys(): Promise<boolean>
   /**
-   * The sizes of the non-empty namespaces. The map reflects later writes, until a `restore`. The first call may have to
-   * read the whole database. `maySave` allows persisting the sizes: set it only if no version from before feature level
-   * 5 will open the database again.
+   * The sizes of the non-empty namespaces. The returned map is kept up to date until the next `restore`. The first call
+   * may have to read the whole database. `maySave` allows persisting the sizes. Versions from before feature level 5
+   * would leave them stale, so set it only if no such version will open the database again.
    */
   sizes(maySave: boolean): Promise<ReadonlyMap<string, KvSizes>>
   /** Log time. Undefined until the first key has had a TTL. */
@@ -138,8 +138,8 @@ export interface KvMachine {
   /** No key expires before this log time. Undefined if none will. */
   readonly nextExpiryMs: number | undefined
   /**
-   * Calls `wake` once, after the next change to the key, or after one that may have changed it. Returns a function that
-   * stops watching.
+   * Calls `wake` once, after the next change to the key; spurious wakeups are possible. Returns a function that stops
+   * watching.
    */
   watch(namespace: string, key: Uint8Array, wake: () => void): () => void
   readonly streams: KvStreams
@@ -148,9 +148,9 @@ export interface KvMachine {
   /** A consistent view at `appliedIndex`. It can be read while later calls run. */
   snapshot(): Promise<KvSnapshot>
   /**
-   * Replaces everything with a snapshot's chunks, however they are split, and sets `appliedIndex`, which must
-   * not go back. Reads see the previous state until it resolves. After a restart in the middle, the machine
-   * continues from its last checkpoint, or is empty.
+   * Replaces the whole state with a snapshot, whose chunk boundaries do not matter. Sets `appliedIndex`, which must not
+   * decrease. Reads see the previous state until the call resolves. If a restart interrupts the restore, the state
+   * machine continues from its last checkpoint, or starts empty.
    */
   restore(chunks: AsyncIterable<Uint8Array>, appliedIndex: number): Promise<void>
   /**
@@ -188,8 +188,9 @@ export interface KvDigest {
   /** The applied index when `digest` was called. */
   readonly index: number
   /**
-   * Hex SHA-256 of the chunks that a snapshot would have had at that moment: keys, values, revisions and outcomes.
-   * Equal on all machines that have applied the same log up to `index`. Entries without a command do not change it.
+   * The hex SHA-256 of the state at `index`, serialized as in a snapshot: keys, values, revisions and request outcomes.
+   * It is equal on all replicas that have applied the same log up to `index`. Entries without a command do not change
+   * it.
    */
   readonly digest: string
 }
@@ -231,8 +232,8 @@ export type KvContent =
 export interface KvOrigin {
   readonly snapshot: { readonly appliedIndex: number; readonly chunks: AsyncIterable<Uint8Array> } | undefined
   /**
-   * The index after which `items` begin if there is no snapshot. The state up to this index then comes from the state
-   * machine's checkpoint.
+   * Without a snapshot, the rebuild starts from the state machine's checkpoint. This is the index that the checkpoint
+   * must cover; `items` begin after it.
    * @default 0
    */
   readonly since?: number
@@ -241,8 +242,9 @@ export interface KvOrigin {
   /** The highest log index that this source can rebuild to. */
   readonly through: number
   /**
-   * Returns the index up to which `items` can supply commands. Later commands will be passed to `apply` again, because
-   * the node is still replaying its log. @default all commands are available
+   * Returns the highest index, up to the given one, for which `items` can supply commands. It is lower only while the
+   * node is replaying its log, and that replay will pass the remaining commands to `apply`.
+   * @default all commands are available
    */
   readonly knownThrough?: (index: number) => number
   /** Releases the source. Call this once, when the rebuild has ended. */
@@ -256,8 +258,8 @@ export interface KvOrigin {
 export interface StreamName {
   readonly namespace: string
   /**
-   * The stream's name: any string of up to 64 KiB. By convention, it starts with the kind of content, followed by what
-   * that content belongs to.
+   * The stream's name: any string of up to 64 KiB. By convention, it starts with the kind of stream, followed by an
+   * identifier such as a topic's name.
    */
   readonly name: string
 }
@@ -304,7 +306,7 @@ export type StreamOperation =
     }
 
 export interface StreamPosition {
-  /** A log index. The position is after all records that entries up to this index have added. */
+  /** A log index. The position is just after the last record that was added at or before this index. */
   readonly index: number
   /** If set, the position is instead right after the record with this offset, within that entry. */
   readonly offset?: number | undefined
@@ -318,7 +320,7 @@ export interface StreamQuery {
    * record
    */
   readonly before?: number | undefined
-  /** The most records to return, at least 1. It is exceeded rather than splitting the records of one log entry. */
+  /** The most records to return, at least 1. A page may exceed it, to keep the records of one log entry together. */
   readonly limit: number
   /** A page ends early once its data has this many bytes. */
   readonly bytesMax: number
@@ -349,8 +351,8 @@ export interface KvStreams {
   /** Reads a page of a stream. Resolves with undefined if the stream does not exist. */
   read(stream: StreamName, query: StreamQuery): Promise<StreamPage | undefined>
   /**
-   * Calls `wake` once, after the next change to the stream, or after one that may have changed it. Returns a function
-   * that stops watching.
+   * Calls `wake` once, after the next change to the stream; spurious wakeups are possible. Returns a function that
+   * stops watching.
    */
   watch(stream: StreamName, wake: () => void): () => void
 }

@@ -50,7 +50,7 @@ export interface NodeInit extends Partial<Omit<Settings, 'dataDir' | 'raft' | 'r
   readonly raftAddress?: string
   /** `host:port` at which other nodes reach this node. @default the listen address */
   readonly raftAdvertise?: string
-  /** `host:port` of members to join. Empty: bootstrap a cluster, or resume the stored one. */
+  /** The `host:port` addresses of members to join. If empty, the node resumes its stored cluster or bootstraps one. */
   readonly joinAddresses?: readonly string[]
   /** Discovers more join addresses (`host:port`) when needed. A rejection counts as an empty list. @default none */
   readonly discoverAddresses?: () => Promise<readonly string[]>
@@ -67,8 +67,8 @@ export interface NodeInit extends Partial<Omit<Settings, 'dataDir' | 'raft' | 'r
   /** Whether to store the cluster secret. Set it to false for a secret that is publicly known. @default true */
   readonly keepClusterSecret?: boolean
   /**
-   * Present this certificate to other nodes, and verify theirs, in addition to keys and the secret. Give all nodes
-   * one. @default none
+   * The certificate to present to other nodes. The node then also verifies their certificates, in addition to their
+   * keys and the cluster secret. Configure one on every node. @default none
    */
   readonly certificate?: NodeCertificateInit
   readonly raft?: Partial<RaftSettings>
@@ -78,7 +78,10 @@ export interface NodeInit extends Partial<Omit<Settings, 'dataDir' | 'raft' | 'r
    * @default none
    */
   readonly servers?: readonly CreateServer[]
-  /** Starts after `servers`, and stops before them. Its URL is the node's `gatewayUrl`. @default none */
+  /**
+   * The gateway server. It starts after `servers`, and stops before them. Its URL is the node's `gatewayUrl`. @default
+   * none
+   */
   readonly gateway?: CreateServer
   /**
    * @internal @deprecated I/O workers that accept client connections for the servers. For `threads`, see the
@@ -92,7 +95,8 @@ export interface NodeInit extends Partial<Omit<Settings, 'dataDir' | 'raft' | 'r
   /** Back up the database while this node leads. @default off */
   readonly autoBackup?: AutoBackupConfig
   /**
-   * Restore a backup into a cluster that this node bootstraps. Not together with `joinAddresses`. @default off
+   * A backup to restore into the cluster that this node bootstraps. Cannot be combined with `joinAddresses`. @default
+   * off
    */
   readonly autoRestore?: AutoRestoreConfig
   /**

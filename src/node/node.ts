@@ -64,7 +64,7 @@ const PART_NAMES = [
 
 type OwnParts = Pick<DebrosNode, (typeof PART_NAMES)[number]>
 
-/** The services that servers use. `own` has the variants for the application that embeds the node. */
+/** The node's services, as its servers use them. `own` has the variants for the application that embeds the node. */
 interface Parts extends NodeServices {
   readonly own: OwnParts
 }
@@ -132,7 +132,7 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     )
     // Awaiting `stopped` is optional, so prevent an unhandled rejection.
     this.#stopped.promise.catch(() => {})
-    // Members may have changed their addresses since this node last contacted them.
+    // Include the addresses from peer discovery, because members may have moved since this node last contacted them.
     const seen = async (): Promise<readonly string[]> => {
       return [...(await this.#joinAddresses.now()), ...(this.#services?.discovery.addresses() ?? [])]
     }
@@ -245,7 +245,7 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     cleanup.add('apps', async () => await init.hosting?.stop())
 
     if (bootstraps) await dataDir.writeIdentity({ nodeId, clusterId })
-    // The stored bootstrap vote is obsolete once the node is a member.
+    // The stored consent to a bootstrap is obsolete once the node is a member.
     if (await dataDir.readBootstrap()) await dataDir.writeBootstrap(undefined)
     joinHandler.onBootstrap(async () => ({
       type: 'waiting',

@@ -70,8 +70,8 @@ export interface Raft {
   readonly kv: KvMachine
   readonly listeners: RaftListeners
   /**
-   * For erasure: stops writing to the current log files, including the catch-up log's. The returned function says
-   * whether all of them have been deleted. See `SegmentFiles.retire`.
+   * Stops writing to the current log files, including those of the catch-up log, so that an erasure can get rid of
+   * them. The returned function says whether all of them have been deleted. See `SegmentFiles.retire`.
    */
   readonly retireLog: () => () => boolean
   /** The archive for point-in-time recovery. Undefined if archiving is disabled, or the node runs in memory. */

@@ -425,7 +425,8 @@ function createPeers(
   { authorizer, bootstrapPeers, discoveryIntervalMs: intervalMs }: ResolvedNodeInit,
   { self: { address }, clusterId, seeds }: OpenServicesInit,
 ) {
-  // Without a cluster secret, a random one will do: members still authenticate each other by their keys.
+  // If this node has no cluster secret, give discovery a random one. Members still authenticate each other by their
+  // keys.
   const secret = clusterSecret.value ?? randomUUID()
   const book = new PeerBook({ store: dataDir.seenNodes, logger: network.logger })
   const discovery = new Discovery(

@@ -26,8 +26,8 @@ export const HOST_DEFAULTS = Object.freeze({
   handshakeTimeoutMs: 10_000,
   /**
    * The idle timeout that closes dead connections. Pings keep a live connection active: every second between members,
-   * and every 15 s otherwise. They stop after an unanswered one, so a dead peer's socket goes idle. Until this timeout,
-   * a client whose machine has vanished still appears in its topics' presence.
+   * and every 15 s otherwise. Pinging stops when a ping goes unanswered, so a dead peer's socket goes idle. Until this
+   * timeout expires, a client whose machine has vanished is still listed as present in its topics.
    */
   socketInactivityMs: 30_000,
   tcpKeepAliveMs: 10_000,
@@ -35,7 +35,7 @@ export const HOST_DEFAULTS = Object.freeze({
   webMessageBytesMax: 1024 * 1024,
   muxerKeepAliveMs: 15_000,
   muxerStreamsMax: 256,
-  /** The most data in flight on one stream. Only members can get more, see `windows.ts`. */
+  /** The flow-control window limit of one stream. Only streams between members may exceed it, see `windows.ts`. */
   streamWindowBytesMax: 1024 * 1024,
   /**
    * A stream's read buffer is larger than its flow-control window, so that a stream without a reader yet does not
@@ -104,8 +104,8 @@ export const LINK_TIMINGS: LinkTimings = Object.freeze({
 export const SNAPSHOT_REREAD_BYTES_PER_SECOND = 8 * 1024 * 1024
 
 /**
- * The burst allowance of a rate-limited transfer: how much idle time it may make up for by sending without a pause. A
- * timer that is late by less than this does not reduce throughput.
+ * The burst size of a rate-limited snapshot transfer, in milliseconds' worth of data. It lets the sender catch up after
+ * a pause, so a timer that is late by less than this does not reduce throughput.
  */
 export const SNAPSHOT_BURST_MS = 100
 
@@ -134,7 +134,7 @@ export const DISCOVERY_LIMITS = Object.freeze({
   /** Nodes dialed at the same time. */
   dialsMax: 8,
   dialTimeoutMs: 5_000,
-  /** First pause before an address is tried again. Each failure doubles it. */
+  /** The initial backoff before an address is retried. Each failure doubles it. */
   retryDelayMs: 1_000,
   retryDelayMaxMs: 60_000,
 })

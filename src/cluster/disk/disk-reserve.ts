@@ -1,6 +1,7 @@
 /**
- * Reserves disk space, so that a full node can still log deletions. Every node monitors its own disk and compacts its log.
- * Only the leader's disk limits writes, through `Quotas`, so an entry's effect never depends on a replica's disk.
+ * Reserves disk space, so that a node with a full disk can still log deletions. Every node monitors its own disk and
+ * compacts its log. Only the leader rejects writes for lack of space (see `Quotas`), so a committed entry has the same
+ * effect on every replica, however full its disk.
  */
 import type { Checkup, DiskSpace } from '../../api/index.ts'
 import { DebrosError, errorMessage, type Logger } from '../../base/index.ts'
@@ -42,8 +43,8 @@ export class DiskReserve extends BackgroundJob {
   /** The latest disk space measurement. Undefined for in-memory nodes, and on file systems that report no size. */
   space: DiskSpace | undefined
   /**
-   * Bytes of data growth that may not be on disk yet. Of these, `#saving.bytes` will be on disk once a snapshot reaches
-   * `#saving.index`.
+   * How many bytes the data has grown by that may not be on disk yet. `#saving` tracks a portion of this growth: its
+   * `bytes` will be on disk once a snapshot reaches its `index`.
    */
   #unsavedBytes = 0
   #saving = { index: 0, bytes: 0 }

@@ -20,7 +20,7 @@ export function backupNotes(checkups: readonly Checkup[], nowMs: number): readon
     )
     if (newest === undefined) return []
     const isCurrent = ofKind.some((state) => state.isCurrent)
-    // Being up to date without any backup means that there is nothing to back up.
+    // If backups are up to date although none was ever made, there is no data to back up, and nothing to report.
     return newest.newestMs === 0 && isCurrent ? [] : [noteOf({ ...newest, isCurrent }, nowMs)]
   })
   // Older versions report a single time for both kinds of backup.

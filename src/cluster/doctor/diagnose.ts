@@ -73,7 +73,7 @@ export function diagnose(checkups: readonly Checkup[]): Finding[] {
   ]
 }
 
-/** The kinds of data that no backup contains. Not a finding, because an operator cannot fix it. */
+/** The kinds of data that no backup contains. They are not reported as problems, because an operator cannot fix that. */
 export function leftOutOfBackups(checkups: readonly Checkup[]): readonly string[] {
   return checkups.find(({ found }) => found?.leftOut?.length)?.found?.leftOut ?? []
 }

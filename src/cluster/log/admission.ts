@@ -1,12 +1,13 @@
 /**
- * Admission control, which divides the log's apply time into fair shares. Entries are applied in order, so every write
- * waits for all earlier proposals. The leader therefore bounds the apply time that each share may have in flight, and
- * pauses a share that has used too much while others are writing. Trusted callers have no {@link Sharer}, and never
- * wait here.
+ * Admission control, which divides the log's apply time fairly among groups of callers, called fair shares. Entries are
+ * applied in order, so every write waits for all earlier proposals. The leader therefore bounds the apply time that
+ * each share may have in flight, and pauses a share that has used too much while others are writing. Trusted callers
+ * have no {@link Sharer}, and never wait here.
  *
- * The cost of a SQL write is unknown until it has run, and earlier cheap writes are no guarantee. So a write first gets
- * a trial run with a tiny budget, which lets many writes fit into one batch. A trial run that exceeds its budget is
- * rolled back. The write is then proposed again with its full budget, as the only write in flight for its share.
+ * The cost of a SQL write is unknown until it has run, even if the caller's earlier writes were cheap. So a write first
+ * gets a trial run with a tiny time budget, which lets many writes fit into one batch. A trial run that exceeds its
+ * budget is rolled back. The write is then proposed again with its full budget, as the only write in flight for its
+ * share.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
@@ -43,8 +44,8 @@ const FIRST_TRIAL_MS = 20
 /** Extra time reserved for every entry, which bounds the number of entries in flight. */
 const MARGIN_MS = 0.5
 /**
- * A write that runs with its full budget is charged this multiple of its apply time, because all other writers wait for
- * it.
+ * The penalty for a write that runs with its full time budget: its caller is charged this multiple of the apply time,
+ * because the write holds up all other writers.
  */
 const FULL_FACTOR = 2
 /** Rejections are delayed by this much. Otherwise, callers that retry immediately would starve the admitted work. */
@@ -72,8 +73,8 @@ export interface Turn extends CallLimits {
 
 export class Admission {
   /**
-   * For each fair share, the duration of its slowest recent trial run. A trial run can take longer than its budget,
-   * because the budget does not cover opening a database or rolling back.
+   * For each fair share, the duration of its slowest recent trial run (a write's first attempt, with a tiny time
+   * budget). This can exceed the budget, which does not cover opening a database or rolling back.
    */
   readonly #trialMs = new Map<string, number>()
   readonly #places = new FairSlots(PLACES_MAX)
@@ -87,8 +88,8 @@ export class Admission {
   })
 
   /**
-   * Runs `work` while holding admission slots, which bound a fair share's requests in flight on the receiving node.
-   * Such requests bypass the load shedder.
+   * Runs `work` while holding admission slots. The slots limit how many requests a fair share has in flight on the node
+   * that receives them. Requests that hold slots bypass the load shedder.
    */
   async hold<T>(sharer: LogSharer, bytes: number, work: () => Promise<T>): Promise<T> {
     const release = this.#places.take(sharer, 1 + Math.floor(bytes / BYTES_PER_PLACE))
@@ -119,8 +120,9 @@ export class Admission {
   }
 
   /**
-   * On the leader, calls `propose` once the scheduler admits the write, and again if the trial run exceeded its budget.
-   * A `blocked` write gives up its reservation while it waits.
+   * On the leader, calls `propose` once the scheduler admits the write. If the first attempt exceeds its small trial
+   * budget, calls `propose` again with the full budget. If `blocked` returns a promise, the write releases its
+   * scheduler reservation, awaits the promise, and queues again.
    */
   async propose<T>(
     sharer: Sharer,

@@ -18,11 +18,14 @@ import {
 import { DEFAULT_SHEDDING } from '../defaults.ts'
 
 /**
- * The timeout of the write phase between two transactions, in case no write finishes: the writes may be held up by
- * admission control.
+ * The longest that the lock stays open to ordinary writes between two transactions. This phase normally ends when the
+ * first write finishes, but admission control may delay all the writes.
  */
 const WRITES_TURN_MS = 100
-/** A waiting write takes one more slot per this many bytes, so waiters cannot exhaust a member's forwarding limit. */
+/**
+ * A waiting write takes an extra queue slot per this many bytes, so that large waiting writes cannot exhaust a member's
+ * limit on forwarded requests.
+ */
 const BYTES_PER_PLACE = 64 * 1024
 
 interface Waiter {
@@ -34,8 +37,8 @@ class Queue {
   readonly contenders = new Set<Waiter>()
   readonly writes = new Set<Waiter>()
   /**
-   * The lock's phase: open to writes, draining the writes in flight for the first waiting transaction, or held by a
-   * transaction.
+   * The lock's phase. `writes`: ordinary writes may proceed. `draining`: the next transaction is waiting for the writes
+   * in flight to finish. An object: the transaction `id` holds the lock.
    */
   turn: 'writes' | 'draining' | { readonly id: string; readonly sinceMs: number } = 'draining'
   timer: ReturnType<typeof setTimeout> | undefined

@@ -1,12 +1,12 @@
 /**
- * Sheds load: admits only what can finish without queueing for long. If work arrives faster than it can be
- * done, everything waits ever longer, until the results are no longer wanted. So some of it is rejected
- * immediately, which is cheap, and can be retried.
+ * Sheds load: admits only as many requests as can finish without queueing for long. If requests arrive faster than they
+ * are served, latency grows until callers no longer want the results. So the excess is rejected immediately, which is
+ * cheap, and callers can retry.
  *
- * The capacity is not known in advance, but shows in the waiting times. During a burst, some work is still
- * done as fast as ever. If even the fastest request of an interval waited for long, there is a standing queue
- * (as in CoDel, RFC 8289). The number admitted then follows from Little's law: throughput times the allowed
- * time per request. Without a standing queue there is no limit.
+ * The node's capacity is not known in advance, so it is inferred from latency. During a short burst, some requests
+ * still finish as fast as usual. But if even the fastest request of an interval was slow, there is a standing queue (as
+ * in CoDel, RFC 8289). The concurrency limit then follows from Little's law: throughput times the allowed latency.
+ * Without a standing queue, there is no limit.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Counters, DebrosError, type Sharer } from '../../base/index.ts'
@@ -73,7 +73,7 @@ export class LoadShedder {
     this.#closeInterval(this.#now())
     if (this.#inFlight < this.#limit) return
     this.#init.onRefusal?.()
-    // The outcome is certain: nothing was done.
+    // The request has not started, so it is safe to retry.
     throw new DebrosError('RAFT_BUSY', 'the node is overloaded; try again shortly', {
       retryable: true,
     })

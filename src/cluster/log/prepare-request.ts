@@ -34,8 +34,8 @@ import { freshRequestId, namedRequestId } from './requests.ts'
 export interface Prepared {
   readonly request: SqlRequest
   /**
-   * The mode that the caller asked for, which decides the permissions. A `request` that only reads is run as
-   * a query.
+   * The mode that the caller asked for, which decides the required permissions. The actual mode may differ: in
+   * `request` mode, read-only statements run as a query.
    */
   readonly asked: SqlMode
   /** Time limit of a read that does not go through the log. 0: none. */
@@ -76,8 +76,8 @@ export function prepare(mode: SqlMode, inputs: readonly StatementInput[], option
   const { requestId: name } = options
   const { usesSession } = inspection
   const principal = principalIn(options)
-  // Hash the request as given, before `wholeText` made it a transaction, so that older members without that option
-  // derive the same id.
+  // The `wholeText` option may have turned the request into a transaction. Hash the original request, so that older
+  // members, which lack that option, derive the same id.
   const requestId =
     name === undefined
       ? freshRequestId()
@@ -127,8 +127,8 @@ export function inspect(statements: readonly SqlStatement[]): RequestInspection 
 const ON_FROM_THE_START = new Set(['automatic_index'])
 
 /**
- * Rejects a connection setting that would be lost after this request. Otherwise, an application that sets it once per
- * connection would wrongly assume that it persists.
+ * Rejects a PRAGMA that sets a connection option which no later statement of the request uses. Such options last for
+ * only one request, but an application that sets them once per connection would assume that they persist.
  */
 function checkSettings({ settings }: RequestInspection, foreignKeys = false): void {
   const lost = settings.find(

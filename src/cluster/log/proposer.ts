@@ -99,8 +99,8 @@ export class Proposer<Write, Result> {
       try {
         const leader = router.remoteLeader()
         if (leader === undefined) {
-          // Recheck the credential: before it became the leader, this node may have authenticated the caller while
-          // partitioned, against stale data.
+          // Recheck the caller's API key or token. This node may have accepted it before becoming leader, while it was
+          // partitioned and unaware of a revocation.
           if ((isRetry || !consensus.inherited) && identity && call.caller) {
             const caller = call.caller()
             await withinLimits<void>(attempt, attempt.mayHaveHappened ? 'unknown' : 'not-applied', (done) => {

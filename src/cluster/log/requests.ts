@@ -22,8 +22,8 @@ export function freshRequestId(): string {
 }
 
 /**
- * Derives an id from the name that a caller gave the request. The id depends on content and namespace, too,
- * so a reused name does not confuse different requests. Throws `REQUEST_INVALID`.
+ * Derives a request id from the caller's idempotency key, `name`. The id also depends on the content and namespace, so
+ * a different request with the same name is not mistaken for a retry. Throws `REQUEST_INVALID`.
  */
 export function namedRequestId(name: string, namespace: string, content: Uint8Array): string {
   if (name.length === 0 || name.length > REQUEST_KEY_LENGTH_MAX) {
@@ -45,8 +45,8 @@ export function namedRequestId(name: string, namespace: string, content: Uint8Ar
 }
 
 /**
- * Returns a function that gives each attempt its `since` index, at or before which the request cannot have been
- * applied. The index follows the commit index until an attempt may have been applied, and is frozen from then on.
+ * Returns a function that computes each attempt's `since` index. If the request was applied at all, it was applied
+ * after this log index. It is the current commit index, but stops advancing once an attempt may have been applied.
  */
 export function sinceFirst(commitIndex: () => number): (attempt: { mayHaveHappened: boolean }) => number {
   let since = commitIndex()

@@ -1,7 +1,7 @@
 /**
- * Finds the leader, and decides whether a failed request is retried. Reads can be retried, and so can anything that
- * certainly did not happen. A request with an id can also be retried after its response was lost, because it is applied
- * once (requests.ts). If no attempt brings a response in time and one may have been applied, the outcome is unknown.
+ * Finds the leader, and decides whether to retry a failed request. Reads can be retried, and so can any request that
+ * certainly was not applied. A request with an id can be retried even after a lost response, because it is deduplicated
+ * (requests.ts). If no attempt gets a response in time and one may have been applied, the outcome is unknown.
  */
 import type { LeaderAddress } from '../../api/index.ts'
 import { DebrosError, hasErrorCode, Linked, LinkedList } from '../../base/index.ts'
@@ -123,8 +123,8 @@ export class Router {
   /** Callbacks that wake requests from their backoff. */
   readonly #pauses = new Set<() => void>()
   /**
-   * When this node lost its leader, on the monotonic clock. Undefined while a leader is known, and also at startup,
-   * when the cluster may already have one.
+   * When this node lost its leader, on the monotonic clock. Undefined while a leader is known. Also undefined at
+   * startup, because the cluster may have a leader that this node has not heard from yet.
    */
   #leaderlessSince: number | undefined
   readonly #calls = new LinkedList<RemoteCall>()
@@ -267,8 +267,8 @@ function responseMissing(message: string, cause: unknown): DebrosError {
 function isRetryable({ code }: DebrosError, kind: RoutedKind, mayHaveHappened: boolean): boolean {
   if (RETRY_NOT_APPLIED.has(code)) return true
   if (kind !== 'once' && ASK_AGAIN.has(code)) return true
-  // `REQUEST_FORGOTTEN`: this node's commit index was so old that the cluster could not rule out a duplicate. A retry
-  // is safe if no earlier attempt can have been applied.
+  // `REQUEST_FORGOTTEN` means that the request's `since` index (this node's commit index) predates the deduplication
+  // window, so the cluster could not rule out a duplicate. A retry is safe if no earlier attempt can have been applied.
   return kind === 'write' && code === 'REQUEST_FORGOTTEN' && !mayHaveHappened
 }
 

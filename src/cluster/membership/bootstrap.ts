@@ -95,7 +95,7 @@ export class Bootstrap {
   readonly #reported = new Set<string>()
   /** This node's address, and those that resolved to this node in this round. DNS may resolve differently next time. */
   #own = new Set<string>()
-  /** The bootstrap that this node has consented to. The object's identity changes only when the consent does. */
+  /** The bootstrap that this node has consented to. The object is replaced only when the consent changes. */
   #consent: FoundingRecord | undefined
   #claim: string | undefined
   /** Tail of the promise chain that serializes changes of consent. */
@@ -177,8 +177,8 @@ export class Bootstrap {
     const self = normal(this.#init.self.address)
     const own = new Set([self])
     const listed = new Set(this.#listed.map(normal))
-    // Always poll the node that holds this node's consent to bootstrap. Only its response can release the consent, or
-    // let this node join.
+    // If this node has consented to another node's bootstrap, always poll that node. Only its response can show that
+    // the bootstrap was abandoned, or let this node join.
     const founder = this.#consent === undefined ? [] : [this.#consent.address]
     const known = new Set([...this.#listed, ...founder, ...this.#reported])
     const addresses = [...known].filter((address) => normal(address) !== self)
@@ -206,8 +206,8 @@ export class Bootstrap {
   }
 
   /**
-   * Throws if the error shows that this node is misconfigured, which no retry fixes. If the peer rejects credentials
-   * that this node accepts, the error is not permanent: the peer's credentials file may be the wrong one.
+   * Throws if the error shows that this node is misconfigured, which no retry fixes. Rejected credentials do not count
+   * if they are valid in this node's own credentials file, because the peer's file may be the wrong one.
    */
   #throwIfPermanent(error: unknown, address?: string): void {
     const { authorizer } = this.#components
@@ -253,9 +253,9 @@ export class Bootstrap {
   }
 
   /**
-   * Withdraws this node's consent to a bootstrap if the claiming node has abandoned it. Only a response requested after
-   * the consent was given can prove that, so `before` is the consent from before this round's requests. It is still
-   * current, because nothing else withdraws consent.
+   * Withdraws this node's consent to another node's bootstrap, if that node's response shows that it has abandoned the
+   * attempt. A response that predates the consent proves nothing, so `before` must be the consent as of before this
+   * round's requests. That consent is still in force, because only this method withdraws it.
    */
   async #release(before: FoundingRecord | undefined, present: readonly Present[]): Promise<void> {
     if (before === undefined) return
@@ -303,8 +303,8 @@ export class Bootstrap {
       return true
     })
     if (!began) return undefined
-    // If collecting consent fails, this cluster id is abandoned. If recording the bootstrap fails, whatever reached the
-    // disk decides at the next start.
+    // If too few nodes consent, this cluster id is abandoned. If writing the bootstrap record fails, the next start
+    // goes by whether the record reached the disk.
     const consenting: Present[] = []
     for (const other of others) {
       if (await this.#consents(other, clusterId)) consenting.push(other)

@@ -109,8 +109,8 @@ export class ClusterChanges {
     await this.#onLeader(options, {
       local: (limits) => this.#finalize(limits),
       remote: async (leader, head, limits) => {
-        // Check the leader's version first. An older leader would report success, because the newest level that it
-        // knows is already in force.
+        // Check the leader's version first. An older leader would report success without upgrading, because the newest
+        // feature level that it knows is already in force.
         const { featureLevel } = await askNodeInfo(this.#components.rpc, leader, limits)
         if (featureLevel < NEWEST_LEVEL) throw oldLeader()
         await this.#call(leader, FINALIZE, FinalizeRequest.encode(head), limits).catch(explainOldLeader)
@@ -188,8 +188,9 @@ export class ClusterChanges {
   }
 
   /**
-   * Removes an unresponsive member automatically. As no operator is involved, a majority of the current membership must
-   * respond, and the member itself must not. Rejects as `removeNode` does, or with `RAFT_NO_LEADER`.
+   * Removes an unresponsive member automatically. No operator confirms this, so it first checks that a majority of the
+   * current membership responds, and that the member still does not. Rejects as `removeNode` does, or with
+   * `RAFT_NO_LEADER`.
    */
   async removeSilent(id: string, limits: CallLimits): Promise<boolean> {
     await this.#components.consensus.readIndex(limits)

@@ -29,7 +29,7 @@ export interface ContactComponents {
 }
 
 export interface ContactInit {
-  /** This node as it is now. The cluster may still know an older address. */
+  /** This node's current member record. The cluster may still list an older address. */
   readonly self: Member
   readonly clusterId: string
   readonly secret: ClusterSecret
@@ -148,8 +148,8 @@ export class Contact {
     const { consensus } = this.#components
     const { self } = this.#init
     const known = this.#known()
-    // The configured voter status only applies if the node has a join address. Otherwise, keep the status that the
-    // cluster knows.
+    // Request the configured voter status only when rejoining through a join address. Otherwise, keep the status that
+    // the membership lists for this node.
     const member = rejoin || known === undefined ? self : { ...self, voter: known.voter }
     if (consensus.isLeader) await this.#changeSelf(member, known)
     else await this.#joinThroughAny(member, rejoin)
@@ -263,8 +263,8 @@ export class Contact {
     await Promise.all(asked)
     if (this.#init.signal.aborted || driver.leader !== undefined) return
     if (answer !== undefined) driver.learnMembers(answer.members)
-    // A member may have reported that the cluster was recovered without this node (`superseded`). Ignore that if this
-    // cluster still has a confirmed leader, because the recovery was then a mistake.
+    // `superseded` is set if a member reported a forced recovery of the cluster that excluded this node. Ignore the
+    // report if the original cluster still has a confirmed leader, because the recovery was then a mistake.
     if (answer?.confirmed === true && !this.#isIn(answer.members)) this.#detach('removed')
     else if (answer?.confirmed !== true && superseded !== undefined) this.#detach('superseded', superseded)
   }

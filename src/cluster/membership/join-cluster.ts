@@ -1,4 +1,4 @@
-/** The joining side: how a node becomes a member, and how often it tries. */
+/** The client side of joining a cluster: sends join requests, and retries them. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { DebrosError, errorMessage, type Logger, silentLogger } from '../../base/index.ts'
 import {

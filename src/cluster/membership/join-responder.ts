@@ -1,6 +1,6 @@
 /**
- * The leader's side of joining: checks a request that has proven the cluster's secret, and changes the
- * membership accordingly.
+ * The leader's side of joining: validates the request of a node that has proven that it knows the cluster secret, and
+ * changes the membership accordingly.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Authorizer } from '../../api/access/index.ts'
@@ -36,7 +36,7 @@ export interface JoinResponderInit {
   readonly clusterId: string
   /** Ids the cluster had before it was recovered. */
   readonly ancestors: readonly string[]
-  /** The foreign-key setting for entries below feature level 5, which new members are told. See `older-settings.ts`. */
+  /** Whether log entries below feature level 5 enforce foreign keys. Sent to new members; see `older-settings.ts`. */
   readonly olderForeignKeys?: boolean
 }
 
@@ -174,8 +174,8 @@ export class JoinResponder {
   }
 
   /**
-   * Rejects a node that does not support the cluster's feature level. It would stop at the first unknown entry, and the
-   * cluster would lose its vote.
+   * Rejects a node that does not support the cluster's feature level. Such a node would halt at the first entry that it
+   * does not understand, leaving the cluster a voter short.
    */
   #checkVersion({ nodeId, featureLevel = FIRST_LEVEL, revision }: JoinRequest): void {
     const { inForce } = this.#components.featureLevel
@@ -256,9 +256,9 @@ export class JoinResponder {
   }
 
   /**
-   * Whether a known node has lost its log: it has a new key, or it reports no cluster although it has acknowledged
-   * entries. A node that retries its join after a lost response also reports no cluster, but has acknowledged no
-   * entries.
+   * Whether a rejoining member has lost its log. It has if its key is new, or if it reports no cluster id although it
+   * has acknowledged entries before. A missing cluster id alone proves nothing: the node may be retrying its first join
+   * after a lost response.
    */
   #lostItsLog(known: Member, { peerId, clusterId }: JoinRequest): boolean {
     if (known.peerId !== peerId) return true

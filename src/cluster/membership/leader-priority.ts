@@ -124,16 +124,16 @@ export class LeaderPriority extends BackgroundJob {
     await this.#tellLeader(OFFER, LeadOffer.encode({ priority, appliedIndex: consensus.status.applied }))
   }
 
-  /** Call this on the former leader after an operator's transfer. `to`: the successor, if the operator chose it. */
+  /**
+   * Call this on the former leader after an operator has transferred leadership, so that priorities do not undo the
+   * transfer. `to` is the successor, if the operator chose one.
+   */
   async steppedDown(to: string | undefined): Promise<void> {
     if (to === undefined) this.#abstainsUntilMs = this.#now() + MANUAL_MS
     else await this.#tellLeader(KEEP, EMPTY)
   }
 
-  /**
-   * The candidates to succeed a stopping leader: every voter with its priority, which counts as 0 unless the voter is
-   * healthy.
-   */
+  /** Maps each voter to its priority, for choosing a stopping leader's successor. Unhealthy voters get priority 0. */
   successors(): ReadonlyMap<string, number> {
     const { consensus } = this.#components
     this.#expire(consensus.status.term, this.#now())

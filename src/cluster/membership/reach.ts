@@ -91,8 +91,8 @@ export class Reach {
 }
 
 /**
- * Throws `JOIN_ADDRESS_UNREACHABLE` if a node on another machine is to join members that are listed at loopback
- * addresses, because it could not reach them. `remoteHost`: where the node connects from.
+ * Throws `JOIN_ADDRESS_UNREACHABLE` if the joining node is on another machine, but members advertise loopback
+ * addresses, which it could not reach. `remoteHost` is the host that the node connects from.
  */
 export function checkMembersReachable(nodeId: string, remoteHost: string, members: readonly Target[]): void {
   if (isOnThisMachine(remoteHost)) return

@@ -44,8 +44,8 @@ export class Reaper extends BackgroundJob {
   readonly #silentSince = new Map<string, number>()
   readonly #retryAt = new Map<string, number>()
   /**
-   * The term in which members' silence is being timed. Timing restarts with each term, because a leader cannot know who
-   * was silent before.
+   * The Raft term in which this leader is measuring how long members have been unresponsive. The timers restart with
+   * each term, because a new leader cannot know who was unresponsive before.
    */
   #term = 0
 

@@ -29,7 +29,7 @@ import { askNodeInfo } from '../membership/node-info.ts'
 
 /** The backoff between two polls of the members. */
 const PAUSE_MS = { first: 100, factor: 2, max: 5_000 }
-/** How long a request waits for a newer level. A new cluster reaches it almost immediately. */
+/** How long a request waits for the feature level that it needs. A new cluster raises its level almost immediately. */
 const WAIT_MS = 2_000
 const POLL_MS = 10
 const SESSIONS = 'BEGIN, SAVEPOINT, temporary objects and PRAGMAs that set a connection'
@@ -94,8 +94,9 @@ export class FeatureLevel {
     const limits = { timeoutMs: TIMER_MS_MAX, signal: this.#role.signal }
     void consensus.holdFor(async (via) => {
       const leads = via.isLeader && !this.#isNew
-      // A leader's log has every committed entry. If no unapplied entry can change the foreign-key setting, the applied
-      // value is current, and writes need not wait for a read index.
+      // Skip the comparison if the applied foreign-key setting matches this node's. A leader must also be sure that the
+      // applied setting is current. Its log has every committed entry, so it is enough that no unapplied entry can
+      // change the setting. Writes then need not wait for a read index.
       if (applied.foreignKeys === this.#foreignKeys && (!leads || via.settingsApplied)) return
       // Ignore failures: the comparison fails if the leader changes, and `roleChanged` then runs it again.
       const comparing = this.#compareForeignKeys(via, limits).catch(() => {})
@@ -113,8 +114,8 @@ export class FeatureLevel {
   }
 
   /**
-   * Resolves once this level is in force here. Rejects with `CLUSTER_VERSION_MIXED`, naming `what` as the feature that
-   * needs it. Nothing was done in that case.
+   * Resolves once `featureLevel` is in force on this node. Otherwise rejects with `CLUSTER_VERSION_MIXED`, before the
+   * request has had any effect. `what` names the requested feature in the error message.
    */
   async require(featureLevel: number, { timeoutMs, signal }: CallLimits, what = SESSIONS): Promise<void> {
     const deadlineMs = performance.now() + Math.min(timeoutMs, WAIT_MS)

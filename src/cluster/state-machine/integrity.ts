@@ -174,8 +174,8 @@ export class Integrity extends BackgroundJob {
 type MemberStates = ReadonlyMap<string, (StateDigest & ScrubVerdict) | undefined>
 
 /**
- * Compares the members' digests. Corrupt members get no vote, because their digests are built from stored hashes that
- * no longer match their pages.
+ * Compares the members' digests. Corrupt members do not count toward the majority, because their digests are built from
+ * stored hashes that no longer match their pages.
  */
 export function compareDigests(index: number, timeMs: number, states: MemberStates): IntegrityReport {
   const sides = new Map<string, string[]>()
@@ -196,11 +196,12 @@ export function compareDigests(index: number, timeMs: number, states: MemberStat
 /**
  * The members whose state may replace that of diverged members. A repair destroys data, so there are two conditions.
  *
- * First, the sources must have been scrubbed, and must be a majority of the members not known to be corrupt, counting
- * unresponsive ones.
+ * First, the sources must have been scrubbed, and must be a majority of all members that are not known to be corrupt,
+ * including unresponsive members.
  *
- * Second, a majority of all members must have the sources' digest. Corrupt members count here: a bad page does not
- * change the stored hashes, so their digests still show whether the sources have lost updates.
+ * Second, a majority of all members must report the same digest as the sources, as evidence that the sources have lost
+ * no updates. Corrupt members count toward this majority, because a digest is built from stored hashes, which a corrupt
+ * page does not change.
  */
 export function repairSources({ agreeing }: IntegrityReport, states: MemberStates): readonly string[] {
   const sources = agreeing.filter((id) => states.get(id)?.isScrubbed)

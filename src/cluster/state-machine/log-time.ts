@@ -77,8 +77,8 @@ export class LogTime {
 }
 
 /**
- * While anything has a TTL, a timestamped entry is proposed at least this often. If all nodes restart, the log's clock
- * loses the time since the last such entry, so this bounds the loss.
+ * While anything has a TTL, a timestamped entry is proposed at least this often. If all nodes restart, the time since
+ * the last such entry does not count toward TTLs, so this limits how much uptime goes uncounted.
  */
 const STAMP_MS_MAX = 30_000
 
@@ -112,7 +112,7 @@ export class Stamps {
     if (index !== this.#seen.seenIndex) this.#seen = { seenIndex: index, seenMs: this.#now() }
   }
 
-  /** Milliseconds until a stamped entry is needed. Undefined if nothing can expire. */
+  /** Milliseconds until a timestamped entry must be proposed to advance log time. Undefined if nothing can expire. */
   get dueMs(): number | undefined {
     const { clock, nextExpiryMs } = this.#init.kv
     if (clock === undefined || nextExpiryMs === undefined) return undefined

@@ -48,8 +48,8 @@ export class OutcomeExpiry extends BackgroundJob {
   /** Samples of when log indexes were applied, oldest first. Of the expired samples, only the newest is retained. */
   #seen: Seen[] = []
   /**
-   * The operating system's boot id. Without one, stored apply times are unusable: they could be from an earlier boot's
-   * clock.
+   * The operating system's boot id. If it is unknown, the stored apply times are unusable, because a reboot may have
+   * reset the monotonic clock since they were recorded.
    */
   #bootId: string | undefined
 

@@ -33,8 +33,8 @@ function commandScope(data: Uint8Array): WriteScope {
       return command.load.step === 'commit' ? databaseScope(command.load.namespace) : 'none'
     case 'kv':
       return keysScope(command.kv.namespace)
-    // Only this entry deletes expired keys. Other entries advance log time too, but that only affects the remaining
-    // TTLs in a listing.
+    // An expiry entry may delete keys in any namespace, so all key reads wait for it. Other entries advance log time
+    // too, but expire no keys: they only change the remaining TTLs shown in listings.
     case 'kv-expiry':
       return { machine: 'kv' }
     case 'streams':

@@ -51,9 +51,9 @@ export async function* blocksOf(
 }
 
 /**
- * Opens a lookup that finds blocks of an incoming snapshot among the local pages in `directory`, so that they need not
- * be transferred. `snapshot` is this node's latest; if it does not refer to pages, the result is undefined. A failure
- * only means that every block is transferred.
+ * Opens a lookup that finds blocks of an incoming snapshot among the local database pages in `directory`, so that they
+ * need not be transferred. Returns undefined if `snapshot`, this node's latest, has no page checkpoint. If the lookup
+ * fails, every block is simply transferred.
  */
 export async function openKnownBlocks(
   { snapshots, logger }: { readonly snapshots: Pick<Snapshots, 'open'>; readonly logger: Logger },

@@ -50,8 +50,8 @@ export class StateDigests {
   }
 
   /**
-   * Wakes the waiters for digests up to `index`. Call this after restoring a snapshot, which may skip a digest entry
-   * that the leader is waiting for.
+   * Wakes the callers that wait for digests up to `index`. Call this after restoring a snapshot: the restore may skip a
+   * digest entry, and the leader would otherwise keep waiting for that digest.
    */
   passed(index: number): void {
     this.#passed = index

@@ -83,7 +83,7 @@ export type CommandResult =
       readonly applyMs?: number | undefined
     }
   | { readonly kind: 'kv'; readonly outcome: RequestOutcome<KvResult> }
-  /** The entry was skipped because of a deleted namespace's tombstone. */
+  /** The entry was skipped: its namespace is deleted, or it is a stale request to delete or reopen one. */
   | { readonly kind: 'deleted' }
   | { readonly kind: 'digest' }
   | { readonly kind: 'report' }
@@ -168,8 +168,8 @@ export class NodeStateMachine implements StateMachine {
   /** The feature level for new log entries, see `feature-level.ts`. */
   featureLevel = FIRST_LEVEL
   /**
-   * Request deduplication, as far as this process knows: the log index of the last stored outcome, and the index up to
-   * which outcomes have expired.
+   * The bounds of the deduplication window, as far as this process knows. `last` is the log index of the newest stored
+   * request outcome. Outcomes up to `forgottenThrough` have expired.
    */
   readonly requests = { last: 0, forgottenThrough: 0 }
   /** The result of the last consistency check. */
@@ -207,8 +207,8 @@ export class NodeStateMachine implements StateMachine {
   }
 
   #change<T>(change: () => Promise<T>): Promise<T> {
-    // While applying is paused, defer the change without setting `#changing`. Otherwise the next pause would wait for
-    // this change, and the change for that pause: a deadlock.
+    // While applying is paused, defer the change, but do not record it in `#changing` yet. Otherwise a second pause
+    // could wait for this change while the change waits for that pause to end, which is a deadlock.
     if (this.#paused !== undefined) return this.#paused.then(() => this.#change(change))
     const changing = change()
     this.#changing = changing
@@ -311,7 +311,8 @@ export class NodeStateMachine implements StateMachine {
     }
     for (const { entry, sql, result } of inDatabases) {
       if (!sql?.isSystem || result?.kind !== 'sql' || result.outcome.kind !== 'done') continue
-      // Skip deduplicated retries: they return the first attempt's rows, whose namespace may have been deleted since.
+      // Do not notify the listener of a deduplicated retry. Its result repeats the first attempt's rows, which may
+      // refer to a namespace that has since been deleted.
       if (result.outcome.index === entry.index) this.#init.onSystemApplied?.(result.outcome.result)
     }
     const settling = this.#init.beforeApplied?.()
@@ -433,7 +434,8 @@ export class NodeStateMachine implements StateMachine {
   async #snapshotForAll(): Promise<StateSnapshot> {
     const index = this.#appliedIndex
     const [sql, kv] = await Promise.all([this.#sql.snapshot(), this.#kv.snapshot()])
-    // The key-value store is on disk, so it may be ahead of the rest while a restarted node replays its log.
+    // Record the key-value store's own applied index. The store persists across restarts, so it may be ahead of the
+    // databases while the node replays its log.
     const about = this.about(kv.appliedIndex)
     return {
       async *chunks() {
@@ -491,7 +493,8 @@ export class NodeStateMachine implements StateMachine {
       await this.#sql.restore(reader.section('sql'))
       this.#loggedForeignKeys = about.foreignKeys
       await this.#useFeatureLevel(featureLevel)
-      // At startup, the key-value store may already be at or past the snapshot. It then skips those entries during replay.
+      // At startup, the key-value store may already be at or past the snapshot's index. It then needs no restore, and
+      // skips the replayed entries that it has already applied.
       if (this.#kv.appliedIndex < kvAppliedIndex || this.#isKvLost) {
         if (isOwn) throw storeLost(this.#kv.appliedIndex, kvAppliedIndex)
         await this.#kv.restore(reader.section('kv'), kvAppliedIndex)

@@ -33,8 +33,8 @@ export class Tombstones {
     if (command?.kind === 'namespace') {
       const { action, namespace, seen } = command.change
       if (action === NamespaceAction.ERASE) return true
-      // Compare-and-set on the index of the namespace's last change. Otherwise a late retry could delete new data, or
-      // reopen a namespace that is still being purged.
+      // Apply the command only if the namespace's last change is still the one that the proposer saw (compare-and-set).
+      // Otherwise a late retry could delete new data, or reopen a namespace that is still being purged.
       if (seen !== (this.records.get(namespace)?.index ?? 0)) return false
       const deletedMs = readSqlEntryHead(command.entry)?.timeMs ?? 0
       this.records.set(namespace, action === NamespaceAction.DELETE ? { index, deletedMs } : { index })

@@ -27,7 +27,7 @@ export interface StartApp {
 export type ToApp =
   | StartApp
   | { readonly type: 'tick'; readonly event: ScheduledEvent }
-  /** A lease: the process kills itself at `untilMs` unless the lease is renewed. So it stops even if its node is frozen. */
+  /** A lease: the process kills itself at `untilMs` unless the node renews it. So it stops even if the node hangs. */
   | { readonly type: 'lease'; readonly untilMs: number }
 
 /**

@@ -10,7 +10,7 @@ import type { ChangeCaptureConfig, ChangeCaptureTls } from './change-capture-con
 export interface ChangeEndpoint {
   /** The endpoint's display name, without any password. */
   readonly name: string
-  /** Resolves once the endpoint has accepted the batch. Rejects with an Error if that is not certain. */
+  /** Resolves once the endpoint has accepted the batch. Rejects if delivery failed or its outcome is unknown. */
   send(body: Uint8Array, signal: AbortSignal): Promise<void>
   close(): void
 }

@@ -63,7 +63,7 @@ export class ChangeSender extends BackgroundJob {
   readonly #cursor: DeliveryCursor
   readonly #waker = new Waker()
   #leadership = new AbortController()
-  /** Aborted while nothing may be sent, because leadership is being transferred. */
+  /** Aborted to pause sending during a leadership transfer. */
   #pause = new AbortController()
   #pausing: Promise<void> | undefined
   #sending: Promise<unknown> | undefined
@@ -81,7 +81,7 @@ export class ChangeSender extends BackgroundJob {
     this.#components.endpoint.close()
   }
 
-  /** Why nothing is being delivered. Undefined if deliveries work, or none was tried. */
+  /** Why deliveries are failing. Undefined if they work, or none has been attempted. */
   get failure(): string | undefined {
     return this.#failure
   }
@@ -330,8 +330,8 @@ class DeliveryCursor {
   }
 
   /**
-   * Starts tracking at `through`, the last index already delivered. The signal cancels the commits that `advance`
-   * starts.
+   * Starts tracking the delivery position at `through`, the last index already delivered. `advance` commits later
+   * positions to the log, and the signal cancels those commits.
    */
   begin(through: number, signal: AbortSignal): void {
     this.#delivered = through
@@ -347,8 +347,8 @@ class DeliveryCursor {
   #begin(): void {
     this.#committing ??= this.#commit().finally(() => {
       this.#committing = undefined
-      // Start another commit if progress is still uncommitted, as when this node lost and regained leadership during
-      // this one.
+      // Commit again if the committed cursor still lags behind the delivered index. That can happen if this node lost
+      // and regained leadership during the commit that just ended.
       if (this.#isBehind && !this.#flushNow.signal.aborted) this.#begin()
     })
   }

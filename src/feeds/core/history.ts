@@ -1,6 +1,6 @@
 /**
- * One history and its subscribers. Subscribers that are up to date wait together: each entry is read and decoded once, and
- * wakes only those it concerns. The others read at their own speed.
+ * A change history and its subscribers. For subscribers that are caught up, each new entry is read and decoded once,
+ * and wakes only those whose filters it matches. Lagging subscribers read at their own pace.
  */
 import type { Cursor } from '../../api/index.ts'
 import { assert, toError } from '../../base/index.ts'
@@ -24,8 +24,8 @@ const NO_LIMITS = { entriesMax: Number.POSITIVE_INFINITY, bytesMax: Number.POSIT
 
 export interface SubscribeInit<Item, Change> {
   /**
-   * The index at which the subscription becomes live: this node has applied everything up to it, and everything
-   * acknowledged from now on comes later.
+   * The log index at which the subscription becomes live. This node has applied all entries up to it, and every write
+   * acknowledged from now on has a higher index.
    */
   readonly since: number
   /** The cursor after which to resume. @default `since` */
@@ -36,8 +36,8 @@ export interface SubscribeInit<Item, Change> {
    */
   readonly select: (entry: FeedEntry<Change>) => readonly Change[]
   /**
-   * A prefilter: only changes that match one of these interests can be selected. The interests may change only between
-   * reads of the feed.
+   * Returns a prefilter for `select`: a change that matches none of these interests is never selected. The interests
+   * must not change while a read of the feed is in progress.
    */
   readonly interests?: (() => readonly Interest<Change>[]) | undefined
   /** Reads the initial state, and is called again after each reset. The state's index must not be below `since`. */

@@ -18,7 +18,10 @@ export class InterestIndex<T, Change> {
   readonly #byName = new Map<string, Pick<Interest<Change>, 'keysOf'> & { byKey: Map<string, Set<T>> }>()
   readonly #interests = new Map<T, readonly Interest<Change>[]>()
 
-  /** Replaces the subscriber's interests. Costs nothing if the array is the same. Undefined removes the subscriber. */
+  /**
+   * Replaces the subscriber's interests, or removes the subscriber if they are undefined. Passing the same array again
+   * is a no-op.
+   */
   set(subscriber: T, interests: readonly Interest<Change>[] | undefined): void {
     const known = this.#interests.get(subscriber)
     if (known === interests) return

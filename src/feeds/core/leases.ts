@@ -22,7 +22,7 @@ export interface LeaseComponents {
   readonly logger: Logger
 }
 
-/** A kind of history: of keys, or of rows. */
+/** Describes the leases for one kind of change history: key changes or row changes. */
 interface LeaseKind {
   /** The name of the feature that needs this history, for error messages. */
   readonly what: string

@@ -7,10 +7,10 @@ export abstract class LocalStream<Event> extends EventStream<Event> {
   #end: { readonly error: Error | undefined } | undefined
   readonly #onEnd: (() => void)[] = []
 
-  /** Waits for events. If it returns an empty array, it is called again, unless the feed has ended. */
+  /** Waits for the next events. After an empty result, this method is called again, unless the feed has ended. */
   protected abstract next(): Promise<readonly Event[]>
 
-  /** Called once, however the feed ends. Must wake the reader. */
+  /** Releases the feed's resources, and must wake any pending read. Called once, however the feed ends. */
   protected abstract release(): void
 
   protected get hasEnded(): boolean {

@@ -12,7 +12,7 @@ export interface FeedEntry<Change> {
   readonly changes: readonly Change[]
   /** The approximate size of the changes in memory. */
   readonly sizeBytes: number
-  /** Set if changes cannot describe what the entry did. Subscribers then have to read everything again. */
+  /** Set if the entry's effect cannot be expressed as a list of changes. Subscribers must then reload their state. */
   readonly reset?: { readonly reason: ResetReason; readonly message: string }
 }
 
@@ -21,7 +21,7 @@ export interface FeedPage<Change> {
   readonly entries: readonly FeedEntry<Change>[]
   /** The last log index that this page covers. Never below the requested index. */
   readonly through: number
-  /** The history is complete after this index. If that is above the requested index, changes are missing. */
+  /** The log index after which the history has every change. If it exceeds the requested index, there is a gap. */
   readonly completeSince: number
 }
 

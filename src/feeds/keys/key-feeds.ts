@@ -112,8 +112,8 @@ export class KeySource implements FeedSource<KeyChange> {
   readonly #components: KeySourceComponents
   readonly #stream: ReturnType<typeof historyOfKeys>
   /**
-   * Set while the key history is unchanged since the last read, so that unrelated log entries cause no read of the
-   * store.
+   * Caches the position at which the last read reached the end of the key history. Cleared when the history changes.
+   * While it is set, unrelated log entries cause no read of the store.
    */
   #quiet: { readonly after: number; readonly completeSince: number } | undefined
   #unwatch: (() => void) | undefined
@@ -125,7 +125,7 @@ export class KeySource implements FeedSource<KeyChange> {
 
   async read(after: number, { entriesMax: limit, bytesMax }: FeedReadLimits): Promise<FeedPage<KeyChange>> {
     const { kv, appliedIndex } = this.#components
-    // Entries applied during the read may be missing from its result, so take the applied index first.
+    // Capture the applied index before reading. A later index could cover entries that the read has missed.
     const applied = appliedIndex()
     if (this.#quiet !== undefined && after >= this.#quiet.after) {
       const { completeSince } = this.#quiet

@@ -24,8 +24,8 @@ export interface LiveQueriesComponents {
 }
 
 /**
- * A subscription to a live query. A query shared by several subscribers counts against the quota of the first one's
- * `holder`.
+ * A subscription to a live query. If several subscribers share a query, it counts only against the quota of the first
+ * subscriber's `holder`.
  */
 export interface LiveSubscription extends Omit<LiveQueryInit, 'statement'> {
   readonly statement: StatementInput

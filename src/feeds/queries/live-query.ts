@@ -178,8 +178,8 @@ export class LiveQuery {
     this.#preparedAt = this.#components.applied()
     await this.#rerun.prepareQuery(this.#init.statement.sql)
     this.#knowsTables = true
-    // Start a fresh run instead of joining one in flight. That run may have missed changes made before the new filter
-    // was built, and the filter may not report them either.
+    // Wait for any run in flight, and then start a fresh one. A change made after that run began but before the new
+    // filter was built could otherwise be missed by both.
     await this.#running
     await this.#runShared(timeMs)
   }

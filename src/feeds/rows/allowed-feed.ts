@@ -73,9 +73,9 @@ export class AllowedFeed extends LocalFeed<TableRow, RowChange> {
   }
 
   /**
-   * Caches the subscriber's rows for diffing, if they fit. The cache normally counts against the memory budget. A feed
-   * that rereads its tables is exempt, because it cannot work without the cache; the query limit bounds such feeds
-   * instead.
+   * Caches the subscriber's rows for diffing, if they fit. The cache normally counts against the feed memory budget. A
+   * feed that rereads its tables after each change is exempt, because it cannot work without the cache. The number of
+   * such feeds is limited instead.
    */
   #keep(rows: AllowedRows['rows'], bytes: number): void {
     const { isRereading } = this.#visible
@@ -145,8 +145,8 @@ export class AllowedFeed extends LocalFeed<TableRow, RowChange> {
   }
 
   /**
-   * Returns a cursor that is marked as partial (not resumable), because by the time the caller reconnects, it may be
-   * allowed to read more rows, or even all.
+   * Returns a cursor that is marked as partial, so that resuming from it causes a reset. By the time the caller
+   * reconnects, it may be allowed to read more rows, or even all, and a plain resume would never send them.
    */
   #cursorAt({ index }: Pick<AllowedRows, 'index'>): string {
     return cursorOf(index, { log: this.#init.log, isPartial: true })

@@ -137,8 +137,8 @@ function selectAll({ name, columns }: DescribedTable): string {
 }
 
 /**
- * Collects the rows of the query results. `isOwn` means that the changes of all tables can be filtered (see
- * `AllowedRows.own`), in which case higher limits apply.
+ * Collects the rows of the query results. Higher size limits apply if `isOwn` is set, which means that row visibility
+ * in every table can be decided from change events alone (see `AllowedRows.own`).
  */
 function rowsOf(
   tables: readonly OpenTable[],

@@ -1,8 +1,8 @@
 /**
- * Drives the row feeds that rerun a read and diff its results, as opposed to those that filter the history's changes.
- * The read reruns after a commit to one of its tables, and periodically if its rows can change without such a commit. A
- * costly read pauses between runs. Live queries, restricted callers' feeds and local replicas each format the diff in
- * their own way.
+ * Drives the row feeds that find changes by rerunning a read and diffing its results, instead of filtering the change
+ * history. The read reruns after each commit to one of its tables. It also reruns periodically if its result can change
+ * without such a commit. An expensive read is throttled. Live queries, restricted callers' feeds and local replicas
+ * each format the diff in their own way.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { FeedEvent } from '../../api/index.ts'

@@ -1,4 +1,4 @@
-/** Selects the changes of rows that concern a subscriber. Conditions mean what they mean in SQLite's WHERE. */
+/** Filters row changes for a subscriber. Conditions have the same semantics as in SQLite's WHERE clause. */
 import type { RowChange, RowFilter, RowValues } from '../../api/index.ts'
 import { checkConditions, invalidFilter, type RowCondition } from '../../sql/portable/index.ts'
 import { comparisonHolds, convert } from './column-comparison.ts'

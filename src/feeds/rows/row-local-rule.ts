@@ -14,12 +14,12 @@ type Row = readonly RowValue[]
 type Table = Pick<DescribedTable, 'name' | 'columns' | 'comparisons'>
 /** A value of SQL's three-valued logic; undefined stands for NULL. */
 type Truth = boolean | undefined
-/** A row predicate. Its `lookups` are a prefilter: it can only be true for a row that matches at least one of them. */
+/** A row predicate. `lookups` is a prefilter: the predicate can only be true for rows that match at least one lookup. */
 type Condition = ((row: Row) => Truth) & { readonly lookups?: readonly Lookup[] }
 
 /**
- * Matches the rows whose value in `column` is one of `keys` (see {@link keyOf}). If `column` is undefined, every row is
- * treated as having the value 1.
+ * Matches the rows whose value in `column` is one of `keys` (see {@link keyOf}). Without a `column`, as for an
+ * uncorrelated EXISTS, the constant 1 is looked up instead, so either all rows match or none.
  */
 export interface Lookup {
   readonly column?: number | undefined
@@ -79,7 +79,10 @@ export function readRule(
   }
 }
 
-/** A lookup key. Two keys are equal exactly if SQLite finds the values equal without conversion, or both are NULL. */
+/**
+ * Encodes a value as a lookup key. Two values get the same key if and only if SQLite considers them equal without type
+ * conversion, or both are NULL.
+ */
 export function keyOf(value: SqlValue, collation: string): string {
   if (typeof value === 'string') return `'${collated(value, collation)}`
   if (value instanceof Uint8Array) return `x${Buffer.from(value).toString('hex')}`
@@ -205,7 +208,8 @@ class RuleReader {
     if (!this.#takes('(')) throw UNKNOWN
     const [words = []] = split(this.#words.slice(this.#at), ')')
     this.#at += words.length
-    // In the subquery, a column named `true` or `false` would be mistaken for the constant.
+    // Leave the rule to SQLite if the table has a column named `true` or `false`. The subquery runs standalone, where a
+    // reference to that column would be read as the boolean constant.
     const hasTruthColumn = this.#table.comparisons.has('true') || this.#table.comparisons.has('false')
     if (!this.#takes(')') || hasTruthColumn) throw UNKNOWN
     const subquery = new Subquery(this.#text, words, this.#schema)
@@ -228,7 +232,10 @@ class RuleReader {
     })
   }
 
-  /** Records the rows that the subquery depends on: for one table, those that match its WHERE; for a join, all rows. */
+  /**
+   * Records which rows can change the subquery's result. If it reads one table, these are the rows that match its WHERE
+   * clause. If it is a join, they are all rows of its tables.
+   */
   #watch({ source, where, tables }: Subquery): void {
     const inner =
       source && readRule(where, { ...source.table, name: source.alias }, this.#caller, this.#schema)
@@ -333,7 +340,8 @@ function junction(parts: readonly Condition[], decisive: boolean): Condition {
     return truth
   }
   const all = parts.map(({ lookups = ALL }) => lookups)
-  // OR needs the lookups of all operands. For AND, any one operand's lookups suffice, so take the most selective.
+  // Combine the prefilters. A row can satisfy OR through any operand, so keep the lookups of all operands. It must
+  // satisfy every operand of AND, so the lookups of the most selective operand suffice.
   const best = all.reduce((a, b) => (rankOf(b) > rankOf(a) ? b : a))
   return Object.assign(condition, { lookups: decisive ? all.flat() : best })
 }

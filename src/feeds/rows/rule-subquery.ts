@@ -67,7 +67,7 @@ export class Subquery {
    * name of the outer column, or undefined if there is no such condition.
    */
   decorrelate(outerTable: string): string | undefined {
-    if (!/^(?:\d+|\*|null)$/i.test(this.#textOf(this.#result))) throw UNKNOWN // an aggregate always yields a row
+    if (!/^(?:\d+|\*|null)$/i.test(this.#textOf(this.#result))) throw UNKNOWN // may be an aggregate, which always yields a row
     const visible = this.source === undefined ? this.#sources.map(({ name }) => name) : [this.source.alias]
     const isOuter = (side: Words): boolean =>
       side.length === 1
@@ -85,9 +85,9 @@ export class Subquery {
   }
 
   /**
-   * Builds the query for the subquery's values, converted as SQLite would convert them for comparison with the `outer`
-   * column. Without `outer`, the query selects 1 if there is any row. Throws {@link UNKNOWN} if SQLite would convert
-   * the outer column instead, or might use another collation.
+   * Builds a standalone query for the subquery's values. It applies the type conversion that SQLite would use when
+   * comparing them with the `outer` column. Without `outer`, the query selects 1 if there is any row. Throws {@link
+   * UNKNOWN} if SQLite would convert the outer column instead, or might use another collation.
    */
   statement(outer: ColumnComparison | undefined, caller: RowCaller): SqlStatement {
     let value = '1'
@@ -148,8 +148,8 @@ export function claimOf({ claims = {} }: RowCaller, name: string): SqlValue {
 }
 
 /**
- * Binds the caller's id and claims as parameters. The query has to run unrestricted, not as the caller, because like a
- * rule it must see all rows.
+ * Binds the caller's id and claims as parameters. The query cannot simply run as the caller, because a rule's subquery
+ * must see all rows, including those hidden from the caller.
  */
 function bound(text: string, caller: RowCaller): SqlStatement {
   const words = wordsOf(text)

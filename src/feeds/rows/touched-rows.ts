@@ -1,4 +1,4 @@
-/** The net effect of a log entry on rows: a transaction can change a row, and its key, several times. */
+/** Computes a log entry's net effect on each row. One transaction can change a row, and even its key, several times. */
 
 import type { CopiedEvent, SqlValue } from '../../sql/index.ts'
 import { RowEncoder, type RowValue, shownText } from '../../sql/portable/index.ts'

@@ -1,11 +1,12 @@
 /**
- * Filters the history down to the rows that one caller may read, and signals when the rows must be reread instead.
+ * Filters the change history down to the rows that one caller may read, and signals when the rows must be reread
+ * instead.
  *
- * A rule with a subquery (a team rule) needs the subquery's result as of each log entry, but SQLite can only query the
- * current state. So a cached result stays valid only until an entry touches the rows that it derives from, and is then
- * recomputed. Even if it turns out unchanged, it may have differed in between, so the entries up to the recomputation
- * cannot be filtered one by one. They are merged into one step, because the result is known to be correct at both its
- * ends.
+ * A rule may have a subquery, such as one for the caller's teams. Filtering a log entry needs that subquery's result as
+ * of the entry, but SQLite can only query the current state. So the result is cached, and recomputed when an entry
+ * touches the rows that it derives from. An unchanged result may still have differed in between: the caller may have
+ * left a team and rejoined it. So the entries up to the recomputation are not filtered one by one. They are merged into
+ * a single step, because the cached result is known to be correct before and after that step.
  */
 import type { Cursor } from '../../api/index.ts'
 import type { Holder } from '../../base/index.ts'
@@ -57,8 +58,8 @@ export interface VisibleChangesInit {
   /** Subscribes to the namespace's changes of rows. */
   readonly changes: (watch: Watch<CopiedEvent>) => Promise<HistoryReader<CopiedEvent>>
   /**
-   * Takes a query slot, which a feed holds while it has to reread tables. Returns the release function, or throws
-   * `RPC_BUSY`.
+   * Takes one of the limited slots for feeds that reread their tables after changes. Returns a function that releases
+   * the slot, or throws `RPC_BUSY`.
    */
   readonly takeQuery?: (() => () => void) | undefined
 }
@@ -93,8 +94,8 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
   #matches = new Map<string, RowMatch[]>()
   #interests: readonly Interest<CopiedEvent>[] = []
   /**
-   * The applied index just before the rules and their subquery results were read. Reset to undefined once they are
-   * known to be still valid at `index`.
+   * The applied index just before `prepare` read the rules and their subquery results. Entries between it and `index`
+   * may have invalidated them. Undefined once those entries have been checked.
    */
   #preparedAt: number | undefined
   #releases: ((() => void) | undefined)[] = []
@@ -180,7 +181,8 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
       new Set(result?.kind === 'rows' ? result.values.map((row) => String(row[at]).toLowerCase()) : [])
     const named = tablesRead(text, results.slice(0, TABLES_QUESTIONS.length)).names
     const [all, views, ruled] = [column(results[0], 1), column(results[1], 0), column(results[2], 0)]
-    // A view with a rule bypasses the rules of its tables.
+    // Find the views that have their own security rule. Such a view bypasses the rules of its underlying tables, so
+    // those rules cannot be used to filter its changes.
     const bypassing = named.intersection(ruled).difference(all.difference(views))
     await this.prepare([...named.intersection(all)], (others) => [...others, ...bypassing], querySetValuesMax)
     this.reads = tablesRead(text, results)
@@ -299,7 +301,8 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
 
   #selects(change: CopiedEvent): boolean {
     if (change.kind === 'row') return matches(change, this.#matches.get(change.table.toLowerCase()))
-    // A rereading feed selects every schema change, because a rule that only SQLite evaluates may depend on any view.
+    // A feed that rereads its tables reacts to every schema change. It has rules that only SQLite evaluates, and those
+    // may depend on any view.
     const concerns = (name: string): boolean =>
       this.#hasTable(name) || (name !== DEVICES_TABLE && this.#matches.has(name.toLowerCase()))
     return this.isRereading || change.tables.some(concerns)

@@ -47,8 +47,8 @@ const UNKNOWN: DeviceState = { last: 0, mark: '', refused: [] }
 /** The length of a scope hash (see `#scope`): 128 bits, so that the hashes of different callers do not collide. */
 const SCOPE_LENGTH = 32
 /**
- * Caches messages so that feeds can share them. Keyed by an entry's first selected change, and then by scope hash (see
- * `#scope`).
+ * Caches messages, so that feeds that select the same rows can share them. The outer key is the first change selected
+ * from a log entry. The inner key is the hash of caller, rules and conditions (see `#scope`).
  */
 const SHARED = new WeakMap<CopiedEvent, Map<string, CopyMessage | undefined>>()
 
@@ -60,17 +60,20 @@ export class CopyFeed extends LocalStream<CopyMessage> {
   readonly #tables = new Map<string, KeyedTable>()
   /** The digest of each table definition that the client has, by lower-case table name. */
   #schemas: Map<string, Uint8Array | undefined>
-  /** The digests of the client's rows, by lower-case name. Undefined if only the client can compute them. */
+  /**
+   * The digests of the client's rows, by lower-case table name. Undefined if this feed no longer tracks them, so that
+   * only the client can compute them.
+   */
   #digests: Map<string, TableDigests> | undefined
   /**
-   * A hash of everything that selects rows: caller, rules and conditions. Cursors contain it, because old changes must
-   * not be filtered by new rules.
+   * A hash of everything that decides which rows the client gets: the caller, the security rules and the filter
+   * conditions. Cursors include it, so that a resumed feed does not filter old changes by new rules.
    */
   #scope = ''
   readonly #callerScope: string
   /**
-   * For a client that resumed with per-table cursors: the index up to which it already has each table's changes, by
-   * lower-case name. Empty once the feed is live.
+   * Maps each lower-case table name to the log index up to which the client already has that table's changes. Filled
+   * only when the client resumes with per-table cursors, and empty once the feed is live.
    */
   readonly #ahead = new Map<string, number>()
   #device = UNKNOWN
@@ -118,8 +121,8 @@ export class CopyFeed extends LocalStream<CopyMessage> {
   }
 
   /**
-   * Subscribes to the history. If the client can resume from its cursor, returns the schema messages to send first,
-   * which only change SQL indexes. Otherwise returns undefined.
+   * Subscribes to the history, and tries to resume from the client's cursor. Returns undefined if that is impossible.
+   * Otherwise returns the schema messages to send first; these only change SQL indexes, so the client keeps its rows.
    */
   async #resume(): Promise<readonly CopyMessage[] | undefined> {
     const { applied, log, request } = this.#init
@@ -136,8 +139,9 @@ export class CopyFeed extends LocalStream<CopyMessage> {
     const keepsRows = news.every(
       (one) => one.type === 'schema' && one.tables.every((table) => table.keepsRows),
     )
-    // With per-table cursors, only the caller has to match, not the whole scope hash. The rest of the scope is covered
-    // otherwise: the client asserts that its conditions are unchanged, and any rule change shows up in the history.
+    // A single cursor must match the whole scope hash: caller, conditions and rules. Per-table cursors only need to
+    // match the caller, because the client asserts that its conditions are unchanged, and any rule change shows up in
+    // the history.
     const isSame =
       keepsRows &&
       this.#scope !== '' &&
@@ -292,7 +296,7 @@ export class CopyFeed extends LocalStream<CopyMessage> {
     const rows = events.filter((event) => event.kind === 'row').filter(({ table }) => table === DEVICES_TABLE)
     const { device } = this.#init.request
     const last = rows.findLast(({ before, after }) => before?.[0] === device || after?.[0] === device)
-    const after = last?.after as readonly SqlValue[] | undefined // the table has no REAL values
+    const after = last?.after as readonly SqlValue[] | undefined // safe cast: the table has no REAL values
     return last && this.#stateOf(after && deviceRowOf(byColumn(last.columns, after)))
   }
 

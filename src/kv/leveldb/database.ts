@@ -30,8 +30,8 @@ export interface KvDatabaseIteratorOptions extends KvDatabaseReadOptions {
 }
 
 /**
- * An abstract-level database with explicit snapshots, with keys and values encoded as `view`, and not opened
- * yet: `new MemoryLevel(KV_ENCODINGS)`, or as in level-files.ts.
+ * An unopened abstract-level database that supports explicit snapshots, and uses the `view` encoding for keys and
+ * values. Examples are `new MemoryLevel(KV_ENCODINGS)` and the on-disk database in level-files.ts.
  */
 export interface KvDatabase {
   open(): Promise<void>
@@ -57,14 +57,11 @@ export interface KvDatabase {
   compact?(first: Uint8Array, last: Uint8Array): Promise<void>
   /** Deletes the files of a closed database, whatever they contain. @default its keys are deleted */
   destroy?(): Promise<void>
-  /** The database's checkpoints. @default none, so nothing is sure to survive an OS crash */
+  /** The database's checkpoints. Without them, an OS crash may lose any data. @default none */
   readonly checkpoints?: KvCheckpoints | undefined
 }
 
-/**
- * Manages checkpoints, which are durable copies of a database. There is at most one; each new checkpoint replaces the
- * previous.
- */
+/** Manages checkpoints, which are durable copies of a database. Each new checkpoint supersedes the previous one. */
 export interface KvCheckpoints {
   /**
    * Checkpoints the open database as of this call, blocking later writes if necessary. `index` is the log index of the

@@ -49,7 +49,7 @@ export class LevelCheckpoints {
   readonly #dir: string
   #last: Promise<void> = Promise.resolve()
 
-  /** `path`: the directory of the database. */
+  /** `path` is the database's directory. */
   constructor(path: string) {
     this.#path = path
     this.#dir = directoryOf(path)
@@ -127,7 +127,8 @@ export class LevelCheckpoints {
     await rename(staging, join(this.#dir, `${number}-${index}`))
     await syncDirectory(this.#dir)
     await syncDirectory(dirname(this.#dir)) // the checkpoint directory may be new
-    // Keep the previous checkpoint, because the Raft snapshot for the new one may not be stored yet.
+    // Keep the previous checkpoint. The node's current Raft snapshot may still refer to it, until the snapshot for the
+    // new checkpoint is stored.
     for (const { path } of earlier.slice(0, -1)) {
       await rm(path, { recursive: true, force: true }).catch(() => {}) // retried next time
     }

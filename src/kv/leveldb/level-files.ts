@@ -80,8 +80,8 @@ class LevelFiles implements KvDatabase {
       names = []
     }
     await this.#copies.clean()
-    // Do not open these files after a reboot: the manifest may lack the newest tables. LevelDB would reuse their names,
-    // and so overwrite files that are hard-linked into the checkpoint.
+    // Do not open the database after a reboot, because its manifest may have lost the newest table files. LevelDB would
+    // reuse their names, and so overwrite files that are hard-linked into the checkpoint.
     if (names.length > 0 && (await this.#copies.exists()) && !(await this.#isOfThisBoot())) {
       throw new SystemRestarted()
     }
@@ -127,7 +127,7 @@ class LevelFiles implements KvDatabase {
     if (level === undefined) return
     await Promise.all([this.#copied, this.#checking])
     await level.close()
-    if (this.#damage !== undefined) return // the next start checks the tables first
+    if (this.#damage !== undefined) return // leave the marker file, so that the next start checks the tables first
     if (this.#isChecked) await rm(join(this.#path, OPEN_MARK), { force: true })
     else await writeFile(join(this.#path, OPEN_MARK), '')
   }
@@ -241,6 +241,6 @@ export async function readBootId(): Promise<string | undefined> {
   try {
     return (await readFile('/proc/sys/kernel/random/boot_id', 'utf8')).trim()
   } catch {
-    return undefined // Not Linux: every start counts as the first after a boot.
+    return undefined // no boot id outside Linux, so every start is treated as following a reboot
   }
 }

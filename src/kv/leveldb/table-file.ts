@@ -26,8 +26,8 @@ const CHECKSUM_MASK = 0xa282ead8
 const STEP_BYTES = 256 * 1024
 
 /**
- * Throws {@link Damage} if the table file is corrupt. `mayBePart` accepts an incomplete file, as a crash can leave
- * behind: that is not corruption, and LevelDB does not use such a file.
+ * Throws {@link Damage} if the table file is corrupt. If `mayBePart` is set, an incomplete file is accepted: a crash
+ * can leave one behind, and LevelDB never uses it.
  */
 export async function checkTableFile(
   path: string,

@@ -113,10 +113,10 @@ class BufferedDatabase implements KvDatabase {
   }
 
   /**
-   * Forces LevelDB to rewrite every file. A compaction skips any file that no file in the level above overlaps. So this
-   * writes the sentinel keys in {@link BOUNDS} and reopens the database, which flushes them into a top-level file that
-   * overlaps all others. It compacts this way twice: first to merge all levels, and then to rewrite the whole last
-   * level.
+   * Forces LevelDB to rewrite every file. A compaction only rewrites a file if a file in the level above overlaps its
+   * key range. So this writes the sentinel keys in {@link BOUNDS} and reopens the database, which flushes them into a
+   * top-level file that overlaps all others. It does so for two compactions: the first merges all levels, and the
+   * second rewrites the whole last level.
    */
   async rewrite(signal: AbortSignal): Promise<void> {
     for (const type of ['put', 'put', 'del'] as const) {
@@ -229,8 +229,8 @@ class BufferedDatabase implements KvDatabase {
   }
 
   /**
-   * Looks up keys in memory first, and calls `read` for the rest. `know` derives a result from a key's last buffered
-   * operation, and gets undefined for a key that is known to be absent.
+   * Looks up keys in memory first, and calls `read` for the rest. For a key that is resolved in memory, `know` computes
+   * the result. Its argument is the key's last buffered operation, or undefined if the key is known to be absent.
    */
   async #lookUp<T>(
     keys: Uint8Array[],

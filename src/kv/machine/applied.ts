@@ -69,8 +69,8 @@ export function decodeApplied(
 }
 
 /**
- * The writes that mark the state as being replaced, until {@link endReplacing}. The two are redundant on purpose,
- * because corruption could destroy a single marker.
+ * The writes that mark the state as being replaced, until {@link endReplacing}. Either write alone would do, but
+ * corruption could destroy a single marker.
  */
 export const BEGIN_REPLACING: readonly KvDatabaseOperation[] = [
   { type: 'put', key: RESTORING_KEY, value: new Uint8Array(0) },

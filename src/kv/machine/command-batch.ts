@@ -88,7 +88,7 @@ export class CommandBatch {
     })
   }
 
-  /** Plans the deletion of expired keys and old stream records. As with commands, read the touched keys before `run`. */
+  /** Plans the deletion of expired keys and old stream records. Load the keys in `touched()` before calling `run`. */
   expire(due: readonly Expiring[]): { run(moment: StreamMoment, timeMs: number): void } {
     const expiring = due.map(({ deadlineMs, storedKey }) => {
       const touched = this.#touch(storedKey, storedKey)

@@ -16,8 +16,8 @@ const EMPTY = new Uint8Array(0)
 const STEP_BYTES = 64 * 1024
 
 /**
- * Splits items into steps that are applied together. An item that expires keys is a step of its own, because it depends
- * on everything before it.
+ * Splits the items into sub-batches, each of which is applied as a unit. An item that expires keys gets its own
+ * sub-batch, because which keys are due depends on all earlier items.
  */
 export function* applySteps(items: readonly KvApplyItem[]): Generator<readonly KvApplyItem[]> {
   let from = 0
@@ -58,7 +58,7 @@ export function readExpiry(key: Uint8Array, record: Uint8Array): Expiring {
   return { deadlineMs: readUint64(key.subarray(PREFIX_BYTES)), storedKey }
 }
 
-/** The first keys to expire. Throws {@link Damage}. */
+/** Returns up to `limit` keys with the earliest deadlines. Throws {@link Damage}. */
 export async function firstToExpire(db: KvDatabase, limit: number): Promise<readonly Expiring[]> {
   const found: Expiring[] = []
   const options = { ...EXPIRY, limit, snapshot: undefined, highWaterMarkBytes: STEP_BYTES }

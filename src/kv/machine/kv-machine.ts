@@ -50,8 +50,8 @@ export interface KvMachineComponents {
    */
   readonly rest?: (stepMs: number) => Promise<void>
   /**
-   * Finds a source from which the state can be rebuilt, or rejects. With it, the machine repairs a corrupt
-   * database itself; see repair.ts.
+   * Finds a snapshot and log from which the state can be rebuilt, or rejects. If this function is provided, the state
+   * machine repairs a corrupt database by itself; see repair.ts.
    */
   readonly origin?: () => Promise<KvOrigin>
   /**
@@ -71,15 +71,18 @@ export interface KvMachineInit {
 }
 
 /**
- * Calls to `apply`, `snapshot` and `restore` are made one at a time, and `digest` is called between them;
- * reads at any time. Rejections:
+ * Creates the key-value state machine. Calls to `apply`, `snapshot` and `restore` must not overlap, and `digest` must
+ * be called between them. Reads are allowed at any time. Rejections:
  * - `start`: `DATA_DIR_IN_USE`, `DATA_DIR_UNREADABLE`;
  * - `get`, `exists`, `list`: `NAMESPACE_INVALID`, `KV_LIMIT_INVALID`, `KV_CURSOR_INVALID`;
- * - `restore`: `KV_SNAPSHOT_INVALID`, or the error of the chunks. Reads then still see the previous state,
- *   and only another `restore` is allowed. The same applies during a restore;
- * - any: `KV_DAMAGED` if the database does not contain what was written, and `KV_ENGINE_FAILED`. After
- *   either, a write is never tried again; `KV_NOT_RUNNING`. With an `origin`, `KV_DAMAGED` is retryable
- *   during the repair, and final if that is not possible.
+ * - `restore`: `KV_SNAPSHOT_INVALID`, or the error from reading the chunks;
+ * - any method: `KV_NOT_RUNNING`, `KV_ENGINE_FAILED`, or `KV_DAMAGED` if the database is corrupt.
+ *
+ * During a restore, and after a failed one, reads still see the previous state. The only change allowed after a failed
+ * restore is another `restore`.
+ *
+ * A write is never retried after `KV_DAMAGED` or `KV_ENGINE_FAILED`. With an `origin`, `KV_DAMAGED` is retryable during
+ * the repair, and permanent if no repair is possible.
  */
 export function createKvMachine(components: KvMachineComponents, init: KvMachineInit): KvMachine {
   const machine = new LevelKvMachine(components, init)

@@ -24,7 +24,7 @@ export interface KvStamp {
 export interface KvClock {
   /** Log time. Starts at 0 and never goes back. */
   readonly timeMs: number
-  /** The index of the last stamped entry. `source` and `readingMs` are the clock and the reading in its stamp. */
+  /** The index of the last entry with a timestamp. `source` and `readingMs` are that entry's clock id and reading. */
   readonly index: number
   readonly source: number
   readonly readingMs: number

@@ -190,8 +190,8 @@ export class RepairingKvMachine implements KvMachine {
     if (this.#broken !== undefined || this.#failedRepair !== undefined) {
       return await this.#replacing(() => this.#replace({ chunks, appliedIndex }))
     }
-    // Skip the restore if a repair has just reached its index, for example by rebuilding the store from this same
-    // snapshot.
+    // A repair may have finished while this call waited, perhaps using this same snapshot. Skip the restore if that
+    // repair has already brought the store up to the snapshot's index.
     if (this.appliedIndex > before && this.appliedIndex >= appliedIndex) return
     try {
       await this.#machine.restore(chunks, appliedIndex)

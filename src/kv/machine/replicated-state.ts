@@ -18,7 +18,7 @@ import { KnownKeys, readTouched } from './touched-key.ts'
 
 /** The size of the key metadata cache: room for about ten thousand keys of typical length. */
 const KNOWN_KEYS_BYTES = 8 * 1024 * 1024
-/** The most expired keys that one entry deletes. The same on all replicas. */
+/** The most expired keys that one log entry deletes. Must be the same on all replicas. */
 const EXPIRED_MAX = 256
 
 type Outcome = RequestOutcome<KvResult> | undefined
@@ -26,7 +26,7 @@ type Outcome = RequestOutcome<KvResult> | undefined
 export class KvState {
   readonly watchers = new KeyWatchers()
   readonly streams: StoredStreams
-  /** The request outcomes, for deduplication. They match the database, except that they run ahead of it during `apply`. */
+  /** The in-memory copy of the request outcomes, for deduplication. During `apply`, it is ahead of the database. */
   readonly history: DedupTable
   readonly records = new OutcomeRecords()
   sizes = new NamespaceSizes()
@@ -99,7 +99,8 @@ export class KvState {
     await readTouched(db, batch.touched(), { keys: this.#known, heads: this.streams.knownHeads })
     expiry.run({ index, nowMs: clock.timeMs }, timeMs)
     for (const purge of purges) purge({ index, nowMs: clock.timeMs })
-    // Set `#nextExpiryMs` before the write, because the write may lower it by setting new deadlines for streams.
+    // Set `#nextExpiryMs` before the write. The write may lower it by giving streams new deadlines, and a later
+    // assignment would overwrite that.
     this.#nextExpiryMs = first[due.length]?.deadlineMs
     await this.#write(db, batch, {
       index,

@@ -195,8 +195,8 @@ function decodeInvalid(bytes: Uint8Array): KvResult | undefined {
 }
 
 /**
- * Builds the caller's error for a command that all replicas rejected. The result's message is replicated state and so
- * can never change, but this error's message can.
+ * Builds the caller's error for a command that all replicas rejected. The result's message is replicated state and can
+ * never change, so any rewording must be done here.
  */
 export function refusalOf(
   { code, message }: Extract<KvResult, { kind: 'invalid' }>,

@@ -35,7 +35,7 @@ export function countedBytes(name: string, value: Uint8Array): number {
   return head.groups.reduce((sum, { bytes }) => sum + bytes, entries * ENTRY_BYTES)
 }
 
-/** The bytes that a command stores if it replaces nothing. A counter's few digits are left out. */
+/** The bytes that a command adds to storage, assuming that it overwrites nothing. Counter values are tiny, and ignored. */
 export function writtenBy({ operations }: KvCommand | StreamCommand): number {
   return operations.reduce((sum, operation) => sum + bytesOf(operation), 0)
 }
@@ -50,8 +50,8 @@ function bytesOf(operation: KvOperation | StreamOperation): number {
 }
 
 /**
- * Like {@link writtenBy}, minus the size of the values that the command replaces. A value that shrinks earns no credit,
- * because another command may free the same space.
+ * Like {@link writtenBy}, minus the size of the values that the command overwrites. A value that shrinks counts as zero
+ * growth, not negative, because another command may free the same space.
  */
 export async function growthOf(command: KvCommand | StreamCommand, kv: KvMachine): Promise<number> {
   const puts = command.operations.flatMap((one) => ('key' in one && bytesOf(one) > 0 ? one : []))
@@ -68,8 +68,8 @@ export class NamespaceSizes {
   #sizes: Map<string, KvSizes> | undefined
   #counted: Promise<ReadonlyMap<string, KvSizes>> | undefined
   /**
-   * The namespaces whose sizes the next batch must persist. Undefined while persisting is off: either all sizes are
-   * persisted or none.
+   * The namespaces whose sizes the next batch must persist. Undefined until persisting is enabled. All namespaces are
+   * then added, because the database must hold either all sizes or none.
    */
   #unsaved: Set<string> | undefined
   #writing: Promise<void> | undefined
@@ -98,7 +98,8 @@ export class NamespaceSizes {
   }
 
   async #count(db: KvDatabase): Promise<ReadonlyMap<string, KvSizes>> {
-    // Wait for writes in flight, so that each batch is counted either through the snapshot or through `add`.
+    // Wait for writes in flight, so that each batch is counted exactly once: earlier batches by scanning the snapshot,
+    // and later ones by their calls to `add`.
     for (let written: unknown; written !== this.#writing; await written) written = this.#writing
     const sizes = new Map<string, KvSizes>()
     this.#sizes = sizes

@@ -29,8 +29,8 @@ export interface StateView {
 }
 
 /**
- * Yields the request outcomes and the keys, in key order. By the end, throws {@link Damage} if a record's checksum or
- * the sum of all checksums does not match, or if a point lookup would miss a record.
+ * Yields the request outcomes and the keys, in key order. Throws {@link Damage}, possibly only after the last record,
+ * on a mismatch in a record's checksum or in the sum of all checksums, or if a point lookup would miss a record.
  */
 export async function* readState(view: StateView): AsyncGenerator<RecordStep, void> {
   const { db, snapshot, outcomes, forgottenThrough, entriesSum } = view

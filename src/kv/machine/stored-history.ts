@@ -261,7 +261,10 @@ export class RequestBatch {
     this.#history.forgetThrough(through)
   }
 
-  /** The changes to the stored history. Call this once, after the batch. */
+  /**
+   * Returns the database writes that store new request outcomes and delete evicted ones. Call this once, after the
+   * batch.
+   */
   writes(): KvDatabaseOperation[] {
     const { forgottenThrough } = this.#history
     // Outcomes that were added and evicted within this batch are never stored.
@@ -271,7 +274,7 @@ export class RequestBatch {
   }
 }
 
-/** The outcome of a request whose entry at `index` has been applied earlier. Undefined if it is evicted. */
+/** Looks up the outcome of a replayed request, whose entry at `index` is already applied. Undefined if it was evicted. */
 export function recallOutcome(
   history: DedupTable,
   request: RequestTag,

@@ -16,10 +16,7 @@ export class TouchedKey {
   readonly storedKey: Uint8Array
   /** `storedKey` as a string. */
   readonly name: string
-  /**
-   * Whether a comparison needs the key's value. If not, only the metadata of the record that a write replaces is
-   * needed.
-   */
+  /** Whether the key's value must be loaded, as for a comparison. A plain write only needs the old record's metadata. */
   compared = false
   /**
    * Metadata of the stored record: its checksum, its expiry deadline if any, and the bytes that it counts against the
@@ -29,7 +26,7 @@ export class TouchedKey {
   recordDeadlineMs: number | undefined
   recordBytes = 0
   present = false
-  /** The current value. Known if `compared`, or after the batch has written it. */
+  /** The key's current value. Only available if `compared` is set, or after the batch has written the key. */
   entry: KvEntry | undefined
   deadlineMs: number | undefined
   written = false
@@ -105,9 +102,9 @@ export async function readTouched(
     const stored = await db.getMany(step.map(({ storedKey }) => storedKey))
     for (const [i, each] of step.entries()) each.find(stored[i])
   }
-  // Corruption can make an existing key look absent. If the key is then overwritten, a mismatch in the sum of all
-  // checksums reveals the error later. But a wrong comparison would go unnoticed, so double-check the compared keys
-  // now.
+  // Corruption can make an existing key look absent. For a key that is overwritten, a mismatch in the sum of all
+  // checksums reveals this later. But a compare-and-swap would silently give the wrong result, so confirm now that the
+  // compared keys really are absent.
   const missing = unread.filter(({ compared, present }) => compared && !present)
   await checkMissing(db, missing)
 }

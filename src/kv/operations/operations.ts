@@ -47,7 +47,7 @@ export interface Offer {
   readonly count: string
 }
 
-/** The feature level that added an operation, which all members must support. Not below {@link LOG_TIME}. */
+/** The feature level that added an operation, at least {@link LOG_TIME}. All members must support it. */
 interface Requirement {
   readonly featureLevel: number
   /** The feature's name, for the error if a member does not support it. */

@@ -106,8 +106,8 @@ async function readBack(
 }
 
 /**
- * The offset of the first record after a position. If the position includes an offset, the result may refer to a record
- * that has been trimmed.
+ * The offset of the first record after the position `after`. If `after.offset` is set, the result is derived from it
+ * without a lookup, so that record may already have been trimmed.
  */
 async function offsetAfter(records: Records, head: StreamHead, after: StreamPosition): Promise<number> {
   const { groups, next } = head

@@ -57,7 +57,8 @@ export class StreamBatch {
         this.#sum = takeChecksum(this.#sum, checksum)
       },
     })
-    // Computed lazily: every write batch opens its namespace's key history, which rarely exists.
+    // Compute the record keys lazily. Every write batch opens its namespace's key history stream, but that stream
+    // rarely exists.
     let keys: ReturnType<typeof recordKeys> | undefined
     const keyOf = (offset: number): Uint8Array => {
       keys ??= recordKeys(name)

@@ -1,11 +1,15 @@
 /**
  * A stream's head: a summary that avoids reading the stream's records. Records are tracked in groups, and trimmed a
- * group at a time. Trimming needs no reads either, because the head stores the sum of each group's checksums.
+ * group at a time. The head stores the sum of each group's checksums, so trimming can update the store's overall
+ * checksum without reading the records.
  */
 import { addChecksum } from '../record.ts'
 import type { StreamLimits } from '../types.ts'
 
-/** How many groups a stream's retention limit is divided into. A stream may exceed the limit by one group. */
+/**
+ * Records are trimmed in groups, and a stream at its retention limit has about this many. It may exceed the limit by
+ * one group.
+ */
 const GROUPS = 16
 
 export interface StreamHead {

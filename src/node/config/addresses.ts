@@ -34,7 +34,7 @@ export function listenAddressProblem(text: string): string | undefined {
   return undefined
 }
 
-/** The problem with the address of a node to dial. Undefined if there is none. */
+/** Validates the multiaddr of a node to dial. Returns an error message, or undefined if it is valid. */
 export function nodeAddressProblem(text: string): string | undefined {
   const parts = multiaddrParts(text)
   if (parts === undefined) return 'is not a multiaddr'

@@ -8,8 +8,8 @@ export interface FileValue {
   /** The value as YAML reads it. */
   readonly value: unknown
   /**
-   * The scalar's original text. YAML's type may be wrong for the setting: a name may be 007, and a number may be
-   * quoted.
+   * The scalar's original text, for when YAML infers the wrong type for the setting. For example, it reads the name
+   * `007` as a number, and a quoted number as a string.
    */
   readonly text: string | undefined
 }
@@ -110,7 +110,7 @@ function readMapping(root: Record<string, unknown>): ConfigDocument {
 
 function unknownKey(key: string): Problem {
   const name = key.slice(key.indexOf('.') + 1)
-  // A correct name in the wrong section is a better suggestion than a similar one in the right section.
+  // Prefer suggesting a setting with exactly this name in another section over one with a similar spelling.
   const moved = SETTING_PATHS.find((path) => path.endsWith(`.${name}`))
   const meant = moved ?? suggest(key, [...SETTING_BY_KEY.keys(), ...SECTIONS])
   return { path: key, message: 'unknown key', hint: meant && `did you mean "${meant}"?` }

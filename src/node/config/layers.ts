@@ -36,7 +36,7 @@ export class LayeredValues {
 
   /** The value. Undefined if nothing is set, which is only possible for settings without a default. */
   get<P extends SettingPath>(path: P): SettingValue<P> {
-    return this.layered(path).value as SettingValue<P> // created by this setting's own schema
+    return this.layered(path).value as SettingValue<P> // safe cast: this setting's schema parsed it
   }
 
   /** Builds the options object for `owner` from the settings. */
@@ -209,7 +209,7 @@ function applyP2pPort(flags: FlagValues, values: Map<SettingPath, Layered>, prob
   }
   const path = 'node.listen_addresses'
   const current = values.get(path)!
-  const addresses = current.value as SettingValue<typeof path> // created by this setting's schema
+  const addresses = current.value as SettingValue<typeof path> // safe cast: this setting's schema parsed it
   if (current.source === 'flag' || addresses.length !== 1) {
     if (addresses.every((address) => tcpPortOf(address) === parsed.data)) return
     problem('is ambiguous with several listen addresses', 'give the ports in --listen-address alone')

@@ -44,7 +44,7 @@ export function optionsFromSettings<Owner extends OptionOwner>(
     const [of, ...names] = settingAt(path).fills?.split('.') ?? []
     if (of === owner) put(options, names, valueAt(path))
   }
-  return options as OptionsOf<Owner> // built from the same table as the type
+  return options as OptionsOf<Owner> // safe cast: value and type both derive from the settings table
 }
 
 interface Group {
@@ -55,7 +55,7 @@ function put(group: Group, [name = '', ...inner]: readonly string[], value: unkn
   if (inner.length === 0) group[name] = value
   else {
     group[name] ??= {}
-    put(group[name] as Group, inner, value) // this function created the group
+    put(group[name] as Group, inner, value) // safe cast: this function created the group
   }
 }
 

@@ -39,7 +39,7 @@ function toNodeConfig(values: LayeredValues): NodeConfig {
   const [node, http] = [values.options('node'), values.options('http')]
   const raftPort = values.get('database.rqlite_raft_port')
   const raftAdvertise = advertised(values.get('discovery.raft_adv_address'), raftPort)
-  // A node may list itself among the members to join, but not as the only one.
+  // Drop this node's own address from the join addresses. Listing it is allowed, unless it is the only one.
   const listed = values.get('database.rqlite_join_address')
   const others = listed.filter((address) => address !== formatHostPort(raftAdvertise))
   // For compatibility, bootstrap peers serve as join addresses only if node.type is "node".
@@ -127,7 +127,7 @@ function nodeGateway(
 function tlsSettings(values: LayeredValues, section: 'http' | 'cluster'): HttpTlsSettings | undefined {
   const certFile = values.get(`${section}.tls_cert_file`)
   const keyFile = values.get(`${section}.tls_key_file`)
-  // If only one is set, `checkRelations` reports it.
+  // `checkRelations` reports a certificate without a key, or a key without a certificate.
   if (certFile === undefined || keyFile === undefined) return undefined
   return {
     certFile,
@@ -144,7 +144,7 @@ function securityTls(values: LayeredValues): HttpTlsSettings | undefined {
     values.get('security.certificate_file'),
     values.get('security.private_key_file'),
   ]
-  // If one of them is missing, `checkRelations` reports it.
+  // `checkRelations` reports a missing certificate or key.
   if (!values.get('security.enable_tls') || certFile === '' || keyFile === '') return undefined
   return { certFile, keyFile, caFile: undefined, verifyClient: false, verifyCommonName: undefined }
 }

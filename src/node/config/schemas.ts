@@ -61,7 +61,7 @@ export const durationMs = (fromMs: number) =>
 
 const SIZE_UNITS: Readonly<Record<string, number>> = { '': 1, k: 2 ** 10, m: 2 ** 20, g: 2 ** 30 }
 
-/** Bytes: a number, or text with a suffix k, m or g (base 1024; `64m`, `64MiB`). */
+/** Parses a size in bytes: a number, or a string with the suffix k, m or g (base 1024), such as `64m` or `64MiB`. */
 export const size = (from: number) =>
   z.union([z.number(), z.string()], { error: 'must be a number of bytes' }).transform((value, context) => {
     const match = /^(\d+)\s*([kmg]?)(?:i?b)?$/i.exec(String(value))
@@ -127,7 +127,7 @@ export const networks = () =>
     return isValid ? undefined : 'is neither an IP address nor a network such as 10.0.0.0/8'
   })
 
-/** `host:port`, or `:port` for all addresses. Undefined for "". */
+/** Parses a listen address: `host:port`, or `:port` for all interfaces. An empty string becomes undefined. */
 export const listener = () =>
   text().transform((value, context): HostPort | undefined => {
     if (value === '') return undefined

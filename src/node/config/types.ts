@@ -112,7 +112,7 @@ export interface ResolvedConfig {
   readonly warnings: readonly string[]
 }
 
-/** Text from the command line: `true` for a switch, a list for a flag that is given several times. */
+/** Raw flag values from the command line: a string, `true` for a boolean flag, or a list for a repeated flag. */
 export type FlagValues = Readonly<Record<string, string | boolean | readonly string[] | undefined>>
 
 export interface ConfigInput {

@@ -12,7 +12,10 @@ import type { DataDir } from '../../cluster/index.ts'
 
 interface OlderSettings {
   readonly foreignKeys: boolean
-  /** The archive's newest log file when this record was written. Later files may come from an older version. */
+  /**
+   * The archive's newest log file when this record was written. Any later files may have been written by an older
+   * version, after a downgrade.
+   */
   readonly archived?: string | undefined
 }
 
@@ -28,9 +31,9 @@ export async function rememberForeignKeys(dataDir: DataDir, foreignKeys: boolean
 /**
  * Returns whether entries before feature level 5 enforce foreign keys. Call this before the archive is opened.
  *
- * The stored record may be stale, because an older version, run after a downgrade, ignores it. But each run of that
- * version starts an archive file that contains its setting, so an archive file newer than the record takes precedence.
- * If there is neither, the current setting is used.
+ * The stored value may be stale: after a downgrade, the older version uses its own config and does not update the
+ * value. But each of its runs starts an archive file that records the setting it used. So an archive file that is newer
+ * than the stored value takes precedence. If there is neither, the current config applies.
  */
 export async function olderForeignKeys(
   dataDir: DataDir,

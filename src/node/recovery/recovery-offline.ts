@@ -87,8 +87,8 @@ export async function recoverDataDir(
   peers: ConfirmedPeers,
   logger: Logger,
 ): Promise<PlanReport> {
-  // Validate the plan read-only first, so that a rejected recovery changes nothing, not even the format of an older
-  // version's log.
+  // Validate the plan with the log opened read-only, so that a rejected recovery changes nothing. Opening it for
+  // writing would convert an older version's log format.
   await withTarget(dataDir, logger, inspectLogDirectory, (target) => confirmedPlan(target, peers))
   return await withTarget(dataDir, logger, openLogDirectory, async (target) => {
     const plan = await confirmedPlan(target, peers)

@@ -37,7 +37,7 @@ export interface RecoveryPlan {
   readonly before: ClusterConfig
   readonly after: ClusterConfig
   readonly log: LogContents
-  /** This node will be the only member, so no other can outvote it. */
+  /** Whether this node will be the only member, so that no other node can outvote it. */
   readonly alone: boolean
   /** True if an earlier attempt rewrote everything, but was interrupted before it could record its completion. */
   readonly done: boolean
@@ -98,7 +98,7 @@ export function recoveredClusterId(from: string, members: readonly Member[]): st
 
 function resolveMember(stored: StoredNode, log: LogContents, peer: PeerEntry): Member {
   const { id, address, voter } = peer
-  // Use the newest configuration that lists the member, because the last configuration may have removed it.
+  // Look the member up in older configurations too, newest first, because the latest one may no longer list it.
   const known = log.configs.flatMap(({ members }) => members).find((member) => member.id === id)
   const peerId = peer.peerId ?? known?.peerId
   if (peerId === undefined) {

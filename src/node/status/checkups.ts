@@ -30,8 +30,8 @@ import { DatabaseCheckups } from './database-checkups.ts'
 
 const METHOD = 'cluster/checkup'
 /**
- * The most namespaces that a checkup lists as lacking limits. There may be many, because every wallet may have a
- * namespace. Once the listed ones are fixed, the next checkup shows more.
+ * The most namespaces without limits that one checkup reports. There may be many, because every wallet may have a
+ * namespace. Once the reported ones are fixed, the next checkup shows more.
  */
 const MISSING_LIMITS_MAX = 50
 
@@ -109,7 +109,8 @@ export class Checkups {
           ? await this.#checkSelf()
           : CheckupAnswer.decode(await rpc.call(member, METHOD, new Uint8Array(), call))
       const answerMs = performance.now() - since
-      // The member reads its clock just before it responds, so only the return latency is uncertain.
+      // Estimate the clock skew. The member reads its clock just before it responds, so the reading is only as old as
+      // the return trip, which is assumed to be half of the network time.
       const networkMs = Math.max(0, answerMs - answer.tookMs)
       const { nowMs, tookMs: _, ...found } = answer
       const clockAheadMs = nowMs - (sentMs + answerMs - networkMs / 2)
@@ -127,11 +128,13 @@ export class Checkups {
       (error: NodeJS.ErrnoException) => ({ diskMs: 0, diskProblem: error.code ?? errorMessage(error) }),
     )
     const { commit, applied } = consensus.status
-    // Omit the names of what backups leave out, because anyone who can read a single namespace can request a checkup.
+    // Report the kinds of data that backups leave out, but no names. Anyone who can read a single namespace can request
+    // a checkup.
     const leftOut = outbound.backsUpAll
       ? []
       : await leftOutOf(this.#components, { namespace: DEFAULT_NAMESPACE, showsNames: false })
-    // Without a local archive there is no `ArchiveState`, so report an off-site problem as a backup failure.
+    // Problems with the off-site archive are normally reported in `ArchiveState`. A node without a local archive has
+    // none, so it reports them as a backup failure.
     const copyProblem = archive ? undefined : this.#components.archiveCopy?.status?.problem
     return {
       version: this.#init.version,
@@ -174,7 +177,7 @@ function archiveState({ status, copy }: Pick<ArchiveService, 'status' | 'copy'>)
   const { spans, behindMs, problem = '' } = status
   const { behindMs: copyBehindMs, problem: copyProblem, cannotDelete: copyCannotDelete } = copy ?? {}
   return {
-    fromMs: spans.at(-1)?.from.timeMs ?? 0, // only the last span has no gap after it
+    fromMs: spans.at(-1)?.from.timeMs ?? 0, // ignore earlier spans, because a gap follows each of them
     behindMs,
     problem,
     copyBehindMs,

@@ -90,7 +90,7 @@ export class Cluster implements ClusterService {
   readonly #init: ClusterInit
   readonly #checkups: Checkups
   readonly #registration: Registration
-  /** By peer id: when this process last heard from the member, in milliseconds since the epoch. */
+  /** When this process last heard from each member, in milliseconds since the epoch. Keyed by peer id. */
   readonly #lastSeenMs = new Map<string, number>()
   #ready = false
   #detached: Detached | undefined
@@ -137,7 +137,7 @@ export class Cluster implements ClusterService {
     this.#detached = detached
   }
 
-  /** Startup is over: this node has applied everything that was committed before it started. */
+  /** Marks the node as ready. Call this once it has applied everything that was committed before it started. */
   becameReady(): void {
     this.#ready = true
   }

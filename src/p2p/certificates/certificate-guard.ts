@@ -70,7 +70,7 @@ export interface CertificateGuardComponents {
 }
 
 interface Proof {
-  /** The problem with the other end's certificate. Undefined if there is none. */
+  /** Resolves with the reason why the peer's certificate is not trusted, or with undefined if it is. */
   readonly judged: Promise<string | undefined>
   /**
    * Resolves with the peer's certificate once both ends trust each other, or with undefined if the peer has none and
@@ -132,7 +132,8 @@ export class CertificateGuard {
    */
   async verify(connection: Connection, host: string, signal: AbortSignal): Promise<void> {
     const certificate = await unlessAborted(this.#proof(connection, host).proven, signal)
-    // The cached proof may not cover this host name: the peer may have dialed us, or been dialed by another name.
+    // Check the host name on every call. The connection's certificate may not have been verified against this name,
+    // because the peer may have dialed us, or been dialed by another name.
     const problem = certificate && this.#nameProblem(certificate, host)
     if (problem === undefined) return
     const error = new DistrustError('theirs', problem)
@@ -269,7 +270,8 @@ export class CertificateGuard {
           : 'a peer rejected the certificate of this node; closing the connection'
       this.#warnings.warn(peerId, { address, reason: error.message }, message)
     }
-    // Let the inbound proof finish before closing, because the peer may still be waiting to learn why it was rejected.
+    // Before closing, let the certificate exchange that the peer started finish, so that the peer learns why it was
+    // rejected.
     const answered = this.#inboundProofs.get(connection) ?? Promise.resolve()
     void answered.catch(() => {}).then(() => connection.abort(toError(error)))
   }

@@ -77,7 +77,7 @@ export async function proveAsClient(stream: Duplex, init: ClientProofInit): Prom
   const problem = bindingProblem(socket, protocol) ?? init.judge(socket)
   verdicts.send(problem)
   if (problem !== undefined) {
-    // Before closing, wait for the peer's response, which shows that it has read our verdict.
+    // Before closing, wait for the peer's response, which shows that it has read why we rejected its certificate.
     await verdicts.received.catch(() => {})
     socket.end()
     throw new DistrustError('theirs', problem)

@@ -23,8 +23,9 @@ export interface SettingDefinition {
   /** The default, as written in a file. If it is `undefined`, the help text explains the behaviour. */
   readonly fallback: unknown
   /**
-   * The option that receives the value, prefixed by its owner: `node.writeTimeoutMs` is an option of `createNode`. This
-   * also declares the option, with the schema's output type. Omitted for settings that are only read by name.
+   * The option that receives the value, prefixed by its owner: `node.writeTimeoutMs` is the `writeTimeoutMs` option of
+   * `createNode`. Naming an option here also adds it to the owner's options type, with the schema's output type.
+   * Omitted for settings that the code only reads by their path.
    */
   readonly fills?: `${OptionOwner}.${string}`
   readonly group: SettingGroup
@@ -39,8 +40,8 @@ export interface SettingDefinition {
   readonly aliases?: readonly string[]
   readonly hint?: string
   /**
-   * Marks another program's setting that is accepted but ignored. Values in `accepts` match the node's behaviour anyway.
-   * Any other value logs a warning with the advice in `instead`.
+   * Marks another program's setting that is accepted but ignored. `accepts` lists the values that describe what the
+   * node does anyway, and so need no warning. Any other value logs a warning with the advice in `instead`.
    */
   readonly unsupported?: { readonly accepts: readonly unknown[]; readonly instead: string }
   readonly secret?: boolean
