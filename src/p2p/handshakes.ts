@@ -11,10 +11,16 @@ import type { MultiaddrConnection, Transport, Upgrader } from '@libp2p/interface
 import { HOST_DEFAULTS } from './defaults.ts'
 
 const { handshakeGapMs, handshakesMax, handshakesUnpaced, handshakeTimeoutMs, strangersMax } = HOST_DEFAULTS
-/** The read buffer limit of a queued connection: far more than a peer sends before our first response. */
+/**
+ * The read buffer limit of a connection whose handshake is queued. A well-behaved peer sends far less before it gets
+ * our first response.
+ */
 const WAITING_BYTES_MAX = 4_096
 
-/** The process's limit on file descriptors. Node raises it to the hard limit. Only known on Linux. */
+/**
+ * Returns the process's file descriptor limit, which Node.js raises to the hard limit. It can only be read on Linux;
+ * elsewhere, this returns Infinity.
+ */
 export function openFilesMax(): number {
   try {
     return Number(/^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8'))?.[1] ?? Infinity)
@@ -23,7 +29,10 @@ export function openFilesMax(): number {
   }
 }
 
-/** Gives each listener its own queue, so that members do not wait behind the clients of another port. */
+/**
+ * Paces the transport's inbound handshakes. Each listener has a separate queue, so that cluster members do not wait
+ * behind clients that connect to another port.
+ */
 export function pacingHandshakes(transport: Transport): Transport {
   const createListener = transport.createListener.bind(transport)
   transport.createListener = ({ upgrader, ...options }) => {
@@ -45,8 +54,8 @@ export class HandshakeQueue {
   #timer: NodeJS.Timeout | undefined
 
   /**
-   * `threads` is how many threads share the port. With more threads, each paces more slowly, because every connection
-   * also loads the main thread.
+   * `threads` is the number of threads that accept connections on the port. The more threads there are, the longer each
+   * waits between handshakes, because every new connection also creates work for the main thread.
    */
   constructor(threads = 1) {
     this.#gapMs = handshakeGapMs * Math.ceil(threads / 4)
@@ -70,8 +79,8 @@ export class HandshakeQueue {
   async #untilTurn(socket: MultiaddrConnection): Promise<void> {
     const address = socket.remoteAddr.getComponents()[0]?.value ?? ''
     const starts = this.#addresses.get(address) ?? []
-    // The more connections an address already has queued, the sooner it is rejected. That reserves the last slots for
-    // other addresses.
+    // The queue limit is lower for an address that already has many connections queued, so a single address cannot take
+    // the last slots.
     if (this.#waiting + starts.length / 8 >= this.#waitingMax) throw new Error('too many handshakes wait')
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     const leave = (): void => reject(new Error('the connection ended while its handshake waited'))

@@ -63,11 +63,15 @@ export interface PeerHostInit<Services extends ServiceMap = ServiceMap> {
   readonly nodeAddress: string
   /** Limit on inbound connections from non-members. @default HOST_DEFAULTS.strangersMax */
   readonly strangersMax?: number
-  /** Creates I/O workers for `listenAddresses`, at each start. Only on Linux. @default none */
+  /**
+   * Called each time the host starts, to create the I/O workers that serve `listenAddresses`. Linux only.
+   * @default none
+   */
   readonly threads?: (() => HostThreads) | undefined
   /**
-   * Creates additional libp2p services, such as gossipsub, for each start. They start and stop with the host, and are
-   * in `libp2p.services`. The guard does not protect their protocols. @default none
+   * Factories for additional libp2p services, such as gossipsub, called each time the host starts. The services start
+   * and stop with the host, and appear in `libp2p.services`. The certificate guard does not protect their protocols.
+   * @default none
    */
   readonly services?: ServiceFactoryMap<Services>
 }
@@ -170,8 +174,8 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
   }
 
   /**
-   * Starts to listen. Errors: `P2P_ADDRESS_INVALID`, `P2P_ADDRESS_IN_USE`, `P2P_LISTEN_FAILED`; nothing is
-   * left running after one.
+   * Starts listening. If this fails, nothing is left running. Errors: `P2P_ADDRESS_INVALID`, `P2P_ADDRESS_IN_USE`,
+   * `P2P_LISTEN_FAILED`.
    */
   start(): Promise<void> {
     if (this.status === 'started') return Promise.resolve()
@@ -257,8 +261,8 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
       connectionEncrypters: [encryption],
       streamMuxers: [muxer],
       connectionManager: {
-        // Bypass libp2p's limits, because checking them lists all connections. The host and its handshake queues
-        // enforce their own limits.
+        // Allowlist every address to bypass libp2p's connection limits, whose check builds a list of all connections.
+        // The host and its handshake queues enforce limits instead.
         allow: ['/ip4/0.0.0.0/ipcidr/0', '/ip6/::/ipcidr/0'],
         maxConnections: Number.POSITIVE_INFINITY,
         maxParallelDials: HOST_DEFAULTS.parallelDialsMax,
@@ -321,8 +325,9 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
   }
 
   /**
-   * Routes new streams to this connection, which the caller monitors, rather than to the newest: a newer connection may
-   * turn out to be reserved for a transfer (see {@link dedicate}). Returns a function that ends the preference.
+   * Makes new streams to the peer use this connection, whose health the caller monitors. By default they would use the
+   * newest connection, which might later be reserved for a transfer (see {@link dedicate}). Returns a function that
+   * ends the preference.
    */
   prefer(connection: Connection): () => void {
     this.#preferred.add(connection)
@@ -330,8 +335,9 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
   }
 
   /**
-   * Reserves a connection for one transfer. Other callers never get it, and closing it emits no event, because Raft
-   * could mistake that for a crash. It is closed at the latest when all other connections to the peer have closed.
+   * Reserves a connection for one transfer, so that it is never handed to other callers. Closing it emits no connection
+   * event, because Raft could mistake the event for a crash of the peer. It is closed automatically once the peer has
+   * no regular connection left.
    */
   dedicate(connection: Connection): void {
     if (this.#open.has(connection)) this.#dedicated.add(connection)
@@ -371,8 +377,8 @@ export class PeerHost<Services extends ServiceMap = ServiceMap> implements Async
   }
 
   /**
-   * Dials an address without knowing the peer, which the connection then identifies. Errors:
-   * `PEER_UNREACHABLE`, `PEER_IS_SELF`.
+   * Dials an address whose peer id is not known in advance; the handshake reveals it. Errors: `PEER_UNREACHABLE`,
+   * `PEER_IS_SELF`.
    */
   async connectAddress(address: string, options: { readonly signal: AbortSignal }): Promise<Connection> {
     const connection = await this.#dial(multiaddrOf(address), options.signal)
@@ -539,16 +545,16 @@ function tcpMultiaddr(text: string): Multiaddr {
 }
 
 /**
- * Whether the remote side ended the connection. libp2p reports a remote reset as a local abort, so this goes by the
- * error instead: a remote close has either no error (if orderly) or an operating system error.
+ * Whether the remote side ended the connection. libp2p misreports a remote reset as a local abort, so this inspects the
+ * error instead. No error (an orderly close) or an operating system error means that the remote side ended it.
  */
 function endedByThem(event: StreamCloseEvent): boolean {
   return event.error === undefined || isSystemError(event.error)
 }
 
 /**
- * Whether the error is libp2p's refusal to connect a node to itself, which happens once it learns the remote key. That
- * error has no code.
+ * Whether libp2p rejected a dial because the remote key turned out to be this node's own. libp2p has no error code for
+ * this case.
  */
 function isSelf(error: unknown): boolean {
   if (error instanceof AggregateError) return error.errors.some(isSelf)

@@ -1,8 +1,8 @@
 /**
  * Patches yamux for streams whose first data and FIN arrive together. Some libraries, such as go-libp2p, pipeline the
- * protocol name, the request and the FIN. libp2p reads all the data to find the name, then pushes the request back for
- * the protocol's handler. But if the FIN has already arrived, libp2p considers the stream fully read, and resets it
- * instead.
+ * protocol name, the request and the FIN. libp2p reads all the data to find the name, then puts the request back into
+ * the read buffer for the protocol's handler. If the FIN has already arrived, that fails: libp2p considers the stream
+ * fully read, and resets it.
  *
  * Remove this once `unshift` of `AbstractMessageStream` (`@libp2p/utils`) makes a stream readable again.
  */

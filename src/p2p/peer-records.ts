@@ -17,7 +17,8 @@ export function evictDepartedPeers(libp2p: Libp2p): void {
     if (hasLeft(peerId)) setImmediate(() => evict(peerId).catch(() => {}))
   }
   libp2p.addEventListener('peer:disconnect', ({ detail }) => check(detail))
-  // A stream's protocol may be recorded after its connection has closed.
+  // Check on updates too, because libp2p may record a stream's protocol after the peer has disconnected, which would
+  // recreate the evicted record.
   libp2p.addEventListener('peer:update', ({ detail }) => check(detail.peer.id))
 }
 

@@ -30,7 +30,7 @@ import { adaptWindow } from './windows.ts'
 
 const RPC_PROTOCOL = '/debros/rpc/1.0.0'
 
-/** Only one stream is in use at a time. The higher limit leaves room for broken streams that have not been detected yet. */
+/** Only one RPC stream is in use at a time; the rest allow for broken streams that have not been detected yet. */
 const RPC_STREAM_LIMITS = Object.freeze({ streamsMax: 4 })
 
 export interface RpcComponents {

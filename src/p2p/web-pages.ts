@@ -139,7 +139,7 @@ export class PageUpgrades {
 
 function isTrusted({ headers }: IncomingMessage, trusted: OriginList): boolean {
   const { origin } = headers
-  // Callers behind a proxy can claim any origin.
+  // Never trust a proxied request, because the remote caller can forge the Origin header.
   if (origin === undefined || isProxied(headers)) return false
   return trusted.names(origin)
 }

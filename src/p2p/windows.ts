@@ -1,9 +1,10 @@
 /**
- * Flow-control windows that adapt to latency. A small window limits throughput to one window per round trip. A window
- * above the bandwidth-delay product queues data ahead of heartbeats. So the window is set to the bytes delivered during
- * one round trip plus a target queueing delay. The window grows while it is the bottleneck, and the delay settles at
- * the target on links of any speed. Windows start small, because credit cannot be revoked if the link turns out to be
- * slow.
+ * Flow-control windows that adapt to latency. Too small a window limits throughput, since only one window of data is
+ * sent per round trip. A window above the bandwidth-delay product lets data queue up ahead of heartbeats.
+ *
+ * So the window is set to `delivery rate * (round-trip time + target queueing delay)`. It grows as long as it is the
+ * bottleneck, and the queueing delay settles at the target on links of any speed. Windows start small, because credit
+ * cannot be revoked if the link turns out to be slow.
  *
  * Yamux's auto-tuning is no substitute: it grows every busy stream's window to the maximum, even on a slow link, and
  * never shrinks it.
@@ -18,16 +19,16 @@ const PINGS = 8
 const WINDOW_BYTES_MIN = 64 * 1024
 
 /**
- * Peers with a shorter round trip count as nearby. Their window is capped at `nearBytesMax`, which still allows over 50
- * MB/s.
+ * Peers whose round-trip time is below this count as nearby. Their window is capped at `nearBytesMax`, which still
+ * allows over 50 MB/s.
  */
 const ROUND_TRIP_MS_MIN = 10
 /** Cap on the measured round-trip time. Longer samples were probably taken during a stall. */
 const ROUND_TRIP_MS_MAX = 400
 
 /**
- * The target queueing delay: long enough for busy nodes, which grant credit late, but far below the default election
- * timeout.
+ * The target queueing delay. It is long enough to tolerate busy receivers, which send their window updates late, but
+ * far below the default election timeout.
  */
 const SLACK_MS = 200
 
@@ -100,9 +101,9 @@ export function measureRoundTrip(connection: Connection): () => number {
 }
 
 /**
- * Adapts the stream's receive window to latency. This applies only to cluster members, because any peer can fake a long
- * round trip. The stream must never be paused, because its read buffer does not grow with the window. Senders of all
- * versions make use of the extra credit.
+ * Adapts the stream's receive window to latency. Only cluster members get this, because an untrusted peer could fake a
+ * long round trip to obtain a large window. Never pause the stream: its read buffer does not grow with the window, and
+ * could overflow. Senders need no special support, so older versions benefit too.
  */
 export function adaptWindow(stream: Stream, connection: Connection, isMember = () => true): void {
   const inside = stream as Internals

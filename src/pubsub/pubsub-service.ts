@@ -45,8 +45,8 @@ export interface PubSubComponents {
 }
 
 /**
- * How often rule-based subscriptions are reauthorized. Otherwise, on a topic without traffic, a user who lost access
- * would stay in the presence list.
+ * How often to recheck subscriptions that a topic rule authorized. Without this timer, a user who lost access to an
+ * idle topic would stay in its presence list.
  */
 const IDLE_CHECK_MS = 10_000
 
@@ -142,8 +142,9 @@ export class PubSub implements NodePubSub {
     })
     const end = (reason: Error): void => subscription.revoke(reason)
     const resource = { kind: 'topic', namespace, topic } as const
-    // Make the denial retryable if the caller may still be authorized another way. For example, an app that adopts
-    // private topics revokes `subscribe`, and its clients then resubscribe under the topic rule.
+    // Access comes from either the `subscribe` right or a topic rule. If the caller loses one but may still qualify
+    // through the other, make the error retryable. For example, an app that adopts private topics revokes `subscribe`,
+    // and its clients then resubscribe under the topic rule.
     const onDenied = (reason: Error): void => {
       const other = this.#access.decide(principal, needsRule ? 'subscribe' : 'rows', { namespace, topic })
       const mayRetry = other.allowed && hasErrorCode(reason, 'NOT_AUTHORIZED')

@@ -16,8 +16,8 @@ const ACTIONS = { subscribe: 'read', publish: 'insert' } as const
 export type TopicRight = keyof typeof ACTIONS
 
 /**
- * How long a rule's verdict is cached, measured from before the read that evaluated it. A user who loses access must
- * stop receiving messages within one second.
+ * How long a rule's verdict is cached, counted from the start of the read that evaluated the rule. It is just under a
+ * second, because a user who loses access must stop receiving messages within one second.
  */
 const LEASE_MS = 900
 const TOPICS_PER_QUERY = 1_000

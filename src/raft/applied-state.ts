@@ -39,7 +39,7 @@ export class AppliedState {
   readonly #scoped: ScopedReads | undefined
   /** Set by {@link begin}, before anything is applied. */
   #core!: RaftCore
-  /** The state machine's applied index. Lower than the core's while a snapshot is being installed. */
+  /** The state machine's applied index. It lags the Raft core's applied index while a snapshot is being installed. */
   #index = 0
   /** The index that the state machine must reach before it can be read. */
   #resumeIndex = 0
@@ -115,7 +115,8 @@ export class AppliedState {
       proposals.abandon((proposal) => proposal.index <= index, leadershipLost())
     }
     this.applier.add(ready.committed)
-    // Recheck waiting reads, because a follower may get a read index before it gets the entries up to that index.
+    // Recheck waiting reads. A follower may get a read index before the entries up to that index, and a scoped read
+    // needs to see those entries to know whether it can be served early.
     if (ready.committed.length > 0) reads.applied(this.#index)
     for (const { id, index } of ready.reads) reads.confirmed(id, index, this.#index)
     for (const id of ready.readsAborted) reads.aborted(id, noLeader())
@@ -199,13 +200,14 @@ export class AppliedState {
       const entries = core.entriesAfter(index).filter((entry) => entry.index <= this.applier.lastAdded)
       this.applier.continueFrom(snapshot, entries)
     })
-    if (!isAdopted) this.loss.received(snapshot) // retried when the snapshot in progress has ended
+    if (!isAdopted) this.loss.received(snapshot) // another snapshot is being taken; retry afterwards
   }
 }
 
 /**
- * Wraps a state machine to persist the applied index before the new state becomes visible. Indexes up to `resumeIndex`
- * are skipped, because the index persisted before the restart already covers them.
+ * Wraps a state machine so that each batch's last index is persisted before the batch is applied and becomes visible.
+ * Nothing is persisted while replaying up to `resumeIndex`, because the index recorded before the restart already
+ * covers those entries.
  */
 function notedMachine(machine: StateMachine, note: AppliedNote, resumeIndex: () => number): StateMachine {
   return {

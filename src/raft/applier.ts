@@ -84,7 +84,10 @@ export class Applier {
     return this.#lastAdded
   }
 
-  /** Marks the state as corrupt. Reports the error after the current state machine call, unless that call fails too. */
+  /**
+   * Marks the state as corrupt. If a state machine call is in flight, reports the error once that call ends. If that
+   * call itself fails, its error is reported instead.
+   */
   fail(error: Error): void {
     if (this.#failed || this.#stopped) return
     if (this.#busy) this.#dueFailure ??= error
@@ -233,9 +236,9 @@ export class Applier {
 const READER_MS = 1_000
 
 /**
- * Delays applying on a follower, to form larger batches. Each batch wakes the state machine's thread and competes with
- * the next log write, which clients are waiting for. Only readers wait for a follower to apply, so there is no delay
- * while this node is serving reads.
+ * Delays applying entries on a follower, so that they form fewer, larger batches. Each batch wakes the state machine's
+ * thread and competes with the next log write, which clients are waiting for. The delay would only hurt reads on this
+ * follower, so it is disabled while the node is serving reads.
  */
 export class ApplyDelay {
   readonly #clock: Clock

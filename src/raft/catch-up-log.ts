@@ -2,11 +2,12 @@
  * Spills compacted entries to the leader's disk while a follower still needs them. Otherwise, after a slow snapshot
  * transfer, the follower would immediately need another snapshot.
  *
- * This is a cache, separate from the durable log, which is loaded whole at startup (by older versions too) and pads
- * each write to 4 KiB. Nothing here is synced or outlives the leadership. After any failure, the follower gets a
- * snapshot.
+ * The entries are not simply left in the durable log, because that log pads each write to 4 KiB, and is loaded whole at
+ * startup (by older versions too). This is only a cache: it is never fsynced, and is discarded when the node stops
+ * leading. After any failure, the follower gets a snapshot.
  *
- * Entries are stored in chunks of one message. There is one write or removal at a time, and one read per follower.
+ * Entries are stored in chunks, each the size of one append message. At most one write or removal is in flight, plus
+ * one read per follower.
  */
 import { errorMessage } from '../base/index.ts'
 import type { RaftCore } from './core/core.ts'
@@ -18,8 +19,8 @@ import type { CatchUpStore, RaftDriverComponents, Timer } from './types.ts'
 /** Maximum entries per chunk. Decoding this many blocks the Raft thread for a few milliseconds. */
 const CHUNK_ENTRIES_MAX = 4096
 /**
- * Limit on spilled bytes still waiting to be written. Exceeding it at the next compaction means that the disk cannot
- * keep up.
+ * Limit on spilled bytes still waiting to be written. If the backlog exceeds this when the next compaction starts, the
+ * disk cannot keep up, and the spilled entries are discarded.
  */
 const UNWRITTEN_BYTES_MAX = 64 * 1024 * 1024
 
@@ -132,9 +133,9 @@ export class CatchUpLog {
     for (let chunk = this.#chunks[0]; chunk !== undefined && isDropped(chunk); chunk = this.#chunks[0]) {
       this.#chunks.shift()
       this.#bytes -= chunk.bytes
-      // Queue the chunk's file for removal. This includes unwritten chunks, which may have a partial file. Skip
-      // unwritten chunks only while a failed removal is being retried: no writes start then, and the queue would grow
-      // without bound.
+      // Queue the chunk's file for removal, even if the chunk is unwritten, since its write may be in flight. The
+      // exception is while a failed removal is being retried. No writes run then, so unwritten chunks have no file, and
+      // queueing them would make the queue grow without bound.
       if (!this.#unwritten.delete(chunk) || this.#retry === undefined) this.#obsolete.push(chunk)
       core.dropSpilled(chunk.last)
     }

@@ -45,8 +45,8 @@ import { StateShares } from './state-loss.ts'
 import type { Callback, RaftDriverComponents, RaftDriverInit, RaftStatus, StoredLog, Timer } from './types.ts'
 
 /**
- * The most unapplied entries that `settingsApplied` examines. Decoding more would take longer than the network round
- * trip that the check saves.
+ * The maximum number of unapplied entries that `settingsApplied` decodes. That check exists to save a read index round
+ * trip, and with more entries it would be slower than the round trip.
  */
 const EXAMINED_MAX = 256
 
@@ -162,7 +162,7 @@ export class RaftDriver {
     }
     this.#core = core
     const committed = core.commitIndex
-    // A newly bootstrapped cluster is treated like a restarted one.
+    // Schedule an early campaign. This is done after a bootstrap as well as after a restart.
     core.restarted()
     this.#state.begin(core, committed, stored?.snapshot, lostBy)
     this.#keeper.begin(core)
@@ -221,8 +221,9 @@ export class RaftDriver {
   #pass(): void {
     const core = this.#core as RaftCore
     if (this.#reports.isNewLeader(core)) {
-      // Announce the new leadership first, so that waiting requests are proposed in time to be sent with the leader's
-      // first entry. Otherwise they would wait until a follower has persisted that entry.
+      // Report that this node has become leader before sending anything. Requests that were waiting for a leader are
+      // then proposed in time to go out with the term's first entry. Otherwise they could not be sent until a follower
+      // had persisted that entry.
       this.#reports.look(core)
       this.#wake()
       return
@@ -316,8 +317,8 @@ export class RaftDriver {
   }
 
   /**
-   * Accepts a member list from another node, for use until our log has caught up. With only an outdated or empty list,
-   * this node would reject the very leader that could update it.
+   * Accepts a member list from another node, for use until our log has caught up. Without it, this node would reject a
+   * leader that is missing from its outdated or empty configuration, and so could never catch up.
    */
   learnMembers(members: readonly Member[]): void {
     // A leader ignores the list, because a majority has just confirmed that its log is up to date.
@@ -356,7 +357,10 @@ export class RaftDriver {
     }
   }
 
-  /** Proposes a membership change; calls back when its first entry is applied. Errors as {@link propose}. */
+  /**
+   * Proposes a membership change, and calls back when its first log entry is applied (a joint change has two). Errors
+   * as for {@link propose}.
+   */
   changeMembership(changes: readonly ConfigChange[], done: Callback<Applied>): void {
     this.#propose((core) => core.proposeConfigChange(changes), done)
   }

@@ -1,12 +1,15 @@
 /**
  * The leader lease, during which `weak` reads need no quorum. It lasts one election timeout from when the leader *sent*
- * the last heartbeat that a quorum acknowledged (thesis §6.4.1). Two choices guard against process pauses. The lease is
- * measured by the clock, because ticks stop during a pause. It starts at the send time, because responses queued during
- * a pause would look fresh on receipt.
+ * the last heartbeat that a quorum acknowledged (thesis §6.4.1).
  *
- * Each tick begins a heartbeat round, and followers echo the round number. The round's start time is therefore a lower
- * bound on the send time. Safety never depends on the lease: a new leader can be elected before it expires, for example
- * after a lost connection.
+ * A process pause must not extend the lease. So it is measured by the clock rather than in ticks, which stop during a
+ * pause. And it runs from the send time, because responses that queued up during a pause would look fresh on receipt.
+ *
+ * Each tick begins a heartbeat round, and followers echo the round number. The round's start time serves as a
+ * conservative estimate of the send time.
+ *
+ * Safety never depends on the lease: a new leader can be elected before it expires, for example after a lost
+ * connection.
  */
 import type { RaftCore } from './core/core.ts'
 

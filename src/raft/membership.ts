@@ -15,8 +15,8 @@ import type { Transport } from './types.ts'
 
 /**
  * How a node that is no longer a member withdraws from Raft:
- * - `until-called`: until a leader contacts it, since that leader has newer membership information.
- * - `deaf`: permanently. It ignores all messages and grants no votes.
+ * - `until-called`: it stays passive until a leader contacts it, because that leader's view of the membership is newer.
+ * - `deaf`: it withdraws permanently, ignoring all messages and granting no votes.
  */
 export type Retirement = 'until-called' | 'deaf'
 
@@ -32,15 +32,18 @@ export class Membership {
   }
 
   /**
-   * Accepts the `members` reported by another node. `inLog` lists the members of the current configuration and of any
-   * that a rollback could affect.
+   * Starts accepting streams from the `members` that another node reported. `inLog` lists the members according to our
+   * own log: those of the last committed configuration and of all later ones.
    */
   learn(members: readonly Member[], inLog: readonly Member[]): void {
     this.#learned = members
     this.#updateTransport(inLog)
   }
 
-  /** Call this when the log or the leader has changed. Forgets what other nodes reported once the log is up to date. */
+  /**
+   * Call this when the log or the leader has changed. Once our log is up to date, discards the member list learned from
+   * other nodes.
+   */
   changed(leader: NodeId | undefined, config: ClusterConfig, inLog: readonly Member[]): void {
     if (this.#logKnows(leader, config)) this.#learned = []
     this.#updateTransport(inLog)
@@ -60,8 +63,8 @@ export class Membership {
   }
 
   /**
-   * Whether the message is a vote from a member whose key differs from the one in our log. It must not count, because
-   * that node has lost the votes and entries of its old identity (see CoreState.canCampaign).
+   * Whether the message is a vote from a member whose key differs from the one in our log. Such a node is a new
+   * incarnation that has lost its earlier votes and entries, so its vote must not count (see CoreState.canCampaign).
    */
   isStrangersVote({ type, from }: Message, { members }: ClusterConfig): boolean {
     if (type !== 'vote-response' && type !== 'pre-vote-response') return false
@@ -75,8 +78,8 @@ export class Membership {
   }
 
   /**
-   * Retires this node. An `until-called` retirement is refused, returning false, while a leader is known, because the
-   * leader's view of the membership takes precedence.
+   * Withdraws this node from Raft because it is no longer a member. If `how` is `until-called` and the node currently
+   * has a leader, does nothing and returns false, because the leader's view of the membership takes precedence.
    */
   retire(how: Retirement, leader: NodeId | undefined): boolean {
     if (how === 'until-called' && leader !== undefined) return false
@@ -114,8 +117,8 @@ export class PromotionLag {
 }
 
 /**
- * Runs on the leader at every tick: a learner that should vote, responds, and is at most `lagEntries` behind
- * becomes a voter (thesis §4.2.1: a server that is far behind must not count for the quorum).
+ * Promotes a learner if it is meant to be a voter, is responsive, and is at most `lagEntries` behind. Runs on the
+ * leader at every tick. A server that is far behind must not count towards the quorum (thesis §4.2.1).
  */
 export function promoteLearner(core: RaftCore, lagEntries: number): void {
   if (core.role !== 'leader' || core.config.learners.length === 0) return

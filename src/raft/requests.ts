@@ -84,8 +84,9 @@ export interface Applied {
 }
 
 /**
- * A proposal counts as dropped only once another entry is committed at its index. Being overwritten in this node's log
- * proves nothing: a later leader can still commit another node's copy (Raft paper, figure 8).
+ * Tracks proposals until their outcome is known. A proposal counts as dropped only once a different entry is committed
+ * at its index. Even if it is overwritten in this node's log, another node may still have the entry, and a later leader
+ * may commit it (Raft paper, figure 8).
  */
 export class PendingProposals {
   readonly #byIndex = new TransitMap<number, { readonly term: number; readonly done: Callback<Applied> }>()

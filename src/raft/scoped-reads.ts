@@ -15,7 +15,7 @@ export interface ReadScope {
   readonly namespace: string
 }
 
-/** The reads whose results an entry can change. Omitting `namespace` means all reads of that state machine. */
+/** The part of the state that a log entry can change. Without `namespace`, it covers the whole named state machine. */
 export type WriteScope = { readonly machine: string; readonly namespace?: string } | 'all' | 'none'
 
 export interface Scopes {
@@ -59,8 +59,8 @@ export class ScopedReads {
   /** Creates the predicate that tells whether a read in this scope can be served before its read index is applied. */
   shortcut({ machine, namespace }: ReadScope): Shortcut {
     const { scopes, appliedIndex } = this.#components
-    // The indexes that this read must wait for. Computed once, so that later writes to the scope cannot starve the
-    // read.
+    // The indexes of the last writes that can affect this read: `all` for writes to the whole state, `own` for writes
+    // to its machine or namespace. Computed once, so that later writes cannot starve the read.
     let needs: { readonly all: number; readonly own: number } | undefined
     return (readIndex) => {
       const applied = appliedIndex()

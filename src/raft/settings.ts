@@ -16,8 +16,8 @@ export interface RaftSettings {
   /** A follower campaigns after hearing from no leader for a random time between 1x and 2x this value. @default 1000 */
   readonly electionTimeoutMs: number
   /**
-   * When the leader's connection closes, one follower campaigns immediately. The others follow at intervals of 1x to 2x
-   * this value. @default 100
+   * When the leader's connection closes, one follower campaigns immediately. The others campaign one after another,
+   * staggered by one to two times this delay. @default 100
    */
   readonly crashHintMs: number
   /** Largest entry. Never more than the network protocol allows, {@link ENTRY_BYTES_MAX}. @default 8 MiB */

@@ -1,16 +1,18 @@
 /**
- * Decides when to take a snapshot, and how far to compact the log once it is durable.
+ * Decides when to take a snapshot, and how far to compact the log once the snapshot is durable.
  *
  * A local snapshot (`isOwn`) writes only the changes since the last one. A full snapshot (`isForAll`) writes the whole
- * state, and can be sent to lagging members. Snapshots at a fixed entry interval would make writes more expensive as
- * the database grows. So an expensive snapshot waits until the log has grown by about as much as the last one wrote,
- * which bounds write amplification. The wait is capped, because the log is in memory and replayed at startup.
+ * state, and can be sent to lagging members.
  *
- * A node that restarts often would never reach the threshold, and would replay more each time. So a long replay at
- * startup triggers a snapshot immediately.
+ * Taking a snapshot every N entries would increase write amplification as the database grows. So an expensive snapshot
+ * is postponed until the log has grown by about as many bytes as the previous snapshot wrote. The postponement is
+ * capped, because the log is held in memory and replayed at startup.
  *
- * All members would reach the threshold together, which would slow down a majority. So each scales it by a factor of
- * 0.5 to 1, derived from its id.
+ * A node that restarts often would never reach the snapshot threshold, and would replay more each time. So a long
+ * replay at startup triggers a snapshot immediately.
+ *
+ * With equal thresholds, all members would take their snapshots at the same time, slowing down a majority. So each
+ * member scales its thresholds by a factor of 0.5 to 1, derived from its id.
  */
 import { createPrng, errorMessage, hasErrorCode } from '../base/index.ts'
 import type { RaftCore } from './core/core.ts'
@@ -24,20 +26,20 @@ const CHEAP_BYTES = 1024 * 1024
 const BYTES_PER_ENTRY = 4096
 /** Restoring this many snapshot bytes takes as long as replaying one byte of a large import from the log. */
 const BYTES_PER_BYTE = 5
-/** A log size that is still quick to replay: about a third of a second for an import. */
+/** This many bytes of log are still quick to replay: about a third of a second if the entries are a bulk import. */
 const QUICK_BYTES = 8 * 1024 * 1024
 /**
- * After this long without new entries, the node counts as idle, so a snapshot would delay no writes. It then takes one
- * if that avoids a long replay at startup.
+ * After this long without new entries, the node counts as idle. An idle node can take a snapshot without delaying
+ * writes, and does so if a restart would otherwise need a long replay.
  */
 const QUIET_MS = 5_000
 /** The number of entries or bytes at which a replay counts as long: about a tenth of a second. */
 const LONG_REPLAY_ENTRIES = 1024
 const LONG_REPLAY_BYTES = 1024 * 1024
 /**
- * Snapshots are throttled so that writes can continue. Throttling ends once the log has grown by this fraction of the
- * previous snapshot's size, because a restart would have to replay all those entries. The threshold is clamped between
- * `snapshotBytes` and `snapshotBytesMax`.
+ * Snapshot writing is normally throttled, so that client writes can continue. It switches to full speed if the log
+ * meanwhile grows by this fraction of the previous snapshot's size, because a restart would have to replay all those
+ * entries. The resulting byte threshold is clamped between `snapshotBytes` and `snapshotBytesMax`.
  */
 const HURRY_PART = 1 / 4
 /** Once no member has needed a full snapshot for this long, the node takes a local-only snapshot, which restores faster. */
@@ -86,7 +88,7 @@ export class SnapshotKeeper {
   /** The size of the trailing entries that the last compaction retained before its snapshot. */
   #keptBytes = 0
   #saved: SavedSnapshot | undefined
-  /** A compaction is in progress, so the log is still longer than `#keptBytes` says. */
+  /** Whether a compaction is in progress. If so, `#keptBytes` is already updated, but the log has not shrunk yet. */
   #compacting = false
   /** Index of the newest snapshot that is durable. */
   #durableIndex = 0
@@ -97,7 +99,7 @@ export class SnapshotKeeper {
   #replacing = false
   /** The snapshot in progress is a full one. */
   #isForAll = false
-  /** The time since which no member has needed the last full snapshot. Undefined if the last snapshot is local-only. */
+  /** When members stopped needing the latest full snapshot. Undefined if the latest snapshot is local-only. */
   #idleSinceMs: number | undefined
   /** The size of the last snapshot that was taken or restored. 0 if there is none. */
   #writtenBytes = 0
@@ -364,7 +366,7 @@ export class SnapshotKeeper {
     const { snapshot, isNew } = saved
     const current = core.status().snapshot?.index ?? 0
     if (isNew ? snapshot.index <= current : snapshot.index !== current) {
-      // A newer snapshot has since been received from the leader.
+      // Skip this compaction, because a newer snapshot has since arrived from the leader.
       this.compacted(isNew)
       return undefined
     }

@@ -37,7 +37,10 @@ export class SnapshotSends {
   /** Followers waiting for a transfer, in FIFO order. */
   readonly #waiting = new Set<NodeId>()
   readonly #running = new Set<NodeId>()
-  /** Per follower: consecutive failures, and the timer that reports the last one to the core. */
+  /**
+   * For each follower, the number of consecutive failed transfers, and the backoff timer. The core is told of the
+   * latest failure only when that timer fires.
+   */
   readonly #failed = new Map<NodeId, { readonly count: number; readonly report: Timer }>()
   #stopped = false
 
@@ -48,7 +51,8 @@ export class SnapshotSends {
 
   /** Queues a snapshot transfer to `to`. The snapshot is chosen only when the transfer starts. */
   request(to: NodeId): void {
-    // A pending failure report is obsolete: the follower has caught up, or the term has changed.
+    // Cancel the delayed report of any earlier failed transfer. A new request means that the core is no longer waiting
+    // for that report: the follower caught up in between, or the term changed.
     this.#failed.get(to)?.report.cancel()
     this.#waiting.add(to)
     this.#next()
@@ -63,7 +67,7 @@ export class SnapshotSends {
   #next(): void {
     for (const to of this.#waiting) {
       if (this.#stopped || this.#running.size >= this.#init.settings.snapshotSendsMax) return
-      // A transfer of an earlier term may still be in progress.
+      // Leave the follower queued while a transfer to it from an earlier term is still running.
       if (this.#running.has(to)) continue
       this.#waiting.delete(to)
       const message = this.#init.begin(to)
@@ -105,7 +109,7 @@ export class SnapshotSends {
       'snapshot transfer failed; will retry',
     )
     if (isUnreadable(error)) this.#init.onUnreadable(snapshot)
-    // The core has already requested another transfer.
+    // Do not report the failure if the core has already requested another transfer.
     if (this.#waiting.has(to)) return
     const interrupted = hasErrorCode(error, 'SNAPSHOT_INTERRUPTED')
     const report = clock.after(delayMs, () => this.#init.onEnded(message, interrupted))

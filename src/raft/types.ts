@@ -1,7 +1,7 @@
 /**
- * The driver's ports, options and status. Each port is small enough to be simulated: production, in-process clusters
- * and the simulator run the same core and driver, and differ only in the implementations of these ports. A port calls
- * back exactly once, and never before the call returns.
+ * The Raft driver's ports (its interfaces to the outside world), options and status. Each port is small enough to be
+ * simulated: production, in-process clusters and the simulator run the same core and driver, and differ only in how
+ * they implement the ports. A port invokes each callback exactly once, and never synchronously.
  */
 
 import type { Logger, Prng } from '../base/index.ts'
@@ -111,8 +111,8 @@ export interface SnapshotStore {
 
 export interface StateMachine {
   /**
-   * Applies committed entries in order and returns one result per entry. A failing statement is a
-   * result; an error means this replica can no longer be trusted, and stops the node.
+   * Applies committed entries in order, and calls back with one result per entry. A failed statement is reported as an
+   * ordinary result. Calling back with an error means that this replica can no longer be trusted, and stops the node.
    */
   apply(entries: readonly Entry[], done: Callback<readonly unknown[]>): void
   /**
@@ -123,8 +123,9 @@ export interface StateMachine {
   /** Whether the state machine supports local-only snapshots, which cost less than full ones. @default false */
   readonly hasOwnSnapshots?: boolean
   /**
-   * Bytes changed since the last local snapshots: newly written, or freed but still pinned by those snapshots. @default
-   * 0
+   * Bytes changed since the last local snapshots. Counts both newly written data, and deleted data that those snapshots
+   * still keep on disk.
+   * @default 0
    */
   readonly staleBytes?: number
   /** Whether only this node can restore a stored snapshot. @default false */
@@ -146,8 +147,9 @@ export interface AppliedNote {
   /** The position recorded before the restart, if any. */
   readonly left: LogPosition | undefined
   /**
-   * Records the position synchronously, or throws. The record must survive a process exit, but not an OS crash: an
-   * older or missing record is still correct. It must take only microseconds, because writes wait for it.
+   * Records the position synchronously, or throws. The record must survive a process exit. It need not survive an OS
+   * crash, because an older or missing record is still safe. The call must take only microseconds, because writes wait
+   * for it.
    */
   write(position: LogPosition): void
 }

@@ -1,10 +1,11 @@
 /**
- * Peer discovery. Members dial each other at the addresses in the log, which fails once both have moved. So nodes
- * exchange addresses, persist them across restarts, and dial members at their new addresses. All protocols can then
- * use that connection, and the member that moved reports its new address to the cluster.
+ * Peer discovery. Members dial each other at the addresses in the Raft log. If two members both change address, neither
+ * can reach the other that way. So nodes exchange the addresses they know, persist them across restarts, and dial
+ * members at their new addresses. All protocols can then use the resulting connection, and the member that moved
+ * reports its new address to the cluster.
  *
- * A known address gives no rights. Nodes that connect verify each other's keys, and only the log determines the
- * members.
+ * Being in the address book grants no rights: nodes verify each other's keys when they connect, and only the log
+ * determines membership.
  */
 import {
   Backoff,
@@ -279,9 +280,11 @@ function shuffled<T>(items: Iterable<T>): T[] {
  * Lets two nodes exchange the addresses of the nodes they know.
  *
  * Each message proves knowledge of the cluster secret, so unauthenticated peers can neither learn the nodes' addresses
- * nor supply false ones. A proof covers the peer ids of both ends, which the connection has verified. A relayed proof
- * would not match the relaying node's id, so no challenge is needed. As with joining, a node that is tricked into
- * contacting an impostor reveals a proof that allows offline guessing, so the secret should be long and random.
+ * nor supply false ones. No challenge is needed to prevent replay: a proof is bound to the authenticated peer ids of
+ * both ends, so it is invalid when any other peer presents it.
+ *
+ * The secret should be long and random. As with joining, a node that is tricked into contacting an impostor sends it a
+ * proof, against which the impostor can test guesses offline.
  */
 class Exchange {
   readonly #components: DiscoveryComponents

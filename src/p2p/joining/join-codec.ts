@@ -39,8 +39,9 @@ export interface JoinRequest {
   /** Credentials that permit the node to join. @default none */
   readonly credentials?: JoinerCredentials
   /**
-   * Makes this a bootstrap message. `notify` says that the sender is waiting to bootstrap a cluster with others, and
-   * `claim` asks for consent to bootstrap `foundingId`. @default an ordinary join request
+   * If set, this is a bootstrap message. `notify` says that the sender is waiting to bootstrap a cluster with others.
+   * `claim` asks the receiver to consent to bootstrapping the cluster whose id is `foundingId`.
+   * @default an ordinary join request
    */
   readonly founding?: 'notify' | 'claim'
   readonly foundingId?: string
@@ -64,7 +65,10 @@ export type JoinResponse =
       readonly members: readonly Member[]
       /** For a lookup: a leader confirmed the list with a quorum, so unlisted nodes are certainly not members. */
       readonly confirmed?: boolean
-      /** Whether entries before feature level 5 enforce foreign keys. Older versions omit this field. */
+      /**
+       * Whether the cluster enforces foreign keys when it applies log entries from before feature level 5. Older
+       * versions omit this field.
+       */
       readonly olderForeignKeys?: boolean | undefined
     }
   | { readonly type: 'redirect'; readonly leader: PeerAddress }

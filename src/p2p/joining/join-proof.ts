@@ -78,11 +78,11 @@ const VECTOR = new Uint8Array(12)
 const TAG_BYTES = 16
 
 /**
- * Encrypts the credentials of a joining node, so that only a node that knows the cluster's secret can read them. The
- * joiner sends them first, before the other side has proven anything.
+ * Encrypts a joining node's credentials, so that only a node that knows the cluster secret can read them. This is
+ * needed because the joiner sends them before the other side has proven that it knows the secret.
  *
- * AES-256-GCM. The key is an HMAC-SHA256, keyed by the secret, over both nonces and both peer ids. So it is used for
- * one exchange only, and a fixed initialization vector is never used twice with it.
+ * The cipher is AES-256-GCM. Its key is an HMAC-SHA256 of both nonces and both peer ids, keyed by the secret. Every
+ * exchange thus has a different key, so a fixed initialization vector is safe.
  */
 export function sealCredentials(
   secret: string,

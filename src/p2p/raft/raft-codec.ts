@@ -34,9 +34,10 @@ const FIELD_BYTES = 6
 const HEADER_BYTES = 64
 
 /**
- * Encodes append messages. A leader sends the same run of entries to several followers, so the entries are encoded once
- * and cached, and the per-follower fields are prepended (protobuf merges concatenated messages). Caching one run is
- * enough, because all up-to-date followers are sent it in the same driver pass.
+ * Encodes append messages. A leader sends the same run of entries to several followers, so the run is encoded once and
+ * cached. Each follower's header fields are simply prepended, which works because protobuf merges concatenated
+ * messages. Only the latest run is cached, because it goes to all up-to-date followers in the same pass of the Raft
+ * driver.
  */
 export class AppendEncoder {
   readonly #codec: EntryCodec

@@ -82,7 +82,8 @@ export class RaftInbound {
   }
 
   /**
-   * Call this when the members have changed. Ends the streams of nodes that are no longer members, or have another id.
+   * Call this when the membership has changed. Ends the streams of peers that are no longer members, or whose node id
+   * has changed.
    */
   membersChanged(): void {
     const { members } = this.#components

@@ -141,7 +141,8 @@ export class RaftLink {
       logger.debug({ member: this.member.id }, 'linked to a member')
       const sinceMs = performance.now()
       const reason = await this.#useSession(session, ended.promise)
-      // Keep backing off from a member that accepts the link and drops it immediately.
+      // Reset the backoff only if the link stayed up for a while. Otherwise we would keep redialing at full rate when a
+      // member accepts the link and drops it immediately.
       if (performance.now() - sinceMs > this.#init.timings.retryDelayMaxMs) this.#backoff.reset()
       logger.debug({ member: this.member.id, reason: reason?.message }, 'lost the link to a member')
     } catch (error) {
@@ -230,9 +231,9 @@ export class RaftLink {
   }
 
   /**
-   * Pings the member, because TCP takes many minutes to detect a dead peer. Failure is detected by counting unanswered
-   * pings, because a timeout could fire after a local event loop stall, before the buffered pongs are read. Late pongs
-   * are accepted, because a slow link is not a dead one.
+   * Pings the member, because TCP takes many minutes to detect a dead peer. The connection is aborted after too many
+   * unanswered pings. A timeout would be unreliable: after a local event loop stall, it could fire while the pongs are
+   * still unread in the buffer. Late pongs count too, so that a slow link stays up.
    */
   #ping(session: LinkSession): void {
     if (this.#pingsSent - this.#pingsWhenHeard >= this.#init.timings.pingsUnansweredMax) {
@@ -266,9 +267,9 @@ export class RaftLink {
 export type OutboundFrame = readonly Uint8Array[]
 
 /**
- * Queues one class of frames (control or append) for one member. Without a stream, frames are buffered if one is being
- * opened (`holding`), and dropped otherwise. On overflow the newest frame is dropped, so the frames sent form a prefix
- * without gaps.
+ * Queues one class of frames (control or append) for one member. While a stream is being opened (`holding`), frames are
+ * buffered. If no stream is open or being opened, they are dropped. On overflow the newest frame is dropped, so that no
+ * gap appears among the frames already queued.
  */
 export class OutboundQueue {
   readonly #bytesMax: number

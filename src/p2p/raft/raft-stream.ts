@@ -20,8 +20,8 @@ export const RAFT_PROTOCOLS = Object.freeze({
 })
 
 /**
- * Only one stream per protocol is in use at a time. The higher limit leaves room for broken streams that have not been
- * detected yet.
+ * Stream limits for each Raft protocol. Only one stream is in use at a time; the rest allow for broken streams that
+ * have not been detected yet.
  */
 export const RAFT_STREAM_LIMITS: ProtocolLimits = Object.freeze({ streamsMax: 4 })
 
@@ -45,8 +45,8 @@ export interface OpenRaftStreamInit {
 }
 
 /**
- * Opens a stream to a member, sends the Hello, and resolves after the Welcome. `onClosed` is only called for
- * a stream that was returned. Errors: `P2P_STREAM_REFUSED`, or those of libp2p or the signal.
+ * Opens a stream to a member, sends the Hello, and resolves when the Welcome arrives. If opening fails, `onClosed` is
+ * not called. Rejects with `P2P_STREAM_REFUSED`, a libp2p error, or the signal's reason.
  */
 export async function openRaftStream(host: PeerHost, init: OpenRaftStreamInit): Promise<FrameStream> {
   const { connection, protocol, signal } = init

@@ -297,7 +297,8 @@ export class RaftTransport implements Transport {
   }
 
   #connectionLost(member: MemberPeer): void {
-    // If traffic from this member is blocked, ignore the close as well, because a real network partition would hide it.
+    // If a test's link filter blocks traffic from this member, ignore the close too: across a real network partition,
+    // we would not see it.
     if (!this.#components.host.allows(member.peerId, 'inbound')) return
     this.#components.logger.debug({ member: member.id }, 'a member closed its connection')
     this.onConnectionLost?.(member.id)

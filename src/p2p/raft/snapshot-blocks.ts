@@ -17,7 +17,10 @@ export const SNAPSHOT_BLOCK_BYTES = 32 * 1024
 const DIGEST_BYTES = 32
 /** Blocks shorter than this are always sent, because listing their digest would cost as much. */
 const DIGESTED_BYTES_MIN = 256
-/** Limits per list, in bytes and blocks. The blocks stay in memory until the receiver responds. */
+/**
+ * The maximum bytes and blocks that one block list covers. The sender holds these blocks in memory until the receiver
+ * says which ones it needs.
+ */
 const LISTED_BYTES = 4 * 1024 * 1024
 const LISTED_MAX = 2048
 

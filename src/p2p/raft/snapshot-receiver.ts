@@ -16,8 +16,8 @@ import { CONFIG_LIMITS, checkGroup, type StreamContext, snapshotMetaFromWire } f
 import { assemble } from './snapshot-blocks.ts'
 
 /**
- * Receives snapshots, one at a time. If two leaders are sending, the higher term wins. A new transfer from the same
- * leader means that its previous attempt failed, and resumes after the bytes already stored.
+ * Receives snapshots, one at a time. If two leaders are sending, the higher term wins. If the same leader starts a new
+ * transfer, its previous attempt must have failed, and the new transfer resumes after the bytes already stored.
  */
 export class SnapshotReceiver {
   readonly #store: SnapshotTransferStore
@@ -81,8 +81,8 @@ export class SnapshotReceiver {
     try {
       const offset = await store.receivedBytes(announced)
       if (canList && offset < sizeBytes) known = await store.known?.()
-      // These calls throw if the transfer has ended meanwhile, so that it cannot overwrite another transfer's partial
-      // snapshot.
+      // Both calls throw if this transfer ended during the awaits above. That keeps it from overwriting another
+      // transfer's partial snapshot.
       const chunks = known === undefined ? transfer.askFrom(offset) : transfer.askForList(offset, known)
       logger.info({ ...fields, offset }, 'receiving a snapshot')
       await store.receive(announced, offset, chunks)

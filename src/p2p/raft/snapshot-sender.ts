@@ -127,7 +127,7 @@ async function* lackingOf(
     const known = listed.filter((_, i) => !isLacking(lacking, i)).reduce((sum, { length }) => sum + length, 0)
     transfer.skip(known)
     onKnown(known)
-    // Concatenated, because there may be many short blocks.
+    // Concatenate the missing blocks, so that many short blocks are not sent one by one.
     yield Buffer.concat(listed.filter((_, i) => isLacking(lacking, i)))
   }
 }
@@ -290,8 +290,8 @@ class OutboundTransfer {
   }
 
   /**
-   * The stall timeout. It is longer before the first byte is accepted, because the receiver first rereads its partial
-   * snapshot and its current state.
+   * How long the receiver may go without making progress. It gets extra time until it accepts the first byte, because
+   * it must first reread its partial snapshot and its current state.
    */
   get #timeoutMs(): number {
     const isBeginning = this.#consumedBytes + this.#skippedBytes === 0

@@ -69,7 +69,8 @@ export class DurablePages {
     const { records, ...about } = page
     const last = records.at(-1)
     if (last !== undefined && last.offset < first) {
-      // Skip ahead: this whole page is past retention, and only remains because messages are removed in batches.
+      // Skip to the first message within the retention limit. All messages in this page are beyond the limit, and are
+      // still stored only because deletion happens in batches.
       return await this.#read(stream, { index: last.index, offset: first - 1 })
     }
     return {

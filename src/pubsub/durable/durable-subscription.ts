@@ -1,7 +1,7 @@
 /**
- * A subscription to a topic that may be durable. If it is, the messages come from the log, and are read when the
- * subscriber asks for more, so a slow subscriber costs nothing and misses nothing. Presence, and messages from before
- * the topic was durable, come from the live topic.
+ * A subscription to a topic that may be durable. A durable topic's messages are read from the log on demand, so a slow
+ * subscriber needs no buffering and misses nothing. Presence events, and messages published while the topic is not yet
+ * durable, come from the live (gossip) subscription.
  */
 import {
   type Cursor,
@@ -30,9 +30,9 @@ export interface DurableSubscriptionInit {
   /** Deliver everything after this position. Undefined: begin with the oldest retained message. */
   readonly from: StreamPosition | undefined
   /**
-   * The log index at which replay has caught up; set only if the subscriber asked for a replay of missed messages. If
-   * set, the subscriber is notified on reaching this index, and gets a reset event if the history is no longer
-   * retained. If unset, the subscriber is only told how many messages it lost.
+   * The log index at which replay ends and live delivery begins. Set only if the subscriber asked to replay missed
+   * messages. Such a subscriber is notified on reaching this index, and gets a `reset` event if the history is no
+   * longer retained. Other subscribers get a `lost` event with the number of missed messages instead.
    */
   readonly liveAt: number | undefined
   /** A reset event to deliver before any other event. */
@@ -51,8 +51,8 @@ export class DurableSubscription extends EventStream<ReplayEvent> implements Top
   #mayHaveMore = true
   #unwatch = (): void => {}
   /**
-   * Whether the topic was not durable at the last read. If it becomes durable later, the lack of earlier history is not
-   * reported as a gap.
+   * True if the last read found that the topic is not durable. If the topic then becomes durable, its history starts at
+   * that point, and the subscriber must not be told that earlier messages are missing.
    */
   #isAbsent = false
   /** Events from the live topic that await delivery. No more are read until the subscriber has consumed these. */

@@ -195,7 +195,8 @@ export class DurableTopics {
         throw new DebrosError('PUBSUB_NOT_KEPT', 'the topic is not durable, so it has no history')
       }
       const first = firstWanted(page)
-      // Also filter by log index, because the topic may have been deleted and recreated since the cursor was issued.
+      // Filter by the cursor's log index as well as its offset. If the topic was deleted and recreated since the cursor
+      // was issued, the same offsets now belong to newer messages.
       const newest = position?.index ?? Number.POSITIVE_INFINITY
       const wanted = page.records.filter(({ index, offset }) => offset >= first && index <= newest)
       const messages = wanted.map((record) => messageOf(record, this.pages.log))
@@ -204,7 +205,10 @@ export class DurableTopics {
     }, limitsOf(options))
   }
 
-  /** Translates a cursor from before a restore, or returns undefined. Call {@link catchUp} first. */
+  /**
+   * Translates a cursor issued before a restore into a position in the restored topic. Returns undefined if it is not
+   * such a cursor. Call {@link catchUp} first.
+   */
   async restoredPosition(
     name: TopicName,
     cursor: TopicPosition,
@@ -254,8 +258,8 @@ export class DurableTopics {
   }
 
   /**
-   * Records each topic's origin, so that cursors from before a restore can be translated. Call this after restoring the
-   * messages.
+   * Records which log and position each restored topic came from, so that cursors issued before the restore can be
+   * translated. Call this after restoring the messages.
    */
   async noteOrigins(
     namespace: string,
@@ -390,7 +394,7 @@ export class TransactionMessages {
     }
     await featureLevel.require(FEEDS_LEVEL, limitsOf(options), 'messages in a transaction')
     const isUnknown = ({ topic }: TopicPost): boolean => !durable.has({ namespace, topic })
-    // Another node may have just made the topic durable.
+    // Catch up before rejecting a topic as not durable, because another node may have just made it durable.
     if (messages.some(isUnknown)) await durable.catchUp(options)
     const unknown = messages.find(isUnknown)
     if (unknown === undefined) return command

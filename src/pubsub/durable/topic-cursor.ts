@@ -31,8 +31,8 @@ export function parseTopicCursor(cursor: Cursor): TopicPosition {
 }
 
 /**
- * The source of a restored topic's messages. A restore assigns new cursors, and the origin translates the old ones so that
- * subscribers can resume. It is stored as the only record of a separate stream.
+ * Records where a restored topic's messages came from. Restored messages get new cursors, so this record is needed to
+ * translate a subscriber's old cursor when it resumes. It is stored as the only record of a separate stream.
  */
 export interface TopicOrigin {
   /** The log's name and index when the backup was taken. */
@@ -69,10 +69,11 @@ export async function restoredPosition(
   const origin = JSON.parse(Buffer.from(record.data).toString()) as TopicOrigin
   const seen = offset - origin.first + 1
   if (log !== origin.log || index > origin.through) return undefined
-  // Messages after the cursor had already expired at backup time. Return index 0, which precedes the topic's start, so
-  // that the reader sees a gap.
+  // If messages after the cursor had already expired at backup time, return index 0. That is before the topic's start,
+  // so the subscriber is told that it missed messages.
   if (index < origin.since || seen < 0) return { index: 0 }
-  // Readers also see a gap if the topic has since been deleted, or has dropped newer messages.
+  // If the restored topic has since been deleted, or has dropped messages after this position, the read from this
+  // position reports the gap.
   return seen > origin.messages ? undefined : { index: record.index, offset: seen }
 }
 

@@ -123,8 +123,8 @@ export class Gossip {
   }
 
   /**
-   * Resolves once messages on these topics reach the member. With `wanted` false, resolves once they no longer do.
-   * Rejects with `PEER_UNREACHABLE` if the signal is aborted first.
+   * Resolves once the member is subscribed to these topics, so that our messages reach it. If `wanted` is false, waits
+   * until it is unsubscribed instead. Rejects with `PEER_UNREACHABLE` if the signal aborts first.
    */
   async untilSubscribed(
     peerId: string,
@@ -147,7 +147,10 @@ export class Gossip {
     }
   }
 
-  /** Resolves when the streams to the subscribed members have drained. Skips stalled streams. */
+  /**
+   * Publishes a message, and resolves once the streams to all subscribed members have drained. Does not wait for
+   * stalled streams.
+   */
   async publish(topic: string, data: Uint8Array): Promise<void> {
     const { recipients } = await this.#gossip.publish(topic, data)
     await Promise.all(recipients.map((peer) => this.#drained(this.#links.get(peer.toString()))))
@@ -221,8 +224,8 @@ export class Gossip {
   }
 
   #opened(peerId: string, stream: Stream): void {
-    // The peer only reads from this stream, so closing its end means that it has abandoned the stream. Abort, because
-    // libp2p would keep sending.
+    // The peer never writes to this stream, so a FIN from it means that it has stopped reading. Abort the stream,
+    // because libp2p would otherwise keep sending.
     stream.addEventListener('remoteCloseWrite', () => stream.abort(new Error('the member ended its side')))
     stream.addEventListener('close', () => {
       if (this.#links.get(peerId) !== stream) return
@@ -234,7 +237,8 @@ export class Gossip {
     // Deferred until gossipsub has started using the stream.
     setImmediate(() => {
       if (stream.status !== 'open') {
-        // Gossipsub does not notice the end of the stream, and would keep it.
+        // The stream has already closed. Report a disconnect, because gossipsub would not notice and would keep the
+        // dead stream.
         this.#disconnected(peerId)
         this.#reconnect()
         return
@@ -274,7 +278,8 @@ export class Gossip {
           handler(stream, this.#observed(connection))
           // The stream may have ended already. Deferred, so that gossipsub receives the data first.
           if (stream.remoteWriteStatus === 'closed') queueMicrotask(onEnd)
-          // Report the link again, because messages on the member's previous stream may have been lost.
+          // The member has opened a new stream, so messages on its previous one may have been lost. Call `onLink`
+          // again, as after a reconnect.
           setImmediate(() => {
             if (this.#links.has(peerId)) this.#init.onLink(peerId, true)
           })

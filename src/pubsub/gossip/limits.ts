@@ -6,8 +6,8 @@ export { PUBSUB_LIMITS } from '../../api/index.ts'
 export const BATCH_BYTES = 256 * 1024
 
 /**
- * How long publishers wait on a node's backpressure. The node is then skipped until its stream drains, and learns how many
- * messages it has missed.
+ * How long publishers wait for the stream to another node to drain. After that, they stop waiting for that node until
+ * its stream has drained. The node later learns how many messages it has missed.
  */
 export const STALL_MS = 500
 

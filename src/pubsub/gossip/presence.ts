@@ -22,7 +22,7 @@ function merge(a: PresentMember, b: PresentMember): PresentMember {
   return { id, meta, changedMs, joinedMs: Math.min(a.joinedMs, b.joinedMs) }
 }
 
-/** A topic's members, grouped by place: a node or a subscription. */
+/** A topic's presence members, grouped by the node or subscription (`Place`) through which they are present. */
 export class Presence<Place> {
   readonly #places = new Map<Place, Map<string, PresentMember>>()
 
@@ -45,7 +45,7 @@ export class Presence<Place> {
     return mergeMembers(found).get(id)
   }
 
-  /** Adds or changes a member. Returns the event that others see. */
+  /** Adds or updates a presence member. Returns the event for subscribers, or undefined if nothing visibly changed. */
   set(place: Place, member: PresentMember): TopicEvent | undefined {
     return this.#change(member.id, () => {
       const members = this.#places.get(place) ?? new Map<string, PresentMember>()

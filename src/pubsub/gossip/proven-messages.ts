@@ -40,9 +40,9 @@ interface Result {
 const MESSAGE_ID = { msgId: new Uint8Array(0), msgIdStr: '' }
 
 /**
- * Skips signature verification for messages received directly from their author. Gossipsub still verifies the first
- * message, so that we can check that its result has the expected shape. If gossipsub's internals change, this patch is
- * a no-op, which only costs time and memory.
+ * Skips signature verification for messages received directly from their author. The first message still goes through
+ * gossipsub's own validation, so that we can confirm the shape of the result that this patch imitates. If gossipsub's
+ * internals change, the patch does nothing, and only its time and memory savings are lost.
  */
 export function trustConnections(gossip: GossipSub): void {
   const inside = gossip as unknown as Inside

@@ -106,8 +106,8 @@ export class Topic {
   }
 
   /**
-   * Our position in the node's message sequence `run`, starting at zero for a new run. Undefined if nothing is known
-   * about the node.
+   * Our position in the messages from node `from`. It restarts at zero if `run`, the sender's incarnation, has changed.
+   * Undefined if nothing is known about the node.
    */
   #known(from: string, run: number): Pick<Position, 'messages' | 'changes'> | undefined {
     const position = this.#positions.get(from)
@@ -115,10 +115,10 @@ export class Topic {
   }
 
   /**
-   * Call this when a node has confirmed that it will send everything after the position in `reply`. Returns false if
-   * newer presence changes arrived before the reply.
-   * - `wasLive`: subscribers were already promised the earlier messages, so a gap is reported as a loss.
-   * - `isSameStream`: messages sent before the reply will still arrive.
+   * Call this when a node has acknowledged our subscription, and will send everything after the position in `reply`.
+   * Returns false if the reply's presence list is stale, because newer presence changes overtook it.
+   * - `wasLive`: the subscription was already live, so missing earlier messages are reported as lost.
+   * - `isSameStream`: the stream was not interrupted, so messages sent before the reply will still arrive.
    */
   registered(
     from: string,

@@ -98,8 +98,8 @@ function applyChange(
   if (change.type !== 'add' && !members.has(id)) return `node ${id} is not in the cluster`
   switch (change.type) {
     case 'add': {
-      // Also check the keys of nodes that this change removes. Their replication progress, and their votes in a joint
-      // configuration, stay valid until the change completes.
+      // Check for key conflicts even with nodes that this same change removes. Until the change completes, their
+      // replication progress and their votes in a joint configuration still count.
       const taken = [...current.members, ...members.values()]
       const clash = taken.find((m) => m.id !== id && m.peerId === change.member.peerId)
       if (clash !== undefined) return `its key already belongs to node ${clash.id}`
@@ -131,8 +131,8 @@ function applyChange(
 }
 
 /**
- * Records whether a member is meant to be a voter. Clearing this flag on demotion keeps the member from being promoted
- * again automatically, like a joining voter that has caught up.
+ * Records whether a member is meant to be a voter. A learner with this flag is promoted automatically once it has
+ * caught up, so demotion must clear the flag.
  */
 function setWish(members: Map<NodeId, Member>, id: NodeId, voter: boolean): void {
   members.set(id, { ...(members.get(id) as Member), voter })
@@ -172,8 +172,8 @@ export class ConfigHistory {
   }
 
   /**
-   * The configuration before {@link current}. It is committed, because changes are made one at a time, and
-   * only the last one can still be rolled back.
+   * The configuration before {@link current}. It is always committed, because a membership change cannot begin until
+   * the previous one has committed.
    */
   get previous(): ClusterConfig | undefined {
     return this.#versions.at(-2)?.config
@@ -202,8 +202,9 @@ export class ConfigHistory {
   }
 
   /**
-   * The nodes whose messages are accepted: members of the configuration in force at `commit`, and of all later ones. A
-   * node whose removal is uncommitted is included, because it may be the leader that rolls the removal back.
+   * The nodes whose messages are accepted: members of the configuration in force at `commit`, and of all later ones.
+   * This includes a node whose removal is still uncommitted, because that node could become leader and overwrite the
+   * removal entry.
    */
   membersSince(commit: number): Member[] {
     const members = new Map<NodeId, Member>()

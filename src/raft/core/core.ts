@@ -118,7 +118,7 @@ export class RaftCore {
       // Abort any leadership transfer that has not completed within an election timeout.
       state.transferTarget = undefined
       checkQuorum(state)
-      // The compiler does not know that the role may just have changed.
+      // The cast undoes type narrowing: `checkQuorum` may just have changed the role.
       if ((state.role as Role) !== 'leader') return
     }
     state.commitNoticeElapsed++
@@ -190,8 +190,8 @@ export class RaftCore {
     const state = this.#state
     const isRequest = message.type === 'pre-vote' || message.type === 'vote'
     if (message.term > state.term) {
-      // A vote request from our leader means that it has stepped down, so bulk data from it must no longer postpone our
-      // election timeout.
+      // A vote request from our leader means that it has stepped down. Bulk data from the leader normally postpones our
+      // election timeout, so turn that off.
       if (isRequest && message.from === state.leader) state.excusedTicks = Number.POSITIVE_INFINITY
       if (message.type === 'pre-vote' && state.hearsLeader)
         state.earlyPreVote = { request: message, ticks: 0 }
@@ -212,8 +212,8 @@ export class RaftCore {
   }
 
   /**
-   * Replies to a message from an earlier term with the current term, so that a stale leader or candidate catches up
-   * (B7).
+   * Replies to a message from an earlier term, so that the stale leader or candidate learns the current term (B7 in
+   * test/mutants).
    */
   #answerStale(message: Message): void {
     const state = this.#state
@@ -268,8 +268,8 @@ export class RaftCore {
       progress.ackedRound = message.round
       confirmReads(state)
     }
-    // Heartbeats can overtake appends, so a large probe may still be in flight. Check with an empty append instead of
-    // resending it.
+    // A large unanswered probe is not necessarily lost, because the heartbeat may have overtaken it. Rather than resend
+    // it, ask for the follower's position with an empty append.
     if (progress.probeBytes > RESENT_BYTES_MAX) probeInflight(state, message.from, progress)
     else if (progress.state === 'probe') {
       progress.probeSent = false
@@ -315,9 +315,9 @@ export class RaftCore {
   }
 
   /**
-   * Proposes a membership change. Throws like {@link propose}, or `RAFT_CONFIG_REJECTED` if another
-   * change is under way or this one makes no sense. No change is made before an entry of this
-   * leader's term is committed (Ongaro's 2015 note; B36).
+   * Proposes a membership change. Throws like {@link propose}, or `RAFT_CONFIG_REJECTED` if another change is in
+   * progress or this one is invalid. A leader accepts no change until it has committed an entry in its own term
+   * (Ongaro's 2015 note; B36 in test/mutants).
    */
   proposeConfigChange(changes: readonly ConfigChange[]): Proposed {
     const state = this.#state
@@ -358,8 +358,8 @@ export class RaftCore {
   }
 
   /**
-   * Leader: starts a heartbeat round and returns its number. Responses to this or a later round confirm leadership as
-   * of this call.
+   * Leader: starts a heartbeat round and returns its number. Once a quorum acknowledges this or a later round, this
+   * node is known to have been the leader at the time of this call.
    */
   beginRound(): number {
     this.#state.readRound++
@@ -376,7 +376,7 @@ export class RaftCore {
     return this.#state.transferTarget
   }
 
-  /** Leader: begins a round, and sends it to all followers now. */
+  /** Leader: starts a heartbeat round, sends it to all followers immediately, and returns its number. */
   pollFollowers(): number {
     const round = this.beginRound()
     broadcastHeartbeat(this.#state)
@@ -484,7 +484,10 @@ export class RaftCore {
       .some((one) => one.state === 'snapshot' || one.match < index)
   }
 
-  /** Returns entries after `index` that are about to be compacted. The caller keeps them until {@link dropSpilled}. */
+  /**
+   * Returns entries after `index` that are about to be compacted, for the on-disk catch-up log. The caller must keep
+   * them available until it calls {@link dropSpilled}.
+   */
   spill(index: number, entriesMax: number, bytesMax: number): readonly Entry[] {
     const { log } = this.#state
     const term = log.term(index)
@@ -614,8 +617,8 @@ export class RaftCore {
   }
 
   /**
-   * The index through which to compact, so that the log retains at most `entries` entries and `bytes` bytes up to
-   * `index`.
+   * Returns the last index to discard when compacting for a snapshot at `index`. Of the entries that the snapshot
+   * covers, at most `entries` entries and `bytes` bytes remain in the log.
    */
   trailingStart(index: number, entries: number, bytes: number): number {
     return this.#state.log.trailingStart(index, entries, bytes)

@@ -12,8 +12,8 @@ import type { Message, NodeId } from './types.ts'
 /** How many early campaigns a follower makes after the leader's connection closes. */
 const HINTED_CAMPAIGNS = 8
 /**
- * How many of the early pre-votes after a leader crash are retried on the very next tick. Pre-votes are cheap, and
- * other voters may notice the crash late.
+ * After a leader crash, an unsuccessful pre-vote is retried on the very next tick, up to this many times. Pre-votes are
+ * cheap, and the other voters may simply not have noticed the crash yet.
  */
 const QUICK_PRE_VOTES = 2
 /**
@@ -85,7 +85,8 @@ export function receiveVoteRequest(state: CoreState, message: VoteRequest): void
     (message.type === 'pre-vote' && message.term > state.term)
   const granted = mayVote && log.isUpToDate(message.lastIndex, message.lastTerm)
   if (message.type === 'pre-vote') {
-    // A grant carries the requested term. A rejection carries ours, so that a stale candidate catches up (B6).
+    // A granted pre-vote echoes the requested term. A rejection carries our term, so that a stale candidate learns it
+    // (B6 in test/mutants).
     const term = granted ? message.term : state.term
     state.send({ type: 'pre-vote-response', from: state.id, to: message.from, term, granted })
     if (state.role === 'follower' && state.hintedCampaigns > 0) reactToPreVote(state, { granted })
@@ -128,7 +129,7 @@ function countVote(state: CoreState, from: NodeId, granted: boolean): void {
 
 function lead(state: CoreState): void {
   state.becomeLeader()
-  // Entries of older terms are only committed together with one of the current term (Raft §5.4.2).
+  // Append a no-op, because entries of older terms can only commit together with one of the current term (Raft §5.4.2).
   appendEntries(state, [{ kind: 'noop', data: new Uint8Array(0), config: undefined }])
   maybeCommit(state)
 }
@@ -146,8 +147,8 @@ export function checkQuorum(state: CoreState): void {
 
 /**
  * Treats `id` as alive while its bulk data is arriving, since heartbeats or responses may be queued behind the data. If
- * the leader's heartbeat is overdue, a follower sends an unsolicited response. That response has round 0, so it
- * confirms no reads.
+ * the leader's heartbeat is overdue, a follower sends a heartbeat response anyway, so that the leader still counts it
+ * as active. That response carries round 0, so it cannot confirm any read.
  */
 export function dataArriving(state: CoreState, id: NodeId): void {
   const progress = state.progress.get(id)
@@ -161,9 +162,10 @@ export function dataArriving(state: CoreState, id: NodeId): void {
 }
 
 /**
- * `id` closed its connection, so its process probably died. If it was the leader, skip the election timeout. Campaigns
- * are staggered to avoid split votes: the voter after the leader in id order starts immediately, and each later one
- * only if there is still no leader. PreVote makes a false alarm harmless.
+ * Handles `id` closing its connection, which probably means that its process died. If it was the leader, followers
+ * campaign without waiting for the election timeout. To avoid split votes, they take turns in id order: the voter after
+ * the leader starts immediately, and each later one only if there is still no leader. PreVote makes a false alarm
+ * harmless.
  */
 export function leaderConnectionLost(state: CoreState, id: NodeId): void {
   if (state.role !== 'follower' || state.leader !== id) return
@@ -177,8 +179,9 @@ export function leaderConnectionLost(state: CoreState, id: NodeId): void {
 }
 
 /**
- * Takes the pre-vote request that we recently ignored because the leader still seemed alive. Its sender may simply have
- * noticed the crash first. Answering it now is equivalent to the request having been delayed.
+ * Removes and returns the pre-vote request that we recently ignored because the leader still seemed alive. Its sender
+ * may simply have noticed the leader's crash before we did. Answering it late is safe, because the network could
+ * equally have delayed it.
  */
 function takeEarlyPreVote(state: CoreState): VoteRequest | undefined {
   const early = state.earlyPreVote

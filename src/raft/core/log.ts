@@ -94,7 +94,8 @@ export class RaftLog {
 
   /** The term of the entry at `index`. Undefined if it is compacted or does not exist yet. */
   term(index: number): number | undefined {
-    // A base term of 0 means unknown. That happens after a restart if the log begins before the snapshot.
+    // The base is the position just before the first retained entry. Its term is unknown (stored as 0) after a restart
+    // if the log begins before the snapshot.
     if (index === this.#baseIndex) return index === 0 || this.#baseTerm > 0 ? this.#baseTerm : undefined
     return this.#entries[index - this.firstIndex]?.term
   }
@@ -263,8 +264,8 @@ export class RaftLog {
   }
 
   /**
-   * The index through which to compact, so that the log retains at most `entries` entries and `bytes` bytes up to
-   * `index`.
+   * Returns the last index to discard when compacting for a snapshot at `index`. Of the entries that the snapshot
+   * covers, at most `entries` entries and `bytes` bytes remain in the log.
    */
   trailingStart(index: number, entries: number, bytes: number): number {
     let at = index
@@ -285,8 +286,8 @@ export class RaftLog {
   }
 
   /**
-   * Call this when a snapshot taken here is durable. It replaces the log up to its index, and entries up to `through`
-   * are dropped.
+   * Call this when a locally taken snapshot is durable. Records the snapshot, which covers the log up to its index, and
+   * drops the entries up to `through`.
    */
   compact(snapshot: SnapshotMeta, through: number): void {
     assert(through <= snapshot.index && snapshot.index <= this.applied, 'only applied entries are compacted')

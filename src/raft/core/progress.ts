@@ -22,7 +22,10 @@ export class Progress {
   state: 'probe' | 'replicate' | 'snapshot' = 'probe'
   /** In `probe`: a message has been sent and not answered yet. */
   probeSent = false
-  /** In the `probe` state: the size of the entries from `next` on that may still be in flight. */
+  /**
+   * In the `probe` state: the size of the entries that were sent as a probe, starting at `next`, and may still be in
+   * flight.
+   */
   probeBytes = 0
   /** Whether sending is waiting for the entry at `next` to be read from the on-disk catch-up log. */
   awaitsSpilled = false
@@ -138,15 +141,15 @@ export class Progress {
   }
 
   becomeProbe(): void {
-    // Assume that the snapshot arrived, even without an acknowledgement. If it did not, the follower rejects the probe,
-    // which corrects `next`.
+    // If a snapshot was sent, assume that it arrived, and probe just after its index. If it did not arrive, the
+    // follower rejects the probe, which corrects `next`.
     this.next = this.reaches + 1
     this.#become('probe')
   }
 
   becomeReplicate(): void {
     this.next = this.match + 1
-    // The follower continues from its own log, so its partial snapshot is useless.
+    // The follower can now catch up through appends, so an interrupted snapshot transfer need not be resumed.
     this.interrupted = undefined
     this.#become('replicate')
   }

@@ -32,13 +32,14 @@ function sendReadIndex(state: CoreState, to: NodeId, id: number): void {
 
 function enqueue(state: CoreState, from: NodeId, id: number): void {
   if (!hasCommittedInTerm(state)) {
-    // Until the first commit of its term, the leader does not know how far its predecessors committed (B43).
+    // Hold the read until this leader commits an entry in its own term. Until then, its commit index may be behind what
+    // earlier leaders committed (B43 in test/mutants).
     state.readsBeforeCommit.push({ from, id })
     return
   }
   const read = { from, id, index: state.log.commit, round: 0 }
-  // Count the forwarding follower towards the quorum: like a heartbeat response, its request proves that it was still
-  // in this term after the read began.
+  // A forwarded request counts as that follower's heartbeat response, because it proves that the follower was still in
+  // this term after the read began. If the follower and this leader form a quorum, no heartbeat round is needed.
   if (from !== state.id && isQuorum(state, new Set([from]))) answer(state, read)
   else state.reads.push(read)
 }

@@ -29,7 +29,8 @@ export function appendEntries(
   state.log.append(entries)
   if (!changesConfig) return
   state.syncProgress()
-  // The new configuration may have a smaller quorum, which pending reads may already have reached.
+  // Recheck pending reads: the new configuration may have a smaller quorum, so they may already have enough
+  // acknowledgements.
   confirmReads(state)
 }
 
@@ -74,7 +75,10 @@ export function sendAppend(state: CoreState, to: NodeId, progress: Progress): vo
   sendEntries(state, to, progress, { index: prevIndex, term: prevTerm }, entries)
 }
 
-/** Leader: sends `to` the contiguous entries that were read from disk for it, unless it needs different entries by now. */
+/**
+ * Leader: sends follower `to` the contiguous entries that were read for it from the catch-up log. Skips them if the
+ * follower has come to need different entries during the read.
+ */
 export function sendSpilled(state: CoreState, to: NodeId, read: readonly Entry[]): void {
   const progress = state.progress.get(to)
   if (progress?.awaitsSpilled !== true) return
@@ -118,8 +122,8 @@ function sendEntries(
 }
 
 /**
- * Asks a follower for its position with an empty append, rather than resending everything (B22). Used when a heartbeat
- * interval passes without progress, which suggests that messages in flight were lost.
+ * Asks a follower for its position with an empty append, rather than resending everything (B22 in test/mutants). Used
+ * when a heartbeat interval passes without progress, which suggests that messages in flight were lost.
  */
 export function probeInflight(state: CoreState, to: NodeId, progress: Progress): void {
   const { log } = state
@@ -148,8 +152,9 @@ function sendSnapshot(state: CoreState, to: NodeId, progress: Progress): void {
 }
 
 /**
- * Chooses the newest snapshot, unless an interrupted transfer can be resumed and the log still has the entries after
- * it. Under continuous writes, always switching to the newest snapshot might never finish.
+ * Chooses the snapshot to send. Prefers one whose transfer was interrupted, provided that the log still has the entries
+ * after it, and otherwise takes the newest. If every retry started over with the newest snapshot, a transfer might
+ * never finish under continuous writes.
  */
 function snapshotFor({ log }: CoreState, { interrupted }: Progress): SnapshotMeta {
   assert(log.snapshot !== undefined, 'a compacted log has a snapshot')
@@ -170,7 +175,7 @@ export function beginSnapshot(state: CoreState, to: NodeId): SnapshotMessage | u
 
 /**
  * Leader: handles the end of a snapshot transfer to `to`. Even after a failure, the follower is probed before the
- * snapshot is resent, because only its acknowledgement may have been lost.
+ * snapshot is resent: the snapshot may have arrived, with only the acknowledgement lost.
  */
 export function snapshotEnded(state: CoreState, to: NodeId, interrupted: boolean): void {
   const progress = state.progress.get(to)
@@ -205,7 +210,7 @@ export function neededAfter({ progress }: CoreState, silentPeriodsMax: number): 
 export function continuedAfter({ log, progress }: CoreState, silentPeriodsMax: number): number {
   const positions = [...progress.values()]
     .filter((one) => one.recentActive || one.silentPeriods <= silentPeriodsMax)
-    // Also consider `next`: between the end of a transfer and the follower's response, no other field reflects the
+    // Include `next - 1`. After a snapshot transfer ends and until the follower responds, it is the only record of the
     // snapshot's index.
     .flatMap(({ reaches, next }) => [reaches, next - 1])
   return Math.min(...positions.filter((index) => log.termWithSpilled(index) !== undefined))
@@ -240,15 +245,17 @@ export function receiveAppend(state: CoreState, message: Append): void {
     state.send({ ...response, index: prevIndex, reject: true, hintIndex: hint.index, hintTerm: hint.term })
     return
   }
-  // Committed entries are compared, too: a leader with different ones is not a valid leader (B20).
+  // Pass even already committed entries to `merge`, so that it detects an invalid leader whose entries conflict with
+  // them (B20 in test/mutants).
   const replacedFrom = log.merge(entries.filter((entry) => entry.index >= log.firstIndex))
-  // Replaced entries that are still unwritten will never reach the disk, so drop their acknowledgements.
+  // Drop the queued acknowledgements of entries that were just replaced. Those entries were still waiting to be
+  // written, and will now never reach the disk.
   if (replacedFrom !== undefined) {
     state.messagesAfterPersist = withoutConfirmations(state.messagesAfterPersist, replacedFrom)
   }
   const lastVerified = Math.max(prevIndex + entries.length, log.commit)
-  // Commit no further than the last entry that this message verified, because later entries may differ from the
-  // leader's (B18).
+  // Commit only as far as this message proved that our log matches the leader's. Our later entries may differ (B18 in
+  // test/mutants).
   log.commitTo(Math.min(message.commit, lastVerified))
   state.sendAfterPersist({ ...response, index: lastVerified, reject: false, hintIndex: 0, hintTerm: 0 })
 }
@@ -315,7 +322,7 @@ function configCommitted(state: CoreState): void {
   if (configs.currentIndex > commit) return
   if (isJoint(configs.current)) {
     appendEntries(state, [{ kind: 'config', data: new Uint8Array(0), config: leaveJoint(configs.current) }])
-    // This configuration may have a different quorum, which may already be reached.
+    // Try to commit again, because existing acknowledgements may already form a quorum of the new configuration.
     maybeCommit(state)
   } else if (!isVoter(configs.current, state.id)) {
     // Tell the followers that the configuration is committed before stepping down.

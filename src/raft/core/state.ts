@@ -144,9 +144,9 @@ export class CoreState {
   }
 
   /**
-   * Whether this node may campaign. Voters may, and so may a node whose removal is in its log but not known to be
-   * committed. Such a node denies its vote to peers that lack the removal entry, so it may be the only possible leader
-   * (thesis §4.2.2). Its own vote does not count. If elected, it commits the removal and steps down.
+   * Whether this node may campaign. Voters may. So may a removed voter, until it knows that its removal is committed:
+   * it may be the only electable node, since it denies its vote to peers whose logs lack the removal entry (thesis
+   * §4.2.2). Its own vote does not count. If elected, it commits the removal and steps down.
    */
   get canCampaign(): boolean {
     const { configs, commit } = this.log
@@ -171,8 +171,8 @@ export class CoreState {
   }
 
   /**
-   * Whether a leader was heard from within the election timeout. If so, this voter does not help to depose it (thesis
-   * §4.2.3).
+   * Whether this node has heard from a leader within the election timeout. If so, it does not vote for a challenger
+   * (leader stickiness, thesis §4.2.3).
    */
   get hearsLeader(): boolean {
     return this.leader !== undefined && this.electionElapsed < this.settings.electionTicks

@@ -9,7 +9,7 @@ export type NodeId = string
 /** A node of the cluster, as it is listed in the log. */
 export interface Member {
   readonly id: NodeId
-  /** libp2p peer id. A stream is accepted as this member's only with this key. */
+  /** The member's libp2p peer id. A stream that claims to come from this member must be authenticated as this peer. */
   readonly peerId: string
   /** `host:port` of its node-to-node listener, as other members reach it. */
   readonly address: string
@@ -45,7 +45,7 @@ export interface Entry {
   record?: Uint8Array
 }
 
-/** Identifies an entry and everything before it: two logs that agree on this position agree up to here. */
+/** An entry's index and term. If two logs contain the same position, they are identical up to it (log matching). */
 export type LogPosition = Pick<Entry, 'index' | 'term'>
 
 /** The current term and vote. They must be on disk before any message that depends on them is sent (Raft, figure 2). */
@@ -91,7 +91,10 @@ export type Message =
     })
   | (MessageHeader & {
       readonly type: 'append-response'
-      /** Accepted: the last index known to match. Rejected: the rejected `prevIndex`. */
+      /**
+       * On success, the last index known to match the leader's log. On rejection, the `prevIndex` of the rejected
+       * append.
+       */
       readonly index: number
       readonly reject: boolean
       /** On rejection: the index and term of the last entry at which the logs may still match. */

@@ -4,16 +4,18 @@
  * index, and snapshots contain it.
  *
  * The table is bounded, so an unknown request may be either new or evicted. To tell which, a request carries `since`,
- * the commit index before its first attempt; any entry for the request must come later. If nothing after `since` has
- * been evicted, an unknown request was never applied. Otherwise it may have been, and it is rejected.
+ * the commit index before its first attempt; any log entry for the request has a higher index. If nothing after `since`
+ * has been evicted, an unknown request was never applied. Otherwise it may have been, and it is rejected.
  *
- * A request with a caller-chosen id has no reliable `since`: a retry, perhaps minutes later, counts as new unless its
- * outcome is still recorded. A wrong clock must therefore not expire outcomes early, so expiry has its own log entry.
- * (At the first feature level, the newest request's timestamp drove expiry.) Expiry is needed in addition to the count
- * and size limits, because with few writes, an id would return its first outcome for months.
+ * Outcomes also expire by age. With only count and size limits, a cluster with few writes would answer a reused id with
+ * its first outcome for months.
  *
- * SQL and the key-value store each have a table, because the key-value store is on disk and may be ahead of the log
- * that is replayed after a restart.
+ * Expiring too early is unsafe for requests with caller-chosen ids. They have no reliable `since`, so a retry, perhaps
+ * minutes later, is applied again unless its outcome is still recorded. To keep a wrong clock from causing this, expiry
+ * is triggered by a dedicated log entry. (At the first feature level, the newest request's timestamp drove it.)
+ *
+ * SQL and the key-value store have separate tables. The key-value store is on disk, so after a restart it may already
+ * contain the effects of the log entries being replayed.
  */
 import { assert } from '../../base/index.ts'
 import { type EncodedOutcome, OUTCOME_HEADER_BYTES, type RecordedOutcome } from './outcome-codec.ts'
@@ -53,7 +55,7 @@ export type RequestOutcome<T> =
   | { readonly kind: 'done'; readonly index: number; readonly result: T }
   /** Applied by an earlier attempt at `index`. The result was too large to keep. */
   | { readonly kind: 'done-before'; readonly index: number }
-  /** This attempt was not applied. An earlier attempt may have been, but its outcome would have been evicted. */
+  /** This attempt was not applied. Whether an earlier attempt was is unknown, because its outcome may have been evicted. */
   | { readonly kind: 'forgotten' }
 
 export interface OutcomeLimits {
@@ -165,7 +167,10 @@ export class DedupTable {
     this.#forgottenThrough = forgottenThrough
   }
 
-  /** Drops the content of some outcomes, as if it were too large. Their requests are still applied only once. */
+  /**
+   * Drops the stored results that match `hasData`, as if they had been too large to store. The request ids remain, so
+   * retries are still deduplicated.
+   */
   redact(hasData: (outcome: Uint8Array) => boolean): void {
     const redacted = (one: RecordedOutcome) =>
       one.outcome && hasData(one.outcome) ? { ...one, outcome: undefined } : one

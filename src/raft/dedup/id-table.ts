@@ -14,8 +14,8 @@ export class IdTable {
   #size = 0
 
   /**
-   * Adds a position. Only its low 32 bits are stored, so all positions must lie within 2^32 of each other. Those bits
-   * must not be all ones, which would encode a free slot.
+   * Adds a position. Only 32 bits of `position + 1` are stored, so all positions must lie within 2^32 of each other. A
+   * position's low 32 bits must not be all ones: it would be stored as 0, which marks a free slot.
    */
   add(hash: number, position: number): void {
     this.#size++

@@ -160,8 +160,8 @@ export class OutcomeStore {
   /** The end of the last outcome that was dropped. */
   #begin = 0
   /**
-   * The position up to which outcomes have been freed. Outcomes after it, even evicted ones, are still in the hash
-   * table.
+   * Outcomes before this position have been freed. An evicted outcome stays in the hash table until this position moves
+   * past it.
    */
   #released = 0
   #size = 0

@@ -1,10 +1,11 @@
 /**
- * Records how far a node has applied its log, in a file that is overwritten in place and never synced. Writing it takes
- * 5 to 12 µs per batch, and the data survives the process. After a power failure the file may be about half a minute
- * old, or corrupt, in which case it is ignored.
+ * Records how far a node has applied its log, in a file that is overwritten in place and never fsynced. Writing it
+ * takes 5 to 12 µs per batch, and the data survives a process crash. After a power failure, the file may be about half
+ * a minute out of date, or corrupt. A corrupt file is ignored.
  *
- * Rejected alternatives: storing the commit index with term and vote is free, but misses the last writes before a
- * crash, which clients have just seen. Writing from another thread takes 50 µs, or milliseconds during other syncs.
+ * Two alternatives were rejected. Storing the commit index with the term and vote would cost nothing, but it would not
+ * cover the last writes before a crash, which clients have already seen. Writing the file from another thread takes 50
+ * µs, or milliseconds while other fsyncs are running.
  */
 import { closeSync, constants, ftruncateSync, openSync, readFileSync, writeSync } from 'node:fs'
 

@@ -1,4 +1,4 @@
-/** The chunks of the catch-up log, one per file. Each entry has its checksum. */
+/** Stores the catch-up log, one chunk per file. Every entry is checksummed. */
 import { mkdir, readFile, rm, statfs, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Callback, CatchUpStore } from '../types.ts'

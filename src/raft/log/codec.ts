@@ -142,8 +142,9 @@ export function decodeSnapshotMeta(bytes: Uint8Array): SnapshotMeta {
 }
 
 /**
- * The hard state and last index, rewritten by every batch of the log store. As a result, losing a batch in the middle
- * of the store's journal cannot resurrect an old vote, and entries lost from the log's tail are detected on load.
+ * The hard state and last index, which the log store repeats in every batch. If a batch in the middle of the store's
+ * journal is lost, later batches still have the current vote. If entries are lost from the log's tail, the last index
+ * reveals that on load.
  */
 export interface LogState {
   readonly hardState: HardState | undefined
@@ -268,7 +269,10 @@ export interface RecoveryRecord {
   readonly ancestors: readonly string[]
   /** The cluster's id since the last recovery. */
   readonly clusterId: string
-  /** False until the recovery request is marked as done. Until then, the same request resumes this recovery. */
+  /**
+   * Whether the operator's recovery request has been marked as done. While false, repeating the request resumes this
+   * recovery instead of starting a new one.
+   */
   readonly finished: boolean
 }
 

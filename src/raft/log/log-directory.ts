@@ -64,7 +64,7 @@ export class SegmentDirectory implements LogDirectory {
     await this.commitLog(changes)
   }
 
-  /** Writes the next version of the log, if there is a log. It has no effect until {@link commitLog}. */
+  /** Writes `log`, if given, as the next log version. The current version stays in effect until {@link commitLog}. */
   async prepareLog(log: StoredLog | undefined): Promise<void> {
     const { groupId, version } = this.#next
     // Remove any files left by an interrupted attempt.

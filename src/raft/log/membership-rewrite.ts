@@ -1,12 +1,12 @@
 /**
  * Manual recovery of a cluster that has permanently lost its majority. Replaces every configuration in a stored log,
- * leaving terms, indexes and commands unchanged. Survivors given the same membership therefore have logs that still
- * match wherever they matched before. They now form a majority, so an ordinary election settles uncommitted entries.
- * Appending the configuration, or putting it in a new snapshot, would instead leave survivors with different logs at
- * the same index and term.
+ * leaving terms, indexes and commands unchanged. If all survivors are given the same membership, their logs still match
+ * wherever they matched before. The survivors now form a majority, so an ordinary election settles uncommitted entries.
+ * Appending the new configuration, or putting it in a new snapshot, would break log matching: survivors could end up
+ * with different content at the same index and term.
  *
- * The cluster gets a new id, derived from the old id and the members. Excluded nodes thus cannot outvote the survivors,
- * and survivors given different memberships form different clusters.
+ * The cluster gets a new id, derived from the old id and the new members. Excluded nodes still have the old id, so they
+ * cannot outvote the survivors. Survivors given different memberships get different ids, and form separate clusters.
  *
  * The log and the node's records change atomically. Snapshot files are rewritten beforehand, which is safe because
  * nothing depends on the membership in their headers.

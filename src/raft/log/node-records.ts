@@ -1,8 +1,9 @@
 /**
- * The records that a node stores next to its log: its identity (so that data directories cannot be confused), its
+ * The records that a node stores next to its log: its identity (so that data directories cannot be mixed up), its
  * consent to a cluster bootstrap, and the last manual recovery.
  *
- * A key is a group id (4 bytes, big-endian) and a record class (1 byte), so that a group is one range.
+ * A key is a Raft group id (4 bytes, big-endian) followed by a record class (1 byte), so each group's records form a
+ * contiguous key range.
  */
 import { assert, toError, viewOf } from '../../base/index.ts'
 import {

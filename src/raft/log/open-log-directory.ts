@@ -99,7 +99,10 @@ export async function peekLog(path: string, appliedPath: string, groupId: number
   return { entries, committed: Math.max(snapshot?.index ?? 0, last?.index ?? 0) }
 }
 
-/** Log files that ignore all writes, because loading a log would otherwise modify them to clean up after a crash. */
+/**
+ * A view of the log files that silently discards writes. Loading a log normally modifies its files to clean up after a
+ * crash, which a read-only caller must not do.
+ */
 function withoutWrites(location: string): LogFiles {
   const skip = async (): Promise<void> => {}
   const fileOf = (bytes: Buffer): LogFile => ({

@@ -189,9 +189,11 @@ const BLOCK_BYTES = 16 * 1024
  * journal.
  *
  * Unchanged blocks are found by reading the old file, which is cheaper than writing and needs no error-prone change
- * tracking. The old file must have been fully fsynced without error, because after a failed write the page cache may
- * differ from the disk. The alternative, a chain of deltas, would complicate transfers, restores and deletions, and
- * startup would have to read the whole chain.
+ * tracking. The old file must have been fully fsynced without error. Otherwise a block could look unchanged in the page
+ * cache and be skipped, although it never reached the disk.
+ *
+ * The alternative, a chain of deltas, would complicate transfers, restores and deletions, and startup would have to
+ * read the whole chain.
  */
 export class OverwritingWriter {
   readonly #file: FileHandle

@@ -3,7 +3,8 @@
  * - `.part`: a partial transfer (see snapshot-file.ts).
  * - `.spare`: a large obsolete snapshot for the next one to overwrite (see `OverwritingWriter`).
  *
- * No spare is needed if the next snapshot will be small because it only refers to other files on this disk.
+ * No spare is needed if the next snapshot will be local-only. Such a snapshot is small, because it only refers to other
+ * files on this disk.
  */
 import { mkdir, readdir, rename } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
@@ -260,9 +261,9 @@ class SnapshotDirectory implements Snapshots {
   }
 
   /**
-   * Verifies a snapshot and returns a reader, which reopens the file for each read so that no handle stays open. A
-   * snapshot opened for sending is verified only the first time, so that retries need not reread the whole file; the
-   * receiver verifies it anyway.
+   * Verifies a snapshot and returns a reader. The reader reopens the file for each read, so no handle stays open. For
+   * sending, a snapshot is verified only the first time it is opened. That saves rereading the whole file on every
+   * retry, and is safe because the receiver verifies it too.
    */
   async #openVerified(snapshot: SnapshotMeta, form: SnapshotForm): Promise<SnapshotReader> {
     const name = nameOf(snapshot)

@@ -189,7 +189,7 @@ export async function* until(
     }
   } finally {
     signal.removeEventListener('abort', onAbort)
-    // Not awaited, because a source that hangs would not respond.
+    // Not awaited, because `return` would never settle if the source is hung.
     source.return?.().then(undefined, () => {})
   }
 }

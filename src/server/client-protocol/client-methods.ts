@@ -40,7 +40,10 @@ import { KEY_METHODS, LOGIN_METHODS, WALLET_METHODS } from './identity-methods.t
 import { PUBSUB_METHODS } from './pubsub-methods.ts'
 import { uploadMethod } from './uploads.ts'
 
-/** Placeholder for a node that does not respond, or runs an older version. Missing fields are not sent. */
+/**
+ * The empty registration reported for a node that does not respond or runs an older version. Its missing fields are
+ * simply omitted from the response.
+ */
 const UNREGISTERED = {} as NodeRegistration
 
 /** Defaults for the health-check fields that members on older versions do not report. */
@@ -60,7 +63,10 @@ const NO_FINDINGS = {
   missingLimits: [],
 }
 
-/** A method of `NamespaceService`, and its arguments. The service validates the limits. */
+/**
+ * The schema of a `NamespaceService` call: method, namespace name, and changes to the namespace's limits. The service
+ * itself validates the changes.
+ */
 const NAMESPACE_CALL = z.tuple([
   z.enum(['list', 'show', 'limit', 'delete', 'erase']),
   z.string().optional(),
@@ -98,7 +104,7 @@ const CLUSTER_METHODS: ClientMethods = {
   'cluster/checkups': async ({ services }, _bytes, { principal, namespace, signal, check, may }) => {
     check('read', { kind: 'namespace', namespace })
     const all = await services.cluster.checkups({ signal, principal })
-    // Apps may ask whether the cluster is healthy, but not where its backups are.
+    // Only operators may see backup destinations. Apps get the health report without them.
     const isOperator =
       ['node', 'anonymous', 'user'].includes(principal.kind) && may('admin', { kind: 'namespace', namespace })
     const checkups = all.map(({ found, ...checkup }) => {
@@ -123,7 +129,8 @@ const CLUSTER_METHODS: ClientMethods = {
     try {
       return ClientPeer.encode({ peerId: await services.peers.connect(address, optionsOf(call)) })
     } catch (error) {
-      // Translate peer errors. Otherwise the client would conclude that this node has failed, and would fail over.
+      // Report a failed dial under a different code. The client would take the original code to mean that this node is
+      // unreachable, and would fail over.
       if (!(error instanceof DebrosError) || !/^PEER_(?:UNREACHABLE|CALL_)/.test(error.code)) throw error
       const message = `the node cannot connect to ${address}: ${errorMessage(error.cause ?? error)}`
       throw new DebrosError('PEER_CONNECT_FAILED', message, { cause: error })
@@ -181,7 +188,7 @@ export const CLIENT_METHODS: ReadonlyMap<string, ClientMethod> = new Map(
 
 const NO_WRITES: Pick<SqlRequest, 'device' | 'statements' | 'caller'> = { statements: [] }
 
-/** Values per message of a stream, so that each is decoded in well under a millisecond. */
+/** The number of SQL values per streamed message, small enough that a message decodes in well under a millisecond. */
 const VALUES_PER_PART = 1_000
 
 /** Streams the rows of a read-only statement, fetching them only as fast as the client consumes them. */

@@ -19,14 +19,14 @@ export const CLIENT_PROTOCOL = '/debros/client/1.0.0'
 /** Streams per connection. A client uses one; the rest allow for dead streams that have not been detected yet. */
 const STREAMS_MAX = 4
 /**
- * How many rejected clients may stay connected to receive their error. Any more are disconnected without an error
- * response.
+ * How many rejected clients may stay connected at a time, so that they can be told why. Further rejected clients are
+ * disconnected without an error response.
  */
 const REFUSED_MAX = 64
 
 /**
- * Headroom above the connection limit, as a fraction of that limit, so that one caller holding all regular slots cannot
- * lock out the others. The headroom takes half of the connections that `clientsMax` leaves for joining nodes.
+ * Extra connections allowed above the client limit, as a fraction of that limit. They let other callers connect when
+ * one caller holds all regular slots. They use up half of the 20% that `clientsMax` sets aside for joining nodes.
  */
 const RESERVE = 1 / 8
 

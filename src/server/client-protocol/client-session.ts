@@ -59,7 +59,10 @@ export class ClientSession {
   })
   #stopping = false
   #refusal: DebrosError | undefined
-  /** Releases the connection's slot, which is charged to its first caller. A no-op after the connection closes. */
+  /**
+   * Releases this connection's slot, which counts against the first caller to use the connection. A no-op after the
+   * connection closes.
+   */
   #releaseSlot: (() => void) | undefined
   readonly #openedMs = performance.now()
 
@@ -171,7 +174,10 @@ export class ClientSession {
     }
   }
 
-  /** Sets the principal as a promise, so that later calls can await it even while the greeting is still arriving. */
+  /**
+   * Sets the connection's principal. It is a promise, so that calls that arrive before the client's greeting is
+   * complete can wait for it.
+   */
   #setPrincipal(principal: Promise<Principal>): void {
     this.#principal = principal
     this.#needsRecheck = false
@@ -211,9 +217,9 @@ export class ClientSession {
 
   async #identify({ credential, wantsLogin }: Presented): Promise<Principal> {
     try {
-      // Clients that connect through a gateway must present an API key or token. Anonymous callers and operators can
-      // reach all namespaces, whereas a gateway must confine each caller to one. Local addresses are not exempt, since
-      // they may belong to a proxy.
+      // Clients that connect through a gateway must present an API key or token, because a gateway must confine each
+      // caller to one namespace. Anonymous callers and operators would have access to all namespaces. Local addresses
+      // are not exempt, since they may belong to a proxy.
       if (
         this.#init.gatewayNamespace !== undefined &&
         credential.kind !== 'key' &&
@@ -234,13 +240,14 @@ export class ClientSession {
 /** Grace period before a revoked caller's calls fail, so that a caller revoking its own API key still gets the response. */
 const REVOCATION_GRACE_MS = 250
 /**
- * Methods whose calls are interrupted when the client presents a token with different claims. Includes `upload`, which
- * carries a local replica's large requests; if an interrupted upload is a write, its outcome is unknown.
+ * Methods whose calls are interrupted when the client presents a token with different claims. `upload` is included
+ * because a local replica sends its large requests through it. If an interrupted upload carried a write, the write's
+ * outcome is unknown.
  */
 const SUBSCRIPTIONS = new Set([...Object.keys(FEED_METHODS), 'pubsub/subscribe', 'upload'])
 /**
- * Ends subscriptions opened with a superseded token. Every released client version then resubscribes with its newest
- * token.
+ * The error that ends subscriptions opened with a superseded token. Every released client version reacts to it by
+ * resubscribing with its newest token.
  */
 const SUPERSEDED = new DebrosError('FEED_INTERRUPTED', 'the client has presented a token with other claims', {
   retryable: true,
@@ -292,7 +299,7 @@ class SessionCallers {
 
   /** Associates a call with its principal, and watches that principal's credential. Call this before handling the call. */
   note(call: IncomingCall, principal: Principal, identity: Pick<IdentityService, 'watch'>): void {
-    // A newer credential may have been accepted while this call's credential was being verified.
+    // Reject a subscription whose credential was superseded while it was being verified.
     if (SUBSCRIPTIONS.has(call.method) && !mayContinue(principal, this.#current ?? principal))
       throw SUPERSEDED
     call.caller = principal

@@ -7,7 +7,10 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 const INTERVAL_MS = 2
 const FEW = 2
-/** The approximate cost of one delivery. Intervals are sized to leave half of the node's time for other work. */
+/**
+ * The approximate time that one delivery takes. The pause between rounds of deliveries is this value times the number
+ * of subscribers, which leaves half of the node's time for other work.
+ */
 const DELIVERY_MS = 0.05
 
 export class DeliveryPacer {

@@ -34,7 +34,10 @@ import {
 } from '../../wire/index.ts'
 import { type ClientCall, type ClientMethods, NO_RESULT, optionsOf } from './client-call.ts'
 
-/** The principal of a client that has connected only to log in. No wallet has this name, so it has no rights. */
+/**
+ * The principal of a client that has connected only to log in. Its empty address matches no wallet, so it has no
+ * rights.
+ */
 export const LOGGING_IN: WalletPrincipal = Object.freeze({
   kind: 'wallet',
   wallet: '',
@@ -52,15 +55,16 @@ export const LOGIN_METHODS: ClientMethods = {
   'login/verify': async ({ services, host: address, gatewayNamespace }, bytes, call) => {
     const wire = decodeFrame('signature', () => ClientWalletProof.decode(bytes))
     const isViaGateway = gatewayNamespace !== undefined
-    // Reject logins that name a site, because only the gateway knows which sites are allowed. The client's `logIn` is
-    // unaffected, since it signs the bare nonce.
+    // If the client is tunneled through a gateway, reject logins that name a website: only the gateway knows which
+    // sites are allowed, so this node cannot check. The client library's `logIn` is unaffected, since it signs only the
+    // nonce.
     if (isViaGateway && (wire.message ?? wire.site ?? siteInNonce(wire.nonce)) !== undefined)
       throw new DebrosError('LOGIN_MESSAGE_INVALID', 'send a login that names a site to /v1/auth/verify')
     const { namespace } = call
     const shared = wire.shared && call.may('admin', { kind: 'namespace', namespace })
     if (wire.shared && !shared && !isOpen(services, namespace)) throw notAdmitted(namespace)
     const mayClaim = namespace !== gatewayNamespace
-    // Many wallets log in through an authorized gateway, so per-address limits do not apply to it.
+    // Exempt an authorized gateway from per-address limits, because many wallets log in from its one address.
     const options = { ...limitsOf(call), shared, mayClaim, ...(!shared && { address }) }
     return ClientLogin.encode(await services.login.verify(withChain(wire), options))
   },
@@ -132,8 +136,8 @@ function found(isFound: boolean): Uint8Array {
 }
 
 /**
- * The call's options without the connection's principal. A gateway calls on behalf of many wallets, so the signature
- * identifies the wallet instead.
+ * Returns the call's options, omitting the connection's principal. A gateway logs in many wallets over one connection,
+ * so each wallet is identified by its signature instead.
  */
 function limitsOf({ namespace, signal, timeoutMs }: ClientCall) {
   return { namespace, signal, timeoutMs }

@@ -1,7 +1,7 @@
 /**
- * Keys and values over `/network/storage/1.0.0`, the protocol of the original network: each stream carries one JSON
- * request and one JSON reply. A request may carry an API key or an access token, which proves its namespace. The
- * original network trusted the namespace that the caller named.
+ * Serves the key-value store over `/network/storage/1.0.0`, the protocol of the original network. Each stream carries
+ * one JSON request and one JSON reply. The original network trusted whichever namespace the caller named. Here, a
+ * request may carry an API key or access token to prove its access to the namespace.
  */
 import type { Connection, Stream } from '@libp2p/interface'
 import type { Principal } from '../../api/access/index.ts'

@@ -120,8 +120,8 @@ export async function createRelay(addresses: readonly string[], logger: Logger) 
       const header = `${caller.gatewayNamespace} ${withoutPrefix(caller.address)}`
       const first = turn++ % addresses.length
       for (const address of [...addresses.slice(first), ...addresses.slice(0, first)]) {
-        // Use a cancellable timer. The socket keeps listening to this signal after connecting, so a timeout that fired
-        // later would close the open tunnel.
+        // Use a timer that can be cancelled once the tunnel is open. The socket keeps listening to the abort signal
+        // after connecting, so a timeout that fired later would close the tunnel.
         const late = new AbortController()
         const timer = setTimeout(
           () => late.abort(new Error('the node did not respond in time')),

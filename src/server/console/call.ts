@@ -68,7 +68,7 @@ interface ConsoleCaller {
 }
 
 interface Needed {
-  /** The permission that a user from the credentials file needs. Without such a file, everybody has this permission. */
+  /** The permission required of a user from the credentials file. If no such file is configured, everybody has it. */
   readonly permission: Permission
   /** The right that API keys and wallets need in their namespace. If undefined, they are always denied. */
   readonly right: Right | undefined

@@ -91,10 +91,7 @@ export interface SqlAnswer {
   readonly ms: number
 }
 
-/**
- * A request in an interactive transaction. A request without statements is a rollback if `ends` is set, and otherwise a
- * keep-alive.
- */
+/** A request in an interactive transaction. If it has no statements, it is a keep-alive, or a rollback if `ends` is set. */
 export interface TransactionRequest {
   /**
    * The statements to run, stopping at the first failure. If this request began the transaction, a failure also rolls

@@ -22,7 +22,7 @@ export const OPERATION_CALLS: ConsoleRoutes = {
     check(caller, 'status')
     const health = describeHealth(await node.cluster.checkups({ signal, principal }))
     const { ready, featureLevel } = node.cluster
-    // A node's feature level may be stale until it has caught up.
+    // Omit the feature level until this node has caught up, because it may be stale.
     if (!ready || featureLevel === undefined) return health
     return { ...health, features: `Feature ${describeFeatureLevel(featureLevel)}.` }
   }),

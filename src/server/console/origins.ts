@@ -33,11 +33,11 @@ export class MemberAddresses {
   #refreshing: Promise<void> | undefined
 
   /**
-   * The members that a page can fail over to. A page served by a gateway prefers gateways, because the other APIs may
-   * not be public.
+   * The members that the console page can fail over to. If a gateway served the page, their gateway URLs are preferred,
+   * because their HTTP APIs may not be public.
    *
-   * Members without an advertised address report 127.0.0.1. They are omitted for a remote browser, which would
-   * otherwise send its requests, and the password, to its own machine.
+   * A member without an advertised address reports 127.0.0.1. Such members are omitted if the browser is remote,
+   * because it would send its requests, including the password, to its own machine.
    */
   for({ host = '', isGateway }: PagePlace): readonly { readonly id: string; readonly url: string }[] {
     const all = [...this.#places].flatMap(([id, { api, gateway }]) => {
@@ -107,8 +107,8 @@ interface PageRequest {
 
 /** Whether the calling web page was loaded from this server. Throws a 403 on suspected DNS rebinding (see `checkHost`). */
 export function isOwnPage({ headers, host, allowOrigin, isProxied }: PageRequest): boolean {
-  // Proxies such as nginx rewrite the Host header by default, so rely on Sec-Fetch-Site. Browsers only send it where
-  // the host name cannot be hijacked: over HTTPS, and on localhost.
+  // Behind a proxy, Origin cannot be compared with Host, because proxies such as nginx rewrite Host by default. Use
+  // Sec-Fetch-Site instead. It is safe from DNS rebinding, because browsers send it only over HTTPS and to localhost.
   if (isProxied && headers['sec-fetch-site'] === 'same-origin') return true
   // A node that listens on the network may not know all its host names, so it accepts an unknown Host if the request
   // has a credential. Proxied requests skip the Host check, because they always need a credential.

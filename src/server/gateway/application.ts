@@ -270,9 +270,9 @@ export class GatewayApplication implements HttpApplication {
     await this.#admit(remoteAddress, headers)
     const [path = '', search = ''] = splitUrl(url)
     if (path === CLIENT_PATH) {
-      // After a failed WebSocket handshake, the client library sends a plain HTTP request to learn why. Open a test
-      // tunnel to surface any error from the node. If that succeeds, report that a proxy must have dropped the upgrade
-      // headers.
+      // After a failed WebSocket handshake, the client library sends a plain HTTP request to learn why. Try opening a
+      // tunnel, so that any error from the node is returned to the client. If the tunnel opens, the node is fine, so
+      // report that a proxy must have dropped the upgrade headers.
       const tunnel = await this.#parts.openTunnel({
         address: this.#addressOf(source, headers),
         gatewayNamespace: this.#context.namespace,
@@ -336,7 +336,8 @@ export class GatewayApplication implements HttpApplication {
         : options,
       services: services as GatewayServices, // if undefined, replaced below by a getter that throws
     }
-    // Add the getter only when needed: in the object literal, it would deoptimize the object for all requests.
+    // Define the throwing getter only if `services` is missing. A getter in the object literal would deoptimize the
+    // call object for every request.
     if (services === undefined) Object.defineProperty(call, 'services', { get: () => connected(services) })
     return await route.handle(call)
   }

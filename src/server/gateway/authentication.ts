@@ -118,8 +118,8 @@ export class Authentication {
         if (!hasErrorCode(error, 'AUTH_INVALID') || !isForeign) throw error
       }
     }
-    // API keys contain no dots, so a dot suggests an opaque access token, as issued by Google, or by Auth0 without an
-    // audience.
+    // API keys contain no dots, so a credential with a dot is probably an opaque (non-JWT) access token. Google issues
+    // such tokens, and so does Auth0 if no audience is given.
     const isOpaque = keys.some((key) => key.includes('.'))
     throw isOpaque
       ? invalidKey('invalid API key; a token of a login provider must be a signed JWT')

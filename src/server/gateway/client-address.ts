@@ -42,8 +42,9 @@ function forwardedFor(headers: IncomingHttpHeaders): readonly string[] {
 }
 
 /**
- * Returns the `for` parameter of one element of the `Forwarded` header (RFC 7239). Empty if it is missing, or if the
- * element is a fragment of a quoted string, which the caller could have forged.
+ * Returns the `for` parameter of one element of the `Forwarded` header (RFC 7239), or '' if it has none. Also returns
+ * '' for a malformed element: the header is split at every comma, so the element may be part of a quoted string that
+ * the HTTP client forged.
  */
 function forIn(element: string): string {
   const pairs = element.split(';').map((pair) => {

@@ -1,7 +1,7 @@
 /**
- * API keys chosen by an operator, which may be any string without a colon. A regular API key is derived from each
- * string. That way, all gateways recognize the key, it can be listed and revoked like any other, and only its hash is
- * stored.
+ * API keys chosen by an operator, which may be any string without a colon. Each string is deterministically converted
+ * to a regular API key. As a result, all gateways recognize the key, it can be listed and revoked like any other, and
+ * only its hash is stored.
  */
 import { hash } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'

@@ -163,7 +163,10 @@ type Json = Readonly<Record<string, unknown>>
 
 const INT32_MAX = 2 ** 31 - 1
 
-/** Converts a Zod schema to JSON Schema. Avoids valid constructs that the languages of generated clients cannot express. */
+/**
+ * Converts a Zod schema to JSON Schema. Avoids constructs that, although valid, client code generators cannot express
+ * in their target languages.
+ */
 export function schemaOf(schema: z.ZodType, io: 'input' | 'output'): Json {
   const { $schema: _version, ...rest } = z.toJSONSchema(schema, { io, unrepresentable: 'any' })
   return plain(rest, io === 'output')
@@ -238,8 +241,8 @@ export function documentationRoutes(routes: readonly Route[]): readonly Route[] 
       replies: { 200: 'text/html' },
       handle: () => pageOf(routes),
     }),
-    // A redirect for people who open the URL in the gateway's log. It is relative, because a proxy may serve the
-    // gateway under a path prefix.
+    // Redirect to the API reference, for people who open the base URL that the gateway logs. The redirect is relative,
+    // because a proxy may serve the gateway under a path prefix.
     get('/', {
       access: 'public',
       summary: 'Redirect to the API reference',

@@ -32,7 +32,10 @@ export function invalidRequest(message: string): GatewayError {
   return new GatewayError('GATEWAY_REQUEST_INVALID', 400, message)
 }
 
-/** The HTTP status for a request that may have been applied. Clients retry 500 to 504 automatically, but not 520. */
+/**
+ * The HTTP status for a failed request that may have been applied. It is 520 because clients automatically retry 500 to
+ * 504, which could apply the request twice.
+ */
 const OUTCOME_UNKNOWN = 520
 
 const STATUS: Readonly<Record<string, number>> = {

@@ -1,6 +1,6 @@
 /**
- * Reads the log as versions up to 5bd3c95 stored it in LevelDB. Everything that may have been acknowledged must be
- * there exactly as it was written.
+ * Reads the legacy LevelDB log, as written by versions up to commit 5bd3c95. Everything that may have been acknowledged
+ * must be present and intact.
  */
 import { errorMessage, viewOf } from '../../../base/index.ts'
 import type { Entry, SnapshotMeta } from '../../core/types.ts'
@@ -10,7 +10,7 @@ import { decodeEntry, decodeLogState, decodeSnapshotMeta, type LogState } from '
 import { damagedLog } from '../errors.ts'
 import type { StoreRecord } from '../record-store.ts'
 
-/** The record classes in keys. The key of an entry ends with its index (8 bytes). */
+/** Values of the key byte that gives a record's type. In a log entry's key, the entry's index (8 bytes) follows. */
 const CLASS_STATE = 1
 const CLASS_SNAPSHOT = 2
 const CLASS_ENTRY = 3

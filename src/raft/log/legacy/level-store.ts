@@ -92,8 +92,9 @@ async function runBatch(db: LevelDatabase, operations: readonly StoreOperation[]
     } else if (operation.type === 'delete') {
       batch.push({ type: 'del', key: operation.key })
     } else {
-      // LevelDB has no ranged delete inside a batch, so this looks up the keys. Calls come one at a time, so no keys
-      // can be added meanwhile. Keys put earlier in this batch are not stored yet, and are removed separately.
+      // LevelDB batches have no range delete, so list the keys in the range and delete each one. Calls never overlap,
+      // so no keys can be added meanwhile. Keys put earlier in this same batch are not in the database yet, so collect
+      // those from the batch.
       const { from, to } = operation
       const pending = batch.filter(({ key }) => Buffer.compare(key, from) >= 0 && Buffer.compare(key, to) < 0)
       const stored = await db.keys({ gte: from, lt: to }).all()

@@ -27,9 +27,9 @@ declare const WebAssembly: {
 /**
  * The buffer for zero-filling files with O_DIRECT. It must be aligned, so it is a WebAssembly page (64 KiB).
  *
- * O_DIRECT keeps the zeros out of the page cache. Linux (6.18) caches a large write as one unit, so each small log
- * write would later dirty that whole unit. Without O_DIRECT, the workaround is to write zeros in chunks the size of a
- * log write, which costs as much as writing the log itself.
+ * O_DIRECT keeps the zeros out of the page cache. Linux (6.18) would cache a large write of zeros as one unit, and
+ * every small log write would later dirty that whole unit. Where O_DIRECT is unavailable, the zeros are written in
+ * chunks as small as a log write, which costs as much as writing the log itself.
  */
 let zeros: Uint8Array | undefined
 function alignedZeros(): Uint8Array {
@@ -235,7 +235,8 @@ class DiskFile implements LogFile {
   }
 
   async #close(): Promise<void> {
-    // Finish the write first, because the OS may reuse a closed descriptor immediately.
+    // Wait for the write in flight. The OS may reuse a closed descriptor immediately, so the write could otherwise land
+    // in another file.
     await this.#writing
     await this.#handle.close().finally(this.#onClose)
   }

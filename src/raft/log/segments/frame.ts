@@ -136,7 +136,7 @@ function allocate(bytes: number): Uint8Array {
   return new Uint8Array(Buffer.allocUnsafeSlow(bytes).buffer)
 }
 
-/** Looks for the write `name` at `position`. `file` is the whole content of the file. */
+/** Looks for the frame identified by `name` at byte offset `position`. `file` is the whole content of the file. */
 export function findFrame(
   file: Uint8Array,
   position: number,
@@ -197,8 +197,9 @@ function gather(file: Uint8Array, position: number, content: Uint8Array): Uint8A
 }
 
 /**
- * Classifies an incomplete frame. It counts as torn only if an interrupted write can explain it. Treating corruption as
- * a torn write would truncate acknowledged entries (Protocol-Aware Recovery, FAST '18).
+ * Classifies an incomplete frame. It counts as torn only if an interrupted write could have produced these bytes. Torn
+ * writes are discarded, so mistaking corruption for one would lose acknowledged entries (Protocol-Aware Recovery, FAST
+ * '18).
  */
 function judge(file: Uint8Array, view: DataView, position: number, name: FrameName): FoundFrame {
   if (isOf(view, position, name) && lengthAt(view, position, name) === undefined) {
@@ -214,8 +215,8 @@ function judge(file: Uint8Array, view: DataView, position: number, name: FrameNa
     else if (!isOlder(file, view, at, name)) strange ??= at
   }
   if (strange !== undefined) {
-    // If the write never started, tolerate garbage beyond its first block: that space is unused and will be
-    // overwritten.
+    // An unrecognized sector means corruption, with one exception: no sector of this write was found, and the garbage
+    // lies beyond the block where the write would start. That space is unused, and will be overwritten.
     if (begun || strange < position + BLOCK_BYTES) return damagedAt(strange)
   }
   return { kind: begun ? 'torn' : 'none' }

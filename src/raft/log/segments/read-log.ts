@@ -20,10 +20,7 @@ export interface Segment {
   last: number
 }
 
-/**
- * Lowers each segment's last index to below `index`. Call this when the entries from `index` on are replaced or
- * removed.
- */
+/** Caps each segment's last index at `index - 1`. Call this when the entries from `index` on are replaced or removed. */
 export function cutSegments(segments: readonly Segment[], index: number): void {
   for (const segment of segments) segment.last = Math.min(segment.last, index - 1)
 }
@@ -54,7 +51,7 @@ const SYNCED_SEGMENTS = 2
  * `RAFT_STORAGE_FAILED`.
  *
  * The newest file is read first, because it records where the log begins. Files before that point are only kept for
- * recycling, and are skipped because they would take as long to read as the log itself.
+ * recycling, and are skipped. Reading them too would take as long again as reading the log.
  */
 export async function readSegments(
   files: LogFiles,

@@ -45,8 +45,8 @@ export class SegmentFiles {
   }
 
   /**
-   * Retires all current files so that their data gets erased. They receive no more writes, and are deleted rather than
-   * recycled once their entries are compacted. The returned function reports whether all are gone.
+   * Marks all current files for erasure. They receive no more writes, and once their entries are compacted, they are
+   * deleted instead of recycled. Returns a function that reports whether all of them have been deleted.
    */
   retire(): () => boolean {
     this.#retiredThrough = this.#nextNumber - 1
@@ -58,8 +58,8 @@ export class SegmentFiles {
   }
 
   /**
-   * Takes over the existing segments, of which number `last` is the log's tail. The next one is kept as the
-   * preallocated segment, unless `torn` says that it may hold a torn write. The rest are deleted.
+   * Takes over the existing segment files. `last` is the number of the segment in which the log ends. The segment after
+   * that is kept as the preallocated one, unless it may hold a torn write (`torn`). Any later segments are deleted.
    */
   async adopt(segments: readonly Segment[], last: number, torn: boolean): Promise<void> {
     this.#segments = segments.filter(({ number }) => number <= last)
@@ -75,8 +75,8 @@ export class SegmentFiles {
     await this.#work
     let next = this.#next
     this.#next = undefined
-    // Discard the preallocated segment if it is too small. Also discard it if it directly follows the retired segments,
-    // because it may be a recycled file that still holds entries to be erased.
+    // Discard the preallocated segment if it is too small, or if it is the first one after the segments that `retire`
+    // marked for erasure. In that case it may be a recycled file whose old entries must be erased too.
     if (
       next !== undefined &&
       (next.segment.size < bytes || this.isRetired({ number: next.segment.number - 1 }))

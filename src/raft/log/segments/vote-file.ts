@@ -1,7 +1,7 @@
 /**
- * A redundant copy of the term and vote. It is updated whenever either changes or the log rolls over to a new file:
- * after the log write, and before any dependent message is sent. It also identifies that log write, so that losing the
- * write can be detected.
+ * A redundant copy of the term and vote, updated whenever either changes or the log rolls over to a new file. The
+ * update happens after the corresponding log write, and before any message that depends on it is sent. The copy also
+ * records which log write it followed, so that the loss of that write can be detected.
  *
  * Two slots are written alternately, so that a torn write leaves the previous copy intact.
  */

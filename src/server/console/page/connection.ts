@@ -74,9 +74,9 @@ export class Connection {
   }
 
   /**
-   * Calls each member periodically, which makes that member refresh its list of member addresses (lost on restart).
-   * Failover depends on this list: a member accepts this page's origin only if it learned the address of the page's
-   * node while that node was still alive.
+   * Calls each member periodically, so that it will accept this page after a failover. A member accepts the page's
+   * origin only if it knows the address of the node that served the page, which it can learn only while that node is
+   * alive. Each call makes the member refresh its list of addresses, which it loses on restart.
    */
   async #greet(): Promise<void> {
     clearTimeout(this.#greeting)
@@ -148,8 +148,8 @@ export class Connection {
   }
 
   /**
-   * Yields a stream's items as they arrive. Throws if the node dies. If the stream was closed to free a connection
-   * while the tab was hidden, throws `StreamReleased` once the tab is visible again.
+   * Yields a stream's items as they arrive. Throws if the node dies. A hidden tab may close its stream to free a
+   * connection for other tabs. In that case, this throws `StreamReleased` once the tab is visible again.
    */
   async *subscribe<Item>(name: string, body: object, signal: AbortSignal): AsyncGenerator<Item> {
     const given = new AbortController()
@@ -264,7 +264,8 @@ export class Connection {
     })
     if (response.ok) return response
     const failure = failureIn(await response.text(), response.status)
-    // The node is starting or stopping, and did nothing.
+    // A 503 without a console error body means that the node is starting or stopping. It did not run the call, so fail
+    // over.
     if (response.status === 503 && failure.code === UNREADABLE) throw new NodeLost(failure.error)
     throw new CallFailed(failure)
   }

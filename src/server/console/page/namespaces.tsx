@@ -78,8 +78,8 @@ function Manage({
   const [problem, setProblem] = useState<string>()
   const [isBusy, act] = useAction(setProblem)
   /**
-   * The limits that the user has edited. Only these are sent, because the others may be defaults, or the caller may not
-   * be allowed to change them.
+   * The limits that the user has edited. Unedited limits are not sent, because they may merely be defaults, or be
+   * limits that the caller is not allowed to change.
    */
   const [edits, setEdits] = useState<ReadonlyMap<LimitName, string>>(new Map())
   const [typed, setTyped] = useState('')

@@ -106,8 +106,8 @@ function curlOf({ api, gateway, call }: Written, context: SnippetContext): strin
       : ''
   const isDefault = namespace === 'default' && !isBound(context)
   const hasApi = url !== session.places.gateway
-  // Users and anonymous callers cannot choose a namespace on a gateway. For namespaces other than `default`, their
-  // snippet therefore calls the console API.
+  // A gateway's routes do not let password users or anonymous callers choose a namespace. So outside the `default`
+  // namespace, their snippet calls the console API instead.
   const rest =
     (isDefault && hasApi ? api : undefined) ?? (isDefault || isBound(context) ? gateway : undefined)
   return `curl -s ${login}${rest ?? callOf(call, context)}`

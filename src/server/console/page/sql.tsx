@@ -36,7 +36,7 @@ export function Sql(): JSX.Element {
   const { user } = useActing()
   const [answer, setAnswer] = useState<{
     readonly statements: readonly string[]
-    /** Names what was rolled back, such as "All statements". Shown if the last result is an error. */
+    /** The label for what gets rolled back on failure, such as "All statements". Shown if the last result is an error. */
     readonly undone: string | undefined
     readonly answer: TransactionAnswer
   }>()

@@ -27,7 +27,7 @@ export function useShared(): Shared {
   return shared
 }
 
-/** Why the user may not do this. Undefined if it is allowed. */
+/** Returns the reason why the user is denied `ability`, or undefined if it is allowed. */
 export function useReason(ability: Ability): string | undefined {
   const allowed = useShared().session.may[ability]
   return allowed === true ? undefined : allowed

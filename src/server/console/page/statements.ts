@@ -25,8 +25,8 @@ export function batchOf(text: string): Batch {
   const all = splitStatements(text)
   const kinds = all.map((sql) => transactionStepOf(sql).kind)
   const controls = kinds.filter((kind) => /begin|commit|rollback/.test(kind)).length
-  // Send a single BEGIN … COMMIT block as one ordinary atomic request. Unlike an interactive transaction, that works
-  // even before a cluster upgrade is finalized.
+  // If the script is a single BEGIN … COMMIT block, send it as one ordinary atomic request. Such requests work even
+  // before a cluster upgrade is finalized, when interactive transactions may be unavailable.
   if (controls === 2 && kinds[0] === 'begin' && kinds.at(-1) === 'commit')
     return { statements: all.slice(1, -1), transaction: true, hasControl: false }
   if (controls > 0) return { statements: all, transaction: false, hasControl: true }
@@ -34,8 +34,8 @@ export function batchOf(text: string): Batch {
 }
 
 /**
- * Drops the trailing `PRAGMA foreign_keys` with which migration scripts re-enable foreign keys. It cannot run in a
- * transaction, and is unnecessary, because the setting lasts only for the request.
+ * Drops any trailing `PRAGMA foreign_keys`, which migration scripts use to turn foreign keys back on. The pragma cannot
+ * run in a transaction. It is also unnecessary, because the setting is reset after each request.
  */
 function withoutLastSettings(statements: readonly string[]): readonly string[] {
   const isSetting = (sql: string): boolean => /^PRAGMA FOREIGN_KEYS [=(]/.test(headOf(sql, 3).join(' '))

@@ -105,9 +105,9 @@ export interface Sort {
 }
 
 /**
- * Builds the queries for one page, using keyset pagination so that the last page is as fast as the first. Concatenate
- * their results: the first {@link PAGE_ROWS} rows are the page, and any more mean that another page follows. Each row
- * begins with its `Place.key`.
+ * Builds the queries for one page, using keyset pagination so that the last page is as fast as the first. The caller
+ * concatenates their results. The first {@link PAGE_ROWS} rows are the page, and any extra row means that another page
+ * follows. Each row's leading columns are its pagination cursor (`Place.key`).
  */
 export function pageOf(
   table: Table,
