@@ -1,4 +1,4 @@
-/** Batches of SQL statements, and interactive transactions, which span several of them. */
+/** Batches of SQL statements, and interactive transactions. An interactive transaction spans several batches. */
 import type {
   BatchOutcome,
   SqlBatch,

@@ -107,7 +107,7 @@ export class CatchUp {
    * one request to the leader.
    */
   async appliedForAll(): Promise<void> {
-    await this.#asking?.catch(() => {}) // it may have begun before the write
+    await this.#asking?.catch(() => {}) // a request already in flight may miss the newest credentials
     const timeoutMs = this.#components.timing.credentialsWaitMs
     this.#asking ??= this.applied(limitsOf({ timeoutMs }), CREDENTIALS).finally(() => {
       this.#asking = undefined

@@ -32,7 +32,7 @@ export const SECURITY: readonly Bug[] = [
         edits: [
           edit(
             'src/auth/freshness.ts',
-            '    await this.#asking?.catch(() => {}) // it may have begun before the write\n',
+            '    await this.#asking?.catch(() => {}) // a request already in flight may miss the newest credentials\n',
             '',
           ),
         ],

@@ -61,7 +61,7 @@ export function touchedRows<Table extends KeyedTable>(
   )
 }
 
-/** Converts a row value for comparisons and results, where a REAL such as 1.0 equals the integer. */
+/** Converts a row value to the form that a query returns. A REAL becomes a plain number, so 1.0 equals 1. */
 export function plain(value: RowValue): SqlValue {
   if (typeof value === 'string') return shownText(value)
   return value !== null && typeof value === 'object' && 'real' in value ? value.real : value

@@ -12,7 +12,7 @@ export interface RaftStorageErrorOptions extends DebrosErrorOptions {
  * - `RAFT_RECORD_DAMAGED`: the bytes of a record are not those that were written;
  * - `RAFT_LOG_DAMAGED`: the stored log as a whole can no longer be trusted;
  * - `RAFT_SNAPSHOT_DAMAGED`: the content of a snapshot file is not what was written;
- * - `RAFT_SNAPSHOT_OWN`: the snapshot is only for this node, and another one has to be taken for others;
+ * - `RAFT_SNAPSHOT_OWN`: the snapshot is local-only and cannot be sent; other members need a full snapshot;
  * - `RAFT_SNAPSHOT_MISSING`: no such snapshot is stored;
  * - `RAFT_SNAPSHOT_REJECTED`: a snapshot being received is too large or arrived incomplete;
  * - `RAFT_STORAGE_FAILED`: reading or writing failed; it is unknown what a failed write left behind;

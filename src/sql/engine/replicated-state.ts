@@ -33,7 +33,7 @@ export interface EngineCheckpoint extends EngineSnapshot {
 
 /** An incremental digest of the state at one point in time, unaffected by later writes. */
 export interface EngineDigest {
-  /** Works for a millisecond or two. Returns the digest in hex once it is complete, and undefined before. */
+  /** Hashes the next part of the state, in 1 to 2 ms. Returns the hex digest when complete, otherwise undefined. */
   step(): string | undefined
   /** Frees the memory. Do not call `step` afterwards. */
   release(): void

@@ -159,8 +159,8 @@ function ownTables(words: readonly SqlWord[]): Set<string> {
 }
 
 /**
- * Adds CTEs to the statement's WITH clause. `words` are the tokens of `sql`; only the leading `WITH [RECURSIVE]` tokens
- * need to be up to date.
+ * Adds CTEs to the statement's WITH clause. `words` may be the tokens from before `sql` was rewritten, as long as the
+ * leading `WITH [RECURSIVE]` is unchanged.
  */
 export function withTables(sql: string, words: readonly SqlWord[], tables: readonly string[]): string {
   if (tables.length === 0) return sql

@@ -227,7 +227,8 @@ export class PageStore {
   adopted(): void {
     this.versions.touch()
     this.#mayTruncate = true // the previous process may have stopped before truncating
-    this.#changed.add(0) // so that other threads get the checksums
+    // Mark a slab as changed, so that `takeChange` returns an update, which carries the checksums to other threads.
+    this.#changed.add(0)
     const version = this.versions.close()
     this.versions.pin(version)
     this.#durable.push(version)

@@ -1,6 +1,6 @@
 /**
- * A batch is a list of single statements with conditions, which runs as on a SQLite connection of its own. The caller
- * keeps that connection's state between batches. Interactive transactions and libSQL's protocol consist of batches.
+ * A batch is a list of steps, each one SQL statement with an optional condition. It runs as if on a dedicated SQLite
+ * connection, whose state the caller keeps between batches. Interactive transactions and libSQL's protocol use batches.
  */
 import type { SqlErrorDetails } from '../../base/index.ts'
 import type { SqlParameter, SqlStatement } from './sql-parameters.ts'

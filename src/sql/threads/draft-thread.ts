@@ -61,8 +61,8 @@ export class DraftThread {
   readonly remote: Remote<DraftCalls>
   readonly ended: Promise<unknown>
   /**
-   * The call in flight. Its database versions stay pinned until the thread responds or exits, even if the draft is
-   * closed.
+   * The call in flight. Its database versions stay pinned until the thread responds or exits, even if its
+   * uncommitted transaction (the draft) is closed first.
    */
   busy: { readonly sinceMs: number; readonly versions: number[]; readonly done: Promise<void> } | undefined
   readonly #worker: Worker

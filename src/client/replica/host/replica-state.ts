@@ -142,8 +142,8 @@ export class ReplicaState {
       this.#closed = closed
       this.#isStored = this.isComplete
     }
-    // Use the stored write outcomes only if they belong to the queue's sync client id. The ids differ if the id changed
-    // and only the queue was saved afterwards.
+    // The state and the write queue are saved separately, each with the sync client id. If only the queue was saved
+    // after the id changed, the stored write outcomes belong to the old id, so ignore them.
     if (deviceId === this.queue.device) this.#decide(device)
   }
 
