@@ -72,7 +72,7 @@ function withRestored(app: HostedApp): AppState {
   }
 }
 
-/** The version that ran last, if any. */
+/** Returns the versions that a restore keeps: only the one that ran last, if any. */
 function versionsToRestore({ versions, current }: AppState): AppState['versions'] {
   return versions.filter(({ number }) => number === (current ?? number)).slice(-1)
 }

@@ -63,13 +63,13 @@ export class HostedApp {
     return this.#prepared?.release.manifest
   }
 
-  /** Resolves once this node serves what the cluster has committed. */
+  /** Resolves once this node has caught up with the cluster, and serves the app's latest committed state. */
   async catchUp(): Promise<void> {
     await this.node.catchUp.applied({ timeoutMs: 10_000 })
     await this.sync()
   }
 
-  /** Resolves once this node serves the state that it has applied. */
+  /** Brings the running app up to date with the log entries that this node has applied. */
   sync(): Promise<void> {
     const done = this.#syncing.then(() => this.#sync())
     this.#syncing = done.catch(() => {}) // the caller gets the error
@@ -172,8 +172,8 @@ export class HostedApp {
   }
 
   /**
-   * Issues a new API key for the app, and revokes the one from the node's previous run, which cannot be reused because
-   * it was never stored.
+   * Issues a new API key for the app, and revokes the key from the node's previous run. The old key cannot be reused,
+   * because it was never stored.
    */
   async #replaceKey(): Promise<IssuedKey> {
     const { identity, selfId } = this.node

@@ -1,4 +1,7 @@
-/** Runs each tick of a schedule at least once, on one node at a time, in a process that is killed if its lock is lost. */
+/**
+ * Runs an app's scheduled jobs. Each tick runs at least once. A lock confines it to one node at a time, and the job's
+ * process is killed if the lock is lost.
+ */
 import { errorMessage } from '../base/index.ts'
 import { pause } from '../base/system/index.ts'
 import type { AppProcess } from './app-process.ts'

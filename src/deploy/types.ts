@@ -43,7 +43,7 @@ export interface AppVersion {
  * entry.
  */
 export interface AppState {
-  /** Deploy keys of earlier generations are revoked. */
+  /** The current generation of the deploy key. Keys of earlier generations are revoked. */
   readonly generation: number
   readonly current?: number | undefined
   /** The retained versions, oldest first. */

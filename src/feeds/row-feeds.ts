@@ -31,7 +31,7 @@ export class RowFeeds implements DatabaseFeeds {
   readonly #components: RowFeedsComponents
   readonly #live: LiveQueries
 
-  /** `queryAt` applies the limits for reads to each run of a live query. */
+  /** `queryAt` executes each run of a live query, subject to the read limits. */
   constructor(components: RowFeedsComponents, queryAt: SqlMachine['queryAt']) {
     this.#components = components
     const { feeds, sql } = components
@@ -60,7 +60,7 @@ export class RowFeeds implements DatabaseFeeds {
     )
   }
 
-  /** The feed of a caller that row-level security restricts. */
+  /** Opens the change feed for a caller who is restricted by row-level security. */
   async #allowed(
     { filter, selection }: { filter: RowFilter; selection: RowSelection },
     access: RowFeedAccess,

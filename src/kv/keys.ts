@@ -82,7 +82,7 @@ export function namespacePrefix(namespace: string): Uint8Array {
 
 const SEPARATOR = 0x3a
 
-/** Whether the key belongs to a namespace, as {@link namespacePrefix} creates them. */
+/** Whether the key begins with a prefix of the form that {@link namespacePrefix} creates. */
 export function isNamespacedKey(key: Uint8Array): boolean {
   if (Buffer.compare(key.subarray(0, 4), ALL_NAMESPACES.gte) !== 0) return false
   const end = key.indexOf(SEPARATOR, 4)

@@ -49,7 +49,7 @@ export type KvAnswer = Exclude<KvResult, { kind: 'invalid' }>
 /** Starts the history of a namespace's keys, or renews its lease. See key-history.ts. */
 export interface KeysFollowed {
   readonly namespace: string
-  /** How long the history is kept after this entry, in log time. */
+  /** The lease's duration: how long the key change history is kept after this log entry, in log time. */
   readonly leaseMs: number
   readonly limits: StreamLimits
 }
@@ -69,7 +69,7 @@ export interface KvApplyItem {
   readonly command: KvCommand | undefined
   /** A command for streams, in place of `command`. Always comes with a `stamp`. */
   readonly streams?: StreamCommand
-  /** A lease on a key history, in place of `command` or `streams`. */
+  /** Starts or renews the lease on a namespace's key change history. Set instead of `command` or `streams`. */
   readonly followed?: KeysFollowed
   /** A change to a namespace. Always comes with a `stamp`. Deleting a namespace starts a purge, see purge.ts. */
   readonly change?: NamespaceChange
@@ -88,7 +88,7 @@ export interface KvApplyItem {
 
 export interface KvListOptions {
   readonly prefix?: Uint8Array
-  /** 1 to 10,000. @default 100 */
+  /** The maximum number of entries per page, from 1 to 10,000. @default 100 */
   readonly limit?: number
   /** The `cursor` of the previous page. */
   readonly cursor?: Uint8Array
@@ -202,7 +202,7 @@ export interface KvSnapshot {
    */
   readonly appliedIndex: number
   chunks(): AsyncIterable<Uint8Array>
-  /** The callers' data, for a backup. */
+  /** Yields the snapshot's user data, for a backup. */
   contents(): AsyncIterable<readonly KvContent[]>
   release(): void
 }
@@ -308,7 +308,7 @@ export type StreamOperation =
 export interface StreamPosition {
   /** A log index. The position is just after the last record that was added at or before this index. */
   readonly index: number
-  /** If set, the position is instead right after the record with this offset, within that entry. */
+  /** Narrows the position to within the log entry at `index`: just after the record with this offset. */
   readonly offset?: number | undefined
 }
 
@@ -332,7 +332,7 @@ export interface StreamPage {
   /** The offset of the oldest existing record, and that of the next one to be added. */
   readonly first: number
   readonly next: number
-  /** The log index after which the stream is complete. */
+  /** The stream retains every record that was added after this log index. */
   readonly since: number
   /** For a query with `after`: true if no record is missing between that position and the page's first record. */
   readonly isComplete: boolean

@@ -60,7 +60,7 @@ export interface RaftListeners {
   failureLog?: FailureLog
 }
 
-/** The log, the state machine, and access to both. */
+/** The node's Raft components: the log, the state machine, and the interfaces to them. */
 export interface Raft {
   readonly driver: RaftDriver
   readonly transport: RaftTransport
@@ -95,7 +95,7 @@ interface OpenRaftInit extends ClusterPlace {
   readonly onFatal: (error: Error) => void
 }
 
-/** Starts the SQL engine in its thread, while the rest is being opened. */
+/** Starts the SQL engine in its own thread, in parallel with the rest of the node's startup. */
 export function beginSql(
   { cleanup }: { readonly cleanup: Cleanup },
   { logger, reads, dataDir, cacheBytes }: ResolvedNodeInit,
@@ -328,7 +328,7 @@ const NAMES = {
 /** A counter that always stays 0, because a snapshot that exists at startup is always restored. */
 const SKIPPED = 'num_restores_start_skipped'
 
-/** Counts Raft's events under the names that rqlite's clients expect. */
+/** Counts snapshot events, under the counter names that rqlite's clients expect. */
 function countSnapshots(counters: Counters): NonNullable<RaftDriverInit['onSnapshot']> {
   counters.declare('store', [...Object.values(NAMES), SKIPPED])
   return (what) => counters.add('store', NAMES[what])

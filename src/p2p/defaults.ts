@@ -117,7 +117,7 @@ export const JOIN_DEFAULTS = Object.freeze({
   challengeLifetimeMs: 30_000,
   challengesMax: 256,
   challengesPerHostMax: 16,
-  /** The most wrong proofs from one peer id, and from one IP address, within the window. */
+  /** The maximum number of failed join proofs within the window, per peer id and per IP address. */
   failuresPerPeerMax: 5,
   failuresPerHostMax: 20,
   failureWindowMs: 60_000,

@@ -78,7 +78,10 @@ export interface PeerHostInit<Services extends ServiceMap = ServiceMap> {
 
 /** I/O workers that share the host's client ports, and hand it the connections that they accept. */
 export interface HostThreads {
-  /** Wraps a transport so that the workers can share its listening ports, except for the port of the address `own`. */
+  /**
+   * Wraps a transport so that the I/O workers can share its listening ports. The port of the address `own` is not
+   * shared.
+   */
   share(transport: Transport, own: Multiaddr): Transport
   /** Starts enough workers for this number of client connections. */
   provideFor(connections: number): void

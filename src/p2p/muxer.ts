@@ -88,7 +88,10 @@ export function readingInPlace(muxer: StreamMuxer): StreamMuxer {
 /** Minimum size of a record that counts as bulk data. Heartbeats and their responses alone never reach it. */
 const BULK_BYTES = 4 * 1024
 
-/** Calls `onArrived` for each large record on any stream of the connection, without waiting for a complete message. */
+/**
+ * Calls `onArrived` whenever a large chunk of data arrives on any stream of the connection, without waiting for a
+ * complete message.
+ */
 export function watchBulkData(connection: Connection, onArrived: () => void): void {
   const { muxer } = connection as unknown as { readonly muxer?: Internals }
   const onData = muxer?.onData?.bind(muxer)

@@ -12,7 +12,7 @@ export class ListenRecorder {
   readonly #failures = new Map<string, Error>()
   readonly #listeners = new Map<string, Listener>()
 
-  /** Wraps a transport to record its results. */
+  /** Wraps a transport to record whether each of its listeners starts successfully. */
   record(transport: Transport): Transport {
     const createListener = transport.createListener.bind(transport)
     transport.createListener = (options) => {

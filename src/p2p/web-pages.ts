@@ -68,7 +68,7 @@ export async function pageTransport(
   }
 }
 
-/** Enables SO_REUSEPORT, for which only libp2p's TCP listener has an option. */
+/** Enables SO_REUSEPORT by patching the server, because libp2p offers that option only on its TCP listener. */
 function reusePort(server: Server): void {
   const listen = server.listen.bind(server)
   Object.assign(server, { listen: (options: ListenOptions) => listen({ ...options, reusePort: true }) })

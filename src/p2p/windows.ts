@@ -15,7 +15,10 @@ import { HOST_DEFAULTS } from './defaults.ts'
 
 const PINGS = 8
 
-/** The minimum window: 250 ms of data at 2 Mbit/s, and twice the credit that a receiver accumulates before granting it. */
+/**
+ * The minimum flow-control window, which holds 250 ms of data at 2 Mbit/s. Receivers grant credit in batches, and this
+ * is twice the size of such a batch.
+ */
 const WINDOW_BYTES_MIN = 64 * 1024
 
 /**

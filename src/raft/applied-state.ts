@@ -37,7 +37,7 @@ export class AppliedState {
   readonly #driver: DriverParts
   readonly #delay: ApplyDelay
   readonly #scoped: ScopedReads | undefined
-  /** Set by {@link begin}, before anything is applied. */
+  /** The Raft core. Set by {@link begin}, before anything is applied. */
   #core!: RaftCore
   /** The state machine's applied index. It lags the Raft core's applied index while a snapshot is being installed. */
   #index = 0
@@ -92,7 +92,7 @@ export class AppliedState {
     return this.resumed && this.#index >= this.#delay.delayedIndex
   }
 
-  /** Queues a linearizable read for the next pass. */
+  /** Queues a linearizable read for the driver's next pass. */
   read(done: Callback<number>, scope?: ReadScope): void {
     this.#delay.read()
     this.#driver.reads.add(done, scope && this.#scoped?.shortcut(scope))

@@ -190,7 +190,7 @@ export class RaftDriver {
     })
   }
 
-  /** Passes an input to the core, and schedules a pass for its output. */
+  /** Feeds an input to the Raft core, and schedules a driver pass to process the core's output. */
   #input(run: (core: RaftCore) => void): void {
     const core = this.#core
     if (core === undefined || this.#stopped) return

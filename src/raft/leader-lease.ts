@@ -15,7 +15,7 @@ import type { RaftCore } from './core/core.ts'
 
 export class LeaderLease {
   readonly #durationMs: number
-  /** Rounds of `#term` that may still extend the lease, oldest first. */
+  /** The heartbeat rounds of `#term` that would still extend the lease if a quorum confirmed them, oldest first. */
   #rounds: { readonly round: number; readonly endsMs: number }[] = []
   #term = 0
   #endsMs = Number.NEGATIVE_INFINITY
@@ -24,7 +24,10 @@ export class LeaderLease {
     this.#durationMs = durationMs
   }
 
-  /** Call this before each tick. */
+  /**
+   * On the leader, starts a heartbeat round that extends the lease once a quorum confirms it. Call this before each
+   * tick.
+   */
   tick(core: RaftCore, nowMs: number): void {
     if (core.role !== 'leader') return
     if (core.term !== this.#term) {

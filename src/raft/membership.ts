@@ -49,7 +49,10 @@ export class Membership {
     this.#updateTransport(inLog)
   }
 
-  /** Whether the log's configuration lists the leader, with the same key that other nodes reported. */
+  /**
+   * Whether the log's configuration lists the leader. If other nodes have reported the leader's peer id, it must match
+   * too.
+   */
   #logKnows(leader: NodeId | undefined, { members }: ClusterConfig): boolean {
     if (leader === this.#self) return true
     const member = members.find(({ id }) => id === leader)

@@ -41,8 +41,8 @@ export interface RaftSettings {
   /** How long a follower that serves no reads delays applying, to batch entries. 0: no delay. @default 25 */
   readonly applyDelayMs: number
   /**
-   * Applied entries or bytes after which a snapshot is taken, provided that the log has grown enough relative to the
-   * size of the last snapshot. @default 8192, 4 MiB
+   * A snapshot is taken once this many entries or bytes have been applied, provided that the log has also grown enough
+   * relative to the size of the last snapshot. @default 8192, 4 MiB
    */
   readonly snapshotEntries: number
   readonly snapshotBytes: number
@@ -54,7 +54,8 @@ export interface RaftSettings {
   readonly snapshotEntriesMax: number
   readonly snapshotBytesMax: number
   /**
-   * Entries and bytes kept before a snapshot for followers that are slightly behind. @default 4096, 16 MiB
+   * How many entries and bytes of log preceding the snapshot survive compaction, so that slightly lagging followers can
+   * still catch up from the log. @default 4096, 16 MiB
    */
   readonly trailingEntries: number
   readonly trailingBytes: number

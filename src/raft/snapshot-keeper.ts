@@ -42,7 +42,10 @@ const LONG_REPLAY_BYTES = 1024 * 1024
  * entries. The resulting byte threshold is clamped between `snapshotBytes` and `snapshotBytesMax`.
  */
 const HURRY_PART = 1 / 4
-/** Once no member has needed a full snapshot for this long, the node takes a local-only snapshot, which restores faster. */
+/**
+ * If no member has needed the latest full snapshot for this long, the node takes a local-only snapshot, because those
+ * are faster to restore.
+ */
 const OWN_AFTER_MS = 15_000
 /**
  * A snapshot is due once this many bytes of state have changed, but no sooner than {@link STALE_AFTER_MS} after the
@@ -55,7 +58,7 @@ const STALE_AFTER_MS = 15_000
 const THRESHOLD_FACTOR_MIN = 0.5
 
 export interface SnapshotKeeperInit {
-  /** This node's id, from which its snapshot thresholds are jittered. */
+  /** This node's id. It seeds the jitter of the node's snapshot thresholds. */
   readonly id: NodeId
   readonly settings: RaftSettings
   /** Called when a saved snapshot is ready for log compaction. */
@@ -64,7 +67,7 @@ export interface SnapshotKeeperInit {
   readonly onTaken?: (snapshot: SnapshotMeta) => void
 }
 
-/** A request for a snapshot now. */
+/** A request to take a snapshot immediately. */
 interface SnapshotRequest {
   /** How many entries to keep before the snapshot. @default as configured */
   readonly trailingEntries: number | undefined
@@ -103,9 +106,12 @@ export class SnapshotKeeper {
   #idleSinceMs: number | undefined
   /** The size of the last snapshot that was taken or restored. 0 if there is none. */
   #writtenBytes = 0
-  /** The last index replayed at startup, if the replay is long. 0 otherwise. */
+  /** If the log replay at startup is long, its last index, at which a snapshot becomes due. Otherwise 0. */
   #replayedIndex = 0
-  /** This member's factor for the thresholds of expensive snapshots: {@link THRESHOLD_FACTOR_MIN} to 1. */
+  /**
+   * This member's jitter factor, between {@link THRESHOLD_FACTOR_MIN} and 1. It scales the thresholds that trigger
+   * expensive snapshots.
+   */
   readonly #thresholdFactor: number
   /** Size of the log when the current snapshot became due. */
   #bytesWhenDue = 0
@@ -123,7 +129,7 @@ export class SnapshotKeeper {
     this.#thresholdFactor = THRESHOLD_FACTOR_MIN + (1 - THRESHOLD_FACTOR_MIN) * fractionOf(init.id)
   }
 
-  /** Continues from the stored state. */
+  /** Initializes the bookkeeping from the snapshot and log that were loaded at startup. */
   begin(core: RaftCore): void {
     const { snapshot, firstIndex } = core.status()
     this.#lastIndex = snapshot?.index ?? 0
@@ -155,7 +161,10 @@ export class SnapshotKeeper {
     this.#requests.push(request)
   }
 
-  /** Completes requests that need no new snapshot, compacting further if they ask for it. */
+  /**
+   * Completes the pending requests if the last snapshot already covers everything applied. If a request sets
+   * `trailingEntries`, the log is first compacted accordingly.
+   */
   completeWithoutSnapshot(core: RaftCore): void {
     if (this.#requests.length === 0 || this.#occupied) return
     if (core.appliedIndex > this.#durableIndex) return

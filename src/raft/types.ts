@@ -194,11 +194,11 @@ export interface RaftDriverInit {
   readonly settings: RaftSettings
   /** Bootstraps a cluster with these members. Ignored if there is a stored log. */
   readonly bootstrap?: readonly Member[]
-  /** Role, term or leader changed. */
+  /** Called when the role, term or leader changes. */
   readonly onRoleChange?: (state: { role: Role; term: number; leader: NodeId | undefined }) => void
   /** Called when a snapshot is restored at startup, taken locally, or received from a leader and installed. */
   readonly onSnapshot?: (what: 'restored' | 'taken' | 'installed', snapshot: SnapshotMeta) => void
-  /** The membership in force changed. */
+  /** Called when the membership in force changes. */
   readonly onConfigChange?: (config: ClusterConfig) => void
   /** Called when an error has stopped the driver. Nothing is acknowledged after that error. */
   readonly onFatal: (error: Error) => void

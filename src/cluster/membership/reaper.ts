@@ -20,7 +20,8 @@ export interface ReaperComponents {
     hears(id: string): boolean
   }
   /**
-   * Removes a member, unless the member responds after all or no majority of responsive voters would be left.
+   * Removes a member. The removal is abandoned if the member turns out to be responsive, or if the responsive voters
+   * would no longer form a majority.
    */
   readonly remove: (id: string, limits: CallLimits) => Promise<unknown>
   readonly counters: Counters

@@ -37,7 +37,7 @@ const SESSIONS = 'BEGIN, SAVEPOINT, temporary objects and PRAGMAs that set a con
 export interface FeatureLevelComponents {
   readonly consensus: Consensus
   readonly rpc: Rpc
-  /** The state machine, which has the feature level in force as of this node's applied index. */
+  /** The state machine, which reports the feature level in force as of this node's applied index. */
   readonly applied: {
     readonly featureLevel: number
     readonly foreignKeys: boolean
@@ -81,7 +81,7 @@ export class FeatureLevel {
     this.#foreignKeys = foreignKeys
   }
 
-  /** The level for new entries. */
+  /** The feature level for new log entries. */
   get inForce(): number {
     return this.#components.applied.featureLevel
   }

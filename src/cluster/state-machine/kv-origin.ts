@@ -104,13 +104,13 @@ const REFUSED_MAX = 100_000
  * when it is rebuilt from the log without the databases.
  */
 export class MessageOutcomes {
-  /** Log indexes of requests whose messages were not stored. */
+  /** The log indexes of SQL requests whose outbox messages were not stored. */
   #refused = new Set<number>()
-  /** Outcomes are known only after this index, up to {@link through}. */
+  /** The start (exclusive) of the range of log indexes whose outcomes are known. The range ends at {@link through}. */
   #since = 0
   #through = 0
 
-  /** The outcomes from the databases are known up to this index. */
+  /** The log index up to which the databases have reported the outcomes of their requests. */
   get through(): number {
     return this.#through
   }

@@ -29,7 +29,7 @@ export class LogTime {
     this.changed()
   }
 
-  /** The stamp for an entry that is proposed now. */
+  /** Returns the log-time stamp to attach to an entry that is proposed now. */
   stamp(): KvStamp {
     return this.#stamps.next()
   }
@@ -93,7 +93,7 @@ interface StampsInit {
 /** Stamps the entries that this node proposes with log time (see `src/kv/machine/log-clock.ts`). */
 export class Stamps {
   readonly #init: StampsInit
-  /** The last stamped entry that was applied here, and when that was noticed. */
+  /** The index of the last stamped entry that this node applied, and the local clock reading when that was noticed. */
   #seen = { seenIndex: 0, seenMs: 0 }
 
   constructor(init: StampsInit) {
@@ -101,7 +101,7 @@ export class Stamps {
     this.applied()
   }
 
-  /** The stamp for an entry that is proposed now. */
+  /** Returns the log-time stamp to attach to an entry that is proposed now. */
   next(): KvStamp {
     return { source: this.#init.source, readingMs: this.#now(), ...this.#seen }
   }

@@ -78,7 +78,10 @@ export class OutcomeExpiry extends BackgroundJob {
     }
   }
 
-  /** The header of the stored apply times, which are valid only if these fields match. */
+  /**
+   * The cluster id and boot id that are saved with the apply times. Saved times are only valid while both ids still
+   * match.
+   */
   get #head(): Pick<Notes, 'clusterId' | 'bootId'> | undefined {
     return this.#bootId === undefined ? undefined : { clusterId: this.#clusterId, bootId: this.#bootId }
   }

@@ -95,7 +95,7 @@ function invalid(what: string): DebrosError {
  */
 export interface SnapshotAbout {
   readonly version: 1 | 2
-  /** The feature level, under the name that it has on disk. */
+  /** The feature level. The on-disk format calls it `rules`. */
   readonly rules?: number
   readonly revision?: number | undefined
   /** Whether foreign keys are enforced. Recorded from feature level 5. */
@@ -104,7 +104,7 @@ export interface SnapshotAbout {
   readonly dbAppliedIndex: number
   /** The applied index of the snapshot's key-value section. Never lower than the snapshot's own index. */
   readonly kvAppliedIndex: number
-  /** Nothing was ever written to this cluster. */
+  /** True if nothing was ever written to this cluster. */
   readonly hasNoRequests?: boolean
   readonly integrity?: IntegrityReport
   /**

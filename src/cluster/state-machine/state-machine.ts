@@ -32,7 +32,10 @@ import {
 import { StateDigests } from './state-digests.ts'
 import { Tombstones } from './tombstones.ts'
 
-/** The maximum lag of the key-value store's applied index, which bounds replay after a restart. */
+/**
+ * How many entries the key-value store's applied index may lag behind while no entry affects the store. This bounds the
+ * replay after a restart.
+ */
 const KV_INDEX_LAG_MAX = 1_000
 
 /** Errors that mean local corruption, which can be repaired with another member's data. */
@@ -92,7 +95,7 @@ export type CommandResult =
   | { readonly kind: 'requests' }
   | { readonly kind: 'kv-expiry' | 'kv-followed' }
 
-/** The constant results of entries that concern the state as a whole. */
+/** The fixed result of each kind of housekeeping command. */
 const RESULTS: { readonly [K in LogCommand['kind']]?: CommandResult } = {
   'kv-expiry': { kind: 'kv-expiry' },
   'kv-followed': { kind: 'kv-followed' },
@@ -137,7 +140,7 @@ export class NodeStateMachine implements StateMachine {
   readonly #openSnapshot: OpenSnapshot
   readonly #now: () => number
   readonly #init: NodeStateMachineInit
-  /** Digests of this replica for the last digest entries. */
+  /** This replica's state digests, taken at the most recent `digest` log entries. */
   readonly digests: StateDigests
   /** Records which outbox messages were stored, which is needed to rebuild the key-value store. */
   readonly messages = new MessageOutcomes()
@@ -323,7 +326,10 @@ export class NodeStateMachine implements StateMachine {
     return steps.map(({ result }) => result)
   }
 
-  /** Records the entry's effect on the node's own state, and returns its effects on the two machines. */
+  /**
+   * Applies the entry to the node's own bookkeeping, and returns the work that it requires of the SQL and key-value
+   * state machines.
+   */
   #begin({ entry, command }: Decoded): Step {
     if (!this.tombstones.admit(entry, command)) return { entry, result: { kind: 'deleted' } }
     const { sql, kv, isRequest } = effectsOf(entry, command, this.featureLevel)

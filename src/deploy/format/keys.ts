@@ -1,4 +1,4 @@
-/** Everything that deployments derive from the cluster's secret. */
+/** The keys and credentials that deployments derive from the cluster secret, and the encryption of app records. */
 import { createCipheriv, createDecipheriv, createHmac, randomBytes } from 'node:crypto'
 import { type Credentials, isSameDigest } from '../../api/access/index.ts'
 

@@ -176,7 +176,7 @@ export class ChangeSender extends BackgroundJob {
     return this.#pause.signal.aborted
   }
 
-  /** Makes all replicas capture what this node is configured to send. */
+  /** Replicates this node's CDC settings, so that every replica captures the changes that this node has to send. */
   async #configure(signal: AbortSignal): Promise<ChangePage> {
     const { sql, propose, logger } = this.#components
     const settings = settingsOf(this.#init.config)

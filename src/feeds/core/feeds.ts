@@ -49,7 +49,7 @@ export interface FeedSpec<Item, Change> extends FeedAccess {
   readonly interests?: SubscribeInit<Item, Change>['interests']
   /** Reads the initial state. It must include everything up to `since`, which is applied on this node. */
   readonly state?: (since: number) => Promise<FeedState<Item>>
-  /** Called before the subscription becomes live, for example to start a history. */
+  /** Called before the subscription becomes live, for example to start recording the change history. */
   readonly prepare?: (options: FollowOptions) => Promise<void>
   /** Called before the subscription begins, once this node has applied all previously acknowledged writes. */
   readonly check?: () => Promise<void>

@@ -53,7 +53,7 @@ export interface FeedHistoryComponents<Change> {
 export class FeedHistory<Change> {
   readonly #components: FeedHistoryComponents<Change>
   readonly #pages: PageCache<Change>
-  /** All subscribers, each with its group for cursor refreshes. */
+  /** Maps each subscriber to its refresh group. Idle subscribers get fresh cursors one group at a time. */
   readonly #subscribers = new Map<Subscriber<unknown, Change>, number>()
   /** Subscribers that have seen everything and wait for more. */
   readonly #waiting = new Set<Subscriber<unknown, Change>>()

@@ -3,7 +3,7 @@
  * matches few, so this avoids scanning them all.
  */
 
-/** A subscriber is interested in the changes that have one of these keys. */
+/** Describes which changes a subscriber wants: those for which `keysOf` returns one of the given keys. */
 export interface Interest<Change> {
   /**
    * Identifies the `keysOf` function. Interests with the same name must have equivalent functions, so that one call

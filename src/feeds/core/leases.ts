@@ -85,7 +85,7 @@ export class Leases {
     this.#leases.set(namespace, { usedMs, ...this.#leases.get(namespace), renewedMs: beganMs })
   }
 
-  /** Call this when the cluster no longer has the history. */
+  /** Call this when the cluster no longer keeps the namespace's change history. */
   hasEnded(namespace: string): void {
     if (this.#leases.get(namespace)?.renewedMs === NEVER) return // a lease request is in flight
     this.#leases.set(namespace, { renewedMs: NEVER, usedMs: performance.now() })

@@ -24,8 +24,8 @@ export type SubscriberInit<Item, Change> = Omit<SubscribeInit<Item, Change>, 'fr
 }
 
 /**
- * The subscription options of a feed that derives its own events from a history, which it reads through a {@link
- * HistoryReader}.
+ * The options for opening a {@link HistoryReader}. Feeds use such a reader to derive their own events from a change
+ * history.
  */
 export type Watch<Change> = Pick<SubscribeInit<never, Change>, 'select' | 'interests' | 'from'>
 export type HistoryReader<Change> = Pick<Subscriber<never, Change>, 'read' | 'seek' | 'close'>

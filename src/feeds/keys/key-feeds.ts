@@ -103,7 +103,7 @@ const ENTRY_BYTES = 200
 
 interface KeySourceComponents {
   readonly kv: Pick<KvMachine, 'streams'>
-  /** Everything up to this index can be read. */
+  /** Returns this node's applied index. */
   readonly appliedIndex: () => number
 }
 

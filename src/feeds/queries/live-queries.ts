@@ -19,7 +19,7 @@ export interface LiveQueriesComponents {
   readonly sql: Pick<SqlMachine, 'queryAt' | 'rowHistory'>
   /** The name that identifies this cluster's log in cursors. */
   readonly log: string
-  /** Everything up to this index has been applied. */
+  /** Returns this node's applied index. */
   readonly applied: () => number
 }
 

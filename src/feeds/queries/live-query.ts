@@ -32,14 +32,14 @@ const { pageRowsMax, queuedMs, resultBytesMax, rowsMax, runMs } = LIVE_QUERY_LIM
 
 export interface LiveQueryComponents {
   readonly sql: Pick<SqlMachine, 'queryAt'>
-  /** Everything up to this index has been applied. */
+  /** Returns this node's applied index. */
   readonly applied: () => number
   readonly onEnded: () => void
 }
 
 export interface LiveQueryInit extends VisibleChangesInit {
   readonly statement: SqlStatement
-  /** See `SqlQueryOptions`. */
+  /** A caller who may see all rows, but has the resource limits of a restricted caller. See `SqlQueryOptions`. */
   readonly publicCaller?: RowCaller | undefined
 }
 
@@ -154,7 +154,7 @@ export class LiveQuery {
     return changes.some((change) => change.kind === 'schema' || names.has(change.table.toLowerCase()))
   }
 
-  /** Whether the result can change without a log entry that shows it. */
+  /** Whether the result can change without a matching row change in the history, so that the query has to be polled. */
   get canChangeSilently(): boolean {
     return this.#rerun.reads.isSilent
   }

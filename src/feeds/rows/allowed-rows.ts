@@ -28,11 +28,11 @@ export interface AllowedRow extends TableRow {
 }
 
 export interface AllowedRows {
-  /** Everything up to this index is included. */
+  /** The log index as of which the rows are current. */
   readonly index: number
   /** The rows, keyed by table name and primary key (or by their values, if they have no complete key). */
   readonly rows: Map<string, AllowedRow>
-  /** The columns of each table, as a string. */
+  /** Each table's column names as a JSON string, by table name. */
   readonly columns: ReadonlyMap<string, string>
   /** The tables for which a row's visibility can be decided from change events alone, by lower-case name. */
   readonly own: ReadonlyMap<string, OpenTable & KeyedTable>

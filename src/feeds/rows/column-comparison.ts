@@ -45,7 +45,10 @@ function textOf(value: number | bigint): string {
   return `${trimmed(mantissa)}e${power[0]}${power.slice(1).padStart(2, '0')}`
 }
 
-/** Whether the comparison `is` holds between a column's value, `found`, and `value`, which must come from `convert`. */
+/**
+ * Compares a column's value, `found`, with `value`, using the operator `is`. `value` must already have been passed
+ * through `convert`.
+ */
 export function comparisonHolds(
   found: SqlValue,
   is: ColumnCondition['is'],

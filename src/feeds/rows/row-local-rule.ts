@@ -36,7 +36,7 @@ export interface Lookup {
 export interface RowMatch {
   readonly table: string
   readonly has: (row: Row) => boolean
-  /** Together, the lookups find a superset of the matching rows. */
+  /** A prefilter: every matching row is found by at least one of these lookups, but they may find other rows too. */
   readonly lookups: readonly Lookup[]
 }
 

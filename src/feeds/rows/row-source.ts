@@ -25,7 +25,7 @@ const DECODED_FACTOR = 4
 
 export interface RowSourceComponents {
   readonly sql: Pick<SqlMachine, 'rowHistory'>
-  /** Everything up to this index has been applied. */
+  /** Returns this node's applied index. */
   readonly applied: () => number
   /** Called when the cluster no longer records changes. */
   readonly onEnded: () => void

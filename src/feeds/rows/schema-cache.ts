@@ -42,7 +42,7 @@ export type RowQuery = (
 
 export interface SchemaCacheComponents {
   readonly sql: Pick<SqlMachine, 'queryAt'>
-  /** Everything up to this index has been applied. */
+  /** Returns this node's applied index. */
   readonly applied: () => number
 }
 
@@ -186,7 +186,10 @@ function firstOf(result: SqlResult | undefined): SqlValue | undefined {
   return valuesOf(result)[0]?.[0]
 }
 
-/** Returns a function that gets the rows of a result, and throws `toError` of the message if the statement failed. */
+/**
+ * Returns a function that extracts the rows from a statement's result. If the statement failed, that function throws
+ * `toError(message)`.
+ */
 export function valuesOrThrow(toError: (message: string) => Error) {
   return (result: SqlResult | undefined): readonly (readonly SqlValue[])[] => {
     if (result?.kind === 'error') throw toError(result.message)

@@ -64,7 +64,7 @@ export class TableHistories {
   }
 
   /**
-   * Returns the options for local replicas and restricted callers' feeds, which read the variant of the history that
+   * Returns the feed options for a local replica or a restricted caller. Both read the variant of the row history that
    * preserves exact value types.
    */
   visibleTo(access: RowFeedAccess, options: CallOptions): VisibleChangesInit {
@@ -107,7 +107,10 @@ export class TableHistories {
     }
   }
 
-  /** Subscribes as the node itself, for a feed that derives the caller's events from the changes. */
+  /**
+   * Subscribes to row changes as the node itself, not as the caller. The calling feed derives the caller's events from
+   * those changes.
+   */
   async subscribe<Change>(
     spec: RowFeedSpec<Change>,
     { from, ...watch }: Watch<Change>,

@@ -53,7 +53,7 @@ export interface VisibleChangesInit {
   readonly log: string
   /** Throws if the caller has lost the right to subscribe. */
   readonly check: () => void
-  /** Everything up to this index has been applied. */
+  /** Returns this node's applied index. */
   readonly applied: () => number
   /** Subscribes to the namespace's changes of rows. */
   readonly changes: (watch: Watch<CopiedEvent>) => Promise<HistoryReader<CopiedEvent>>
@@ -85,7 +85,7 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
   isRereading = false
   readonly #init: VisibleChangesInit
   readonly #hasTable: (name: string) => boolean
-  /** The row of `debros_devices` to report, if any. */
+  /** Matches the sync client's own row of `debros_devices`. Empty if the subscriber is not a sync client. */
   readonly #device: readonly RowMatch[]
   #sets: readonly CallerSet[] = []
   /** The rows that the subquery results in `#sets` depend on. */
@@ -109,8 +109,8 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
   }
 
   /**
-   * Whether the set of visible rows can change without a write to those rows or a change to a rule or the schema, as
-   * when a rule reads another table.
+   * Whether rows can become visible or hidden indirectly, for example because their rule reads another table.
+   * Otherwise, only a write to the row itself or a change to a rule or the schema affects visibility.
    */
   get isIndirect(): boolean {
     return this.isRereading || this.#sets.length > 0

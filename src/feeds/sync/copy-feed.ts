@@ -171,7 +171,7 @@ export class CopyFeed extends LocalStream<CopyMessage> {
     if (hasChanges || stateOf() !== before) yield [this.#live()]
   }
 
-  /** Sends the definitions and the rows that differ from the client's. */
+  /** Sends the table definitions and rows that differ from those in the client's local replica. */
   async *#read({ onlyDescribes }: { readonly onlyDescribes: boolean }): Messages {
     const { applied, holder, request } = this.#init
     const visible = this.#visible

@@ -1,4 +1,4 @@
-/** The part of abstract-level that the machine uses, and its implementation in memory. */
+/** The subset of the abstract-level API that the key-value state machine uses, and an in-memory implementation. */
 
 import { MemoryLevel } from 'memory-level'
 import { DebrosError, errorMessage, hasErrorCode } from '../../base/index.ts'

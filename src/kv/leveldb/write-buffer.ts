@@ -359,7 +359,7 @@ export class KeyFilter {
   #filters: Filter[] = []
   #isFull = false
 
-  /** Whether there may be such a key. */
+  /** Whether the key may exist. False positives are possible, but false negatives are not. */
   has(name: string): boolean {
     if (this.#isFull) return true
     const [hash, step] = hashesOf(name)

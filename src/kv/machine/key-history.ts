@@ -106,7 +106,7 @@ export class KeyHistories {
   }
 }
 
-/** Determines the changes of an entry by comparing with the previous state. */
+/** Works out which keys a log entry changed, by comparing their state before and after the entry. */
 class ObservedKeys {
   readonly #index: number
   readonly #existed = new Map<TouchedKey, boolean>()

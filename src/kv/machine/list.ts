@@ -15,7 +15,7 @@ const STEP_BYTES = 128 * 1024
 const VIEW_PAGE_KEYS = 1_000
 const NOTHING = new Uint8Array(0)
 
-/** A request with valid options. */
+/** A validated list request. */
 interface ListQuery {
   readonly range: { readonly gt?: Uint8Array; readonly gte?: Uint8Array; readonly lt: Uint8Array }
   /** Length of the namespace's prefix, which precedes each of the caller's keys. */

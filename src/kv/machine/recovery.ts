@@ -31,7 +31,7 @@ export interface Recovered {
   readonly nextExpiryMs: number | undefined
 }
 
-/** The data that was read from the database. */
+/** The request deduplication state, which recovery loads from the database. */
 export interface RecoveredParts {
   readonly history: DedupTable
   readonly records: OutcomeRecords
@@ -70,7 +70,7 @@ export async function recover(
   return { applied, nextExpiryMs: first?.deadlineMs }
 }
 
-/** Begins with an empty state. */
+/** Resets the database to an empty state. */
 export async function begin(
   db: KvDatabase,
   { history, records }: RecoveredParts,
@@ -87,7 +87,7 @@ function putBoot(bootId: string | undefined): KvDatabaseOperation {
   return { type: 'put', key: BOOT_KEY, value: new TextEncoder().encode(bootId ?? '') }
 }
 
-/** Deletes all that is part of the replicated state. */
+/** Deletes all replicated state from the database. */
 export async function clearState(db: KvDatabase): Promise<void> {
   await db.clear(ALL_NAMESPACES)
   await db.clear(HISTORY)

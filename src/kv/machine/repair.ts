@@ -123,7 +123,7 @@ export class RepairingKvMachine implements KvMachine {
     return outcomes
   }
 
-  /** Applies all items, or none. */
+  /** Applies the items atomically. */
   async #applyStep(items: readonly KvApplyItem[]): ReturnType<KvMachine['apply']> {
     for (let isFirst = true; ; isFirst = false) {
       while (this.#repairing !== undefined) await this.#repaired()
@@ -258,7 +258,7 @@ export class RepairingKvMachine implements KvMachine {
     return this.#repairing
   }
 
-  /** Replaces a state that cannot be repaired. */
+  /** Erases a store that cannot be repaired, and restores it from the snapshot. */
   async #replace({ chunks, appliedIndex }: NonNullable<KvOrigin['snapshot']>): Promise<void> {
     try {
       await this.#machine.stop()

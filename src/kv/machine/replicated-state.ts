@@ -81,7 +81,7 @@ export class KvState {
     return recallOutcome(this.history, request, index)
   }
 
-  /** Deletes expired keys, and applies a change of a namespace. */
+  /** Deletes expired keys, and applies the item's namespace change (such as a deletion), if it has one. */
   async #expire(db: KvDatabase, { index, stamp, timeMs = 0, change }: KvApplyItem): Promise<void> {
     assert(stamp !== undefined, 'keys expire when time moves on')
     const clock = advance(this.#clock, index, stamp)

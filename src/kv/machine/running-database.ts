@@ -25,7 +25,7 @@ export interface RunningDatabaseComponents {
    * `isCheckpoint` says that the database was just reverted to its checkpoint.
    */
   readonly recover: (db: KvDatabase, from: { readonly isCheckpoint: boolean }) => Promise<string | undefined>
-  /** Begins with an empty state. */
+  /** Resets the database to an empty state. */
   readonly begin: (db: KvDatabase) => Promise<void>
   /** Called when reads are no longer possible. */
   readonly onClosing: () => void
@@ -280,7 +280,7 @@ export class RunningDatabase {
     this.#releases.add(release)
   }
 
-  /** Converts an error of the database into one of the machine. */
+  /** Converts a database error into the error that the key-value state machine reports. */
   failure(cause: unknown): DebrosError {
     const store = `the key-value store in ${this.#location}`
     if (isDamage(cause)) {

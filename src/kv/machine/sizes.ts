@@ -86,7 +86,7 @@ export class NamespaceSizes {
     return this
   }
 
-  /** See {@link KvMachine.sizes}. */
+  /** Returns the size of each namespace. See {@link KvMachine.sizes}. */
   async all(db: KvDatabase, maySave: boolean): Promise<ReadonlyMap<string, KvSizes>> {
     this.#counted ??= this.#count(db).catch((error: unknown) => {
       this.#counted = undefined
@@ -131,7 +131,7 @@ export class NamespaceSizes {
     this.#unsaved?.add(namespace)
   }
 
-  /** Writes a batch, atomically with the sizes that it has changed. */
+  /** Writes a batch and the updated namespace sizes in one atomic write. */
   write(db: KvDatabase, operations: KvDatabaseOperation[]): Promise<void> {
     for (const namespace of this.#unsaved ?? []) {
       const key = concat(SIZES.gte, Buffer.from(namespace))

@@ -56,7 +56,7 @@ export class OutcomeRecords {
     this.#sum = sumOf(records, forgotten)
   }
 
-  /** Stores new outcomes, in log order. */
+  /** Returns the database operations that store new outcomes, which must be in log order. */
   add(outcomes: readonly RecordedOutcome[]): KvDatabaseOperation[] {
     const first = outcomes[0]
     const last = outcomes.at(-1)
@@ -69,7 +69,7 @@ export class OutcomeRecords {
     return [put]
   }
 
-  /** Replaces all records with one that has these outcomes. */
+  /** Returns the database operations that replace all records with a single record containing these outcomes. */
   rewrite(outcomes: readonly RecordedOutcome[]): KvDatabaseOperation[] {
     const old = this.#records
       .slice(this.#begin)
@@ -140,7 +140,7 @@ export class StoredHistory {
     return true
   }
 
-  /** Like `addStored`, for a record of a snapshot. */
+  /** Adds a record from a snapshot. Returns false if it is malformed or out of order. */
   addRecord(key: Uint8Array, value: Uint8Array): boolean {
     if (isForgottenKey(key)) return this.#addForgotten(value)
     const encoded = firstOutcome(value)
@@ -163,7 +163,7 @@ export class StoredHistory {
     return this.#outcomes.addEncoded(encoded)
   }
 
-  /** Returns the writes that store a history from a snapshot in an empty database. */
+  /** Yields the writes that store the outcomes collected from a snapshot. The target database must be empty. */
   *writes(): Generator<KvDatabasePut> {
     if (this.#forgottenThrough > 0) {
       const put = putForgotten(this.#forgottenThrough)
@@ -186,7 +186,7 @@ export class StoredHistory {
   }
 }
 
-/** The records of a snapshot, in the order of their keys, a few at a time. */
+/** Yields the request outcomes as snapshot records, in small batches and in key order. */
 export function* historyRecords(
   outcomes: EncodedOutcomes,
   forgottenThrough: number,

@@ -133,7 +133,7 @@ const ENTRY_BYTES = 64
 export class KnownKeys {
   readonly #bytesMax: number
   #young = new Map<string, KnownRecord>()
-  /** The current size of the younger generation. */
+  /** The current size of the cache's younger generation. */
   #bytes = 0
   #old = new Map<string, KnownRecord>()
 

@@ -50,7 +50,7 @@ export interface Offer {
 /** The feature level that added an operation, at least {@link LOG_TIME}. All members must support it. */
 interface Requirement {
   readonly featureLevel: number
-  /** The feature's name, for the error if a member does not support it. */
+  /** The feature's name, shown in the error message if a member does not support the feature. */
   readonly what: string
 }
 
@@ -71,7 +71,7 @@ type Effect<Operation> =
       readonly kind: 'compute'
       readonly value: (operation: Operation, before: Uint8Array | undefined) => Computed | Refusal
     }
-  /** Gives the key another TTL. */
+  /** Changes the key's TTL. */
   | { readonly kind: 'live' }
 
 export interface Computed {
@@ -225,7 +225,7 @@ const OPERATIONS: { readonly [Kind in KvOperation['kind']]: Definition<Of<Kind>>
   },
 }
 
-/** Operations with a command and a route of their own, by name. */
+/** The operations that get a generated CLI command and HTTP route, by name. */
 export const OFFERS: ReadonlyMap<string, Offer> = new Map(
   Object.entries(OPERATIONS).flatMap(([kind, { offer }]) => (offer === undefined ? [] : [[kind, offer]])),
 )

@@ -57,7 +57,7 @@ export async function readStream(
   }
 }
 
-/** The keys of all streams' heads, as text. */
+/** Reads the stored key of every stream's head (its summary record), as strings. */
 export async function readHeads(db: KvDatabase): Promise<Set<string>> {
   const heads = new Set<string>()
   const options = { ...HEAD_RANGE, snapshot: undefined, highWaterMarkBytes: STEP_BYTES }

@@ -16,7 +16,7 @@ export class StoredStreams implements KvStreams {
   readonly #database: RunningDatabase
   readonly #watchers: KeyWatchers
   readonly #appliedIndex: () => number
-  /** The keys of all streams' heads, as text. */
+  /** The stored key of every stream's head (its summary record), as strings. */
   #heads = new Set<string>()
   readonly #recent = new RecentRecords()
 

@@ -191,7 +191,7 @@ export class OpenStream {
     this.trim(moment)
   }
 
-  /** Removes records beyond the limits. */
+  /** Removes the records that exceed the stream's retention limits. */
   trim({ index, nowMs }: StreamMoment): void {
     const head = this.#current
     if (head === undefined) return

@@ -14,7 +14,7 @@ const GROUPS = 16
 
 export interface StreamHead {
   limits: StreamLimits
-  /** The log index after which the stream is complete. */
+  /** The stream retains every record that was added after this log index. */
   since: number
   /** The offset of the next record. The first record of a stream has the offset 1. */
   next: number
@@ -81,7 +81,7 @@ function isComplete(
   )
 }
 
-/** Removes the groups beyond the limits, and returns them. */
+/** Removes the groups of records that exceed the stream's retention limits, and returns them. */
 export function trim(head: StreamHead, nowMs: number): readonly (RecordGroup & { readonly end: number })[] {
   const { limits, groups, next } = head
   let bytes = groups.reduce((sum, group) => sum + group.bytes, 0)

@@ -9,7 +9,7 @@ import type { StreamName, StreamRecord } from '../types.ts'
 
 const encoder = new TextEncoder()
 const PREFIX = namespacePrefix('_streams')
-/** The keys of all heads. */
+/** The key range that holds every stream's head (its summary record). */
 export const HEAD_RANGE: KeyRange = prefixRange(concat(PREFIX, encoder.encode('head:')))
 const HEADS = keyText(HEAD_RANGE.gte)
 const RECORDS = keyText(concat(PREFIX, encoder.encode('record:')))
@@ -18,17 +18,17 @@ export function headKey({ namespace, name }: StreamName): Uint8Array {
   return concat(PREFIX, encoder.encode(`head:${namespace}:${name}`))
 }
 
-/** Whether a stored key, as text, belongs to a head. */
+/** Whether a stored key, given as a string, is the key of a stream's head. */
 export function isHeadKey(storedKey: string): boolean {
   return storedKey.startsWith(HEADS)
 }
 
-/** Whether a head's key, as text, belongs to a stream whose name begins with these ASCII characters. */
+/** Given the key of a stream's head, tests whether the stream's name begins with `prefix`, which must be ASCII. */
 export function isHeadOf(storedKey: string, prefix: string): boolean {
   return storedKey.startsWith(prefix, storedKey.indexOf(':', HEADS.length) + 1)
 }
 
-/** The stream to which a head's key belongs. */
+/** Extracts a stream's namespace and name from the key of its head. */
 export function streamOfHead(storedKey: Uint8Array): StreamName {
   const text = new TextDecoder().decode(storedKey.subarray(HEADS.length))
   const end = text.indexOf(':')

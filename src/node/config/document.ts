@@ -129,7 +129,7 @@ function isMapping(value: unknown): value is Record<string, unknown> {
   return typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof Literal)
 }
 
-/** Reports problems caused by invisible characters, which the parser's messages do not name. */
+/** Reports problems caused by invisible characters such as tabs, which the YAML parser's own errors do not mention. */
 function invisibleFaults(text: string): string[] {
   return text.split('\n').flatMap((line, i) => {
     if (/^ *\t/.test(line)) return [`line ${i + 1} is indented with a tab; YAML only allows spaces`]

@@ -19,7 +19,7 @@ export type Checked<
   Init,
 > = Options
 
-/** Maps each `fills` path to the value type of its setting. */
+/** Maps the path of each option to the value type of the setting that supplies it (see a setting's `fills` field). */
 type Filled = {
   [P in SettingPath as (typeof SETTINGS)[P] extends { fills: infer F extends string }
     ? F

@@ -90,7 +90,7 @@ function realPrefix(path: string): string {
   return join(realPrefix(dirname(path)), basename(path), sep)
 }
 
-/** Returns the problem if the directory is not writable and cannot be created. */
+/** Returns an error message, unless the directory is writable or can be created. */
 function directoryProblem(directory: string): string | undefined {
   for (let path = resolve(directory); ; path = dirname(path)) {
     try {

@@ -178,7 +178,7 @@ export function checkGatewayTls(values: LayeredValues): Problem[] {
 interface CertificateSettingPaths {
   readonly cert: SettingPath
   readonly key: SettingPath
-  /** The other TLS settings, which suggest security but have no effect without a certificate. */
+  /** The other TLS settings. Without a certificate they have no effect, and would give a false sense of security. */
   readonly others: readonly SettingPath[]
   readonly what: string
 }

@@ -173,7 +173,7 @@ export function raftListenHost(advertised: string): string {
 
 const PRECEDENCE: Readonly<Record<ConfigSource, number>> = { flag: 3, env: 2, file: 1, default: 0 }
 
-/** The secret itself or its file, whichever comes from the source with the higher precedence. */
+/** Chooses between `cluster.secret` and `cluster.secret_file`. The one whose source has the higher precedence wins. */
 function clusterSecret(values: LayeredValues): NodeConfig['clusterSecret'] {
   const literal = values.layered('cluster.secret')
   const file = values.layered('cluster.secret_file')

@@ -24,7 +24,7 @@ export interface ProofInit {
   readonly material: TlsMaterial
   /** Peer id of the end that has opened the stream. */
   readonly client: string
-  /** Peer id of the other end. */
+  /** Peer id of the end that has accepted the stream. */
   readonly server: string
 }
 
@@ -45,7 +45,7 @@ export interface ServerProofInit extends ProofInit {
 
 /** One end does not trust the other's certificate. */
 export class DistrustError extends Error {
-  /** Whose certificate it is. */
+  /** Which side's certificate was rejected. */
   readonly whose: 'ours' | 'theirs'
 
   constructor(whose: 'ours' | 'theirs', reason: string) {

@@ -49,7 +49,7 @@ export interface DiscoveryInit {
   readonly secret: string
   /** Nodes to stay connected with, whether they are members or not. */
   readonly bootstrapPeers: readonly PeerAddress[]
-  /** `host:port` of further nodes to ask while members are missing. */
+  /** Returns seed addresses (`host:port`): additional nodes to ask for the addresses of missing members. */
   readonly seeds: () => Promise<readonly string[]>
   /** Pause between two rounds while no node is missing. */
   readonly intervalMs: number

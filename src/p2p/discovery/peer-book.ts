@@ -16,7 +16,7 @@ export interface Place {
   readonly peerId: string
   /** `host:port`. */
   readonly address: string
-  /** When the node was last known to be there, in milliseconds since the epoch. */
+  /** When the node was last seen at this address, in milliseconds since the epoch. */
   readonly seenMs: number
 }
 
@@ -48,7 +48,7 @@ export class PeerBook {
     this.#isChanged = false
   }
 
-  /** Writes the book if there is something new in it. */
+  /** Saves the address book if it has changed. */
   async save(): Promise<void> {
     if (!this.#isChanged) return
     this.#isChanged = false
@@ -110,7 +110,7 @@ function newestOf(known: ReadonlyMap<string, number>): readonly [string, number]
   )
 }
 
-/** Deletes the first entries by `order` until `most` are left. */
+/** Sorts the entries by `order`, and deletes from the front until no more than `most` remain. */
 function drop<Key, Value>(
   map: Map<Key, Value>,
   most: number,

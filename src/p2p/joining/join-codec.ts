@@ -1,4 +1,4 @@
-/** The messages of joining, and their encoding. */
+/** The messages of the join protocol, and their encoding. */
 
 import { DebrosError, NEWEST_LEVEL, revised } from '../../base/index.ts'
 import type { Member } from '../../raft/index.ts'

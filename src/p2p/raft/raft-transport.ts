@@ -37,11 +37,11 @@ export interface RaftTransportInit {
 
 /** Per-member counters that are not tied to a particular link or stream. */
 class MemberCounts {
-  /** Messages that were dropped before they became frames. */
+  /** The number of messages that were dropped before they could be encoded as frames. */
   unsendable = 0
   /** Snapshots that the member has stored. */
   snapshotsSent = 0
-  /** Transfers that continued an interrupted one, whatever their result. */
+  /** The number of snapshot transfers that resumed an interrupted transfer, whether or not they succeeded. */
   snapshotsResumed = 0
   /** Bytes that did not have to be sent again thanks to resumed transfers. */
   snapshotBytesResumed = 0
@@ -227,7 +227,7 @@ export class RaftTransport implements Transport {
     }
   }
 
-  /** For status and metrics. */
+  /** Returns each member's transport statistics, for status and metrics. */
   stats(): readonly MemberTransportStats[] {
     return [...this.#links.values()].map((link) => {
       const { unsendable, ...snapshots } = this.#countsOf(link.member.id)

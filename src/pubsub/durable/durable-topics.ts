@@ -226,7 +226,7 @@ export class DurableTopics {
     return page?.records[0]?.offset
   }
 
-  /** Replaces a topic by an empty one, or deletes it. */
+  /** Replaces a topic with an empty one, or deletes the topic if `limits` is undefined. */
   async replace({ namespace, topic }: TopicName, limits: StreamLimits | undefined, options: CallOptions) {
     const stream = streamName(topic)
     const operations: StreamOperation[] = [{ kind: 'keep', stream, limits: undefined }, forgetOrigin(topic)]

@@ -47,7 +47,8 @@ export interface GossipInit {
   /** Called when a message from a member arrives. `from` is its peer id. */
   readonly onMessage: (topic: string, from: string, data: Uint8Array) => void
   /**
-   * Called when a member becomes reachable or unreachable for messages, and when it has opened another stream to us.
+   * Called when a member becomes reachable or unreachable for messages. Also called when a member opens a new stream to
+   * us, because messages on its previous stream may have been lost.
    */
   readonly onLink: (peerId: string, isUp: boolean) => void
 }

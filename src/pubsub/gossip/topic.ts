@@ -8,7 +8,10 @@ import { eventBytes, type Subscription } from './subscription.ts'
 type Reply = TopicPositions['positions'][number]
 type TopicPost = NonNullable<TopicBatch['items'][number]['post']>
 
-/** If a node published within this time before it became unreachable, further messages may have been lost. */
+/**
+ * A node that published within this time before becoming unreachable counts as an active publisher, so we assume that
+ * some of its messages may have been lost.
+ */
 const RECENT_MS = 10_000
 
 /** Our position in another node's message sequence. `run` identifies the incarnation of the sender; see `TopicBatch`. */

@@ -223,7 +223,10 @@ export class Topics {
     topic.isLive = true
   }
 
-  /** Waits for a member's stream to reopen if its connection is still up, which normally takes only a moment. */
+  /**
+   * If a member is still connected but its gossip stream has closed, waits for the stream to reopen. That normally
+   * takes only a moment.
+   */
   async #linkedAgain(peerId: string, { link }: Neighbour): Promise<void> {
     if (link === 0 || this.#gossip.isLinked(peerId)) return
     if (this.#components.host.connection(peerId) === undefined) return

@@ -469,7 +469,10 @@ export class RaftCore {
     return neededAfter(this.#state, silentPeriodsMax)
   }
 
-  /** Like {@link neededAfter}, but ignores followers whose next entries have already been discarded. */
+  /**
+   * The index after which followers still need entries. Unlike {@link neededAfter}, it ignores followers whose next
+   * entries have already been discarded.
+   */
   continuedAfter(silentPeriodsMax: number): number {
     return continuedAfter(this.#state, silentPeriodsMax)
   }

@@ -190,7 +190,7 @@ function takeEarlyPreVote(state: CoreState): VoteRequest | undefined {
   return isCurrent && early.request.term > state.term ? early.request : undefined
 }
 
-/** How many other voters come between the node `id` and this one, in the order of their ids. */
+/** Counts the other voters between the node `id` and this node, with all voters arranged in a ring by id. */
 function turnAfter(state: CoreState, id: NodeId): number {
   const voters = state.others.filter((other) => other !== id && isVoter(state.config, other))
   const isBetween = (other: NodeId): boolean =>

@@ -138,7 +138,10 @@ export class RaftLog {
     return lastTerm > this.lastTerm || (lastTerm === this.lastTerm && lastIndex >= this.lastIndex)
   }
 
-  /** Entries from `from` on, at most `maxBytes` of them but at least one if there is any. */
+  /**
+   * Returns the entries starting at index `from`, up to a total of `maxBytes`. The first entry is included even if it
+   * exceeds that limit.
+   */
   slice(from: number, maxBytes: number): Entry[] {
     assert(from >= this.firstIndex, 'slice begins inside the log')
     let end = from - this.firstIndex

@@ -206,7 +206,10 @@ export function neededAfter({ progress }: CoreState, silentPeriodsMax: number): 
   return needed
 }
 
-/** Like {@link neededAfter}, but ignores followers whose next entries have already been discarded. */
+/**
+ * The index after which followers still need entries. Unlike {@link neededAfter}, it ignores followers whose next
+ * entries have already been discarded.
+ */
 export function continuedAfter({ log, progress }: CoreState, silentPeriodsMax: number): number {
   const positions = [...progress.values()]
     .filter((one) => one.recentActive || one.silentPeriods <= silentPeriodsMax)

@@ -34,7 +34,10 @@ export class SpilledRange {
     return index < this.#base ? undefined : this.#ends.find((end) => end.index >= index)?.term
   }
 
-  /** Like `RaftLog.agreementBefore`, for an index at or before the last spilled entry. */
+  /**
+   * Estimates the last index at which another log may match the spilled entries, like `RaftLog.agreementBefore`.
+   * `index` must not be past the last spilled entry.
+   */
   agreementBefore(index: number, term: number): number {
     return Math.min(index, this.#ends.findLast((end) => end.term <= term)?.index ?? this.#base)
   }

@@ -78,7 +78,10 @@ export class CoreState {
   role: Role = 'follower'
   leader: NodeId | undefined
   electionElapsed = 0
-  /** Ticks by which incoming bulk data has postponed an election since the leader's last message. */
+  /**
+   * Bulk data from the leader postpones this node's election timeout. This is the total postponement, in ticks, since
+   * the leader's last Raft message.
+   */
   excusedTicks = 0
   heartbeatElapsed = 0
   commitNoticeElapsed = 0
@@ -104,9 +107,9 @@ export class CoreState {
   reads: PendingRead[] = []
   readsBeforeCommit: { readonly from: NodeId; readonly id: number }[] = []
   readRound = 0
-  /** The latest round that a quorum has answered. */
+  /** The latest heartbeat round that a quorum has acknowledged. */
   confirmedRound = 0
-  /** The latest round went only to a minimal quorum. */
+  /** Whether the latest heartbeat round was sent only to a minimal quorum, rather than to all followers. */
   readRoundIsSmall = false
   /** Follower only: reads sent to the leader, with the ticks they have waited. */
   readonly readsForwarded = new Map<number, number>()

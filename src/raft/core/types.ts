@@ -41,7 +41,10 @@ export interface Entry {
   data: Uint8Array
   /** Set exactly when `kind` is `config`. */
   readonly config: ClusterConfig | undefined
-  /** The entry's encoded record, kept by the codec so that disk and wire encode it once. */
+  /**
+   * The entry's encoded form. The codec caches it here, so that the entry is encoded only once for both disk and
+   * network.
+   */
   record?: Uint8Array
 }
 

@@ -36,8 +36,8 @@ export interface RequestTag {
   /** A commit index that the caller's node knew before the first attempt. */
   readonly since: number
   /**
-   * At the first feature level, the proposer's wall-clock time in epoch milliseconds, which drove the expiry of old
-   * outcomes. 0 at later levels.
+   * The proposer's wall-clock time in epoch milliseconds. Only the first feature level uses it, to expire old outcomes.
+   * It is 0 at later levels.
    */
   readonly timeMs: number
 }

@@ -214,7 +214,7 @@ export function decodeAppliedNote(bytes: Uint8Array): AppliedRecord {
 /** The owner of a data directory. */
 export interface NodeIdentity {
   readonly nodeId: string
-  /** Undefined until the node has bootstrapped or joined a cluster. */
+  /** The cluster's id, or undefined until the node has bootstrapped or joined a cluster. */
   readonly clusterId: string | undefined
   /** The version of the data directory's layout. */
   readonly formatVersion: number

@@ -25,7 +25,7 @@ const CLASS_IDENTITY = 1
 const CLASS_RECOVERY = 2
 const CLASS_FOUNDING = 3
 
-/** Records that belong to the node instead of a group are stored under this id. */
+/** The pseudo group id for records that belong to the node itself, rather than to a Raft group. */
 const NODE_GROUP = 0xffff_ffff
 
 /** The key that stores the log's current version number; see log-directory.ts. */

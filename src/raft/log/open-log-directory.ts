@@ -15,7 +15,7 @@ import type { LogFile, LogFiles } from './segments/files.ts'
 
 export interface OpenDirectory<T extends LogDirectory> {
   readonly directory: T
-  /** The data was converted from an older version, which can no longer open it. */
+  /** Whether the data was converted from an older release's format. That release can then no longer open it. */
   readonly isConverted: boolean
   /** Waits for operations in progress. Idempotent. */
   close(): Promise<void>

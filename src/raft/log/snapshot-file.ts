@@ -74,7 +74,10 @@ async function openToWrite(temporaryPath: string, sparePath: string | undefined)
   return await open(temporaryPath, 'wx+', 0o600)
 }
 
-/** The payload alone, or with the trailer that lets a receiver verify it. */
+/**
+ * The form in which a snapshot is read: the payload alone, or the payload plus the trailer that lets a receiver verify
+ * it.
+ */
 export type SnapshotForm = 'payload' | 'transfer'
 
 /** An open snapshot file. */
@@ -314,7 +317,7 @@ export async function partialBytes(path: string, transfer: SnapshotTransfer): Pr
 interface PartialFileInit {
   readonly path: string
   readonly transfer: SnapshotTransfer
-  /** How many bytes of the transfer to keep. 0 begins a new file. */
+  /** The offset at which the transfer resumes. Bytes before it are kept, and 0 starts a new file. */
   readonly offset: number
   /** The path of the complete snapshot. */
   readonly finalPath: string

@@ -71,7 +71,7 @@ const SNAPSHOT_NAME = /^(\d+)-(\d+)\.snap$/
 const TEMPORARY_SUFFIX = '.tmp'
 const PARTIAL_SUFFIX = '.part'
 const SPARE_SUFFIX = '.spare'
-/** The minimum size at which an obsolete snapshot is kept as a spare file for the next one to overwrite. */
+/** An obsolete snapshot file of at least this size is kept as a spare, for the next snapshot to overwrite. */
 const SPARE_BYTES_MIN = 4 * 1024 * 1024
 /** Throttles snapshot saving to a 25% duty cycle, leaving the rest of the time for other writes. */
 const SAVING_PACE = { parts: 4, usingIsWork: true }

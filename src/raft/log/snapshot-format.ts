@@ -113,7 +113,7 @@ export class TransferCheck {
   readonly #payloadBytes: number
   #received = 0
 
-  /** Throws `RAFT_SNAPSHOT_REJECTED` if the announced transfer is not acceptable at all. */
+  /** Throws `RAFT_SNAPSHOT_REJECTED` if the announced size is invalid or exceeds `maxBytes`. */
   constructor(announced: SnapshotTransfer, maxBytes: number) {
     const { sizeBytes } = announced
     if (!Number.isSafeInteger(sizeBytes) || sizeBytes < SNAPSHOT_TRAILER_BYTES || sizeBytes > maxBytes) {

@@ -148,7 +148,7 @@ export async function receiveTransfer(sink: TransferSink, init: ReceiveInit): Pr
   }
 }
 
-/** Whether the snapshot `here` makes the partial transfer useless. */
+/** Whether the local snapshot `here` makes the partial transfer obsolete. */
 export function supersedes(here: SnapshotMeta, partial: Pick<SnapshotMeta, 'index'>): boolean {
   return partial.index <= here.index
 }

@@ -36,7 +36,7 @@ export interface MethodComponents {
   readonly services: NodeServices
   readonly peerId: string
   readonly version: string
-  /** The IP address of the client, or the `pageAddress` of a web page. */
+  /** The client's IP address. For a web page, it is tagged by `pageAddress`. */
   readonly host: string
   /** If the client came through a gateway: that gateway's own namespace. */
   readonly gatewayNamespace?: string | undefined

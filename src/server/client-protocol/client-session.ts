@@ -24,7 +24,7 @@ export interface ClientSessionComponents {
 
 interface ClientSessionInit {
   readonly stream: Stream
-  /** The client's IP address, or the `pageAddress` of a web page. */
+  /** The client's IP address. For a web page, it is tagged by `pageAddress`. */
   readonly host: string
   readonly gatewayNamespace?: string | undefined
   readonly peerId: string

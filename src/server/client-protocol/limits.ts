@@ -30,7 +30,7 @@ export const CLIENT_LIMITS = Object.freeze({
   uploadIdleMs: 300_000,
   /** Timeout for the first frame, which presents a credential. */
   greetingMs: 10_000,
-  /** Timeout for a client that neither reads its responses nor finishes sending its requests. */
+  /** How long a client may stall, either by not reading its responses or by not finishing a request. */
   stallMs: 30_000,
   /** How long the reader of a large result may pause. */
   readerPauseMs: 1_800_000,

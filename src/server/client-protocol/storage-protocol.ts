@@ -46,7 +46,7 @@ interface Call {
 }
 
 interface Operation {
-  /** The prefix of the error message, as in the original network. */
+  /** The prefix of the operation's error messages, worded as in the protocol's original implementation. */
   readonly failure: string
   run(call: Call): Promise<Omit<Reply, 'success'>>
 }

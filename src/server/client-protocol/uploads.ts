@@ -17,7 +17,10 @@ const uploads = new Map<
   { request: Uint8Array; offset: number; isRunning: boolean; expiry: NodeJS.Timeout; forget(): void }
 >()
 
-/** Stores a chunk or, if the call names a method, runs that method with the assembled request. */
+/**
+ * Creates the method for chunked uploads. A call either stores a chunk, or names another method to run with the
+ * reassembled request.
+ */
 export function uploadMethod(methodOf: (name: string) => ClientMethod | undefined): ClientMethod {
   return async (components, bytes, call) => {
     const { id, sizeBytes, offset, data, method } = decodeFrame('upload', () => ClientUpload.decode(bytes))

@@ -102,7 +102,10 @@ export interface TransactionRequest {
   readonly ends?: boolean
 }
 
-/** The results and, if a transaction is still open, its handle (`transaction`) for the next request. */
+/**
+ * The results of a request within a transaction. If the transaction is still open, `transaction` is the handle to send
+ * with the next request.
+ */
 export type TransactionAnswer = SqlAnswer & Pick<TransactionRequest, 'transaction'>
 
 export type Result =

@@ -21,7 +21,7 @@ export type RouteAccess = 'public' | 'caller' | 'owner'
 export interface GatewayCaller {
   /** The caller's identity. Pass it to every service call. */
   readonly principal: Principal
-  /** The namespace of the credential, or else the gateway's. */
+  /** The credential's namespace, or the gateway's namespace if the credential has none. */
   readonly namespace: string
   readonly method: 'jwt' | 'api_key' | 'user' | 'none'
   /** The text of the token or key, as sent. Undefined for other callers. Never log it. */

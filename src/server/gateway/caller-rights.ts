@@ -1,4 +1,4 @@
-/** A caller's rights and call options, as the handlers of the gateway and the console get them. */
+/** The caller's rights and call options, which are passed to gateway and console handlers. */
 
 import { checkRight, type Principal, type Resource, type Right } from '../../api/access/index.ts'
 import type { IdentityService } from '../../api/index.ts'

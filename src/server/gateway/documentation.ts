@@ -1,4 +1,4 @@
-/** Documents the routes, as OpenAPI 3.1 and as a page, from the schemas that check requests. */
+/** Generates the API reference, as OpenAPI 3.1 and as a web page, from the schemas that validate requests. */
 import { z } from 'zod'
 import { escapeHtml, type HttpReply } from '../http/index.ts'
 import { get, type JsonBody, json, type Route } from './route.ts'

@@ -17,7 +17,7 @@ export interface LoggedRequest {
   readonly ms: number
   readonly ip: string
   readonly namespace: string | undefined
-  /** The id of an API key, or the name of another caller. */
+  /** Identifies the caller: by the key's id if it used an API key, and otherwise by name. */
   readonly caller: string | undefined
 }
 

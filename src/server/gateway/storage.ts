@@ -142,8 +142,8 @@ interface KeyRequest {
 const DOCUMENT = z.object({ key: z.string().optional(), value: z.unknown().optional() })
 
 /**
- * Reads the key from the query string, in which case the body is the raw value, or from a JSON body that holds both key
- * and value.
+ * Reads the request's key. If the key is in the query string, the body is the raw value. Otherwise, the body is JSON
+ * that holds both key and value.
  */
 async function readKey(call: Call): Promise<KeyRequest> {
   checkNamespace(call)

@@ -39,7 +39,10 @@ export class HttpConnection {
   #begun = 0
   /** Whether a request has begun since the last call of {@link partialHeadBytes}. */
   #hasBegun = false
-  /** Received bytes that are known not to belong to an incomplete head. */
+  /**
+   * The baseline for {@link partialHeadBytes}: bytes received up to this count are not attributed to an incomplete
+   * request head.
+   */
   #receivedBytes: number
   readonly remoteAddress: string
   readonly id = ++lastId

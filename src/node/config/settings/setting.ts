@@ -11,7 +11,10 @@ export type SettingGroup =
   | 'Cluster'
   | 'Logging'
 
-/** How text from a flag or the environment is converted to the form in the file. */
+/**
+ * A setting's type, which determines how a string from a flag or environment variable is converted to the value that a
+ * config file would hold.
+ */
 export type SettingKind = 'text' | 'path' | 'integer' | 'boolean' | 'choice' | 'list'
 
 /** The components that take options: the node, its HTTP API, its gateway, logging, and backups and CDC (`outbound`). */

@@ -60,7 +60,7 @@ export interface LogName {
   readonly version: number
 }
 
-/** The number that identifies the log in sectors, see frame.ts. */
+/** Returns the number that identifies this log in its sector tags; see frame.ts. */
 export function logNumber({ groupId, version }: LogName): number {
   assert(groupId >= 0 && groupId < 0x1_0000 && version >= 0 && version < 0x1_0000, 'a log has a small number')
   return groupId * 0x1_0000 + version

@@ -226,7 +226,10 @@ function damagedAt(sector: number): FoundFrame {
   return { kind: 'damaged', reason: `the checksum of the sector at ${sector} does not match` }
 }
 
-/** Whether the sector belongs to a later write, which cannot have started before this one was on disk. */
+/**
+ * Whether the sector belongs to a later write than the given one. If so, the given write must have reached the disk,
+ * because each write waits for the previous one.
+ */
 function isLater(view: DataView, sector: number, { log, file, write }: FrameName): boolean {
   const at = sector + DATA_BYTES
   const found = { log, file, write: view.getUint32(at + 4) }

@@ -18,7 +18,7 @@ export class MemoryDisk {
   }
 }
 
-/** The files as one process sees them. */
+/** Creates one simulated process's view of the files on the in-memory `disk`. */
 export function createMemoryFiles({ disk }: { readonly disk: MemoryDisk }): LogFiles {
   const { crashes, files } = disk
   /** Simulates I/O completion: resolves in a microtask, or never if the disk has crashed by then. */

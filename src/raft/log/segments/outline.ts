@@ -3,7 +3,10 @@ import { assert } from '../../../base/index.ts'
 import type { HardState, SnapshotMeta } from '../../core/types.ts'
 import type { LogWrite } from '../../types.ts'
 
-/** The log has the entries `[first, last]`, and none if `first` is `last + 1`. */
+/**
+ * A log's state without its entries. The entries span the indexes `[first, last]`; in an empty log, `first` is `last +
+ * 1`.
+ */
 export interface Outline {
   readonly hardState: HardState | undefined
   readonly snapshot: SnapshotMeta | undefined

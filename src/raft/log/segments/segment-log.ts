@@ -91,7 +91,7 @@ export class SegmentLog implements LogStore {
     this.#append(next, [], this.#begin(done))
   }
 
-  /** See {@link SegmentFiles.retire}. */
+  /** Marks all current segment files for erasure. See {@link SegmentFiles.retire}. */
   retire(): () => boolean {
     return this.#segments.retire()
   }
@@ -245,7 +245,7 @@ export class SegmentLog implements LogStore {
   }
 }
 
-/** Checks that the log does not end before an acknowledged write. */
+/** Checks that no acknowledged write is missing from the end of the log. */
 function checkEnd(
   { outline, tail, torn }: ReadLog,
   { newest, whole }: ReadVote,

@@ -326,7 +326,7 @@ export class StreamReleased extends Error {
  */
 function announceStream(giveUp: () => void): () => void {
   const channel = new BroadcastChannel(CHANNEL)
-  /** Tabs that opened a stream after this one. */
+  /** The other browser tabs that opened a stream later than this tab did, and still have it open. */
   const later = new Set<string>()
   const check = (): void => {
     if (document.hidden && later.size >= OTHERS_MAX) giveUp()

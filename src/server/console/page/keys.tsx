@@ -1,4 +1,4 @@
-/** The key-value store. */
+/** The console's view of the key-value store. */
 
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'

@@ -1,4 +1,7 @@
-/** Falls back to English if the browser reports an invalid language tag, on which uPlot's number formatting would throw. */
+/**
+ * Falls back to English if the browser reports an invalid language tag. Otherwise, uPlot's number formatting would
+ * throw.
+ */
 try {
   new Intl.NumberFormat(navigator.language)
 } catch {

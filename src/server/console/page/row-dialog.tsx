@@ -87,7 +87,7 @@ export function RowDialog({ table, rowKey, canWrite, close }: RowDialogInit): JS
     if (rowKey === undefined) return insertOf(table, made)
     return made.length === 0 ? undefined : updateOf(table, rowKey, made)
   }
-  /** The statement for the pending action, as offered for copying. */
+  /** Returns the SQL of the pending action, for the user to copy. */
   const shown = (): string => {
     const reading = rowKey === undefined ? insertOf(table, []) : rowOf(table, rowKey)
     if (isSure && rowKey !== undefined) return written(deleteOf(table, rowKey))

@@ -51,7 +51,7 @@ export interface Snippets {
 }
 
 interface Written {
-  /** Arguments of curl for rqlite's API, which only supports users and the namespace `default`. */
+  /** The curl arguments for rqlite's API. That API only supports password logins and the namespace `default`. */
   readonly api?: string
   /** Arguments of curl for the gateway. */
   readonly gateway?: string

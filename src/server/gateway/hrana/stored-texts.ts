@@ -1,4 +1,4 @@
-/** The SQL texts that a client has stored under ids, and the resolution of requests that refer to them. */
+/** Stores a client's SQL strings by id, and substitutes them into the requests that refer to those ids. */
 
 import { setImmediate } from 'node:timers/promises'
 import { DebrosError } from '../../../base/index.ts'

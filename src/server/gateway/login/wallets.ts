@@ -14,7 +14,7 @@ import { type Call, get, json, post, type Route } from '../route.ts'
 const REFUSAL = 'invalid json body'
 
 const TEXT = z.string().nullish()
-/** The keys of `CHAINS`, case-insensitive. */
+/** The name of a blockchain: any key of {@link CHAINS}, matched case-insensitively. */
 const CHAIN = z
   .string()
   .meta({ pattern: '^([Ee][Tt][Hh]([Ee][Rr][Ee][Uu][Mm])?|[Ee][Vv][Mm]|[Ss][Oo][Ll]([Aa][Nn][Aa])?)?$' })

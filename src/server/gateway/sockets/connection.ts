@@ -103,7 +103,7 @@ export class SocketConnection {
     this.#socket.close(code, reason)
   }
 
-  /** Call this when the credential has expired, was revoked, or could not be checked. */
+  /** Closes the socket because its credential has expired, was revoked, or could not be verified. */
   closeFor(reason: unknown): void {
     const isInvalid = hasErrorCode(reason, 'AUTH_INVALID') || hasErrorCode(reason, 'AUTH_REQUIRED')
     this.close(isInvalid ? NOT_VALID : FAILED)
