@@ -7,7 +7,7 @@
  */
 
 const ID_LENGTH = 12
-/** 32 base32 characters, or 160 bits. */
+/** The length of an API key's secret in base32 characters (160 bits). */
 const SECRET_LENGTH = 32
 const ALPHABET = 'abcdefghijklmnopqrstuvwxyz234567'
 const ID = new RegExp(`^ak_[a-z2-7]{${ID_LENGTH}}$`)

@@ -61,7 +61,7 @@ export interface Transferred {
 }
 
 export interface Removed {
-  /** False if the node was not a member. */
+  /** Whether the node was removed. False if it was not a member. */
   readonly removed: boolean
   readonly servedBy: string
 }
@@ -74,7 +74,7 @@ export interface SnapshotOptions extends CallOptions {
 }
 
 export interface SnapshotTaken {
-  /** False if a snapshot already contained everything applied. */
+  /** Whether a new snapshot was taken. False if an existing snapshot already covered all applied entries. */
   readonly taken: boolean
 }
 

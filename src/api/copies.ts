@@ -184,7 +184,7 @@ export type CopyEvent =
       /** All requested tables that cannot be synced now. @default none */
       readonly closed?: readonly ClosedTable[] | undefined
     }
-  /** About this many rows follow before the next `live`. */
+  /** An estimate of how many rows will be sent before the next `live` event. */
   | { readonly type: 'size'; readonly rows: number }
   /** One transaction's changes, grouped by table. `device` is set only if the sync client's state has changed. */
   | {

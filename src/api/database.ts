@@ -55,7 +55,10 @@ export interface ReadOptions extends CallOptions, RequestOptions, ExecutionOptio
    * older than this. 0 disables the check.
    */
   readonly freshnessMs?: number
-  /** Also reject the read if the newest data applied on this node is older than `freshnessMs`. */
+  /**
+   * Also reject the read if this node is lagging: it has committed entries left to apply, and it applied its last entry
+   * more than `freshnessMs` after that entry's timestamp.
+   */
   readonly freshnessStrict?: boolean
   /** Name columns `table.column` if their table is known. @default false */
   readonly qualifyColumns?: boolean
@@ -171,7 +174,7 @@ export interface ColumnCondition {
 
 export interface TableRow<Row = RowValues> {
   readonly table: string
-  /** Undefined if the table has no row ids (WITHOUT ROWID). */
+  /** The row's SQLite rowid. Undefined for a WITHOUT ROWID table. */
   readonly rowId: number | bigint | undefined
   readonly values: Row
 }
@@ -347,7 +350,7 @@ export interface WriteQueueStatus {
   readonly transaction: boolean
   /** Writes that have been accepted but not yet written. */
   readonly length: number
-  /** The highest sequence number that is done; 0 before the first. */
+  /** The sequence number of the last queued write that has finished, successfully or not. 0 if none has. */
   readonly sequenceNumber: bigint
 }
 

@@ -6,7 +6,7 @@ export interface AppLogLine {
   readonly text: string
 }
 
-/** The position in each node's log. */
+/** How far the app's log has been read on each node. */
 export type AppLogCursors = Readonly<Record<string, number>>
 
 export interface AppLogPage {

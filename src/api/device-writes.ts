@@ -25,7 +25,10 @@ export interface DeviceWrite {
    * it registers the sync client, and must be confirmed before any other write is sent.
    */
   readonly number: number
-  /** The number of the preceding write, if the cluster has lost the writes in between. @default number - 1 */
+  /**
+   * The sequence number of the write that this one follows. Set it to skip over writes that the cluster has lost.
+   * @default number - 1
+   */
   readonly after?: number
   /** When the write was applied locally, in milliseconds since the epoch. */
   readonly timeMs: number

@@ -16,7 +16,7 @@ export interface RowFile {
   /** A URL for `src` and `href` attributes. Its content never runs as a web page in the app's origin. */
   readonly url: string
   readonly blob: Blob
-  /** Releases the URL, and with it the memory. */
+  /** Revokes the URL, which frees the memory that holds the file. */
   revoke(): void
 }
 
@@ -73,7 +73,7 @@ export function selectFile(ref: FileRef, primary: readonly SqlValue[], other: st
   return { sql, positional: Object.values(key), named: {} }
 }
 
-/** The row that {@link selectFile} has found. */
+/** Returns the single row that a {@link selectFile} query found, if any. Throws if it found several. */
 export function fileRowOf<Row>(rows: readonly Row[]): Row | undefined {
   if (rows.length > 1) throw invalid("the file's key matches several rows: name all columns of a unique key")
   return rows[0]

@@ -163,7 +163,7 @@ export function patternsFromWire({ lists }: ClientPatterns): Patterns {
 // Registering an app in a namespace is purely informational, and gives the app no rights.
 
 export interface App {
-  /** `app_` and 16 characters. */
+  /** The app's id: `app_` followed by 16 characters. */
   readonly id: string
   readonly namespace: string
   readonly name: string

@@ -13,7 +13,7 @@ export interface FailedRequest {
   readonly count: number
   readonly node: string
   readonly caller: string
-  /** Such as `database.query`. */
+  /** The name of the operation that failed, such as `database.query`. */
   readonly operation: string
   /** The request's SQL, stripped of literals and comments. Empty if the operation has no SQL. */
   readonly sql: string
@@ -43,6 +43,9 @@ export interface InspectionService {
     transactions: readonly DryRunTransaction[],
     options: CallOptions & Authenticated,
   ): Promise<readonly SqlResult[]>
-  /** Runs reads without recording them in `requests`, which expected failures would otherwise clutter. */
+  /**
+   * Runs reads without logging their failures in `requests`. Use it for reads that are expected to fail, which would
+   * clutter that log.
+   */
   readonly unlogged: Pick<GuardedDatabase, 'query'>
 }

@@ -4,7 +4,10 @@ import type { CallOptions } from './options.ts'
 
 export type WalletChain = 'ethereum' | 'solana'
 
-/** The web app that requests a signature, or the server that a non-browser client uses. */
+/**
+ * The site that a login is for: the web app that asks for the signature or, outside a browser, the server that the
+ * client connects to.
+ */
 export interface LoginSite {
   /** Host and port, as in the page's address. */
   readonly domain: string
@@ -54,7 +57,7 @@ export interface AccessToken {
   readonly expiresMs: number
   readonly lifetimeMs: number
   readonly namespace: string
-  /** The wallet as the caller wrote it, or the id of an API key. */
+  /** The token's subject: a wallet address, spelled as the caller gave it, or an API key's id. */
   readonly subject: string
 }
 

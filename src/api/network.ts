@@ -36,7 +36,7 @@ export type PeerLoad = Omit<
   'ready' | 'wallet' | 'multiaddrs' | 'uptimeMs' | 'leaderPriority'
 >
 
-/** The node that the client uses, and its cluster. */
+/** The status of the node that the client is connected to, and of its cluster. */
 export interface NetworkStatus {
   readonly nodeId: string
   readonly peerId: string

@@ -1,4 +1,4 @@
-/** A running node, as servers and programs that embed it use it. */
+/** The interface of a running node, for its servers and for applications that embed it. */
 
 import type { Counters } from '../base/index.ts'
 import type { SqlValue } from '../sql/index.ts'

@@ -48,7 +48,7 @@ export interface TopicMember {
 
 export interface TopicMessage {
   readonly type: 'message'
-  /** May be empty. */
+  /** The message's payload, which may be empty. */
   readonly data: Uint8Array
   /** When a node accepted it, in milliseconds since the epoch. */
   readonly publishedMs: number
@@ -67,7 +67,7 @@ export interface TopicMemory {
   readonly count: number
   /** The maximum age of a message, in milliseconds. @default as old as the other limits allow */
   readonly ageMs?: number
-  /** The total size of all messages, in bytes. @default 64 MiB */
+  /** The maximum total size of the retained messages, in bytes. @default 64 MiB */
   readonly bytes?: number
 }
 
@@ -99,7 +99,7 @@ export interface HistoryPage {
 export interface MessageOrigin {
   /** The incarnation of the node that accepted the message. It changes when that node restarts. */
   readonly run: number
-  /** Increases with every message that this node accepts for the topic. */
+  /** A sequence number, which increases with every message that this node accepts for the topic. */
   readonly number: number
 }
 
@@ -305,9 +305,9 @@ export const PUBSUB_LIMITS = Object.freeze({
   /** Events waiting for one subscriber. */
   unreadEventsMax: 10_000,
   unreadBytesMax: 4 * MIB,
-  /** Events waiting for all subscribers of a node. */
+  /** Total size of the unread events of all subscribers on a node. */
   allUnreadBytesMax: 256 * MIB,
-  /** Messages waiting to be sent to other nodes. */
+  /** Total size of the messages waiting to be sent to other nodes. */
   unsentBytesMax: 64 * MIB,
   /** Durable topics in the whole cluster. */
   keptTopicsMax: 100_000,

@@ -110,8 +110,8 @@ function keptRows(before: readonly string[], after: readonly string[]): [number,
 /** Given pairs sorted by their first number, returns the longest subsequence in which the second number also increases. */
 function longestIncreasing(pairs: readonly [number, number][]): [number, number][] {
   /**
-   * `ends[n]` is the index of the pair that ends the best increasing subsequence of length n + 1 so far, where best
-   * means ending in the lowest second number.
+   * Of all increasing subsequences of length n + 1 found so far, take the one that ends in the lowest second number.
+   * `ends[n]` is the index of its last pair.
    */
   const ends: number[] = []
   const previous: number[] = []

@@ -46,7 +46,7 @@ export interface SqlBackend<Options> {
   readonly failure?: (failed: SqlFailure, outcome: 'not-applied' | 'unknown') => Error
 }
 
-/** `query` and `transaction` of the embedded node, the client library and the HTTP client. */
+/** Implements `query` and `transaction` for the embedded node, the client library and the HTTP client. */
 export class SqlCalls<
   Options extends { readonly transaction?: boolean; readonly messages?: readonly unknown[] },
 > {

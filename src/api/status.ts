@@ -203,7 +203,7 @@ export interface CheckupFindings {
   /** How far the member's clock is ahead of the querying node's, and the error of this measurement. */
   readonly clockAheadMs: number
   readonly clockErrorMs: number
-  /** Disk latency of a small write, in milliseconds; 0 in memory. */
+  /** The disk latency of a small write, in milliseconds. 0 for an in-memory node. */
   readonly diskMs: number
   /** Ids of the members to which it is connected. */
   readonly connected: readonly string[]
@@ -227,10 +227,7 @@ export interface CheckupFindings {
   readonly diverged?: boolean
   /** Login providers whose signing keys could not be fetched at the last attempt. */
   readonly loginProviders?: readonly string[]
-  /**
-   * Namespaces in which every wallet may read or write all rows, although they have row-level security or a login
-   * provider.
-   */
+  /** Namespaces that have row-level security or a login provider, yet let any wallet read or write all rows. */
   readonly openToWallets?: readonly string[]
   /**
    * Namespaces that a wallet has claimed by logging in, and that have row-level security or a login provider. Each

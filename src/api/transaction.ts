@@ -24,7 +24,10 @@ export interface SqlTransaction {
 
 export type TransactionWork<T> = (tx: SqlTransaction) => T | PromiseLike<T>
 
-/** `signal` and `timeoutMs` (by default none) cover all attempts, but do not interrupt a commit. */
+/**
+ * Options for an interactive transaction. `signal` and `timeoutMs` span all attempts, but never interrupt a commit. By
+ * default there is no timeout.
+ */
 export interface TransactionOptions extends Pick<CallOptions, 'signal' | 'timeoutMs' | 'namespace'> {
   /** Read one snapshot and reject writes. Such a transaction does not delay writers. @default false */
   readonly readOnly?: boolean
@@ -73,7 +76,7 @@ export async function runInteractive<T>(
   }
 }
 
-/** The requests of one run of the callback. */
+/** One attempt at a transaction. Sends the requests from a single run of the transaction's callback. */
 class Attempt {
   /**
    * The error that ended the transaction. Once it is set, no more statements may be sent, because each would
@@ -81,7 +84,7 @@ class Attempt {
    */
   failure: Error | undefined
   #last: Omit<BatchResponse, 'results'> = { state: NEW_SESSION }
-  /** The errors of statements that have left some of their changes in the transaction. */
+  /** The errors of statements that failed partway, leaving some of their changes in the transaction. */
   readonly #partial = new WeakSet<DebrosError>()
   readonly #ended = new AbortController()
   readonly #batches: BatchService

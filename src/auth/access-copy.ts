@@ -26,7 +26,7 @@ import { LIMITS_SCHEMA } from './tenants/stored-limits.ts'
 import { APPS_SCHEMA } from './users/apps.ts'
 import { LOGIN_SCHEMA } from './users/login-statements.ts'
 
-/** Stands for the whole cluster where a namespace is expected. */
+/** A sentinel namespace name that means the whole cluster. */
 const EVERYTHING = ''
 const ROWS_AT_ONCE = 200
 const NOBODY_HAS_LOGGED_IN =

@@ -370,7 +370,10 @@ export class Identity extends KeyAdministration implements IdentityService {
     this.tenants.admit(principal, namespace, this.isRestricted(principal, namespace))
   }
 
-  /** Wraps `Tenants.sharerOf`, working out whether the caller is restricted. */
+  /**
+   * The fair share under which the call's log entries are scheduled, or undefined for a trusted caller. See
+   * `Tenants.sharerOf`.
+   */
   sharerOf({ principal = NODE, namespace: asked = DEFAULT_NAMESPACE }: CallOptions): LogSharer | undefined {
     const namespace = isBound(principal) ? principal.namespace : asked
     return this.tenants.sharerOf(principal, namespace, this.isRestricted(principal, namespace))
@@ -546,7 +549,10 @@ export class Identity extends KeyAdministration implements IdentityService {
     return 'ended' in validity || this.#freshness.isFresh ? validity : { ended: revocationsUnknown() }
   }
 
-  /** The validity of an id from {@link watchedBy}, ignoring whether this node may have missed revocations. */
+  /**
+   * Whether the API key or expiry time behind a watch id (see {@link watchedBy}) is still valid. Uses only local state,
+   * even if this node may have missed revocations.
+   */
   #ownValidity(id: string): Validity {
     if (id.startsWith(END)) {
       const leftMs = Number(id.slice(END.length)) - this.#nowMs

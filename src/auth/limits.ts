@@ -2,13 +2,13 @@
 
 /** Valid keys in one namespace. */
 export const KEYS_MAX = 10_000
-/** Revoked and expired keys in one namespace that are still listed. */
+/** The maximum number of revoked and expired API keys that stay listed per namespace. */
 export const ENDED_KEYS_MAX = 1_000
 /** How long revoked and expired keys stay listed. */
 export const ENDED_KEY_KEPT_MS = 90 * 24 * 60 * 60 * 1_000
 /** How long a rotated key stays valid by default. */
 export const KEY_OVERLAP_MS = 24 * 60 * 60 * 1_000
-/** The minimum time for which an API key stays valid after rotating itself. */
+/** When a caller rotates the API key that it is using, the old key stays valid for at least this long. */
 export const KEY_OVERLAP_MIN_MS = 10_000
 /** How often a node records which keys were used. */
 export const KEY_USES_WRITTEN_MS = 5 * 60 * 1_000
@@ -33,11 +33,11 @@ export const SIGNING_KEY_MS = 30 * 24 * 60 * 60 * 1_000
 export const SIGNING_KEY_ANNOUNCED_MS = 60 * 60 * 1_000
 /** How long a replaced signing key stays published. */
 export const SIGNING_KEY_OVERLAP_MS = 24 * 60 * 60 * 1_000
-/** Wallets with grants of their own in one namespace. */
+/** The maximum number of wallets with an individual grant in one namespace. */
 export const GRANTS_MAX = 10_000
 /** Apps registered in one namespace. */
 export const APPS_MAX = 1_000
-/** Characters of an app's name and of its public key. */
+/** The maximum length of an app's name or public key, in characters. */
 export const APP_TEXT_LENGTH_MAX = 256
 /** Logins that one address (or IPv6 /64 network) may make in a burst. */
 export const LOGINS_AT_ONCE = 200

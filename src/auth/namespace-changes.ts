@@ -14,8 +14,8 @@ const PURGE_POLL_MS = 20
 const EMPTIED = ['owners', 'grants', 'refresh_tokens', 'apps', 'limits']
 
 /**
- * The tombstone table, and triggers that reject writes which were authorized before a namespace's deletion but follow
- * it in the log.
+ * The tombstone table for deleted namespaces, and its triggers. A write may be authorized before a deletion, but reach
+ * the log after it. The triggers reject such writes.
  */
 const SCHEMA = [
   'CREATE TABLE IF NOT EXISTS tombstones (namespace TEXT PRIMARY KEY) STRICT, WITHOUT ROWID',

@@ -6,7 +6,10 @@
 import { type PublishedSchemas, RULES_TABLE, type SqlMachine } from '../sql/index.ts'
 
 const HAS_RULES = `SELECT 1 FROM main.sqlite_schema WHERE name = '${RULES_TABLE}' COLLATE NOCASE`
-/** The maximum time that the query for a namespace's rules may block log application, when all reader threads are busy. */
+/**
+ * How long applying the log may wait for the query that checks whether a namespace has rules, if all reader threads are
+ * busy. After that, the namespace is assumed to have rules.
+ */
 const PATIENCE_MS = 1_000
 
 interface Watched {

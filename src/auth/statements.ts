@@ -115,7 +115,10 @@ function forgetEnded(namespace: string): readonly SystemStatement[] {
 /** The statements that rotate an API key. The new key gets the old key's original TTL. */
 export function rotateKey(
   values: Caller & {
-    /** {@link BY_LOGIN} if the caller's rights come from a login, or else empty. */
+    /**
+     * The suffix for the new key's rights: {@link BY_LOGIN} if the caller got its rights by logging in, and otherwise
+     * ''.
+     */
     readonly mark: string
     readonly namespace: string
     readonly max: number

@@ -35,7 +35,7 @@ export class KeyWatch {
     }
   }
 
-  /** Call this when the key has changed. */
+  /** Rechecks the validity of a watched API key. Call this when the key has changed. */
   look(id: string): void {
     const watched = this.#watched.get(id)
     if (watched === undefined) return
@@ -52,7 +52,7 @@ export class KeyWatch {
     for (const listener of watched.listeners) listener(validity.ended)
   }
 
-  /** Call this when any key may have become invalid. */
+  /** Rechecks all watched API keys. Call this when any of them may have become invalid. */
   lookAtAll(): void {
     for (const id of [...this.#watched.keys()]) this.look(id)
   }
@@ -68,7 +68,7 @@ export class KeyWatch {
   }
 }
 
-/** Authorizes long-lived calls, such as subscriptions, again when the rights in their namespace change. */
+/** Reauthorizes long-lived calls, such as subscriptions, when the rights in their namespace change. */
 export class RightsWatch {
   readonly #checks = new Map<string, Set<() => void>>()
 

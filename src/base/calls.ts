@@ -219,7 +219,7 @@ export class CallServer {
     return undefined
   }
 
-  /** Call this when the client has gone. */
+  /** Aborts all in-flight calls and open objects. Call this when the client has gone. */
   close(reason = new DebrosError('CALL_ABORTED', 'the thread of the caller has ended')): void {
     this.#isClosed = true
     for (const controller of [...this.#controllers.values()]) controller.abort(reason)

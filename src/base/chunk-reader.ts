@@ -30,7 +30,7 @@ export class ChunkReader {
     }
   }
 
-  /** Returns at least one byte, as a view of the current chunk. */
+  /** Reads between 1 and `length` bytes, and returns them as a view of the current chunk. */
   async #takeUpTo(length: number): Promise<Uint8Array> {
     if (this.#rest.length === 0 && (await this.isAtEnd())) throw this.#truncated()
     const part = this.#rest.subarray(0, length)

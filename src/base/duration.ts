@@ -45,7 +45,7 @@ export function formatDuration(ms: number): string {
   return minutes > 0 ? `${sign}${minutes}m${seconds}` : `${sign}${seconds}`
 }
 
-/** At most nine decimals, without trailing zeros. */
+/** Formats a number with at most nine decimal places and no trailing zeros. */
 function decimal(value: number): string {
   return String(Number(value.toFixed(9)))
 }

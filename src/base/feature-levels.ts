@@ -51,7 +51,7 @@ export const REVISION = 8
  */
 const REVISIONS: Readonly<Record<number, number>> = { 5: 5, [NEWEST_LEVEL]: REVISION }
 
-/** A feature level as entries, snapshots and members report it. */
+/** A feature level and its revision, as recorded in log entries and snapshots, and reported by members. */
 interface RevisedLevel {
   readonly featureLevel: number
   readonly revision?: number | undefined
@@ -111,7 +111,7 @@ export const STORED_SETTINGS_LEVEL = 6
 /** The feature level whose build of SQLite enforces row-level security. */
 export const ROW_SECURITY_LEVEL = 5
 
-/** The feature level that added the limits and the deletion of namespaces, and budgets of work for SQL. */
+/** The feature level that added namespace limits, namespace deletion, and work budgets for SQL. */
 export const TENANT_LEVEL = 5
 
 /**
@@ -127,8 +127,8 @@ export const BATCH_LEVEL = 5
 export const FAILURES_LEVEL = 6
 
 /**
- * The feature level from which the leader limits data growth by its free disk space, and the limits set for `*` are the
- * defaults for all namespaces.
+ * The feature level that added cluster-wide limits. The leader caps data growth according to its free disk space, and
+ * limits set for `*` become the defaults for all namespaces.
  */
 export const CLUSTER_LIMITS_LEVEL = 6
 

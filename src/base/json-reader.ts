@@ -126,12 +126,12 @@ export class JsonReader {
     }
   }
 
-  /** The number in its original notation. */
+  /** Reads a number, and returns its source text. */
   number(): string {
     return this.#match(NUMBER)
   }
 
-  /** `true`, `false` or `null`. */
+  /** Reads `true`, `false` or `null`, and returns its source text. */
   literal(): string {
     return this.#match(LITERAL)
   }

@@ -26,7 +26,7 @@ export type SqlReason =
   | 'no-such-column'
   /** A read-only request contains a write. */
   | 'write-in-query'
-  /** `PRAGMA foreign_keys` inside the transaction of a request. */
+  /** `PRAGMA foreign_keys` came too late: the request's transaction had already begun. */
   | 'late-foreign-keys'
   /** The request ended inside a transaction, which was rolled back. */
   | 'left-open'

@@ -1,4 +1,4 @@
-/** Parses values that options of several commands share. */
+/** Parsers for option values, shared by several commands. */
 import { readFileSync } from 'node:fs'
 import type { Readable } from 'node:stream'
 import { InvalidArgumentError, Option } from 'commander'

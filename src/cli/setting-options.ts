@@ -1,4 +1,4 @@
-/** Offers the settings as options of a command, and reads them back. */
+/** Exposes the settings as command-line options, and reads the values given for them. */
 import { type Command, Option } from 'commander'
 import { type FlagValues, SETTING_PATHS, type SettingDefinition, settingAt } from '../node/config/index.ts'
 

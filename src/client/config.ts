@@ -102,7 +102,7 @@ export function personOf({ apiKey = '', accessToken = '' }: ClientCredential): s
     : undefined
 }
 
-/** Set at most one of these fields. */
+/** The client's credential: at most one of an API key, an access token, or a user name and password. */
 export type ClientCredential = Pick<ClientConfig, 'apiKey' | 'accessToken' | 'credentials'>
 
 export function hasCredential({ apiKey, accessToken, credentials }: ClientCredential): boolean {
@@ -195,7 +195,10 @@ export function defaultDatabaseEndpoints(): readonly string[] {
   return derived.length > 0 ? derived : [`http://localhost:${HTTP_PORT}`]
 }
 
-/** The HTTP APIs on the hosts of these multiaddrs. @default port 5001, or the one in the variable RQLITE_PORT */
+/**
+ * Maps each multiaddr to the HTTP API endpoint on the same host. @default port 5001, or the one in the environment
+ * variable RQLITE_PORT
+ */
 export function mapAddrsToDatabaseEndpoints(
   addresses: readonly string[],
   port = Number(environment().RQLITE_PORT) || HTTP_PORT,

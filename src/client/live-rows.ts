@@ -24,7 +24,7 @@ export interface LiveSource {
 export interface LivePlan {
   readonly source: LiveSource
   readonly statement: SqlStatement
-  /** Tells apart queries that map the same SQL to different objects. */
+  /** Distinguishes queries that have the same SQL, but map its rows to differently shaped objects. */
   readonly shape?: unknown
   readonly map?: (rows: readonly RowValues[]) => Promise<unknown[]>
 }

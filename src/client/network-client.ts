@@ -163,7 +163,7 @@ class StreamClient implements NetworkClient {
   #database: NetworkDatabase | undefined
   /** The last credential that a node has accepted, or the configured one. */
   #credential: ClientCredential
-  /** Tickets of locks that are held or awaited. */
+  /** This client's entries in lock queues, one for each lock that it holds or is waiting for. */
   readonly #tickets = new Set<Ticket>()
   readonly #replicas = new Set<LocalReplica>()
   /** The anonymous greeting (a connection's first request), used until a credential is presented. */

@@ -29,7 +29,7 @@ export interface HandoverHooks {
 export class Consensus {
   readonly #driver: RaftDriver
   readonly #handover: HandoverHooks | undefined
-  /** Identifies the {@link holdFor} task behind which calls are currently queued, if any. */
+  /** The running {@link holdFor} task, if any. Other proposals and read index requests are queued until it finishes. */
   #hold: object | undefined
   #wasLeader: boolean | undefined
   readonly #held = new Set<() => void>()
@@ -67,7 +67,10 @@ export class Consensus {
     return this.#driver.termAt(applied) ?? (snapshot?.index === applied ? snapshot.term : 0)
   }
 
-  /** Resolves once this node has applied an entry of the current term, which shows an active leader, or on timeout. */
+  /**
+   * Waits until this node has applied an entry of the current term, which shows that a leader is active. On timeout,
+   * resolves anyway.
+   */
   async untilTermApplied(timeoutMs: number): Promise<void> {
     const deadlineMs = performance.now() + timeoutMs
     while (this.appliedTerm < this.status.term && performance.now() < deadlineMs) await sleep(POLL_MS)
@@ -123,8 +126,8 @@ export class Consensus {
   }
 
   /**
-   * Rejects as {@link RaftDriver.propose} does, or with `CALL_TIMEOUT` or the signal's reason (both with
-   * unknown outcome).
+   * Proposes a log entry, and resolves once it is applied. Rejects as {@link RaftDriver.propose} does, or with
+   * `CALL_TIMEOUT` or the signal's reason. In the last two cases the outcome is unknown.
    */
   propose(data: Uint8Array, limits: CallLimits): Promise<Applied> {
     return this.#inTurn(limits, 'unknown', (resolve) => this.#driver.propose(data, resolve))

@@ -68,7 +68,7 @@ export interface DataDir {
   readIdentity(): Promise<NodeIdentity | undefined>
   /** Binds the directory to a node and, once known, its cluster. Errors: `DATA_DIR_MISMATCH`. */
   writeIdentity(identity: { nodeId: string; clusterId: string | undefined }): Promise<void>
-  /** This node's consent to a bootstrap, see bootstrap.ts. */
+  /** Reads the stored record of the cluster bootstrap that this node has agreed to, if any. See bootstrap.ts. */
   readBootstrap(): Promise<FoundingRecord | undefined>
   writeBootstrap(record: FoundingRecord | undefined): Promise<void>
   /** Measures the latency of a small write with fsync, in milliseconds. 0 for an in-memory directory. */

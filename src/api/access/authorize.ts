@@ -25,7 +25,10 @@ export type Guarded<Service, Options = Authenticated> = {
 
 /** Options that adapt SQL authorization to each released protocol. No combination of them disables authorization. */
 export interface SqlAccessOptions extends Authenticated {
-  /** Authorize using only the credentials file, as in rqlite, where a user may have permission to write but not to read. */
+  /**
+   * Authorize using only the credentials file, as rqlite does. In that file, permission to write does not imply
+   * permission to read.
+   */
   readonly byPermissions?: boolean
   /** Deny restricted callers, instead of applying row-level security. */
   readonly allRows?: boolean

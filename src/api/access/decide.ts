@@ -21,7 +21,7 @@ export interface Policy {
    * everything.
    */
   readonly authorizer: Authorizer
-  /** The owner of the namespace, as written by {@link ownerName}. */
+  /** The namespace's owner, in the format of {@link ownerName}. */
   readonly owner: string | undefined
   /** The rights that a wallet or person was given in the namespace. Unused for other callers. */
   readonly granted?: readonly Right[]
@@ -30,7 +30,7 @@ export interface Policy {
    * and row-level security or a login provider was added to the namespace afterwards.
    */
   readonly isSuspended?: boolean
-  /** Milliseconds since the epoch. */
+  /** The current time, in milliseconds since the epoch. */
   readonly nowMs: number
 }
 
@@ -115,7 +115,10 @@ function decideForKey(key: KeyPrincipal, right: Right, resource: Resource, polic
   return refused(OTHER_PARTS)
 }
 
-/** Derives the decision for a resource from the decision for its whole namespace. */
+/**
+ * Decides access to one resource, given the decision for the `whole` namespace. A caller who is denied the whole
+ * namespace may still be allowed the resource, for example by an API key's patterns.
+ */
 export function decideWithin(whole: Decision, principal: Principal, resource: Resource): Decision {
   if (!whole.allowed && whole.reason === SUSPENDED) return includesDatabase(resource) ? whole : ALLOWED
   if (whole.allowed || whole.reason !== OTHER_PARTS || principal.kind !== 'key') return whole

@@ -1,4 +1,4 @@
-/** Principals and their rights, shared by servers, which authenticate, and services, which authorize. */
+/** Principals and their rights. Servers use these definitions to authenticate callers, and services to authorize them. */
 export * from './authorize.ts'
 export * from './decide.ts'
 export * from './principal.ts'

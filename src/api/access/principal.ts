@@ -57,7 +57,7 @@ export interface KeyPrincipal {
 /** A caller that has proved with a signature that it controls a wallet. Its rights depend on the namespace. */
 export interface WalletPrincipal {
   readonly kind: 'wallet'
-  /** The address as `parseWallet` writes it. */
+  /** The wallet's address, as normalized by `parseWallet`. */
   readonly wallet: string
   /** The namespace that the wallet logged in to. The login is not valid in any other namespace. */
   readonly namespace: string

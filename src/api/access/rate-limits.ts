@@ -46,7 +46,7 @@ export class Allowance {
 }
 
 export interface LoginLimits {
-  /** Wrong passwords from one address (or IPv6 /64 network) before further logins are rejected. @default 50 */
+  /** How many wrong passwords one address (or IPv6 /64 network) may send before its logins are rejected. @default 50 */
   readonly authFailuresMax: number
   /** Login attempts that an address regains per second. @default 1 */
   readonly authFailuresPerSecond: number

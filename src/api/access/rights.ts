@@ -57,7 +57,7 @@ export interface Patterns {
 
 export type Decision =
   | { readonly allowed: true }
-  /** `reason` is for the caller, and does not reveal what exists. */
+  /** A denial. `reason` is shown to the caller, so it does not reveal which resources exist. */
   | { readonly allowed: false; readonly reason: string }
 
 // The settings of a new API key are checked, because callers may not use TypeScript.

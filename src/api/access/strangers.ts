@@ -3,7 +3,7 @@ import { isIPv4 } from 'node:net'
 import type { Decision } from './rights.ts'
 import type { Authorizer, Permission } from './users.ts'
 
-/** Permissions that give a right in a namespace. */
+/** The permissions in the credentials file that give access to a namespace's data. */
 const DATA_PERMISSIONS: readonly Permission[] = ['query', 'execute']
 
 /** Address prefixes that mark a caller as untrusted, even on the loopback interface. */

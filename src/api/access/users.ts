@@ -15,7 +15,7 @@ import { hash, randomBytes, timingSafeEqual } from 'node:crypto'
 import { readFile, stat } from 'node:fs/promises'
 import { DebrosError, decodeText, errorMessage, parseWrittenJson, suggest } from '../../base/index.ts'
 
-/** Names and meanings are those of rqlite's credentials file. */
+/** The permissions that a user can have. They have the same names and meanings as in rqlite's credentials file. */
 export const PERMISSIONS = [
   'all',
   'execute',

@@ -21,11 +21,11 @@ export interface NamespaceLimits {
    * outcome on every replica.
    */
   readonly writeTimeMs?: number
-  /** Execution time of a SQL read. */
+  /** The maximum execution time of a SQL read. */
   readonly readTimeMs?: number
-  /** Size of a SQL value or row, of a key's value, and of a message. */
+  /** The maximum size of a single SQL value, row, key-value store value or message. */
   readonly valueBytes?: number
-  /** Size of the database, the keys and the durable topics together. */
+  /** The maximum combined size of the SQL database, the key-value data and the durable topics. */
   readonly storedBytes?: number
   /** The request rate limit, enforced separately on each node. */
   readonly requestsPerSecond?: number
@@ -68,7 +68,7 @@ export const LIMITS: Readonly<Record<LimitName, LimitDescription>> = {
 
 export const LIMIT_NAMES = Object.keys(LIMITS) as readonly LimitName[]
 
-/** In ascending order. */
+/** Decimal and binary size units (KB, KiB, MB and so on), in ascending order. */
 const SIZE_UNITS = [...'KMGT'].flatMap((prefix, i) => [
   { suffix: `${prefix}B`, size: 1000 ** (i + 1) },
   { suffix: `${prefix}iB`, size: 1024 ** (i + 1) },

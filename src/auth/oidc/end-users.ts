@@ -21,16 +21,19 @@ const ALGORITHMS = [
  * 7515, section 4.1.9.
  */
 const LOGIN_TYPE = /^(?:application\/)?(?:at\+)?jwt$/i
-/** Some providers, such as Keycloak, write `JWT` in every header, and tell their tokens apart by one of these claims. */
+/**
+ * Claims that may state a token's type. Some providers, such as Keycloak, put `JWT` in the header of every token, so
+ * only these claims distinguish the types.
+ */
 const KIND_CLAIMS = ['typ', 'type', 'token_use', 'token_type', 'tokenType', 'tokenName']
 const OTHER_KIND = /^(?:refresh|offline|logout)(?:[_-]?token)?$/i
-/** Room for the 100 KB of custom claims that Auth0 allows. */
+/** The maximum token length. It leaves room for the 100 KB of custom claims that Auth0 allows. */
 const TOKEN_LENGTH_MAX = 160 * 1024
 /** Google's tokens may omit the scheme from the issuer. */
 const GOOGLE = 'https://accounts.google.com'
 /** Claims that OpenID Connect defines as booleans, but that some providers send as strings. */
 const BOOLEANS = ['email_verified', 'phone_number_verified']
-/** OpenID Connect Core 1.0, section 2. */
+/** The maximum length of the `sub` claim, per OpenID Connect Core 1.0, section 2. */
 const SUBJECT_LENGTH_MAX = 255
 /** The size limit for an end user's claims, which are copied into every log entry that the user causes. */
 const CLAIMS_LENGTH_MAX = 2_048
@@ -60,7 +63,10 @@ export class EndUsers {
     for (const { keys } of this.#providers) keys.stop()
   }
 
-  /** Whether the provider's name is available. */
+  /**
+   * Whether a deployment may use this provider name. The name must be unused, or belong to the same namespace's
+   * deployed provider.
+   */
   mayDeploy({ name, namespace }: ResolvedProvider): boolean {
     return this.#providers.every(
       (one) => one.name !== name || (one.isDeployed && one.namespace === namespace),
@@ -168,7 +174,10 @@ export class EndUsers {
   }
 }
 
-/** The name of the field, if any, which shows that the token was issued for a purpose other than login. */
+/**
+ * Detects a token that was issued for a purpose other than login. Returns the name of the field that shows this, or
+ * undefined for a login token.
+ */
 function otherPurposeIn(type: unknown, claims: JWTPayload): string | undefined {
   if (typeof type !== 'string' || !LOGIN_TYPE.test(type)) return 'typ'
   // Detect security event tokens (RFC 8417), such as logout tokens, by their `events` claim: they need not have a

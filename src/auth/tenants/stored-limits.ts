@@ -77,7 +77,10 @@ export class StoredLimits {
     return this.#rows.has(namespace)
   }
 
-  /** The limits in force among `names`. */
+  /**
+   * Returns the namespace's effective value for each limit in `names`: the stored value, or else the default. Omits
+   * those that are unlimited.
+   */
   of(namespace: string, defaults: NamespaceLimits, names = LIMIT_NAMES): NamespaceLimits {
     const rows = this.#rows.get(namespace)
     const amounts = names.map((name) => [name, rows?.get(name)?.amount ?? defaults[name]])

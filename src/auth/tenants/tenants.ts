@@ -1,4 +1,4 @@
-/** Tells services whose fair share a request uses and which limits apply to it, and enforces request rates. */
+/** Determines each request's fair share and limits for the services, and enforces request rate limits. */
 import { Allowance, ownerName, type Principal, rowCallerOf } from '../../api/access/index.ts'
 import {
   ANY_NAMESPACE,
@@ -194,7 +194,10 @@ export class Tenants {
     return { ...claimed, ...Object.fromEntries(lower.map((name) => [name, chosen[name]])) }
   }
 
-  /** The default limits from which the upgrade exempted the namespace, unless they have been set or removed since. */
+  /**
+   * The default limits that do not apply to this namespace because an upgrade exempted it. Explicitly setting or
+   * removing a limit ends its exemption.
+   */
   exemptionsOf(namespace: string): NamespaceLimits {
     const defaults = Object.entries(this.defaultsOf(namespace))
     return Object.fromEntries(defaults.filter(([name]) => this.stored.isExempt(namespace, name)))

@@ -37,7 +37,7 @@ export class LoginRights {
     return claim?.isByLogin ? claim : undefined
   }
 
-  /** Whether this wallet owns the namespace through an unconfirmed claim. */
+  /** Whether this wallet became the namespace's owner by logging in, and no administrator has confirmed that claim yet. */
   isClaimant(wallet: string, namespace: string): boolean {
     return this.#components.ring.owner(namespace) === WALLET + wallet && this.claimIn(namespace) !== undefined
   }

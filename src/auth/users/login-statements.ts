@@ -47,7 +47,7 @@ export const LOGIN_SCHEMA: readonly SystemStatement[] = [
 
 /** A SQL condition: this login attempt is the one that consumed the nonce. */
 const HAS_WON = 'EXISTS (SELECT 1 FROM used_nonces WHERE nonce = :nonce AND login = :login)'
-/** The namespace has no owner, no grants and no keys. */
+/** A SQL condition that holds if the namespace is unclaimed: it has no owner, grants or API keys. */
 const IS_FREE = `NOT EXISTS (SELECT 1 FROM owners WHERE namespace = :namespace)
   AND NOT EXISTS (SELECT 1 FROM grants WHERE namespace = :namespace)
   AND NOT EXISTS (SELECT 1 FROM keys WHERE namespace = :namespace)`

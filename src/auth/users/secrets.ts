@@ -101,7 +101,10 @@ export class Secrets {
     return (await this.#read()).signingKeys.map(({ publicKey }) => publicKey)
   }
 
-  /** Looks for a secret that another node may have just stored, and otherwise creates it. */
+  /**
+   * Looks up a secret. If it is missing, catches up with the log in case another node has just stored it. If it is
+   * still missing, creates it with `make`, if given.
+   */
   async #find<T>(
     look: (content: Content) => T | undefined,
     make?: () => Promise<void>,

@@ -17,7 +17,7 @@ import { NONCE_MS } from '../limits.ts'
 
 /** The length without the site. Nonces of earlier versions have no site. */
 const NONCE_LENGTH = 43
-/** The maximum size of a nonce's site, with room for the longest host name (253 characters). */
+/** The maximum size of the login site embedded in a nonce. It leaves room for the longest host name (253 characters). */
 const SITE_BYTES_MAX = 320
 const WITH_SITE = /^[0-9A-Za-z]{43}([0-9A-Za-z]{1,440})$/
 const TIME_LENGTH = 7

@@ -17,7 +17,10 @@ const ETHEREUM_BYTES = 65
  */
 const CONTRACT_BYTES_MIN = 96
 const SOLANA_BYTES = 64
-/** The longest signatures come from contract wallets, and include the code that deploys the contract. */
+/**
+ * The maximum signature length. It is large because a contract wallet's signature can include the code that deploys the
+ * contract.
+ */
 const SIGNATURE_LENGTH_MAX = 65_536
 
 /**

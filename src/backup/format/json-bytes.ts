@@ -1,4 +1,4 @@
-/** Converts keys and values to text for people and for JSON, and back. */
+/** Converts binary keys and values to and from text, for display and for JSON. */
 
 /** Keeps a byte order mark, and fails on anything but UTF-8. */
 const DECODER = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })

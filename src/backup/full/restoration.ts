@@ -22,7 +22,7 @@ import {
   topicLineOf,
 } from './plan.ts'
 
-/** Long enough for an election. */
+/** The timeout for each write of a restore, long enough to outlast a leader election. */
 const WRITE_TIMEOUT_MS = 60_000
 /** Limits of one batch of messages. */
 const BATCH_MESSAGES = 500

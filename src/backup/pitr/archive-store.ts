@@ -71,7 +71,7 @@ export interface OpenFiles {
    * which is then dropped from the archive.
    */
   readonly chunks: AsyncIterable<Uint8Array>
-  /** Closes the files if `chunks` is never read. */
+  /** Closes the files. Call this if you will not read `chunks`. */
   readonly close: () => Promise<void>
 }
 

@@ -19,7 +19,10 @@ const WRITE_DELAY_MS = 2_000
 const WRITE_BYTES = 2 * 1024 * 1024
 /** If the buffer of unwritten entries exceeds this size, the entries are dropped. */
 const WAITING_BYTES_MAX = 64 * 1024 * 1024
-/** A base snapshot is due when the log since the last one exceeds both that snapshot's size and this minimum. */
+/**
+ * The minimum log growth between base snapshots. The log must also have grown by more than the last snapshot's size
+ * before a new one is due.
+ */
 const BASE_AFTER_BYTES_MIN = 64 * 1024 * 1024
 /**
  * Backoff after a failed base snapshot. It is long, because an attempt may write gigabytes before it runs out of space.
@@ -29,7 +32,7 @@ const BASE_BACKOFF = { delayMs: 10 * 60_000, delayMaxMs: 24 * 3_600_000, jitter:
 const LIMIT_MS = 1_000
 /** How long the status reports a corrupt file. The resulting gap stays visible in `spans`. */
 const CORRUPTION_SHOWN_MS = 24 * 3_600_000
-/** How often to look for expired files, at most. */
+/** The longest interval between checks for expired files. */
 const UPKEEP_MS = 60_000
 const SCRUB_PACE = { parts: 20, usingIsWork: false }
 
@@ -67,7 +70,10 @@ export class Archive {
   readonly #lifetime = new AbortController()
   #baseInProgress: Promise<void> | undefined
   #noBaseBeforeMs = 0
-  /** Counts the calls of {@link distrustBases}. */
+  /**
+   * Counts the calls of {@link distrustBases}, to detect a divergence that is reported while a base snapshot is being
+   * written.
+   */
   #distrustCount = 0
   #awaitsRepair = false
   #isDiverged = () => false
@@ -127,7 +133,7 @@ export class Archive {
     await this.#baseInProgress
   }
 
-  /** Drops all restore points before this index, which must be applied. */
+  /** Drops all restore points before this log index. The node must already have applied the entry at that index. */
   async erase(index: number): Promise<void> {
     const base = await this.#afterFlush((store) => store.erase(index))
     if (base === undefined) return

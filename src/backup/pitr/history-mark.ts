@@ -71,7 +71,10 @@ export async function survey(
   return last?.index === to ? { mark, latestMs, term: last.term } : undefined
 }
 
-/** The history hash (`Mark`) at the end of the timeline, if the local archive provably has the same history up to there. */
+/**
+ * Checks that the local archive has the same history as the timeline, up to the timeline's end. Returns the history
+ * hash at that point, or undefined if a match cannot be proven.
+ */
 export async function sharedMark(archive: Source, timeline: Timeline): Promise<Mark | undefined> {
   const { mark, logs } = timeline
   const end = lastIndexIn(timeline)

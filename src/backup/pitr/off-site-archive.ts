@@ -64,7 +64,7 @@ export class OffSiteArchive {
   readonly #store: ObjectStore
   readonly #catalog: Catalog
   readonly #init: OffSiteArchiveInit
-  /** The local path of each downloaded file, with the name of its last object. */
+  /** Maps each downloaded file's local path to the name of the last remote object that it was assembled from. */
   readonly #fetched = new Map<string, string | undefined>()
   #chosen: number | undefined
   /** The object that is being downloaded. */
@@ -85,7 +85,10 @@ export class OffSiteArchive {
     return this.#catalog.timelines.map((one) => ({ id: one.id, cluster: one.cluster, spans: spansOf(one) }))
   }
 
-  /** The id of the requested timeline, or else of the one that held the last restore point found. */
+  /**
+   * The id of the selected timeline: the one that was requested, or in which a restore point was last found. Defaults
+   * to the newest timeline.
+   */
   get timeline(): number | undefined {
     return this.#candidates[0]?.id
   }

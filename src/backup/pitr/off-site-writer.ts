@@ -39,7 +39,7 @@ import {
 import { entriesBetween, markAfter, sharedMark, survey } from './history-mark.ts'
 
 const POLL_MS = 3_000
-/** How long the last upload may delay a stop. */
+/** How long shutdown waits for the final upload. */
 const STOP_MS = 10_000
 /** How long a new leader may take to bring the off-site archive up to date before it is reported as lagging. */
 const LATE_MS = 60_000
@@ -109,7 +109,10 @@ interface OffSiteWriterInit {
 /** The timeline that this node extends. */
 interface Work {
   readonly archive: Source
-  /** The archive's reset count when the timeline was checked against it. */
+  /**
+   * The local archive's reset count when the timeline was verified against that archive. If the count has changed, the
+   * verification no longer holds.
+   */
   readonly resets: number
   timeline: Timeline
   /** The name of the log file that this node is appending objects to. No other node appends to it. */
@@ -154,7 +157,7 @@ export class OffSiteWriter {
   #tryingSinceMs: number | undefined
   #rivalUntilMs = 0
   #mayDelete: boolean | undefined
-  /** The index of the erasure in progress. */
+  /** The log index of the data erasure in progress, if any. */
   #erasing: number | undefined
   #problem: string | undefined
   #key: { readonly text: string; readonly id: string } | undefined
@@ -410,8 +413,8 @@ export class OffSiteWriter {
   }
 
   /**
-   * Whether the newest state depends on a file that is missing, suspect, or so old that a bucket lifecycle rule would
-   * soon delete it.
+   * Whether a new base snapshot must be uploaded. That is the case if restoring the newest state needs a file that is
+   * missing, suspect, or old enough for a bucket lifecycle rule to delete it soon.
    */
   async #needsBase({ timeline }: Work): Promise<boolean> {
     const { store } = this.#components

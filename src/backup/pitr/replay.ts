@@ -19,7 +19,10 @@ import { timeOfEntry } from './archive-log.ts'
 import { type ArchiveAbout, type ArchiveFrame, contentOf, damaged, entriesOf, readFrames } from './frames.ts'
 import type { TableWatch } from './table-watch.ts'
 
-/** Limits of one apply batch, which blocks Raft's thread if the replay runs in a node. */
+/**
+ * Size limits for each batch of replayed entries. When the replay runs inside a node, applying a batch blocks Raft's
+ * thread.
+ */
 const BATCH_ENTRIES = 500
 const BATCH_BYTES = 32 * 1024
 
@@ -27,7 +30,7 @@ interface ReplayInit {
   readonly logger: Logger
   /** The directory for the key-value store. It must be empty, and unreadable by other users. */
   readonly directory: string
-  /** Memory for database pages. @default as much as a node takes */
+  /** The size of the database page cache. @default the same as a node's */
   readonly cacheBytes?: number
 }
 

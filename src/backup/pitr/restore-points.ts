@@ -10,7 +10,7 @@ import { timeOfEntry } from './archive-log.ts'
 import type { ArchiveFiles } from './base-snapshots.ts'
 import type { LogFrame } from './frames.ts'
 
-/** The entries of the wanted frames of a file. */
+/** Reads log entries from an archive file, skipping the frames for which `wanted` returns false. */
 type ReadLog = (file: ArchiveLogFile, wanted: (frame: LogFrame) => boolean) => AsyncIterable<readonly Entry[]>
 
 /** The last restore point at or before `atMs`. Undefined if all entries are later, or the matching entry may be missing. */
@@ -36,7 +36,7 @@ export async function findRestorePoint(
   return { index: base.index, timeMs: base.timeMs }
 }
 
-/** Whether the last entry before `atMs` could be in a gap after `index`. */
+/** Whether the archived log has a gap after `index` that could hide the last entry before `atMs`. */
 function mayBeMissing(files: readonly ArchiveLogFile[], index: number, atMs: number): boolean {
   let end = index
   for (const { from, to, times } of files) {

@@ -45,7 +45,10 @@ const NOOP = { kind: 'noop', data: new Uint8Array(0), config: undefined } as con
 const SKIPPED: readonly Command['kind'][] = ['changes-configure', 'changes-delivered', 'rows-followed']
 /** Every statement that changes the schema contains one of these words. */
 const SCHEMA_WORDS = /\b(?:create|drop|alter)\b/i
-/** The start of the placeholder message for changes too large to record, or for a replaced database. */
+/**
+ * The prefix of the placeholder that change capture emits when changes are too large to record, or the database was
+ * replaced.
+ */
 const MISSING = Buffer.from('[{"error":')
 /**
  * The fingerprint query for an ordinary table, used to detect that it was dropped and recreated. Checking whether it
@@ -100,7 +103,7 @@ export class TableWatch {
     this.#name = watched.table.toLowerCase()
   }
 
-  /** Call this before the first entry. */
+  /** Starts capturing the table's changes. Call this before applying the first entry. */
   async begin(sql: Watching, index: number): Promise<void> {
     await sql.configureChanges(undefined, index) // discards the cluster's own CDC events
     const name = this.#watched.table.replaceAll(/[\\^$.*+?()[\]{}|/]/g, String.raw`\$&`)

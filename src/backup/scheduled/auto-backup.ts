@@ -47,7 +47,7 @@ export interface AutoBackupComponents {
   }) => Promise<Pick<Backup, 'chunks' | 'leftOut'>>
   readonly counters: Counters
   readonly logger: Logger
-  /** Milliseconds since the epoch. @default Date.now */
+  /** Returns the current time in milliseconds since the epoch. @default Date.now */
   readonly now?: () => number
 }
 

@@ -155,7 +155,7 @@ export function createAutoRestoreConfig(text: string, env: Environment): AutoRes
   return { directory: file.sub.dir, name: file.sub.name ?? file.sub.file, ...common }
 }
 
-/** Throws `SERVICE_CONFIG_INVALID`, including when the file cannot be read. */
+/** Reads the configuration file for automatic backups. Throws `SERVICE_CONFIG_INVALID` if it is invalid or unreadable. */
 export async function readAutoBackupConfig(path: string, env: Environment): Promise<AutoBackupConfig> {
   return createAutoBackupConfig(await readServiceFile(BACKUP, path), env)
 }

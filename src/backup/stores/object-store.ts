@@ -67,7 +67,7 @@ export interface BackupLabel {
 }
 
 export interface StoredBackup extends BackupLabel {
-  /** True if the backup file is missing or empty, although its label still exists. */
+  /** True if the backup's metadata (its label) still exists, but the backup file is missing or empty. */
   readonly isLost?: boolean
 }
 

@@ -66,7 +66,10 @@ export function legacyDetails(message: string, text = ''): SqlErrorDetails {
   }
 }
 
-/** The details of an error, whichever version or feature level it is from. */
+/**
+ * Returns a SQL error's details. Errors from older versions or feature levels have none, so their details are derived
+ * from the message.
+ */
 export function detailsOf(error: SqlFailure, text?: string): SqlErrorDetails {
   return error.details ?? legacyDetails(error.message, text)
 }

@@ -43,7 +43,7 @@ interface CertificateInUse extends Validity {
   readonly problem: string | undefined
 }
 
-/** The certificates that this process presents, each file once. */
+/** The certificates that this process presents to peers and clients, deduplicated by file. */
 export function certificatesInUse(): readonly CertificateInUse[] {
   const byFile = new Map([...inUse].map((files) => [files.file, files.validity]))
   return [...byFile].map(([file, validity]) => ({ file, ...validity, problem: describeValidity(validity) }))

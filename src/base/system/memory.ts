@@ -6,7 +6,7 @@
 import { totalmem } from 'node:os'
 
 const MIB = 1024 * 1024
-/** The memory that a busy node needs besides its cache and I/O workers, with the smallest heaps. */
+/** The memory that a busy node needs at the smallest heap sizes, excluding its cache and I/O workers. */
 const BASE_BYTES = 448 * MIB
 /** The memory that one I/O worker needs under load, including its garbage and cache. */
 const IO_WORKER_BYTES = 160 * MIB

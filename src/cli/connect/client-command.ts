@@ -93,7 +93,7 @@ const NEXT_STEPS: Readonly<Record<string, string>> = {
     'A majority of the nodes must be running and connected. "debros doctor" says which are missing, and what to do.',
 }
 
-/** Node error messages that add nothing to the error code. */
+/** Matches error messages from a node that say no more than their error code does. */
 const SHORT = /^(?:leader not found|no leader)$/
 
 /** Matches the errors that libp2p reports when the peer speaks another protocol, such as HTTP. */

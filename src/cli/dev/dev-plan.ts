@@ -135,8 +135,8 @@ export const GATEWAY_PORT = 6001
 export const WS_PORT = 4101
 
 /**
- * Returns the default port `usual` for an optional listener, or undefined if any of the consecutive ports that the
- * nodes need is taken.
+ * Picks the port for an optional listener. The nodes need consecutive ports starting at `usual`. Returns `usual` if all
+ * are free, and otherwise undefined.
  */
 export async function usualPort(
   usual: number,

@@ -12,7 +12,7 @@ import { toGatewayInit } from '../node/node-init.ts'
 import { untilAborted } from '../stop-signals.ts'
 import { CallerServices } from './gateway-services.ts'
 
-/** How long callers wait while no node responds. */
+/** How long a caller's request waits if the gateway cannot reach any node. */
 const NODES_TIMEOUT_MS = 10_000
 
 interface RunGatewayComponents {

@@ -11,7 +11,7 @@ interface MigrationProgress {
    */
   readonly status: 'rehearsed' | 'applied' | 'recorded' | 'skipped' | 'unknown'
   readonly ms?: number
-  /** A log index shortly before the migration. */
+  /** A log index from shortly before the migration, for undoing it with point-in-time recovery. */
   readonly restorePoint?: number | undefined
 }
 

@@ -55,7 +55,7 @@ interface Slot {
   readonly file: string | undefined
   readonly flags: FlagValues
   readonly config: NodeConfig
-  /** Whether a node has run here. */
+  /** Whether a node has run in this data directory before. */
   readonly hasData: boolean
   /** The configured ports. If one is taken, the next free one is used. */
   readonly ports: Ports
@@ -176,7 +176,10 @@ async function isInUse(dataDir: string): Promise<boolean> {
   }
 }
 
-/** The path of another node's cluster secret file, to use if this node has no secret on disk or in its settings. */
+/**
+ * If this node has no cluster secret on disk or in its settings, returns the path of another local node's secret file
+ * to use instead.
+ */
 function secretFileFor({ config }: Slot, others: readonly Slot[]): string | undefined {
   const { value, file } = config.clusterSecret
   const secretOf = ({ node }: NodeConfig): string => join(node.dataDir, CLUSTER_SECRET_FILE_NAME)

@@ -49,7 +49,7 @@ export function toNodeInit(
   }
 }
 
-/** In-flight request bodies may total this multiple of the per-request limit. */
+/** The limit on the total size of in-flight request bodies, as a multiple of the per-request limit. */
 const BODIES_IN_FLIGHT = 4
 
 export function toHttpInit({ http }: NodeConfig, build: BuildInfo): RqliteServerInit {
@@ -72,8 +72,8 @@ export function toGatewayInit(settings: GatewaySection, build: BuildInfo): Gatew
 }
 
 /**
- * If no advertised address is set and the node joins a remote cluster, advertises the local address that routes to that
- * cluster.
+ * Chooses an advertised address for a node that joins a remote cluster and has none configured. Uses the local address
+ * that routes to that cluster.
  */
 export async function withOwnAddress({ config, entries }: ResolvedConfig): Promise<NodeConfig> {
   const isDefault = (path: string): boolean =>

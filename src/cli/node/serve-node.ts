@@ -33,7 +33,7 @@ export interface ServeNodeInit {
   readonly http: RqliteServerInit
   /** @default none */
   readonly gateway?: GatewayInit | undefined
-  /** Served on port 80. @default none */
+  /** The application that serves plain HTTP on port 80. @default none */
   readonly plainHttp?: HttpApplication | undefined
   /** Called once the node is a member. */
   readonly started?: (node: DebrosNode) => Promise<void>

@@ -154,8 +154,8 @@ function equal(one: string, other: string, what: string): string | undefined {
 }
 
 /**
- * Checks that each certificate comes with its key, and that a node that requires client certificates has a certificate
- * itself.
+ * Validates the TLS flags. Each certificate needs its key, and a node can require client certificates only if it has a
+ * certificate of its own.
  */
 function checkTls(values: RqlitedFlagValues): string | undefined {
   for (const kind of ['http', 'node'] as const) {

@@ -20,7 +20,7 @@ interface DiscoveryInit {
   readonly mode: 'dns' | 'dns-srv'
   /** The value of `-disco-config`: JSON, or the path of a JSON file. "" for the defaults. */
   readonly config: string
-  /** The default port for `dns`. */
+  /** The Raft port to assume by default for nodes found through `dns` discovery. */
   readonly raftPort: number
   readonly env: Environment
 }

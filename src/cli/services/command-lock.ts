@@ -19,7 +19,10 @@ import {
 
 const TTL_MS = 15_000
 const TTL_MS_MIN = 3_000
-/** Fractions of the lock's TTL that remain when the command gets SIGTERM and SIGKILL, respectively. */
+/**
+ * If the lock cannot be renewed, the command gets SIGTERM when a quarter of the TTL is left, and SIGKILL when a
+ * twentieth is left.
+ */
 const END_EARLY = 1 / 4
 const KILL_EARLY = 1 / 20
 /** How many times per TTL to tell the guard process (the command's watchdog) that the lock is still held. */

@@ -23,7 +23,10 @@ export type ToGuard =
   | { readonly kind: 'held'; readonly until: Until }
   | { readonly kind: 'signal'; readonly signal: NodeJS.Signals }
 
-/** Deadlines on the system's monotonic clock, which both processes share (`systemMonotonicMs`). */
+/**
+ * The deadlines for stopping the command. They use the system's monotonic clock (`systemMonotonicMs`), which `debros
+ * lock` and its guard process share.
+ */
 export interface Until {
   /** When to send SIGTERM to the command. */
   readonly endMs: number

@@ -1,4 +1,4 @@
-/** Converts SQL values from command lines and to JSON. */
+/** Parses SQL values from command-line arguments, and converts SQL values to JSON. */
 import { exactInteger } from '../../base/index.ts'
 import type { NetworkRow } from '../../client/index.ts'
 

@@ -175,7 +175,7 @@ interface CsvFile {
 
 const SAMPLE_CHARS = 64 * 1024
 
-/** Reads a CSV file as spreadsheets and other programs save it. */
+/** Opens a CSV file, accepting the dialects that spreadsheets and other programs write. */
 export async function openCsv(
   path: string,
   { separator, encoding }: CsvFormat,

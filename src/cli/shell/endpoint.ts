@@ -50,14 +50,17 @@ type ReplayableBody = string | (() => Readable)
 
 export interface EndpointCall {
   readonly method?: 'GET' | 'POST' | 'DELETE'
-  /** Relative to the prefix, without a leading slash. */
+  /** The URL path, relative to the endpoint's prefix and without a leading slash. */
   readonly path: string
   readonly query?: Readonly<Record<string, string>>
   readonly body?: ReplayableBody
   readonly headers?: Readonly<Record<string, string>>
   /** Sends an `Idempotency-Key` if the server supports it, so that retries are applied only once. @default false */
   readonly keyed?: boolean
-  /** How {@link EndpointInit.timeoutMs} applies. @default 'whole' */
+  /**
+   * Whether {@link EndpointInit.timeoutMs} limits the whole request (`whole`), acts as an idle timeout (`silence`), or
+   * is ignored (`none`). @default 'whole'
+   */
   readonly timeout?: 'whole' | 'silence' | 'none'
   readonly signal?: AbortSignal
 }

@@ -19,7 +19,7 @@ const READ_DEPTH_MAX = 10
 /** How much of an unfinished statement is shown. */
 const EXCERPT_CHARS = 60
 
-/** The origin of the lines. */
+/** Where the input lines come from, such as a script run by `.read`. */
 interface Origin {
   readonly file?: string
   /** How deeply the current file is nested. */

@@ -38,7 +38,7 @@ interface TerminalSourceInit {
   readonly input: Readable
   readonly output: Writable
   readonly history: HistoryFile
-  /** Completions for the last word, and that word. */
+  /** Returns the completions for the line's last word, together with the word being completed. */
   readonly complete: (line: string) => Promise<[string[], string]>
   /** Cancels the running command. Returns false if there is none. */
   readonly interrupt: () => boolean

@@ -114,7 +114,7 @@ export function distinct(names: readonly string[]): string[] {
   })
 }
 
-/** `name = value` on a line each, with an empty line between rows. */
+/** Renders each column as a `name = value` line, with an empty line between rows. */
 function* renderLines(
   { columns, rows }: ResultRows,
   { terminal, heading, isFirst = true }: RenderOptions,

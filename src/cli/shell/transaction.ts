@@ -33,7 +33,7 @@ interface OpenTransaction {
   /** The transaction on the node, if interactive. Statements then run immediately instead of being buffered. */
   interactive?: InteractiveTransaction | undefined
   chars: number
-  /** Whether the shell itself has rejected one of the statements. */
+  /** Set once the shell itself has rejected one of the statements. A COMMIT then rolls the transaction back. */
   isRollbackOnly: boolean
 }
 

@@ -32,7 +32,7 @@ export interface LinkCall {
   readonly isRead: boolean
   /** The call has no request ID, so it is not retried if it may have been applied. */
   readonly isNonIdempotent?: boolean
-  /** The caller does the retrying. */
+  /** Make only one attempt, because the caller handles retries. */
   readonly isTriedOnce?: boolean
   /**
    * Set if the caller retries with its own backoff. The link then fails the call, instead of retrying, when every node
@@ -242,7 +242,7 @@ export class ClusterLink {
     }
   }
 
-  /** Whether the node rejected a credential that has been replaced since. */
+  /** Whether the error is a node's rejection of an old credential, which the client has since replaced. */
   #isOutdated({ code }: DebrosError, presented: Uint8Array): boolean {
     return AUTH_REJECTED.has(code) && this.#init.greeting() !== presented
   }
@@ -382,7 +382,7 @@ function callOnce(caller: RpcCaller, attempt: CallInit): Promise<Uint8Array> {
   return caller.call(attempt)
 }
 
-/** Waits for a slot in the call window, and deducts the wait from the call's timeout. */
+/** Waits for a slot under the limit on in-flight calls, and deducts the wait from the call's timeout. */
 async function afterTurn(call: LinkCall, turn: Promise<void>): Promise<LinkCall> {
   const deadlineMs = performance.now() + call.timeoutMs
   await turn
@@ -434,7 +434,7 @@ export function changed(
   return new DebrosError(code, message, { outcome, retryable, details, ...facts, cause: error })
 }
 
-/** After this time without a byte, the client pings the node. */
+/** The client pings the node after receiving nothing from it for this long. */
 const SILENT_MS = 2_000
 const PING = { method: 'ping', request: new Uint8Array(), timeoutMs: 5_000 }
 

@@ -27,7 +27,7 @@ export function isTokenUnavailable(error: unknown): boolean {
 
 interface TokenSourceInit {
   readonly get: NonNullable<ClientConfig['getAccessToken']>
-  /** Whether calls may go out while the application says that nobody is logged in. */
+  /** Whether calls may proceed without a token when the application reports that nobody is logged in. */
   readonly isOptional?: () => boolean
   /** Called with each new token. */
   readonly present: (token: string) => Promise<void>

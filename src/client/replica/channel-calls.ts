@@ -60,7 +60,10 @@ export class ChannelCalls<Other> {
     )
   }
 
-  /** Rejects with the error of the other side, with `REPLICA_THREAD_ENDED`, or immediately when the signal aborts. */
+  /**
+   * Calls a method at the other end of the channel. Rejects with that method's error, with `REPLICA_THREAD_ENDED`, or
+   * immediately when the signal aborts.
+   */
   async call<Name extends keyof Other & string>(
     method: Name,
     argument: ArgsOf<Other[Name]>,

@@ -1,6 +1,6 @@
 /**
- * Both ends of the relay through which a replica's thread, which has no connection of its own, reaches the cluster via
- * the app's tabs.
+ * A local replica's thread has no connection to the cluster, so it relays its calls through the app's tabs. This module
+ * implements both ends of that relay.
  */
 import type { ClusterSide, CopyEvent, CopyRequest, DeviceWrites } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'

@@ -196,7 +196,7 @@ export class ChannelReplica implements LocalReplica {
     void this.#watchStatus()
   }
 
-  /** Continues with another thread, which has opened the same replica. */
+  /** Switches to a new host thread, which has opened the same replica. */
   reconnect(channel: Channel): void {
     const before = this.#calls
     const calls: HostCalls = new ChannelCalls(channel, (closed) => ({

@@ -30,7 +30,7 @@ export interface ReplicaOptions {
    * `blob:` workers. @default the worker bundled with the page's scripts
    */
   readonly worker?: string | URL
-  /** How long to wait for missing tables without receiving any data, in milliseconds. @default the client's timeout */
+  /** The idle timeout for downloading missing tables, in milliseconds. @default the client's timeout */
   readonly timeoutMs?: number
   /** Called with each status, including the `progress` of the first download, before `replica()` resolves. */
   readonly onStatus?: (status: ReplicaStatus) => void
@@ -74,7 +74,10 @@ interface OpenReplicaInit extends Pick<ReplicaInit, 'cluster'> {
   readonly openThread: (init: ReplicaThreadInit) => Promise<ReplicaThread>
 }
 
-/** How long a stored replica waits for the cluster to identify the caller. */
+/**
+ * When opening a stored replica, how long to wait for the cluster to identify the caller, who must be the replica's
+ * owner.
+ */
 const CHECK_MS = 2_000
 const OPTIONS = [
   'tables',

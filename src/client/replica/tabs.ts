@@ -54,7 +54,7 @@ export interface StartWorker {
 export type ToWorker = StartWorker | LockRequest | { readonly type: 'stop' }
 
 export type FromWorker =
-  /** The worker holds its liveness lock, whose release reveals a crash. */
+  /** The worker has acquired its liveness lock. From now on, a crash can be detected by the lock's release. */
   | { readonly type: 'living' }
   /** The replica is open. */
   | { readonly type: 'ready' }
@@ -90,7 +90,7 @@ export interface ReplicaWorker {
   /** Resolves once the replica is open. */
   readonly ready: Promise<Channel>
   readonly id: string
-  /** Resolves when the worker has released the replica, with `crashed` if it exited without notice. */
+  /** Resolves when the worker has released the replica. The value is `crashed` if the worker exited without notice. */
   readonly ended: Promise<'ended' | 'crashed'>
   stop(): void
 }

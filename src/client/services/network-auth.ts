@@ -229,7 +229,10 @@ export class RemoteKeys extends RemoteService implements NetworkKeys {
   }
 }
 
-/** Adds the generated key's text to its record, with the namespace suffix that the node reported. */
+/**
+ * Adds the full text of a newly generated API key to the key's record. The text's namespace suffix is replaced with the
+ * namespace that the node reported.
+ */
 function withText(key: ApiKey, made: string): IssuedKey {
   return { ...key, text: `${made.slice(0, made.indexOf(':'))}:${key.namespace}` }
 }

@@ -273,7 +273,7 @@ async function* streamParts(context: ServiceContext, call: LinkCall): AsyncGener
   }
 }
 
-/** The rows in each message of the response. */
+/** Decodes a streamed response, yielding one batch of rows per message. */
 async function* partsIn(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<NetworkRows> {
   let columns: readonly string[] | undefined
   for await (const parts of decodeStream(chunks, (part) => part)) {

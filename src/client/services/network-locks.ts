@@ -28,7 +28,7 @@ export interface NetworkLock extends AsyncDisposable {
    * lock.
    */
   readonly token: number
-  /** Aborted when the lock is lost, with `LOCK_LOST`, and when it is released. */
+  /** Aborted when the lock is released or lost. If it is lost, the reason is `LOCK_LOST`. */
   readonly signal: AbortSignal
   /** How long the lock is guaranteed to stay held, even if no node is reachable. 0 or less: it may be lost. */
   readonly leftMs: number
@@ -42,17 +42,20 @@ export interface NetworkLocks {
   hold<T>(name: string, task: (lock: NetworkLock) => Promise<T>, options?: NetworkLockOptions): Promise<T>
 }
 
-/** A ticket's key consists of this prefix, the URL-encoded lock name, and a random suffix. */
+/**
+ * The key prefix for tickets, the entries in a lock's queue. It is followed by the URL-encoded lock name and a random
+ * suffix.
+ */
 const PREFIX = 'lock/'
 const TTL_MS = 15_000
 const TTL_MS_MIN = 1_000
-/** The most tickets for one lock. */
+/** The maximum length of one lock's queue, including the holder. */
 const LOCK_QUEUE_MAX = 1_000
 /** How long a client that disconnects tries to release its locks. */
 const RELEASE_MS = 2_000
 /** The minimum time spent trying to reach the cluster, even with a shorter `waitMs`. It covers most elections. */
 const REACH_MS = 5_000
-/** How often a ticket is renewed within its TTL. */
+/** How many times per TTL a ticket (an entry in a lock's queue) is renewed. */
 const BEATS = 3
 /**
  * Each renewal attempt times out after the TTL divided by this number, and the client then fails over. An unresponsive
@@ -171,7 +174,7 @@ export class Ticket implements NetworkLock {
   readonly #tickets: Set<Ticket>
   readonly #ended = new AbortController()
   token = 0
-  /** The time until which the ticket is certain to exist, counting its TTL from when the request was sent. */
+  /** The earliest time at which the ticket could expire. To be safe, its TTL is counted from when the request was sent. */
   #untilMs = 0
   #timer: ReturnType<typeof setTimeout> | undefined
   #released: Promise<void> | undefined

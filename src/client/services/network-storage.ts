@@ -66,7 +66,7 @@ export interface NetworkKeyChange extends Omit<KeyChange, 'key'> {
 export interface NetworkPageOptions extends NetworkReadOptions {
   /** @default every key of the namespace */
   readonly prefix?: NetworkBytes
-  /** 1 to 10,000. @default 100 */
+  /** The maximum number of entries per page, from 1 to 10,000. @default 100 */
   readonly limit?: number
   /** The `cursor` of the previous page. */
   readonly cursor?: Uint8Array

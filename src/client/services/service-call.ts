@@ -28,7 +28,10 @@ export interface ServiceContext {
   readonly open: Set<Pick<Events<unknown>, 'close'>>
   /** Returns a signal that aborts when the client stops acting for its current end user. */
   readonly userChanged?: () => AbortSignal
-  /** Whether the current token, the last one from `getAccessToken` that a node accepted, has expired. */
+  /**
+   * Whether the current access token has expired. The current token is the last one from `getAccessToken` that a node
+   * accepted.
+   */
   readonly isTokenExpired?: () => boolean
   readonly namespace: string
   readonly timeoutMs: number

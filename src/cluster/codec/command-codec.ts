@@ -209,7 +209,7 @@ export function encodeCommand(command: Command): Uint8Array {
   }
 }
 
-/** A SQL command that is decoded when it is applied. */
+/** A SQL command whose full decoding is deferred until it is applied. */
 export interface SqlEntryCommand {
   readonly kind: 'sql-entry'
   readonly head: SqlEntryHead

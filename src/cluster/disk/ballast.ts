@@ -8,7 +8,10 @@ import { diskSpaceOf } from '../../base/system/index.ts'
 const CHUNK_BYTES = 1024 * 1024
 const BALLAST_BYTES = 32 * CHUNK_BYTES
 
-/** Deletes the ballast if the disk is almost full, and creates it if `mayCreate` and there is plenty of space. */
+/**
+ * Deletes the ballast file to free space if the disk is almost full. Creates the file if there is plenty of space and
+ * `mayCreate` is set.
+ */
 export async function adjustBallast(directory: string, { mayCreate = false } = {}): Promise<void> {
   const path = join(directory, 'ballast')
   const { availableBytes, reserveBytes } = await diskSpaceOf(directory)

@@ -127,7 +127,10 @@ export class DiskReserve extends BackgroundJob {
     else if (wasFull && !this.isBelow(1)) logger.info({ ...this.space }, 'the disk is no longer full')
   }
 
-  /** Reclaims space by taking a snapshot, which persists recent growth, and frees the log and the pages of deleted rows. */
+  /**
+   * Reclaims disk space by taking a snapshot. The snapshot persists recently added data, and frees both the log and the
+   * pages of deleted rows.
+   */
   async #reclaimSpace(): Promise<void> {
     const { consensus } = this.#components
     const reserveBytes = this.space?.reserveBytes ?? 0

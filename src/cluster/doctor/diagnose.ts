@@ -207,7 +207,7 @@ function logins({ id, found }: Answering): Finding[] {
   }))
 }
 
-/** Merges one list from all members' checkups, without duplicates. */
+/** Collects the values of the field `list` from every member's health report, without duplicates. */
 function named(
   answering: readonly Answering[],
   list:

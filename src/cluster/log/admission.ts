@@ -41,7 +41,10 @@ const TRIAL_BYTES_MAX = 32 * 1024
  * share uses it until one of its trial runs has been measured.
  */
 const FIRST_TRIAL_MS = 20
-/** Extra time reserved for every entry, which bounds the number of entries in flight. */
+/**
+ * Extra time reserved for every entry. It ensures that even very cheap entries cannot be in flight in unlimited
+ * numbers.
+ */
 const MARGIN_MS = 0.5
 /**
  * The penalty for a write that runs with its full time budget: its caller is charged this multiple of the apply time,
@@ -64,7 +67,7 @@ export interface Cost {
   readonly trialMs?: number
 }
 
-/** The limits of a proposal. */
+/** The options of one proposal, including its timeout and abort signal. */
 export interface Turn extends CallLimits {
   readonly isTrial?: boolean
   /** Called once the entry is applied. `applyMs` is measured for SQL only. */

@@ -72,7 +72,7 @@ export class LeaseQueues {
     await waiting
   }
 
-  /** Returns whether `id` still holds the lease. */
+  /** Renews the lease, and returns whether `id` still holds it. */
   renew(namespace: string, id: string): boolean {
     const queue = this.#queues.get(namespace)
     if (typeof queue?.turn !== 'object' || queue.turn.id !== id) return false
@@ -96,7 +96,7 @@ export class LeaseQueues {
     return typeof turn === 'object' && turn.id === id
   }
 
-  /** Forgets all leases, and rejects everything that waits. */
+  /** Drops all leases, and rejects all queued writes and lease requests. */
   drop(error: Error): void {
     for (const { contenders, writes, timer } of this.#queues.values()) {
       clearTimeout(timer)
@@ -142,7 +142,10 @@ export class LeaseQueues {
     return proposal
   }
 
-  /** Admits no more writes, and grants the lease if none is in flight. */
+  /**
+   * Stops admitting writes, and grants the lease to the next waiter if no write is in flight. If nobody is waiting for
+   * the lease, releases the queued writes instead.
+   */
   #drain(namespace: string, queue: Queue): void {
     this.#setTurn(queue, 'draining')
     const [next] = queue.contenders

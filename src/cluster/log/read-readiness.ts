@@ -65,8 +65,8 @@ const RETRY_DELAY_MS = { first: 10, factor: 2, max: 200 }
 const UNDER_REPAIR = ['KV_DAMAGED', 'SQL_DATABASE_DAMAGED']
 
 /**
- * Retries a read while the key-value store or a database, here or on the leader, is being repaired, for as long as the
- * caller waits.
+ * Retries a read that fails because the key-value store or a database is being repaired, on this node or on the leader.
+ * Gives up when the caller's timeout expires or its signal aborts.
  */
 export async function retryDuringRepair<T>(
   read: (limits: CallLimits) => Promise<T>,

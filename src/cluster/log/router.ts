@@ -210,7 +210,7 @@ export class Router {
     attempts.delayMs = Math.min(delayMs * RETRY_DELAY_MS.factor, RETRY_DELAY_MS.max)
   }
 
-  /** Sends one attempt of a request that can be retried. */
+  /** Forwards one attempt of a retryable request to the leader. */
   forward(leader: Leader, method: string, request: Uint8Array, attempt: CallLimits): Promise<Uint8Array> {
     const { timeoutMs } = attempt
     return this.#whileLeader(leader, attempt, (signal) =>

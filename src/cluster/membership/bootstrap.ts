@@ -30,13 +30,13 @@ import { type Accepted, isHopeless } from './join-cluster.ts'
 import { joinNotAuthorized } from './join-responder.ts'
 import { whyNotReached } from './reach.ts'
 
-/** Limit for addresses that other nodes reported and that are not configured here. */
+/** The maximum number of addresses to learn from other nodes, in addition to the configured ones. */
 const REPORTED_ADDRESSES_MAX = 64
 
-/** How many rounds a node waits for one with a lower id to claim the bootstrap before it does so itself. */
+/** How many rounds a node waits for a peer with a lower id to initiate the bootstrap, before initiating it itself. */
 const PATIENCE_ROUNDS = 5
 
-/** The response of one address. */
+/** The response from another node that is waiting to bootstrap. */
 export interface Heard {
   /** The peer's key, authenticated by the connection. */
   readonly peerId: string
@@ -98,7 +98,7 @@ export class Bootstrap {
   /** The bootstrap that this node has consented to. The object is replaced only when the consent changes. */
   #consent: FoundingRecord | undefined
   #claim: string | undefined
-  /** Tail of the promise chain that serializes changes of consent. */
+  /** Tail of the promise chain that serializes changes to which bootstrap this node has agreed to. */
   #last: Promise<unknown> = Promise.resolve()
   #roundsWaited = 0
   /** This round's failure reasons, by address. */

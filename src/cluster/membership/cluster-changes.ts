@@ -40,7 +40,7 @@ export interface ClusterChangesComponents {
 
 export interface ClusterChangesInit {
   readonly selfId: string
-  /** The name of this node in its own responses. */
+  /** Returns the value of `servedBy` for requests that this node handles itself. */
   readonly servedBy: () => string
   /** Called after this node has transferred leadership on request. `to` is the successor, if the request named one. */
   readonly onSteppedDown?: (to: string | undefined) => void
@@ -253,7 +253,10 @@ export class ClusterChanges {
     throw notLeader()
   }
 
-  /** Rejects a removal that would leave no quorum of responsive voters, which no command could repair. */
+  /**
+   * Rejects a removal that would leave too few responsive voters for a quorum. The cluster could then commit nothing,
+   * not even a command to undo the removal.
+   */
   async checkLeaving(id: string, limits: CallLimits): Promise<void> {
     const { consensus } = this.#components
     const { voters } = consensus.config

@@ -47,7 +47,7 @@ export class Contact {
   readonly #components: ContactComponents
   readonly #init: ContactInit
   #round = 0
-  /** Set while this node is rejoining, when its removal need not be reported. */
+  /** Set while this node is rejoining. During a rejoin, there is no need to report that the node was removed. */
   #rejoining = false
   readonly #answered = Promise.withResolvers<void>()
   #reported: Detached['reason'] | undefined
@@ -122,7 +122,7 @@ export class Contact {
     return known !== undefined && known.address !== this.#init.self.address
   }
 
-  /** Waits for the next attempt, which is due immediately when there is a new leader. */
+  /** Waits up to `atMostMs` before the next attempt, returning early if a new leader appears. */
   async #untilLeader(atMostMs: number): Promise<void> {
     const { driver } = this.#components
     const { signal } = this.#init
@@ -344,12 +344,18 @@ function isFinal(error: unknown): boolean {
  */
 const REJOIN_WAIT_MS = 5_000
 
-/** Nodes that start together become ready after this time even if too few of them have joined. */
+/**
+ * After a joint bootstrap, how long a node waits for a majority of the participants to become voters. It then becomes
+ * ready regardless.
+ */
 const COMPANY_WAIT_MS = 10_000
 
 interface ReadinessInit {
   readonly electionTimeoutMs: number
-  /** How many nodes have just bootstrapped the cluster together; 0 if this node did so alone or not at all. */
+  /**
+   * The number of nodes that have just bootstrapped the cluster together. 0 if this node bootstrapped alone, or did not
+   * bootstrap.
+   */
   readonly company: number
   readonly signal: AbortSignal
 }

@@ -94,7 +94,10 @@ export class JoinResponder {
     checkMembersReachable(id, remoteHost, members)
   }
 
-  /** Returns the leader's member list if possible, or else this node's, which still helps a node without a leader. */
+  /**
+   * Handles a request for the member list. Redirects if another node is known to be the leader. Otherwise returns this
+   * node's list, which helps a leaderless caller even if it is unconfirmed.
+   */
   async #lookUp(request: JoinRequest): Promise<JoinResponse> {
     this.#checkCluster(request)
     const { consensus } = this.#components

@@ -28,7 +28,7 @@ const OFFER_PERIODS = 3
 /** The initial and maximum backoff between transfers to the same node. Each attempt doubles the backoff. */
 const BACKOFF_MS = 15_000
 const BACKOFF_MS_MAX = 600_000
-/** How long an operator's transfer overrides priorities. */
+/** How long leader priorities are ignored after an operator has transferred leadership manually. */
 const MANUAL_MS = 300_000
 
 export interface LeaderPriorityComponents {
@@ -60,8 +60,8 @@ interface Offer {
   readonly term: number
   readonly commit: number
   /**
-   * For how many consecutive offers the voter has kept up, meaning that it had applied everything committed as of its
-   * previous offer.
+   * The number of consecutive offers at which the voter was caught up. Caught up means that it had applied everything
+   * committed at the time of its previous offer.
    */
   readonly steady: number
 }

@@ -122,7 +122,7 @@ export class Relay {
     this.#post(packet)
   }
 
-  /** Call this when the other thread has ended. */
+  /** Closes all relayed connections. Call this when the other thread has exited. */
   close(): void {
     const flows = [...this.#flows.values()]
     this.#flows.clear()

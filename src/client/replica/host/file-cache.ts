@@ -95,7 +95,7 @@ export class FileCache {
     this.#tables = synced.filter(isPartial)
   }
 
-  /** Looks in the optimistic view, and then in the cache. */
+  /** Looks up a file's content locally: first in the optimistic view, and then in the file cache. */
   find(ref: FileRef, view: LocalDatabase): FoundFile {
     const select = (query: SqlStatement) => queryResultsOf(view.read([query]), undefined)[0]?.values ?? []
     const table = this.#tables.find(({ name }) => foldCase(name) === foldCase(ref.table))
@@ -119,7 +119,7 @@ export class FileCache {
     return { place, bytes: bytesOf(bytes), id: id as number | undefined, ref: { ...ref, key } }
   }
 
-  /** The files that the writes in this view have set. */
+  /** Returns cache entries for the file contents that local writes have stored in this view. */
   written(view: LocalDatabase): CacheEntry[] {
     const places = selectAll(view, statement('SELECT * FROM debros_local_written LIMIT 1000'))
     return places.flatMap(([table, text, column]) => {

@@ -25,7 +25,7 @@ export class LocalSchema {
   readonly #tables: readonly { readonly name: string; readonly sql: string; readonly columns: string[] }[]
   /** The tables and views that the cluster does not have, in lower case. */
   #names = new Set<string>()
-  /** Why a view or index is missing. */
+  /** Why one of the local-only views or indexes could not be created. */
   problem: string | undefined
 
   /** Throws `REQUEST_INVALID` if the statements are invalid. `create` must return an empty database. */

@@ -23,11 +23,11 @@ interface CopiedTable {
   readonly name: string
   readonly key: readonly string[]
   readonly columns: readonly string[]
-  /** The terms of the key, for ORDER BY. */
+  /** The ORDER BY terms that sort rows by primary key. */
   readonly order: string
   readonly remove: string
   readonly insert: string
-  /** Like `insert`, for `rowsPerStatement` rows. */
+  /** A multi-row version of the `insert` statement, which takes `rowsPerStatement` rows. */
   readonly insertMany: string
   readonly rowsPerStatement: number
 }

@@ -37,7 +37,10 @@ export class OptimisticView {
    */
   #scope: { readonly caller?: RowCaller | undefined; readonly parts: readonly TablePart[] } = { parts: [] }
 
-  /** Runs the pending writes again on the confirmed state, unless that has been done since the last change. */
+  /**
+   * Returns the optimistic view, built by replaying the pending writes on the confirmed state (a rebase). The result is
+   * cached until the next change.
+   */
   #rebased(confirmed: LocalDatabase, pending: readonly ReplicaWrite[]): LocalDatabase {
     if (this.#database !== undefined) return this.#database
     const branch = confirmed.branch()

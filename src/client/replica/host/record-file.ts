@@ -17,7 +17,7 @@ const RECORD_HEADER_BYTES = 8
 interface Content {
   readonly generation: number
   readonly records: readonly Uint8Array[]
-  /** Where the next record goes. */
+  /** The file offset at which to append the next record. */
   readonly end: number
 }
 
@@ -39,7 +39,7 @@ export class RecordFile {
     this.first = records
   }
 
-  /** Size on the device. */
+  /** The file's size in bytes. */
   get size(): number {
     return this.#end
   }

@@ -86,7 +86,7 @@ export class ReplicaHost {
   readonly #sleep: (ms: number, signal: AbortSignal) => Promise<void>
   /** Called when the status or the outcome of a write may have changed. */
   readonly #watchers = new Set<() => void>()
-  /** The live queries of all pages. */
+  /** The live queries of all tabs. */
   readonly #queries = new Set<LocalQuery>()
   readonly #texts = new AnalysisCache()
   #saving: Promise<void> | undefined
@@ -191,7 +191,7 @@ export class ReplicaHost {
     }
   }
 
-  /** The handlers for one page. */
+  /** Creates the call handlers for one tab. */
   #handlers(closed: AbortSignal): CallHandlers {
     let refusal: unknown = new DebrosError('REPLICA_CLOSED', 'this tab has not opened the local replica')
     const open = (what: ReplicaIdentity): void => {

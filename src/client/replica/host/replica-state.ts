@@ -62,7 +62,7 @@ export interface ReplicaStateInit {
   readonly owner: string
   /** Milliseconds since the epoch. @default Date.now */
   readonly now?: () => number
-  /** Bytes for new keys and random values. @default from the system */
+  /** Generates the random bytes that seed new primary keys and random values. @default the system's generator */
   readonly randomBytes?: (count: number) => Uint8Array
   /** Called when the replica is corrupt and has to be fetched again. */
   readonly onDamaged?: () => void
@@ -95,7 +95,7 @@ export class ReplicaState {
   #cursor: Cursor | undefined
   #cursorMs = 0
   #device = NOTHING_DECIDED
-  /** The branch in which a catch-up is staged until it is complete. */
+  /** A database branch that collects incoming rows while the replica catches up, until the catch-up is complete. */
   #staged: Copied | undefined
   /** Lower-case names of the staged tables that are being downloaded from scratch. */
   readonly #filling = new Set<string>()
@@ -110,9 +110,12 @@ export class ReplicaState {
   #tables: TableSet
   /** The tables of the current subscription. */
   #subscribed: readonly CopiedTable[]
-  /** The tables that a second subscription loads into the staged state, and their cursor once they have arrived. */
+  /**
+   * The side load in progress: a second subscription that downloads `tables` into the staged state. `cursor` is set
+   * once the download is complete.
+   */
   #side: { readonly tables: readonly CopiedTable[]; cursor?: Cursor } | undefined
-  /** Whether the subscription is bringing all staged tables to one cursor. */
+  /** Whether the subscription is catching up the staged tables, which may be at different cursors, to one common cursor. */
   #isJoining = false
   /** Whether the confirmed state has changed since it was stored. */
   #isChanged = false

@@ -35,7 +35,7 @@ interface StoredState {
 
 export interface StoredReplica {
   readonly state: StoredState
-  /** Undefined if the stored database is corrupt. */
+  /** The stored database, or undefined if it is corrupt. */
   readonly database: LocalDatabase | undefined
 }
 

@@ -41,7 +41,7 @@ export class ReplicaSync {
   readonly #lifetime = new AbortController()
   /** Ends the current subscription. */
   #subscription = new AbortController()
-  /** Aborted to cut the current backoff short, when a retry may succeed. */
+  /** Aborted to end the current backoff early, when there is reason to think that a retry will now succeed. */
   #backoff = new AbortController()
   #isLive = false
   /** The cluster has applied or rejected all writes up to this number. The outcomes arrive through the feed. */
@@ -244,7 +244,7 @@ export class ReplicaSync {
     const { signal } = this.#lifetime
     const { queue } = copy
     const backoff = new Backoff({ ...BACKOFF, random: this.#init.random })
-    /** The number of writes still to send one by one, after the cluster rejected their batch. */
+    /** After the cluster rejects a batch, its writes are resent one at a time. This counts how many are left. */
     let alone = 0
     /**
      * The batch size limit. A retry must not add writes, because an interrupted upload only resumes if the batch is

@@ -1,4 +1,7 @@
-/** The tables that a replica has, those that the app wants, and the order in which the missing ones are loaded. */
+/**
+ * Tracks which tables a local replica has and which the app wants, and decides the order in which to load the missing
+ * ones.
+ */
 import type { CopiedTable } from '../../../api/index.ts'
 import { areEqual } from './record-file.ts'
 
@@ -8,7 +11,7 @@ export class TableSet {
   /** The tables of the confirmed state. */
   readonly loaded: Tables
   readonly wanted: Tables
-  /** The wanted tables that are not loaded with the same conditions and columns. */
+  /** The wanted tables that are not loaded yet, or were loaded with different conditions or columns. */
   readonly missing: Tables
 
   constructor(loaded: Tables, wanted: Tables) {

@@ -11,7 +11,7 @@ import type { TablePart } from '../../../sql/index.ts'
 import { checkConditions, conditionsToSql, foldCase, quoteIdentifier } from '../../../sql/portable/index.ts'
 import type { ViewContext } from './optimistic-view.ts'
 
-/** The most rows outside a table's filter that a write can reach. */
+/** The maximum number of local rows outside a table's filter that `widen` makes accessible to a write. */
 const OUTSIDE_MAX = 1_000
 
 export class WriteFilters {

@@ -30,7 +30,7 @@ export type WriteOutcome =
 export interface ReplicaWrite extends Omit<DeviceWrite, 'after'> {
   /** The write's id. The caller chooses it, so that a retried call is deduplicated. */
   readonly id: string
-  /** Size on the device. */
+  /** The write's size in local storage. */
   readonly bytes: number
   /** The write's outcome. Undefined while the write is pending. */
   readonly outcome?: WriteOutcome
@@ -72,11 +72,14 @@ export const QUEUE_LIMITS = Object.freeze({
   /** The limit on pending writes plus rejected writes that have not been dismissed. */
   writesMax: 20_000,
   waitingBytesMax: 64 * 1024 * 1024,
-  /** How many decided writes are retained, to deduplicate retries and to resend them after a cluster restore. */
+  /**
+   * How many writes are retained after their outcome is known. They are needed to deduplicate retries, and to be resent
+   * if the cluster is restored from a backup.
+   */
   doneMax: 1_000,
   doneBytesMax: 32 * 1024 * 1024,
 })
-/** The file is compacted when it exceeds twice its last compacted size by this much. */
+/** The file is compacted once it grows beyond twice its last compacted size plus this many bytes. */
 const GROWTH_BYTES_MIN = 256 * 1024
 const MARK_TIME_BYTES = 6
 const DEPENDENT: WriteOutcome = {
@@ -93,11 +96,14 @@ export class ReplicaWriteQueue {
   /** The outcomes of all writes up to this number are durable on this device. */
   #known = 0
   #sentThrough = 0
-  /** The number of the last applied write that was evicted. */
+  /** The sequence number of the last applied write that was evicted from this queue. */
   #forgotten = 0
   /** High-water mark of the writes' timestamps. Unlike the clock, it never decreases. */
   #latestMs = 0
-  /** Evicted writes with a timestamp after this one are known to have been applied. */
+  /**
+   * A cutoff time for writes that were evicted from this queue: any with a later timestamp is known to have been
+   * applied.
+   */
   #doneAfterMs: number | undefined
   #waiting: ReplicaWrite[] = []
   /** The retained writes that have an outcome, oldest first. */
@@ -180,7 +186,7 @@ export class ReplicaWriteQueue {
     throw new DebrosError('REPLICA_QUEUE_FULL', message, { retryable: true })
   }
 
-  /** The seed of the next write, made from 16 random bytes. */
+  /** Builds the next write's seed from 16 random bytes, overwriting the first few with a timestamp that never decreases. */
   seedFor(timeMs: number, random: Uint8Array): Uint8Array {
     const time = Math.floor(Math.max(timeMs, this.#latestMs)).toString(16)
     random.set(hexToBytes(time.padStart(2 * MARK_TIME_BYTES, '0')))
@@ -246,8 +252,8 @@ export class ReplicaWriteQueue {
   }
 
   /**
-   * Whether the cluster's last decided write is this queue's write of that number, rather than one from a clone of this
-   * replica.
+   * Whether the last write that the cluster applied or rejected came from this queue. A clone of this replica could
+   * have sent a different write with the same sequence number.
    */
   isOwn({ last, mark }: DeviceState): boolean {
     const own = this.#waiting.find(({ number }) => number === last)
@@ -264,7 +270,10 @@ export class ReplicaWriteQueue {
     return Math.min(later - 1, this.isOwn(device) ? device.last : device.last - 1)
   }
 
-  /** Removes the decided writes from the pending ones. {@link settle} persists their outcomes. */
+  /**
+   * Removes the writes that the cluster has applied or rejected from the pending list. {@link settle} persists their
+   * outcomes.
+   */
   decide({ last, refused, counts = [] }: DeviceState): void {
     const outcomes = new Map<number, WriteOutcome>()
     for (const one of counts) outcomes.set(one.number, { kind: 'done', counts: one.counts })
@@ -497,7 +506,7 @@ function withoutOutcome({ outcome: _, isDismissed: __, ...write }: ReplicaWrite)
   return write
 }
 
-/** 128 random bits in hex. */
+/** Generates a sync client id: 128 random bits in hex. */
 function newDevice(): string {
   return bytesToHex(crypto.getRandomValues(new Uint8Array(16)))
 }

@@ -22,7 +22,7 @@ type BlockKey = [DeviceFileName, number]
 
 const databaseName = (name: string): string => `debros/${name}`
 
-/** Whether an earlier window has stored a replica here. */
+/** Whether IndexedDB already holds a replica with this name, stored by an earlier window. */
 export async function hasIndexedFiles(name: string): Promise<boolean> {
   const databases = await globalThis.indexedDB?.databases?.().catch(() => [])
   return databases?.some((one) => one.name === databaseName(name)) ?? false
@@ -60,7 +60,7 @@ export async function openIndexedFiles(name: string, onCleared = (): void => {})
 class IndexedFiles {
   readonly #database: IDBDatabase
   readonly files = deviceFiles(() => new BlockMap(() => this.#flush()))
-  /** The flush in flight, and the next flush, which all callers arriving meanwhile share. */
+  /** The flush in flight, and the one queued behind it. All callers that arrive during a flush share the queued one. */
   #storing: Promise<void> = Promise.resolve()
   #next: Promise<void> | undefined
 
@@ -128,7 +128,7 @@ interface Changed {
 class BlockMap implements DeviceFile {
   readonly flush: () => Promise<void>
   #size = 0
-  /** Missing blocks read as zeros. */
+  /** The file's blocks, by block number. Missing blocks read as zeros. */
   #blocks = new Map<number, Block>()
   readonly #changed = new Set<number>()
   #hasNewSize = false
