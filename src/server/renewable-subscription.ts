@@ -96,8 +96,8 @@ export class RenewableSubscription {
   }
 
   /**
-   * Switches to the new subscription once the old one is drained, meaning that a read on the old one is still pending
-   * after an event loop iteration.
+   * Switches to the new subscription if the old one is drained. The old one counts as drained when a read on it is
+   * still pending after one event loop iteration.
    */
   #switchIfDrained(): void {
     const reading = this.#reading
@@ -130,7 +130,7 @@ class DeliveredEvents {
    * objects.
    */
   readonly #events = new WeakSet<ReplayEvent>()
-  /** Cursors of a durable topic's messages. */
+  /** The cursors of a durable topic's messages that have already been delivered. */
   #cursors: Set<string> | undefined = new Set()
   #isOver = false
 

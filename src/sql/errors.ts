@@ -179,7 +179,7 @@ export class StatementError extends Error {
   override name = 'StatementError'
   /** The name of SQLite's primary result code, or one of ours. */
   readonly code: string
-  /** As in `SqlErrorDetails`. */
+  /** SQLite's extended result code, as in `SqlErrorDetails`. */
   readonly extendedCode: number | undefined
   readonly reason: SqlReason | undefined
   /**

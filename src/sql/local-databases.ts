@@ -40,7 +40,7 @@ export interface LocalDatabase {
   apply(transaction: LocalTransaction): readonly SqlResult[]
   /** Runs statements in read-only mode, even if they try to write. */
   read(statements: readonly SqlStatement[], options?: EngineReadOptions): readonly SqlResult[]
-  /** Reads all rows of a query, with whole REALs as `{ real }`. */
+  /** Calls `take` for each row of a query. A REAL with an integer value, such as 2.0, is passed as `{ real }`. */
   forEachRow(sql: string, take: (row: readonly RowValue[]) => void): void
   /** A cheap copy-on-write clone. */
   branch(): LocalDatabase

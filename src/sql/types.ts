@@ -171,7 +171,7 @@ export type SqlLoad = {
   readonly loadId: string
   readonly namespace: string
   readonly timeMs: number
-  /** As in a {@link SqlCommand}. */
+  /** The feature level at which the step was created, as in {@link SqlCommand}. */
   readonly featureLevel?: number
   /** The database size quota for the `commit` step, as in a {@link SqlCommand}. */
   readonly databaseBytesMax?: number | undefined
@@ -234,7 +234,10 @@ export interface SqlQueryOptions extends Pick<SqlCommand, 'valueBytesMax' | 'bat
   readonly qualifyColumns?: boolean
   /** The restricted caller, to whom row-level security applies. */
   readonly caller?: RowCaller | undefined
-  /** A caller who may see all rows, but has the limits and the fair share of a restricted one. */
+  /**
+   * A caller who is exempt from row-level security, but is subject to the same limits and fair-share scheduling as a
+   * restricted caller.
+   */
   readonly publicCaller?: RowCaller | undefined
   /**
    * The deadline, in milliseconds on the `process.hrtime` clock. Statements still running then fail with `query
@@ -460,8 +463,8 @@ export interface SqlMachine extends Promised<SqlOperations> {
   /** Whether the databases are on disk, so that there can be a {@link checkpoint}. */
   readonly hasCheckpoints: boolean
   /**
-   * The total size of pages that are retained only for recent checkpoints, or were written since the last one. @default
-   * 0
+   * The total size of pages that are retained only for recent checkpoints, or were written since the last checkpoint.
+   * @default 0
    */
   readonly staleBytes?: number
   /**

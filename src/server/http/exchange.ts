@@ -66,7 +66,10 @@ class Exchange extends Served implements HttpRequest {
   readonly receivedAt = performance.now()
   route = 'none'
   #answerBytes = 0
-  /** Whether this request and all unfinished ones before it on the connection have safe methods. */
+  /**
+   * Whether this pipelined request may run without waiting for earlier ones. True if it and all unfinished requests
+   * before it on the connection use safe methods, such as GET.
+   */
   #isParallel = false
   /** The part of the response that is not sent yet. */
   #sending: Readable | undefined

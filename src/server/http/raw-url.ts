@@ -49,7 +49,7 @@ function requestOf({ code, rawPacket, bytesParsed = 0 }: ParseError): Buffer | u
   return isBegun ? request : undefined
 }
 
-/** Takes over a socket whose parser has failed. */
+/** Wraps a socket whose HTTP parser rejected a non-ASCII URL, and replays the request with those bytes percent-encoded. */
 class EscapedConnection extends Duplex {
   readonly #socket: Socket
   /** Whether the first request line is complete. It may arrive in several chunks. */
@@ -98,7 +98,7 @@ class EscapedConnection extends Duplex {
     return this.#socket.bytesWritten
   }
 
-  /** On timeout, the socket is destroyed, and this stream with it. */
+  /** Sets the underlying socket's timeout. A timeout destroys both the socket and this stream. */
   setTimeout(timeoutMs: number): this {
     this.#socket.setTimeout(timeoutMs)
     return this

@@ -21,7 +21,7 @@ const TYPES = Object.keys(CONTENT_TYPES) as (keyof typeof CONTENT_TYPES)[]
 const LINGER_BYTES_MAX = 16 * 2 ** 20
 
 export interface SendOptions {
-  /** The connection closes after this response. */
+  /** Whether to close the connection after this response. */
   readonly close: boolean
   /** The send timeout: the connection is closed if the client stops reading for this long. */
   readonly timeoutMs: number

@@ -204,9 +204,9 @@ export interface HttpLimits {
   readonly headerBytesMax: number
   /** The maximum total size of incomplete request heads. Beyond it, the largest are rejected. @default 64 MiB */
   readonly partialHeadBytesMax: number
-  /** Open connections. @default 10,000 */
+  /** The maximum number of open connections. @default 10,000 */
   readonly connectionsMax: number
-  /** Requests being served, over all connections. @default 10,000 */
+  /** The maximum number of requests in flight, across all connections. @default 10,000 */
   readonly requestsInFlightMax: number
   /** How long a client may take to send its headers. @default 10,000 */
   readonly headersTimeoutMs: number

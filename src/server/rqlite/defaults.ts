@@ -9,7 +9,7 @@ export const REFUSALS_PER_SECOND = 500
 /** Bodies with more characters than this are parsed incrementally; see `large-body.ts`. */
 export const LARGE_BODY_LENGTH = 256 * 1024
 
-/** The most statements in a large body, which is also the database's limit. */
+/** The maximum number of statements in a large request body. It equals the database's own limit. */
 export const BODY_STATEMENTS_MAX = 50_000
 
 /**

@@ -159,7 +159,7 @@ type Verdict = 'permitted' | 'refused' | 'throttled'
 
 const COUNTER = { permitted: 'auth_ok', refused: 'auth_fail', throttled: 'auth_throttled' } as const
 
-/** Decides whether a caller at this address has all of these permissions, and increments the verdict's counter. */
+/** Decides whether the caller has all of `permissions`, and counts the verdict in the HTTP counters. */
 function authorize(
   context: ServerContext,
   address: string,

@@ -57,5 +57,5 @@ export interface RqliteServerInit
   readonly threads?: number | undefined
 }
 
-/** The server's limits, and those for wrong passwords. */
+/** The HTTP server's limits, plus the limits on failed logins. */
 export interface RqliteLimits extends HttpLimits, LoginLimits {}

@@ -41,7 +41,10 @@ import { BridgedNode, type ClientsCallable, type WorkerServices } from './bridge
 import type { PeerWorkerContext } from './peers/serve-peers.ts'
 import type { WorkerProtocol } from './peers/worker-streams.ts'
 
-/** The main thread's output begins with this many multistream-select responses, which are framed like RPC messages. */
+/**
+ * The number of protocol negotiation (multistream-select) responses that the main thread sends at the start of a
+ * stream. They use the same framing as RPC messages.
+ */
 const NEGOTIATION_FRAMES = 2
 /** A no-op frame that keeps the main thread's session alive. It cancels a call that does not exist. */
 const KEEP_ALIVE = RpcFrame.encode({ call: Number.MAX_SAFE_INTEGER, cancel: {} })

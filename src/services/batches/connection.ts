@@ -59,7 +59,7 @@ const BEGIN_ERRORS = new Set(['SQLITE_BUSY', 'TRANSACTION_BUSY', 'SQL_REFUSED'])
 export class BatchConnection {
   readonly #backend: BatchBackend
   readonly #slots: FairSlots
-  /** The open transaction, or the handle of a transaction that has ended but that the caller has not rolled back yet. */
+  /** The open transaction. If it has ended but the caller has not sent ROLLBACK yet, only its handle remains here. */
   #transaction: OpenTransaction | TransactionHandle | undefined
 
   constructor(backend: BatchBackend, slots: FairSlots, ended?: TransactionHandle) {
@@ -122,7 +122,7 @@ export class BatchConnection {
     this.#transaction = abortedHandle(reason)
   }
 
-  /** Runs `step`, which is the next one, and the steps that can run with it. */
+  /** Runs the batch's next step, `step`, along with any following steps that can be executed together with it. */
   async #advance(step: BatchStep, progress: Progress): Promise<void> {
     const { results, failure, details } = progress
     const { open, ended } = this
@@ -210,7 +210,10 @@ function partId({ requestId, namespace }: RunningCall, part: number | string): s
   return requestId && namedRequestId(String(part), namespace, Buffer.from(requestId, 'latin1'))
 }
 
-/** The index of the first BEGIN or SAVEPOINT whose transaction no later step ends, or -1 if there is none. */
+/**
+ * The index of the first BEGIN or SAVEPOINT whose transaction is still open at the end of the batch, or -1 if there is
+ * none.
+ */
 function openingStep(steps: readonly BatchStep[]): number {
   let opensAt = -1
   for (let at = steps.length - 1; at >= 0; at--) {

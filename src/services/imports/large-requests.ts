@@ -165,7 +165,7 @@ function notApplied(error: unknown, timeoutMs: number): unknown {
   return error.code === 'CALL_TIMEOUT' ? callTimeout(timeoutMs, 'not-applied') : leaderNotFound(error)
 }
 
-/** The size of a number, and roughly what a log entry adds to each value. */
+/** Size estimates for a log entry: the bytes of a number, and the encoding overhead per value. */
 const NUMBER_BYTES = 8
 const OVERHEAD_BYTES = 8
 /** The most UTF-8 bytes per UTF-16 code unit. */

@@ -66,7 +66,8 @@ export interface StepOptions {
   /** The idempotency key, which must be the same for every attempt. @default a new id */
   readonly requestId?: string
   /**
-   * If the step belongs to a large SQL request that was split into chunks, that request's mode.
+   * The SQL mode of the original request. Set only if this step is part of a large SQL request that was split into
+   * chunks.
    * @default the step belongs to an import
    */
   readonly requestMode?: SqlMode | undefined

@@ -62,7 +62,7 @@ export class BatchWriter {
     ])
   }
 
-  /** Throws if a request is invalid on every node. */
+  /** Validates a request before it is queued, throwing for errors that would make it fail on any node. */
   check(statements: readonly StatementInput[], options: BatchItem['options']): void {
     this.#components.database.repeatable(statements, this.#writeOptions({ options }), true)
   }

@@ -79,7 +79,10 @@ export class Backups {
     await router.attempt((remaining) => consensus.readIndex(remaining), limitsOf(options), 'read')
   }
 
-  /** Opens a backup, which counts towards {@link BACKUPS_MAX} from before it is opened until it is released. */
+  /**
+   * Opens a backup, enforcing {@link BACKUPS_MAX}. A backup counts towards that limit from the start of this call until
+   * it is released.
+   */
   async #openCounted(open: () => Promise<Opened>): Promise<LentChunks> {
     if (this.#open >= BACKUPS_MAX) {
       throw new DebrosError('BACKUP_BUSY', 'too many backups are being taken; try again later', {

@@ -130,7 +130,7 @@ export interface SqlCaller {
   readonly namespace: string
   readonly principal: Principal
   readonly mayWrite: boolean
-  /** Set if row-level security applies. */
+  /** The caller's identity for row-level security. Set only for restricted callers. */
   readonly restricted?: RowCaller | undefined
 }
 
@@ -302,7 +302,7 @@ export class SqlService implements GuardedDatabase {
     return (await this.#throughLog(prepared, limits, isCommit)).results
   }
 
-  /** Resolves once this node's copy of the database has all writes that were committed before. */
+  /** Resolves once this node's database has applied all writes committed before this call. */
   readIndex(namespace: string, limits: CallLimits): Promise<void> {
     return this.#reads.untilRead(namespace, {}, limits)
   }

@@ -28,7 +28,10 @@ import type { ObservedRequest } from '../inspection/failure-log.ts'
 
 const DEVICE_ID = /^[0-9a-f]{32}$/
 
-/** Throws `REPLICA_OWNER_OTHER`, `REQUEST_INVALID` and `SQL_TOO_LARGE`. */
+/**
+ * Validates a sync client's offline writes, and builds the request that applies them. Throws `REPLICA_OWNER_OTHER`,
+ * `REQUEST_INVALID` or `SQL_TOO_LARGE`.
+ */
 export function prepareDeviceWrites(
   writes: DeviceWrites,
   options: CallOptions & RowSecurityOptions & Pick<SqlAccessOptions, 'expectedOwner'>,

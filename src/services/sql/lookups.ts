@@ -26,8 +26,8 @@ import {
 import { READ_BUDGET, type SqlMachine, type SqlMode } from '../../sql/index.ts'
 
 /**
- * A follower forwards weak reads to the leader, as rqlite does, unless an I/O worker has more than this many reads to
- * serve.
+ * Up to this many `weak` reads from an I/O worker, a follower forwards them to the leader, as rqlite does. Above it,
+ * the follower serves them locally, because one read index costs less than forwarding each read.
  */
 const BUSY_READS = 32
 /**
@@ -145,7 +145,10 @@ export class Lookups implements LookupService {
     return holder.caller === undefined ? 'trusted' : 'untrusted'
   }
 
-  /** Whether the newest version is also fresh enough for reads that come later. */
+  /**
+   * Whether later reads at this consistency level may also use the newest database version, without another freshness
+   * check.
+   */
   #staysFresh({ level }: LookupRequest): boolean {
     const { consensus } = this.#components
     if (level === 'none') return consensus.readable

@@ -243,7 +243,7 @@ function trialMsOf({ device }: SqlRequest): number {
   return Math.min(WORK_MS.full, (device.writes.length * SHARE_WORK_MIN) / stepsIn(1))
 }
 
-/** Whether the request needs session state, which the cluster's feature level does not have yet. */
+/** Whether the request uses session state while the cluster's feature level is still too low to support it. */
 export function needsSessions(
   featureLevel: FeatureLevel,
   { request, usesSession }: Pick<Prepared, 'request' | 'usesSession'>,

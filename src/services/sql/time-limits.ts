@@ -75,7 +75,10 @@ export class TimeLimits {
     }
   }
 
-  /** Names the exceeded limit in the errors of interrupted statements, unless the request set that limit itself. */
+  /**
+   * Rewrites the errors of interrupted statements to say which limit they exceeded, unless the request set that limit
+   * itself.
+   */
   explained(request: Target, results: readonly SqlResult[]): readonly SqlResult[] {
     if (!results.some(({ kind }) => kind === 'error')) return results
     const known = new Map<string, string>()

@@ -88,7 +88,7 @@ class TableRebuild {
     this.#hasRowIds = withoutRowId === '0'
   }
 
-  /** Returns whether a value or a rowid may have changed. */
+  /** Alters the column. Returns whether any stored value or rowid may have changed. */
   run(): boolean {
     const { column, definition } = this.#change
     const before = this.#columns()

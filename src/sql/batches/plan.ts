@@ -73,7 +73,7 @@ export function batchRequest(batch: SqlBatch, featureLevel: number): BatchReques
   return requestOf(batch.steps, checkedPlan(batch), featureLevel)
 }
 
-/** Throws `REQUEST_INVALID`. */
+/** Validates a batch's session state and step conditions, and returns its plan. Throws `REQUEST_INVALID`. */
 export function checkedPlan({ steps, state }: SqlBatch): BatchPlan {
   checkState(state)
   if (steps.every(({ condition, wantsRows }) => condition === undefined && wantsRows !== false))
@@ -112,7 +112,7 @@ function requestOf(steps: readonly SqlStatement[], plan: BatchPlan, featureLevel
   }
 }
 
-/** Throws `REQUEST_INVALID`. */
+/** Throws `REQUEST_INVALID` if the session state has an invalid counter or setting. */
 export function checkState({ lastInsertId, changes, totalChanges, settings }: SessionState): void {
   for (const counter of [lastInsertId, changes, totalChanges]) {
     if (typeof counter !== 'bigint' || BigInt.asIntN(64, counter) !== counter)

@@ -50,7 +50,7 @@ export function runBatch(
   return runner.failure === undefined ? [row] : [row, withoutCode(runner.failure)]
 }
 
-/** Returns the outcome, or why the whole batch must be undone. */
+/** Runs a batch's steps. Returns their outcome, or the error that requires the whole batch to be rolled back. */
 function runSteps(
   runner: StepRunner,
   statements: readonly SqlStatement[],

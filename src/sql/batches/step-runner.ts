@@ -92,7 +92,7 @@ export class StepRunner {
   #resultBytes = 0
   readonly #resultBytesMax: number
   readonly #settings: Record<string, number>
-  /** Whether the steps are those of a libSQL stream, from feature level 6 on. */
+  /** Whether the steps come from a libSQL stream. Always false below feature level 6. */
   readonly #isStream: boolean
   readonly #extendsCodes: boolean
   #hasTemporary = false

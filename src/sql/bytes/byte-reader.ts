@@ -57,7 +57,7 @@ export class ByteReader {
     return this.#bytes.toString('utf8', this.skip(length), this.#at)
   }
 
-  /** A string with one character for each byte. */
+  /** Reads a length-prefixed Latin-1 string, which has one character per byte. */
   latin1(): string {
     const length = this.count()
     return this.#bytes.toString('latin1', this.skip(length), this.#at)
@@ -119,7 +119,7 @@ export class ByteReader {
     this.#at = to
   }
 
-  /** Returns the position at which the skipped bytes begin. */
+  /** Skips `length` bytes, and returns the position at which they begin. */
   skip(length: number): number {
     const from = this.#at
     this.#at += length

@@ -9,7 +9,7 @@ const SCRATCH_BYTES_MAX = 256 * 1024
 const FULL = 0.9
 const COUNT_BYTES_MAX = 8
 const NUMBER_BYTES = 8
-/** Up to this length, a loop is faster than two native calls. */
+/** Strings up to this length are encoded in a JavaScript loop, which is faster than making two native calls. */
 const SHORT_TEXT = 48
 
 export class ByteWriter {
@@ -81,7 +81,7 @@ export class ByteWriter {
     this.raw(bytes)
   }
 
-  /** Writes only the bytes. */
+  /** Writes the bytes without a length prefix. */
   raw(bytes: Uint8Array): void {
     this.#reserve(bytes.byteLength)
     this.#scratch.set(bytes, this.#length)

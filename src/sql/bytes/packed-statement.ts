@@ -21,7 +21,7 @@ export class PackedStatement implements SqlStatement {
   readonly named = NO_NAMES
   /** How many parameters there are. */
   readonly count: number
-  /** Shared by the statements of an entry. */
+  /** The reader over the log entry's bytes, shared by all statements of that entry. */
   readonly #reader: ByteReader
   /** Where the first parameter begins, and the last one ends. */
   readonly from: number

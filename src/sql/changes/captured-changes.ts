@@ -43,7 +43,7 @@ export const EVENT = {
 } as const
 export const WITHOUT_VALUES = 0x80
 
-/** SQLite's types. */
+/** SQLite's codes for its storage classes. */
 export const TYPE = { integer: 1, real: 2, text: 3, blob: 4, null: 5 } as const
 
 export interface CapturedRow {

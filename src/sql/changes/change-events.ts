@@ -136,7 +136,7 @@ const OPERATIONS = { [EVENT.insert]: 'INSERT', [EVENT.update]: 'UPDATE', [EVENT.
 
 export interface ChangeEvents {
   readonly count: number
-  /** A JSON array, UTF-8. */
+  /** The events as a UTF-8 encoded JSON array. */
   readonly events: Uint8Array
 }
 

@@ -76,8 +76,8 @@ export class ChangeHook implements ChangeSource {
   }
 
   /**
-   * Invalidates the hook's cached table before non-DML statements, such as ROLLBACK and VACUUM, which may make SQLite
-   * reload the schema.
+   * Called before each statement. Invalidates the hook's cached table unless the statement is DML, because others, such
+   * as ROLLBACK and VACUUM, may make SQLite reload the schema.
    */
   expect(_connection: Connection, sql: string): void {
     if (!KEEPS_SCHEMA.test(sql)) this.refresh()

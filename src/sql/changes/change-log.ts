@@ -73,7 +73,7 @@ class CapturedMessage implements ChangeMessage {
   }
 }
 
-/** Delivered messages are removed from the array once there are this many. */
+/** Delivered messages are removed from the array in bulk, once they exceed both this count and half of the array. */
 const COMPACT_AFTER = 1024
 
 export class ChangeLog {

@@ -18,7 +18,7 @@ const BUFFER_BYTES = 4 * 1024
 const BUFFER_BYTES_KEPT = 1024 * 1024
 /** Small changes share a buffer of this size. Posting one of them to another thread copies the whole buffer. */
 const SHARED_BYTES = 8 * 1024
-/** Up to this length, a loop is faster than a native call. */
+/** Up to this many bytes, copying in a JavaScript loop is faster than a native call. */
 const SHORT = 32
 /** The longest JSON encoding of a character, such as `\u0001`. */
 const JSON_CHARACTER_BYTES_MAX = 6
@@ -217,7 +217,7 @@ export class ChangeRecorder implements RecordedChanges {
     this.#jsonBytesMax += JSON_CHARACTER_BYTES_MAX * values.length
   }
 
-  /** Position after the last copied value. */
+  /** The current write offset in the buffer, to pass to {@link takeBack}. */
   get position(): number {
     return this.#length
   }
@@ -383,7 +383,10 @@ export interface ChangeSource {
   recorder: ChangeRecorder | undefined
   /** An error thrown while a change was being recorded. It did not stop SQLite's statement. */
   readonly failure: Error | undefined
-  /** Whether the error that SQLite reports for a row may depend on which statements ran earlier on this connection. */
+  /**
+   * Whether error reporting may depend on this connection's history. If a row violates several constraints, earlier
+   * statements may then affect which violation SQLite reports.
+   */
   readonly misreports: boolean
   /** Whether this source is SQLite's preupdate hook, which needs no preparation per statement and misses no changes. */
   readonly isHook: boolean

@@ -46,7 +46,7 @@ export function* encodeChanges(changes: ChangeLogState): Generator<Uint8Array> {
   }
 }
 
-/** Throws `SQL_SNAPSHOT_INVALID`. */
+/** Decodes the change log's state from a snapshot. Throws `SQL_SNAPSHOT_INVALID`. */
 export function* decodeChanges(take: TakeBytes): Generator<undefined, ChangeLogState, Uint8Array> {
   const settings = parseSettings(yield* take(lengthOf(yield* take(4))))
   const deliveredThrough = Number(viewOf(yield* take(8)).getBigUint64(0))
@@ -154,7 +154,7 @@ function tablesText({ tables, missing }: CapturedChanges): string {
   return JSON.stringify(missing ?? tables.map(({ name, columns }) => [name, columns]))
 }
 
-/** Throws `SQL_SNAPSHOT_INVALID`. */
+/** Decodes the row histories from a snapshot. Throws `SQL_SNAPSHOT_INVALID`. */
 export function* decodeRowHistories(
   take: TakeBytes,
 ): Generator<undefined, readonly RowHistoryState[], Uint8Array> {

@@ -19,7 +19,7 @@ const BLOCK_BYTES_MIN = 8 * 1024
 const BLOCK_BYTES_MAX = 64 * 1024
 /** Changes larger than this get a separate buffer, outside the blocks. */
 const SMALL_BYTES = 1024
-/** Up to this length, a loop is faster than a native call. */
+/** Up to this many bytes, copying in a JavaScript loop is faster than a native call. */
 const SHORT = 100
 
 /**
@@ -66,7 +66,7 @@ class Block {
     return at + HEADER_BYTES + (length > SMALL_BYTES ? 0 : length)
   }
 
-  /** Returns false if the entry does not fit. */
+  /** Appends an entry to the block. Returns false if it does not fit. */
   push(index: number, timeMs: number, changes: RecordedChanges): boolean {
     const { length, memory } = changes
     const isLarge = length > SMALL_BYTES
@@ -162,7 +162,7 @@ export class EntryBlocks {
   #settledMetadata = 0
   #count = 0
 
-  /** The number of settled entries. */
+  /** The number of settled (committed) entries. */
   get count(): number {
     return this.#count
   }

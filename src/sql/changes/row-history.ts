@@ -30,7 +30,7 @@ export interface RowHistoryState {
 
 /** The memory that an entry takes besides its bytes. */
 const ENTRY_BYTES = 200
-/** The maximum by which the clock advances between two entries. */
+/** The most that the clock for history expiry advances between two log entries, however far apart their timestamps are. */
 const STEP_MS_MAX = 60_000
 
 class RowHistory {
@@ -66,7 +66,10 @@ class RowHistory {
 export class RowHistories {
   readonly #limits: RowHistoryLimits
   readonly #histories = new Map<string, RowHistory>()
-  /** Time since the first history began, or since the snapshot was taken. */
+  /**
+   * The clock for history expiry, advanced by log entry timestamps. It counts from when the first history began, or
+   * from when the restored snapshot was taken.
+   */
   #clockMs = 0
   /** The index and timestamp of the last log entry seen. */
   #seenIndex = 0
@@ -74,7 +77,7 @@ export class RowHistories {
   /** The earliest expiry of any history, in terms of `#clockMs`. */
   #nextEndMs = Number.POSITIVE_INFINITY
   #bytes = 0
-  /** The history with tentative entries. */
+  /** The history whose newest entries are not committed yet, if any. */
   #tentative: RowHistory | undefined
 
   constructor(limits: RowHistoryLimits = ROW_HISTORY_LIMITS) {

@@ -127,7 +127,10 @@ export class DraftSession {
     return this.#limited(() => this.#recording.describe(sql))
   }
 
-  /** Releases the SQLite instance for the next draft, unless the instance has failed or would have much to roll back. */
+  /**
+   * Releases the SQLite instance for reuse by the next draft. The instance is not reused if it has failed, or if its
+   * open transaction has written pages, which would be costly to roll back.
+   */
   close(): void {
     if (!this.#isReusable || (this.#recording.isInTransaction && this.#file.writtenBytes > 0)) return
     this.#isReusable = false

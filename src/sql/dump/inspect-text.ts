@@ -18,7 +18,7 @@ import { describeMissingFeatures, type FailedStatement } from './load-checks.ts'
 
 /** The table in which libSQL describes its vector indexes. */
 const VECTOR_METADATA = 'libsql_vector_meta_shadow'
-/** A text without any of these words needs no inspection. */
+/** Keywords that trigger the inspection of a SQL script. A script that contains none of them is not inspected. */
 const NOTABLE_WORDS = /virtual|trigger|writable_schema|defer_foreign_keys|libsql_vector_meta_shadow/gi
 /** The length of the longest notable word, which may straddle a chunk boundary. */
 const WORD_LENGTH_MAX = VECTOR_METADATA.length
@@ -38,11 +38,11 @@ const STATEMENT_MS = 1_000
 interface InspectedText {
   /** The text to replicate: the original, or an equivalent one. */
   readonly text: BlockFile
-  /** Why the text must not be replicated. */
+  /** The reason for rejecting the SQL script instead of replicating it, if any. */
   readonly refusal?: string | undefined
 }
 
-/** Whether a short text needs no inspection. */
+/** Whether a short SQL script can skip inspection, because it contains none of {@link NOTABLE_WORDS}. */
 export function isPlainText(text: Uint8Array): boolean {
   return (
     Buffer.from(text.buffer, text.byteOffset, text.byteLength).toString('latin1').search(NOTABLE_WORDS) < 0

@@ -24,7 +24,10 @@ import type { SqlState } from './replicated-state.ts'
 import { decodeBranch, decodeSqlParts } from './request-codec.ts'
 import type { Sharing, SharingItem } from './sharing.ts'
 
-/** `isAbandoned` cancels a command of mode `query` once no caller is waiting for its results. */
+/**
+ * An item for the engine to apply. For a command of mode `query`, `isAbandoned` cancels it once no caller is waiting
+ * for its results.
+ */
 export type EngineItem = SqlApplyItem & Pick<EngineReadOptions, 'isAbandoned'>
 
 export type SqlOutcome = RequestOutcome<readonly SqlResult[]>

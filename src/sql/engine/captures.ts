@@ -24,7 +24,7 @@ export class Captures {
   /** The watched tables of each namespace, cached until they may have changed. */
   readonly #watches = new Map<string, ChangeWatch | undefined>()
   readonly #recorder = new ChangeRecorder()
-  /** Tentative changes for CDC. */
+  /** Changes captured for CDC that may still be rolled back. {@link settle} moves them to the change log. */
   #tentative: { readonly namespace: string; readonly entry: RowHistoryEntry }[] = []
 
   configure(settings: ChangeSettings | undefined, index: number): void {

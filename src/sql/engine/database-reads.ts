@@ -34,7 +34,7 @@ export interface EngineReadOptions extends Omit<SqlQueryOptions, 'signal'> {
   readonly handOver?: ((result: number, values: SqlValue[][], columns: Columns) => void) | undefined
   /** The maximum number of bytes of all results together. @default SQL_RESULT_BYTES_MAX */
   readonly resultBytesMax?: number | undefined
-  /** The sync client's scope, set for an app's queries on its local replica. */
+  /** The rows and columns that a sync client is confined to. Set when an app queries its local replica. */
   readonly scope?: SqlCommand['scope']
 }
 

@@ -182,7 +182,10 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
     return this.#applyInFreshInstance(command, keeper, recorder)
   }
 
-  /** The current session, unless it has grown large or run out of memory, which could affect a result. */
+  /**
+   * The current session, if it is safe to reuse. Undefined if it uses too much memory or has run out of memory, since
+   * either could change a statement's result.
+   */
   get #soundSession(): SqliteSession | undefined {
     const { session } = this
     return session?.isLarge === false && !session.connection.ranOutOfMemory ? session : undefined

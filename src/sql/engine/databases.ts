@@ -93,7 +93,10 @@ export class Databases {
     return new BlockFile(this.#store)
   }
 
-  /** The previous database is completely replaced, including SQLite's state between statements. */
+  /**
+   * Replaces a namespace's database with `file`. Nothing carries over, not even the state that SQLite keeps between
+   * statements.
+   */
   replace(namespace: string, file: BlockFile): void {
     this.#discard(namespace)
     this.#add(namespace, file)

@@ -122,7 +122,7 @@ export class SqlEngine implements SqlOperations {
     return this.#applier.apply(items, timesMs)
   }
 
-  /** Throws `SQL_TIMEOUT` if the deadline has passed, and `CALL_ABORTED` if the caller has cancelled. */
+  /** Runs a read. Throws `SQL_TIMEOUT` if the deadline has passed, and `CALL_ABORTED` if the caller has cancelled. */
   query(
     namespace: string,
     statements: readonly SqlStatement[],

@@ -66,7 +66,7 @@ const SYSTEM_FIELD = Uint8Array.of(
 
 /** The modes by their number. */
 const MODES: readonly SqlMode[] = ['execute', 'query', 'request']
-/** The longest text that is cached. */
+/** The maximum size of a SQL text that the decoder caches. */
 const KEPT_TEXT_BYTES_MAX = 4096
 const NO_NAMES: SqlStatement['named'] = Object.freeze({})
 

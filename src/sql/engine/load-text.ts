@@ -61,7 +61,7 @@ export function loadText(connection: Connection, text: BlockFile, init: LoadText
   return load.isBegun ? [{ ...written(connection), time: (init.elapsedMs() - startedMs) / 1000 }] : []
 }
 
-/** The line of a character, counted from 1. */
+/** Returns the 1-based line number of the character at position `at`. */
 function lineAt(text: BlockFile, at: number): number {
   let line = 1
   let before = 0

@@ -77,7 +77,7 @@ export class PublishedState {
     return freesMemory
   }
 
-  /** The newest version as a complete publication. */
+  /** Describes the newest version in full, rather than as a delta from the previous one. */
   whole(): Publication {
     const databases = [...this.#files].map(([namespace, { view, sticky }]) => ({
       namespace,

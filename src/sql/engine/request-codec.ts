@@ -8,7 +8,10 @@ import { ByteWriter } from '../bytes/byte-writer.ts'
 import type { SqlParameter, SqlStatement } from '../types.ts'
 import { encodeSqlEntry, type SqlEntry, SqlEntryDecoder } from './entry-codec.ts'
 
-/** The approximate size of a part, unless a single statement is larger. */
+/**
+ * A request's statements are encoded in chunks of about this size. A chunk can be larger, because statements are never
+ * split.
+ */
 const PART_BYTES = 512 * 1024
 /** The size of a statement or parameter besides its text or bytes. */
 const OVERHEAD_BYTES = 16
@@ -71,7 +74,7 @@ export function encodeBranch({ from, replace }: Branch): Uint8Array {
   return new TextEncoder().encode(JSON.stringify({ from, replace }))
 }
 
-/** Throws `REQUEST_INVALID`. */
+/** Decodes a {@link Branch} from JSON. Throws `REQUEST_INVALID` if it is malformed. */
 export function decodeBranch(bytes: Uint8Array): Branch {
   try {
     const { from, replace } = JSON.parse(new TextDecoder().decode(bytes)) as Partial<Branch> // checked here

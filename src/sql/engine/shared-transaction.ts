@@ -25,7 +25,10 @@ import { ResultBudget, StatementRunner, type StatementRunnerInit } from '../stat
 import type { AnalysisCache } from '../text/analysis-cache.ts'
 import type { SqlCommand, SqlResult } from '../types.ts'
 
-/** The offset of a database header field that is nonzero under `auto_vacuum`, which moves pages at commit. */
+/**
+ * The offset of the "largest root page" field in the database header. It is nonzero if `auto_vacuum` is on, in which
+ * case commits move pages.
+ */
 const LARGEST_ROOT_AT = 52
 const NUMBER_BYTES = 4
 
@@ -117,7 +120,7 @@ export class SharedTransaction {
     return results
   }
 
-  /** Returns false on failure, after which the whole shared transaction must be undone. */
+  /** Commits the shared transaction. Returns false on failure, in which case the whole transaction must be undone. */
   commit(): boolean {
     const { fits, session, settle } = this.#components
     const isDone = this.#tryShared(() => {
@@ -140,7 +143,10 @@ export class SharedTransaction {
     revert(this.#isSessionSound)
   }
 
-  /** Returns the result of `run`, or undefined if the commands might have behaved differently in separate transactions. */
+  /**
+   * Calls `run` and returns its result. Returns undefined if it throws an error that might not have occurred had each
+   * command run in its own transaction.
+   */
   #tryShared<T>(run: () => T): T | undefined {
     try {
       return explained(this.#components.session, run)

@@ -35,7 +35,7 @@ export interface SharingItem extends EngineItem {
 export class Sharing {
   readonly #analyses: AnalysisCache
   readonly #isAllowed: boolean
-  /** Statements that have shared a transaction since the last failure. */
+  /** The number of statements that have run in shared transactions since a shared transaction last failed. */
   #sinceFailure = 0
   /** The backoff after frequent failures: how many more statements must run without sharing a transaction. */
   #aloneLeft = 0

@@ -56,7 +56,7 @@ import { LOAD_ID_BYTES, type LoadState, type RestoredLoad } from './staged-loads
 
 export const CHUNK_BYTES = 64 * 1024
 
-/** Format 3 is format 2 with further sections. */
+/** The magic bytes that identify each snapshot format. Format 3 is format 2 with additional sections. */
 export const MAGIC = new TextEncoder().encode('DBSQ0002')
 export const MAGIC_WITH_SECTIONS = new TextEncoder().encode('DBSQ0003')
 export const MAGIC_OF_CHECKPOINT = new TextEncoder().encode('DBSQ0004')

@@ -27,7 +27,7 @@ interface LoadPiece {
   readonly offset: number
   readonly data: Uint8Array
   readonly timeMs: number
-  /** As in a `SqlCommand`. */
+  /** The feature level of the log entry, as in `SqlCommand`. */
   readonly featureLevel?: number
 }
 

@@ -63,7 +63,7 @@ export class StateReader<File extends StateFile> {
   #forgottenThrough = 0
   #changes = NO_CHANGES
   #rowHistories: readonly RowHistoryState[] = []
-  /** How many of the given bytes the last step used. */
+  /** The number of input bytes that the parser consumed in its last step. */
   #consumed = 0
   #checksum = 0
   #isComplete = false

@@ -62,7 +62,7 @@ const SCHEMAS = new Set(['main', 'temp'])
 
 export class CallerRefusal extends Error {}
 
-/** Throws {@link CallerRefusal}. */
+/** Analyzes a restricted caller's statement. Throws {@link CallerRefusal} if the statement is not allowed. */
 export function callerStatement(segment: SqlSegment): CallerStatement {
   const { sql } = segment
   const what = forbiddenVerb(segment)

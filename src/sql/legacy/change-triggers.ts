@@ -84,7 +84,7 @@ const KINDS = {
   more: -1,
   /** An initial row of a newly created table. */
   copied: 3,
-  /** Asks whether rows may be replaced. */
+  /** The trigger asks whether the current statement may replace rows. */
   ask: 10,
   /** A row is about to be inserted or updated. */
   insertComing: 11,
@@ -105,9 +105,9 @@ export class ChangeTriggers implements ChangeSource {
   /** The index names of each table, to detect index changes. */
   #indexes: ReadonlyMap<string, string> = new Map()
   #rowIdsOnly = false
-  /** Values of a row that is too wide for one call. */
+  /** The values received so far for a row that has too many columns for one call of the change function. */
   #pending: Uint8Array[] = []
-  /** The pending values as JSON, if rows may be replaced. */
+  /** The values in `#pending` as JSON. Collected only if the statement may replace rows. */
   #pendingTexts: string[] = []
   /** The total size of the current row's strings and blobs. */
   #rowBytes = 0
@@ -118,7 +118,7 @@ export class ChangeTriggers implements ChangeSource {
   #looksForReplaced = false
   /** Whether the schema itself contains REPLACE. */
   #schemaReplaces = false
-  /** Whether there may be tables with strict types. */
+  /** Whether the schema may contain STRICT tables. */
   #isStrict = false
 
   readonly isHook = false
@@ -382,7 +382,7 @@ export class ChangeTriggers implements ChangeSource {
     recorder.add(event, table, raw, !this.#rowIdsOnly)
   }
 
-  /** Returns false if the row is too large. */
+  /** Copies a range of the row's values into the recorder. Returns false if the row is too large. */
   #copy(recorder: ChangeRecorder, values: number, from: number, to: number): boolean {
     const { memory } = this.#instance
     for (let i = from; i < to; i++) {
@@ -412,7 +412,7 @@ export class ChangeTriggers implements ChangeSource {
   }
 }
 
-/** SQL for the calls of the change function that report one row, as the columns of a SELECT. */
+/** Builds the SELECT list that reports one row to the change function. A wide row takes several calls. */
 function callOf(number: number, kind: number, old: string, fresh: string, values: readonly string[]): string {
   const calls: string[] = []
   let rest = values

@@ -96,7 +96,10 @@ function shadowOf(connection: Connection, table: string): ShadowTable {
   return shadow
 }
 
-/** Statements that create the schema, with the names of the tables as the types of their columns. */
+/**
+ * Returns statements that recreate the schema, with each column's declared type replaced by the encoded name of its
+ * table.
+ */
 function shadowSchema(connection: Connection): string[] {
   const tables = new Map<string, ShadowTable>()
   for (const [table = ''] of connection.texts(TABLES)) tables.set(table, shadowOf(connection, table))

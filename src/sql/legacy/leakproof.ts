@@ -96,7 +96,10 @@ function isAlias(before: SqlWord = NOTHING, next: SqlWord): boolean {
   return !isAlone && (next.symbol === ',' || next.word === 'from')
 }
 
-/** Whether the outermost query may see hidden rows from this token on. */
+/**
+ * Whether the part of the outermost query that starts at this token may be evaluated on rows that row-level security
+ * hides.
+ */
 function isEarlyFrom({ word }: SqlWord, next: SqlWord, before: boolean): boolean {
   // SQLite pushes HAVING conditions down into WHERE where it can.
   if (word === 'from' || word === 'where' || word === 'having') return true

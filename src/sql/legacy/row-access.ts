@@ -64,7 +64,7 @@ interface Examined {
 export class Level4Access implements RowPolicy, Barriers {
   readonly #init: RowAccessInit
   readonly #covered = new Map<string, Covered[]>()
-  /** The pairs of write action and table whose guard triggers exist. */
+  /** The combinations of write action and table for which the rule-enforcing triggers have been created. */
   readonly #guarded = new Set<string>()
   readonly #examined = new Recent<Examined>(TEXTS)
   #current: Examined | undefined

@@ -5,7 +5,7 @@ import type { Connection } from '../sqlite/connection.ts'
 import { type Changeable, OWN_PREFIX, type Write } from './caller-statement.ts'
 import { checkedRule, describeTable, type RuleCondition, type TableDescription } from './rule-text.ts'
 
-/** These conflict clauses would let a statement delete rows that it does not name, or keep partial changes. */
+/** Matches the ON CONFLICT clauses that would let a statement delete rows implicitly, or leave partial changes behind. */
 const CONFLICT = /\bon\s+conflict\s+(?:replace|fail|rollback)\b/i
 
 /** SQL functions that report properties of the current statement, see {@link Write}. */

@@ -109,7 +109,10 @@ interface Candidate {
   readonly rowId: string
   /** Values of the columns, as JSON. */
   readonly values: readonly string[]
-  /** Whether this candidate is replaced only if the new row gets the same rowid, which is not known in advance. */
+  /**
+   * Whether this existing row is replaced only if the new row ends up with the same rowid. The new rowid is not known
+   * in advance.
+   */
   readonly byRowId: boolean
   /** The row's rowid and values in the encoding of `captured-changes.ts`. */
   readonly raw: Uint8Array

@@ -144,7 +144,7 @@ export class SlotTable {
     return count
   }
 
-  /** The first `count` entries, for another thread. */
+  /** Exports the first `count` entries of the slot table for another thread, as a shared base table plus changes. */
   whole(count: number): WholeTable {
     const numbers = Array.from({ length: Math.ceil(count / SECTION_SLOTS) }, (_, number) => number)
     const changed = numbers.filter((number) => this.#isOwn[number])

@@ -98,7 +98,7 @@ class FreePagesSweep {
     return pageSizeIn(header) < SLOT_BYTES ? 0 : header.getUint32(FREE_COUNT_AT)
   }
 
-  /** Returns false when the sweep is complete. */
+  /** Sweeps the next few trunk pages of the freelist. Returns false once the sweep is complete. */
   step(): boolean {
     for (let i = 0; i < TRUNKS_PER_STEP; i++) {
       if (this.#trunk === 0 || this.#trunksLeft-- === 0) {
@@ -151,7 +151,7 @@ function viewOf(file: Readable, offset: number, length: number): DataView {
 const MOVES_MAX = 64
 /** The minimum number of newly freed pages that justifies a sweep of the whole freelist. */
 const FREE_PAGES_MIN = 256
-/** A sweep also needs the newly freed pages to be at least this fraction of those already swept. */
+/** The minimum ratio of newly freed pages to already swept free pages that justifies another sweep. */
 const FREE_PART = 1 / 8
 
 type Files = ReadonlyMap<string, { readonly file: BlockFile }>

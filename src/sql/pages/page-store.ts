@@ -32,13 +32,13 @@ const SLAB_SLOTS_MIN = 16
 /** The number of disk reads after which a slab is loaded, if the cache has room. */
 const READS_TO_LOAD = 4
 /**
- * When the cache is full, a slab is loaded, evicting another, only after this many disk reads in each of two
- * consecutive `warmCache` intervals.
+ * The threshold for loading a slab into a full cache, which evicts another slab. The slab must be read from disk this
+ * many times in each of two consecutive `warmCache` intervals.
  */
 const READS_TO_REPLACE = 64
 /** The maximum number of slabs loaded into the cache at a time, because loading blocks writes. */
 const LOADS_MAX = 4
-/** The fixed part of the unused space, in slabs, that the file may have before compaction starts. */
+/** Compaction normally starts when the file exceeds 1.5 times the size it needs, plus this many slabs. */
 const SLACK_SLABS = 64
 /** The ratio of page data to bookkeeping memory: the store and its files need 32 bytes for each 4 KiB page. */
 const SLABS_PER_TABLE_SLAB = 128
@@ -144,7 +144,10 @@ export class PageStore {
     return slot
   }
 
-  /** Call this when the version that is being written no longer contains the slot. */
+  /**
+   * Marks a slot to be freed once no reader needs it. Call this when the version being written no longer contains the
+   * slot.
+   */
   retire(slot: number): void {
     if (slot === NO_SLOT || this.#sharers.leave(slot)) return
     const born = this.#born[slot] as number
@@ -378,8 +381,8 @@ export class PageStore {
   }
 
   /**
-   * The memory left for cached pages after bookkeeping, which grows with the file but is charged at most half the
-   * budget.
+   * The memory available for cached pages: the budget minus the bookkeeping overhead. That overhead grows with the
+   * file, but at least half the budget is always left for pages.
    */
   get #cacheBytes(): number {
     const tableBytes = Math.floor(this.#used.length / SLABS_PER_TABLE_SLAB) * SLAB_BYTES
@@ -461,7 +464,7 @@ export class PageStore {
     this.#offer(slab)
   }
 
-  /** Adds the slab's free slots to the free list, unless compaction is emptying it. */
+  /** Adds the slab's free slots to the free list, unless compaction is emptying that slab. */
   #offer(slab: number): void {
     const memory = this.pages.memory[slab]
     if (memory === undefined) return

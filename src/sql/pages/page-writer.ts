@@ -44,7 +44,7 @@ export class PageWriter {
     return slab === this.#busy?.slab
   }
 
-  /** Whether the file has the content of a slot that is in use. */
+  /** Whether an allocated slot's content has been written to disk. */
   isWritten(slot: number): boolean {
     return (this.#marks[slot] ?? CLEAN) === CLEAN
   }

@@ -30,7 +30,7 @@ export class RetiredSlots {
   readonly #init: RetiredSlotsInit
   /** Retired slots that new reads may still reach, keyed by the first version that no longer contains them. */
   readonly #reachable = new Map<number, Pairs>()
-  /** Slots that pinned versions contain, keyed by one of those versions. */
+  /** Retired slots that cannot be freed yet because a pinned version still contains them, keyed by one such version. */
   readonly #held = new Map<number, Pairs>()
   /** The slots of discarded files. */
   #discarded: Discarded[] = []
@@ -38,7 +38,10 @@ export class RetiredSlots {
   readonly #unchecked: Pairs[] = []
   readonly #free: { readonly slots: Int32Array; next: number }[] = []
   #seenReleases = 0
-  /** Caches the pinned version most recently found to contain a retired slot. */
+  /**
+   * The pinned version that was last found to contain a retired slot. It is checked first for the next slot, to avoid a
+   * search.
+   */
   #lastHolder = 0
   #count = 0
   /** `#total` counts all slots ever retired. `#totals` holds its values at the last two checkpoints. */
@@ -49,7 +52,7 @@ export class RetiredSlots {
     this.#init = init
   }
 
-  /** Whether {@link review} has work that is not waiting for a version to be released. */
+  /** Whether {@link review} has slots that it can check or free now, without waiting for a version to be released. */
   get hasBacklog(): boolean {
     return this.#unchecked.length > 0 || this.#free.length > 0
   }

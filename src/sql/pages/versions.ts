@@ -30,7 +30,10 @@ export class Versions {
     return this.#now
   }
 
-  /** Increases whenever some version may no longer be in use. */
+  /**
+   * A counter that increments whenever a version is unpinned or the readers' versions are updated, either of which may
+   * leave a version unused.
+   */
   get releases(): number {
     return this.#releases
   }
@@ -73,7 +76,7 @@ export class Versions {
     return this.#pins.has(version) || this.#readers.inUse.includes(version)
   }
 
-  /** Whether readers may still start with a version in `[born, died)`. */
+  /** Whether a new read could still start on a version in `[born, died)`. */
   isReachable(born: number, died: number): boolean {
     return died > this.#readers.newest && born <= this.#published
   }

@@ -17,9 +17,9 @@ export type StepCondition =
 
 /** Exactly one SQL statement. If it fails, later steps still run unless their conditions say otherwise. */
 export interface BatchStep extends SqlStatement {
-  /** @default the step always runs */
+  /** The condition under which the step runs. @default the step always runs */
   readonly condition?: StepCondition | undefined
-  /** @default true */
+  /** Whether to include the step's rows in its result. @default true */
   readonly wantsRows?: boolean | undefined
 }
 

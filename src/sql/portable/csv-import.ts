@@ -156,7 +156,7 @@ const NUMERIC_TYPE = /INT(?!ERVAL)(?<!POINT)|REAL|FLOA|DOUB|NUM(?:ERIC|BER)|DEC|
 /** Strings that SQLite converts to numbers. */
 const NUMBER = /^[ \t-\r]*[-+]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[-+]?\d+)?[ \t-\r]*$/i
 
-/** A row with the number of rows `before` it, as `--skip` counts them. */
+/** A CSV row with its position. `before` is the number of preceding rows, counted the same way as for `--skip`. */
 type NumberedRow = CsvRow & { readonly before: number }
 
 /** Maps CSV rows to the target table. Both this call and iterating over the returned rows can reject with `CSV_INVALID`. */
@@ -284,7 +284,10 @@ async function* valuesOf(
     )
 }
 
-/** Reverses how the shell writes booleans, infinite numbers and blobs (as base64, or with `.blobarray`). */
+/**
+ * Decodes a value exported by the shell, which has special forms for booleans, infinities and blobs (base64, or byte
+ * arrays with `.blobarray`).
+ */
 function fromExport(text: string, type: string): ImportedValue {
   if (/^boolean$/i.test(type) && /^(?:true|false)$/.test(text)) return text === 'true' ? '1' : '0'
   if (/^-?Infinity$/.test(text) && NUMERIC_TYPE.test(type)) return text.replace('Infinity', '9e999')

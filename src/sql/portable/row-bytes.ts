@@ -14,7 +14,7 @@ const NUMBER_BYTES = 1 + 8
 const LENGTH_BYTES = 1 + 4
 /** The maximum number of UTF-8 bytes per UTF-16 code unit. */
 const CHARACTER_BYTES_MAX = 3
-/** Up to this length, a loop is faster than the native encoder. */
+/** Strings up to this length are encoded in a JavaScript loop, which is faster than the native encoder. */
 const SHORT = 24
 
 const UTF8 = new TextEncoder()

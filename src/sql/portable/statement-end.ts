@@ -50,7 +50,7 @@ const KEYWORDS: ReadonlyMap<string, Kind> = new Map<string, Kind>([
 ])
 const KEYWORD_LENGTH_MAX = 'temporary'.length
 
-/** Ends a `--` comment, as does the end of the text. */
+/** The terminator of a `--` comment. It is optional at the end of the text. */
 const LINE_END = '\n'
 /** The vertical tab, which SQLite's parser treats as whitespace but `sqlite3_complete` does not. */
 const VERTICAL_TAB = 11

@@ -129,7 +129,7 @@ export class RuleSet {
     return this.#reliesOn
   }
 
-  /** Whether the connection's schema and rules still match this rule set. */
+  /** Whether this rule set is still current, meaning that the connection's schema and rules have not changed. */
   isOf(connection: Connection): boolean {
     const isSame = versionOf(connection) === this.#version
     return isSame && JSON.stringify(rulesIn(connection)) === JSON.stringify(this.rules)

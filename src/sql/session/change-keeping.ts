@@ -22,7 +22,10 @@ export class ChangeKeeping {
     this.#session = session
   }
 
-  /** Whether a statement that runs repeatedly can skip {@link around}. */
+  /**
+   * Whether change capture needs no per-statement preparation, so that repeated runs of a statement can skip {@link
+   * around}.
+   */
   get needsNothing(): boolean {
     return this.#session.hasChangeHook
   }

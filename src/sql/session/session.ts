@@ -184,7 +184,10 @@ export class SqliteSession {
     return this.#rows instanceof RowSecurity ? this.#rows : undefined
   }
 
-  /** Binds a scope for the next statements of a sync client, from feature level 5 on. */
+  /**
+   * Binds a sync client's scope (the rows and columns it is confined to) to this session. Requires feature level 5 or
+   * later.
+   */
   scoped(scope: DeviceScope): BoundScope {
     assert(this.#functions !== undefined, 'this build has the functions of callers')
     this.#deviceHooks ??= new DeviceHooks(this.#instance, this.#functions)
@@ -254,7 +257,10 @@ export class SqliteSession {
     if (this.#watch !== undefined) this.#changes?.expectReplace(this.#connection)
   }
 
-  /** Whether change capture may make the choice of reported error depend on earlier statements, see `ChangeSource`. */
+  /**
+   * Whether change capture triggers installed for earlier statements may affect which constraint violation SQLite
+   * reports. See `ChangeSource`.
+   */
   get misreports(): boolean {
     return this.watchesSchema && this.#changes?.misreports === true
   }

@@ -73,7 +73,10 @@ const ESTIMATED_STEPS_MIN = 1_000_000
  */
 const RESULT_BYTES_MIN = 16 * 1024 * 1024
 
-/** Whether a command's budget is unlimited, or large enough to be checked by an estimate. */
+/**
+ * Whether an estimated instruction count is good enough for this command. It is if the command's budget is unlimited or
+ * large.
+ */
 export function isEstimated({ stepsMax = 0 }: { readonly stepsMax?: number }): boolean {
   return stepsMax === 0 || stepsMax >= ESTIMATED_STEPS_MIN
 }
@@ -85,7 +88,10 @@ export class ExecutionGuard {
   #counter = 0
   #countDown = 0
   #checkClock = 0
-  /** The number of statement runs since `begin`, for estimates. */
+  /**
+   * The number of statement executions since `begin`. An estimated instruction count charges one extra callback
+   * interval for each.
+   */
   #runs = 0
   #isMetered = false
   #isMeterSpent = false

@@ -373,7 +373,7 @@ export class MemoryVfs {
   }
 }
 
-/** The constant entropy that SQLite gets. */
+/** The byte returned whenever SQLite asks the VFS for entropy. It is constant to keep execution deterministic. */
 const SEED_BYTE = 0xa7
 
 const ONE = Uint8Array.of(0, 0, 0, 1)

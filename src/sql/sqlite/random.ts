@@ -87,8 +87,8 @@ export class RandomGenerator {
   }
 
   /**
-   * Until the next {@link seed}, rows that are added without their INTEGER PRIMARY KEY get a key generated from this
-   * seed.
+   * Seeds the generator of keys for rows inserted without an INTEGER PRIMARY KEY value. It applies until the next call
+   * to {@link seed}.
    */
   drawKeys(words: Uint32Array): void {
     const { _debros_draw_keys: drawKeys } = this.#instance.api
@@ -103,7 +103,7 @@ export class RandomGenerator {
       view.setUint32(this.#words + i * WORD_BYTES, words[i] as number, true)
   }
 
-  /** Rewinds the generator by its last output, which was `word`. */
+  /** Rewinds the generator by one step. `word` must be its last output. */
   takeBack(word: number): void {
     this.#instance.api._debros_take_back(word)
   }

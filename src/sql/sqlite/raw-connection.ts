@@ -84,7 +84,7 @@ export class RawConnection {
   #ranOutOfMemory = false
   #scratch = 0
   #scratchBytes = 0
-  /** The buffer that is partly copied into scratch memory, and the copied range. */
+  /** The source buffer whose bytes from `#stagedFrom` to `#stagedTo` are currently in scratch memory. */
   #staged: Uint8Array | undefined
   #stagedFrom = 0
   #stagedTo = 0
@@ -141,7 +141,10 @@ export class RawConnection {
     return this.fail(code, this.#isOrFail(statement), guard)
   }
 
-  /** Calls a function of the instance that runs statements, and returns its result code. */
+  /**
+   * Runs `call`, a WebAssembly function that executes statements, under the guard's limits. Returns SQLite's result
+   * code.
+   */
   guarded(guard: ExecutionGuard | undefined, call: (argument: number) => number, argument = 0): number {
     guard?.enter(this.handle)
     try {
@@ -162,7 +165,10 @@ export class RawConnection {
     return code !== OK && code < ROW && !FATAL.has(code) && !(code === CONSTRAINT && this.tracksChanges)
   }
 
-  /** Whether this SQLite build has the change clock of packaging/sqlite/failures.h (feature level 6 and later). */
+  /**
+   * Whether this SQLite build can tell if a statement left changes behind (feature level 6 and later). See the change
+   * clock in packaging/sqlite/failures.h.
+   */
   get tracksChanges(): boolean {
     return this.instance.api._debros_change_clock !== undefined
   }

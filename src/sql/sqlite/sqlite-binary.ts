@@ -131,7 +131,10 @@ export interface SqliteApi {
    * level 5 on.
    */
   _debros_foreign_keys?(db: Handle, isOn: number): number
-  /** From feature level 6 on, see packaging/sqlite/safe-drops.c. */
+  /**
+   * Sets whether DROP TABLE skips foreign key actions, so that rebuilding a table keeps its child rows. Available from
+   * feature level 6 on; see packaging/sqlite/safe-drops.c.
+   */
   _debros_safe_drops?(db: Handle, isOn: number): void
   /** The next seven are in packaging/sqlite/row-security.c, from feature level 5 on. */
   _debros_restrict?(db: Handle): void

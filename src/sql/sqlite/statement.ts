@@ -152,7 +152,7 @@ export class Statement {
     return this.#connection.instance.api._sqlite3_stmt_readonly(this.#pointer) !== 0
   }
 
-  /** Returns true if there is a row. */
+  /** Advances the statement. Returns true if it produced a row. */
   step(guard?: ExecutionGuard): boolean {
     return this.#connection.step(this.#pointer, guard)
   }
@@ -218,7 +218,10 @@ export class Statement {
     return this.#columns((column) => this.#value(column, bytesMax))
   }
 
-  /** The current row, with whole REALs as `{ real }` to distinguish them from integers. */
+  /**
+   * The current row. A REAL with an integer value, such as 2.0, is returned as `{ real }` to distinguish it from an
+   * INTEGER.
+   */
   exactRow(): RowValue[] {
     const { api } = this.#connection.instance
     return this.#columns((column) => {

@@ -83,7 +83,7 @@ function moduleFor(signature: Signature): Uint8Array {
   ])
 }
 
-/** A section with one item of less than 128 bytes. */
+/** Encodes a WebAssembly module section with a single item, which must be under 128 bytes. */
 function section(id: number, item: readonly number[]): number[] {
   return [id, item.length + 1, 1, ...item]
 }
@@ -98,7 +98,7 @@ const PAGE_BYTES = 64 * 1024
 /** The memory limit that SQLite is compiled with. */
 const INSTANCE_BYTES_MAX = 2 * 1024 * 1024 * 1024
 
-/** Up to this length, a loop is faster than a native call. */
+/** For strings up to this length, a JavaScript loop is faster than a native call. */
 const SHORT_TEXT = 48
 
 /**
@@ -200,7 +200,7 @@ export class InstanceMemory {
   }
 }
 
-/** Returns false if the text is not ASCII. */
+/** Writes `text` at `pointer`, one byte per character. Returns false if the text is not ASCII. */
 function writeAscii(bytes: Uint8Array, pointer: number, text: string): boolean {
   for (let i = 0; i < text.length; i++) {
     const code = text.charCodeAt(i)

@@ -135,8 +135,8 @@ export class StatementRunner {
   /** The previous SQL text, if it qualifies for the fast path {@link #runAgain}. */
   #repeatable: string | undefined
   /**
-   * The connection's `changeClock` at the start of the latest SQL text, and at the start of the latest statement in
-   * that text.
+   * The connection's `changeClock` when the latest SQL text began (`#textBegun`), and when the latest statement within
+   * that text began (`#segmentBegun`).
    */
   #textBegun = 0
   #segmentBegun = 0
@@ -343,8 +343,8 @@ export class StatementRunner {
   }
 
   /**
-   * Discards the changes captured for a failed statement, unless they remain in the database. (In a transaction,
-   * everything is undone anyway.)
+   * Discards the changes captured for a failed statement, unless the statement left them in the database, as OR FAIL
+   * does. If the request is one transaction, everything is rolled back anyway.
    */
   #undoFailed(recorder: ChangeRecorder, mark: number, error: unknown): void {
     if (recorder.mark <= mark) return

@@ -9,7 +9,10 @@ import { foldCase, type SqlStatement, type SqlWord, wordsOf } from '../portable/
 /** A table's name, followed by its columns. */
 export type ColumnLayout = readonly string[]
 
-/** Returns a conflict message if the statements could now refer to different columns. */
+/**
+ * Returns a conflict message if a migration since `layouts` was recorded may have changed which columns the statements
+ * refer to.
+ */
 export function layoutConflict(
   layouts: readonly ColumnLayout[],
   statements: readonly SqlStatement[],

@@ -96,7 +96,10 @@ const TOO_BIG = 18
  * for each write.
  */
 const SHARE_STEPS_MIN = 1_000_000
-/** The minimum budget per write with `countsWork`, where exact counts are rarely needed. */
+/**
+ * The minimum budget per write when `countsWork` is set. It can be lower than {@link SHARE_STEPS_MIN}, because that
+ * mode rarely needs exact instruction counts.
+ */
 export const SHARE_WORK_MIN = 100_000
 const RAISE = 'see `debros namespace show`, and ask an administrator to raise it'
 
@@ -136,7 +139,10 @@ class DeviceWrites {
   readonly #command: SqlCommand
   readonly #batch: DeviceBatch
   readonly #recorder: ChangeRecorder | undefined
-  /** Whether the entry's feature level checks write effects, and rejects writes that a restore undid. */
+  /**
+   * Whether the entry is at {@link WRITE_EFFECTS_LEVEL} or later. If so, each write's effects are checked, and writes
+   * that a restore undid are rejected.
+   */
   readonly #isChecked: boolean
   #sharesLeft: number
   readonly rejected: RejectedWrite[] = []

@@ -76,7 +76,7 @@ export function registration(connection: Connection, row: DeviceRow, timeMs: num
   ]
 }
 
-/** A statement that writes the row. */
+/** Returns the SQL that saves a sync client's row in `debros_devices`. */
 export function saving(row: StoredDevice, timeMs: number): string {
   const { device, owner, last, mark, refused, counts = [], lost = [] } = row
   const texts = [device, owner, mark, JSON.stringify([...refused, ...counts, ...lost])].map(quoteString)
@@ -91,7 +91,10 @@ export function shortened(message: string): string {
   return isLong ? `${message.slice(0, MESSAGE_LENGTH_MAX).toWellFormed()}…` : message
 }
 
-/** Whether the client must acknowledge its stored outcomes before it can write again. */
+/**
+ * Whether the client's stored write outcomes exceed their size limit. If so, it must acknowledge them before it can
+ * write again.
+ */
 export function isFull({ refused, counts = [] }: DeviceRow): boolean {
   return JSON.stringify([...refused, ...counts]).length > REFUSED_BYTES_MAX
 }

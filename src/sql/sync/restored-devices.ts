@@ -19,7 +19,10 @@ const REGISTERED = { last: 1, mark: '0'.repeat(16), refused: [] }
 /** The instruction budget for saving one row. Only a trigger from the restored file could exceed it. */
 const STEPS_PER_ROW = 100_000
 
-/** The rejection for a write beyond the row's `last`, if a restore undid that write. */
+/**
+ * Returns a `WRITE_UNDONE` rejection if a database restore undid the write with this number. Only call it for numbers
+ * above the row's `last`.
+ */
 export function undoneRefusal({ refused }: DeviceRow, number: number): RefusalRecord | undefined {
   return refused.find((one) => one.code === UNDONE.code && one.number >= number)
 }

@@ -21,7 +21,7 @@ export interface WriteEffects {
   readonly segments?: readonly (readonly SegmentEffects[])[]
   /** The tables that the client replicated only partially. */
   readonly parts?: readonly TablePart[]
-  /** Whether earlier writes were pending. */
+  /** Whether the client still had earlier writes pending when it made this one. */
   readonly followsPending?: boolean
   /** The end user's claims on the device. Checked from feature level 6. */
   readonly claims?: readonly ClaimEntry[]
@@ -57,7 +57,7 @@ export interface TablePart {
 
 export interface DeviceScope {
   readonly parts: readonly TablePart[]
-  /** What `caller()` and `claim()` return on the device, where no rules apply. */
+  /** The identity that `caller()` and `claim()` report on the sync client, where row-level security is not enforced. */
   readonly caller?: RowCaller | undefined
   /** Records or checks the write's effects. Undefined for queries. */
   readonly write?: WriteRun | undefined

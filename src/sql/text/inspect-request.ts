@@ -23,7 +23,7 @@ export interface RequestInspection {
 
 interface Setting {
   readonly name: string
-  /** The value, read as SQLite reads a boolean. */
+  /** The PRAGMA's value, interpreted as a boolean by SQLite's rules. */
   readonly isOn: boolean
 }
 

@@ -140,7 +140,7 @@ export function pragmaSessionUse(
   return is(name, 'tuning') ? 'tuning' : undefined
 }
 
-/** Whether the PRAGMA is allowed, whether as a read, a write or a use of the session. */
+/** Whether the PRAGMA is allowed in any role: as a read, as a write, or as a use of session state. */
 export function isAllowedPragma(name: string, hasValue: boolean): boolean {
   return pragmaUse(name, hasValue) !== 'refused' || pragmaSessionUse(name, hasValue) !== undefined
 }

@@ -24,7 +24,7 @@ export class Recent<V> {
     return old
   }
 
-  /** The key must not be in the map yet. */
+  /** Adds an entry. The key must not be in the map yet. */
   set(key: string, value: V): void {
     if (this.#young.size >= this.#generationMax) {
       for (const gone of this.#old.values()) this.#onEvict(gone)

@@ -245,7 +245,7 @@ interface Verdict {
   readonly traits: Omit<SqlSegment, 'sql'>
 }
 
-/** Collects what is needed to judge a statement. */
+/** Scans one statement's tokens, collecting what is needed to classify or reject it. */
 class SegmentScan {
   readonly #source: Source
   readonly #dialect: Dialect
@@ -411,7 +411,10 @@ const STATISTICS_TABLE = /^sqlite_stat\d/
 /** No name that the filter looks for is longer than this. */
 const NAME_LENGTH_MAX = 48
 
-/** A function that must not be called, or a table that must not get an argument. */
+/**
+ * What the scanner has just seen, which restricts the next token: the name of a function that must not be called, or of
+ * a table that must not be given an argument.
+ */
 type Expectation = 'function' | 'own function' | 'argumentless' | 'argumentless('
 
 /** Detects special function and table names anywhere in the SQL. */

@@ -102,7 +102,10 @@ export class BudgetedReader {
     }
   }
 
-  /** Calls `read`, which may run queries, unless the version update with this stamp has expired. */
+  /**
+   * Calls `read` with the database version pinned, so that it can run queries. Returns undefined instead if the version
+   * update identified by `stamp` has expired.
+   */
   ifCurrent<Result>(stamp: number, read: () => Result): Result | undefined {
     // Pin the version, then check that it has not expired. If the main thread expires it concurrently, this order
     // ensures that either this thread sees the changed stamp, or the main thread sees the pin.

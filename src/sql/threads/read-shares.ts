@@ -23,13 +23,13 @@ import { tooManyReads } from '../errors.ts'
 import { Recent } from '../text/recent.ts'
 import type { Read, ReaderThread } from './reader-thread.ts'
 
-/** A read that has run for this long counts as long. */
+/** The running time after which the scheduler treats a read as long-running. */
 export const LONG_MS = 50
 const CORES = availableParallelism() / 8
 const WAITING_MAX = 16_384
 export const WAIT_MS = 60_000
 
-/** The approximate running time that the work budget of a trial read allows. */
+/** Roughly how long a trial run (a first attempt at a read, with a small work budget) can last. */
 export const TRIAL_MS = 10
 const QUICK_MS = 2
 const LIGHT_WEIGHT = 1 / 16
@@ -43,8 +43,8 @@ export function isUntrusted(holder: Holder | undefined): holder is Holder & { re
 export class ReadShares {
   readonly #readersMax: number
   /**
-   * The maximum number of full scheduler slots, and of threads, that the untrusted callers of one fair share may hold
-   * together.
+   * The maximum number of scheduler slots that all untrusted callers in one fair-share group may hold together. The
+   * same limit applies to their reader threads.
    */
   readonly #shareCapacity: number
   readonly #threads: ReadonlySet<ReaderThread>
@@ -155,7 +155,7 @@ export class ReadShares {
     return this.#readersMax + (mayTry(read) ? 1 : 0)
   }
 
-  /** Whether the thread has a backlog in which one fair share's reads delay another's. */
+  /** Whether the thread has a backlog in which reads of one fair-share group are stuck behind those of another. */
   delaysOthers(thread: ReaderThread, nowMs: number): boolean {
     const { owner } = thread
     return !!owner && thread.behindMs(nowMs) >= LONG_MS && thread.has((read) => !isSameGroup(owner, read))

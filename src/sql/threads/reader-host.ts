@@ -52,7 +52,7 @@ interface Pausing extends Pick<EngineReadOptions, 'isAbandoned'> {
 
 type Streaming = Pausing & Required<Pick<EngineReadOptions, 'handOver'>>
 
-/** A database whose session is at an older version. */
+/** A database that has advanced to a new version, and whose SQLite session has yet to catch up. */
 interface Moved {
   readonly namespace: string
   readonly sticky: Sticky
@@ -133,8 +133,8 @@ export class ReadEngine {
   }
 
   /**
-   * Throws `SQL_TIMEOUT` if the deadline passes before the start, `SQL_READ_TIMEOUT` if the time limit is exceeded,
-   * `CALL_ABORTED` if the caller has aborted, and `SQL_DATABASE_DAMAGED`.
+   * Runs a read. Throws `SQL_TIMEOUT` if its deadline has already passed, `SQL_READ_TIMEOUT` if it exceeds the time
+   * limit, `CALL_ABORTED` if the caller has aborted, and `SQL_DATABASE_DAMAGED` if the database is corrupt.
    */
   query(
     namespace: string,

@@ -69,7 +69,7 @@ interface ReaderPoolInit {
 const CHECK_MS = 25
 /** How long a read may overrun its timeout or abort before its thread is terminated. */
 export const GRACE_MS = 2_000
-/** The idle timeout for every thread but the last. */
+/** How long a thread may be idle before it is terminated. The last remaining thread is exempt. */
 export const THREAD_IDLE_MS = 30_000
 
 type VersionUser = Pick<VersionFeed, 'publish' | 'addVersions'> & Partial<Pick<VersionFeed, 'expire'>>

@@ -115,7 +115,7 @@ export class ReaderThread {
     for (const { version } of this.#given) versions.add(version)
   }
 
-  /** The current read, as far as is known. */
+  /** A best guess at which read the thread is running now. */
   get running(): Read | undefined {
     this.#pollPosition(performance.now())
     return this.#given.find(({ place }) => place === this.#position)?.read ?? this.#given[0]?.read
@@ -197,7 +197,10 @@ export class ReaderThread {
     return this.#given.some(({ untaken }) => untaken !== undefined)
   }
 
-  /** Like {@link ranForMs}, but for a stream the clock restarts with each chunk, and is 0 while the consumer is behind. */
+  /**
+   * Like {@link ranForMs}, but a streamed read is timed from when its consumer last took a chunk. Returns 0 while
+   * chunks are waiting for the consumer.
+   */
   workedForMs(nowMs: number): number {
     if (this.#given.some(({ untaken = 0 }) => untaken > 0)) return 0
     return Math.min(this.ranForMs(nowMs), nowMs - this.#takenAtMs)

@@ -365,7 +365,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
     return this.#readers ?? { running: [], end: () => false, slow: this.#slow }
   }
 
-  /** Checks the size of a caller's statements, and waits while databases are being replaced. */
+  /** Returns the reader pool, after checking the size of `statements` and waiting for any restore to finish. */
   async #reading(statements?: readonly SqlStatement[]): Promise<ReaderPool> {
     if (statements !== undefined) checkSqlSize(statements, this.#limits)
     while (this.#restoring !== undefined) await settled(this.#restoring)

@@ -57,7 +57,7 @@ class Missed {
   readonly #files = new Map<string, MissedFile>()
   #pages = 0
 
-  /** Returns false if the backlog would exceed {@link PAGES_MAX}. */
+  /** Merges a publication into the backlog. Returns false if the backlog would exceed {@link PAGES_MAX}. */
   add(publication: Publication): boolean {
     this.#last = publication
     this.#sums = publication.pages?.sums ?? this.#sums

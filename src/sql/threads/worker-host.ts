@@ -20,7 +20,10 @@ import type { SqlOperations, SqlResult } from '../types.ts'
 import type { ApplyArgs, EngineResponse } from './protocol.ts'
 import { OPERATIONS, transferable } from './protocol.ts'
 
-/** One snapshot read returns up to 1 MiB, usually in about a millisecond, and stops early at the time limit. */
+/**
+ * Limits for one snapshot read, which stops at whichever it reaches first. The chunk limit amounts to 1 MiB, which
+ * usually takes about a millisecond.
+ */
 const SNAPSHOT_CHUNKS_PER_READ = 16
 const SNAPSHOT_READ_MS = 2
 /** Batched responses are flushed once the oldest has waited this long. */
@@ -173,7 +176,7 @@ export class WorkerHost {
  * matters for the first digest after an import, which reads everything and takes minutes.
  */
 const WRITERS_PARTS = 3
-/** Writes count as ongoing for this long after the last one. */
+/** Digest computation is throttled until this long after the last write. */
 const WRITING_MS = 100
 /** The shortest pause of a digest computation. Timers are too imprecise for shorter pauses, so those are added up first. */
 const PAUSE_MS_MIN = 5
@@ -195,7 +198,7 @@ export class DigestQueue {
   /** The digest of the current state, which new requests can share. */
   #current: Task | undefined
   #changedMs = Number.NEGATIVE_INFINITY
-  /** Accumulated pause time that digest computation has yet to yield to writes. */
+  /** Pause time that digest computation has accrued in favor of writes, but not taken yet. See {@link PAUSE_MS_MIN}. */
   #owedMs = 0
 
   /** `now` returns milliseconds on a monotonic clock. */

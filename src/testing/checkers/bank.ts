@@ -45,7 +45,8 @@ export interface BankOptions {
   /** Whether accounts may be overdrawn. @default false */
   readonly mayBeNegative?: boolean
   /**
-   * How many subset sums of transfers with unknown outcomes to try before returning `undecided`.
+   * Each transfer with an unknown outcome may or may not have happened, so the checker tries subset sums of them. After
+   * this many sums, it returns `undecided`.
    * @default 200_000
    */
   readonly sumsMax?: number

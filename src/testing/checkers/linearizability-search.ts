@@ -42,7 +42,7 @@ interface Item<Input, Output> {
   readonly output: Output | undefined
   /** The index among the completed operations, sorted by return time. -1 if the outcome is unknown. */
   readonly rank: number
-  /** The operation's bit in bitsets of operations with unknown outcomes. */
+  /** The bit that represents this operation in bitsets of unknown-outcome operations. */
   readonly bit: bigint
   /** An equivalence key: operations with unknown outcomes and equal keys are interchangeable. */
   readonly alike: string
@@ -79,7 +79,10 @@ interface Move<State, Input, Output> {
    * proved necessary.
    */
   readonly without: Known<State, Input, Output> | undefined
-  /** Whether no alternatives need to be tried. */
+  /**
+   * Whether the search can take this move without trying alternatives, because it is a completed operation that only
+   * reads.
+   */
   readonly isForced: boolean
 }
 
@@ -230,7 +233,10 @@ export class LinearizationSearch<State extends object | Value, Input, Output> {
     return { call, state: next, without: nextWithout, isForced }
   }
 
-  /** Whether every completed candidate operation may still become possible from this state. */
+  /**
+   * Whether each completed operation that could be linearized next can still return its observed output, in this state
+   * or a later one. If not, the branch is pruned.
+   */
   #isViable(state: State): boolean {
     if (this.#model.mayFollow === undefined) return true
     for (let entry = this.#head.next; entry?.isCall; entry = entry.next) {

@@ -24,8 +24,8 @@ export interface NotLinearizable extends Anomaly {
   /** The model's state after `prefix`, serialized by `Model.key`. */
   readonly state: string
   /**
-   * The first operation, by completion time, that cannot be linearized, or only in a way that makes a completed
-   * operation in `pending` impossible.
+   * The first operation, by completion time, at which the search gets stuck. Either it cannot be linearized at all, or
+   * linearizing it makes a completed operation in `pending` impossible.
    */
   readonly blocked: AnyOperation
   /** Operations outside the prefix that overlap with `blocked`. Linearizing them first does not help. */

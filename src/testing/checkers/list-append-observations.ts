@@ -31,7 +31,10 @@ export interface ListRead {
 /** The facts known about one key. */
 export interface KeyObservation {
   readonly key: string
-  /** The appends that were read, in the order of the longest list, without failed ones. */
+  /**
+   * The key's observed appends, ordered as in the longest list that any read returned. Appends by failed transactions
+   * are excluded.
+   */
   readonly order: readonly Append[]
   /** Appends that took effect but were never read: they come after all of `order`. */
   readonly unseen: readonly Append[]

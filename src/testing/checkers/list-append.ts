@@ -138,7 +138,7 @@ function kindOf(cycle: readonly Dependency[]): ListAppendKind {
 type DependencyKind = 'ww' | 'wr' | 'rw' | 'realtime'
 
 interface Dependency extends Edge<DependencyKind> {
-  /** The reason as text, with the names of both transactions. */
+  /** Explains the dependency in words, given the names of its two transactions. */
   readonly describe: (a: string, b: string) => string
 }
 

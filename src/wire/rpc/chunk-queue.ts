@@ -59,7 +59,7 @@ export class ChunkQueue implements AsyncIterable<Uint8Array> {
   }
 }
 
-/** How many readers wait. */
+/** The number of pending {@link awake} calls. */
 let waiting = 0
 let timer: NodeJS.Timeout | undefined
 

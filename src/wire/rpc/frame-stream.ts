@@ -31,7 +31,7 @@ const afterReads: (callback: () => void) => void = globalThis.setImmediate ?? se
 
 export interface FrameStreamComponents {
   readonly stream: Stream
-  /** A hook for simulating faults with this peer. */
+  /** A fault injection hook. Returns whether frames may pass to or from this peer. */
   readonly allows: (direction: 'inbound' | 'outbound') => boolean
 }
 

@@ -217,7 +217,7 @@ export class OutgoingStream {
     }
   }
 
-  /** Queues a frame among the other responses, and waits until it is sent. */
+  /** Queues a frame to be interleaved with the stream's other responses, and waits until it is sent. */
   async #pass(...frame: readonly Uint8Array[]): Promise<void> {
     this.#init.signal.throwIfAborted()
     let sent = false

@@ -69,7 +69,10 @@ function parseMember(text: string): { readonly id?: unknown } {
   throw badRequest(`invalid JSON: ${MEMBER_WANTED}`)
 }
 
-/** Throws the errors that can be detected before the transfer starts. */
+/**
+ * Validates a leadership transfer before it starts. Throws if there is no leader, or if `to` is already the leader or
+ * is not a member.
+ */
 async function checkTarget(node: HttpNode, to: string | undefined): Promise<void> {
   const leader = node.cluster.leader()
   if (leader === undefined) {

@@ -98,7 +98,7 @@ export function bridgeTo(services: BridgedServices) {
       needed(services.lookups).permits(receivePrincipal(principal), mode),
     authenticate: async ({ credential, address }: { credential: Credential; address: string }) =>
       sendPrincipal(await identity().authenticate(credential, address)),
-    /** Whether the caller has each right in the whole namespace. */
+    /** Returns the caller's namespace-wide authorization decision for each right. */
     decide: ({ principal: sent, namespace }: { principal: SentPrincipal; namespace: string }) => {
       const principal = receivePrincipal(sent)
       const decide = (right: Right) => identity().decide(principal, right, { kind: 'namespace', namespace })

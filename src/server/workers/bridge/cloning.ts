@@ -71,7 +71,7 @@ export function receiveMember<Member extends TopicMemberInit>(member: Member): M
   return typeof meta === 'string' ? { ...member, meta: JSON.parse(meta) } : member
 }
 
-/** Applies `sendMember` or `receiveMember` to an event of a topic or feed. */
+/** Converts the `member` field of a topic or feed event, if it has one. `convert` is `sendMember` or `receiveMember`. */
 export function withMember<Event extends object>(
   event: Event,
   convert: (member: TopicMemberInit) => TopicMemberInit,

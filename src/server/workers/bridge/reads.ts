@@ -23,7 +23,10 @@ import {
 } from '../../../sql/index.ts'
 import type { Bridge } from './bridge.ts'
 
-/** The maximum number of in-flight version requests to the main thread, per read level and namespace. */
+/**
+ * The maximum number of in-flight requests to the main thread for a database version (a snapshot to read), per
+ * consistency level and namespace.
+ */
 const REQUESTS_MAX = 2
 /**
  * The total time that a worker spends on untrusted callers' reads in one batch. Once it is used up, their remaining
@@ -57,7 +60,10 @@ interface Waiting {
   readonly resolve: (attempt: ReadAttempt) => void
 }
 
-/** A group of reads with the same consistency level and namespace, which share version requests. */
+/**
+ * Reads with the same consistency level and namespace. They are batched, so that one request to the main thread obtains
+ * a database version for all that are waiting.
+ */
 interface Group {
   readonly level: LookupLevel
   readonly namespace: string

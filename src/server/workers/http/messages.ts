@@ -68,7 +68,7 @@ export interface ThreadReport extends Totals {
   readonly counters: Readonly<Record<string, Readonly<Record<string, number>>>>
 }
 
-/** A report that includes the parts that are only collected on demand. */
+/** A worker's report plus its connections and metrics, which are only collected on demand. */
 export interface FullReport extends ThreadReport {
   readonly connections: readonly OpenConnection[]
   /** Cumulative metrics, in the JSON form of prom-client. */

@@ -86,7 +86,10 @@ export class HttpWorkerPool implements HttpWorkers {
   /** The sum of the metrics of threads that have ended. */
   #exitedMetrics: Promise<readonly object[]> = Promise.resolve([])
   readonly #replacements = new Replacements()
-  /** Requests that workers would have served better, in the current second. */
+  /**
+   * Counts the requests in the current second that would benefit from I/O workers. Workers start when the count reaches
+   * {@link START_PER_SECOND}.
+   */
   #demand = { sinceMs: 0, requests: 0 }
   /** The number of workers started, including exited ones that are about to be replaced. */
   #started = 0

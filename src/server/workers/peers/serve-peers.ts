@@ -34,7 +34,7 @@ const LISTENERS = 16
 export interface PeerWorkerContext {
   /** Calls the methods of the host's `callable` on the main thread. */
   readonly calls: CallClient
-  /** Only errors reach the log. */
+  /** A logger that discards everything except errors. */
   readonly logger: Logger
 }
 
