@@ -37,8 +37,8 @@ export interface DeviceWrite {
   /** SELECT, INSERT, UPDATE and DELETE only. */
   readonly statements: readonly SqlStatement[]
   /**
-   * What the write changed on the local replica, and which rows and columns that replica syncs. @default the write is
-   * applied without checking its effects
+   * The write's effects on the local replica, and the subset of rows and columns that the replica syncs. Used to
+   * validate the write when the cluster applies it. @default effects are not checked
    */
   readonly effects?: WriteEffects | undefined
 }

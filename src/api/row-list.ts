@@ -90,14 +90,14 @@ function keptRows(before: readonly string[], after: readonly string[]): [number,
   while (end < same - start && before[before.length - 1 - end] === after[after.length - 1 - end]) end++
   const places = new Map<string, number[]>()
   for (let at = after.length - end - 1; at >= start; at--) {
-    const key = after[at] as string // `at` is below the length
+    const key = after[at] as string // `at` is within bounds
     const known = places.get(key)
     if (known === undefined) places.set(key, [at])
     else known.push(at)
   }
   const pairs: [number, number][] = []
   for (let at = start; at < before.length - end; at++) {
-    const place = places.get(before[at] as string)?.pop() // `at` is below the length
+    const place = places.get(before[at] as string)?.pop() // `at` is within bounds
     if (place !== undefined) pairs.push([at, place])
   }
   const kept: [number, number][] = []

@@ -64,7 +64,7 @@ export class RuledNamespaces {
     }
   }
 
-  /** Brings the results of `has` up to date. Returns undefined if there is nothing to wait for. Never rejects. */
+  /** Refreshes stale cache entries. Returns undefined if none is stale and no refresh is in flight. Never rejects. */
   settle(): Promise<void> | undefined {
     if (this.#stale.size === 0) return this.#settling
     const stale = [...this.#stale]

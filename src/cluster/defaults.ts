@@ -16,9 +16,9 @@ export const DEFAULT_SHEDDING = Object.freeze({
 })
 
 /**
- * The number of admission slots per node, which bound the requests in flight that are subject to fair sharing
- * (admission.ts). A request takes one slot, plus one per {@link BYTES_PER_PLACE}. Each fair share (a group of callers)
- * gets at most half of the slots, so it cannot exhaust the node's limit on forwarded requests.
+ * Admission control slots per node (admission.ts). They limit in-flight requests; trusted callers are exempt. A
+ * request takes one slot, plus one per {@link BYTES_PER_PLACE}. Each caller group gets at most half of the slots, so
+ * it cannot exhaust the node's limit on forwarded requests.
  */
 export const PLACES_MAX = 4_096
 export const BYTES_PER_PLACE = 16 * 1024

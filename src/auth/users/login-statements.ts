@@ -1,6 +1,6 @@
 /**
- * The statements for logins in the database `_system`. They return the rows that nodes cache in memory, but never a
- * secret, because results are retained for request deduplication.
+ * SQL statements for the login tables of the `_system` database. They return the rows that nodes cache in memory. They
+ * never return secrets, because results are retained for request deduplication.
  */
 import {
   GRANTS_MAX,

@@ -320,7 +320,7 @@ export class Contact {
       reason === 'removed'
         ? 'this node was removed from its cluster. To let it join again, stop it and start it with the address of a ' +
           `member to join; otherwise stop it for good. Its data is in ${dataDir}`
-        : `${why ?? 'this cluster was recovered without this node'}. If the recovery was the mistake, stop the recovered ` +
+        : `${why ?? 'this cluster was recovered without this node'}. If the recovery was a mistake, stop the recovered ` +
           'nodes and restart this one'
     cluster.detach({ reason, message })
     if (this.#reported === reason) return

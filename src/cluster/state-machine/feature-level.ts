@@ -167,7 +167,7 @@ export class FeatureLevel {
       await this.#putInForce(this.inForce, limits, consensus)
       logger.warn(
         {},
-        `foreign keys are ${fields.configured ? 'now' : 'no longer'} enforced, following the database.foreign_keys setting of this leader`,
+        `foreign keys are ${fields.configured ? 'now' : 'no longer'} enforced, to match the leader's database.foreign_keys setting`,
       )
     }
   }

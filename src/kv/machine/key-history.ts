@@ -1,6 +1,6 @@
 /**
- * The history of a namespace's keys, for change feeds. It is a stream with one record for each log entry that changed
- * keys. It exists while there are subscribers: their nodes hold a lease on it, which is a key with a TTL.
+ * The history of a namespace's keys, for change feeds: a stream with one record for each log entry that changed keys.
+ * The stream exists only while the subscribers' nodes hold a lease on it. The lease is stored as a key with a TTL.
  */
 import { concat, isStorableNamespace, keyText, namespacePrefix, splitStoredKey } from '../keys.ts'
 import type { OpenStream, StreamBatch, StreamMoment } from '../streams/stream-batch.ts'

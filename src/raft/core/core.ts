@@ -504,7 +504,10 @@ export class RaftCore {
     this.#state.log.spilled.dropThrough(through)
   }
 
-  /** Leader: followers that wait for {@link sendSpilled}, each with the first entry that it lacks. */
+  /**
+   * Leader only. Lists the followers waiting for entries spilled to disk, with each follower's next index. See {@link
+   * sendSpilled}.
+   */
   get spilledWanted(): { readonly to: NodeId; readonly index: number }[] {
     const wanted: { to: NodeId; index: number }[] = []
     for (const [to, one] of this.#state.progress) if (one.awaitsSpilled) wanted.push({ to, index: one.next })

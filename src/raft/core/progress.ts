@@ -22,10 +22,7 @@ export class Progress {
   state: 'probe' | 'replicate' | 'snapshot' = 'probe'
   /** In `probe`: a message has been sent and not answered yet. */
   probeSent = false
-  /**
-   * In the `probe` state: the size of the entries that were sent as a probe, starting at `next`, and may still be in
-   * flight.
-   */
+  /** In `probe`: the size in bytes of the entries in the unacknowledged probe, which starts at `next`. */
   probeBytes = 0
   /** Whether sending is waiting for the entry at `next` to be read from the on-disk catch-up log. */
   awaitsSpilled = false

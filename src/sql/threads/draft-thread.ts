@@ -1,6 +1,6 @@
 /**
- * A draft thread: its worker code, and the pool's handle to it. It holds many drafts' connections, and runs one at a
- * time.
+ * The worker thread for uncommitted interactive transactions (drafts), and the pool's handle to it. The thread holds
+ * one SQLite connection per transaction, and runs one call at a time.
  */
 import type { Worker } from 'node:worker_threads'
 import type { Remote } from '../../base/index.ts'

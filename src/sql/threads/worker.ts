@@ -78,8 +78,8 @@ function knownBlocksCalls(path: string) {
 export type ScratchCalls = ReturnType<typeof scratchCalls>
 
 /**
- * The methods of a scratch thread. `contents`, `file`, `text` and `dump` each start a stream, whose chunks are fetched
- * with `next`.
+ * The methods of the worker that validates, vacuums or dumps a temporary copy of a database. `contents`, `file`,
+ * `text` and `dump` each start a stream, whose chunks are fetched with `next`.
  */
 function scratchCalls(scratch: Scratch) {
   let reading: Iterator<Uint8Array> = [].values()
