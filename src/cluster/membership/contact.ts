@@ -318,8 +318,8 @@ export class Contact {
     if (!driver.retired) return
     const message =
       reason === 'removed'
-        ? 'this node was removed from its cluster. To let it join again, stop it and start it with the address of a ' +
-          `member to join; otherwise stop it for good. Its data is in ${dataDir}`
+        ? 'this node was removed from its cluster. To rejoin, restart it with the address of a ' +
+          `member to join; otherwise decommission it. Its data is in ${dataDir}`
         : `${why ?? 'this cluster was recovered without this node'}. If the recovery was a mistake, stop the recovered ` +
           'nodes and restart this one'
     cluster.detach({ reason, message })
