@@ -73,8 +73,14 @@ export interface PeerHostInit<Services extends ServiceMap = ServiceMap> {
    * and stop with the host, and appear in `libp2p.services`. The certificate guard does not protect their protocols.
    * @default none
    */
-  readonly services?: ServiceFactoryMap<Services>
+  readonly services?: ServiceFactories<Services>
 }
+
+/**
+ * Replaces libp2p's `ServiceFactoryMap` in our published types. That type imports libp2p's internal classes, which
+ * fail to compile in a user's project once npm pairs our pinned libp2p with a newer `@libp2p/interface-internal`.
+ */
+type ServiceFactories<Services> = { readonly [Name in keyof Services]: (components: never) => Services[Name] }
 
 /** I/O workers that share the host's client ports, and hand it the connections that they accept. */
 export interface HostThreads {
