@@ -3,9 +3,8 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, test } from 'vitest'
 
-const SCRIPT = join(import.meta.dirname, '../../scripts/config-reference.ts')
-
-test('config reference - matches the settings as defined', async () => {
-  const { stderr } = await promisify(execFile)(process.execPath, ['--no-warnings', SCRIPT, '--check'])
+test.each(['config-reference', 'chart-schema'])('%s - matches the settings as defined', async (name) => {
+  const script = join(import.meta.dirname, `../../scripts/${name}.ts`)
+  const { stderr } = await promisify(execFile)(process.execPath, ['--no-warnings', script, '--check'])
   expect(stderr).toBe('')
 })

@@ -193,10 +193,6 @@ test('chart - each alert fires for its own fault, and for no other', async () =>
   await run('promtool', ['test', 'rules', join(directory, 'tests.yaml')])
 })
 
-test("chart - knows the nodes' settings", async () => {
-  await run(process.execPath, [join(CHART, '../../../scripts/chart-schema.ts'), '--check'])
-})
-
 test('chart - every value that is not required can be null', async () => {
   const schema = JSON.parse(readFileSync(join(CHART, 'values.schema.json'), 'utf8'))
   const nulls = (values: object, { required = [], properties }) =>
