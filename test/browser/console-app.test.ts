@@ -40,7 +40,7 @@ beforeAll(async () => {
 const field = (name: string) => page.getByRole('textbox', { name, exact: true })
 const region = (name: string) => page.getByRole('region', { name, exact: true })
 const shows = (text: string | RegExp, within = page.locator('body')) =>
-  expect.poll(() => within.innerText(), { timeout: 30_000 }).toMatch(text)
+  expect.poll(() => within.innerText()).toMatch(text)
 const firstRow = () => page.locator('tbody tr').first()
 
 async function press(name: string, role: 'button' | 'link' = 'button') {

@@ -10,8 +10,8 @@ import { documentPages } from '../tidy/sources.ts'
 import { ROOT } from './pages.ts'
 import { COMPILER_OPTIONS, newProject, writePrograms } from './project.ts'
 
-/** Only reached if something hangs, however busy the machine is. */
-const TIMEOUT_MS = 600_000
+/** Only reached if something hangs, however busy the machine is. A release check runs the samples twice. */
+const TIMEOUT_MS = 600_000 * runs(2, 1)
 const TIMEOUT = { timeout: TIMEOUT_MS + 30_000 }
 
 /** Rejects with the output if the program fails. */
