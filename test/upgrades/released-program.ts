@@ -1,4 +1,4 @@
-/** Builds released versions from the git history. */
+/** Builds released versions from the git history. Run as a program, it builds the last release in advance. */
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { mkdtemp, rename, rm } from 'node:fs/promises'
@@ -71,3 +71,5 @@ async function build(commit: string, root: string): Promise<void> {
     await rm(tree, { recursive: true, force: true })
   }
 }
+
+if (import.meta.main) await releasedProgram(PREVIOUS)

@@ -156,7 +156,7 @@ describe('libSQL', { timeout: TIMEOUT_MS }, () => {
     await database.node('kysely-app.ts')
   })
 
-  test('Knex: migrations that rebuild a table, and nested transactions', async () => {
+  test('Knex: migrations that rebuild a table, and nested transactions', { tags: 'release' }, async () => {
     await database.node('knex-app.ts')
     expect(await database.rows('SELECT name FROM users ORDER BY id')).toEqual([['Ada'], ['Bo']])
   })
