@@ -167,7 +167,7 @@ class BlockMap implements DeviceFile {
       block.set(source.subarray(at, at + bytes), from)
       this.#changed.add(number)
     }
-    if (position + source.length > this.#size) this.#resize(position + source.length)
+    if (source.length > 0 && position + source.length > this.#size) this.#resize(position + source.length)
   }
 
   truncate(size: number): void {
