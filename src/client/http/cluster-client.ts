@@ -117,8 +117,8 @@ class HttpClusterClient implements ClusterClient {
     })
     if (response.ok) return text
     if (response.status === 401) throw accessDenied(this.#url, path)
-    // Of all 5xx statuses, only 503 guarantees that nothing happened.
-    const isInDoubt = method !== 'GET' && response.status >= 500 && response.status !== 503
+    const isRejected = response.status === 503 || response.headers.get('x-debros-outcome') === 'not-applied'
+    const isInDoubt = method !== 'GET' && response.status >= 500 && !isRejected
     throw new DebrosError('CLUSTER_REQUEST_FAILED', textOf(text.trim()) || `HTTP ${response.status}`, {
       outcome: isInDoubt ? 'unknown' : 'not-applied',
     })

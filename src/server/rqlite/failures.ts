@@ -86,6 +86,9 @@ const MAPPINGS: Readonly<Record<string, Mapping>> = {
   RAFT_TRANSFER_FAILED: { status: 500 },
 }
 
+/** Distinguishes a rejection from an unknown outcome, since rqlite's API uses status 500 for both. */
+const NOT_APPLIED = { 'x-debros-outcome': 'not-applied' }
+
 /** Converts an error to a response, and rethrows unexpected errors. `prefix` is prepended to the message of a 500. */
 export function failureReply(error: unknown, kind: RequestKind, prefix = ''): HttpReply {
   if (!(error instanceof DebrosError)) throw error
@@ -93,13 +96,13 @@ export function failureReply(error: unknown, kind: RequestKind, prefix = ''): Ht
   const isSettled = kind === 'read' || error.outcome === 'not-applied'
   const text = (isSettled ? mapping.text : mapping.unknownText) ?? error.message
   if (!isSettled) return kind === 'write' ? documentFailure(text) : errorReply(500, prefix + text)
-  if (error.code === 'DISK_FULL') return errorReply(507, text)
+  if (error.code === 'DISK_FULL') return errorReply(507, text, NOT_APPLIED)
   if (error.code === 'LIMIT_EXCEEDED') {
     return error.retryable ? errorReply(429, text, { 'retry-after': '1' }) : errorReply(422, text)
   }
   const status = mapping.status ?? (error.retryable ? 503 : 500)
   if (status === 200) return documentFailure(text)
-  return errorReply(status, status === 500 ? prefix + text : text)
+  return status === 500 ? errorReply(500, prefix + text, NOT_APPLIED) : errorReply(status, text)
 }
 
 /** Turns the errors of a handler into responses. Not for the hot path, because it adds a promise. */
