@@ -3,7 +3,11 @@
 export const FIRST = { version: '0.1.0', commit: '5bd3c95' }
 
 /** These commits count as released, with or without a tag. */
-const COMMITS: Readonly<Record<string, string>> = { [FIRST.version]: FIRST.commit, '0.2.0': '9d54f52c' }
+const COMMITS: Readonly<Record<string, string>> = {
+  [FIRST.version]: FIRST.commit,
+  '0.2.0': '9d54f52c',
+  '0.3.0': 'ea887dd8',
+}
 
 export interface ReleaseState {
   /** The version in package.json. */

@@ -3,8 +3,8 @@ import { expect, test } from 'vitest'
 import { releasedVersions, versionProblem } from '../../../scripts/release-version.ts'
 
 const FIRST = '## 0.1.0 - 2026-11-28\n\nThe first.\n'
-const SECOND = `## 0.3.0 - 2027-01-31\n\n${FIRST}`
-const STATE = { version: '0.3.0', lockVersion: '0.3.0', changelog: SECOND, head: 'abc123', tagged: '' }
+const SECOND = `## 9.0.0 - 2027-01-31\n\n${FIRST}`
+const STATE = { version: '9.0.0', lockVersion: '9.0.0', changelog: SECOND, head: 'abc123', tagged: '' }
 
 test('release version - the next one can be released, even again from its own commit', () => {
   expect(versionProblem(STATE)).toBeUndefined()
@@ -13,7 +13,7 @@ test('release version - the next one can be released, even again from its own co
 
 test.each([
   ['changes after a release, whose version is still there', { version: '0.1.0' }, 'Raise the version'],
-  ['changes without a date', {}, 'give them the title "## 0.3.0 - "'],
+  ['changes without a date', {}, 'give them the title "## 9.0.0 - "'],
 ])('release version - refuses %s', (_, state, problem) => {
   const changelog = `## Unreleased\n\nNew.\n\n${FIRST}`
   expect(versionProblem({ ...STATE, changelog, ...state })).toContain(problem)
