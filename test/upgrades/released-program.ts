@@ -7,13 +7,14 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 
 /** The last release. */
-export const PREVIOUS = '9d54f52c'
+export const PREVIOUS = 'ea887dd8'
 /** Oldest first. These are commits, because a clone may lack the tags. */
 export const RELEASES = [
   '5bd3c95',
   'b52e9654',
   '0719c321',
   '9d54f52c', // 0.2.0
+  'ea887dd8', // 0.3.0
 ]
 
 const ROOT = join(import.meta.dirname, '../..')
