@@ -15,8 +15,8 @@ export interface RequestInspection {
    */
   readonly usesSession: boolean | 'perhaps'
   /**
-   * The settings that the request's PRAGMAs change in vain: a setting lasts for one request, and this request has no
-   * other statements. Empty if it has any.
+   * The settings changed by a request that contains only PRAGMAs. They have no effect, because a setting lasts for one
+   * request. Empty if the request has other statements.
    */
   readonly settings: readonly Setting[]
 }
