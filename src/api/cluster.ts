@@ -177,6 +177,8 @@ export interface ClusterService {
 export interface SkipEntryOptions {
   /** Skip the entry even if it may have been acknowledged before a restart. @default false */
   readonly force?: boolean | undefined
+  /** Skip all queued or offline writes in the entry, rather than the one that has failed. @default false */
+  readonly whole?: boolean | undefined
   /** The ids of members that need not respond. They must never start with their data again. @default none */
   readonly lost?: readonly string[] | undefined
 }

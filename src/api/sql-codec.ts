@@ -6,6 +6,7 @@ import type {
   EncodedPlan,
   SqlMode,
   SqlParameter,
+  SqlParts,
   SqlResult,
   SqlStatement,
   SqlValue,
@@ -46,6 +47,8 @@ export interface SqlRequest extends SqlWriteLimits {
   readonly device?: DeviceBatch | undefined
   /** The batch plan, if the statements are the steps of a batch. See `SqlCommand`. */
   readonly batch?: EncodedPlan | undefined
+  /** Set if the statements are several queued requests. See `SqlCommand`. */
+  readonly parts?: SqlParts | undefined
   /** The command's feature level, set by the leader. See `SqlCommand`. */
   readonly featureLevel?: number
 }
@@ -69,6 +72,9 @@ export function sqlRequestToWire(request: SqlRequest): WireRequest {
     ...(typeof request.batch === 'string'
       ? { batch: request.batch }
       : request.batch && { plan: request.batch }),
+    ...(request.parts && {
+      parts: { counts: [...request.parts.counts], skipped: [...request.parts.skipped] },
+    }),
     ...writeLimitsIn(request),
   }
 }
@@ -85,6 +91,7 @@ export function sqlRequestFromWire(wire: WireRequest): SqlRequest {
     ...(wire.caller !== undefined && { caller: rowCallerFromWire(wire.caller) }),
     ...(wire.device !== undefined && { device: wire.device }),
     ...(batch !== undefined && { batch }),
+    ...(wire.parts && { parts: wire.parts }),
     ...writeLimitsIn(wire),
   }
 }

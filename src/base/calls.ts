@@ -2,7 +2,7 @@
  * Typed calls from one thread to objects in another, over any transport that keeps messages in order. Arguments and results
  * are cloned, so they must be plain data. Also runs in browsers.
  */
-import { DebrosError, errorMessage, type Outcome } from './errors.ts'
+import { DebrosError, errorMessage, failedPartOf, type Outcome, withFailedPart } from './errors.ts'
 import type { SqlErrorDetails } from './sql-errors.ts'
 import { TransitMap } from './transit-collections.ts'
 
@@ -75,16 +75,20 @@ export interface CallError {
   readonly retryable?: boolean
   readonly outcome?: Outcome
   readonly details?: SqlErrorDetails | undefined
+  readonly part?: number
 }
 
 export function toCallError(error: unknown): CallError {
   if (!(error instanceof DebrosError)) return { message: errorMessage(error) }
   const { message, code, retryable, outcome, details } = error
-  return { message, code, retryable, outcome, ...(details && { details }) }
+  const part = failedPartOf(error)
+  return { message, code, retryable, outcome, ...(details && { details }), ...(part && { part }) }
 }
 
-export function fromCallError({ message, code, ...options }: CallError): Error {
-  return code === undefined ? new Error(message) : new DebrosError(code, message, options)
+export function fromCallError({ message, code, part, ...options }: CallError): Error {
+  return code === undefined
+    ? new Error(message)
+    : withFailedPart(new DebrosError(code, message, options), part)
 }
 
 type Post = (message: CallMessage, ...transfer: ArrayBuffer[]) => void

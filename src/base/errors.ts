@@ -134,3 +134,15 @@ export async function ifExists<T>(found: Promise<T>): Promise<T | undefined> {
     throw error
   }
 }
+
+const failedParts = new WeakMap<Error, number>()
+
+/** Notes which of the requests in a log entry has caused a failure, counted from 1. The note crosses threads. */
+export function withFailedPart(error: Error, part: number | undefined): Error {
+  if (part !== undefined) failedParts.set(error, part)
+  return error
+}
+
+export function failedPartOf(error: unknown): number | undefined {
+  return error instanceof Error ? (failedParts.get(error) ?? failedPartOf(error.cause)) : undefined
+}

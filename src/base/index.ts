@@ -32,6 +32,7 @@ export {
   DebrosError,
   type DebrosErrorOptions,
   errorMessage,
+  failedPartOf,
   hasErrorCode,
   ifExists,
   isSystemError,
@@ -41,6 +42,7 @@ export {
   sqlCodesFor,
   sqlFailed,
   toError,
+  withFailedPart,
 } from './errors.ts'
 export { batchesFrom, type EventBatch, EventStream, type Events, eventsIn } from './event-stream.ts'
 export { AttemptFailure, Failover, randomRequestId } from './failover.ts'

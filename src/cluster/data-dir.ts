@@ -13,7 +13,7 @@
  *    nodes.json     where other nodes were last seen
  *    requests.json  ages of deduplicated requests
  *    settings.json  settings for entries below feature level 5
- *    failed-entry.json  entries that made the node fail, or were skipped, see failed-entry/guard.ts
+ *    raft/skipped-entries.json  entries that made the node fail, or were skipped, see failed-entry/guard.ts
  *    cluster.secret the secret for joining
  *    transfers/     a backup on its way to or from an object store
  */
@@ -46,7 +46,8 @@ import {
 } from '../raft/index.ts'
 import { adjustBallast } from './disk/ballast.ts'
 
-export const FAILED_ENTRY_FILE_NAME = 'failed-entry.json'
+/** It amends the log, which still has the original entries, so it must be kept and deleted with the log. */
+export const FAILED_ENTRY_FILE_NAME = 'raft/skipped-entries.json'
 
 export interface DataDir {
   readonly kind: 'directory' | 'memory'

@@ -16,7 +16,7 @@ import {
   WalletLogin,
 } from '../auth/index.ts'
 import { ClusterBackups, NodeArchiveService, openOffSiteWriter } from '../backup/index.ts'
-import { DEPLOYMENTS_NAMESPACE, type Logger, SYSTEM_NAMESPACE } from '../base/index.ts'
+import { DEPLOYMENTS_NAMESPACE, errorMessage, type Logger, SYSTEM_NAMESPACE } from '../base/index.ts'
 import {
   Admission,
   type CallLimits,
@@ -153,7 +153,15 @@ function createLogParts(
       },
       appliedByKv: () => raft.driver.log().entries.filter(({ index }) => index <= raft.kv.appliedIndex),
       // A replay of the archive may fail at that entry too, so later restore points need a later base snapshot.
-      onAhead: (index) => void raft.archive?.renew(index).catch(() => {}),
+      onAhead: (index) =>
+        void raft.archive
+          ?.renew(index)
+          .catch((error: unknown) =>
+            logger.warn(
+              { index, error: errorMessage(error) },
+              'could not archive a base snapshot after a failed log entry',
+            ),
+          ),
       onSkipped: () => featureLevel.roleChanged(), // its checks have failed while the node was stuck
     },
     selfId,

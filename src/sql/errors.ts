@@ -9,6 +9,7 @@ import {
   type SqlErrorDetails,
   type SqlReason,
 } from '../base/index.ts'
+import type { SqlStatement } from './portable/index.ts'
 
 export interface SqlErrorResult {
   readonly kind: 'error'
@@ -224,4 +225,22 @@ export class Interrupted extends StatementError {
  */
 export class CorruptionReport extends EngineFailure {
   override name = 'CorruptionReport'
+}
+
+/** The error of a request that an operator has skipped. It is replicated state, so it must not change. */
+export const SKIPPED =
+  'this request made the nodes fail, so an operator has skipped it; nothing of the request was done'
+
+const crashedStatements = new WeakMap<Error, SqlStatement>()
+
+/** Notes which statement was running when the engine crashed, and returns the error. */
+export function crashedIn(statement: SqlStatement | undefined, error: unknown): unknown {
+  if (statement !== undefined && error instanceof Error) crashedStatements.set(error, statement)
+  return error
+}
+
+export function crashedStatementOf(error: unknown): SqlStatement | undefined {
+  return error instanceof Error
+    ? (crashedStatements.get(error) ?? crashedStatementOf(error.cause))
+    : undefined
 }

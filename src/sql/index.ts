@@ -22,9 +22,10 @@ export {
   SqlEntryDecoder,
   type SqlEntryHead,
 } from './engine/entry-codec.ts'
+export { partCountsOf, wasSkipped } from './engine/entry-parts.ts'
 export type { WantedBlock } from './engine/known-blocks.ts'
 export { decodeBranch, encodeBranch, encodeSqlParts } from './engine/request-codec.ts'
-export { LATE_FOREIGN_KEYS, LATE_FOREIGN_KEYS_ADVICE } from './errors.ts'
+export { LATE_FOREIGN_KEYS, LATE_FOREIGN_KEYS_ADVICE, SKIPPED } from './errors.ts'
 export {
   checkSqlSize,
   DEFAULT_SQL_LIMITS,
@@ -84,6 +85,7 @@ export type {
   SqlMachine,
   SqlMode,
   SqlParameter,
+  SqlParts,
   SqlQueryOptions,
   SqlResult,
   SqlRows,

@@ -89,6 +89,14 @@ export interface SqlWriteLimits {
   readonly isTrial?: boolean | undefined
 }
 
+/** See `engine/entry-parts.ts`. */
+export interface SqlParts {
+  /** The number of statements of each queued request. */
+  readonly counts: readonly number[]
+  /** The parts that an operator has skipped, counted from 1. */
+  readonly skipped: readonly number[]
+}
+
 /**
  * A replicated request. It carries every input that could otherwise differ between replicas, such as the time and
  * random seed.
@@ -126,6 +134,8 @@ export interface SqlCommand extends SqlWriteLimits {
   readonly device?: DeviceBatch
   /** The batch plan. Set if the statements are the steps of a batch, see `batches/plan.ts`. Needs BATCH_LEVEL. */
   readonly batch?: EncodedPlan | undefined
+  /** Set if the statements are several queued requests, or if an operator has skipped one of a sync client's writes. */
+  readonly parts?: SqlParts | undefined
   /** Returns internal SQL to run at the end of the transaction. Added at apply time, and never stored in the log. */
   readonly closing?: () => string
   /** The error of a request that an operator has skipped, which then has no statements. Added at apply time. */

@@ -2,11 +2,10 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { createAuthorizer } from '../../src/api/access/users.ts'
 import { newClient } from '../../src/client/index.ts'
-import { stageOf } from '../../src/cluster/failed-entry/skipped-entry.ts'
+import { skipsOf } from '../../src/cluster/failed-entry/skipped-entry.ts'
 import { NodeStateMachine } from '../../src/cluster/index.ts'
 import { TouchedKey } from '../../src/kv/machine/touched-key.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
@@ -32,7 +31,7 @@ function failAtIndex(index: number, stage = 0): () => void {
     entries,
     done,
   ) {
-    if (entries.some((entry) => entry.index === index && stageOf(entry) <= stage))
+    if (entries.some((entry) => entry.index === index && skipsOf(entry).length <= stage))
       done(new TypeError('a bug'), [])
     else apply.call(this, entries, done)
   })
@@ -114,10 +113,17 @@ test('a member that needs a snapshot does not block the skip, but one that is do
   const leader = await cluster.leader()
   const [lagging, other] = [(leader + 1) % 3, (leader + 2) % 3]
   await cluster.stop(lagging)
+  const stoppedAt = await appliedBy(cluster.nodes[leader])
   for (let i = 0; i < 30; i++) await put(cluster.nodes[leader], 'before')
-  await sleep(3_000) // the leader keeps its log for a member that it has heard from recently
-  for (const position of [leader, other])
-    await cluster.nodes[position].node.cluster.snapshot({ trailingEntries: 1 })
+  // The leader keeps its log for a member that it has heard from recently.
+  await vi.waitFor(async () => {
+    await put(cluster.nodes[leader], 'before')
+    for (const { node } of [cluster.nodes[leader], cluster.nodes[other]]) {
+      await node.cluster.snapshot({ trailingEntries: 1 })
+      const { lastLogIndex, logEntries } = (await node.cluster.status()).raft
+      expect(lastLogIndex - logEntries).toBeGreaterThan(stoppedAt + 10)
+    }
+  })
   failAt('poison')
   const stuck = Promise.all([leader, other].map((position) => untilStuck(cluster, position)))
   await put(cluster.nodes[leader], 'poison').catch(() => {})
@@ -206,7 +212,7 @@ test('a skipped entry stays skipped if the note of that gets lost', { tags: 'ci'
     .poll(async () => (await cluster.nodes[0].node.cluster.status()).raft.snapshotIndex)
     .toBeGreaterThanOrEqual(index)
   await cluster.kill(0)
-  rmSync(join(directory, cluster.nodes[0].id, 'failed-entry.json'))
+  rmSync(join(directory, cluster.nodes[0].id, 'raft/skipped-entries.json'))
   repair()
   await cluster.restart(0)
   await cluster.leader()
@@ -240,4 +246,11 @@ test('the outbox messages of a skipped transaction do not stay', { tags: 'ci' },
   await cluster.leader()
   await using client = connect()
   expect((await client.pubsub().history('orders')).messages).toEqual([])
+})
+
+test.each([
+  [['backup', 'out.sqlite'], 'needs --at'],
+  [['restore', 'in.sqlite'], 'needs --at, --before or --from'],
+])('--skip-entry is rejected where nothing is replayed: %s', async (args, message) => {
+  expect((await debros([...args, '--skip-entry', '5'])).error).toContain(`--skip-entry ${message}`)
 })

@@ -216,7 +216,7 @@ export const RULES: readonly Bug[] = [
           edit(
             WRITER,
             'return await write.attempt({',
-            'return await database.repeatable(statements, this.#writeOptions(first)).attempt({',
+            'return await database.repeatable(statements, options, counts).attempt({',
           ),
         ],
         caughtBy: [unit(QUEUE_TESTS, 'lost answer - is requested again')],

@@ -146,6 +146,41 @@ test('on all replicas - one command brings the cluster back without the entry', 
   })
 })
 
+test('in a batch of queued writes - only those that fail are skipped', { timeout: 300_000 }, async () => {
+  await using cluster = await ProcessCluster.start({ flags: ['--write-queue-timeout', '1m'] })
+  const leader = await cluster.leader()
+  const follower = cluster.nodes.find((node) => node !== leader)!
+  await post(leader, 'CREATE TABLE t (n INTEGER PRIMARY KEY)')
+  arm(...cluster.nodes)
+  const queue = (statements: string[], more = '') =>
+    fetch(`${follower.url}/db/execute?queue${more}`, { method: 'POST', body: JSON.stringify(statements) })
+  const insert = (n: number) => `INSERT INTO t VALUES (${n})`
+  for (const request of [[insert(1)], [insert(2), POISON], [insert(3)], [POISON], [insert(5)]])
+    expect((await queue(request)).status).toBe(200)
+  await queue([], '&wait').catch(() => {})
+
+  for (const part of [2, 4]) {
+    const failure = new RegExp(`number ${part} of 5 queued writes.*waiting before a failed log entry`)
+    await supervise(cluster, () => cluster.nodes.every(({ output }) => failure.test(output)))
+    await vi.waitFor(async () => {
+      if (!leader.output.includes(`${part}]`)) await skip(leader, indexIn(leader.output))
+      expect(leader.output).toMatch(new RegExp(`skipped the failed log entry.*${part}]`))
+    })
+  }
+  await cluster.ready()
+  await follower.kill()
+  cluster.restart(follower)
+  await cluster.ready()
+  await cluster.converged()
+  for (const node of cluster.nodes) expect(await rowsOf(node, 't')).toEqual([[1], [3], [5]])
+  const at = String((await leader.status()).store.raft!.applied_index)
+  expect(await trapping('restore', '--at', at, '--as', 'copy', '--api', leader.url)).toMatchObject({
+    isDone: true,
+  })
+  const copy = await fetch(`${leader.url}/namespaces/copy/db/query?q=SELECT+n+FROM+t`)
+  expect((await copy.json()).results[0].values).toEqual([[1], [3], [5]])
+})
+
 test.each([
   ['the followers only', 2],
   ['one node', 1],

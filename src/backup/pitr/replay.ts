@@ -8,7 +8,14 @@ import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { AccessCopy, readSystem } from '../../auth/index.ts'
 import { assert, DebrosError, isNamespace, type Logger } from '../../base/index.ts'
-import { FailedEntryGuard, memoryStore, NodeStateMachine, withoutSkipped } from '../../cluster/index.ts'
+import {
+  FailedEntryGuard,
+  memoryStore,
+  NodeStateMachine,
+  type SkippedPosition,
+  WHOLE,
+  withoutSkipped,
+} from '../../cluster/index.ts'
 import { buffered, createKvMachine, type KvMachine, levelDatabase } from '../../kv/index.ts'
 import { type Entry, promised } from '../../raft/index.ts'
 import { checkKnown, hasData } from '../../services/index.ts'
@@ -42,8 +49,8 @@ interface ReplayRun {
   readonly watch?: TableWatch
   /** Finds the entry at which a replay fails. Pass the same one to a second replay. */
   readonly guard?: FailedEntryGuard
-  /** The indexes of entries to leave out. */
-  readonly skip?: readonly number[]
+  /** What to leave out. */
+  readonly skipped?: readonly SkippedPosition[]
 }
 
 interface BackupScope {
@@ -56,8 +63,8 @@ interface BackupScope {
 
 /** See `ReplayRun.guard`. */
 export function replayGuard(): FailedEntryGuard {
-  const advice = (index: number): string =>
-    `To continue without that entry, add --skip-entry ${index}. If the cluster has applied it, the result lacks that ` +
+  const advice = (index: number, nextSkip = WHOLE): string =>
+    `To continue without ${nextSkip === WHOLE ? 'that entry' : 'that one write'}, add --skip-entry ${index}. If the cluster has applied it, the result lacks that ` +
     'write; a later restore point, or the archive of another node, may have it'
   return new FailedEntryGuard(
     { skipped: [] },
@@ -89,8 +96,7 @@ export class Replay {
 
   /** Replays an archive's `chunks` up to log index `through`. Rejects with `ARCHIVE_DAMAGED` if they do not reach it. */
   async run(chunks: AsyncIterable<Uint8Array>, run: ReplayRun): Promise<void> {
-    const { through, signal, watch, skip = [] } = run
-    const skipped = skip.map((index) => ({ index }))
+    const { through, signal, watch, skipped = [] } = run
     const frames = readFrames(chunks)
     this.#wantsResults = watch !== undefined
     let isWatching = false

@@ -2,10 +2,12 @@
  * Finds and rebuilds restore points from the nodes' archives or an off-site archive. A node that was down for a while
  * has gaps, so every node is tried. The log is replayed in this process, to keep that load off the nodes.
  */
+
 import type { FoundMoment } from '../../api/index.ts'
 import { checkNotFuture, NEWEST_MS } from '../../backup/format/index.ts'
 import type { Replay, TableWatch } from '../../backup/index.ts'
 import { DebrosError, hasErrorCode, silentLogger } from '../../base/index.ts'
+import type { SkippedPosition } from '../../cluster/index.ts'
 import type { Io } from '../io.ts'
 import type { NodeResponse } from '../shell/endpoint.ts'
 import { TransferProgress } from '../shell/progress.ts'
@@ -134,7 +136,7 @@ export async function withReplay<T>(
 ): Promise<T> {
   const { Replay, replayGuard } = await import('../../backup/index.ts')
   let guard = replayGuard()
-  const skip: number[] = []
+  const skipped: SkippedPosition[] = []
   for (let attempt = 1; ; attempt++) {
     const { suspectFrom } = guard
     try {
@@ -148,10 +150,10 @@ export async function withReplay<T>(
             through: index,
             signal,
             guard,
-            skip,
+            skipped,
             ...(watch && { watch }),
           })
-          const healthy = skipEntry.find((one) => !skip.includes(one))
+          const healthy = skipEntry.find((one) => !skipped.some(({ index }) => index === one))
           // A table's history takes several replays, and the entry is in only one of them.
           if (healthy !== undefined && watch === undefined)
             throw new DebrosError(
@@ -165,12 +167,9 @@ export async function withReplay<T>(
         }
       })
     } catch (error) {
-      if (
-        guard.failedAt !== undefined &&
-        skipEntry.includes(guard.failedAt) &&
-        !skip.includes(guard.failedAt)
-      ) {
-        skip.push(guard.failedAt)
+      const { remedy } = guard
+      if (remedy !== undefined && skipEntry.includes(remedy.index)) {
+        skipped.push(remedy)
         guard = replayGuard()
         attempt = 0
         continue

@@ -38,7 +38,7 @@ Examples:
   $ debros backup --sql backup.sql
 `
 
-interface BackupOptions extends ApiOptions {
+interface BackupOptions extends ApiOptions, Pick<BackupCall, 'skipEntry'> {
   readonly all?: boolean
   readonly sql?: boolean
   readonly namespace?: string
@@ -64,6 +64,8 @@ export function addBackupCommand({ program, io }: CommandContext): void {
     .addHelpText('after', BACKUP_HELP)
   withApi(command).action(async (file: string, options: BackupOptions) => {
     if (options.at !== undefined && options.all !== true) command.error('error: --at needs --all')
+    if (options.skipEntry !== undefined && options.at === undefined)
+      command.error('error: --skip-entry needs --at')
     await withEndpoint(options, io, async (call) => {
       if (options.all === true) await saveAll(call, file, options, io)
       else {

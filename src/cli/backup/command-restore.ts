@@ -39,7 +39,7 @@ Examples:
   $ debros restore --replace backup.db
 `
 
-interface RestoreOptions extends ApiOptions, PitrOptions {
+interface RestoreOptions extends ApiOptions, PitrOptions, Pick<BackupCall, 'skipEntry'> {
   readonly keyFile?: string
   readonly listTimelines?: boolean
 }
@@ -80,6 +80,8 @@ export function addRestoreCommand({ program, io, finish }: CommandContext): void
     if (isRestorePoint === (file !== undefined))
       command.error('error: specify a file, or use --at, --before or --from')
     if (!isRestorePoint && as !== undefined) command.error('error: --as needs --at, --before or --from')
+    if (!isRestorePoint && options.skipEntry !== undefined)
+      command.error('error: --skip-entry needs --at, --before or --from')
     if (from === undefined && (options.timeline ?? options.listTimelines) !== undefined)
       command.error('error: --timeline and --list-timelines need --from')
     if (from !== undefined && options.listTimelines)

@@ -219,6 +219,7 @@ function addSkipEntry(parent: Command, io: Io): void {
     .description('Continues without a log entry that no member can apply. All other entries are kept.')
     .argument('<index>', 'the index of the entry, from the log of a node', positiveNumber)
     .option('--force', 'even if the entry may have been acknowledged before a restart')
+    .option('--whole', 'skip all queued or offline writes in the entry, not only the one that failed')
     .option(
       '--lost <node>',
       'a member that will never start with its data again; can be repeated',
@@ -229,16 +230,16 @@ function addSkipEntry(parent: Command, io: Io): void {
     .action(
       async (
         index: number,
-        { api, timeout, json, force, lost, ...options }: ClusterOptions & SkipEntryOptions,
+        { api, timeout, json, force, whole, lost, ...options }: ClusterOptions & SkipEntryOptions,
       ) => {
         const init = { timeoutMs: timeout, ...connectionInit(options, io.env) }
         await askAnyNode(api, async (url) =>
-          (await openClusterClient({ url, ...init })).skipEntry(index, { force, lost }),
+          (await openClusterClient({ url, ...init })).skipEntry(index, { force, whole, lost }),
         )
         io.out(
           json
             ? JSON.stringify({ skipped: index })
-            : `skipped log entry ${index}; the nodes continue after it`,
+            : `skipped ${whole ? 'all of' : 'the failed request in'} log entry ${index}; the nodes continue after it`,
         )
       },
     )

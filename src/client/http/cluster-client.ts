@@ -94,8 +94,8 @@ class HttpClusterClient implements ClusterClient {
     await this.#call({ method: 'POST', path: `/finalize?${this.#timeoutParameter}` })
   }
 
-  async skipEntry(index: number, { force, lost }: SkipEntryOptions = {}): Promise<void> {
-    await this.#call({ method: 'POST', path: '/skip-entry', body: { index, force, lost } })
+  async skipEntry(index: number, { force, whole, lost }: SkipEntryOptions = {}): Promise<void> {
+    await this.#call({ method: 'POST', path: '/skip-entry', body: { index, force, whole, lost } })
   }
 
   get #timeoutParameter(): string {

@@ -143,7 +143,7 @@ function internalError(message: string): DebrosError {
 }
 
 /** Any error as plain data with a code. */
-export function plainError(error: unknown): CallError & Required<Omit<CallError, 'details'>> {
+export function plainError(error: unknown): CallError & Required<Omit<CallError, 'details' | 'part'>> {
   const { code, message, retryable, outcome, details } =
     error instanceof DebrosError ? error : internalError(errorMessage(error))
   return { code, message, retryable, outcome, ...(details && { details }) }

@@ -95,6 +95,7 @@ export type Command =
   /** Replaces an entry that an operator has skipped. It rejects the key-value `request`, or that in the entry `sql`. */
   | {
       readonly kind: 'skipped'
+      readonly skips: readonly number[]
       readonly request?: RequestTag | undefined
       readonly sql?: Uint8Array | undefined
     }
@@ -215,7 +216,7 @@ export function encodeCommand(command: Command): Uint8Array {
     case 'skipped': {
       const { request, sql } = command
       const head = request && { ...requestToWire(request), timeMs: request.timeMs }
-      return WireCommand.encode({ ...NO_REQUEST, ...head, skipped: { sql } })
+      return WireCommand.encode({ ...NO_REQUEST, ...head, skipped: { sql, skips: [...command.skips] } })
     }
   }
 }
@@ -304,7 +305,7 @@ export function decodeCommand(bytes: Uint8Array): Command {
   }
   if (wire.skipped !== undefined) {
     const request = wire.requestId.length > 0 ? requestFromWire(wire) : undefined
-    return { kind: 'skipped', request, sql: wire.skipped.sql }
+    return { kind: 'skipped', request, sql: wire.skipped.sql, skips: wire.skipped.skips }
   }
   throw new Error('a log entry holds a command of a kind this version does not know')
 }

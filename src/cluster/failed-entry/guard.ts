@@ -7,11 +7,29 @@
  *   3. The node applies everything before that entry, and is then stuck: it votes and replicates, but serves no data.
  *      See `stuck-members.ts` for the ways out. The next start is like the second, so a restart tries the entry again.
  */
-import { DebrosError, errorMessage, isSystemError, toError } from '../../base/index.ts'
+import { DebrosError, errorMessage, failedPartOf, isSystemError, toError } from '../../base/index.ts'
 import type { PeerBookStore } from '../../p2p/index.ts'
 import { type Entry, promised, type StateMachine, type StoredLog } from '../../raft/index.ts'
 import { FAILED_ENTRY_FILE_NAME } from '../data-dir.ts'
-import { describeEntry, isAt, type SkippedPosition, stageOf, withoutSkipped } from './skipped-entry.ts'
+import {
+  describeEntry,
+  isAt,
+  nextSkipOf,
+  type SkippedPosition,
+  type Skips,
+  skipsOf,
+  WHOLE,
+  withoutSkipped,
+} from './skipped-entry.ts'
+
+interface Failed {
+  readonly index: number
+  readonly version: string
+  readonly problem: string
+  readonly skips: Skips
+  /** See `nextSkipOf`. */
+  readonly nextSkip: number | undefined
+}
 
 interface Notes {
   /** The batch that failed. An earlier process may have acknowledged the entries up to `replaysThrough`. */
@@ -19,8 +37,8 @@ interface Notes {
     | { readonly from: number; readonly through: number; readonly replaysThrough: number }
     | undefined
   /** The entry before which the next start of this version waits. */
-  readonly failed?: { readonly index: number; readonly version: string; readonly problem: string } | undefined
-  /** The entries that this node has promised never to try, because another member may skip them. */
+  readonly failed?: Failed | undefined
+  /** The entries that this node has promised never to try, because another member may make their last skip. */
   readonly promised?: readonly SkippedPosition[]
   readonly skipped: readonly SkippedPosition[]
 }
@@ -32,11 +50,11 @@ interface GuardInit {
   /** The last entry that an earlier process began to apply. */
   readonly replaysThrough: number
   /** What to do about an entry that has failed twice. */
-  readonly advice: (index: number) => string
+  readonly advice: (index: number, nextSkip: number | undefined) => string
   readonly onStuck?: (stuck: Stuck) => void
 }
 
-export interface Stuck extends Required<SkippedPosition> {
+export interface Stuck extends Required<SkippedPosition>, Pick<Failed, 'nextSkip'> {
   readonly error: DebrosError
   /** Whether this node may have applied and acknowledged the entry before a restart. */
   readonly wasReplay: boolean
@@ -65,6 +83,7 @@ export class FailedEntryGuard {
   #saving: Promise<unknown> = Promise.resolve()
   /** Ends the wait: resolves with the entry to apply instead, or rejects. */
   #waiting: (PromiseWithResolvers<Entry> & { readonly entry: Entry }) | undefined
+  #isSkipping = false
   #stopped: Error | undefined
 
   constructor(notes: Notes, init: GuardInit) {
@@ -81,13 +100,23 @@ export class FailedEntryGuard {
     return this.#notes.suspect?.from ?? Number.POSITIVE_INFINITY
   }
 
-  /** The entry that has failed twice. */
-  get failedAt(): number | undefined {
-    return this.#notes.failed?.index
+  /** What a replay must skip to get past the entry that has failed twice. Undefined if nothing is left of that. */
+  get remedy(): SkippedPosition | undefined {
+    const { failed } = this.#notes
+    if (failed === undefined || failed.skips.at(-2) === WHOLE) return undefined
+    return { index: failed.index, skips: [...failed.skips, failed.nextSkip ?? WHOLE] }
   }
 
-  hasSkipped({ index, stage = 0 }: SkippedPosition): boolean {
-    return this.#notes.skipped.some((one) => one.index === index && (one.stage ?? 0) >= stage)
+  /** What this node knows to have been skipped of an entry. */
+  skipsAt(index: number): Skips {
+    const noted = this.#notes.skipped.findLast((one) => one.index === index)?.skips ?? []
+    const received = this.stuck?.index === index ? this.stuck.skips : []
+    return received.length > noted.length ? received : noted
+  }
+
+  /** The skip that this node has promised to follow these with. */
+  promisedAfter({ index, skips }: SkippedPosition): number | undefined {
+    return this.#promised.find((one) => one.index === index)?.skips[skips.length]
   }
 
   /** Replaces skipped entries in a log that is being loaded, so that they are never applied, archived or sent. */
@@ -156,16 +185,34 @@ export class FailedEntryGuard {
       const { from = Number.POSITIVE_INFINITY, through = 0 } = this.#notes.suspect ?? {}
       if (!isSuspect || first.index < from || first.index > through) {
         const suspect = { from: first.index, through: last.index, replaysThrough: this.#replaysThrough }
-        await this.#save({ suspect }).catch(() => {})
+        await this.#saveFailure({ suspect }, cause)
         throw cause
       }
-      const what = describeEntry(first)
+      const part = failedPartOf(cause)
+      const what = describeEntry(first, part)
       if (what === undefined) throw cause
       const problem = `log entry ${first.index} (${what}) has failed twice: ${errorMessage(cause)}`
-      const failed = { index: first.index, version: this.#init.version, problem }
-      await this.#save({ failed }).catch(() => {}) // the next start then fails in the same way
-      throw new DebrosError('ENTRY_FAILED', `${problem}. ${this.#init.advice(first.index)}`, { cause })
+      const nextSkip = nextSkipOf(first, part)
+      const failed = {
+        index: first.index,
+        version: this.#init.version,
+        problem,
+        skips: skipsOf(first),
+        nextSkip,
+      }
+      await this.#saveFailure({ failed }, cause)
+      throw new DebrosError('ENTRY_FAILED', `${problem}. ${this.#init.advice(first.index, nextSkip)}`, {
+        cause,
+      })
     }
+  }
+
+  /** Without the note, every start fails in the same way, so the operator must learn of both errors. */
+  async #saveFailure(note: Partial<Notes>, cause: unknown): Promise<void> {
+    await this.#save(note).catch((error: unknown) => {
+      const message = `${errorMessage(cause)}. Could not record that in ${FAILED_ENTRY_FILE_NAME}: ${errorMessage(error)}`
+      throw new DebrosError('RAFT_STORAGE_FAILED', message, { cause, outcome: 'unknown' })
+    })
   }
 
   /** Returns the entry to apply. Waits for a way out if this one has failed twice, or must not be tried. */
@@ -183,7 +230,8 @@ export class FailedEntryGuard {
     this.stuck = {
       index,
       term,
-      stage: stageOf(entry),
+      skips: skipsOf(entry),
+      nextSkip: problem === undefined ? undefined : failed?.nextSkip,
       error,
       wasReplay: !isPromised && index <= this.#replaysThrough,
     }
@@ -210,24 +258,35 @@ export class FailedEntryGuard {
     return this.#waiting !== undefined
   }
 
-  /** Promises never to try an entry, even after a restart. This node must be stuck at it, or not have received it. */
-  async promise({ index, term, stage }: Required<SkippedPosition>): Promise<void> {
-    this.#promised = [...this.#promised.filter((one) => one.index !== index), { index, term, stage }]
+  /**
+   * Promises never to try an entry, even after a restart. This node must be stuck at it, or not have received it.
+   * Concurrent commands may intend different skips. The lowest wins, unless this node has begun another.
+   */
+  async promise({ index, term, skips }: Required<SkippedPosition>, nextSkip: number): Promise<void> {
+    const promised = this.promisedAfter({ index, skips }) ?? Number.POSITIVE_INFINITY
+    if (nextSkip < promised && !this.#isSkipping)
+      this.#setPromise({ index, term, skips: [...skips, nextSkip] })
     await this.#save({ promised: this.#promised })
   }
 
-  /** Continues without the stuck entry. `replace` puts its replacement wherever else this node keeps the entry. */
-  async skip(replace: (entry: Entry) => Promise<void>): Promise<void> {
+  #setPromise(position: SkippedPosition): void {
+    this.#promised = [...this.#promised.filter(({ index }) => index !== position.index), position]
+  }
+
+  /** Continues with a replacement of the stuck entry. `replace` puts that wherever else this node keeps the entry. */
+  async skip(skips: Skips, replace: (entry: Entry) => Promise<void>): Promise<void> {
     const waiting = this.#waiting
     if (waiting === undefined) return
     this.#waiting = undefined
+    this.#isSkipping = true
     try {
       const { index, term } = waiting.entry
-      const position = { index, term, stage: stageOf(waiting.entry) }
+      const position = { index, term, skips }
       const skipped = [...this.#notes.skipped, position]
       const [replacement] = withoutSkipped([waiting.entry], skipped) as [Entry]
       // After a crash in between, the promise keeps this node from applying what it has already replaced elsewhere.
-      await this.promise(position)
+      this.#setPromise(position)
+      await this.#save({ promised: this.#promised })
       await replace(replacement)
       await this.#save({ skipped, failed: undefined })
       this.stuck = undefined
@@ -235,6 +294,8 @@ export class FailedEntryGuard {
     } catch (error) {
       waiting.reject(error)
       throw error
+    } finally {
+      this.#isSkipping = false
     }
   }
 

@@ -1,29 +1,47 @@
 /**
  * Describes a log entry that cannot be applied, and builds its replacement. That has the same index, term and request id,
  * and only records an error. So a retry of the request gets that error, instead of stopping the nodes again.
+ * If the entry holds several queued requests or offline writes, the replacement keeps all but the part that has failed.
  */
 import type { Entry } from '../../raft/index.ts'
-import { encodeSqlEntry, type SqlCommand, SqlEntryDecoder } from '../../sql/index.ts'
+import { encodeSqlEntry, partCountsOf, type SqlCommand, SqlEntryDecoder } from '../../sql/index.ts'
 import { VISITOR } from '../../sql/portable/index.ts'
 import { type Command, decodeCommand, encodeCommand } from '../codec/command-codec.ts'
+
+/**
+ * What has been skipped of one entry, in order, since a replacement can fail too. Each item is the number of a part, or
+ * {@link WHOLE}. A second `WHOLE` leaves an empty entry.
+ */
+export type Skips = readonly number[]
+export const WHOLE = 0
 
 export interface SkippedPosition {
   readonly index: number
   /** A recovery can reuse an index, but with another term. @default any */
   readonly term?: number
-  /** See {@link stageOf}. @default 0 */
-  readonly stage?: number
+  readonly skips: Skips
 }
 
-/** 0 for an entry as it was proposed, 1 for its replacement, and 2 for an empty entry, which replaces a replacement that fails too. */
-export function stageOf({ kind, data }: Entry): number {
-  const command = kind === 'command' ? decodeCommand(data) : undefined
-  if (command?.kind !== 'skipped') return 0
-  return (command.request ?? command.sql) === undefined ? 2 : 1
+/** Empty for an entry as it was proposed. */
+export function skipsOf({ kind, data }: Entry): Skips {
+  return kind === 'command' ? skipsIn(decodeCommand(data)) : []
 }
 
-export function isAt(entry: Entry, { index, term = entry.term, stage = 0 }: SkippedPosition): boolean {
-  return entry.index === index && entry.term === term && stageOf(entry) <= stage
+function skipsIn(command: Command): Skips {
+  if (command.kind === 'skipped') return command.skips
+  return (command.kind === 'sql' && command.sql.parts?.skipped) || []
+}
+
+/** Whether this is the entry at that position, and lacks some of its skips. */
+export function isAt(entry: Entry, { index, term = entry.term, skips }: SkippedPosition): boolean {
+  return entry.index === index && entry.term === term && skipsOf(entry).length < skips.length
+}
+
+/** What to skip of an entry that has failed in `part`. Undefined if it has several parts, and none is to blame. */
+export function nextSkipOf({ data }: Entry, part: number | undefined): number | undefined {
+  const command = decodeCommand(data)
+  if (command.kind !== 'sql' || partCountsOf(command.sql).length <= 1) return WHOLE
+  return part === undefined || skipsIn(command).includes(part) ? undefined : part
 }
 
 /** Whether the entry stores outbox messages if its SQL succeeds. */
@@ -32,22 +50,21 @@ export function hasMessages({ kind, data }: Entry): boolean {
 }
 
 /** Undefined if this version cannot read the entry. It then comes from a later version, and must not be skipped. */
-export function describeEntry({ kind, data }: Entry): string | undefined {
+export function describeEntry({ kind, data }: Entry, part?: number): string | undefined {
   try {
-    return kind === 'command' ? describe(requestIn(decodeCommand(data))) : undefined
+    return kind === 'command' ? describe(requestIn(decodeCommand(data)), part) : undefined
   } catch {
     return undefined
   }
 }
 
-function describe(command: Command): string {
+function describe(command: Command, part: number | undefined): string {
   const of = (what: string, namespace: string): string => `${what} in the namespace ${namespace}`
   switch (command.kind) {
     case 'sql': {
       const { namespace, caller } = command.sql
       const who = caller ? `the caller ${JSON.stringify(caller.id ?? VISITOR)}` : 'an unrestricted caller'
-      const { length } = command.sql.statements
-      return of(`${length > 1 ? `${length} SQL statements` : 'SQL'} of ${who}`, namespace)
+      return of(`${describeSql(command.sql, part)} of ${who}`, namespace)
     }
     case 'load':
       return of('an import, a branch or a large request', command.load.namespace)
@@ -64,6 +81,13 @@ function describe(command: Command): string {
   }
 }
 
+function describeSql(command: SqlCommand, part: number | undefined): string {
+  const [parts, statements] = [partCountsOf(command).length, command.statements.length]
+  if (parts <= 1) return statements > 1 ? `${statements} SQL statements` : 'SQL'
+  const all = `${parts} ${command.device ? 'offline' : 'queued'} writes`
+  return part === undefined ? all : `number ${part} of ${all}`
+}
+
 /** Unwraps a SQL request that comes with outbox messages. */
 function requestIn(command: Command): Command {
   if (command.kind !== 'sql-with-messages') return command
@@ -76,26 +100,26 @@ export function withoutSkipped(
   skipped: readonly SkippedPosition[],
 ): readonly Entry[] {
   if (skipped.length === 0) return entries
-  const without = (entry: Entry): Entry => {
+  const without = (entry: Entry, position: SkippedPosition): Entry => {
     const { index, term, kind, data } = entry
-    if (kind !== 'command' || !skipped.some((one) => isAt(entry, one)) || stageOf(entry) === 2) return entry
-    return without({
-      index,
-      term,
-      kind,
-      config: undefined,
-      data: encodeCommand(replacementOf(decodeCommand(data))),
-    })
+    if (kind !== 'command' || !isAt(entry, position)) return entry
+    const command = position.skips.slice(skipsOf(entry).length).reduce(replacementOf, decodeCommand(data))
+    return { index, term, kind, config: undefined, data: encodeCommand(command) }
   }
-  return entries.map(without)
+  return entries.map((entry) => skipped.reduce(without, entry))
 }
 
-function replacementOf(given: Command): Command {
+function replacementOf(given: Command, skip: number): Command {
   const command = requestIn(given)
+  const skips = [...skipsIn(given), skip]
+  if (command.kind === 'sql' && skip !== WHOLE) {
+    const parts = { counts: command.sql.parts?.counts ?? [], skipped: skips }
+    return { ...command, sql: { ...command.sql, parts } }
+  }
   if (command.kind === 'kv' || command.kind === 'streams')
-    return { kind: 'skipped', request: command.request }
+    return { kind: 'skipped', skips, request: command.request }
   if ((command.kind !== 'sql' && command.kind !== 'load') || command.request === undefined)
-    return { kind: 'skipped' }
+    return { kind: 'skipped', skips }
   const sql = command.kind === 'sql' ? command.sql : { ...command.load, device: undefined }
   // It has no caller, because compiling the caller's rules may be what has failed.
   const { namespace, timeMs, featureLevel, device } = sql
@@ -112,5 +136,5 @@ function replacementOf(given: Command): Command {
     // A sync client resends its writes under new request ids, so they are rejected in its row of `debros_devices`.
     ...(device && { device: { ...device, writes: device.writes.map((write) => ({ ...write, count: 0 })) } }),
   }
-  return { kind: 'skipped', sql: encodeSqlEntry({ request: command.request, command: empty }) }
+  return { kind: 'skipped', skips, sql: encodeSqlEntry({ request: command.request, command: empty }) }
 }

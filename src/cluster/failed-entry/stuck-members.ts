@@ -2,7 +2,8 @@
  * The ways out for a node that is stuck before a log entry (see `guard.ts`). It polls the other members. If one has
  * applied the entry, a caller may have its result, so that member becomes the leader and sends its state. If none has,
  * an operator can skip the entry. All members first promise durably never to try it again, so that none applies it
- * after another has skipped it. Then one skips it, and the others follow at their next poll.
+ * after another has skipped it, and they agree on the part to skip.
+ * Then one skips it, and the others follow at their next poll.
  */
 import type { SkipEntryOptions } from '../../api/index.ts'
 import { DebrosError, errorMessage, type Logger } from '../../base/index.ts'
@@ -13,7 +14,7 @@ import { EntryQuery, EntryStanding, EntryState } from '../../wire/index.ts'
 import type { Consensus } from '../consensus.ts'
 import { DEFAULT_TIMEOUT_MS, NODE_INFO_TIMEOUT_MS } from '../defaults.ts'
 import type { FailedEntryGuard, Stuck } from './guard.ts'
-import { hasMessages } from './skipped-entry.ts'
+import { hasMessages, type Skips, WHOLE } from './skipped-entry.ts'
 
 const METHOD = 'cluster/failed-entry'
 const POLL_MS = 500
@@ -35,10 +36,12 @@ interface StuckMembersComponents {
 /** `state` is undefined if the member did not respond. */
 type Standing = Partial<EntryStanding> & { readonly id: string }
 
-export function stuckAdvice(index: number): string {
+export function stuckAdvice(index: number, nextSkip: number | undefined): string {
+  const what =
+    nextSkip === undefined ? 'all of these writes' : nextSkip === WHOLE ? 'the entry' : 'that one write'
   return (
     'Start all nodes again. They wait before that entry, and take the state of any member that has applied it. If none ' +
-    `has, continue without the entry: debros cluster skip-entry ${index}`
+    `has, continue without ${what}: debros cluster skip-entry ${index}${nextSkip === undefined ? ' --whole' : ''}`
   )
 }
 
@@ -79,9 +82,10 @@ export class StuckMembers {
 
   async #poll(stuck: Stuck): Promise<void> {
     const { guard, consensus } = this.#components
-    const standings = await this.#ask({ ...stuck, promises: false })
+    const standings = await this.#ask(stuck)
     if (guard.stuck !== stuck) return
-    if (standings.some(({ state }) => state === EntryState.SKIPPED)) return await this.#skip(stuck)
+    const made = skipsMade(standings)
+    if (made !== undefined) return await this.#skip(stuck, made)
     const ahead = standings.filter(({ state }) => state === EntryState.APPLIED).map(({ id }) => id)
     const successor = ahead.find((id) => consensus.config.voters.includes(id))
     if (ahead.some((id) => id === consensus.leaderId)) guard.abandonState()
@@ -95,28 +99,19 @@ export class StuckMembers {
   /** See `ClusterService.skipEntry`. */
   async skipEntry(index: number, options: SkipEntryOptions): Promise<void> {
     const { guard } = this.#components
-    const refused = (why: string): DebrosError =>
-      new DebrosError('SKIP_REFUSED', `${why}. Nothing was skipped`)
     const { stuck } = guard
     if (stuck?.index !== index) {
-      if (guard.hasSkipped({ index })) return
+      if (guard.skipsAt(index).length > 0) return
       if (stuck !== undefined)
         throw refused(`${this.#selfId} is waiting at entry ${stuck.index}, not ${index}`)
-      const standings = await this.#ask({ index, term: 0, stage: 0, promises: false })
+      const standings = await this.#ask({ index, term: 0, skips: [] })
       throw refused(
         obstacleTo(index, standings, options) ??
           `${this.#selfId} is not waiting at entry ${index}: use another node`,
       )
     }
-    // Look before asking for promises, so that a rejected command leaves every node free to try the entry again.
-    for (const promises of [false, true]) {
-      const standings = await this.#ask({ ...stuck, promises })
-      if (standings.some(({ state }) => state === EntryState.SKIPPED)) break
-      const obstacle = obstacleTo(index, standings, options)
-      if (obstacle !== undefined) throw refused(obstacle)
-    }
-    if (guard.stuck === stuck) await this.#skip(stuck)
-    if (guard.stuck !== stuck && !guard.hasSkipped(stuck))
+    await this.#agreeAndSkip(stuck, options)
+    if (guard.stuck !== stuck && guard.skipsAt(index).length <= stuck.skips.length)
       throw refused(`${this.#selfId} has taken the state of another member`)
     // The others follow meanwhile, so that the caller's next request succeeds.
     if (!(await pause(2 * POLL_MS, this.#lifetime.signal)))
@@ -127,18 +122,47 @@ export class StuckMembers {
       )
   }
 
-  async #skip({ index }: Stuck): Promise<void> {
+  async #agreeAndSkip(stuck: Stuck, options: SkipEntryOptions): Promise<void> {
+    const { guard } = this.#components
+    const { index } = stuck
+    // Look before asking for promises, so that a rejected command leaves every node free to try the entry again.
+    for (let promise: number | undefined; ; ) {
+      const standings = await this.#ask(stuck, promise)
+      if (guard.stuck !== stuck) return
+      const made = skipsMade(standings)
+      if (made !== undefined) return await this.#skip(stuck, made)
+      const obstacle = obstacleTo(index, standings, options)
+      if (obstacle !== undefined) throw refused(obstacle)
+      const wanted = standings.flatMap(({ nextSkip }) => nextSkip ?? [])
+      if (promise !== undefined) {
+        if ([...wanted, guard.promisedAfter(stuck)].every((one) => one === promise))
+          return await this.#skip(stuck, [...stuck.skips, promise])
+        const message = `another command is skipping a different part of entry ${index}: see "debros doctor"`
+        throw new DebrosError('SKIP_REFUSED', message, { outcome: 'unknown' })
+      }
+      if (wanted.length === 0 && !options.whole)
+        throw refused(
+          `entry ${index} holds several writes, and no single one has failed. To lose them all, add --whole`,
+        )
+      promise = options.whole ? WHOLE : Math.min(...wanted)
+    }
+  }
+
+  async #skip({ index }: Stuck, skips: Skips): Promise<void> {
     const { guard, replaceEntry, onSkipped, logger } = this.#components
-    await guard.skip(replaceEntry)
+    await guard.skip(skips, replaceEntry)
     onSkipped()
-    logger.warn({ index }, 'skipped the failed log entry, as an operator has requested')
+    logger.warn(
+      { index, ...(!skips.includes(WHOLE) && { onlyWrites: skips }) },
+      'skipped the failed log entry, as an operator has requested',
+    )
     this.#snapshotAfter(index).catch((error: unknown) => {
       if (this.#lifetime.signal.aborted) return
       logger.warn({ error: errorMessage(error) }, 'could not take a snapshot after the skipped entry')
     })
   }
 
-  /** A restart then begins after the entry, even if `failed-entry.json` gets lost. */
+  /** A restart then begins after the entry, whose original is still in the log. */
   async #snapshotAfter(index: number): Promise<void> {
     const { consensus } = this.#components
     const { signal } = this.#lifetime
@@ -146,7 +170,11 @@ export class StuckMembers {
     await consensus.takeSnapshot(undefined, { timeoutMs: SNAPSHOT_MS, signal })
   }
 
-  #ask(query: EntryQuery): Promise<Standing[]> {
+  #ask(
+    { index, term, skips }: Pick<Stuck, 'index' | 'term' | 'skips'>,
+    promise?: number,
+  ): Promise<Standing[]> {
+    const query = { index, term, skips: [...skips], ...(promise !== undefined && { promise }) }
     const { consensus, rpc } = this.#components
     const limits = { timeoutMs: NODE_INFO_TIMEOUT_MS, signal: this.#lifetime.signal }
     const ask = async (member: Member): Promise<EntryStanding> =>
@@ -163,16 +191,21 @@ export class StuckMembers {
 
   async #standing(query: EntryQuery): Promise<EntryStanding> {
     const { guard, consensus, onAhead, appliedByKv } = this.#components
-    const { index, term, stage, promises } = query
+    const { index, term, skips, promise } = query
     const { applied, lastIndex, lastTerm } = consensus.status
     const stuck = guard.stuck?.index === index ? guard.stuck : undefined
-    const plain = { wasReplay: false, hasMessages: false }
-    if (guard.hasSkipped(query) || (stuck?.stage ?? 0) > stage) return { ...plain, state: EntryState.SKIPPED }
-    if (stuck?.stage === stage) {
-      if (promises) await guard.promise(query)
+    const plain = { wasReplay: false, hasMessages: false, skips: [...guard.skipsAt(index)] }
+    const nextSkip = async (): Promise<Pick<EntryStanding, 'nextSkip'>> => {
+      if (promise !== undefined) await guard.promise(query, promise)
+      const next = guard.skipsAt(index)[skips.length] ?? guard.promisedAfter(query) ?? stuck?.nextSkip
+      return next === undefined ? {} : { nextSkip: next }
+    }
+    if (plain.skips.length > skips.length) return { ...plain, state: EntryState.SKIPPED }
+    if (stuck?.skips.length === skips.length) {
+      const { wasReplay } = stuck
       const isAffected =
-        stuck.wasReplay && appliedByKv().some((entry) => entry.index >= index && hasMessages(entry))
-      return { state: EntryState.STUCK, wasReplay: stuck.wasReplay, hasMessages: isAffected }
+        wasReplay && appliedByKv().some((entry) => entry.index >= index && hasMessages(entry))
+      return { ...plain, ...(await nextSkip()), state: EntryState.STUCK, wasReplay, hasMessages: isAffected }
     }
     if (applied >= index) {
       onAhead(index)
@@ -180,9 +213,18 @@ export class StuckMembers {
     }
     if (lastIndex >= index && lastTerm >= term) return { ...plain, state: EntryState.BEHIND }
     // It may need a snapshot, which a stuck leader cannot take. So the others must not wait for it.
-    if (promises) await guard.promise(query)
-    return { ...plain, state: EntryState.LACKING }
+    return { ...plain, ...(await nextSkip()), state: EntryState.LACKING }
   }
+}
+
+function refused(why: string): DebrosError {
+  return new DebrosError('SKIP_REFUSED', `${why}. Nothing was skipped`)
+}
+
+/** The skips of the member that has made the most, if that is ahead of this node. */
+function skipsMade(standings: readonly Standing[]): Skips | undefined {
+  const made = standings.flatMap(({ state, skips = [] }) => (state === EntryState.SKIPPED ? [skips] : []))
+  return made.sort((a, b) => b.length - a.length)[0]
 }
 
 function obstacleTo(

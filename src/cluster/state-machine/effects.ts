@@ -6,7 +6,13 @@ import { assert, FIRST_LEVEL } from '../../base/index.ts'
 import type { KvApplyItem } from '../../kv/index.ts'
 import type { RequestTag } from '../../raft/dedup/index.ts'
 import type { Entry } from '../../raft/index.ts'
-import { readSqlEntryHead, type SqlApplyItem, SqlEntryDecoder, type SqlEntryItem } from '../../sql/index.ts'
+import {
+  readSqlEntryHead,
+  SKIPPED,
+  type SqlApplyItem,
+  SqlEntryDecoder,
+  type SqlEntryItem,
+} from '../../sql/index.ts'
 import type { readCommand } from '../codec/command-codec.ts'
 
 export type LogCommand = ReturnType<typeof readCommand>
@@ -31,9 +37,6 @@ export interface Effects {
 }
 
 const NONE: Effects = { isRequest: false }
-/** The result of a skipped request. It is replicated state, so it must not change. */
-const SKIPPED =
-  'this request made the nodes fail, so an operator has skipped it; nothing of the request was done'
 
 /**
  * Computes an entry's effects. `featureLevel`, the level in force before the entry, decides how request outcomes

@@ -28,7 +28,7 @@ import type { LoadSteps, StepOptions } from './load-steps.ts'
  * statement or parameter costs the leader's main thread a few microseconds, so forwarding them all together would delay
  * heartbeats.
  */
-const ENTRY_VALUES_MAX = 50_000
+export const ENTRY_VALUES_MAX = 50_000
 /** Headroom for the fields that the leader adds to a log entry: a timestamp, a seed and an index. */
 const STAMP_BYTES = 64
 /**
@@ -149,13 +149,19 @@ export class LargeRequests {
 }
 
 function hasMany(statements: readonly SqlStatement[]): boolean {
+  return valuesIn(statements) > ENTRY_VALUES_MAX
+}
+
+/** Counts statements and parameters, but not far beyond {@link ENTRY_VALUES_MAX}. */
+export function valuesIn(statements: readonly StatementInput[]): number {
   let values = statements.length
-  for (const { positional, named } of statements) {
-    values += positional.length
-    for (const _ in named) values++
-    if (values > ENTRY_VALUES_MAX) return true
+  for (const statement of statements) {
+    if (typeof statement === 'string') continue
+    values += statement.positional?.length ?? 0
+    for (const _ in statement.named) values++
+    if (values > ENTRY_VALUES_MAX) break
   }
-  return false
+  return values
 }
 
 /** Marks a staging error as `not-applied`: a chunk may have been staged, but the request itself has not run. */

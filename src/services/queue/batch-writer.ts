@@ -8,8 +8,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { isSamePrincipal, type Principal } from '../../api/access/index.ts'
 import type { QueueOptions, StatementInput, WriteOptions } from '../../api/index.ts'
 import { type Counters, DebrosError, errorMessage, type Logger, toError } from '../../base/index.ts'
-import { DEFAULT_SQL_LIMITS, type SqlResult } from '../../sql/index.ts'
-import { entryBytesOf } from '../imports/large-requests.ts'
+import { type SqlResult, wasSkipped } from '../../sql/index.ts'
+import { ENTRY_VALUES_MAX, entryBytesOf, valuesIn } from '../imports/large-requests.ts'
 import type { RepeatableWrite } from '../sql/database-service.ts'
 import { isEnded } from '../sql/time-limits.ts'
 
@@ -21,7 +21,7 @@ export interface RepeatableWrites {
   repeatable(
     statements: readonly StatementInput[],
     options: WriteOptions,
-    isOneRequest?: boolean,
+    counts?: readonly number[],
   ): RepeatableWrite
 }
 
@@ -64,7 +64,7 @@ export class BatchWriter {
 
   /** Validates a request before it is queued, throwing for errors that would make it fail on any node. */
   check(statements: readonly StatementInput[], options: BatchItem['options']): void {
-    this.#components.database.repeatable(statements, this.#writeOptions({ options }), true)
+    this.#components.database.repeatable(statements, this.#writeOptions({ options }))
   }
 
   /** Writes a batch, and reports the outcome of every request to `through`, in order. Never rejects. */
@@ -88,7 +88,9 @@ export class BatchWriter {
   ): Promise<'take-apart' | DebrosError | number> {
     const { counters } = this.#components
     try {
-      const { results } = await this.#persist(batch[0] as QueuedRequest, statements) // the batch is not empty
+      const { results } = await this.#persist(batch, statements)
+      // Resending its requests would stop the nodes again.
+      if (wasSkipped(results)) return this.#drop(batch, skippedBatch())
       const isUndone = this.#init.transaction && results.some(({ kind }) => kind === 'error')
       if (isUndone && batch.length > 1) return 'take-apart'
       const written = writtenOf(batch, results)
@@ -107,12 +109,14 @@ export class BatchWriter {
 
   /** Retries until the outcome is known. */
   async #persist(
-    first: QueuedRequest,
+    batch: readonly QueuedRequest[],
     statements: readonly StatementInput[],
   ): Promise<{ readonly results: readonly SqlResult[] }> {
     const { database, counters, logger } = this.#components
     const { signal } = this.#init
-    const write = database.repeatable(statements, this.#writeOptions(first))
+    const options = this.#writeOptions(batch[0] as QueuedRequest) // the batch is not empty
+    const counts = batch.map((request) => request.statements.length).filter((count) => count > 0)
+    const write = database.repeatable(statements, options, counts)
     let delayMs = RETRY_DELAY_MS.first
     for (;;) {
       try {
@@ -159,6 +163,12 @@ export class BatchWriter {
       cause: error,
     })
   }
+}
+
+function skippedBatch(): DebrosError {
+  const message =
+    'an operator has skipped this queued write, or another of its batch, because it made the nodes fail'
+  return new DebrosError('ENTRY_SKIPPED', message, { outcome: 'unknown' })
 }
 
 /**
@@ -210,14 +220,15 @@ interface BatchItem {
 export function batchLength(items: readonly BatchItem[], batchSize: number): number {
   const [first] = items
   if (first === undefined) return 0
-  let statements = first.statements.length
+  let values = valuesIn(first.statements)
   let bytes = first.bytes
   let length = 1
   for (; length < Math.min(items.length, batchSize); length++) {
     const next = items[length] as BatchItem // in bounds
-    statements += next.statements.length
+    values += valuesIn(next.statements)
     bytes += next.bytes
-    if (statements > DEFAULT_SQL_LIMITS.statementsMax || bytes > WRITE_BATCH_BYTES_MAX) break
+    // A batch must fit in one log entry, so that an operator can skip one of its requests.
+    if (values > ENTRY_VALUES_MAX || bytes > WRITE_BATCH_BYTES_MAX) break
     if (first.usesSession === true || next.usesSession === true) break
     if (!canShareBatch(first.options, next.options)) break
   }

@@ -345,12 +345,12 @@ export class SqlService implements GuardedDatabase {
 
   /**
    * Prepares a retryable write for the write queue, which has already called {@link authorizeWrite}. Checks the
-   * statements as `execute` does, but throws synchronously.
+   * statements as `execute` does, but throws synchronously. `counts` has the number of statements of each request in a batch.
    */
   repeatable(
     inputs: readonly StatementInput[],
     options: WriteOptions & MessageOptions,
-    isOneRequest = false,
+    counts?: readonly number[],
   ): RepeatableWrite {
     if (options.messages !== undefined) {
       throw new DebrosError('REQUEST_INVALID', 'a queued write cannot have messages')
@@ -358,8 +358,10 @@ export class SqlService implements GuardedDatabase {
     const { namespace = DEFAULT_NAMESPACE } = options
     // Skip this check for a batch merged from several queued requests, because each of them was already accepted
     // individually.
-    if (isOneRequest) this.#init.timeLimits.checkTexts({ namespace, mode: 'execute' }, inputs)
-    const prepared = prepare('execute', inputs, { ...options, foreignKeys: this.#enforcesKeys })
+    if (counts === undefined) this.#init.timeLimits.checkTexts({ namespace, mode: 'execute' }, inputs)
+    let prepared = prepare('execute', inputs, { ...options, foreignKeys: this.#enforcesKeys })
+    if (counts !== undefined && counts.length > 1)
+      prepared = { ...prepared, request: { ...prepared.request, parts: { counts, skipped: [] } } }
     const mayBeLarge = this.#checkWrite(prepared)
     const first = this.#sinceFirst()
     let mayHaveHappened = false

@@ -1,4 +1,5 @@
 /** Applies log entries to the replicated state: each request once, and several in one transaction where possible. */
+
 import {
   assert,
   DebrosError,
@@ -6,6 +7,7 @@ import {
   FIRST_LEVEL,
   SALT_LEVEL,
   WRITE_EFFECTS_LEVEL,
+  withFailedPart,
 } from '../../base/index.ts'
 import type { RequestOutcome } from '../../raft/dedup/index.ts'
 import { EVENT } from '../changes/captured-changes.ts'
@@ -16,10 +18,11 @@ import { normalizeHeader } from '../pages/database-image.ts'
 import { usedBytes } from '../pages/free-pages.ts'
 import { RowKeeper } from '../statements/row-keeper.ts'
 import { devicesIn, recordingUndone } from '../sync/restored-devices.ts'
-import type { SqlApplyItem, SqlLoad, SqlResult } from '../types.ts'
+import type { SqlApplyItem, SqlCommand, SqlLoad, SqlResult } from '../types.ts'
 import { type Database, TRIAL_STOPPED } from './database.ts'
 import type { EngineReadOptions } from './database-reads.ts'
 import type { Databases } from './databases.ts'
+import { crashedPartOf } from './entry-parts.ts'
 import type { SqlState } from './replicated-state.ts'
 import { decodeBranch, decodeSqlParts } from './request-codec.ts'
 import type { Sharing, SharingItem } from './sharing.ts'
@@ -200,7 +203,7 @@ export class SqlApplier {
 
     const rememberBytesMax = request && this.#state.history.bytesMax
     const keeper = new RowKeeper({ isWanted: wantResults, rememberBytesMax })
-    const result = this.#orFail(index, () => run(keeper))
+    const result = this.#orFail(index, () => run(keeper), command.mode === 'load' ? undefined : command)
     if (result === undefined) return undefined
     // The low-budget trial run was stopped. Record no outcome, so that the request can be proposed again under the same
     // id.
@@ -254,11 +257,12 @@ export class SqlApplier {
   }
 
   /** Runs `run`, and marks the engine as failed if it throws, because the entry may be half applied. */
-  #orFail<T>(index: number, run: () => T): T {
+  #orFail<T>(index: number, run: () => T, command?: SqlCommand): T {
     try {
       return run()
     } catch (error) {
-      throw this.#state.fail(`cannot apply log entry ${index}`, error)
+      const failure = this.#state.fail(`cannot apply log entry ${index}`, error)
+      throw withFailedPart(failure, command && crashedPartOf(command, error))
     }
   }
 }

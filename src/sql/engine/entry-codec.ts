@@ -11,7 +11,7 @@ import { ByteWriter } from '../bytes/byte-writer.ts'
 import { PackedStatement, readParameter, writeParameter } from '../bytes/packed-statement.ts'
 import { type RowCaller, rowCallerFromWire, rowCallerToWire } from '../portable/index.ts'
 import { readDeviceBatch, writeDeviceBatch } from '../sync/batch-codec.ts'
-import type { SqlCommand, SqlEntryItem, SqlMode, SqlParameter, SqlStatement } from '../types.ts'
+import type { SqlCommand, SqlEntryItem, SqlMode, SqlParameter, SqlParts, SqlStatement } from '../types.ts'
 
 export interface SqlEntry {
   readonly request: RequestTag
@@ -51,8 +51,10 @@ const REQUEST = {
   databaseBytesMax: 0x58,
   legacyPlan: 0x62,
   plan: 0x6a,
+  parts: 0x72,
   isTrial: 0x78,
 } as const
+const PARTS = { count: 0x08, skipped: 0x10 } as const
 const CALLER = { id: 0x0a, claims: 0x12 } as const
 const STATEMENT = { sql: 0x0a, positional: 0x12, named: 0x1a, sameSql: 0x20 } as const
 const NAMED = { name: 0x0a, value: 0x12 } as const
@@ -101,6 +103,7 @@ export function encodeSqlEntry({ request, command }: SqlEntry): Uint8Array<Array
     writer.byte(REQUEST.plan)
     writer.bytes(command.batch)
   }
+  if (command.parts !== undefined) putParts(command.parts)
   putCount(REQUEST.isTrial, Number(command.isTrial ?? false))
   writer.close(from)
   return writer.take()
@@ -140,6 +143,14 @@ function putCaller(caller: RowCaller): void {
   const from = writer.open()
   if (id !== '') putText(CALLER.id, id)
   if (claims !== '') putText(CALLER.claims, claims)
+  writer.close(from)
+}
+
+function putParts({ counts, skipped }: SqlParts): void {
+  writer.byte(REQUEST.parts)
+  const from = writer.open()
+  for (const count of counts) putOptional(PARTS.count, count)
+  for (const part of skipped) putOptional(PARTS.skipped, part)
   writer.close(from)
 }
 
@@ -334,6 +345,9 @@ export class SqlEntryDecoder {
         case REQUEST.plan:
           command.batch = reader.bytes()
           break
+        case REQUEST.parts:
+          command.parts = readParts(reader)
+          break
         case REQUEST.isTrial:
           command.isTrial = reader.count() !== 0
           break
@@ -440,6 +454,19 @@ function readCaller(reader: ByteReader): RowCaller {
   }
   checkEnd(reader, end)
   return rowCallerFromWire({ id, claims })
+}
+
+function readParts(reader: ByteReader): SqlParts {
+  const [counts, skipped]: [number[], number[]] = [[], []]
+  const end = messageEnd(reader)
+  while (reader.at < end) {
+    const field = reader.byte()
+    if (field === PARTS.count) counts.push(reader.count())
+    else if (field === PARTS.skipped) skipped.push(reader.count())
+    else skipField(reader, field)
+  }
+  checkEnd(reader, end)
+  return { counts, skipped }
 }
 
 function readNamed(reader: ByteReader): [string, SqlParameter] {

@@ -14,7 +14,14 @@ import { KEPT } from '../../base/index.ts'
 import { alterColumn, alterColumnOf } from '../alter-column/alter-column.ts'
 import { PackedStatement } from '../bytes/packed-statement.ts'
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
-import { Interrupted, LATE_FOREIGN_KEYS, resultOfError, StatementError, StepsInDoubt } from '../errors.ts'
+import {
+  crashedIn,
+  Interrupted,
+  LATE_FOREIGN_KEYS,
+  resultOfError,
+  StatementError,
+  StepsInDoubt,
+} from '../errors.ts'
 import { standAlone } from '../legacy/stand-alone.ts'
 import { SQL_RESULT_BYTES_MAX } from '../limits.ts'
 import type { RowSecurity } from '../row-security/row-security.ts'
@@ -156,7 +163,7 @@ export class StatementRunner {
       return (isRepeated ? this.#runAgain(statement, at) : undefined) ?? this.#run(statement, at)
     } catch (error) {
       if (error instanceof Interrupted) return this.#timeout(statement)
-      if (!this.#connection.isOwnFault(error)) throw error
+      if (!this.#connection.isOwnFault(error)) throw crashedIn(statement, error)
       this.#init.onError?.(error)
       return this.#failure(error)
     }

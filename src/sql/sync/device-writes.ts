@@ -12,7 +12,7 @@
  */
 import { FAILURES_LEVEL, type SqlErrorDetails, WRITE_EFFECTS_LEVEL } from '../../base/index.ts'
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
-import { replicatedDetails, resultOfError, StatementError } from '../errors.ts'
+import { crashedIn, replicatedDetails, resultOfError, SKIPPED, StatementError } from '../errors.ts'
 import { inspectLevel4Request } from '../legacy/caller-statement.ts'
 import { stepsOfTexts } from '../limits.ts'
 import { namesIn, quoteString, type RowCaller } from '../portable/index.ts'
@@ -138,7 +138,8 @@ class DeviceWrites {
   readonly #target: DeviceTarget
   readonly #command: SqlCommand
   readonly #batch: DeviceBatch
-  readonly #rejection: string | undefined
+  /** The writes that an operator has skipped. */
+  readonly #skipped: ReadonlySet<Write>
   readonly #recorder: ChangeRecorder | undefined
   /**
    * Whether the entry is at {@link WRITE_EFFECTS_LEVEL} or later. If so, each write's effects are checked, and writes
@@ -151,13 +152,15 @@ class DeviceWrites {
 
   constructor(
     target: DeviceTarget,
-    { device, rejection, ...command }: SqlCommand & { readonly device: DeviceBatch },
+    { device, rejection, parts, ...command }: SqlCommand & { readonly device: DeviceBatch },
     recorder: ChangeRecorder | undefined,
   ) {
     this.#target = target
     this.#command = { ...command, mode: 'execute', transaction: true, qualifyColumns: false }
     this.#batch = device
-    this.#rejection = rejection
+    this.#skipped = new Set(
+      device.writes.filter((_, i) => rejection !== undefined || parts?.skipped.includes(i + 1)),
+    )
     this.#recorder = recorder
     this.#isChecked = (command.featureLevel ?? 0) >= WRITE_EFFECTS_LEVEL
     this.#sharesLeft = deviceWritesMax(command)
@@ -174,7 +177,7 @@ class DeviceWrites {
       if (row === undefined) {
         // Registration requires a batch without statements. Otherwise an evicted client could re-register and replay a
         // write in one step.
-        if (write.number !== 1 || this.#command.statements.length > 0 || this.#rejection !== undefined) {
+        if (write.number !== 1 || this.#command.statements.length > 0 || this.#skipped.has(write)) {
           return { problem: 'unknown', last: 0 }
         }
         row = this.#register({ device: id, owner, last: 1, mark: markOf(write), refused: [] })
@@ -193,9 +196,12 @@ class DeviceWrites {
       row = { ...row, refused: row.refused.filter(isNew), counts: counts.filter(isNew), lost }
       if (isFull(row)) return { problem: 'full', last }
       if (this.#sharesLeft-- <= 0) break
-      const next = this.#write(row, write, { statements, isFirst: last === before })
-      if (next === undefined) return { problem: undefined, last }
-      row = next
+      try {
+        row = this.#write(row, write, { statements, isFirst: last === before })
+      } catch (error) {
+        throw crashedIn(statements[0], error)
+      }
+      if (row === undefined) return { problem: undefined, last }
     }
     return { problem: undefined, last: row?.last ?? 0 }
   }
@@ -230,6 +236,7 @@ class DeviceWrites {
     const getsAll = isFirst && (!countsWork || this.#sharesLeft < 0)
     const stepsMax = getsAll ? allMax : Math.min(share, allMax)
     const { number } = write
+    const isSkipped = this.#skipped.has(write)
     const json = this.#isChecked ? write.effects : undefined
     const isTooLong = countsWork && stepsOfTexts(statements) + (json?.length ?? 0) > stepsMax
     const effects = parseEffects(json ?? '{}', this.#command.featureLevel ?? 0)
@@ -238,7 +245,7 @@ class DeviceWrites {
     const run = new WriteRun({
       expected: effects,
       lost,
-      conflict: isTooLong ? undefined : this.#layoutConflict(effects ?? {}, statements),
+      conflict: isTooLong || isSkipped ? undefined : this.#layoutConflict(effects ?? {}, statements),
     })
     const applied = (): StoredDevice => {
       const { counts } = run.effects
@@ -246,7 +253,7 @@ class DeviceWrites {
       return isSame ? done : { ...done, counts: [...(done.counts ?? []), { number, counts }] }
     }
     const problem: Problem | undefined =
-      (this.#rejection === undefined ? undefined : { code: 'SQL_REFUSED', message: this.#rejection }) ??
+      (isSkipped ? { code: 'SQL_REFUSED', message: SKIPPED } : undefined) ??
       (this.#isChecked && statements.length > 0 ? undoneRefusal(before, number) : undefined) ??
       (effects === undefined ? INVALID : undefined) ??
       (isTooLong ? TOO_SLOW : this.#refusalOf(statements)) ??

@@ -57,7 +57,8 @@ async function readTarget(context: RequestContext): Promise<string | undefined> 
 }
 
 const MEMBER_WANTED = 'expected {"id": "NODE"}, with the name of a node'
-const SKIP_WANTED = 'expected {"index": NUMBER}, and optionally "force": true and "lost": ["NODE"]'
+const SKIP_WANTED =
+  'expected {"index": NUMBER}, and optionally "force": true, "whole": true and "lost": ["NODE"]'
 
 function parseObject(text: string, wanted = MEMBER_WANTED): Readonly<Record<string, unknown>> {
   let parsed: unknown
@@ -117,15 +118,18 @@ export const handleSkipEntry = failing('order', async (context) => {
   const {
     index,
     force = false,
+    whole = false,
     lost = [],
   } = parseObject(await readText(context, MEMBER_BODY_BYTES_MAX), SKIP_WANTED)
-  if (typeof index !== 'number' || !Number.isSafeInteger(index) || index < 1 || typeof force !== 'boolean')
+  if (typeof index !== 'number' || !Number.isSafeInteger(index) || index < 1)
+    throw badRequest(`invalid JSON: ${SKIP_WANTED}`)
+  if (typeof force !== 'boolean' || typeof whole !== 'boolean')
     throw badRequest(`invalid JSON: ${SKIP_WANTED}`)
   if (!Array.isArray(lost) || lost.some((id) => typeof id !== 'string'))
     throw badRequest(`invalid JSON: ${SKIP_WANTED}`)
   const { cluster } = openNode(context.server)
   if (cluster.skipEntry === undefined) return emptyReply(501)
-  await cluster.skipEntry(index, { force, lost })
+  await cluster.skipEntry(index, { force, whole, lost })
   return emptyReply(200)
 })
 

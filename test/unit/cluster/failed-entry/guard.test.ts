@@ -1,6 +1,11 @@
 import { describe, expect, it, vi } from 'vitest'
-import { NEWEST_LEVEL } from '../../../../src/base/index.ts'
-import { describeEntry, stageOf } from '../../../../src/cluster/failed-entry/skipped-entry.ts'
+import { failedPartOf, NEWEST_LEVEL } from '../../../../src/base/index.ts'
+import {
+  describeEntry,
+  nextSkipOf,
+  skipsOf,
+  WHOLE,
+} from '../../../../src/cluster/failed-entry/skipped-entry.ts'
 import {
   encodeCommand,
   FailedEntryGuard,
@@ -11,7 +16,8 @@ import {
 } from '../../../../src/cluster/index.ts'
 import { effectsOf } from '../../../../src/cluster/state-machine/effects.ts'
 import { type Entry, promised, type StateMachine } from '../../../../src/raft/index.ts'
-import { deviceAnswerOf, type SqlCommand, SqlEntryDecoder } from '../../../../src/sql/index.ts'
+import { deviceAnswerOf, type SqlCommand, SqlEntryDecoder, wasSkipped } from '../../../../src/sql/index.ts'
+import { Connection } from '../../../../src/sql/sqlite/connection.ts'
 import { NAMESPACE, resultsOf, stmt, TestEngine, tag } from '../../sql/support.ts'
 
 function sqlEntry(index: number, more: Partial<SqlCommand> = {}): Entry {
@@ -38,7 +44,7 @@ class Node {
     const init = { store: this.store, version, replaysThrough, advice: (index) => `Skip ${index}` }
     this.guard = new FailedEntryGuard(await readNotes(this.store), init)
     const apply: StateMachine['apply'] = (entries, done) => {
-      const fails = entries.some((entry) => this.failsAt.includes(entry.index) && stageOf(entry) === 0)
+      const fails = entries.some((entry) => this.failsAt.includes(entry.index) && skipsOf(entry).length === 0)
       if (fails && this.failure) return done(this.failure, [])
       this.applied.push(...entries.map(({ index }) => index))
       done(
@@ -70,7 +76,7 @@ describe('the guard against failed entries', () => {
     const node = new Node()
     await node.failTwice()
     const { applying } = await node.getStuck()
-    await node.guard.skip(async () => {})
+    await node.guard.skip([WHOLE], async () => {})
     expect(await applying).toEqual([1, 2, 3, 4])
     expect(await node.start()).toEqual([1, 2, 3, 4])
   })
@@ -89,7 +95,7 @@ describe('the guard against failed entries', () => {
     const node = new Node()
     await node.failTwice()
     await node.getStuck()
-    await node.guard.promise(node.guard.stuck)
+    await node.guard.promise(node.guard.stuck, WHOLE)
     node.failure = undefined
     for (const version of ['1', '1', '2']) await node.getStuck({ version })
   })
@@ -98,7 +104,7 @@ describe('the guard against failed entries', () => {
     const node = new Node()
     node.failsAt = [1]
     await expect(node.start()).rejects.toThrow(/^trapped$/)
-    await node.guard.promise({ index: 3, term: 1, stage: 0 })
+    await node.guard.promise({ index: 3, term: 1, skips: [] }, WHOLE)
     await expect(node.start()).rejects.toThrow('log entry 1 ')
     node.failsAt = []
     await node.getStuck({ version: '2' })
@@ -127,6 +133,26 @@ describe('the guard against failed entries', () => {
     },
   )
 
+  it('promises the lowest of concurrent skips, until it has begun one', async () => {
+    const node = new Node()
+    await node.failTwice()
+    await node.getStuck()
+    const { stuck } = node.guard
+    for (const part of [5, 3, 4]) await node.guard.promise(stuck, part)
+    await node.getStuck()
+    expect(node.guard.promisedAfter(stuck)).toBe(3)
+    await node.guard.skip([3], async () => {
+      await node.guard.promise(stuck, WHOLE)
+      expect(node.guard.promisedAfter(stuck)).toBe(3)
+    })
+  })
+
+  it('says if it cannot record a failure', async () => {
+    const node = new Node()
+    vi.spyOn(node.store, 'write').mockRejectedValue(new Error('read-only'))
+    await expect(node.start()).rejects.toThrow(/^trapped. Could not record that in .*: read-only$/)
+  })
+
   it('does not blame an entry for a full disk', async () => {
     const node = new Node()
     node.failure = new Error('cannot write', {
@@ -154,7 +180,71 @@ describe('a skipped entry', () => {
   })
 
   it('leaves an entry of another term at its index alone', () => {
-    expect(withoutSkipped(LOG, [{ index: 3, term: 2 }])).toEqual(LOG)
+    expect(withoutSkipped(LOG, [{ index: 3, term: 2, skips: [WHOLE] }])).toEqual(LOG)
+  })
+
+  const inserts = (...values: unknown[]) => values.map((value) => stmt(`INSERT INTO t VALUES (${value})`))
+  const without = (entry: Entry, ...skips: number[]) =>
+    withoutSkipped([entry], [{ index: entry.index, skips }])[0]
+
+  /** The part that the engine blames if compiling a statement with this text throws. */
+  function partAt(text: string, db: TestEngine, entry: Entry): number | undefined {
+    const { prepareToKeep } = Connection.prototype
+    using _ = vi.spyOn(Connection.prototype, 'prepareToKeep').mockImplementation(function (...args) {
+      if (args[0].includes(text)) throw new TypeError('a bug')
+      return prepareToKeep.apply(this, args)
+    })
+    try {
+      applyTo(db, entry)
+    } catch (error) {
+      return failedPartOf(error)
+    }
+  }
+
+  it.each([false, true])('keeps the other queued requests, with transaction %s', (transaction) => {
+    const parts = { counts: [1, 2, 1, 1], skipped: [] }
+    const entry = sqlEntry(10, { statements: inserts(1, 2, 666, 'missing', 5), parts, transaction })
+    const [failing, db] = [new TestEngine(), new TestEngine()]
+    for (const one of [failing, db]) one.execute('CREATE TABLE t (a)')
+    expect(partAt('666', failing, entry)).toBe(2)
+    expect(describeEntry(entry, 2)).toContain('number 2 of 4 queued writes')
+    expect(wasSkipped(applyTo(db, without(entry, 2)))).toBe(true)
+    expect(wasSkipped(applyTo(db, { ...entry, index: 11 }))).toBe(true)
+    expect(db.rows('SELECT * FROM t')).toEqual([[1], [5]])
+  })
+
+  it('is the same whether its skips are made at once or one by one', () => {
+    const entry = sqlEntry(10, { statements: inserts(1, 2, 3), parts: { counts: [1, 1, 1], skipped: [] } })
+    expect(without(without(entry, 2), 2, 3)).toEqual(without(entry, 2, 3))
+    expect(skipsOf(without(without(entry, 2), 2, WHOLE))).toEqual([2, WHOLE])
+    expect([nextSkipOf(entry, 2), nextSkipOf(entry, undefined), nextSkipOf(LOG[0], 1)]).toEqual([
+      2,
+      undefined,
+      WHOLE,
+    ])
+  })
+
+  it('keeps the other offline writes', () => {
+    const batch = (numbers: number[], count: number) => ({
+      ...{ id: 'a'.repeat(32), owner: 'anna', known: 0 },
+      writes: numbers.map((number) => ({
+        number,
+        after: number - 1,
+        timeMs: 1,
+        seed: new Uint8Array(16),
+        count,
+      })),
+    })
+    const [failing, db] = [new TestEngine(), new TestEngine()]
+    for (const one of [failing, db]) {
+      one.execute('CREATE TABLE t (a)')
+      applyTo(one, sqlEntry(10, { statements: [], device: batch([1], 0) }))
+    }
+    const entry = sqlEntry(11, { statements: inserts(1, 666, 3), device: batch([2, 3, 4], 1) })
+    expect(partAt('666', failing, entry)).toBe(2)
+    expect(deviceAnswerOf(applyTo(db, without(entry, 2))[0])).toEqual({ last: 4, problem: undefined })
+    expect(db.rows('SELECT * FROM t')).toEqual([[1], [3]])
+    expect(JSON.parse(db.value('SELECT refused FROM debros_devices'))).toHaveLength(1)
   })
 
   it("rejects a sync client's writes, which then do not run under another request id", () => {
@@ -165,7 +255,7 @@ describe('a skipped entry', () => {
       return { id: 'a'.repeat(32), owner: 'anna', known: 0, writes }
     }
     applyTo(db, sqlEntry(10, { statements: [], device: batch(1, 0) }))
-    const [skipped] = withoutSkipped([sqlEntry(11, { device: batch(2, 1) })], [{ index: 11 }])
+    const [skipped] = withoutSkipped([sqlEntry(11, { device: batch(2, 1) })], [{ index: 11, skips: [WHOLE] }])
     for (const entry of [skipped, sqlEntry(12, { device: batch(2, 1) })])
       expect(deviceAnswerOf(applyTo(db, entry)[0])).toEqual({ last: 2, problem: undefined })
     expect(db.rows('SELECT * FROM t')).toEqual([])

@@ -9,6 +9,7 @@ import { WRITE_QUEUE_BYTES_MAX } from '../../../../src/cluster/defaults.ts'
 import { embeddedQueue } from '../../../../src/services/embedded.ts'
 import { entryBytesOf } from '../../../../src/services/imports/large-requests.ts'
 import { QueuedWrites } from '../../../../src/services/queue/queued-writes.ts'
+import { PARTLY_SKIPPED } from '../../../../src/sql/engine/entry-parts.ts'
 import { DEFAULT_SQL_LIMITS, type SqlResult } from '../../../../src/sql/index.ts'
 
 const NEVER_MS = 1_000_000
@@ -63,6 +64,14 @@ function queue(init: Partial<ConstructorParameters<typeof QueuedWrites>[1]> = {}
 }
 
 describe('batches', () => {
+  test('a batch that an operator has skipped is neither resent nor reported as written', async () => {
+    const { put, state, batches } = queue({ batchSize: 2, transaction: true })
+    state.answer = () => [PARTLY_SKIPPED]
+    for (const { written } of await Promise.all([put('a'), put('b')]))
+      await expect(written).rejects.toMatchObject({ code: 'ENTRY_SKIPPED', outcome: 'unknown' })
+    expect(batches()).toEqual([['a', 'b']])
+  })
+
   test('limit - a request that uses all of it does not block those behind it', async () => {
     const { put, state, batches } = queue({ batchSize: 4 })
     const ended: SqlResult = { kind: 'error', message: 'execute timeout: a write may take so much' }

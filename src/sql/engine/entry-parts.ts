@@ -1,0 +1,52 @@
+/**
+ * Queued requests share log entries, and so do a sync client's offline writes. Each is a part of its entry. If one of
+ * them crashes the engine, an operator skips only that part (see `cluster/failed-entry`).
+ */
+import { crashedStatementOf, errorResult, SKIPPED } from '../errors.ts'
+import type { SqlCommand, SqlErrorResult, SqlResult, SqlStatement } from '../types.ts'
+
+const EMPTY: SqlStatement = { sql: '', positional: [], named: {} }
+
+/** The number of statements in each part. */
+export function partCountsOf({ device, parts, statements }: SqlCommand): readonly number[] {
+  return device?.writes.map(({ count }) => count) ?? parts?.counts ?? [statements.length]
+}
+
+/** The part, counted from 1, whose statement has thrown the error. */
+export function crashedPartOf(command: SqlCommand, error: unknown): number | undefined {
+  const statement = crashedStatementOf(error)
+  let at = statement === undefined ? -1 : command.statements.indexOf(statement)
+  if (at < 0) return undefined
+  for (const [i, count] of partCountsOf(command).entries()) {
+    if (at < count) return i + 1
+    at -= count
+  }
+  return undefined
+}
+
+/**
+ * The queued requests that were not skipped, each as a command of its own. A queue resends requests that another one has
+ * rolled back or timed out, but this entry's queue has ended with its node.
+ */
+export function* remainingRequests(command: SqlCommand): Iterable<SqlCommand> {
+  let from = 0
+  for (const [i, count] of partCountsOf(command).entries()) {
+    // A statement's random values depend on its position.
+    const statements = command.statements.slice(0, from + count).fill(EMPTY, 0, from)
+    from += count
+    if (!command.parts?.skipped.includes(i + 1))
+      yield { ...command, statements, parts: undefined, isTrial: false }
+  }
+}
+
+/** The only result of a batch of queued requests of which some were skipped. It is replicated state. */
+export const PARTLY_SKIPPED: SqlErrorResult = {
+  ...errorResult('one request of this batch made the nodes fail, so an operator has skipped it'),
+  details: { reason: 'refused', keptChanges: true },
+}
+
+/** Whether these are the results of an entry that an operator has skipped, or a part of it. */
+export function wasSkipped([result]: readonly SqlResult[]): boolean {
+  if (result?.kind !== 'error' || result.details?.reason !== 'refused') return false
+  return result.message === SKIPPED || result.message === PARTLY_SKIPPED.message
+}
