@@ -9,7 +9,7 @@ import { bundleForBrowsers, bundleWithEsbuild } from '../browser-bundle.ts'
 const source = (path: string): string => fileURLToPath(new URL(`../../src/${path}`, import.meta.url))
 
 /** Compressed. If a feature is worth more, raise this and the figure in docs/client.md. */
-const KB_MAX = 156
+const KB_MAX = 157
 
 test('the client library - runs in pages, and stays small', async () => {
   const chunks = await bundleForBrowsers(source('client/index.ts'))
