@@ -13,6 +13,7 @@ export interface Relation {
 
 export interface StoredRelation extends Relation {
   readonly kind: 'table' | 'view' | 'virtual' | 'shadow'
+  readonly sql: string
   readonly module: string | undefined
   /** The columns that are not generated. */
   readonly writable: readonly string[]
@@ -74,6 +75,7 @@ function readRelation(rows: Rows, type: string, name: string, sql: string): Stor
   return {
     name,
     kind: type === 'view' ? 'view' : module ? 'virtual' : name.includes('_') ? 'shadow' : 'table',
+    sql,
     module,
     lookups: lookupsOf(rows, name),
     // A view of a dropped table has no columns.

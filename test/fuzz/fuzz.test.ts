@@ -30,6 +30,9 @@ test('fuzz - generated scripts pass, and reach every oracle', { tags: 'ci', time
     'compared with the visible rows',
     'undone requests',
     'commits of drafts',
+    'applied offline writes',
+    'hidden rows that a write has kept',
+    'captured changes',
   ])
     expect(reached[what], what).toBeGreaterThan(10)
 })

@@ -1,6 +1,7 @@
 /** Generates one script from a seed, a request at a time, because each request follows the schema that the others left. */
+import type { TablePart } from '../../src/sql/index.ts'
 import type { Catalog, SqlFunction } from './catalog.ts'
-import { literal } from './grammar/expressions.ts'
+import { condition, literal } from './grammar/expressions.ts'
 import { deepQuery, narrowQuery, select } from './grammar/queries.ts'
 import {
   changeRules,
@@ -10,8 +11,10 @@ import {
   createView,
   createVirtualTable,
   migration,
+  rebuild,
   setRules,
   statistics,
+  topicRule,
 } from './grammar/schema.ts'
 import { FEATURES, type Feature, type Scope, World } from './grammar/world.ts'
 import { fill, write } from './grammar/writes.ts'
@@ -29,6 +32,8 @@ const CALLERS = [
 ]
 const SETTINGS = [
   'foreign_keys',
+  'debros_foreign_keys',
+  'debros_extended_errors',
   'defer_foreign_keys',
   'recursive_triggers',
   'ignore_check_constraints',
@@ -51,8 +56,9 @@ const EXCLUDED: Readonly<Record<string, readonly Feature[]>> = {
     'offline',
     'nesting',
     'shadows',
+    'topics',
   ],
-  'visible rows': ['volatile', 'unordered', 'nesting', 'shadows'],
+  'visible rows': ['volatile', 'unordered', 'nesting', 'shadows', 'topics'],
 }
 
 export class Generator {
@@ -116,11 +122,17 @@ export class Generator {
           setRules(w, table, table.kind === 'view' ? ['read'] : ['read', 'insert', 'update', 'delete']),
         ],
       }
+    if (w.has('rules') && w.has('topics')) yield* times(1, 1, topicRule)
     for (let i = 0; i < REQUESTS; i++) yield this.#request()
   }
 
   #request(): Request {
     const w = this.#w
+    if (w.has('migrations') && w.has('drafts') && w.oneIn(12)) {
+      const as = w.pick(['batch', 'draft'] as const)
+      const statements = as === 'batch' && w.oneIn(2) ? ['BEGIN', ...rebuild(w), 'COMMIT'] : rebuild(w)
+      return { as, isStream: true, statements }
+    }
     const isRestricted = w.has('rules') && w.below(3) > 0
     const common = {
       ...(isRestricted && { caller: w.pick(CALLERS) }),
@@ -134,16 +146,30 @@ export class Generator {
       [8, () => undefined],
       ['drafts', () => 'batch'],
       [isRestricted ? 0 : 'drafts', () => 'draft'],
-      ['offline', () => 'offline'],
+      [w.with('offline', 4), () => 'offline'],
     )
-    const statements = w.list(1, w.pick([1, 3, 5]), () => this.#statement(isRestricted || as === 'offline'))
+    const statements = w.list(1, w.pick(as === 'offline' ? [1, 1, 3] : [1, 3, 5]), () =>
+      this.#statement(isRestricted || as === 'offline'),
+    )
     const hasSavepoints = w.has('savepoints') && as !== 'offline' && w.oneIn(isRestricted ? 20 : 4)
     return {
       ...common,
       ...(w.has('budgets') && w.oneIn(2) && this.#limits()),
       ...(as ? { as } : !hasSavepoints && w.oneIn(4) && { transaction: true }),
+      ...((as === 'batch' || as === 'draft') && w.oneIn(2) && { isStream: true }),
+      ...(as === 'offline' && { parts: this.#parts(), isStale: w.oneIn(3) }),
+      ...(as === undefined && w.oneIn(12) && { qualifyColumns: true }),
       statements: hasSavepoints ? this.#withSavepoints(statements, as === 'draft') : statements,
     }
+  }
+
+  #parts(): TablePart[] {
+    const w = this.#w
+    return w.relations('table').map((table) => ({
+      table: table.name,
+      ...(w.oneIn(2) && { where: condition(w, { sources: [table], isPure: true }, w.below(2)) }),
+      ...(w.oneIn(5) && { omitted: table.columns.slice(-1) }),
+    }))
   }
 
   #limits(): Partial<Request> {
@@ -154,6 +180,7 @@ export class Generator {
       { stepsMax: anywhere, countsWork: true },
       { stepsMax: anywhere, countsWork: true, isTrial: true },
       { countsWork: true },
+      { countsWork: true, valueBytesMax: w.pick([500, 2_000]) },
       { databaseBytesMax: 4096 * w.below(20) },
     ])
   }
@@ -181,6 +208,8 @@ export class Generator {
   #query(): string {
     const w = this.#w
     if (w.has('nesting') && w.oneIn(60)) return deepQuery(w)
+    if (w.has('topics') && w.oneIn(12))
+      return `SELECT rowid, * FROM debros_topics(${literal(w)}, '${w.pick(['read', 'read', 'insert', 'other'])}')`
     // Only a query that reads few columns is answered from a covering index.
     if (w.oneIn(6)) return narrowQuery(w)
     const query = select(w, TOP, w.pick([0, 0, 1, 1, 2])).sql
@@ -214,7 +243,7 @@ export class Generator {
       [
         0.3,
         () =>
-          `PRAGMA ${w.pick(['integrity_check', 'foreign_key_check', `table_xinfo(${w.relation('view').name})`])}`,
+          `PRAGMA ${w.pick(['integrity_check', 'quick_check', 'foreign_key_check', 'main.user_version', `table_xinfo(${w.relation('view').name})`])}`,
       ],
       [0.2, () => `${write(w, TOP, 0)}; ${write(w, TOP, 0)}`],
     )

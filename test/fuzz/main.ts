@@ -19,6 +19,7 @@ Generates SQL scripts and judges them, or replays the given ones. Each new kind 
   --seed N      only print and judge the script of this seed
   --jobs N      threads (default: one per core)
   --shrink N    seconds for shrinking a failure (default 30)
+  --alone       compare with no other replica, which keeps traces small
   --errors      also list how often each SQL error occurred`
 
 const { values, positionals } = parseArgs({
@@ -30,6 +31,7 @@ const { values, positionals } = parseArgs({
     jobs: { type: 'string', default: String(availableParallelism()) },
     shrink: { type: 'string', default: '30' },
     checked: { type: 'boolean' },
+    alone: { type: 'boolean' },
     errors: { type: 'boolean' },
     help: { type: 'boolean' },
   },
@@ -70,7 +72,7 @@ async function generate(): Promise<void> {
     await using runner = new Runner(preload)
     while (performance.now() - startedMs < Number(values.minutes) * 60_000) {
       const seed = next++
-      const report = await runner.run({ seed })
+      const report = await runner.run({ seed, isAlone: values.alone })
       for (const [what, count] of Object.entries(report.counts)) counts[what] = (counts[what] ?? 0) + count
       await reportFailure(runner, report, `seed-${seed}`)
       if ((seed - first) % 500 === 499)

@@ -1,5 +1,5 @@
 /** What the generator writes and the oracles judge. A script replays without its seed, and is stored as commented SQL. */
-import type { SqlStatement } from '../../src/sql/index.ts'
+import type { SqlStatement, TablePart } from '../../src/sql/index.ts'
 import type { RowCaller } from '../../src/sql/portable/index.ts'
 import type { PathName } from './oracles/replica.ts'
 
@@ -17,7 +17,15 @@ export interface Request {
   /** A log entry by default. A draft is an interactive transaction, and `offline` the write of a sync client. */
   readonly as?: 'read' | 'batch' | 'draft' | 'offline'
   readonly transaction?: boolean
+  /** A batch or a draft comes from a libSQL client, for which DROP TABLE keeps child rows. */
+  readonly isStream?: boolean
+  /** The filters and omitted columns of a sync client. */
+  readonly parts?: readonly TablePart[]
+  /** The sync client has not seen the writes since its last one. */
+  readonly isStale?: boolean
   readonly caller?: RowCaller
+  readonly qualifyColumns?: boolean
+  readonly valueBytesMax?: number
   readonly stepsMax?: number
   readonly countsWork?: boolean
   readonly isTrial?: boolean

@@ -9,7 +9,9 @@ import { newEngine, rowsIn } from './oracles/replica.ts'
 import type { Request, Script } from './script.ts'
 import { shrink } from './shrink.ts'
 
-export type Job = { readonly seed: number } | { readonly script: Script; readonly shrinkMs?: number }
+export type Job =
+  | { readonly seed: number; readonly isAlone?: boolean | undefined }
+  | { readonly script: Script; readonly shrinkMs?: number }
 
 /** Sent before each generated request, so that the script is known if that request never ends. */
 export interface Begun {
@@ -59,7 +61,8 @@ const replay = ({ setup, requests }: Script): Promise<Report> => judge(setup, ()
 async function run(job: Job): Promise<Report> {
   if ('seed' in job) {
     const generator = new Generator(job.seed, functions)
-    return await judge(generator.setup, (judge) => generator.requests(() => judge.catalog), true)
+    const setup = job.isAlone ? { ...generator.setup, paths: [] } : generator.setup
+    return await judge(setup, (judge) => generator.requests(() => judge.catalog), true)
   }
   const report = await replay(job.script)
   if (report.finding === undefined || !job.shrinkMs) return report

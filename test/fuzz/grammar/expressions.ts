@@ -194,6 +194,19 @@ export function subqueryWeight(w: World, { isPure, level = 0 }: Scope): number {
 export const inner = (scope: Scope): Scope => ({ ...scope, allows: undefined })
 
 export function vector(w: World): string {
+  if (w.has('edgeValues') && w.oneIn(4))
+    return w.pick([
+      ...[
+        "'[1e30, -1e-30]'",
+        "' [ 0,0 ] '",
+        "'[1,'",
+        "'[1e99,1]'",
+        "'[]'",
+        "x'0000807f0000c07f'",
+        "x'0000803f0000803f01'",
+      ],
+      ...["vector('[1,2,3,4,5,6,7,8,9]')", "vector_extract(vector('[0.1,3e10]'))", 'zeroblob(8)', 'NULL'],
+    ])
   return `vector32('[${w.list(2, 2, () => w.below(5) - 1)}]')`
 }
 

@@ -173,10 +173,14 @@ function source(w: World, outer: Scope, depth: number): From {
   })
   const query = ({ sql, columns }: Query): From => named(`(${sql})`, columns)
   const count = (...kinds: StoredRelation['kind'][]): number => Math.min(1, w.relations(...kinds).length)
+  const table = w.relation('table')
+  const index = w.pick(w.catalog.indexes.filter((one) => one.table === table.name))
   const vectorIndex = w.catalog.indexes.find(({ sql }) => sql.includes('libsql_vector_idx'))
   return w.choose(
     [8, () => stored(w.relation('table'))],
     [0.3, () => stored(w.relation('table'), ' NOT INDEXED')],
+    [0.3, () => stored({ ...table, name: `main.${table.name}` })],
+    [index ? 0.5 : 0, () => stored(table, ` INDEXED BY ${index?.name}`)],
     [3 * count('view'), () => stored(w.relation('view'))],
     [count('virtual'), () => stored(w.relation('virtual'))],
     [count('virtual'), () => query(search(w, w.relation('virtual')))],

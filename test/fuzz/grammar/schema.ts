@@ -1,5 +1,5 @@
 /** SQLite's statements that create, alter and drop objects, and the rules of row-level security. */
-import type { Relation, StoredRelation } from '../catalog.ts'
+import type { Relation } from '../catalog.ts'
 import {
   COLLATIONS,
   column,
@@ -50,13 +50,18 @@ function onConflict(w: World): string {
 
 function references(w: World): string {
   const actions = ['DELETE', 'UPDATE'].map((event) => w.maybe(2, () => ` ON ${event} ${w.pick(ACTIONS)}`))
-  const deferred = w.maybe(3, () => ` ${w.pick(['DEFERRABLE INITIALLY DEFERRED', 'NOT DEFERRABLE'])}`)
-  return `REFERENCES ${w.relation('table').name} (id)${actions.join('')}${deferred}`
+  const deferred = w.maybe(
+    3,
+    () => ` ${w.pick(['DEFERRABLE INITIALLY DEFERRED', 'NOT DEFERRABLE', 'DEFERRABLE INITIALLY IMMEDIATE'])}`,
+  )
+  return `REFERENCES ${w.relation('table').name} ${w.oneIn(4) ? '' : '(id)'}${w.maybe(9, () => ' MATCH SIMPLE')}${actions.join('')}${deferred}`
 }
 
 function columnDefinition(w: World, name: string, earlier: readonly string[], isStrict = false): string {
   const type = w.pick(
-    isStrict ? ['ANY', 'ANY', 'INTEGER', 'TEXT', 'REAL'] : ['', '', 'INTEGER', 'INT', 'VARCHAR(9)', ...TYPES],
+    isStrict
+      ? ['ANY', 'ANY', 'INTEGER', 'TEXT', 'REAL']
+      : ['', '', 'INTEGER', 'INT', 'VARCHAR(9)', 'DECIMAL(9, 2)', 'UNSIGNED INT', ...TYPES],
   )
   const generated = w.optional(
     'generated',
@@ -68,7 +73,12 @@ function columnDefinition(w: World, name: string, earlier: readonly string[], is
     name,
     type,
     w.optional('collations', 3, () => `COLLATE ${w.pick(COLLATIONS)}`),
-    generated || w.maybe(4, () => `DEFAULT (${expression(w, STORED, 0)})`),
+    generated ||
+      w.maybe(
+        4,
+        () =>
+          `DEFAULT ${w.oneIn(2) ? w.pick(['1', '-1', '+0.5', "'a'", 'a']) : `(${expression(w, STORED, 0)})`}`,
+      ),
     w.optional('constraints', 7, () => `${w.pick(['NOT NULL', 'UNIQUE', 'NULL'])}${onConflict(w)}`),
     w.optional('constraints', 9, () => `CONSTRAINT k CHECK (${condition(w, pure([...earlier, name]), 1)})`),
     w.optional('foreignKeys', 5, () => references(w)),
@@ -194,6 +204,28 @@ export function migration(w: World): string {
   )
 }
 
+/** The ways in which migration tools replace a table, not always with all of its rows. */
+export function rebuild(w: World): string[] {
+  const { name, sql, writable } = w.relation('table')
+  const other = newName(w, 't')
+  const create = (as: string): string => sql.replace(/^CREATE TABLE [^(]+/, `CREATE TABLE ${as} `)
+  const copy = (from: string, to: string): string =>
+    `INSERT INTO ${to} (${writable}) SELECT ${writable} FROM ${from} ${w.maybe(3, () => 'LIMIT 2')}`
+  const rename = (from: string, to: string): string => `ALTER TABLE ${from} RENAME TO ${to}`
+  return w.pick([
+    [create(other), copy(name, other), `DROP TABLE ${name}`, rename(other, name)],
+    [
+      create(other),
+      copy(name, other),
+      `DROP TABLE ${name}`,
+      create(name),
+      copy(other, name),
+      `DROP TABLE ${other}`,
+    ],
+    [rename(name, other), create(name), copy(other, name), `DROP TABLE ${other}`],
+  ])
+}
+
 export function statistics(w: World): string {
   return w.choose(
     [4, () => w.pick(['ANALYZE', 'ANALYZE', `ANALYZE ${w.relation('table').name}`])],
@@ -223,19 +255,39 @@ function ruleCondition(w: World, sources: readonly Relation[], depth: number): s
   const { name, columns, lookups } = w.relation('table', 'view')
   const other = { name: w.alias(), columns, lookups }
   const key = `${other.name}.${w.pick(columns)}`
+  const join = (): string => {
+    const third = { ...w.relation('table'), alias: w.alias() }
+    return `${w.pick(['', 'LEFT'])} JOIN ${third.name} ${third.alias} ON ${third.alias}.${w.pick(third.columns)} = ${key}`
+  }
+  const link = (): string => w.either(`${key} = ${column(w, own)}`, `${column(w, own)} = ${key}`)
   const from = (): string =>
-    `FROM ${name} ${other.name} WHERE ${ruleCondition(w, [...sources, other], w.below(depth))}`
+    `FROM ${name} ${other.name} ${w.maybe(5, join)} WHERE ${ruleCondition(w, [...sources, other], w.below(depth))}`
   return w.choose(
     [4, () => `(${next()} OR ${next()})`],
     [4, () => `(${next()} AND ${w.maybe(8, () => 'NOT ')}${next()})`],
     [2, () => `${column(w, own)} ${w.maybe(8, () => 'NOT ')}IN (SELECT ${key} ${from()})`],
-    [0.5, () => `${identity(w)} IN (SELECT ${key} ${from()})`],
-    [2, () => `${w.maybe(8, () => 'NOT ')}EXISTS (SELECT 1 ${from()} AND ${key} = ${column(w, own)})`],
+    [0.5, () => `${identity(w)} IN (SELECT ${key} ${from()} ${w.maybe(2, () => `AND ${link()}`)})`],
+    [
+      1,
+      () =>
+        `${column(w, own)} IN (SELECT DISTINCT ${key} ${from()} ${w.pick(['UNION', 'UNION ALL', 'EXCEPT'])} SELECT ${key} ${from()})`,
+    ],
+    [1, () => `(claim('role') = 1 OR ${next()})`],
+    [
+      0.5,
+      () =>
+        `EXISTS (SELECT ${w.pick(['*', 'count(*)'])} ${from()} AND (${link()} ${w.pick(['AND', 'OR'])} ${link()}))`,
+    ],
+    [2, () => `${w.maybe(8, () => 'NOT ')}EXISTS (SELECT 1 ${from()} AND ${link()})`],
     [1, () => condition(w, scope, depth)],
   )
 }
 
-export function setRules(w: World, table: StoredRelation, actions: readonly string[]): string {
+export function topicRule(w: World): string {
+  return setRules(w, { name: 'debros_topics', columns: ['topic'] }, ['read', 'insert'])
+}
+
+export function setRules(w: World, table: Relation, actions: readonly string[]): string {
   const usual = ruleCondition(w, [table], w.below(4))
   const rows = actions.map((action) => {
     const versions = action === 'update' ? ['old', 'new'].map((name) => ({ ...table, name })) : [table]

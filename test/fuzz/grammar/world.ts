@@ -9,6 +9,7 @@ export const FEATURES = [
   ...['constraints', 'foreignKeys', 'fullText', 'trees', 'vectors', 'shadows', 'analyze', 'migrations'],
   ...[
     'rules',
+    'topics',
     'savepoints',
     'sessions',
     'drafts',
@@ -109,6 +110,7 @@ export class World extends Dice {
 const MISSING: StoredRelation = {
   name: 't0',
   kind: 'table',
+  sql: `CREATE TABLE t0 (${COLUMNS})`,
   module: undefined,
   columns: COLUMNS,
   writable: COLUMNS,

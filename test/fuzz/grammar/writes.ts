@@ -20,7 +20,7 @@ export function write(w: World, outer: Scope, depth: number): string {
     [8, () => w.relation('table')],
     [3, () => w.relation('virtual')],
     ['triggers', () => w.relation('view')],
-    [w.with('shadows', 0.5), () => w.relation('shadow')],
+    [w.with('shadows', 1), () => w.relation('shadow')],
   )
   const { sql: prefix, scope } = outer.isStored ? { sql: '', scope: outer } : withClause(w, outer, depth)
   const returning = (): string =>
@@ -34,9 +34,19 @@ export function write(w: World, outer: Scope, depth: number): string {
         `DELETE FROM ${table.name} ${rowsOf(w, { ...scope, sources: [...scope.sources, table] }, table, depth)}`,
     ],
     [table.module?.startsWith('fts') ? 2 : 0, () => fullTextCommand(w, table)],
+    [table.kind === 'shadow' ? 12 : 0, () => corruption(w, table)],
     [w.with('nesting', 0.1), () => `INSERT INTO ${table.name} (${w.pick(table.writable)}) ${deepQuery(w)}`],
   )
   return `${prefix}${sql} ${outer.isStored || table.module ? '' : w.maybe(6, returning)}`
+}
+
+/** Damages what a virtual table parses: one byte, the length or the type. */
+function corruption(w: World, { name, writable }: StoredRelation): string {
+  const [column, at] = [w.oneIn(4) ? w.pick(writable) : writable.at(-1), w.below(30)]
+  const byte = w.below(256).toString(16).padStart(2, '0')
+  const changed = `CAST(substr(${column}, 1, ${at}) || x'${byte}' || substr(${column}, ${at + 2}) AS BLOB)`
+  const value = w.pick([changed, changed, `substr(${column}, 1, ${at})`, 'NULL', at])
+  return `UPDATE ${name} SET ${column} = ${value} ${w.maybe(2, () => 'WHERE random() % 2')}`
 }
 
 function conflict(w: World): string {

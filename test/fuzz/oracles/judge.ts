@@ -1,19 +1,22 @@
 /** Runs the requests of one script, and throws a `Finding` at the first that an oracle objects to. */
+
 import { createHash } from 'node:crypto'
 import { NEWEST_LEVEL } from '../../../src/base/index.ts'
 import { batchOutcomeOf } from '../../../src/sql/batches/outcome.ts'
 import { batchRequest } from '../../../src/sql/batches/plan.ts'
 import type { SqlCommand, SqlEngine, SqlResult } from '../../../src/sql/index.ts'
-import { NEW_SESSION } from '../../../src/sql/portable/index.ts'
+import { NEW_SESSION, type SessionState } from '../../../src/sql/portable/index.ts'
 import { monotonicMs } from '../../../src/sql/sqlite/execution-guard.ts'
 import { localDraft } from '../../unit/sql/drafts/local-draft.ts'
 import { digestOf, NAMESPACE, type SqlOutcome, stmt, TIME_MS, tag } from '../../unit/sql/support.ts'
 import { type Catalog, readCatalog } from '../catalog.ts'
 import { AMPLE_STEPS, type Request, type Setup, statementsOf } from '../script.ts'
+import { Device } from './device.ts'
 import { expectSame, Finding } from './finding.ts'
 import { newEngine, Replica, rowsIn } from './replica.ts'
 import { Stock } from './stock.ts'
 import { expectVisibleRows } from './visible-rows.ts'
+import { capturesChanges, keepsHiddenRows } from './written-rows.ts'
 
 const READ_MS = 300
 /** Each is a statement's fault, or a limit's. */
@@ -32,7 +35,7 @@ export class Judge implements Disposable {
   readonly #outcomes: unknown[] = []
   #stock: Stock | undefined
   #schema = ''
-  #offlineWrites = 0
+  #device: Device | undefined
 
   constructor(setup: Setup, counts: Counts = {}) {
     this.#setup = setup
@@ -43,14 +46,22 @@ export class Judge implements Disposable {
   }
 
   async run(request: Request): Promise<void> {
+    const rows = rowsIn(this.#warm)
+    const { reference, captures } = this.#setup
+    const isWrite = request.as !== 'read'
+    const checkHidden =
+      isWrite && reference === 'visible rows' && keepsHiddenRows(rows, this.catalog, request)
+    const checkCaptured =
+      isWrite && captures && capturesChanges(this.#warm, this.catalog, this.#outcomes.length)
     const results = await this.#resultsOf(request)
+    if (checkHidden) this.#count('hidden rows that a write has kept', checkHidden())
+    if (checkCaptured) this.#count('captured changes', checkCaptured())
     this.#count('statements', request.statements.length)
     for (const result of results) {
       if (result.kind !== 'error') continue
       this.#count(`error: ${result.message.replace(/\b[a-z]{1,2}\d+\b|[:"'].*/gs, '').slice(0, 60)}`, 1)
       if (result.message.startsWith('internal ')) throw new Finding(`internal error: ${result.message}`)
     }
-    const rows = rowsIn(this.#warm)
     const schema = String(rows('SELECT sql FROM sqlite_schema'))
     if (schema !== this.#schema) this.catalog = readCatalog(rows)
     this.#schema = schema
@@ -86,15 +97,23 @@ export class Judge implements Disposable {
     if (as === 'draft') return await this.#draft(request)
     if (as === 'offline') return this.#offline(request)
     if (as === 'batch')
-      return this.#apply(request, batchRequest({ steps: statements, state: NEW_SESSION }, NEWEST_LEVEL))
+      return this.#apply(
+        request,
+        batchRequest({ steps: statements, state: this.#sessionOf(request) }, NEWEST_LEVEL),
+      )
     return this.#apply(request, { statements, transaction })
   }
 
   /** The commit replays the draft's steps, and fails if a result differs. Nothing else has written, so none may. */
   async #draft(request: Request): Promise<readonly SqlResult[]> {
-    const { stepsMax = AMPLE_STEPS, countsWork = false, databaseBytesMax } = request
-    const state = { ...NEW_SESSION, settings: { foreign_keys: Number(this.#setup.foreignKeys ?? false) } }
-    const limits = { stepsMax, countsWork, ...(databaseBytesMax !== undefined && { databaseBytesMax }) }
+    const { stepsMax = AMPLE_STEPS, countsWork = false, databaseBytesMax, valueBytesMax } = request
+    const state = this.#sessionOf(request)
+    const limits = {
+      stepsMax,
+      countsWork,
+      valueBytesMax,
+      ...(databaseBytesMax !== undefined && { databaseBytesMax }),
+    }
     const draft = localDraft(this.#warm, NAMESPACE, { state, limits }, { now: () => TIME_MS, seed: 1 })
     const outcome = await draft
       .run([stmt('BEGIN'), ...statementsOf(request), stmt('COMMIT')])
@@ -111,34 +130,45 @@ export class Judge implements Disposable {
     return results
   }
 
-  /** The first write of a sync client registers it, and has no statements. */
-  #offline(request: Request): readonly SqlResult[] {
-    const statements = statementsOf(request)
-    const seed = new Uint8Array(16).fill(++this.#offlineWrites)
-    const writes = [0, statements.length].map((count, i) => ({
-      number: i + 1,
-      after: i,
-      timeMs: TIME_MS,
-      seed,
-      count,
-    }))
-    const device = {
-      id: Buffer.from(seed).toString('hex'),
-      owner: request.caller?.id ?? 'owner',
-      known: 0,
-      writes,
+  #sessionOf({ isStream }: Request): SessionState {
+    const settings = {
+      foreign_keys: Number(this.#setup.foreignKeys ?? false),
+      ...(isStream && { strict_quotes: 1 }),
     }
-    return this.#apply(request, { statements, device, mode: 'execute', transaction: true })
+    return { ...NEW_SESSION, settings }
+  }
+
+  #offline(request: Request): readonly SqlResult[] {
+    this.#device ??= new Device(this.#setup)
+    const [registration, write] = this.#device.entriesFor(request, this.#warm)
+    this.#apply({ statements: [] }, registration)
+    const results = this.#apply(request, write)
+    const [row] = rowsIn(this.#warm)(
+      `SELECT last, refused FROM debros_devices WHERE device = '${write.device?.id}'`,
+    )
+    const [rejection] = JSON.parse(String(row?.[1] ?? '[]'))
+    if (rejection?.message !== undefined) return [{ kind: 'error', message: rejection.message }]
+    if (row?.[0] === 2) this.#count('applied offline writes', 1)
+    return results
   }
 
   #apply(
-    { caller, stepsMax = AMPLE_STEPS, countsWork, isTrial, databaseBytesMax }: Request,
+    {
+      caller,
+      stepsMax = AMPLE_STEPS,
+      countsWork,
+      isTrial,
+      databaseBytesMax,
+      valueBytesMax,
+      qualifyColumns = false,
+    }: Request,
     body: Body,
   ): readonly SqlResult[] {
     const index = this.#outcomes.length + 1
     const command: SqlCommand = {
       ...{ namespace: NAMESPACE, mode: 'request', transaction: false, featureLevel: NEWEST_LEVEL },
       ...{ timeMs: TIME_MS + index, seed: index, caller, stepsMax, countsWork, isTrial, databaseBytesMax },
+      ...{ valueBytesMax, qualifyColumns },
       ...body,
     }
     const item = { index, command, request: tag(String(index)), wantResults: true }
@@ -157,11 +187,12 @@ export class Judge implements Disposable {
   /** The digest includes the stored outcomes and the captured changes. */
   #compare({ path, engine }: Replica, outcomes: readonly SqlOutcome[]): void {
     if (outcomes.length === 0) return
-    expectSame(
-      `the path "${path}" has another outcome`,
-      outcomes.map(timeless),
-      this.#outcomes.slice(-outcomes.length),
-    )
+    if (path !== 'unawaited')
+      expectSame(
+        `the path "${path}" has another outcome`,
+        outcomes.map(timeless),
+        this.#outcomes.slice(-outcomes.length),
+      )
     if (digestOf(engine) !== digestOf(this.#warm)) throw new Finding(`the path "${path}" has another digest`)
   }
 

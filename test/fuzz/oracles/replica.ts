@@ -14,10 +14,11 @@ export const PATH_NAMES = [
   'exact count',
   'no statement cache',
   'batched',
+  'unawaited',
 ] as const
 export type PathName = (typeof PATH_NAMES)[number]
 
-function altered(alter: (instance: SqliteInstance) => void): SqliteBinary {
+function altered(binary: SqliteBinary, alter: (instance: SqliteInstance) => void): SqliteBinary {
   return {
     ...binary,
     instantiate: () => {
@@ -28,18 +29,20 @@ function altered(alter: (instance: SqliteInstance) => void): SqliteBinary {
   }
 }
 
-const BINARIES: Partial<Record<PathName, SqliteBinary>> = {
+export const FORCED_PATHS: Partial<Record<PathName, (binary: SqliteBinary) => SqliteBinary>> = {
   // It reports so much memory that every entry is applied again.
-  'new instance': altered(({ memory }) => Object.defineProperty(memory, 'size', { value: 2 ** 31 })),
+  'new instance': (binary) =>
+    altered(binary, ({ memory }) => Object.defineProperty(memory, 'size', { value: 2 ** 31 })),
   // No estimate of the meter is enough.
-  'exact count': altered(({ api }) => {
-    const begin = api._debros_meter_begin as NonNullable<typeof api._debros_meter_begin>
-    api._debros_meter_begin = (units, keptMax, ...rest) => begin(keptMax > 0 ? 0 : units, keptMax, ...rest)
-  }),
+  'exact count': (binary) =>
+    altered(binary, ({ api }) => {
+      const begin = api._debros_meter_begin as NonNullable<typeof api._debros_meter_begin>
+      api._debros_meter_begin = (units, keptMax, ...rest) => begin(keptMax > 0 ? 0 : units, keptMax, ...rest)
+    }),
 }
 
 export function newEngine({ foreignKeys = false, captures }: Setup, path?: PathName): SqlEngine {
-  const engine = new SqlEngine({ binary: (path && BINARIES[path]) ?? binary }, { foreignKeys })
+  const engine = new SqlEngine({ binary: (path && FORCED_PATHS[path]?.(binary)) ?? binary }, { foreignKeys })
   engine.useFeatureLevel(NEWEST_LEVEL)
   if (captures) engine.configureChanges({ serviceId: '', rowIdsOnly: false, tableFilter: '' }, 0)
   return engine
@@ -64,7 +67,8 @@ export class Replica {
 
   /** Returns the outcomes of the entries that it has applied now, the newest last. */
   apply(item: SqlApplyItem): SqlOutcome[] {
-    this.#waiting.push(item)
+    // A follower builds no results.
+    this.#waiting.push({ ...item, wantResults: this.path !== 'unawaited' })
     // Squares lie further and further apart, so batches have many sizes.
     return this.path === 'batched' && !Number.isInteger(Math.sqrt(item.index)) ? [] : this.flush()
   }

@@ -34,6 +34,7 @@ export function expectVisibleRows(
         `CREATE TEMP TABLE hidden_${name} AS SELECT ${key} FROM ${name} WHERE CASE WHEN ${rules.get(name)} THEN 0 ELSE 1 END`,
     ),
     'DROP TABLE IF EXISTS debros_rules',
+    'PRAGMA foreign_keys = OFF',
     ...catalog.triggers.map((name) => `DROP TRIGGER ${name}`),
     ...tables.map(({ name, key }) => `DELETE FROM ${name} WHERE (${key}) IN hidden_${name}`),
   ]
@@ -65,7 +66,7 @@ export function expectVisibleRows(
   return judged.length
 }
 
-function withIdentity(sql: string, { id, claims }: RowCaller): string {
+export function withIdentity(sql: string, { id, claims }: RowCaller): string {
   // Unlike a literal, a function has no effect on the plan, and is not a column's position.
   const call = (value: unknown): string =>
     `coalesce(${typeof value === 'string' ? `'${value}'` : (value ?? 'NULL')}, NULL)`

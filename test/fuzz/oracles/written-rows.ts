@@ -1,0 +1,77 @@
+/** What one write may do to the tables. Each function looks at them before the write, and returns the check for afterwards. */
+import type { SqlEngine } from '../../../src/sql/index.ts'
+import { eventsOf } from '../../property/changed-copy.ts'
+import type { Catalog, Rows, StoredRelation } from '../catalog.ts'
+import type { Request } from '../script.ts'
+import { expectSame } from './finding.ts'
+import { rowsIn } from './replica.ts'
+import { withIdentity } from './visible-rows.ts'
+
+/** Returns how many rows it has judged. */
+type Check = () => number
+
+const tablesOf = ({ relations }: Catalog): StoredRelation[] =>
+  relations.filter(({ kind }) => kind === 'table')
+
+function textsOf(rows: Rows, { name, key, writable }: StoredRelation, where = '1'): string[] {
+  return rows(
+    `SELECT ${[...key, ...writable].map((one) => `quote(${one})`)} FROM ${name} WHERE ${where}`,
+  ).map(String)
+}
+
+/** Rows that a read rule or a sync client's filter hides stay as they are. */
+export function keepsHiddenRows(rows: Rows, catalog: Catalog, { caller, parts = [] }: Request): Check {
+  // Triggers and the actions of foreign keys may change any row.
+  if (
+    catalog.triggers.length > 0 ||
+    rows("SELECT 1 FROM sqlite_schema WHERE sql LIKE '%REFERENCES%'").length > 0
+  )
+    return () => 0
+  const rules = caller ? rows("SELECT on_table, allow FROM debros_rules WHERE action = 'read'") : []
+  const conditions = [...parts, ...rules.map(([table, allow]) => ({ table, where: String(allow) }))]
+  const hidden = conditions.flatMap(({ table: name, where }) => {
+    const table = tablesOf(catalog).find((one) => one.name === name)
+    // With a subquery, the write itself can make a row visible.
+    if (table === undefined || where === undefined || /SELECT|VALUES| IN [a-z]/.test(where)) return []
+    const isHidden = `CASE WHEN ${withIdentity(where, caller ?? {})} THEN 0 ELSE 1 END`
+    return { table, before: textsOf(rows, table, isHidden) }
+  })
+  return () => {
+    for (const { table, before } of hidden)
+      expectSame(
+        'a write has changed hidden rows',
+        [...new Set(before).difference(new Set(textsOf(rows, table)))],
+        [],
+      )
+    return hidden.flatMap(({ before }) => before).length
+  }
+}
+
+/** The captured inserts and deletes explain each table's number of rows, and no row changes without an event. */
+export function capturesChanges(engine: SqlEngine, catalog: Catalog, afterIndex: number): Check {
+  const rows = rowsIn(engine)
+  const version = (): string => String(rows('PRAGMA schema_version'))
+  const schema = version()
+  const tables = tablesOf(catalog).map((table) => ({ table, before: textsOf(rows, table) }))
+  return () => {
+    const events = eventsOf(engine.changes(afterIndex, { bytesMax: 2 ** 30, messagesMax: 1_000 }).messages)
+    // An event without an operation tells subscribers to read everything again.
+    if (version() !== schema || events.some(({ op }) => op === undefined)) return 0
+    for (const { table, before } of tables) {
+      const after = textsOf(rows, table)
+      const count = (op: string): number =>
+        events.filter((one) => one.table === table.name && one.op === op).length
+      const unexplained = new Set(after).difference(new Set(before)).size - count('INSERT') - count('UPDATE')
+      expectSame(
+        'the captured changes do not explain a table',
+        {
+          table: table.name,
+          rows: before.length + count('INSERT') - count('DELETE'),
+          unexplained: Math.max(0, unexplained),
+        },
+        { table: table.name, rows: after.length, unexplained: 0 },
+      )
+    }
+    return events.length
+  }
+}
