@@ -73,7 +73,7 @@ export function sqlRequestToWire(request: SqlRequest): WireRequest {
       ? { batch: request.batch }
       : request.batch && { plan: request.batch }),
     ...(request.parts && {
-      parts: { counts: [...request.parts.counts], skipped: [...request.parts.skipped] },
+      parts: { ...request.parts, counts: [...request.parts.counts] },
     }),
     ...writeLimitsIn(request),
   }

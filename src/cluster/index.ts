@@ -35,7 +35,7 @@ export {
 } from './defaults.ts'
 export { DiskReserve, diskFull } from './disk/disk-reserve.ts'
 export { FailedEntryGuard, readNotes } from './failed-entry/guard.ts'
-export { type SkippedPosition, WHOLE, withoutSkipped } from './failed-entry/skipped-entry.ts'
+export { describeSkip, type SkippedPosition, withoutSkipped } from './failed-entry/skipped-entry.ts'
 export { StuckMembers, stuckAdvice } from './failed-entry/stuck-members.ts'
 export { Admission, type Cost, type LogSharer, overShare, type Turn, WORK_MS } from './log/admission.ts'
 export { type CallerChecks, checkClient, checkKey, NEEDED, principalIn } from './log/forwarded.ts'

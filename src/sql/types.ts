@@ -93,8 +93,8 @@ export interface SqlWriteLimits {
 export interface SqlParts {
   /** The number of statements of each queued request. */
   readonly counts: readonly number[]
-  /** The parts that an operator has skipped, counted from 1. */
-  readonly skipped: readonly number[]
+  /** The full budget, if the command has that of a trial run. */
+  readonly stepsMax?: number
 }
 
 /**
@@ -134,12 +134,14 @@ export interface SqlCommand extends SqlWriteLimits {
   readonly device?: DeviceBatch
   /** The batch plan. Set if the statements are the steps of a batch, see `batches/plan.ts`. Needs BATCH_LEVEL. */
   readonly batch?: EncodedPlan | undefined
-  /** Set if the statements are several queued requests, or if an operator has skipped one of a sync client's writes. */
+  /** Set if the statements are several queued requests. */
   readonly parts?: SqlParts | undefined
   /** Returns internal SQL to run at the end of the transaction. Added at apply time, and never stored in the log. */
   readonly closing?: () => string
   /** The error of a request that an operator has skipped, which then has no statements. Added at apply time. */
   readonly rejection?: string
+  /** The queued requests or offline writes that an operator has skipped, counted from 1. Added at apply time. */
+  readonly skippedParts?: readonly number[]
   /** The rows and columns to which a sync client's write is confined. Added at apply time, and never stored in the log. */
   readonly scope?: DeviceScope | undefined
 }

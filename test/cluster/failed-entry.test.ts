@@ -6,7 +6,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { createAuthorizer } from '../../src/api/access/users.ts'
 import { newClient } from '../../src/client/index.ts'
 import { skipsOf } from '../../src/cluster/failed-entry/skipped-entry.ts'
-import { NodeStateMachine } from '../../src/cluster/index.ts'
+import { FailedEntryGuard, NodeStateMachine } from '../../src/cluster/index.ts'
 import { TouchedKey } from '../../src/kv/machine/touched-key.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { debros } from '../unit/cli/fake-io.ts'
@@ -253,4 +253,27 @@ test.each([
   [['restore', 'in.sqlite'], 'needs --at, --before or --from'],
 ])('--skip-entry is rejected where nothing is replayed: %s', async (args, message) => {
   expect((await debros([...args, '--skip-entry', '5'])).error).toContain(`--skip-entry ${message}`)
+})
+
+test('a queued batch is only lost as a whole by a command that says so', { tags: 'ci' }, async () => {
+  await using cluster = await startCluster({ nodes: 1 })
+  await cluster.nodes[0].node.database.execute(['CREATE TABLE t (a)'])
+  const index = (await appliedBy(cluster.nodes[0])) + 1
+  failAtIndex(index, 1)
+  const stuck = untilStuck(cluster, 0)
+  await Promise.all([1, 2].map((a) => cluster.nodes[0].node.queuedWrites.enqueue([`INSERT INTO t VALUES (${a})`])))
+  expect((await stuck)[1].message).toContain('continue with each of these writes on its own')
+  const skip = (options = {}) => cluster.nodes[0].node.cluster.skipEntry(index, options)
+  await expect(skip()).rejects.toThrow('has stopped again')
+  await untilStuck(cluster, 0, true)
+  await expect(skip()).rejects.toThrow('no single one has failed')
+
+  using _ = vi.spyOn(FailedEntryGuard.prototype, 'skip').mockRejectedValueOnce(new Error('interrupted'))
+  await expect(skip({ whole: true })).rejects.toThrow('interrupted')
+  await expect(skip()).rejects.toThrow('has begun to skip all writes')
+  await skip({ whole: true })
+  await cluster.leader()
+  expect((await cluster.nodes[0].node.database.query(['SELECT * FROM t'])).results).toMatchObject([
+    { values: [] },
+  ])
 })

@@ -89,7 +89,7 @@ const trapping = (...args: string[]) =>
   promisify(execFile)(process.execPath, [join(ROOT, 'dist/cli/main.js'), ...args], {
     env: { ...process.env, TRAP_ALWAYS: '1' },
   }).then(
-    ({ stdout }) => ({ isDone: true, text: stdout }),
+    ({ stdout, stderr }) => ({ isDone: true, text: stdout + stderr }),
     ({ stderr }) => ({ isDone: false, text: String(stderr) }),
   )
 
@@ -164,7 +164,7 @@ test('in a batch of queued writes - only those that fail are skipped', { timeout
     await supervise(cluster, () => cluster.nodes.every(({ output }) => failure.test(output)))
     await vi.waitFor(async () => {
       if (!leader.output.includes(`${part}]`)) await skip(leader, indexIn(leader.output))
-      expect(leader.output).toMatch(new RegExp(`skipped the failed log entry.*${part}]`))
+      expect(leader.output).toMatch(new RegExp(`${part}].*skipped the failed log entry`))
     })
   }
   await cluster.ready()
@@ -226,6 +226,9 @@ test('a restore from the directory of a stuck node - names the entry, and gets p
     isDone: false,
     text: expect.stringContaining(`does not fail at log entry ${healthy}`),
   })
-  expect(await trapping(...restore, '--skip-entry', index)).toMatchObject({ isDone: true })
+  expect(await trapping(...restore, '--skip-entry', index)).toMatchObject({
+    isDone: true,
+    text: expect.stringContaining('Continuing without the entry'),
+  })
   expect(await rowsOf(fresh.nodes[0]!, 't')).toEqual([[1], [2]])
 })

@@ -66,9 +66,15 @@ const entry: fc.Arbitrary<SqlEntry> = fc
     featureLevel: fc.integer({ min: FIRST_LEVEL, max: NEWEST_LEVEL }),
     caller: fc.option(caller, { nil: undefined }),
     device: fc.option(device, { nil: undefined }),
-    parts: fc.option(fc.record({ counts: fc.array(fc.nat(50_000)), skipped: fc.array(fc.nat(200)) }), {
-      nil: undefined,
-    }),
+    parts: fc.option(
+      fc.record(
+        { counts: fc.array(fc.nat(50_000)), stepsMax: fc.maxSafeNat() },
+        { requiredKeys: ['counts'] },
+      ),
+      {
+        nil: undefined,
+      },
+    ),
     batch: fc.option(fc.oneof(text, fc.uint8Array({ maxLength: 200 })), { nil: undefined }),
   })
   .map(({ id, since, timeMs, ...command }) => ({

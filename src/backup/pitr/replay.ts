@@ -9,11 +9,11 @@ import { setImmediate } from 'node:timers/promises'
 import { AccessCopy, readSystem } from '../../auth/index.ts'
 import { assert, DebrosError, isNamespace, type Logger } from '../../base/index.ts'
 import {
+  describeSkip,
   FailedEntryGuard,
   memoryStore,
   NodeStateMachine,
   type SkippedPosition,
-  WHOLE,
   withoutSkipped,
 } from '../../cluster/index.ts'
 import { buffered, createKvMachine, type KvMachine, levelDatabase } from '../../kv/index.ts'
@@ -63,8 +63,8 @@ interface BackupScope {
 
 /** See `ReplayRun.guard`. */
 export function replayGuard(): FailedEntryGuard {
-  const advice = (index: number, nextSkip = WHOLE): string =>
-    `To continue without ${nextSkip === WHOLE ? 'that entry' : 'that one write'}, add --skip-entry ${index}. If the cluster has applied it, the result lacks that ` +
+  const advice = (index: number, nextSkip: number | undefined): string =>
+    `To continue ${describeSkip(nextSkip)}, add --skip-entry ${index}. If the cluster has applied it, the result lacks that ` +
     'write; a later restore point, or the archive of another node, may have it'
   return new FailedEntryGuard(
     { skipped: [] },

@@ -128,6 +128,7 @@ export class TableWatch {
     let command = entry.kind === 'command' ? decodeCommand(entry.data) : undefined
     if (command && SKIPPED.includes(command.kind)) return { entry: { ...entry, ...NOOP } }
     if (command?.kind === 'sql-with-messages') command = decodeCommand(command.entry)
+    if (command?.kind === 'skipped' && command.sql) command = decodeCommand(command.sql)
     if (command?.kind !== 'sql' && command?.kind !== 'load') return { entry }
     const { namespace } = command.kind === 'sql' ? command.sql : command.load
     return namespace === this.#watched.namespace ? { entry, command } : { entry }

@@ -130,7 +130,7 @@ export async function resolveRestorePoint(
  * `skipEntry` is left out only once it has failed, so that a wrong number cannot drop a healthy write.
  */
 export async function withReplay<T>(
-  { signal, showProgress, skipEntry = [] }: Pick<BackupCall, 'signal' | 'showProgress' | 'skipEntry'>,
+  { signal, showProgress, skipEntry = [], warn }: Omit<BackupCall, 'endpoint'>,
   { source, index, newWatch }: { source: ArchiveSource; index: number; newWatch?: () => TableWatch },
   use: (replay: Replay, directory: string, watch: TableWatch | undefined) => Promise<T>,
 ): Promise<T> {
@@ -169,6 +169,7 @@ export async function withReplay<T>(
     } catch (error) {
       const { remedy } = guard
       if (remedy !== undefined && skipEntry.includes(remedy.index)) {
+        warn?.(remedy.description)
         skipped.push(remedy)
         guard = replayGuard()
         attempt = 0

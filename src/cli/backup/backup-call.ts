@@ -13,6 +13,7 @@ export interface BackupCall {
   readonly showProgress: ((text: string) => void) | undefined
   /** The log entries to leave out when an archive is replayed. */
   readonly skipEntry?: readonly number[] | undefined
+  readonly warn?: (text: string) => void
 }
 
 export function skipEntryOption(): Option {
@@ -34,7 +35,13 @@ export async function withEndpoint(
   const endpoint = endpointAt(options, io.env)
   using stop = watchStopSignals(process)
   try {
-    await use({ endpoint, signal: stop.signal, showProgress, skipEntry: options.skipEntry })
+    await use({
+      endpoint,
+      signal: stop.signal,
+      showProgress,
+      skipEntry: options.skipEntry,
+      warn: (text) => io.error(text),
+    })
   } finally {
     endpoint.close()
   }

@@ -239,7 +239,7 @@ function addSkipEntry(parent: Command, io: Io): void {
         io.out(
           json
             ? JSON.stringify({ skipped: index })
-            : `skipped ${whole ? 'all of' : 'the failed request in'} log entry ${index}; the nodes continue after it`,
+            : `skipped ${whole ? 'all of' : 'what has failed in'} log entry ${index}; the nodes continue after it`,
         )
       },
     )

@@ -100,6 +100,9 @@ export type Command =
       readonly sql?: Uint8Array | undefined
     }
 
+/** In the `skips` of a skipped entry: all of it, rather than one part. */
+export const WHOLE = 0
+
 const NO_REQUEST = {
   requestId: new Uint8Array(0),
   sinceIndex: 0,

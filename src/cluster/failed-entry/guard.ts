@@ -13,6 +13,8 @@ import { type Entry, promised, type StateMachine, type StoredLog } from '../../r
 import { FAILED_ENTRY_FILE_NAME } from '../data-dir.ts'
 import {
   describeEntry,
+  describeSkip,
+  hasParts,
   isAt,
   nextSkipOf,
   type SkippedPosition,
@@ -58,6 +60,7 @@ export interface Stuck extends Required<SkippedPosition>, Pick<Failed, 'nextSkip
   readonly error: DebrosError
   /** Whether this node may have applied and acknowledged the entry before a restart. */
   readonly wasReplay: boolean
+  readonly hasParts: boolean
 }
 
 /** Throws if the file is unreadable: a node that forgot a skipped entry would apply it. */
@@ -101,10 +104,11 @@ export class FailedEntryGuard {
   }
 
   /** What a replay must skip to get past the entry that has failed twice. Undefined if nothing is left of that. */
-  get remedy(): SkippedPosition | undefined {
+  get remedy(): (SkippedPosition & { readonly description: string }) | undefined {
     const { failed } = this.#notes
     if (failed === undefined || failed.skips.at(-2) === WHOLE) return undefined
-    return { index: failed.index, skips: [...failed.skips, failed.nextSkip ?? WHOLE] }
+    const description = `${failed.problem}. Continuing ${describeSkip(failed.nextSkip)}`
+    return { index: failed.index, skips: [...failed.skips, failed.nextSkip ?? WHOLE], description }
   }
 
   /** What this node knows to have been skipped of an entry. */
@@ -115,8 +119,8 @@ export class FailedEntryGuard {
   }
 
   /** The skip that this node has promised to follow these with. */
-  promisedAfter({ index, skips }: SkippedPosition): number | undefined {
-    return this.#promised.find((one) => one.index === index)?.skips[skips.length]
+  promisedAfter({ index, term, skips }: SkippedPosition): number | undefined {
+    return this.#promised.find((one) => one.index === index && one.term === term)?.skips[skips.length]
   }
 
   /** Replaces skipped entries in a log that is being loaded, so that they are never applied, archived or sent. */
@@ -231,6 +235,7 @@ export class FailedEntryGuard {
       index,
       term,
       skips: skipsOf(entry),
+      hasParts: hasParts(entry),
       nextSkip: problem === undefined ? undefined : failed?.nextSkip,
       error,
       wasReplay: !isPromised && index <= this.#replaysThrough,
@@ -263,8 +268,9 @@ export class FailedEntryGuard {
    * Concurrent commands may intend different skips. The lowest wins, unless this node has begun another.
    */
   async promise({ index, term, skips }: Required<SkippedPosition>, nextSkip: number): Promise<void> {
-    const promised = this.promisedAfter({ index, skips }) ?? Number.POSITIVE_INFINITY
-    if (nextSkip < promised && !this.#isSkipping)
+    const promised = this.promisedAfter({ index, term, skips }) ?? Number.POSITIVE_INFINITY
+    const isLate = this.promisedAfter({ index, term, skips: [...skips, promised] }) !== undefined
+    if (nextSkip < promised && !isLate && !this.#isSkipping)
       this.#setPromise({ index, term, skips: [...skips, nextSkip] })
     await this.#save({ promised: this.#promised })
   }

@@ -6,14 +6,16 @@
 import type { Entry } from '../../raft/index.ts'
 import { encodeSqlEntry, partCountsOf, type SqlCommand, SqlEntryDecoder } from '../../sql/index.ts'
 import { VISITOR } from '../../sql/portable/index.ts'
-import { type Command, decodeCommand, encodeCommand } from '../codec/command-codec.ts'
+import { type Command, decodeCommand, encodeCommand, WHOLE } from '../codec/command-codec.ts'
 
 /**
  * What has been skipped of one entry, in order, since a replacement can fail too. Each item is the number of a part, or
  * {@link WHOLE}. A second `WHOLE` leaves an empty entry.
  */
 export type Skips = readonly number[]
-export const WHOLE = 0
+export { WHOLE }
+/** Skips nothing, but applies each queued request on its own, which shows the one that fails outside its statements. */
+export const SPLIT = 0xffff_ffff
 
 export interface SkippedPosition {
   readonly index: number
@@ -28,8 +30,7 @@ export function skipsOf({ kind, data }: Entry): Skips {
 }
 
 function skipsIn(command: Command): Skips {
-  if (command.kind === 'skipped') return command.skips
-  return (command.kind === 'sql' && command.sql.parts?.skipped) || []
+  return command.kind === 'skipped' ? command.skips : []
 }
 
 /** Whether this is the entry at that position, and lacks some of its skips. */
@@ -37,11 +38,24 @@ export function isAt(entry: Entry, { index, term = entry.term, skips }: SkippedP
   return entry.index === index && entry.term === term && skipsOf(entry).length < skips.length
 }
 
+/** Whether the entry holds several queued requests or offline writes. */
+export function hasParts({ data }: Entry): boolean {
+  const command = requestIn(decodeCommand(data))
+  return command.kind === 'sql' && partCountsOf(command.sql).length > 1
+}
+
 /** What to skip of an entry that has failed in `part`. Undefined if it has several parts, and none is to blame. */
-export function nextSkipOf({ data }: Entry, part: number | undefined): number | undefined {
-  const command = decodeCommand(data)
-  if (command.kind !== 'sql' || partCountsOf(command.sql).length <= 1) return WHOLE
-  return part === undefined || skipsIn(command).includes(part) ? undefined : part
+export function nextSkipOf(entry: Entry, part: number | undefined): number | undefined {
+  if (!hasParts(entry)) return WHOLE
+  const command = decodeCommand(entry.data)
+  if (part !== undefined && !skipsIn(command).includes(part)) return part
+  return command.kind === 'sql' && command.sql.parts !== undefined ? SPLIT : undefined
+}
+
+/** Completes "continue …". */
+export function describeSkip(skip: number | undefined): string {
+  if (skip === SPLIT) return 'with each of these writes on its own'
+  return `without ${skip === undefined ? 'all of these writes' : skip === WHOLE ? 'the entry' : 'that one write'}`
 }
 
 /** Whether the entry stores outbox messages if its SQL succeeds. */
@@ -88,8 +102,10 @@ function describeSql(command: SqlCommand, part: number | undefined): string {
   return part === undefined ? all : `number ${part} of ${all}`
 }
 
-/** Unwraps a SQL request that comes with outbox messages. */
+/** Unwraps a SQL request that comes with outbox messages, or of which only parts are skipped. */
 function requestIn(command: Command): Command {
+  if (command.kind === 'skipped' && command.sql && !command.skips.includes(WHOLE))
+    return decodeCommand(command.sql)
   if (command.kind !== 'sql-with-messages') return command
   const { request, command: sql } = new SqlEntryDecoder().decode(command.entry)
   return { kind: 'sql', request, sql }
@@ -112,10 +128,7 @@ export function withoutSkipped(
 function replacementOf(given: Command, skip: number): Command {
   const command = requestIn(given)
   const skips = [...skipsIn(given), skip]
-  if (command.kind === 'sql' && skip !== WHOLE) {
-    const parts = { counts: command.sql.parts?.counts ?? [], skipped: skips }
-    return { ...command, sql: { ...command.sql, parts } }
-  }
+  if (command.kind === 'sql' && skip !== WHOLE) return { kind: 'skipped', skips, sql: encodeCommand(command) }
   if (command.kind === 'kv' || command.kind === 'streams')
     return { kind: 'skipped', skips, request: command.request }
   if ((command.kind !== 'sql' && command.kind !== 'load') || command.request === undefined)

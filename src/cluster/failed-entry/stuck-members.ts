@@ -14,7 +14,7 @@ import { EntryQuery, EntryStanding, EntryState } from '../../wire/index.ts'
 import type { Consensus } from '../consensus.ts'
 import { DEFAULT_TIMEOUT_MS, NODE_INFO_TIMEOUT_MS } from '../defaults.ts'
 import type { FailedEntryGuard, Stuck } from './guard.ts'
-import { hasMessages, type Skips, WHOLE } from './skipped-entry.ts'
+import { describeSkip, hasMessages, type Skips, SPLIT, WHOLE } from './skipped-entry.ts'
 
 const METHOD = 'cluster/failed-entry'
 const POLL_MS = 500
@@ -37,11 +37,9 @@ interface StuckMembersComponents {
 type Standing = Partial<EntryStanding> & { readonly id: string }
 
 export function stuckAdvice(index: number, nextSkip: number | undefined): string {
-  const what =
-    nextSkip === undefined ? 'all of these writes' : nextSkip === WHOLE ? 'the entry' : 'that one write'
   return (
     'Start all nodes again. They wait before that entry, and take the state of any member that has applied it. If none ' +
-    `has, continue without ${what}: debros cluster skip-entry ${index}${nextSkip === undefined ? ' --whole' : ''}`
+    `has, continue ${describeSkip(nextSkip)}: debros cluster skip-entry ${index}${nextSkip === undefined ? ' --whole' : ''}`
   )
 }
 
@@ -101,7 +99,7 @@ export class StuckMembers {
     const { guard } = this.#components
     const { stuck } = guard
     if (stuck?.index !== index) {
-      if (guard.skipsAt(index).length > 0) return
+      if (guard.skipsAt(index).length > 0) return this.#checkSkipped(index, options)
       if (stuck !== undefined)
         throw refused(`${this.#selfId} is waiting at entry ${stuck.index}, not ${index}`)
       const standings = await this.#ask({ index, term: 0, skips: [] })
@@ -113,12 +111,21 @@ export class StuckMembers {
     await this.#agreeAndSkip(stuck, options)
     if (guard.stuck !== stuck && guard.skipsAt(index).length <= stuck.skips.length)
       throw refused(`${this.#selfId} has taken the state of another member`)
+    this.#checkSkipped(index, options)
     // The others follow meanwhile, so that the caller's next request succeeds.
     if (!(await pause(2 * POLL_MS, this.#lifetime.signal)))
       throw new DebrosError(
         'CALL_ABORTED',
         `${this.#selfId} has skipped entry ${index}, but has stopped again: see its log`,
         { outcome: 'unknown' },
+      )
+  }
+
+  #checkSkipped(index: number, { whole }: SkipEntryOptions): void {
+    if (whole && !this.#components.guard.skipsAt(index).includes(WHOLE))
+      throw new DebrosError(
+        'SKIP_REFUSED',
+        `another command has skipped only the failed writes of entry ${index}`,
       )
   }
 
@@ -145,6 +152,10 @@ export class StuckMembers {
           `entry ${index} holds several writes, and no single one has failed. To lose them all, add --whole`,
         )
       promise = options.whole ? WHOLE : Math.min(...wanted)
+      if (promise === WHOLE && stuck.hasParts && !options.whole)
+        throw refused(
+          `an earlier command has begun to skip all writes of entry ${index}, and cannot be undone: add --whole`,
+        )
     }
   }
 
@@ -153,7 +164,7 @@ export class StuckMembers {
     await guard.skip(skips, replaceEntry)
     onSkipped()
     logger.warn(
-      { index, ...(!skips.includes(WHOLE) && { onlyWrites: skips }) },
+      { index, ...(!skips.includes(WHOLE) && { onlyWrites: skips.filter((one) => one !== SPLIT) }) },
       'skipped the failed log entry, as an operator has requested',
     )
     this.#snapshotAfter(index).catch((error: unknown) => {

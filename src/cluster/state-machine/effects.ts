@@ -13,7 +13,7 @@ import {
   SqlEntryDecoder,
   type SqlEntryItem,
 } from '../../sql/index.ts'
-import type { readCommand } from '../codec/command-codec.ts'
+import { type readCommand, WHOLE } from '../codec/command-codec.ts'
 
 export type LogCommand = ReturnType<typeof readCommand>
 
@@ -101,7 +101,8 @@ export function effectsOf(
         }
       if (command.sql === undefined) return NONE
       const { request, command: sql } = new SqlEntryDecoder().decode(command.sql)
-      const item = { index, command: { ...sql, rejection: SKIPPED }, request: tagOf(request) }
+      const skipped = command.skips.includes(WHOLE) ? { rejection: SKIPPED } : { skippedParts: command.skips }
+      const item = { index, command: { ...sql, ...skipped }, request: tagOf(request) }
       return {
         sql: { item, timeMs: sql.timeMs, isRead: false, mayChangeDatabase: true, isSystem: false },
         isRequest: true,

@@ -361,7 +361,7 @@ export class SqlService implements GuardedDatabase {
     if (counts === undefined) this.#init.timeLimits.checkTexts({ namespace, mode: 'execute' }, inputs)
     let prepared = prepare('execute', inputs, { ...options, foreignKeys: this.#enforcesKeys })
     if (counts !== undefined && counts.length > 1)
-      prepared = { ...prepared, request: { ...prepared.request, parts: { counts, skipped: [] } } }
+      prepared = { ...prepared, request: { ...prepared.request, parts: { counts } } }
     const mayBeLarge = this.#checkWrite(prepared)
     const first = this.#sinceFirst()
     let mayHaveHappened = false

@@ -231,6 +231,7 @@ function trialOf(request: SqlRequest, stepsMax = 0) {
     isTrial: true,
     countsWork: true,
     stepsMax: Math.min(stepsMax || Infinity, stepsIn(trialMsOf(request))),
+    ...(request.parts && { parts: { ...request.parts, stepsMax } }),
   }
 }
 

@@ -24,7 +24,7 @@ import type { SqlCommand, SqlResult } from '../types.ts'
 import { CommandRun, type CommandRunInit } from './command-run.ts'
 import { mayReplace, traitsOf } from './command-traits.ts'
 import { DatabaseReads } from './database-reads.ts'
-import { PARTLY_SKIPPED, remainingRequests } from './entry-parts.ts'
+import { applyRemaining } from './entry-parts.ts'
 import { loadText } from './load-text.ts'
 import { OpenDatabase } from './open-database.ts'
 import { canShare, SharedTransaction } from './shared-transaction.ts'
@@ -55,11 +55,8 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
       )
     }
     if (command.rejection !== undefined) return [errorResult(command.rejection, 'refused')]
-    if (command.parts?.skipped.length) {
-      for (const request of remainingRequests(command))
-        this.apply(request, new RowKeeper({ isWanted: false }), recorder)
-      return [PARTLY_SKIPPED]
-    }
+    if (command.skippedParts !== undefined)
+      return applyRemaining(command, (one) => this.apply(one, new RowKeeper({ isWanted: false }), recorder))
     const { analyses } = this.components
     const traits = traitsOf(command, analyses)
     const { refusal, writesRules, reshapes, usesSession, inspectsConnection } = traits

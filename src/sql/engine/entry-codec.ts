@@ -54,7 +54,7 @@ const REQUEST = {
   parts: 0x72,
   isTrial: 0x78,
 } as const
-const PARTS = { count: 0x08, skipped: 0x10 } as const
+const PARTS = { count: 0x08, stepsMax: 0x10 } as const
 const CALLER = { id: 0x0a, claims: 0x12 } as const
 const STATEMENT = { sql: 0x0a, positional: 0x12, named: 0x1a, sameSql: 0x20 } as const
 const NAMED = { name: 0x0a, value: 0x12 } as const
@@ -146,11 +146,11 @@ function putCaller(caller: RowCaller): void {
   writer.close(from)
 }
 
-function putParts({ counts, skipped }: SqlParts): void {
+function putParts({ counts, stepsMax }: SqlParts): void {
   writer.byte(REQUEST.parts)
   const from = writer.open()
   for (const count of counts) putOptional(PARTS.count, count)
-  for (const part of skipped) putOptional(PARTS.skipped, part)
+  putOptional(PARTS.stepsMax, stepsMax)
   writer.close(from)
 }
 
@@ -457,16 +457,16 @@ function readCaller(reader: ByteReader): RowCaller {
 }
 
 function readParts(reader: ByteReader): SqlParts {
-  const [counts, skipped]: [number[], number[]] = [[], []]
+  const parts: { counts: number[]; stepsMax?: number } = { counts: [] }
   const end = messageEnd(reader)
   while (reader.at < end) {
     const field = reader.byte()
-    if (field === PARTS.count) counts.push(reader.count())
-    else if (field === PARTS.skipped) skipped.push(reader.count())
+    if (field === PARTS.count) parts.counts.push(reader.count())
+    else if (field === PARTS.stepsMax) parts.stepsMax = reader.count()
     else skipField(reader, field)
   }
   checkEnd(reader, end)
-  return { counts, skipped }
+  return parts
 }
 
 function readNamed(reader: ByteReader): [string, SqlParameter] {

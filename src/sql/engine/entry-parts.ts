@@ -2,7 +2,7 @@
  * Queued requests share log entries, and so do a sync client's offline writes. Each is a part of its entry. If one of
  * them crashes the engine, an operator skips only that part (see `cluster/failed-entry`).
  */
-import { crashedStatementOf, errorResult, SKIPPED } from '../errors.ts'
+import { crashedIn, crashedStatementOf, errorResult, SKIPPED } from '../errors.ts'
 import type { SqlCommand, SqlErrorResult, SqlResult, SqlStatement } from '../types.ts'
 
 const EMPTY: SqlStatement = { sql: '', positional: [], named: {} }
@@ -25,18 +25,26 @@ export function crashedPartOf(command: SqlCommand, error: unknown): number | und
 }
 
 /**
- * The queued requests that were not skipped, each as a command of its own. A queue resends requests that another one has
- * rolled back or timed out, but this entry's queue has ended with its node.
+ * Applies the queued requests that were not skipped, each as a command of its own with the full budget. A queue resends
+ * requests that another one has rolled back or timed out, but this entry's queue has ended with its node.
  */
-export function* remainingRequests(command: SqlCommand): Iterable<SqlCommand> {
+export function applyRemaining(
+  { parts, skippedParts, ...command }: SqlCommand,
+  apply: (request: SqlCommand) => void,
+): SqlResult[] {
+  const limits = { isTrial: false, stepsMax: parts?.stepsMax ?? command.stepsMax ?? 0 }
   let from = 0
-  for (const [i, count] of partCountsOf(command).entries()) {
+  for (const [i, count] of parts?.counts.entries() ?? []) {
     // A statement's random values depend on its position.
     const statements = command.statements.slice(0, from + count).fill(EMPTY, 0, from)
+    try {
+      if (!skippedParts?.includes(i + 1)) apply({ ...command, ...limits, statements })
+    } catch (error) {
+      throw crashedIn(statements[from], error)
+    }
     from += count
-    if (!command.parts?.skipped.includes(i + 1))
-      yield { ...command, statements, parts: undefined, isTrial: false }
   }
+  return [PARTLY_SKIPPED]
 }
 
 /** The only result of a batch of queued requests of which some were skipped. It is replicated state. */
@@ -47,6 +55,7 @@ export const PARTLY_SKIPPED: SqlErrorResult = {
 
 /** Whether these are the results of an entry that an operator has skipped, or a part of it. */
 export function wasSkipped([result]: readonly SqlResult[]): boolean {
-  if (result?.kind !== 'error' || result.details?.reason !== 'refused') return false
+  // Below feature level 6, a retry gets no details.
+  if (result?.kind !== 'error' || (result.details && result.details.reason !== 'refused')) return false
   return result.message === SKIPPED || result.message === PARTLY_SKIPPED.message
 }

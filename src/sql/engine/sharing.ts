@@ -92,7 +92,7 @@ export class Sharing {
     if (command.mode === 'load' || command.mode === 'query') return false
     if (command.device !== undefined || command.deviceSeed !== undefined) return false
     if (command.caller !== undefined || command.qualifyColumns === true || !isEstimated(command)) return false
-    if (hasSettings(command) || command.rejection !== undefined || command.parts?.skipped.length) return false
+    if (hasSettings(command) || (command.rejection ?? command.skippedParts) !== undefined) return false
     let before: string | undefined // the previous statement's SQL, which a bulk import repeats for every row
     return command.statements.every(({ sql }) => {
       const isPlain = sql === before || this.#analyses.get(sql).isPlainWrite

@@ -152,14 +152,14 @@ class DeviceWrites {
 
   constructor(
     target: DeviceTarget,
-    { device, rejection, parts, ...command }: SqlCommand & { readonly device: DeviceBatch },
+    { device, rejection, skippedParts, ...command }: SqlCommand & { readonly device: DeviceBatch },
     recorder: ChangeRecorder | undefined,
   ) {
     this.#target = target
     this.#command = { ...command, mode: 'execute', transaction: true, qualifyColumns: false }
     this.#batch = device
     this.#skipped = new Set(
-      device.writes.filter((_, i) => rejection !== undefined || parts?.skipped.includes(i + 1)),
+      device.writes.filter((_, i) => rejection !== undefined || skippedParts?.includes(i + 1)),
     )
     this.#recorder = recorder
     this.#isChecked = (command.featureLevel ?? 0) >= WRITE_EFFECTS_LEVEL

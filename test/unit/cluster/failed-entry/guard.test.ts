@@ -3,6 +3,7 @@ import { failedPartOf, NEWEST_LEVEL } from '../../../../src/base/index.ts'
 import {
   describeEntry,
   nextSkipOf,
+  SPLIT,
   skipsOf,
   WHOLE,
 } from '../../../../src/cluster/failed-entry/skipped-entry.ts'
@@ -147,6 +148,17 @@ describe('the guard against failed entries', () => {
     })
   })
 
+  it('keeps a promise against a late query, and does not count one of another term', async () => {
+    const node = new Node()
+    await node.failTwice()
+    await node.guard.promise({ index: 9, term: 1, skips: [2] }, 3)
+    await node.guard.promise({ index: 9, term: 1, skips: [] }, WHOLE)
+    expect([1, 2].map((term) => node.guard.promisedAfter({ index: 9, term, skips: [2] }))).toEqual([
+      3,
+      undefined,
+    ])
+  })
+
   it('says if it cannot record a failure', async () => {
     const node = new Node()
     vi.spyOn(node.store, 'write').mockRejectedValue(new Error('read-only'))
@@ -201,25 +213,60 @@ describe('a skipped entry', () => {
     }
   }
 
-  it.each([false, true])('keeps the other queued requests, with transaction %s', (transaction) => {
-    const parts = { counts: [1, 2, 1, 1], skipped: [] }
-    const entry = sqlEntry(10, { statements: inserts(1, 2, 666, 'missing', 5), parts, transaction })
-    const [failing, db] = [new TestEngine(), new TestEngine()]
-    for (const one of [failing, db]) one.execute('CREATE TABLE t (a)')
-    expect(partAt('666', failing, entry)).toBe(2)
-    expect(describeEntry(entry, 2)).toContain('number 2 of 4 queued writes')
-    expect(wasSkipped(applyTo(db, without(entry, 2)))).toBe(true)
-    expect(wasSkipped(applyTo(db, { ...entry, index: 11 }))).toBe(true)
-    expect(db.rows('SELECT * FROM t')).toEqual([[1], [5]])
+  it.each([{ transaction: false }, { transaction: true }, { transaction: true, featureLevel: 5 }])(
+    'keeps the other queued requests, with %o',
+    (more) => {
+      const parts = { counts: [1, 2, 1, 1] }
+      const entry = sqlEntry(10, { statements: inserts(1, 2, 666, 'missing', 5), parts, ...more })
+      const [failing, db] = [new TestEngine(), new TestEngine()]
+      for (const one of [failing, db]) one.execute('CREATE TABLE t (a)')
+      expect(partAt('666', failing, entry)).toBe(2)
+      expect(describeEntry(entry, 2)).toContain('number 2 of 4 queued writes')
+      expect(wasSkipped(applyTo(db, without(entry, 2)))).toBe(true)
+      expect(wasSkipped(applyTo(db, { ...entry, index: 11 }))).toBe(true)
+      expect(db.rows('SELECT * FROM t')).toEqual([[1], [5]])
+    },
+  )
+
+  it('gives the other queued requests their full budget, also after a trial run', () => {
+    const db = new TestEngine()
+    db.execute('CREATE TABLE t (a)')
+    const count = '(WITH r(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r LIMIT 20000) SELECT count(*) FROM r)'
+    const trial = {
+      isTrial: true,
+      countsWork: true,
+      stepsMax: 40_000,
+      parts: { counts: [1, 1], stepsMax: 1e9 },
+    }
+    applyTo(db, without(sqlEntry(10, { statements: inserts(666, count), ...trial }), 1))
+    expect(db.rows('SELECT * FROM t')).toEqual([[20_000]])
+  })
+
+  it('blames a queued request for its commit, once the batch is split', () => {
+    const db = new TestEngine()
+    db.execute('CREATE TABLE t (a)')
+    const entry = sqlEntry(10, {
+      statements: inserts(1, 2, 3),
+      parts: { counts: [1, 1, 1] },
+      transaction: true,
+    })
+    const { control } = Connection.prototype
+    let commits = 0
+    using _ = vi.spyOn(Connection.prototype, 'control').mockImplementation(function (...args) {
+      if (args[0] === 'COMMIT' && ++commits === 2) throw new TypeError('a bug')
+      return control.apply(this, args)
+    })
+    expect(partAt('nothing', db, without(entry, SPLIT))).toBe(2)
+    expect(nextSkipOf(without(entry, SPLIT), undefined)).toBeUndefined()
   })
 
   it('is the same whether its skips are made at once or one by one', () => {
-    const entry = sqlEntry(10, { statements: inserts(1, 2, 3), parts: { counts: [1, 1, 1], skipped: [] } })
+    const entry = sqlEntry(10, { statements: inserts(1, 2, 3), parts: { counts: [1, 1, 1] } })
     expect(without(without(entry, 2), 2, 3)).toEqual(without(entry, 2, 3))
     expect(skipsOf(without(without(entry, 2), 2, WHOLE))).toEqual([2, WHOLE])
     expect([nextSkipOf(entry, 2), nextSkipOf(entry, undefined), nextSkipOf(LOG[0], 1)]).toEqual([
       2,
-      undefined,
+      SPLIT,
       WHOLE,
     ])
   })
