@@ -197,8 +197,7 @@ static void changed(void *p, sqlite3 *db, int op, const char *zDb, const char *z
   if( db->pPreUpdate->v->nFrame<watch.depthMin ) return;
   if( pTab!=pKnown ){
     known = watch.identify(pTab, zName, pTab->nCol);
-    /* ANALYZE reports sqlite_stat1 as a table without columns, which is never watched. */
-    hasId = SINCE_7( known && ) HasRowid(pTab) && sqlite3RowidAlias(pTab)!=0;
+    hasId = HasRowid(pTab) && sqlite3RowidAlias(pTab)!=0;
     pKnown = pTab;
   }
   if( known==0 ) return;

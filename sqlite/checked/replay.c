@@ -291,10 +291,6 @@ static int onJudge(int action, const char *a, const char *b, const char *zDb){
 
 static int onTable(Table *pTab, const char *zName, int nCol){
   touchText(zName);
-  if( sqlite3_strnicmp(zName, "sqlite_", 7)==0 ){   /* never watched; ANALYZE's table has no columns to read */
-    resultNextInteger(CALLBACK_WATCH, 0);
-    return 0;
-  }
   for(int i=0; i<nCol; i++) touchText(debros_column(pTab, i));
   return resultNextInteger(CALLBACK_WATCH, 1);
 }

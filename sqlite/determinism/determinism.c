@@ -35,6 +35,31 @@ static int ordinaryError(sqlite3 *db, int rc){
   return rc;
 }
 
+/* Whether DELETE without WHERE may clear a table's b-trees. Rules and a sync client's filter must see each row. */
+static int mayTruncate(sqlite3 *db){
+  return db!=rls.db && dev.mode==DEV_OFF;
+}
+
+/*
+** Generates a loop that reports each row of a table to the change hook, before DELETE without WHERE clears its b-trees.
+** SQLite would delete the rows one by one instead, which frees the pages in another order.
+*/
+static void reportTruncation(Parse *pParse, Table *pTab, int iDb){
+  Vdbe *v = pParse->pVdbe;
+  int iCur, addrRewind;
+  assert( IsOrdinaryTable(pTab) );
+  if( pParse->db->xPreUpdateCallback==0 || pParse->nested || (pTab->tabFlags & TF_Shadow) ) return;
+  iCur = pParse->nTab++;
+  sqlite3OpenTable(pParse, iCur, iDb, pTab, OP_OpenWrite);
+  addrRewind = sqlite3VdbeAddOp1(v, OP_Rewind, iCur);
+  sqlite3VdbeAddOp2(v, OP_Delete, iCur, OPFLAG_ISNOOP);
+  sqlite3VdbeAppendP4(v, pTab, P4_TABLE);
+  sqlite3VdbeChangeP5(v, OPFLAG_SAVEPOSITION);   /* takes the rowid from the cursor */
+  sqlite3VdbeAddOp2(v, OP_Next, iCur, addrRewind+1);
+  sqlite3VdbeJumpHere(v, addrRewind);
+  sqlite3VdbeAddOp1(v, OP_Close, iCur);
+}
+
 /*
 ** Whether the connection has compiled or run a statement whose result depends on its caches, or that has made them stale.
 ** Only a new connection has the same result on every replica then, and it must be closed afterwards.

@@ -41,6 +41,21 @@ const COMPILING: readonly Change[] = [
   ['sqlite3_str_appendf(&x, "vtab:%p", pVtab);', '(void)pVtab; sqlite3_str_appendall(&x, "vtab");'],
 ]
 
+/** A transaction's draft captures no changes, but its commit may. Both must write the same pages, in the same way. */
+const CHANGE_HOOK: readonly Change[] = [
+  [
+    '   && db->xPreUpdateCallback==0\n#endif\n  ){',
+    '   && mayTruncate(db)\n#endif\n  ){\n    reportTruncation(pParse, pTab, iDb);',
+  ],
+  after(
+    'typedef struct With With;',
+    'static int mayTruncate(sqlite3*);\nstatic void reportTruncation(Parse*, Table*, int iDb);',
+  ),
+  // Statistics are never captured.
+  ['      }else if( db->xPreUpdateCallback ){', '      }else if( 0 ){'],
+  ['  if( db->xPreUpdateCallback ){\n    pStat1 =', '  if( 0 ){\n    pStat1 ='],
+]
+
 /** Corrections to meter.ts, for what happens after the meter is spent. */
 const SPENT_METER: readonly Change[] = [
   // The parser must not get another token: its actions expect that there was no error before.
@@ -172,6 +187,7 @@ const NESTING: readonly Change[] = [
 export const DETERMINISM: readonly Change[] = [
   ...GUARDS,
   ...COMPILING,
+  ...CHANGE_HOOK,
   ...SPENT_METER,
   ...BYPASSES,
   ...VIRTUAL_TABLES,

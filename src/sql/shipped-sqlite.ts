@@ -47,7 +47,7 @@ const BUILDS = {
     areDrawsAlike: true,
   },
   'rules-7': {
-    sha256: '92649ff0d7011307210ced20bc0beef6fde3ce230b7cdc35906bb6c3cc0c6364',
+    sha256: '20d355223bbbedae310a39b00b042083bcaa5701ce424a0ea1f90e8e228fd8cf',
     areDrawsAlike: true,
   },
 } as const satisfies Readonly<Record<string, BuildFacts>>
