@@ -80,7 +80,8 @@ async function generate(): Promise<void> {
     }
   }
   await Promise.all(Array.from({ length: Number(values.jobs) }, job))
-  console.log(`seeds ${first} to ${next - 1}`)
+  const { user, system } = process.cpuUsage()
+  console.log(`seeds ${first} to ${next - 1}, in ${((user + system) / 60e6).toFixed(1)} CPU-minutes`)
   for (const [what, count] of Object.entries(counts).sort(([, a], [, b]) => b - a))
     if (values.errors || !what.startsWith('error: '))
       console.log(`${count.toLocaleString('en').padStart(12)}  ${what}`)

@@ -1,8 +1,9 @@
 /**
  * Replicas that apply the same commands end up with the same bytes and give the same results, despite restarts from a
- * snapshot, lost connections, local reads, digests, different batches, and instances of SQLite that have used much
- * memory.
+ * snapshot, local reads, retries, pages on disk, and changes of the capture settings or of SQLite's build. The fuzzer
+ * (test/fuzz) varies the SQL instead.
  */
+
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -24,6 +25,7 @@ import {
 import { openPageFile, PageFile } from '../../src/sql/pages/page-disk.ts'
 import { compileByLevel, type SqliteBinary } from '../../src/sql/sqlite/sqlite-binary.ts'
 import { runs } from '../runs.ts'
+import { digestOf, restoreInto, snapshotOf } from '../unit/sql/support.ts'
 
 const binary = compileSqlite()
 const byRules = compileByLevel()
@@ -295,28 +297,6 @@ function disturb(engine: SqlEngine, what: Disturbance): void {
   }
 }
 
-function snapshotOf(engine: SqlEngine): Buffer {
-  const snapshot = engine.snapshot()
-  const chunks: Uint8Array[] = []
-  for (let chunk = snapshot.next(); chunk !== undefined; chunk = snapshot.next()) chunks.push(chunk)
-  snapshot.release()
-  return Buffer.concat(chunks)
-}
-
-function restoreInto(engine: SqlEngine, bytes: Uint8Array): void {
-  const restore = engine.restore()
-  restore.push(bytes)
-  restore.finish()
-}
-
-function digestOf(engine: SqlEngine): string {
-  const digest = engine.digest()
-  let hex = digest.step()
-  while (hex === undefined) hex = digest.step()
-  digest.release()
-  return hex
-}
-
 function withoutTime(outcome: RequestOutcome<readonly SqlResult[]> | undefined): unknown {
   if (outcome?.kind !== 'done') return outcome
   const result = outcome.result.map((each) => ('time' in each ? { ...each, time: 0 } : each))
@@ -454,32 +434,6 @@ describe('sql determinism', () => {
         for (const other of others) expect(other).toBe(digest)
       }),
       { numRuns: runs(12) },
-    )
-  })
-
-  it('running an entry again in a fresh instance gives the same result', { tags: 'ci' }, async () => {
-    const step = fc.record({ command, request })
-    await fc.assert(
-      fc.asyncProperty(
-        fc.array(step, { maxLength: 10, size: 'max' }),
-        fc.boolean(),
-        async (steps, captures) => {
-          await turn()
-          const [plain, careful] = [binary, large].map((build) => new SqlEngine({ binary: build })) as [
-            SqlEngine,
-            SqlEngine,
-          ]
-          const settings = { serviceId: '', rowIdsOnly: false, tableFilter: '' }
-          const items = steps.map((each, i) => ({ index: i + 2, ...each, wantResults: true }))
-          const [expected, results] = [plain, careful].map((engine) => {
-            if (captures) engine.configureChanges(settings, 1)
-            return [setUp, ...items].map((item) => withoutTime(engine.apply([item])[0]))
-          })
-          expect(results).toEqual(expected)
-          expect(snapshotOf(careful).equals(snapshotOf(plain))).toBe(true)
-        },
-      ),
-      { numRuns: runs(10) },
     )
   })
 

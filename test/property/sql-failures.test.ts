@@ -3,6 +3,7 @@
  * and with each way of counting a budget forced. Their bytes, results and captured changes must be equal, and equal plain
  * SQLite's.
  */
+
 import { setImmediate as turn } from 'node:timers/promises'
 import fc from 'fast-check'
 import initSqlJs from 'sql.js'
@@ -11,7 +12,8 @@ import { KEPT, NEWEST_LEVEL } from '../../src/base/index.ts'
 import { batchRequest } from '../../src/sql/batches/plan.ts'
 import { type SqlApplyItem, SqlEngine, type SqlResult } from '../../src/sql/index.ts'
 import { NEW_SESSION } from '../../src/sql/portable/index.ts'
-import { compileByLevel, type SqliteBinary } from '../../src/sql/sqlite/sqlite-binary.ts'
+import { compileByLevel } from '../../src/sql/sqlite/sqlite-binary.ts'
+import { FORCED_PATHS } from '../fuzz/oracles/replica.ts'
 import { runs } from '../runs.ts'
 import { restoreInto, resultsOf, snapshotOf, stmt, tag } from '../unit/sql/support.ts'
 import { ChangedCopy, eventsOf } from './changed-copy.ts'
@@ -27,32 +29,6 @@ import {
 import { type Answer, SqliteSession, WHOLE } from './sqlite-session.ts'
 
 const binaryFor = compileByLevel()
-
-/** It reports so much memory that every entry is applied again, in a new instance. */
-function large(binary: SqliteBinary): SqliteBinary {
-  return {
-    ...binary,
-    instantiate: () => {
-      const instance = binary.instantiate()
-      Object.defineProperty(instance.memory, 'size', { value: 2 ** 31 })
-      return instance
-    },
-  }
-}
-
-/** No estimate of the meter is enough, so it counts every entry exactly, on a new connection. */
-function doubting(binary: SqliteBinary): SqliteBinary {
-  return {
-    ...binary,
-    instantiate: () => {
-      const instance = binary.instantiate()
-      const begin = instance.api._debros_meter_begin!
-      instance.api._debros_meter_begin = (units, keptMax, ...rest) =>
-        begin(keptMax > 0 ? 0 : units, keptMax, ...rest)
-      return instance
-    },
-  }
-}
 
 interface Setting {
   readonly level: number
@@ -104,7 +80,8 @@ function applyEverywhere(
   const binary = binaryFor(given.level)
   const [warm, cold, restored, batched] = [0, 1, 2, 3].map(() => engineOf(given))
   // Older levels have another result on these paths, so their replicas have to agree on the path instead.
-  const forced = given.level < 6 ? [] : [large(binary), doubting(binary)].map((one) => engineOf(given, one))
+  const forced =
+    given.level < 6 ? [] : Object.values(FORCED_PATHS).map((force) => engineOf(given, force(binary)))
   for (const [i, item] of items.entries()) {
     warm.query('n', [stmt('SELECT * FROM source, temp.sqlite_schema'), stmt('PRAGMA integrity_check')])
     warm.classify('n', 'statements' in item.command ? item.command.statements : [])
@@ -211,31 +188,8 @@ describe('failing statements', () => {
     await fc.assert(property, { numRuns: runs(40) })
   })
 
-  it('have one result under tight budgets, in batches and under rules, and say whether they kept changes', {
-    tags: 'ci',
-  }, async () => {
-    const property = fc.asyncProperty(
-      setting(NEWEST_LEVEL),
-      some(anyEntry(NEWEST_LEVEL)),
-      async (given, random) => {
-        await turn()
-        const entries = [setUp(given), RULES, ...random]
-        let before: unknown
-        const items = entries.map((entry, i) => itemOf(entry, i, given.level))
-        const engine = applyEverywhere(given, items, (outcome, _, warm) => {
-          const content = contentOf(rowsIn(warm))
-          const results = outcome.kind === 'done' ? outcome.result : []
-          if (results.every((result) => result.kind === 'error' && !result.details?.keptChanges))
-            expect(content).toEqual(before)
-          before = content
-        })
-        expectCaptured(engine)
-      },
-    )
-    await fc.assert(property, { numRuns: runs(40) })
-  })
-
-  it.each([3, 4, 5])(
+  // The fuzzer does this for the newest level.
+  it.each([3, 4, 5, 6])(
     'have one result at feature level %i, however warm a replica is',
     { tags: 'ci' },
     async (level) => {

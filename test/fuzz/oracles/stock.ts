@@ -44,6 +44,7 @@ export class Stock implements Disposable {
     )
       return false
     const answers = this.#run(request)
+    if (this.#hasRandomRowids()) return false
     expectSame(
       "a result differs from stock SQLite's",
       results.map(answerOf).map(comparable),
@@ -60,6 +61,16 @@ export class Stock implements Disposable {
       if (typeof answer !== 'string')
         expectSame("a table differs from stock SQLite's", comparable(rows(sql)), comparable(answer))
     }
+  }
+
+  /** Once a table has the largest rowid, its new ones are random. */
+  #hasRandomRowids(): boolean {
+    const column = (sql: string): unknown[] => [this.#answer({ sql, named: {} })].flat(2)
+    const tables = column("SELECT name FROM sqlite_schema WHERE type = 'table'")
+    const rowids = ['last_insert_rowid()', ...tables.map((name) => `max(rowid) FROM ${name}`)]
+    return rowids
+      .flatMap((what) => column(`SELECT ${what}`))
+      .some((id) => typeof id === 'bigint' && id > 2n ** 40n)
   }
 
   #run(request: Request): Answer[] {
