@@ -43,14 +43,6 @@ export const RELEASE = [
   // Load and soak tests.
   'test/faults/{gateway,gateway-feeds,pubsub,vanished-clients}.test.ts',
   'test/operations/{following,large-reads,large-requests}.test.ts',
-  // Long scenarios under faults. Earlier tiers have the simulator and the fault suite for the same guarantees.
-  'test/faults/{kept-topics,survival}.test.ts',
-  'test/operations/{archive-timelines,moments,rows-mirrored}.test.ts',
-  // Each test starts a cluster of processes, for a feature whose logic has unit tests.
-  'test/operations/{change-capture,load-database,node-certificates}.test.ts',
-  'test/faults/{rqlited-joining,starting-together}.test.ts',
-  // Starts a process for every command that the console offers to copy.
-  'test/faults/console-copied.test.ts',
 ]
 
 /** These install other software or need the executable. `.ci/run` names some of them, and `release:check` runs all. */
@@ -63,6 +55,6 @@ export const TAGS = [
   { name: 'ci', description: 'Takes about a second or more, so `make test` leaves it to `.ci/run`.' },
   {
     name: 'release',
-    description: 'Tests memory, size or load, or is very slow, so only `release:check` runs it.',
+    description: 'Tests memory, size or load, or needs WebKit, so only `release:check` runs it.',
   },
 ]

@@ -138,9 +138,7 @@ describe('Chromium', () => {
     ).toEqual([])
   })
 
-  test('site data is cleared under open tabs - they reopen the replica, and share it', {
-    tags: 'release',
-  }, async () => {
+  test('site data is cleared under open tabs - they reopen the replica, and share it', async () => {
     const owner = crypto.randomUUID()
     const [first, second] = await twoTabs(owner)
     await first.send('Storage.clearDataForOrigin', { origin: site.origin, storageTypes: 'all' })
@@ -152,9 +150,7 @@ describe('Chromium', () => {
     await write(second, 'c')
   })
 
-  test('site data is cleared under open tabs - a new tab gets a new replica, which keeps its writes', {
-    tags: 'release',
-  }, async () => {
+  test('site data is cleared under open tabs - a new tab gets a new replica, which keeps its writes', async () => {
     const owner = crypto.randomUUID()
     const old = await open(owner)
     await write(old, 'a')

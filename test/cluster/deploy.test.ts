@@ -18,7 +18,7 @@ const OPERATOR = `operator:${operatorOf(SECRET).password}`
 /** DEPLOY_EXECUTABLE=FILE runs the nodes from the single executable. */
 const executable = process.env.DEPLOY_EXECUTABLE
 const SLOWLY = { timeout: 90_000, interval: 250 }
-const RELEASE = { tags: 'release', timeout: 400_000 }
+const LONG = { timeout: 400_000 }
 const signing = await generateKeyPair('ES256')
 const JWKS = JSON.stringify({ keys: [await exportJWK(signing.publicKey)] })
 
@@ -216,7 +216,7 @@ test('deploy - a switch loses no request, and code that throws is not switched t
   expect((await get('/assets/main-Abcdefg1.js', { method: 'HEAD' })).status).toBe(200)
 })
 
-test('deploy - ten deployments and a rollback lose no request', RELEASE, async () => {
+test('deploy - ten deployments and a rollback lose no request', LONG, async () => {
   const seen = await underLoad(async () => {
     for (let version = 3; version <= 12; version++) expect(await deploy(version)).toMatch(/^exit 0/)
     expect(await debros('deploy rollback')).toContain('Version 11 is live')
@@ -225,7 +225,7 @@ test('deploy - ten deployments and a rollback lose no request', RELEASE, async (
   expect(await json('/api/version')).toBe(11)
 })
 
-test('deploy - code that loops or leaks is restarted, without an election', RELEASE, async () => {
+test('deploy - code that loops or leaks is restarted, without an election', LONG, async () => {
   const term = async () => (await (await fetch(`${nodes[0].url}/status`, asOperator)).json()).store.raft.term
   const before = await term()
   for (const route of ['loop', 'leak']) {
@@ -237,7 +237,7 @@ test('deploy - code that loops or leaks is restarted, without an election', RELE
   expect(await term()).toBe(before)
 })
 
-test('deploy - another node repeats the tick of a killed one, which later catches up', RELEASE, async () => {
+test('deploy - another node repeats the tick of a killed one, which later catches up', LONG, async () => {
   expect(await deploy(14, { schedules: ['*/10 * * * * *'] })).toMatch(/^exit 0/)
   await expect.poll(() => json('/api/ticks'), SLOWLY).toHaveLength(1)
   const [{ time, pid }] = await json('/api/ticks')
@@ -251,7 +251,7 @@ test('deploy - another node repeats the tick of a killed one, which later catche
 
 test(
   'deploy - secrets stay hidden, and the archive brings the app back once a valid key activates it',
-  RELEASE,
+  LONG,
   async () => {
     expect(await debros('deploy secret set TOKEN', { input: 'very private\n' })).toMatch(/^exit 0/)
     expect(await debros('deploy secret rotate AUTH')).toMatch(/^exit 0/)

@@ -80,44 +80,39 @@ test('lock command - its holder is killed, paused, and loses its guard: the job 
   expect(tokens()).toEqual(tokens().sort((a, b) => a - b))
 }, 240_000)
 
-test(
-  "lock command - its holder's node is paused: the job keeps running",
-  { tags: 'release' },
-  async () => {
-    await using cluster = await ProcessCluster.start()
-    const [first] = cluster.nodes
-    const holder = spawnTracked(
-      process.execPath,
-      [
-        PROGRAM,
-        'lock',
-        'steady',
-        '--ttl',
-        '20s',
-        '--peers',
-        cluster.nodes.map((n) => n.clientAddress).join(','),
-      ].concat(['--', 'sh', '-c', 'while :; do echo; sleep 0.1; done']),
-      { stdio: 'pipe' },
-    )
-    let written = 0
-    holder.stdout?.on('data', () => {
-      written += 1
-    })
-    await cluster.until(60_000, 'the job to run', async () => written > 0)
-    first?.pause()
-    const bootstrapPeers = [`/ip4/${cluster.nodes[1].clientAddress.replace(':', '/tcp/')}`]
-    await using client = newClient({ appName: 'default', bootstrapPeers })
-    // After three renewals, the job has also outlived the TTL with which it started.
-    let [renewals, leftMs] = [0, Number.POSITIVE_INFINITY]
-    await cluster.until(90_000, 'the lock to be renewed through another node', async () => {
-      const [ticket] = await Array.fromAsync(client.storage().entries({ prefix: 'lock/steady/' }))
-      if (ticket.ttlMs > leftMs + 3_000) renewals++
-      leftMs = ticket.ttlMs
-      return renewals === runs(3, 1)
-    })
-    const before = written
-    await cluster.until(60_000, 'the job to go on', async () => written > before)
-    first?.resume()
-  },
-  240_000,
-)
+test("lock command - its holder's node is paused: the job keeps running", async () => {
+  await using cluster = await ProcessCluster.start()
+  const [first] = cluster.nodes
+  const holder = spawnTracked(
+    process.execPath,
+    [
+      PROGRAM,
+      'lock',
+      'steady',
+      '--ttl',
+      '20s',
+      '--peers',
+      cluster.nodes.map((n) => n.clientAddress).join(','),
+    ].concat(['--', 'sh', '-c', 'while :; do echo; sleep 0.1; done']),
+    { stdio: 'pipe' },
+  )
+  let written = 0
+  holder.stdout?.on('data', () => {
+    written += 1
+  })
+  await cluster.until(60_000, 'the job to run', async () => written > 0)
+  first?.pause()
+  const bootstrapPeers = [`/ip4/${cluster.nodes[1].clientAddress.replace(':', '/tcp/')}`]
+  await using client = newClient({ appName: 'default', bootstrapPeers })
+  // After three renewals, the job has also outlived the TTL with which it started.
+  let [renewals, leftMs] = [0, Number.POSITIVE_INFINITY]
+  await cluster.until(90_000, 'the lock to be renewed through another node', async () => {
+    const [ticket] = await Array.fromAsync(client.storage().entries({ prefix: 'lock/steady/' }))
+    if (ticket.ttlMs > leftMs + 3_000) renewals++
+    leftMs = ticket.ttlMs
+    return renewals === runs(3, 1)
+  })
+  const before = written
+  await cluster.until(60_000, 'the job to go on', async () => written > before)
+  first?.resume()
+}, 240_000)

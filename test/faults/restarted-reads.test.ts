@@ -99,50 +99,51 @@ async function rowsAt(node: ProcessNode, level: string): Promise<number | undefi
   return (JSON.parse(text as string) as { results: [{ values: [[number]] }] }).results[0].values[0][0]
 }
 
-test('restart - a process killed under load returns nothing older, alone or with the others', {
-  ...WAIT,
-  tags: 'release',
-}, async () => {
-  await using cluster = await ProcessCluster.start()
-  const [victim, ...others] = cluster.nodes as [ProcessNode, ...ProcessNode[]]
-  await victim.client.execute(['CREATE TABLE t (v)'])
-  let acknowledged = 0
-  let seen = 0
-  let killed = false
-  const write = async (): Promise<void> => {
-    while (!killed) {
-      const result = await victim.client.execute(['INSERT INTO t VALUES (1)']).catch(() => undefined)
-      if (result !== undefined) acknowledged++
+test(
+  'restart - a process killed under load returns nothing older, alone or with the others',
+  WAIT,
+  async () => {
+    await using cluster = await ProcessCluster.start()
+    const [victim, ...others] = cluster.nodes as [ProcessNode, ...ProcessNode[]]
+    await victim.client.execute(['CREATE TABLE t (v)'])
+    let acknowledged = 0
+    let seen = 0
+    let killed = false
+    const write = async (): Promise<void> => {
+      while (!killed) {
+        const result = await victim.client.execute(['INSERT INTO t VALUES (1)']).catch(() => undefined)
+        if (result !== undefined) acknowledged++
+      }
     }
-  }
-  const look = async (): Promise<void> => {
-    while (!killed) seen = Math.max(seen, (await rowsAt(victim, 'none')) ?? 0)
-  }
-  const load = [...Array.from({ length: 16 }, write), look(), look()]
-  await cluster.until(60_000, 'some thousand entries', async () => acknowledged >= 2_000)
-  await Promise.all(cluster.nodes.map((node) => node.kill()))
-  killed = true
-  await Promise.all(load)
+    const look = async (): Promise<void> => {
+      while (!killed) seen = Math.max(seen, (await rowsAt(victim, 'none')) ?? 0)
+    }
+    const load = [...Array.from({ length: 16 }, write), look(), look()]
+    await cluster.until(60_000, 'some thousand entries', async () => acknowledged >= 2_000)
+    await Promise.all(cluster.nodes.map((node) => node.kill()))
+    killed = true
+    await Promise.all(load)
 
-  cluster.restart(victim)
-  const alone: number[] = []
-  await cluster.until(60_000, 'answers of a node alone', async () => {
-    const answers = await Promise.all(
-      ['none', 'weak', 'auto', '', 'linearizable'].map((level) => rowsAt(victim, level)),
-    )
-    expect(answers.slice(1)).toEqual([undefined, undefined, undefined, undefined])
-    if (answers[0] !== undefined) alone.push(answers[0])
-    return alone.length >= 20
-  })
-  expect(Math.min(...alone)).toBeGreaterThanOrEqual(seen)
-
-  for (const node of others) cluster.restart(node)
-  for (const level of ['none', 'weak', 'auto', '', 'linearizable', 'strong']) {
-    let rows: number | undefined
-    await cluster.until(60_000, `an answer at level ${level}`, async () => {
-      rows = await rowsAt(victim, level)
-      return rows !== undefined
+    cluster.restart(victim)
+    const alone: number[] = []
+    await cluster.until(60_000, 'answers of a node alone', async () => {
+      const answers = await Promise.all(
+        ['none', 'weak', 'auto', '', 'linearizable'].map((level) => rowsAt(victim, level)),
+      )
+      expect(answers.slice(1)).toEqual([undefined, undefined, undefined, undefined])
+      if (answers[0] !== undefined) alone.push(answers[0])
+      return alone.length >= 20
     })
-    expect(rows, level).toBeGreaterThanOrEqual(level === 'none' ? Math.max(...alone) : acknowledged)
-  }
-})
+    expect(Math.min(...alone)).toBeGreaterThanOrEqual(seen)
+
+    for (const node of others) cluster.restart(node)
+    for (const level of ['none', 'weak', 'auto', '', 'linearizable', 'strong']) {
+      let rows: number | undefined
+      await cluster.until(60_000, `an answer at level ${level}`, async () => {
+        rows = await rowsAt(victim, level)
+        return rows !== undefined
+      })
+      expect(rows, level).toBeGreaterThanOrEqual(level === 'none' ? Math.max(...alone) : acknowledged)
+    }
+  },
+)

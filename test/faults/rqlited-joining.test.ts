@@ -133,9 +133,7 @@ describe('joining and leaving by the flags of rqlited', { timeout: 240_000 }, ()
     expect(misled.output).toContain(`${other.apiAddress} is the address of an HTTP API`)
   })
 
-  test('three started at once - one command line for the first start and every later one', {
-    tags: 'release',
-  }, async () => {
+  test('three started at once - one command line for the first start and every later one', async () => {
     await using nodes = await RqlitedNodes.create()
     const cluster = [await nodes.add(), await nodes.add(), await nodes.add()]
     const addresses = cluster.map(({ raftAddress }) => raftAddress).join(',')

@@ -39,9 +39,7 @@ describe('rqlited', { timeout: 240_000 }, () => {
     await node.until('its new address', async () => (await node.members())[name]?.addr === node.raftAddress)
   })
 
-  test('three nodes - start together with nothing but a Consul, and find each other again', {
-    tags: 'release',
-  }, async () => {
+  test('three nodes - start together with nothing but a Consul, and find each other again', async () => {
     const program = findConsul()
     await using consul = program === undefined ? await startStandIn() : await startConsul(program)
     await using nodes = await RqlitedNodes.create()
@@ -98,7 +96,7 @@ describe('rqlited', { timeout: 240_000 }, () => {
     expect(await third.query('SELECT v FROM t')).toEqual({ results: [ROW] })
   })
 
-  test('listening everywhere - others are told the advertised addresses', { tags: 'release' }, async () => {
+  test('listening everywhere - others are told the advertised addresses', async () => {
     await using nodes = await RqlitedNodes.create()
     const everywhere = (node: Rqlited): string[] => [
       ...['-http-addr', `0.0.0.0:${node.apiAddress.split(':')[1]}`, '-http-adv-addr', node.apiAddress],
@@ -121,7 +119,7 @@ describe('rqlited', { timeout: 240_000 }, () => {
     }
   })
 
-  test('a peers file - brings killed nodes back at other addresses', { tags: 'release' }, async () => {
+  test('a peers file - brings killed nodes back at other addresses', async () => {
     await using nodes = await RqlitedNodes.create()
     const cluster = await nodes.addThree()
     await cluster[0].execute('CREATE TABLE t (v INTEGER)', 'INSERT INTO t VALUES (1)')

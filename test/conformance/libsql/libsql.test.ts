@@ -1,4 +1,5 @@
 /** Tools that were written for libSQL work with a cluster, as the manual says. The programs in project/ assert. */
+import { spawnSync } from 'node:child_process'
 import { cp, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { beforeAll, beforeEach, describe, expect, test } from 'vitest'
@@ -79,7 +80,7 @@ describe('libSQL', { timeout: TIMEOUT_MS }, () => {
     await database.node('drizzle-app.ts')
   })
 
-  test('drizzle-kit push changes columns, and keeps the rows', { tags: 'release' }, async () => {
+  test('drizzle-kit push changes columns, and keeps the rows', async () => {
     await writeSchema(1)
     await drizzleKit('push')
     await database.shell(ROWS)
@@ -102,7 +103,7 @@ describe('libSQL', { timeout: TIMEOUT_MS }, () => {
 
   test.each(['turso', 'sqlite'])(
     'drizzle-kit migrate applies migrations of the dialect %s',
-    { tags: 'release' },
+
     async (dialect) => {
       await rm(join(project.directory, 'drizzle'), { recursive: true, force: true })
       for (const version of [1, 2] as const) {
@@ -118,7 +119,7 @@ describe('libSQL', { timeout: TIMEOUT_MS }, () => {
     },
   )
 
-  test('drizzle-kit pull finds columns, indexes and foreign keys', { tags: 'release' }, async () => {
+  test('drizzle-kit pull finds columns, indexes and foreign keys', async () => {
     await rm(join(project.directory, 'drizzle'), { recursive: true, force: true })
     await writeSchema(2)
     await drizzleKit('push')
@@ -156,7 +157,7 @@ describe('libSQL', { timeout: TIMEOUT_MS }, () => {
     await database.node('kysely-app.ts')
   })
 
-  test('Knex: migrations that rebuild a table, and nested transactions', { tags: 'release' }, async () => {
+  test('Knex: migrations that rebuild a table, and nested transactions', async () => {
     await database.node('knex-app.ts')
     expect(await database.rows('SELECT name FROM users ORDER BY id')).toEqual([['Ada'], ['Bo']])
   })
@@ -166,7 +167,7 @@ describe('libSQL', { timeout: TIMEOUT_MS }, () => {
     expect(await database.rows('SELECT email FROM user')).toEqual([['bo@example.org']])
   })
 
-  test('Python: the sample', { tags: 'release' }, async (context) => {
+  test('Python: the sample', async (context) => {
     const python = await install(context, ['libsql==0.1.11'])
     await database.shell(USERS)
     await project.write('main.py', sample('main.py'))
@@ -174,7 +175,8 @@ describe('libSQL', { timeout: TIMEOUT_MS }, () => {
     await expectAda()
   })
 
-  test('Go: the sample', { tags: 'release' }, async () => {
+  test('Go: the sample', async ({ skip }) => {
+    skip(spawnSync('go', ['version']).status !== 0, 'needs Go')
     await database.shell(USERS)
     await project.write('go/main.go', (await read('go/main.go')).replace('\treturn nil', sample('import')))
     await database.run(['go', '-C', 'go', 'run', '.'])

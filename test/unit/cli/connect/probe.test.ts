@@ -19,7 +19,7 @@ test.concurrent.each([
   ['doctor', 'frozen', /accepts connections, but does not respond/],
   ['doctor', 'failing', /responds with an error/],
   ['peers', 'frozen', /accepts connections, but does not respond/],
-])('%s - a %s server', { tags: 'release' }, async (command, kind, message) => {
+])('%s - a %s server', { tags: 'ci' }, async (command, kind, message) => {
   const server = SERVERS[kind]().listen(0, '127.0.0.1')
   await once(server, 'listening')
   const { port } = server.address()
