@@ -229,7 +229,7 @@ export class CorruptionReport extends EngineFailure {
 
 /** The error of a request that an operator has skipped. It is replicated state, so it must not change. */
 export const SKIPPED =
-  'this request made the nodes fail, so an operator has skipped it; nothing of the request was done'
+  'this request, or another in its log entry, made the nodes fail, so an operator has skipped it; nothing of the request was done'
 
 const crashedStatements = new WeakMap<Error, SqlStatement>()
 

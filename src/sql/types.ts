@@ -138,7 +138,7 @@ export interface SqlCommand extends SqlWriteLimits {
   readonly parts?: SqlParts | undefined
   /** Returns internal SQL to run at the end of the transaction. Added at apply time, and never stored in the log. */
   readonly closing?: () => string
-  /** The error of a request that an operator has skipped, which then has no statements. Added at apply time. */
+  /** The error of a request that an operator has skipped. Added at apply time. */
   readonly rejection?: string
   /** The queued requests or offline writes that an operator has skipped, counted from 1. Added at apply time. */
   readonly skippedParts?: readonly number[]
@@ -181,6 +181,8 @@ export interface DeviceBatch {
  */
 export type SqlLoad = {
   readonly mode: 'load'
+  /** The error of a large request that an operator has skipped. Added at apply time. */
+  readonly rejection?: string
   /** A random id chosen by the importing node: 16 bytes, one per character. */
   readonly loadId: string
   readonly namespace: string

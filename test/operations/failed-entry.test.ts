@@ -1,9 +1,11 @@
 /** A log entry at which SQLite traps keeps no cluster down, and costs no acknowledged write. */
+
 import { execFile } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { newClient } from '../../src/client/index.ts'
 import { rowsOf } from '../cluster/replicas.ts'
 import { ProcessCluster, STEADY_LEADER } from '../processes/cluster.ts'
 import type { ProcessNode } from '../processes/node.ts'
@@ -177,8 +179,31 @@ test('in a batch of queued writes - only those that fail are skipped', { timeout
   expect(await trapping('restore', '--at', at, '--as', 'copy', '--api', leader.url)).toMatchObject({
     isDone: true,
   })
+  const history = await trapping('history', 't', '--api', leader.url)
+  expect(history.text).toContain('VALUES (1) (and 2 more)')
+  expect((await skip(leader, indexIn(leader.output), '--whole')).error).toContain('only the failed writes')
   const copy = await fetch(`${leader.url}/namespaces/copy/db/query?q=SELECT+n+FROM+t`)
   expect((await copy.json()).results[0].values).toEqual([[1], [3], [5]])
+})
+
+test('in an offline write of several entries - the device learns of the skip, and keeps its other writes', {
+  timeout: 300_000,
+}, async () => {
+  await using cluster = await ProcessCluster.start({ nodes: 1 })
+  const node = cluster.nodes[0]!
+  await post(node, 'CREATE TABLE t (n INTEGER PRIMARY KEY)')
+  await using client = newClient({ appName: 'default', bootstrapPeers: [node.clientAddress] })
+  await using local = await client.replica({ tables: ['t'], owner: 'anna', inMemory: true })
+  await local.synced()
+  await node.stop()
+  await local.write('INSERT INTO t VALUES (1)')
+  await local.write('INSERT INTO t VALUES (length(?)) -- TRAP', ['x'.repeat(9_000_000)])
+  await local.write('INSERT INTO t VALUES (3)')
+  arm(node)
+  await supervise(cluster, () => isStuck(node))
+  await expect.poll(async () => (await skip(node, indexIn(node.output))).code).toBe(0)
+  await expect.poll(() => local.status).toMatchObject({ waiting: 0, refused: 1 })
+  expect(await rowsOf(node, 't')).toEqual([[1], [3]])
 })
 
 test.each([

@@ -230,6 +230,6 @@ export function timeOfEntry({ kind, data }: Pick<Entry, 'kind' | 'data'>): numbe
 
 function timeWithin(data: Uint8Array): number | undefined {
   const command = readCommand(data)
-  if (command.kind === 'skipped') return command.sql && readSqlEntryHead(command.sql)?.timeMs
+  if (command.kind === 'skipped') return command.sql && timeOfEntry({ kind: 'command', data: command.sql })
   return 'entry' in command ? readSqlEntryHead(command.entry)?.timeMs : undefined
 }

@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto'
 import { sqlRequestToWire } from '../../api/index.ts'
 import { type Command, type CommandResult, decodeCommand, namedRequestId } from '../../cluster/index.ts'
 import type { Entry } from '../../raft/index.ts'
-import type { SqlLoad, SqlMachine } from '../../sql/index.ts'
+import { partCountsOf, type SqlLoad, type SqlMachine } from '../../sql/index.ts'
 import { namesIn, quoteIdentifier, VISITOR } from '../../sql/portable/index.ts'
 import { SqlRequest as WireContent } from '../../wire/index.ts'
 
@@ -128,7 +128,8 @@ export class TableWatch {
     let command = entry.kind === 'command' ? decodeCommand(entry.data) : undefined
     if (command && SKIPPED.includes(command.kind)) return { entry: { ...entry, ...NOOP } }
     if (command?.kind === 'sql-with-messages') command = decodeCommand(command.entry)
-    if (command?.kind === 'skipped' && command.sql) command = decodeCommand(command.sql)
+    if (command?.kind === 'skipped' && command.sql)
+      command = remainderOf(decodeCommand(command.sql), command.skips)
     if (command?.kind !== 'sql' && command?.kind !== 'load') return { entry }
     const { namespace } = command.kind === 'sql' ? command.sql : command.load
     return namespace === this.#watched.namespace ? { entry, command } : { entry }
@@ -258,4 +259,12 @@ function isNamed(name: string, { request, sql }: Extract<Command, { kind: 'sql' 
       return namedRequestId(name, namespace, content) === request.id
     }),
   )
+}
+
+/** Leaves out the statements of the parts that an operator has skipped. */
+function remainderOf(command: Command, skips: readonly number[]): Command {
+  if (command.kind !== 'sql') return command
+  const partAt = partCountsOf(command.sql).flatMap((count, i) => Array<number>(count).fill(i + 1))
+  const statements = command.sql.statements.filter((_, at) => !skips.includes(partAt[at] ?? 0))
+  return { ...command, sql: { ...command.sql, statements } }
 }

@@ -133,6 +133,9 @@ function replacementOf(given: Command, skip: number): Command {
     return { kind: 'skipped', skips, request: command.request }
   if ((command.kind !== 'sql' && command.kind !== 'load') || command.request === undefined)
     return { kind: 'skipped', skips }
+  // Only the engine has the rest of a large request, and with it the sync client to which it must report the rejection.
+  if (command.kind === 'load' && command.load.step === 'commit' && command.load.content === 'request')
+    return { kind: 'skipped', skips, sql: encodeCommand(command) }
   const sql = command.kind === 'sql' ? command.sql : { ...command.load, device: undefined }
   // It has no caller, because compiling the caller's rules may be what has failed.
   const { namespace, timeMs, featureLevel, device } = sql

@@ -113,7 +113,7 @@ export class StuckMembers {
       throw refused(`${this.#selfId} has taken the state of another member`)
     this.#checkSkipped(index, options)
     // The others follow meanwhile, so that the caller's next request succeeds.
-    if (!(await pause(2 * POLL_MS, this.#lifetime.signal)))
+    if (!(await pause(2 * POLL_MS, this.#lifetime.signal)) || guard.remedy !== undefined)
       throw new DebrosError(
         'CALL_ABORTED',
         `${this.#selfId} has skipped entry ${index}, but has stopped again: see its log`,

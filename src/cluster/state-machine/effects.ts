@@ -13,7 +13,7 @@ import {
   SqlEntryDecoder,
   type SqlEntryItem,
 } from '../../sql/index.ts'
-import { type readCommand, WHOLE } from '../codec/command-codec.ts'
+import { readCommand, WHOLE } from '../codec/command-codec.ts'
 
 export type LogCommand = ReturnType<typeof readCommand>
 
@@ -100,6 +100,13 @@ export function effectsOf(
           isRequest: true,
         }
       if (command.sql === undefined) return NONE
+      const inner = readCommand(command.sql)
+      if (inner.kind === 'load')
+        return effectsOf(
+          { index, data },
+          { ...inner, load: { ...inner.load, rejection: SKIPPED } },
+          featureLevel,
+        )
       const { request, command: sql } = new SqlEntryDecoder().decode(command.sql)
       const skipped = command.skips.includes(WHOLE) ? { rejection: SKIPPED } : { skippedParts: command.skips }
       const item = { index, command: { ...sql, ...skipped }, request: tagOf(request) }

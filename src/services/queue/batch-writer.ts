@@ -156,7 +156,9 @@ export class BatchWriter {
     const requests = batch.filter(({ isMarker }) => !isMarker).length
     counters.add('queue', 'requests_dropped', requests)
     const reason = isStopped ? 'the node stopped' : error.message
-    logger.error({ requests, error: reason }, 'dropped queued writes; they will not be retried')
+    const isLost = !isStopped && error instanceof DebrosError && error.outcome === 'not-applied'
+    const doubt = isLost ? '' : ', but any that have reached the log may be applied'
+    logger.error({ requests, error: reason }, `dropped queued writes; they will not be retried${doubt}`)
     if (!isStopped && error instanceof DebrosError) return error
     return new DebrosError('QUEUE_STOPPED', `a queued write was given up: ${reason}`, {
       outcome: 'unknown',

@@ -320,6 +320,12 @@ export class SqlService implements GuardedDatabase {
         this.#components,
         prepareDeviceWrites({ ...rest, writes: rest.writes.slice(0, count) }, options),
       )
+      // An operator can only skip a request that spans several entries as a whole, so it must be a single write.
+      const taken = Math.min(count, rest.writes.length)
+      if (taken > 1 && this.#largeRequests.mayBeLarge(prepared.request)) {
+        count = Math.floor(taken / 2)
+        continue
+      }
       const deciding = this.#throughLog(prepared, remaining()).then(({ results }) => {
         for (const rejection of rejectionsIn(results, rest)) failureLog.add({ ...rejection, options: given })
         return decidedBy(results, rest)

@@ -16,6 +16,7 @@ import { DATABASE_FULL, errorResult, hasInternalError } from '../errors.ts'
 import type { BlockFile } from '../pages/block-file.ts'
 import { normalizeHeader } from '../pages/database-image.ts'
 import { usedBytes } from '../pages/free-pages.ts'
+import { VISITOR } from '../portable/index.ts'
 import { RowKeeper } from '../statements/row-keeper.ts'
 import { devicesIn, recordingUndone } from '../sync/restored-devices.ts'
 import type { SqlApplyItem, SqlCommand, SqlLoad, SqlResult } from '../types.ts'
@@ -180,9 +181,11 @@ export class SqlApplier {
     content.discard()
     const { command } = this.#orFail(item.index, () => decodeSqlParts(entry))
     const salt = featureLevel < SALT_LEVEL ? undefined : item.request?.id
+    // Compiling the caller's rules may be what has failed.
+    const skipped = load.rejection && { rejection: load.rejection, caller: undefined }
     return this.#applyOnce({
       ...item,
-      command: { ...command, timeMs, seed, featureLevel, salt, databaseBytesMax },
+      command: { ...command, timeMs, seed, featureLevel, salt, databaseBytesMax, ...skipped },
     })
   }
 
@@ -261,7 +264,8 @@ export class SqlApplier {
     try {
       return run()
     } catch (error) {
-      const failure = this.#state.fail(`cannot apply log entry ${index}`, error)
+      const caller = command?.caller ? ` of the caller ${JSON.stringify(command.caller.id ?? VISITOR)}` : ''
+      const failure = this.#state.fail(`cannot apply log entry ${index}${caller}`, error)
       throw withFailedPart(failure, command && crashedPartOf(command, error))
     }
   }
