@@ -6,6 +6,7 @@ import { deepQuery, narrowQuery, select } from './grammar/queries.ts'
 import {
   changeRules,
   createIndex,
+  createSearchView,
   createTable,
   createTrigger,
   createView,
@@ -112,9 +113,13 @@ export class Generator {
     yield* times(1, 6, createIndex)
     yield { statements: w.relations('table', 'virtual').map((table) => fill(w, table)) }
     if (w.has('views')) yield* times(1, 3, createView)
+    for (const table of w.relations('virtual'))
+      if (table.module === 'fts5' && w.has('rules')) yield { statements: [createSearchView(w, table)] }
     if (w.has('triggers')) yield* times(1, 3, createTrigger)
     const ruled = w.has('rules')
-      ? w.relations('table', 'view').filter(({ kind }) => kind === 'table' || w.oneIn(5))
+      ? w
+          .relations('table', 'view')
+          .filter(({ kind, sql }) => kind === 'table' || sql.includes(' AS words') || w.oneIn(5))
       : []
     for (const table of ruled)
       yield {
@@ -141,7 +146,12 @@ export class Generator {
       }),
     }
     if (w.oneIn(this.setup.reference === 'visible rows' && isRestricted ? 2 : 8))
-      return { ...common, as: 'read', statements: w.list(2, 6, () => this.#query()) }
+      return {
+        ...common,
+        ...(w.has('budgets') && w.oneIn(3) && { valueBytesMax: 2_000 }),
+        as: 'read',
+        statements: w.list(2, 6, () => this.#query()),
+      }
     const as = w.choose<Request['as']>(
       [8, () => undefined],
       ['drafts', () => 'batch'],
@@ -167,7 +177,9 @@ export class Generator {
     const w = this.#w
     return w.relations('table').map((table) => ({
       table: table.name,
-      ...(w.oneIn(2) && { where: condition(w, { sources: [table], isPure: true }, w.below(2)) }),
+      ...(w.oneIn(2) && {
+        where: condition(w, { sources: [table], isPure: !w.oneIn(20), isStored: true }, w.below(2)),
+      }),
       ...(w.oneIn(5) && { omitted: table.columns.slice(-1) }),
     }))
   }

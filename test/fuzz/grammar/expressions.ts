@@ -17,6 +17,7 @@ const EDGES = [
     '2147483648',
     '9223372036854775807',
     '0x10',
+    '1_000',
     'TRUE',
     'FALSE',
   ],
@@ -81,7 +82,9 @@ export function literal(w: World): string {
 
 export function column(w: World, scope: Scope): string {
   const source = w.oneIn(2) ? scope.sources.at(-1) : w.pick(scope.sources)
-  return source === undefined ? literal(w) : `${qualifier(source)}${w.pick(source.columns)}`
+  return source === undefined
+    ? literal(w)
+    : `${/^t\d/.test(source.name) ? w.maybe(20, () => 'main.') : ''}${qualifier(source)}${w.pick(source.columns)}`
 }
 
 const qualifier = ({ name }: Relation): string => (name === '' ? '' : `${name}.`)
@@ -138,6 +141,13 @@ export function expression(w: World, scope: Scope, depth: number): string {
       w.with('vectors', 0.5),
       () => `vector_distance_${w.pick(['cos', 'l2'])}(${vector(w)}, ${w.oneIn(2) ? vector(w) : next()})`,
     ],
+    [
+      w.with('vectors', 0.2),
+      () => {
+        const length = 7 + w.below(12) // around the width of the SIMD loop
+        return `vector_distance_${w.pick(['cos', 'l2'])}(${w.list(2, 2, () => `'[${w.list(length, length, () => w.below(5))}]'`)})`
+      },
+    ],
     [subqueryWeight(w, scope), () => scalarQuery(w, scope, depth - 1)],
     [scope.allows === 'aggregates' ? 6 : 0, () => aggregate(w, scope, depth)],
     [scope.allows ? w.with('windows', 4) : 0, () => windowCall(w, scope, depth)],
@@ -180,6 +190,13 @@ export function condition(w: World, scope: Scope, depth: number): string {
     ['operators', () => `(${value()}, ${value()}) ${w.pick(COMPARISONS)} (${value()}, ${value()})`],
     [w.with('operators', 0.3), () => w.either(`unlikely(${next()})`, `likelihood(${next()}, 0.9)`)],
     [2 * subqueries, () => `${value()} ${not()}IN (${subquery(1)})`],
+    [
+      0.3 * subqueries,
+      () => {
+        const { name, columns } = w.relation('table', 'view')
+        return `(${columns.map(value)}) ${not()}IN ${name}`
+      },
+    ],
     [2 * subqueries, () => `${not()}EXISTS (${subquery()})`],
     [0.5 * subqueries, () => `(${value()}, ${value()}) ${not()}IN (${subquery(2)})`],
   )

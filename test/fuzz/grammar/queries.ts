@@ -120,7 +120,10 @@ function core(w: World, outer: Scope, depth: number, width: number | undefined):
     }
   }
   if (w.has('windows') && w.oneIn(12)) {
-    const named = list(() => `${w.pick(['count(*)', 'rank()'])} OVER ${w.pick(['x', '(y)'])}`)
+    const named = list(
+      () =>
+        `${w.pick(['count(*)', 'rank()'])} OVER ${w.pick(['x', '(y)', `(y ORDER BY ${column(w, own)})`])}`,
+    )
     return {
       sql: `${start}${named} ${tail} WINDOW x AS (${windowDefinition(w, own)}), y AS ()`,
       columns,
@@ -175,6 +178,7 @@ function source(w: World, outer: Scope, depth: number): From {
   const count = (...kinds: StoredRelation['kind'][]): number => Math.min(1, w.relations(...kinds).length)
   const table = w.relation('table')
   const index = w.pick(w.catalog.indexes.filter((one) => one.table === table.name))
+  const searchView = w.relations('view').find(({ sql }) => sql.includes(' AS words'))
   const vectorIndex = w.catalog.indexes.find(({ sql }) => sql.includes('libsql_vector_idx'))
   return w.choose(
     [8, () => stored(w.relation('table'))],
@@ -184,6 +188,14 @@ function source(w: World, outer: Scope, depth: number): From {
     [3 * count('view'), () => stored(w.relation('view'))],
     [count('virtual'), () => stored(w.relation('virtual'))],
     [count('virtual'), () => query(search(w, w.relation('virtual')))],
+    [
+      searchView ? 3 : 0,
+      () =>
+        named(
+          `(SELECT id, a FROM ${searchView?.name} WHERE ${w.pick(['words', 'words', 'a', 'rank'])} MATCH ${w.oneIn(5) ? expression(w, outer, 0) : `'${w.pick(MATCHES)}'`} ${w.maybe(3, () => `AND id > ${literal(w)}`)})`,
+          ['id', 'a'],
+        ),
+    ],
     [w.with('shadows', 0.2), () => stored(w.relation('shadow'))],
     [outer.ctes ? 8 : 0, () => stored(w.pick(outer.ctes ?? []))],
     [depth > 0 ? 3 * subqueryWeight(w, outer) : 0, () => query(select(w, outer, depth - 1))],

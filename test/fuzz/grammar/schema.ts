@@ -142,6 +142,11 @@ export function createView(w: World, temporary = ''): string {
   return `CREATE ${temporary} VIEW ${newName(w, 'v')} AS ${query}`
 }
 
+/** A view through which restricted callers can search a full-text table. */
+export function createSearchView(w: World, { name }: Relation): string {
+  return `CREATE VIEW ${newName(w, 'v')} AS SELECT rowid AS id, a, ${name} AS words, rank FROM ${name}`
+}
+
 export function createTrigger(w: World, temporary = ''): string {
   const table = w.choose(
     [5, () => w.relation('table')],
@@ -189,7 +194,7 @@ export function migration(w: World): string {
             `ALTER ${name} SET NOT NULL`,
             `ALTER COLUMN ${name} DROP NOT NULL`,
             'DROP CONSTRAINT k',
-            () => `ADD CONSTRAINT k CHECK (${condition(w, pure(table.columns), 0)})`,
+            () => `ADD ${w.maybe(2, () => 'CONSTRAINT k')} CHECK (${condition(w, pure(table.columns), 0)})`,
           ),
         ),
     ],
@@ -200,13 +205,19 @@ export function migration(w: World): string {
     [1, () => `DROP INDEX ${ifExists}${w.pick(w.catalog.indexes)?.name ?? 'i0'}`],
     [w.with('views', 0.3), () => `DROP VIEW ${ifExists}${w.relation('view').name}`],
     [w.with('triggers', 0.3), () => `DROP TRIGGER ${ifExists}${w.pick(w.catalog.triggers) ?? 'g0'}`],
-    [0.5, () => w.pick(['VACUUM', 'REINDEX', `REINDEX ${table.name}`, 'PRAGMA user_version = 7'])],
+    [
+      0.5,
+      () =>
+        w.pick(['VACUUM', 'REINDEX', `REINDEX main.${table.name}`, 'VACUUM main', 'PRAGMA user_version = 7']),
+    ],
   )
 }
 
 /** The ways in which migration tools replace a table, not always with all of its rows. */
 export function rebuild(w: World): string[] {
-  const { name, sql, writable } = w.relation('table')
+  const tables = w.relations('table')
+  const parents = tables.filter(({ name }) => tables.some(({ sql }) => sql.includes(`REFERENCES ${name} `)))
+  const { name, sql, writable } = w.pick(parents) ?? w.relation('table')
   const other = newName(w, 't')
   const create = (as: string): string => sql.replace(/^CREATE TABLE [^(]+/, `CREATE TABLE ${as} `)
   const copy = (from: string, to: string): string =>
@@ -252,11 +263,12 @@ function ruleCondition(w: World, sources: readonly Relation[], depth: number): s
       [1, () => condition(w, scope, 1)],
     )
   const next = (): string => ruleCondition(w, sources, depth - 1 - w.below(2) * Math.sign(depth - 1))
-  const { name, columns, lookups } = w.relation('table', 'view')
+  const { name, columns, lookups } = w.relation('table', 'view', 'virtual')
   const other = { name: w.alias(), columns, lookups }
   const key = `${other.name}.${w.pick(columns)}`
   const join = (): string => {
     const third = { ...w.relation('table'), alias: w.alias() }
+    if (w.oneIn(4)) return `NATURAL JOIN ${third.name} ${third.alias}`
     return `${w.pick(['', 'LEFT'])} JOIN ${third.name} ${third.alias} ON ${third.alias}.${w.pick(third.columns)} = ${key}`
   }
   const link = (): string => w.either(`${key} = ${column(w, own)}`, `${column(w, own)} = ${key}`)
@@ -303,13 +315,14 @@ export function setRules(w: World, table: Relation, actions: readonly string[]):
 }
 
 export function changeRules(w: World): string {
-  const table = w.relation('table', 'view')
+  const table = w.oneIn(15) ? w.relation('virtual', 'shadow') : w.relation('table', 'view')
   return w.choose(
+    [2, () => 'SELECT debros_rule_scans(on_table, action, allow) FROM debros_rules'],
     [4, () => setRules(w, table, w.some(['read', 'read', 'insert', 'update', 'delete'], 2))],
     [
       1,
       () =>
-        `UPDATE debros_rules SET allow = allow || '${w.pick([' AND missing', ' OR', ' OR 0'])}' WHERE on_table = '${table.name}'`,
+        `UPDATE debros_rules SET allow = allow || '${w.pick([' AND missing', ' OR', ' OR 0', ') UNION SELECT (1', ') LIMIT (1', ' OR ?', ' --'])}' WHERE on_table = '${table.name}'`,
     ],
     [0.3, () => `DELETE FROM debros_rules WHERE on_table = '${table.name}' AND action <> 'read'`],
   )

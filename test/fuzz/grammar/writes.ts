@@ -28,11 +28,7 @@ export function write(w: World, outer: Scope, depth: number): string {
   const sql = w.choose(
     [4, () => insert(w, scope, table, depth)],
     [4, () => update(w, scope, table, depth)],
-    [
-      1,
-      () =>
-        `DELETE FROM ${table.name} ${rowsOf(w, { ...scope, sources: [...scope.sources, table] }, table, depth)}`,
-    ],
+    [1, () => remove(w, scope, table, depth)],
     [table.module?.startsWith('fts') ? 2 : 0, () => fullTextCommand(w, table)],
     [table.kind === 'shadow' ? 12 : 0, () => corruption(w, table)],
     [w.with('nesting', 0.1), () => `INSERT INTO ${table.name} (${w.pick(table.writable)}) ${deepQuery(w)}`],
@@ -121,7 +117,7 @@ function upsert(w: World, outer: Scope, table: StoredRelation, depth: number): s
 function assignments(w: World, scope: Scope, table: StoredRelation, depth: number): string {
   const names = w.some(table.writable, 2)
   if (names.length === 2 && w.oneIn(4))
-    return `(${names}) = (${w.either(
+    return `${w.maybe(3, () => `${w.pick(table.writable)} = ${literal(w)}, `)}(${names}) = (${w.either(
       () => `${names.map(() => expression(w, scope, 0))}`,
       () => select(w, scope, 0, 2).sql,
     )})`
@@ -133,11 +129,27 @@ function assignments(w: World, scope: Scope, table: StoredRelation, depth: numbe
     .join(', ')
 }
 
-function update(w: World, outer: Scope, table: StoredRelation, depth: number): string {
+/** The table of an UPDATE or a DELETE, and its name in the other clauses. An alias may be the name of another table. */
+function targetOf(w: World, scope: Scope, table: StoredRelation): [sql: string, named: StoredRelation] {
+  if (scope.isStored || table.module || !w.oneIn(6)) return [table.name, table]
+  const name = w.oneIn(3) ? w.relation('table').name : w.alias()
+  return [
+    `${w.maybe(2, () => 'main.')}${table.name} AS ${name} ${w.maybe(4, () => 'NOT INDEXED')}`,
+    { ...table, name },
+  ]
+}
+
+function remove(w: World, outer: Scope, stored: StoredRelation, depth: number): string {
+  const [target, table] = targetOf(w, outer, stored)
+  return `DELETE FROM ${target} ${rowsOf(w, { ...outer, sources: [...outer.sources, table] }, table, depth)}`
+}
+
+function update(w: World, outer: Scope, stored: StoredRelation, depth: number): string {
+  const [target, table] = targetOf(w, outer, stored)
   const from = w.oneIn(4) ? fromClause(w, outer, depth - 1) : undefined
   const scope = { ...outer, sources: [...outer.sources, ...(from?.sources ?? []), table] }
   const set = assignments(w, scope, table, depth)
-  return `UPDATE${conflict(w)} ${table.name} SET ${set} ${from ? `FROM ${from.sql}` : ''} ${rowsOf(w, scope, table, depth)}`
+  return `UPDATE${conflict(w)} ${target} SET ${set} ${from ? `FROM ${from.sql}` : ''} ${rowsOf(w, scope, table, depth)}`
 }
 
 function rowsOf(w: World, scope: Scope, table: StoredRelation, depth: number): string {

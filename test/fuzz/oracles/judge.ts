@@ -85,6 +85,7 @@ export class Judge implements Disposable {
         caller,
         timeMs: TIME_MS,
         seed: 1,
+        valueBytesMax: request.valueBytesMax,
         deadlineMs: monotonicMs() + READ_MS,
       })
       if (caller && this.#setup.reference === 'visible rows')
