@@ -78,7 +78,11 @@ function deploy(version: number, { prelude = '', ...settings } = {}) {
       loop() { for (;;); },
       leak() { for (const kept = []; kept.length < 1000; ) kept.push(Buffer.alloc(1e6, 1)); for (;;); },
     }
+    const defaults = new Headers({ 'x-app': 'shop' })
     const raw = {
+      page: () => new Response('page', { headers: defaults }),
+      login() { const response = raw.page(); response.headers.append('set-cookie', 'session=ann'); return response },
+      copied: async (request) => new Response(await new Request(request).text()),
       large: () => new Response(Buffer.alloc(20e6), { headers: { connection: 'close' } }),
       unchanged: () => new Response(null, { status: 304, headers: { 'content-length': '5' } }),
       mirror: ({ body }) => new Response(body),
@@ -192,6 +196,12 @@ test('deploy - serves files and code, with trustworthy headers and the verified 
   expect((await fetch(`${nodes[0].url}/db/query?q=SELECT+1&namespace=_deployments`, asOperator)).status).toBe(
     400,
   )
+})
+
+test("deploy - code gets the platform's classes, so a cookie stays with its response", async () => {
+  expect((await get('/api/raw/login')).headers.getSetCookie()).toEqual(['session=ann'])
+  expect((await get('/api/raw/page')).headers.getSetCookie()).toEqual([])
+  expect(await (await get('/api/raw/copied', { method: 'POST', body: 'hi' })).text()).toBe('hi')
 })
 
 test('deploy - relays streams, slow downloads, and responses that come before the body', async () => {

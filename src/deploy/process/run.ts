@@ -51,15 +51,15 @@ async function start(init: StartApp): Promise<{ readonly server: AppServer; read
   }
   Object.assign(process.env, secrets)
   describeDecodedBodies()
-  // Creating the listener replaces the global Request and Response with faster implementations, so do it before loading
-  // the bundle.
   const listener = getRequestListener(
     (request, { incoming }) => {
       const header = incoming.headers[CALLER_HEADER]
       const caller = header && JSON.parse(Buffer.from(String(header), 'base64').toString())
-      return server.fetch(request, caller ? { ...env, caller } : env, AFTER_RESPONSE)
+      return server.fetch(standardRequest(request), caller ? { ...env, caller } : env, AFTER_RESPONSE)
     },
     {
+      // The library's own Response shares a `Headers` object instead of copying it, so one user's cookie would reach others.
+      overrideGlobalObjects: false,
       errorHandler: (error) => {
         printError(error)
         return new Response('internal error\n', { status: 500 })
@@ -76,6 +76,13 @@ async function start(init: StartApp): Promise<{ readonly server: AppServer; read
   const http = createServer({ keepAliveTimeout: 0, maxHeaderSize: 64 * 1024 }, listener)
   await once(http.listen({ path: join(directory, APP_FILES.socket), backlog: 4_096 }), 'listening')
   return { server, env }
+}
+
+/** The library's requests only imitate the class, so `fetch(request)` and `new Request(request)` would reject them. */
+function standardRequest(request: Request): Request {
+  const { url, method, headers, signal } = request
+  const body = method === 'GET' || method === 'HEAD' ? null : request.body
+  return new Request(url, { method, headers, signal, body, duplex: 'half' })
 }
 
 async function runTick(server: AppServer, event: ScheduledEvent, env: AppEnv): Promise<void> {
