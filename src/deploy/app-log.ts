@@ -2,6 +2,7 @@
  * An app's recent output on this node. It is held only in memory, and is readable with a deploy key or by the
  * namespace's administrators.
  */
+import { unescape as percentDecoded } from 'node:querystring'
 import type { Readable } from 'node:stream'
 import { inspect } from 'node:util'
 import type { AppLogLine } from './format/index.ts'
@@ -44,13 +45,10 @@ export class AppLog {
   }
 }
 
-/**
- * Returns a function that masks secrets in text. It also masks their escaped forms, their individual lines, each
- * version of a generated secret, and the password in a URL.
- */
+/** Returns a function that masks secrets in text, and their parts, also when they are escaped. */
 export function maskerOf(secrets: readonly string[]): (text: string) => string {
   const parts = secrets
-    .flatMap((value) => [value, ...value.split(/\r?\n|(?:^|,)\d+:/), URL.parse(value)?.password ?? ''])
+    .flatMap(partsOf)
     .flatMap((part) => [
       part,
       JSON.stringify(part).slice(1, -1),
@@ -60,6 +58,39 @@ export function maskerOf(secrets: readonly string[]): (text: string) => string {
     .filter(({ length }) => length >= SECRET_CHARS_MIN)
   const longestFirst = [...new Set(parts)].sort((a, b) => b.length - a.length)
   return (text) => longestFirst.reduce((masked, part) => masked.replaceAll(part, '[secret]'), text)
+}
+
+/** What an app gets by parsing a secret: lines, versions of a generated one, credentials in a URL, and values in JSON. */
+function partsOf(value: string): string[] {
+  return [value, ...valuesInJson(value)].flatMap((text) => [
+    text,
+    ...text.split(/\r?\n|(?:^|,)\d+:/),
+    ...credentialsIn(URL.parse(text)),
+  ])
+}
+
+function credentialsIn(url: URL | null): string[] {
+  if (url === null) return []
+  // A user name without a password is a token.
+  const [user, secret] = [percentDecoded(url.username), url.password || url.username]
+  const basic = secret && Buffer.from(`${user}:${percentDecoded(url.password)}`).toString('base64')
+  const named = [...url.searchParams].flatMap(([name, value]) =>
+    /key|token|secret|pass|pwd|sig|auth/i.test(name) ? value : [],
+  )
+  return [secret, percentDecoded(secret), basic, ...named]
+}
+
+function valuesInJson(text: string): string[] {
+  const values: string[] = []
+  try {
+    JSON.parse(text, (_, value: unknown) => {
+      if (typeof value === 'string' || typeof value === 'number') values.push(String(value))
+      return value
+    })
+  } catch {
+    // Most secrets are not JSON.
+  }
+  return values
 }
 
 export function readOutputLines(output: Readable, onLine: (line: string) => void): void {

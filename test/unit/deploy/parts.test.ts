@@ -43,6 +43,19 @@ test('log - keeps the newest lines, and masks the parts of secrets', () => {
   )
 })
 
+test.each([
+  ['smtp://u:made%2Bup@host', 'made+up'],
+  ['smtp://u:100%zz%2Bx@host', '100%zz+x'],
+  ['https://u:made%2Bup@host', btoa('u:made+up')],
+  ['https://a-made-up-token@host/1', 'a-made-up-token'],
+  ['libsql://host?authToken=made%2Fup', 'made/up'],
+  ['{"accounts": [{"key": "first line\\nsecond line"}]}', 'second line'],
+  ['{"pin": 12345678}', '12345678'],
+  ['{"url": "smtp://u:made%2Bup@host"}', 'made+up'],
+])('logs - mask what an app parses out of %s', (secret, part) => {
+  expect(maskerOf([secret])(`using ${part} at host`)).toBe('using [secret] at host')
+})
+
 test('config - an app implies HTTPS and closes the cluster to wallets, unless asked', () => {
   const configOf = (env) => resolveConfig({ env: { DEBROS_APPS: 'shop=example.org', ...env } }).config
   expect(configOf({})).toMatchObject({
