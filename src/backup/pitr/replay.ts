@@ -64,7 +64,7 @@ interface BackupScope {
 /** See `ReplayRun.guard`. */
 export function replayGuard(): FailedEntryGuard {
   const advice = (index: number, nextSkip: number | undefined): string =>
-    `To continue ${describeSkip(nextSkip)}, add --skip-entry ${index}. If the cluster has applied it, the result lacks that ` +
+    `To continue ${describeSkip(nextSkip)}, add --skip-entry ${index}${nextSkip === undefined ? ' twice' : ''}. If the cluster has applied it, the result lacks that ` +
     'write; a later restore point, or the archive of another node, may have it'
   return new FailedEntryGuard(
     { skipped: [] },

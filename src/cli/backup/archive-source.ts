@@ -168,7 +168,8 @@ export async function withReplay<T>(
       })
     } catch (error) {
       const { remedy } = guard
-      if (remedy !== undefined && skipEntry.includes(remedy.index)) {
+      const given = skipEntry.filter((one) => one === remedy?.index).length
+      if (remedy !== undefined && given > Number(remedy.losesOthers)) {
         warn?.(remedy.description)
         skipped.push(remedy)
         guard = replayGuard()

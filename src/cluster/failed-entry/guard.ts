@@ -104,11 +104,18 @@ export class FailedEntryGuard {
   }
 
   /** What a replay must skip to get past the entry that has failed twice. Undefined if nothing is left of that. */
-  get remedy(): (SkippedPosition & { readonly description: string }) | undefined {
+  get remedy():
+    | (SkippedPosition & { readonly description: string; readonly losesOthers: boolean })
+    | undefined {
     const { failed } = this.#notes
     if (failed === undefined || failed.skips.at(-2) === WHOLE) return undefined
     const description = `${failed.problem}. Continuing ${describeSkip(failed.nextSkip)}`
-    return { index: failed.index, skips: [...failed.skips, failed.nextSkip ?? WHOLE], description }
+    return {
+      index: failed.index,
+      skips: [...failed.skips, failed.nextSkip ?? WHOLE],
+      description,
+      losesOthers: failed.nextSkip === undefined,
+    }
   }
 
   /** What this node knows to have been skipped of an entry. */

@@ -168,8 +168,7 @@ export class BatchWriter {
 }
 
 function skippedBatch(): DebrosError {
-  const message =
-    'an operator has skipped this queued write, or another of its batch, because it made the nodes fail'
+  const message = 'the batch of this queued write made the nodes fail, so an operator may have skipped it'
   return new DebrosError('ENTRY_SKIPPED', message, { outcome: 'unknown' })
 }
 

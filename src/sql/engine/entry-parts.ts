@@ -30,26 +30,30 @@ export function crashedPartOf(command: SqlCommand, error: unknown): number | und
  */
 export function applyRemaining(
   { parts, skippedParts, ...command }: SqlCommand,
-  apply: (request: SqlCommand) => void,
+  apply: (request: SqlCommand) => readonly SqlResult[],
 ): SqlResult[] {
   const limits = { isTrial: false, stepsMax: parts?.stepsMax ?? command.stepsMax ?? 0 }
+  const results: SqlResult[] = [PARTLY_SKIPPED]
   let from = 0
   for (const [i, count] of parts?.counts.entries() ?? []) {
     // A statement's random values depend on its position.
     const statements = command.statements.slice(0, from + count).fill(EMPTY, 0, from)
     try {
-      if (!skippedParts?.includes(i + 1)) apply({ ...command, ...limits, statements })
+      const own = skippedParts?.includes(i + 1) ? [] : apply({ ...command, ...limits, statements })
+      for (const result of own) if (result.kind === 'error') results.push(result)
     } catch (error) {
       throw crashedIn(statements[from], error)
     }
     from += count
   }
-  return [PARTLY_SKIPPED]
+  return results
 }
 
-/** The only result of a batch of queued requests of which some were skipped. It is replicated state. */
+/** The first result of such a batch, before the errors of its requests. It is replicated state. */
 export const PARTLY_SKIPPED: SqlErrorResult = {
-  ...errorResult('one request of this batch made the nodes fail, so an operator has skipped it'),
+  ...errorResult(
+    'this batch made the nodes fail, so it was applied without any request that an operator has skipped',
+  ),
   details: { reason: 'refused', keptChanges: true },
 }
 
