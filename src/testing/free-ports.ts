@@ -10,14 +10,20 @@ import { createServer, type Server } from 'node:net'
 const FIRST_PORT = 15_000
 const BLOCKS = 256
 const BLOCK_PORTS = 64
-/** Beyond this, a process gives up its oldest block. */
-const OWNED_MAX = 8
+/** Beyond this, a process gives up its oldest block. So a port is reserved until about 1,000 more were handed out. */
+const OWNED_MAX = 16
 
-const ports = allocate()
+let ports = allocate()
 
 /** Returns ports that were free a moment ago. */
 export async function freePorts(count: number): Promise<number[]> {
-  const taken = await Promise.all(Array.from({ length: count }, () => ports.next()))
+  const taken = await Promise.all(Array.from({ length: count }, () => ports.next())).catch(
+    (error: unknown) => {
+      ports = allocate() // an error ends a generator
+      throw error
+    },
+  )
+  if (taken.some(({ done }) => done)) return await freePorts(count)
   return taken.map(({ value }) => value)
 }
 
@@ -27,8 +33,10 @@ async function* allocate(): AsyncGenerator<number, never> {
     const first = FIRST_PORT + block * BLOCK_PORTS
     const lock = await listening(first)
     if (lock !== undefined) owned.push(lock.unref())
+    misses = lock === undefined ? misses + 1 : 0
+    if (misses > (OWNED_MAX + 1) * BLOCKS) throw new Error(`no port from ${FIRST_PORT} on is free`)
     // Also if all blocks are taken, because the other processes may be waiting too.
-    if (owned.length > OWNED_MAX || (lock === undefined && ++misses % BLOCKS === 0)) owned.shift()?.close()
+    if (owned.length > OWNED_MAX || (lock === undefined && misses % BLOCKS === 0)) owned.shift()?.close()
     for (let port = first + 1; lock !== undefined && port < first + BLOCK_PORTS; port++) {
       const probe = await listening(port)
       if (probe !== undefined) yield await once(probe.close(), 'close').then(() => port)
@@ -40,6 +48,7 @@ async function listening(port: number): Promise<Server | undefined> {
   const server = createServer((socket) => socket.destroy()).listen(port, '127.0.0.1')
   return await once(server, 'listening').then(
     () => server,
-    () => undefined,
+    (error: NodeJS.ErrnoException) =>
+      error.code === 'EADDRINUSE' || error.code === 'EACCES' ? undefined : Promise.reject(error),
   )
 }

@@ -3,10 +3,10 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
-import { freePorts } from '../../src/testing/free-ports.ts'
 import { removeDirectory, temporaryDirectory } from '../processes/children.ts'
 import { ServerProcess } from '../processes/server.ts'
 import { waitFor } from '../processes/wait.ts'
+import { freePorts } from '../unit/cli/free-ports.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 
@@ -39,7 +39,9 @@ class AutoNode extends ServerProcess {
 
 test('debros node --auto - one founds, others join, and each returns in the same role', async () => {
   const directory = await temporaryDirectory('auto')
-  const ports = await freePorts(3)
+  // The second node takes the ports after those of the first.
+  const firstPort = await freePorts(12)
+  const ports = [0, 4, 8].map((offset) => firstPort + offset)
   const terminals = ['a', 'b'].map((name) => new AutoNode(name, directory, ports))
   onTestFinished(async () => {
     await Promise.all(terminals.map((one) => one.kill()))
