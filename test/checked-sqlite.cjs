@@ -23,7 +23,7 @@ const { CHECKED_SQLITE_LOG: LOG, CHECKED_SQLITE_TRACE: TRACE } = process.env
 
 if (!existsSync(CHECKED)) throw new Error('there is no checked build: run `npm run sqlite -- --checked`')
 if (threads.isMainThread && !isCurrent())
-  process.emitWarning('the checked build is of other sources: run `npm run sqlite -- --checked`')
+  throw new Error('the checked build is of other sources: run `npm run sqlite -- --checked`')
 
 const names = readdirSync(BUILDS).sort(new Intl.Collator('en', { numeric: true }).compare)
 const newest = readFileSync(join(BUILDS, names.at(-1)))

@@ -17,6 +17,15 @@ test.each(readdirSync(FAILED))('fuzz - %s passes', { tags: 'ci' }, async (name) 
   expect((await runner.run({ script })).finding).toBeUndefined()
 })
 
+test.each([
+  '',
+  'SELECT 1;',
+  '-- request {"as":"drafft"}\nSELECT 1;',
+  '-- setup {"paths":["colld"]}\n-- request {}\nSELECT 1;',
+])('fuzz - %j is not a script', (text) => {
+  expect(() => parseScript(text)).toThrow()
+})
+
 test('fuzz - generated scripts pass, and reach every oracle', { tags: 'ci', timeout: 900_000 }, async () => {
   const reached: Counts = {}
   for (let seed = 1; seed <= SEEDS; seed++) {
@@ -33,6 +42,7 @@ test('fuzz - generated scripts pass, and reach every oracle', { tags: 'ci', time
     'applied offline writes',
     'hidden rows that a write has kept',
     'captured changes',
+    'rows judged by write rules',
   ])
     expect(reached[what], what).toBeGreaterThan(10)
 })

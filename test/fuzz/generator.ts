@@ -19,9 +19,8 @@ import {
 } from './grammar/schema.ts'
 import { FEATURES, type Feature, type Scope, World } from './grammar/world.ts'
 import { fill, write } from './grammar/writes.ts'
-import { PATH_NAMES } from './oracles/replica.ts'
 import { NOT_IN_STOCK } from './oracles/stock.ts'
-import type { Request, Setup } from './script.ts'
+import { PATH_NAMES, type Request, type Setup } from './script.ts'
 
 const REQUESTS = 60
 const TOP: Scope = { sources: [] }

@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { availableParallelism, tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import type { Counts } from './oracles/judge.ts'
 import { Runner } from './runner.ts'
@@ -11,7 +11,8 @@ import type { Report } from './thread.ts'
 
 const HELP = `Usage: npm run fuzz -- [options] [SCRIPT.sql …]
 
-Generates SQL scripts and judges them, or replays the given ones. Each new kind of failure is shrunk and saved.
+Generates SQL scripts and judges them, or replays the given ones. Each new kind of failure is shrunk, and saved
+in a temporary folder. docs/internals/testing.md describes the format.
 
   --checked     use the checked build of SQLite (sqlite/README.md), and compile it if necessary
   --minutes N   how long to generate (default 1)
@@ -22,20 +23,39 @@ Generates SQL scripts and judges them, or replays the given ones. Each new kind 
   --alone       compare with no other replica, which keeps traces small
   --errors      also list how often each SQL error occurred`
 
-const { values, positionals } = parseArgs({
-  allowPositionals: true,
-  options: {
-    minutes: { type: 'string', default: '1' },
-    first: { type: 'string', default: String(Math.floor(Math.random() * 1e9)) },
-    seed: { type: 'string' },
-    jobs: { type: 'string', default: String(availableParallelism()) },
-    shrink: { type: 'string', default: '30' },
-    checked: { type: 'boolean' },
-    alone: { type: 'boolean' },
-    errors: { type: 'boolean' },
-    help: { type: 'boolean' },
-  },
-})
+function exit(problem: string): never {
+  console.error(`${problem}\nSee npm run fuzz -- --help`)
+  process.exit(2)
+}
+
+function orExit<T>(read: () => T, about = ''): T {
+  try {
+    return read()
+  } catch (error) {
+    return exit(about + (error as Error).message)
+  }
+}
+
+const { values, positionals } = orExit(() =>
+  parseArgs({
+    allowPositionals: true,
+    options: {
+      minutes: { type: 'string', default: '1' },
+      first: { type: 'string', default: String(Math.floor(Math.random() * 1e9)) },
+      seed: { type: 'string' },
+      jobs: { type: 'string', default: String(availableParallelism()) },
+      shrink: { type: 'string', default: '30' },
+      checked: { type: 'boolean' },
+      alone: { type: 'boolean' },
+      errors: { type: 'boolean' },
+      help: { type: 'boolean', short: 'h' },
+    },
+  }),
+)
+for (const name of ['first', 'seed', 'jobs', 'shrink'] as const)
+  if (!/^\d+$/.test(values[name] ?? '0')) exit(`--${name} must be a whole number`)
+for (const name of ['minutes', 'jobs'] as const)
+  if (!(Number(values[name]) > 0)) exit(`--${name} must be a positive number`)
 const shrinkMs = Number(values.shrink) * 1000
 const counts: Counts = {}
 const titles = new Set<string>()
@@ -55,12 +75,16 @@ async function replay(): Promise<void> {
   if (values.seed !== undefined) {
     const report = await runner.run({ seed: Number(values.seed) })
     console.log(formatScript(report.script))
+    printVerdict(`seed ${values.seed}`, report)
     await reportFailure(runner, report, `seed-${values.seed}`)
   }
   for (const [i, file] of positionals.entries()) {
     titles.clear()
-    const report = await runner.run({ script: parseScript(readFileSync(file, 'utf8')) })
-    console.log(`${file} ${report.finding ? 'fails' : 'passes'}`)
+    const path = resolve(process.env.INIT_CWD ?? '', file) // npm changes the directory
+    const report = await runner.run({
+      script: orExit(() => parseScript(readFileSync(path, 'utf8')), `${file}: `),
+    })
+    printVerdict(file, report)
     await reportFailure(runner, report, `script-${i + 1}`)
   }
 }
@@ -82,9 +106,19 @@ async function generate(): Promise<void> {
   await Promise.all(Array.from({ length: Number(values.jobs) }, job))
   const { user, system } = process.cpuUsage()
   console.log(`seeds ${first} to ${next - 1}, in ${((user + system) / 60e6).toFixed(1)} CPU-minutes`)
+  printCounts(counts, console.log)
+}
+
+/** On stderr, so that the output of --seed can be replayed. */
+function printVerdict(name: string, { finding, counts }: Report): void {
+  console.error(`${name} ${finding ? 'fails' : 'passes'}`)
+  printCounts(counts, console.error)
+}
+
+function printCounts(counts: Counts, print: (line: string) => void): void {
   for (const [what, count] of Object.entries(counts).sort(([, a], [, b]) => b - a))
     if (values.errors || !what.startsWith('error: '))
-      console.log(`${count.toLocaleString('en').padStart(12)}  ${what}`)
+      print(`${count.toLocaleString('en').padStart(12)}  ${what}`)
 }
 
 async function reportFailure(

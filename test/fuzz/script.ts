@@ -1,7 +1,19 @@
 /** What the generator writes and the oracles judge. A script replays without its seed, and is stored as commented SQL. */
+import { z } from 'zod'
 import type { SqlStatement, TablePart } from '../../src/sql/index.ts'
 import type { RowCaller } from '../../src/sql/portable/index.ts'
-import type { PathName } from './oracles/replica.ts'
+
+export const PATH_NAMES = [
+  'cold',
+  'restored',
+  'new instance',
+  'exact count',
+  'no statement cache',
+  'batched',
+  'unawaited',
+  'other capture',
+] as const
+export type PathName = (typeof PATH_NAMES)[number]
 
 export interface Setup {
   /** The replicas that are compared with the warm one. */
@@ -58,13 +70,51 @@ export function formatScript({ setup, requests }: Script): string {
   return `-- setup ${JSON.stringify(setup)}\n${lines.join('\n')}\n`
 }
 
-/** Other comments are ignored. */
+const flag = z.boolean().optional()
+const count = z.number().optional()
+const anything = z.unknown().optional()
+const SETUP = z.strictObject({
+  paths: z.array(z.enum(PATH_NAMES)),
+  foreignKeys: flag,
+  captures: flag,
+  reference: z.enum(['stock', 'visible rows']).optional(),
+})
+const OPTIONS = z.strictObject({
+  as: z.enum(['read', 'batch', 'draft', 'offline']).optional(),
+  ...{
+    transaction: flag,
+    isStream: flag,
+    isStale: flag,
+    qualifyColumns: flag,
+    countsWork: flag,
+    isTrial: flag,
+  },
+  ...{ stepsMax: count, valueBytesMax: count, databaseBytesMax: count },
+  ...{ caller: anything, parts: anything, parameters: anything },
+})
+
+function parseOptions(schema: z.ZodType, json: string) {
+  try {
+    return schema.parse(JSON.parse(json)) as object
+  } catch (error) {
+    throw new Error(
+      `${json}: ${error instanceof z.ZodError ? z.prettifyError(error) : (error as Error).message}`,
+    )
+  }
+}
+
+/** Other comments are ignored. Throws for an invalid script, which would otherwise pass. */
 export function parseScript(text: string): Script {
   const [head = '', ...parts] = text.split(/^-- request /m)
+  if (parts.length === 0 || /^(?!--).*\S/m.test(head))
+    throw new Error('statements must follow a line "-- request {}"')
   const requests = parts.map((part) => {
     const [options = '', ...lines] = part.split('\n')
     const statements = lines.filter((line) => line !== '' && !line.startsWith('--'))
-    return { ...JSON.parse(options), statements: statements.map((line) => line.replace(/;$/, '')) }
+    return { ...parseOptions(OPTIONS, options), statements: statements.map((line) => line.replace(/;$/, '')) }
   })
-  return { setup: JSON.parse(/^-- setup (.*)/m.exec(head)?.[1] ?? '{"paths":[]}'), requests }
+  return {
+    setup: parseOptions(SETUP, /^-- setup (.*)/m.exec(head)?.[1] ?? '{"paths":[]}') as Setup,
+    requests,
+  }
 }

@@ -30,6 +30,9 @@ export interface Report {
 
 const functions = readFunctions(rowsIn(newEngine({ paths: [] })))
 
+const isChecked = String(rowsIn(newEngine({ paths: [] }))('PRAGMA compile_options')).includes('MEMDEBUG')
+if (process.execArgv.includes('--require') && !isChecked) throw new Error('the checked build was not loaded')
+
 async function judge(
   setup: Script['setup'],
   all: (judge: Judge) => Iterable<Request>,

@@ -1,4 +1,5 @@
 import { inspect, isDeepStrictEqual } from 'node:util'
+import { hasInternalError, type SqlErrorResult } from '../../../src/sql/errors.ts'
 
 /** An oracle's verdict. Findings with the same title count as one fault, also while a script is shrunk. */
 export class Finding extends Error {
@@ -18,4 +19,9 @@ export function expectSame(title: string, actual: unknown, expected: unknown): v
     inspect(value, { depth: 6, breakLength: Number.POSITIVE_INFINITY, compact: true }).slice(0, 1500),
   )
   throw new Finding(title, `found    ${found}\nexpected ${wanted}`)
+}
+
+export function expectNoInternalError(error: SqlErrorResult): void {
+  if (hasInternalError([error]) || error.message.startsWith('internal '))
+    throw new Finding(`internal error: ${error.message}`)
 }

@@ -1,6 +1,7 @@
 /** Runs the requests of one script, and throws a `Finding` at the first that an oracle objects to. */
 
 import { createHash } from 'node:crypto'
+import { inspect } from 'node:util'
 import { NEWEST_LEVEL } from '../../../src/base/index.ts'
 import { batchOutcomeOf } from '../../../src/sql/batches/outcome.ts'
 import { batchRequest } from '../../../src/sql/batches/plan.ts'
@@ -12,15 +13,18 @@ import { digestOf, NAMESPACE, type SqlOutcome, stmt, TIME_MS, tag } from '../../
 import { type Catalog, readCatalog } from '../catalog.ts'
 import { AMPLE_STEPS, type Request, type Setup, statementsOf } from '../script.ts'
 import { Device } from './device.ts'
-import { expectSame, Finding } from './finding.ts'
+import { expectNoInternalError, expectSame, Finding } from './finding.ts'
 import { newEngine, Replica, rowsIn } from './replica.ts'
 import { Stock } from './stock.ts'
 import { expectVisibleRows } from './visible-rows.ts'
-import { capturesChanges, keepsHiddenRows } from './written-rows.ts'
+import { capturesChanges, keepsHiddenRows, obeysWriteRules } from './written-rows.ts'
 
 const READ_MS = 300
 /** Each is a statement's fault, or a limit's. */
 const DRAFT_ERRORS = ['SQL_TOO_LARGE', 'LIMIT_EXCEEDED']
+
+/** After these, rows may violate a constraint, or an index may disagree with them, in stock SQLite too. */
+const INVALIDATING = /ignore_check_constraints|case_sensitive_like|ALTER TABLE/
 
 export type Counts = Record<string, number>
 type Body = Pick<SqlCommand, 'statements'> & Partial<SqlCommand>
@@ -31,10 +35,11 @@ export class Judge implements Disposable {
   readonly #counts: Counts
   /** It keeps its connection, and also serves the reads. */
   readonly #warm: SqlEngine
-  readonly #others: readonly Replica[]
+  #others: readonly Replica[]
   readonly #outcomes: unknown[] = []
   #stock: Stock | undefined
   #schema = ''
+  #mayBeInvalid = false
   #device: Device | undefined
 
   constructor(setup: Setup, counts: Counts = {}) {
@@ -53,14 +58,25 @@ export class Judge implements Disposable {
       isWrite && reference === 'visible rows' && keepsHiddenRows(rows, this.catalog, request)
     const checkCaptured =
       isWrite && captures && capturesChanges(this.#warm, this.catalog, this.#outcomes.length)
+    const isRuled = request.caller !== undefined && reference === 'visible rows'
+    const checkRules = isWrite && isRuled && obeysWriteRules(rows, this.catalog, request)
     const results = await this.#resultsOf(request)
+    const isLoggedRead =
+      request.as === undefined && request.statements.every((sql) => sql.startsWith('SELECT'))
+    if (isRuled && (!isWrite || isLoggedRead))
+      this.#count(
+        'compared with the visible rows',
+        expectVisibleRows(this.#warm, this.catalog, request, results),
+      )
+    if (checkRules) this.#count('rows judged by write rules', checkRules())
+    this.#mayBeInvalid ||= request.statements.some((sql) => INVALIDATING.test(sql))
     if (checkHidden) this.#count('hidden rows that a write has kept', checkHidden())
     if (checkCaptured) this.#count('captured changes', checkCaptured())
     this.#count('statements', request.statements.length)
     for (const result of results) {
       if (result.kind !== 'error') continue
       this.#count(`error: ${result.message.replace(/\b[a-z]{1,2}\d+\b|[:"'].*/gs, '').slice(0, 60)}`, 1)
-      if (result.message.startsWith('internal ')) throw new Finding(`internal error: ${result.message}`)
+      expectNoInternalError(result)
     }
     const schema = String(rows('SELECT sql FROM sqlite_schema'))
     if (schema !== this.#schema) this.catalog = readCatalog(rows)
@@ -75,6 +91,14 @@ export class Judge implements Disposable {
   /** Call this after the last request. */
   finish(): void {
     for (const other of this.#others) this.#compare(other, other.flush())
+    for (const { name, kind } of this.#mayBeInvalid ? [] : this.catalog.relations) {
+      const found = kind === 'table' ? rowsIn(this.#warm)(`PRAGMA integrity_check(${name})`).flat() : []
+      expectSame(
+        'a table is corrupt',
+        found.filter((line) => line !== 'ok'),
+        [],
+      )
+    }
   }
 
   async #resultsOf(request: Request): Promise<readonly SqlResult[]> {
@@ -88,11 +112,6 @@ export class Judge implements Disposable {
         valueBytesMax: request.valueBytesMax,
         deadlineMs: monotonicMs() + READ_MS,
       })
-      if (caller && this.#setup.reference === 'visible rows')
-        this.#count(
-          'compared with the visible rows',
-          expectVisibleRows(this.#warm, this.catalog, request, results),
-        )
       return results
     }
     if (as === 'draft') return await this.#draft(request)
@@ -122,13 +141,16 @@ export class Judge implements Disposable {
         if (!DRAFT_ERRORS.includes(error.code)) throw error
       })
     draft.close()
-    if (outcome?.commit === undefined) return []
+    const errors = outcome?.results.filter((result) => result.kind === 'error') ?? []
+    if (outcome?.commit === undefined) return errors
     const results = this.#apply({ ...request, isTrial: false }, outcome.commit)
     const [last] = batchOutcomeOf(results, { steps: [stmt('COMMIT')], state }).results
-    if (last?.kind === 'error' && last.code === 'SQLITE_BUSY')
+    // Only the commit checks new rules, and pays for capturing changes.
+    const ownReasons = ['rule-broken', ...(this.#setup.captures ? ['timeout'] : [])]
+    if (last?.kind !== 'error') this.#count('commits of drafts', 1)
+    else if (!ownReasons.includes(last.details?.reason ?? ''))
       throw new Finding('a commit differs from its draft', last.message)
-    this.#count('commits of drafts', 1)
-    return results
+    return [...errors, ...results]
   }
 
   #sessionOf({ isStream }: Request): SessionState {
@@ -188,6 +210,14 @@ export class Judge implements Disposable {
   /** The digest includes the stored outcomes and the captured changes. */
   #compare({ path, engine }: Replica, outcomes: readonly SqlOutcome[]): void {
     if (outcomes.length === 0) return
+    if (path === 'other capture') {
+      // Capturing is work, so a budget ends elsewhere.
+      if (/timeout|forgotten/.test(inspect([outcomes, this.#outcomes.at(-1)], { depth: 6 })))
+        this.#others = this.#others.filter((other) => other.path !== path)
+      else if (contentOf(engine) !== contentOf(this.#warm))
+        throw new Finding('capturing changes alters the pages')
+      return
+    }
     if (path !== 'unawaited')
       expectSame(
         `the path "${path}" has another outcome`,

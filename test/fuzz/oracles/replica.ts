@@ -1,22 +1,13 @@
 /** Replicas that reach the same log entry on different paths. */
+
 import { NEWEST_LEVEL } from '../../../src/base/index.ts'
 import { type SqlApplyItem, SqlEngine } from '../../../src/sql/index.ts'
 import { Connection } from '../../../src/sql/sqlite/connection.ts'
 import type { SqliteBinary, SqliteInstance } from '../../../src/sql/sqlite/sqlite-binary.ts'
 import { binary, NAMESPACE, restoreInto, type SqlOutcome, snapshotOf, stmt } from '../../unit/sql/support.ts'
 import type { Rows } from '../catalog.ts'
-import type { Setup } from '../script.ts'
-
-export const PATH_NAMES = [
-  'cold',
-  'restored',
-  'new instance',
-  'exact count',
-  'no statement cache',
-  'batched',
-  'unawaited',
-] as const
-export type PathName = (typeof PATH_NAMES)[number]
+import type { PathName, Setup } from '../script.ts'
+import { expectNoInternalError } from './finding.ts'
 
 function altered(binary: SqliteBinary, alter: (instance: SqliteInstance) => void): SqliteBinary {
   return {
@@ -41,16 +32,19 @@ export const FORCED_PATHS: Partial<Record<PathName, (binary: SqliteBinary) => Sq
     }),
 }
 
-export function newEngine({ foreignKeys = false, captures }: Setup, path?: PathName): SqlEngine {
+export function newEngine({ foreignKeys = false, captures = false }: Setup, path?: PathName): SqlEngine {
   const engine = new SqlEngine({ binary: (path && FORCED_PATHS[path]?.(binary)) ?? binary }, { foreignKeys })
   engine.useFeatureLevel(NEWEST_LEVEL)
-  if (captures) engine.configureChanges({ serviceId: '', rowIdsOnly: false, tableFilter: '' }, 0)
+  if (captures !== (path === 'other capture'))
+    engine.configureChanges({ serviceId: '', rowIdsOnly: false, tableFilter: '' }, 0)
   return engine
 }
 
 export function rowsIn(engine: SqlEngine): Rows {
   return (sql) => {
     const [result] = engine.query(NAMESPACE, [stmt(sql)])
+    // Other errors are ordinary: a table may be missing, and a view or a generated column may fail.
+    if (result?.kind === 'error') expectNoInternalError(result)
     return result?.kind === 'rows' ? result.values : []
   }
 }

@@ -129,8 +129,8 @@ function comparable(answer: Answer): unknown {
 }
 
 function comparableValue(value: unknown): unknown {
-  if (value instanceof Uint8Array) return Buffer.from(value).toString('hex')
+  if (value instanceof Uint8Array) return { blob: Buffer.from(value).toString('hex') }
   // Stock SQLite numbers duplicate column names at random, and Node ends a text at its first NUL.
-  if (typeof value === 'string') return value.replace(/:\d+(?="|$)/g, '').replace(/\0.*/s, '')
-  return typeof value === 'bigint' ? Number(value) : value
+  if (typeof value === 'string') return value.replace(/(?<=[a-z]\d*):\d+(?="|$)/g, '').replace(/\0.*/s, '')
+  return typeof value === 'bigint' && Number.isSafeInteger(Number(value)) ? Number(value) : value
 }
