@@ -75,8 +75,8 @@ export interface Login {
 export interface LoginOptions extends CallOptions {
   /**
    * Open the namespace to every wallet that logs in, with the rights to read, write, publish and subscribe. Applies
-   * only if the namespace has no owner, grants, row-level security rules or login provider. @default false: the first
-   * wallet to log in owns the namespace
+   * only if the namespace has no owner, grants, row-level security rules or login provider. A node without
+   * `openToWallets` rejects such a login instead. @default false: the first wallet to log in owns the namespace
    */
   readonly shared?: boolean
   /** Whether the wallet may become the owner of an unused namespace. @default true */

@@ -229,6 +229,8 @@ export interface CheckupFindings {
   readonly loginProviders?: readonly string[]
   /** Namespaces that have row-level security or a login provider, yet let any wallet read or write all rows. */
   readonly openToWallets?: readonly string[]
+  /** Namespaces that a sign-in has opened to every wallet, unless the node is set to allow that. */
+  readonly openedBySignIn?: readonly string[]
   /**
    * Namespaces that a wallet has claimed by logging in, and that have row-level security or a login provider. Each
    * entry is `<namespace> <wallet>`.

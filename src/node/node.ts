@@ -319,7 +319,7 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
 
   async #becomeReady(
     { consensus, archive, ...machines }: Raft,
-    { cluster, outbound }: Services,
+    { cluster, outbound, identity }: Services,
     start: { readonly contact: Contact; readonly company: number; readonly selfId: string },
   ): Promise<void> {
     const { contact, company, selfId } = start
@@ -337,6 +337,15 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     const isDiverged = () => machines.stateMachine.integrity?.diverged.includes(selfId) ?? false
     archive?.takeStates(() => fullState(machines), isDiverged)
     this.#logger.info({ leader: consensus.leaderId }, 'ready')
+    if (!this.#init.openToWallets) void identity.loaded.then(() => this.#warnOfOpened(identity.logins.opened))
+  }
+
+  #warnOfOpened(namespaces: readonly string[]): void {
+    if (namespaces.length > 0)
+      this.#logger.warn(
+        { namespaces },
+        'a sign-in has opened these namespaces to every wallet; see "debros doctor"',
+      )
   }
 
   #failed(error: Error): void {

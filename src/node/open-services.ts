@@ -393,6 +393,7 @@ function createCluster(
       version,
       settings,
       wallet: init.solanaWallet,
+      openToWallets: init.openToWallets,
       apiUrl,
       gatewayUrl,
       options: {

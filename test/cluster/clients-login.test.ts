@@ -14,7 +14,7 @@ const node = () => started
 /** Strangers have no rights. */
 beforeAll(async () => {
   const authorizer = createAuthorizer('[{"username": "ops", "password": "secret", "perms": ["all"]}]')
-  started = await createNode({ dataDir: new MemoryDataDir(), authorizer })
+  started = await createNode({ dataDir: new MemoryDataDir(), authorizer, openToWallets: true })
   await vi.waitUntil(() => started.cluster.ready, { timeout: 20_000 })
 })
 

@@ -13,7 +13,7 @@ let cluster: TestCluster
 const node = () => cluster.nodes[0]!.node
 
 beforeAll(async () => {
-  cluster = await startCluster({ nodes: 1 })
+  cluster = await startCluster({ openToWallets: true, nodes: 1 })
   await cluster.leader()
 })
 

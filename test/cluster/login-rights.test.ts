@@ -17,7 +17,7 @@ const node = (position = 0) => cluster.nodes[position]!.node
 beforeAll(async () => {
   provider = await startSignedProvider()
   const loginProviders = ['default', 'people', 'empty'].map((name) => provider.settings(`at-${name}`, name))
-  cluster = await startCluster({ timing: PATIENT_READS, nodes: 2, loginProviders })
+  cluster = await startCluster({ openToWallets: true, timing: PATIENT_READS, nodes: 2, loginProviders })
   return async () => {
     await cluster.close()
     provider.stop()

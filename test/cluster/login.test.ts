@@ -38,7 +38,7 @@ const logger: Logger = {
 }
 
 beforeAll(async () => {
-  three = await startCluster({ nodes: 3, logger })
+  three = await startCluster({ openToWallets: true, nodes: 3, logger })
   await three.leader()
 })
 afterAll(() => three.close())

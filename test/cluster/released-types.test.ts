@@ -37,7 +37,11 @@ const INTERNAL = {
  * A node, its services and its options share their types with the servers, so whatever is added for a server becomes
  * public. List each member here that is meant for applications, such as `debros/DebrosNode.name`, until it is released.
  */
-const ADDED: readonly string[] = ['debros/ClusterService.skipEntry']
+const ADDED: readonly string[] = [
+  'debros/ClusterService.skipEntry',
+  'debros/NodeOptions.openToWallets',
+  'testing/ClusterInit.openToWallets',
+]
 
 let current: PublicTypes
 

@@ -37,6 +37,21 @@ export class LoginRights {
     return claim?.isByLogin ? claim : undefined
   }
 
+  hasOwnerOrGrants(namespace: string): boolean {
+    const { ring } = this.#components
+    return ring.owner(namespace) !== undefined || ring.grants(namespace).size > 0
+  }
+
+  /** The namespaces that a login has opened to every wallet, without an owner or an administrator deciding so. */
+  get opened(): string[] {
+    const { ring } = this.#components
+    return [...ring.namespaces].filter((namespace) => {
+      const all = ring.grantTo(namespace, EVERY_WALLET)
+      const isClaimed = ring.owner(namespace)?.startsWith(WALLET) === true
+      return all?.isByLogin === true && all.rights.length > 0 && !isClaimed
+    })
+  }
+
   /** Whether this wallet became the namespace's owner by logging in, and no administrator has confirmed that claim yet. */
   isClaimant(wallet: string, namespace: string): boolean {
     return this.#components.ring.owner(namespace) === WALLET + wallet && this.claimIn(namespace) !== undefined

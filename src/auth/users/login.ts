@@ -68,6 +68,8 @@ export interface LoginComponents {
 export interface LoginInit {
   /** Only wallets that already have rights in a namespace may log in to it. */
   readonly requireWalletGrant: boolean
+  /** A login with `shared` may open its namespace to every wallet. */
+  readonly openToWallets: boolean
 }
 
 export class WalletLogin implements NodeLogin {
@@ -75,7 +77,10 @@ export class WalletLogin implements NodeLogin {
   readonly #init: LoginInit
   readonly #quota = new LoginQuota()
 
-  constructor(components: LoginComponents, init: LoginInit = { requireWalletGrant: false }) {
+  constructor(
+    components: LoginComponents,
+    init: LoginInit = { requireWalletGrant: false, openToWallets: false },
+  ) {
     this.#components = components
     this.#init = init
   }
@@ -106,7 +111,7 @@ export class WalletLogin implements NodeLogin {
     const publicKey = await verifySignature(proof, wallet, times)
 
     if (options.address !== undefined) this.#quota.take(options.address)
-    const { requireWalletGrant } = this.#init
+    const { requireWalletGrant, openToWallets } = this.#init
     if (requireWalletGrant) await this.#checkGranted(wallet.address, namespace, options)
 
     const refreshToken = randomBytes(32).toString('base64url')
@@ -117,6 +122,10 @@ export class WalletLogin implements NodeLogin {
       requireWalletGrant ||
       this.#components.endUsers.serves(namespace) ||
       (await this.#hasRules(namespace, options))
+    // Gateways ask for this at every login to their namespace, so only the node's setting can stand for the operator.
+    const asksToOpen = options.shared === true && !isProtected
+    if (asksToOpen && !openToWallets && !identity.logins.hasOwnerOrGrants(namespace))
+      throw notGranted(wallet.address, namespace)
     const isReserved =
       options.shared === true || options.mayClaim === false || namespace === DEFAULT_NAMESPACE
     const mayOwn =
@@ -134,7 +143,7 @@ export class WalletLogin implements NodeLogin {
         subject,
         tokenHash: hashOf(refreshToken),
         owner: mayOwn ? `wallet:${wallet.address}` : null,
-        shared: options.shared === true && !isProtected ? USUAL_RIGHTS.join(',') : null,
+        shared: asksToOpen && openToWallets ? USUAL_RIGHTS.join(',') : null,
       }),
       loginLimits(options, options.address ?? ''),
     )
@@ -181,11 +190,7 @@ export class WalletLogin implements NodeLogin {
    */
   async #checkGranted(wallet: string, namespace: string, options: CallOptions): Promise<void> {
     await this.#catchUp(options)
-    if (this.#hasRights(wallet, namespace)) return
-    throw new DebrosError(
-      'NOT_AUTHORIZED',
-      `this wallet has no rights in the namespace "${namespace}"; an administrator can give them with "debros grant"`,
-    )
+    if (!this.#hasRights(wallet, namespace)) throw notGranted(wallet, namespace)
   }
 
   #hasRights(wallet: string, namespace: string): boolean {
@@ -413,6 +418,12 @@ function walletIn(options: CallOptions): WalletPrincipal {
   const principal = principalIn(options)
   if (principal.kind === 'wallet') return principal
   throw new DebrosError('AUTH_REQUIRED', 'this needs the access token of a wallet')
+}
+
+function notGranted(wallet: string, namespace: string): DebrosError {
+  const command = `debros grant ${wallet} ${USUAL_RIGHTS.join(' ')} --namespace ${namespace}`
+  const message = `this wallet has no rights in the namespace "${namespace}"; an administrator can give them with: ${command}`
+  return new DebrosError('NOT_AUTHORIZED', message)
 }
 
 function nonceInvalid(): DebrosError {

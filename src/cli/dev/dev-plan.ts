@@ -69,7 +69,12 @@ export function planDevCluster(
     const files = init.publicDir === undefined ? [] : ['--public', init.publicDir]
     return {
       ...node,
-      args: [...nodeArgs(node, secretFile, join), ...files, ...(init.app ? ['--app', init.app] : [])],
+      args: [
+        ...nodeArgs(node, secretFile, join),
+        ...files,
+        ...(init.app ? ['--app', init.app] : []),
+        '--open-to-wallets',
+      ],
     }
   })
 }

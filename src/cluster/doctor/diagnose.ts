@@ -234,6 +234,7 @@ function named(
     | 'unsafeRules'
     | 'brokenRules'
     | 'openToWallets'
+    | 'openedBySignIn'
     | 'claimedByWallets'
     | 'missingLimits'
     | 'unenforcedKeys'
@@ -298,6 +299,11 @@ function walletFindings(answering: readonly Answering[]): Finding[] {
       kind: 'logins' as const,
       problem: `the namespace "${namespace}" has rules or a login provider, but its grant to "*" lets any new wallet bypass them`,
       next: `debros grant '*' rows --namespace ${namespace}, or "none" instead of "rows"`,
+    })),
+    ...named(answering, 'openedBySignIn').map((namespace) => ({
+      kind: 'logins' as const,
+      problem: `a sign-in has opened the namespace "${namespace}" to every wallet, and anyone can create one`,
+      next: `debros grant '*' none --namespace ${namespace}. To keep it open, name the rights instead of "none"`,
     })),
     ...named(answering, 'claimedByWallets').map((claim) => {
       const [namespace, wallet] = claim.split(' ')

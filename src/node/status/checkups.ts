@@ -57,12 +57,18 @@ export interface CheckupComponents {
   readonly kv: LeftOutComponents['kv']
 }
 
+interface CheckupsInit {
+  readonly selfId: string
+  readonly version: string
+  readonly openToWallets: boolean
+}
+
 export class Checkups {
   readonly #components: CheckupComponents
-  readonly #init: { readonly selfId: string; readonly version: string }
+  readonly #init: CheckupsInit
   readonly #databases: DatabaseCheckups
 
-  constructor(components: CheckupComponents, init: { readonly selfId: string; readonly version: string }) {
+  constructor(components: CheckupComponents, init: CheckupsInit) {
     this.#components = components
     this.#init = init
     this.#databases = new DatabaseCheckups(components)
@@ -82,6 +88,7 @@ export class Checkups {
       found: found && {
         ...found,
         openToWallets: own(found.openToWallets),
+        openedBySignIn: own(found.openedBySignIn),
         claimedByWallets: own(found.claimedByWallets),
         unsafeRules: own(found.unsafeRules),
         brokenRules: own(found.brokenRules),
@@ -160,6 +167,7 @@ export class Checkups {
       appProblems: [...(this.#components.hosting?.problems ?? [])],
       loginProviders: [...endUsers.unreachable],
       ...(await this.#components.identity.logins.findings()),
+      openedBySignIn: this.#init.openToWallets ? [] : this.#components.identity.logins.opened,
       ...(await this.#databases.findings(consensus.isLeader)),
       missingLimits: this.#missingLimits(),
       internalErrors: [...(sql.internalErrors ?? [])].map(([namespace, count]) => `${namespace} ${count}`),

@@ -80,6 +80,7 @@ interface ClusterInit {
   readonly settings: RaftSettings
   /** The operator's Solana address; empty if there is none. */
   readonly wallet: string
+  readonly openToWallets: boolean
   readonly options: Pick<
     NodeStatus['settings'],
     'reapNodeTimeoutMs' | 'reapReadOnlyNodeTimeoutMs' | 'foreignKeys' | 'leaderPriority'

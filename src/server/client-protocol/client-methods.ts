@@ -61,6 +61,7 @@ const NO_FINDINGS = {
   orphanedRows: [],
   appProblems: [],
   internalErrors: [],
+  openedBySignIn: [],
   stuckAt: 0,
   stuckReason: '',
   missingLimits: [],

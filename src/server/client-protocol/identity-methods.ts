@@ -152,7 +152,7 @@ function isOpen({ identity }: NodeServices, namespace: string): boolean {
 function notAdmitted(namespace: string): DebrosError {
   return new DebrosError(
     'GATEWAY_NOT_ADMITTED',
-    `this gateway may not log wallets in to the namespace "${namespace}": give it an API key with the right "admin" there`,
+    `this gateway may not log wallets in to the namespace "${namespace}": give it an API key with the right "admin" there, or admit every wallet with: debros grant '*' RIGHTS --namespace ${namespace}`,
   )
 }
 

@@ -38,7 +38,7 @@ async function run(program: string, args: readonly string[], env: NodeJS.Process
 
 /** A gateway that admits nobody without a credential. Also stores its document. */
 async function gateway(): Promise<Gateway> {
-  const cluster = await startCluster({ nodes: 1 })
+  const cluster = await startCluster({ nodes: 1, openToWallets: true })
   onTestFinished(() => cluster.close())
   const started = await startGateway(() => cluster.nodes[0]!.node, { requireAuth: true })
   const { bytes } = await started.ask('GET', '/v1/openapi.json')

@@ -36,7 +36,7 @@ async function judge(name: string, args: readonly string[]): Promise<string> {
 }
 
 test('gateway conformance - Schemathesis finds nothing', { timeout: 600_000 }, async () => {
-  const cluster = await startCluster({ nodes: 1 })
+  const cluster = await startCluster({ nodes: 1, openToWallets: true })
   onTestFinished(() => cluster.close())
   const { url } = await startGateway(() => cluster.nodes[0]!.node)
   // Excluded: requests to invented addresses, WebSockets, which it does not speak, locks, which wait for up to a

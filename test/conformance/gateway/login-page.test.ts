@@ -14,7 +14,7 @@ beforeAll(async () => {
     args: ['--no-sandbox'],
     executablePath: await chromium.executablePath(),
   })
-  cluster = await startCluster({ nodes: 1 })
+  cluster = await startCluster({ nodes: 1, openToWallets: true })
 }, 120_000)
 
 afterAll(async () => {

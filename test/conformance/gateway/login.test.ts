@@ -19,7 +19,7 @@ test('gateway conformance - eth-account, solders and PyJWT agree with it', { tim
   const python = join(directory, 'bin', 'python')
   await run(python, ['-m', 'pip', 'install', '--quiet', '--disable-pip-version-check', ...PACKAGES])
 
-  const cluster = await startCluster({ nodes: 1 })
+  const cluster = await startCluster({ nodes: 1, openToWallets: true })
   onTestFinished(() => cluster.close())
   const { url } = await startGateway(() => cluster.nodes[0]!.node)
   const script = fileURLToPath(new URL('login.py', import.meta.url))

@@ -22,7 +22,7 @@ beforeAll(async () => {
   const [port] = await freePorts(1)
   gateway = `127.0.0.1:${port}`
   const flags = ['--gateway-addr', gateway, '--gateway-trusted-proxies', '127.0.0.1']
-  cluster = await ProcessCluster.start({ nodes: 1, flags })
+  cluster = await ProcessCluster.start({ nodes: 1, flags: [...flags, '--open-to-wallets'] })
   const bootstrapPeers = cluster.nodes.map(({ clientAddress }) => clientAddress)
   const client = newClient({ appName: 'test', namespace: 'default', bootstrapPeers })
   key = (await client.keys().issue({ name: 'test', rights: ['read', 'write', 'publish', 'subscribe'] })).text

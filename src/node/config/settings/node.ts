@@ -84,6 +84,16 @@ export const NODE_SETTINGS = {
     flag: 'require-wallet-grant',
     env: ['DEBROS_REQUIRE_WALLET_GRANT'],
   },
+  'node.open_to_wallets': {
+    schema: s.flag(),
+    kind: 'boolean',
+    fallback: false,
+    fills: 'node.openToWallets',
+    group: 'Node',
+    help: 'Let the first sign-in at a gateway open its namespace, or default, to every wallet. Anyone can create a wallet',
+    flag: 'open-to-wallets',
+    env: ['DEBROS_OPEN_TO_WALLETS'],
+  },
   'node.solana_wallet': {
     schema: s.solanaAddress(),
     kind: 'text',

@@ -1,0 +1,64 @@
+/** A sign-in opens no namespace to every wallet, unless the node is set to allow that. */
+import { expect, test, vi } from 'vitest'
+import { silentLogger } from '../../src/base/index.ts'
+import { newClient } from '../../src/client/index.ts'
+import { createNode, MemoryDataDir } from '../../src/index.ts'
+import { debros } from '../unit/cli/fake-io.ts'
+import { ethereumWallet } from '../wallets.ts'
+import { startGateway } from './gateway.ts'
+
+async function signIn(node, namespace: string, { address: wallet, sign } = ethereumWallet()) {
+  const gateway = await startGateway(() => node, { namespace: 'shop', requireAuth: true })
+  const { nonce } = (await gateway.ask('POST', '/v1/auth/challenge', { body: { wallet, namespace } })).json
+  return await gateway.ask('POST', '/v1/auth/verify', {
+    body: { wallet, namespace, nonce, signature: sign(nonce) },
+  })
+}
+
+test.each(['default', 'shop'])(
+  'a new wallet gets into %s only by the command that its rejection names',
+  async (namespace) => {
+    await using node = await createNode({ dataDir: new MemoryDataDir() })
+    const wallet = ethereumWallet()
+    const rejected = await signIn(node, namespace, wallet)
+    expect([rejected.status, rejected.json.code]).toEqual([403, 'NOT_AUTHORIZED'])
+    expect([...(await node.login.grants({ namespace }))]).toEqual([])
+
+    const command = /debros (grant .*)/.exec(rejected.json.error)[1].split(' ')
+    expect(await debros([...command, '--peers', node.multiaddrs[0]])).toMatchObject({ code: 0 })
+    expect((await signIn(node, namespace, wallet)).json.api_key).toBeTruthy()
+    expect((await signIn(node, namespace)).json.api_key).toBeFalsy()
+  },
+)
+
+test('a standalone gateway cannot open a namespace either', async () => {
+  await using node = await createNode({ dataDir: new MemoryDataDir() })
+  await using gateway = newClient({ appName: 'default', bootstrapPeers: [node.multiaddrs[0]] })
+  const { address: wallet, sign } = ethereumWallet()
+  const { nonce } = await gateway.logins().challenge({ wallet })
+  await expect(
+    gateway.logins().verify({ wallet, nonce, signature: sign(nonce) }, { shared: true }),
+  ).rejects.toThrow('debros grant')
+})
+
+test('a namespace that was opened stays open, and is reported until an administrator decides', async () => {
+  const dataDir = new MemoryDataDir()
+  const doctor = async (node) => (await debros(['doctor', '--peers', node.multiaddrs[0]])).out
+  {
+    await using open = await createNode({ dataDir, openToWallets: true })
+    expect((await signIn(open, 'default')).json.api_key).toBeTruthy()
+    expect(await doctor(open)).not.toContain('every wallet')
+  }
+  const logger = { ...silentLogger, warn: vi.fn(), child: () => logger }
+  await using node = await createNode({ dataDir, logger })
+  expect((await signIn(node, 'default')).json.api_key).toBeTruthy()
+  await vi.waitFor(() =>
+    expect(logger.warn).toHaveBeenCalledWith(
+      { namespaces: ['default'] },
+      expect.stringContaining('every wallet'),
+    ),
+  )
+  expect(await doctor(node)).toContain("debros grant '*' none --namespace default")
+  await node.login.grant('*', ['read'], { namespace: 'default' })
+  expect(await doctor(node)).not.toContain('every wallet')
+})
