@@ -1,5 +1,6 @@
 import type { Logger } from '../base/index.ts'
-import { planLastingIoWorkers, SocksProxy } from '../base/system/index.ts'
+import { SocksProxy } from '../base/proxy/index.ts'
+import { planLastingIoWorkers } from '../base/system/index.ts'
 import type { ClusterSecret, DataDir, JoinHandler } from '../cluster/index.ts'
 import {
   CertificateGuard,

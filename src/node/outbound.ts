@@ -17,7 +17,7 @@ import {
   withSuffix,
 } from '../backup/index.ts'
 import { Counters, formatDuration, isNamespace, type Logger } from '../base/index.ts'
-import type { SocksProxy } from '../base/system/index.ts'
+import type { SocksProxy } from '../base/proxy/index.ts'
 import { type Command, type Consensus, DEFAULT_TIMEOUT_MS, encodeCommand } from '../cluster/index.ts'
 import {
   type ChangeCaptureConfig,

@@ -20,7 +20,7 @@ import {
   PacedWarning,
   toError,
 } from '../base/index.ts'
-import type { SocksProxy } from '../base/system/index.ts'
+import type { SocksProxy } from '../base/proxy/index.ts'
 import { encryption } from '../wire/rpc/index.ts'
 import { addressInvalid, hostPortOf, multiaddrOf, parseMultiaddr } from './address.ts'
 import {

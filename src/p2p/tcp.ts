@@ -1,10 +1,9 @@
 /** The host's TCP transport: listening on every configured address, and dialing through a proxy. */
-import type { Socket } from 'node:net'
 import type { Libp2p, Listener, Transport } from '@libp2p/interface'
 import { type TCPComponents, type TCPOptions, tcp } from '@libp2p/tcp'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { DebrosError, errorMessage, hasErrorCode, toError } from '../base/index.ts'
-import type { SocksProxy } from '../base/system/index.ts'
+import { type SocksProxy, useProxy } from '../base/proxy/index.ts'
 
 /** Records whether listening succeeded on each address. */
 export class ListenRecorder {
@@ -64,31 +63,6 @@ export class ListenRecorder {
   }
 }
 
-/** The private method with which libp2p's transport opens sockets. Remove this once libp2p has an option for it. */
-interface Dialer {
-  _connect?: (address: Multiaddr, options: { readonly signal: AbortSignal }) => Promise<Socket>
-}
-
-/**
- * Routes the dialer's connections through the proxy. Throws if libp2p's internals have changed, because connections
- * would then bypass the proxy.
- */
-export function useProxy(dialer: Dialer, proxy: Pick<SocksProxy, 'takes' | 'connect'>): void {
-  const direct = dialer._connect?.bind(dialer)
-  if (direct === undefined) {
-    throw new Error(
-      'the installed version of @libp2p/tcp cannot use a proxy; install the one that debros depends on',
-    )
-  }
-  dialer._connect = async (address, options) => {
-    const [host, port] = address.getComponents()
-    const target = { host: host?.value ?? '', port: Number(port?.value) }
-    return proxy.takes(target.host)
-      ? await proxy.connect(target, options.signal)
-      : await direct(address, options)
-  }
-}
-
 /** libp2p's TCP transport. Connects through the proxy, if there is one. */
 export function tcpTransport(
   options: TCPOptions,
@@ -96,7 +70,7 @@ export function tcpTransport(
 ): (components: TCPComponents) => Transport {
   return (components) => {
     const transport = tcp(options)(components)
-    if (proxy !== undefined) useProxy(transport as unknown as Dialer, proxy)
+    if (proxy !== undefined) useProxy(transport, proxy)
     return transport
   }
 }

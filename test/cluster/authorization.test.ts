@@ -1,7 +1,7 @@
 /** Authorization across nodes: the leader checks forwarded requests against its own credentials file. */
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { createTlsFetch } from '../../src/cli/connect/tls-fetch.ts'
+import { createTlsFetch } from '../../src/base/proxy/index.ts'
 import { createDatabaseClient } from '../../src/client/index.ts'
 import {
   type Authorizer,

@@ -20,6 +20,7 @@ test('the client library - runs in pages, and stays small', async () => {
     // Pages have no TCP, so they never load this one. Those with a copy on the device are measured below.
     const { facadeModuleId: id } = chunk
     if (id === source('client/link/tcp-peer.ts') || id?.startsWith(source('client/replica/')) === true) return
+    if (id === source('base/proxy/index.ts')) return
     loaded.add(chunk)
     for (const next of [...chunk.imports, ...chunk.dynamicImports]) load(next)
   }

@@ -31,6 +31,7 @@ export const LAYERS: readonly string[] = [
  */
 const SEPARATE = [
   'base/system',
+  'base/proxy',
   'wire/rpc',
   'wire/steps',
   'raft/dedup',
@@ -58,6 +59,7 @@ const WITHOUT_ENTRY = ['server', 'cli', 'index.ts']
 /** These also run in browsers, so they load neither Node's modules nor any other unit. */
 const PORTABLE = [
   'base',
+  'base/proxy',
   'wire',
   'wire/rpc',
   'sql/portable',

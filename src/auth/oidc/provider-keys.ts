@@ -11,7 +11,7 @@ import { Agent as HttpsAgent, request as requestHttps } from 'node:https'
 import type { createLocalJWKSet, JSONWebKeySet } from 'jose'
 import { Allowance, isLoopback } from '../../api/access/index.ts'
 import { CONNECTING, DebrosError, errorMessage, type Logger } from '../../base/index.ts'
-import { type SocksProxy, throughProxy } from '../../base/system/index.ts'
+import { type SocksProxy, throughProxy } from '../../base/proxy/index.ts'
 import type { Clock, Timer } from '../../raft/index.ts'
 import { TENANT } from './login-provider.ts'
 

@@ -1,5 +1,5 @@
 import { type Logger, TIMELINE_LEVEL } from '../../base/index.ts'
-import type { SocksProxy } from '../../base/system/index.ts'
+import type { SocksProxy } from '../../base/proxy/index.ts'
 import {
   type ClusterSecret,
   type Consensus,

@@ -6,7 +6,7 @@ import type { Socket } from 'node:net'
 import tls from 'node:tls'
 import { Worker } from 'node:worker_threads'
 import { CONNECTING } from '../../base/index.ts'
-import { type SocksProxy, throughProxy } from '../../base/system/index.ts'
+import { type SocksProxy, throughProxy } from '../../base/proxy/index.ts'
 import type { Precondition, StagedFile } from './object-store.ts'
 
 /**

@@ -17,7 +17,6 @@ export {
   readServiceFile,
   version,
 } from './service-config.ts'
-export { connectThrough, ProxyUnreachable, SocksProxy, throughProxy } from './socks.ts'
 export { Outbox, ownBytes } from './threads/outbox.ts'
 export {
   type IoWorkerPlan,

@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
 import type { SkipEntryOptions } from '../../api/index.ts'
 import { DebrosError, NEWEST_LEVEL } from '../../base/index.ts'
+import { proxiedFetch } from '../../base/proxy/index.ts'
 import type { ClusterClientInit } from '../../client/index.ts'
 import type { CommandContext } from '../commands.ts'
 import { askAnyNode } from '../connect/any-node.ts'
@@ -187,7 +188,7 @@ async function finalize(init: ClusterClientInit): Promise<number> {
   const client = await openClusterClient({
     ...init,
     fetch: async (...request) => {
-      const response = await (init.fetch ?? fetch)(...request)
+      const response = await (init.fetch ?? proxiedFetch)(...request)
       level = Number(response.headers.get('x-debros-feature-level'))
       return response
     },

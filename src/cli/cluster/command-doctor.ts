@@ -9,6 +9,7 @@ import {
   hasErrorCode,
   tcpMultiaddr,
 } from '../../base/index.ts'
+import { createTlsFetch } from '../../base/proxy/index.ts'
 import type { NetworkClient } from '../../client/index.ts'
 import type { Finding } from '../../cluster/doctor/index.ts'
 import {
@@ -23,7 +24,6 @@ import type { CommandContext } from '../commands.ts'
 import { type ClientOptions, clientConfig, wantsJson } from '../connect/client-options.ts'
 import { openClient, reachable } from '../connect/open-client.ts'
 import { NO_RESPONSE, NO_RESPONSE_ADVICE, probePeers } from '../connect/probe.ts'
-import { createTlsFetch } from '../connect/tls-fetch.ts'
 import { EXIT_FAILURE, EXIT_OK } from '../exit-codes.ts'
 import { type Io, paint, prettyJson } from '../io.ts'
 import { visible } from '../shell/display.ts'

@@ -1,11 +1,11 @@
 /** Options of commands that use a node's HTTP API: its address, and the user and certificates to present. */
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { DebrosError } from '../../base/index.ts'
+import { createTlsFetch } from '../../base/proxy/index.ts'
 import type { Environment } from '../../base/system/index.ts'
 import type { ConnectionInit } from '../../client/index.ts'
 import { readGivenText, toCredentials } from '../option-values.ts'
 import { localOperator, ownsDefaultApi } from './open-client.ts'
-import { createTlsFetch } from './tls-fetch.ts'
 
 /** The HTTP APIs of the nodes that `debros dev` starts. A standalone node uses the first URL. */
 export const LOCAL_API_URLS: readonly string[] = [5001, 5002, 5003].map((port) => `http://127.0.0.1:${port}`)

@@ -1,6 +1,8 @@
 /** Finds out why a node did not respond. A timeout alone does not tell a frozen process from a machine that is down. */
+
 import { connect } from 'node:net'
 import type { DebrosError } from '../../base/index.ts'
+import { environmentProxy } from '../../base/proxy/index.ts'
 
 /**
  * The result of a probe. `unreachable` means that the connection failed; `silent`, that it was accepted but no data
@@ -19,7 +21,8 @@ export const NO_RESPONSE_ADVICE =
 /** Finds out what is listening at `address`, which is a URL or a multiaddr. */
 export function probe(address: string): Promise<ListenerState> {
   const place = placeOf(address)
-  if (place === undefined) return Promise.resolve('unreachable')
+  // A probe is too brief for a proxy, and must not bypass it.
+  if (place === undefined || environmentProxy()?.takes(place.host)) return Promise.resolve('unreachable')
   return new Promise((resolve) => {
     let isAccepted = false
     const socket = connect({ ...place, timeout: PROBE_MS }, () => {

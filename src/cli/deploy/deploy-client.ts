@@ -1,8 +1,10 @@
 /** Calls the deploy API of a gateway. */
+
 import { existsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isLoopback } from '../../api/access/index.ts'
 import { DebrosError, errorMessage } from '../../base/index.ts'
+import { proxiedFetch } from '../../base/proxy/index.ts'
 import { type DeployCalls, deployFailed, deployKeyOf } from '../../deploy/format/index.ts'
 import type { Io } from '../io.ts'
 import { readGivenText } from '../option-values.ts'
@@ -90,7 +92,7 @@ export class DeployClient {
 
   async #post(name: string, request: object) {
     try {
-      const response = await fetch(`${this.url}/v1/deploy/${this.project.namespace}/${name}`, {
+      const response = await proxiedFetch(`${this.url}/v1/deploy/${this.project.namespace}/${name}`, {
         method: 'POST',
         headers: { authorization: `Bearer ${this.#key}` },
         body: request instanceof Uint8Array ? new Uint8Array(request) : JSON.stringify(request),

@@ -5,8 +5,8 @@
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { DebrosError, formatHostPort, parseHostPort } from '../../base/index.ts'
+import { createTlsFetch } from '../../base/proxy/index.ts'
 import type { Fetch } from '../../client/index.ts'
-import { createTlsFetch } from '../connect/tls-fetch.ts'
 
 /** TLS settings of Consul's client. As an extension, they are accepted for etcd too. */
 const TLS_SETTINGS = [

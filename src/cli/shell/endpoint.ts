@@ -15,6 +15,7 @@ import {
   permissionFor,
   toError,
 } from '../../base/index.ts'
+import { environmentProxy, throughProxy } from '../../base/proxy/index.ts'
 import { adviseOnApi, describeConnectionError } from '../connect/connection-errors.ts'
 
 /** The same redirect limit as in rqlite's shell. */
@@ -96,10 +97,11 @@ export class Endpoint {
     this.#failover = new Failover(init.hosts)
     const options = { keepAlive: true, timeout: IDLE_CONNECTION_MS }
     const { insecure = false, ...pems } = init.tls ?? {}
+    const proxy = environmentProxy()
     // Create both agents, because a redirect may change the protocol.
     this.#agents = {
-      'http:': new http.Agent(options),
-      'https:': new https.Agent({ ...options, ...pems, rejectUnauthorized: !insecure }),
+      'http:': throughProxy(new http.Agent(options), proxy),
+      'https:': throughProxy(new https.Agent({ ...options, ...pems, rejectUnauthorized: !insecure }), proxy),
     }
   }
 

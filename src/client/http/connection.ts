@@ -1,5 +1,7 @@
 /** The transport of the HTTP clients: `fetch` with credentials. Runs in browsers as well. */
+
 import { AttemptFailure, hasErrorCode } from '../../base/index.ts'
+import { loadProxy } from '../node-proxy.ts'
 
 export interface ClientCredentials {
   readonly username: string
@@ -21,13 +23,16 @@ export interface ConnectionInit {
   /** A user from the node's credentials file. @default no user */
   readonly credentials?: ClientCredentials
   /**
-   * Sends requests, for example with your own certificates or through a proxy. @default the global `fetch`
+   * Sends requests, for example with your own certificates or through a proxy. @default the global `fetch`, or in
+   * Node the proxy in `ANYONE_SOCKS5`
    */
   readonly fetch?: Fetch
 }
 
+const defaultFetch: Fetch = async (url, init) => await ((await loadProxy())?.proxiedFetch ?? fetch)(url, init)
+
 /** A `fetch` that adds the credentials. */
-export function connectionOf({ credentials, fetch: send = globalThis.fetch }: ConnectionInit): Fetch {
+export function connectionOf({ credentials, fetch: send = defaultFetch }: ConnectionInit): Fetch {
   if (credentials === undefined) return (url, init) => send(url, init)
   const authorization = basicAuth(credentials)
   return (url, init) => send(url, { ...init, headers: { ...init.headers, Authorization: authorization } })

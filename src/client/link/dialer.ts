@@ -1,9 +1,11 @@
 /** Opens connections to nodes. Imported when the first one is needed. */
+
 import type { Connection, PeerId, Stream } from '@libp2p/interface'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { DebrosError, errorMessage } from '../../base/index.ts'
 import { FrameStream, type FrameStreamInit } from '../../wire/rpc/index.ts'
 import { isBrowser, isUrl } from '../config.ts'
+import { loadProxy } from '../node-proxy.ts'
 import { dialGateway } from './gateway-socket.ts'
 
 const PROTOCOL = '/debros/client/1.0.0'
@@ -56,6 +58,7 @@ export async function createDialer(): Promise<Dialer> {
         return new FrameStream({ stream, allows: () => true }, init)
       }
       const { place, peerId } = parse(address)
+      await checkProxy(address, place)
       const peer = await peerFor(address, place)
       const connection = await peer.dial(place, signal).catch((error: unknown) => {
         const name = error instanceof Error ? error.name : undefined
@@ -89,6 +92,14 @@ function parse(address: string): { readonly place: Multiaddr; readonly peerId: s
   } catch (error) {
     throw noAddress(address, error)
   }
+}
+
+/** libp2p's WebSockets and its lookup of /dnsaddr would bypass the proxy. */
+async function checkProxy(address: string, place: Multiaddr): Promise<void> {
+  const [host, ...rest] = place.getComponents()
+  const isProxied = (await loadProxy())?.environmentProxy()?.takes(host?.value ?? '')
+  if (isProxied && (host?.name === 'dnsaddr' || rest.some(({ name }) => name !== 'tcp')))
+    throw noAddress(address, new Error("through a SOCKS5 proxy, use a TCP address or a gateway's url"))
 }
 
 function undialable(address: string): DebrosError {

@@ -1,6 +1,8 @@
 /** Connects to a gateway's `/v1/client`. Frames travel in a plain WebSocket, so it is TLS that encrypts them. */
+
 import { ByteStream } from '../../wire/rpc/index.ts'
 import { isBrowser } from '../config.ts'
+import { loadProxy } from '../node-proxy.ts'
 
 const UNSENT_BYTES_MAX = 256 * 1024
 /** How often to poll the send buffer, because WebSockets have no drain event. */
@@ -33,7 +35,8 @@ export async function dialGateway(base: string, signal: AbortSignal): Promise<By
     socket.close()
     if (signal.aborted) throw new Error('the gateway did not respond in time')
     // Only Node exposes network and certificate errors. In a browser, the cause has to be diagnosed separately.
-    if (error?.code !== undefined) throw new Error(error.message || error.code, { cause: error })
+    if (error?.code !== undefined || error?.name === 'ProxyUnreachable')
+      throw new Error(error.message || error.code, { cause: error })
     throw new Error(await diagnose(url, signal))
   })
   return stream
@@ -42,7 +45,7 @@ export async function dialGateway(base: string, signal: AbortSignal): Promise<By
 async function newSocket(url: string): Promise<WebSocket> {
   if (isBrowser()) return new WebSocket(url)
   // Use the `ws` package, because Node's built-in WebSocket would keep an idle process alive.
-  const socket = new (await import('ws')).WebSocket(url)
+  const socket = new (await import('ws')).WebSocket(url, { agent: (await loadProxy())?.agentFor(url) })
   socket.once('upgrade', (response) => response.socket.unref())
   return socket as unknown as WebSocket // it implements the standard's interface
 }
@@ -53,7 +56,8 @@ async function newSocket(url: string): Promise<WebSocket> {
  */
 async function diagnose(url: string, signal: AbortSignal): Promise<string> {
   // Use POST, because browsers always send the Origin header with it, but not with GET.
-  const response = await fetch(url, { method: 'POST', signal, redirect: 'manual' }).catch(() => undefined)
+  const send = (await loadProxy())?.proxiedFetch ?? fetch
+  const response = await send(url, { method: 'POST', signal, redirect: 'manual' }).catch(() => undefined)
   if (response === undefined)
     return 'the connection failed; check the URL, its certificate, and gateway.allowed_origins'
   const { status } = response

@@ -1,15 +1,24 @@
 /** This process as a libp2p peer that dials nodes over TCP, and does not listen. */
+
 import { yamux } from '@chainsafe/libp2p-yamux'
-import type { ConnectionEncrypter } from '@libp2p/interface'
-import { tcp } from '@libp2p/tcp'
+import type { ConnectionEncrypter, Transport } from '@libp2p/interface'
+import { type TCPComponents, tcp } from '@libp2p/tcp'
 import { createLibp2p } from 'libp2p'
 import { CONNECTING } from '../../base/index.ts'
 import { encryption } from '../../wire/rpc/index.ts'
+import { loadProxy } from '../node-proxy.ts'
 import type { DialingPeer } from './dialer.ts'
 
 export async function createTcpPeer(): Promise<DialingPeer> {
+  const socks = await loadProxy()
+  const proxy = socks?.environmentProxy()
+  const newTransport = (components: TCPComponents): Transport => {
+    const transport = tcp({ dialOpts: { ...CONNECTING, noDelay: true } })(components)
+    if (proxy !== undefined) socks?.useProxy(transport, proxy)
+    return transport
+  }
   const libp2p = await createLibp2p({
-    transports: [tcp({ dialOpts: { ...CONNECTING, noDelay: true } })],
+    transports: [newTransport],
     connectionEncrypters: [(components) => withUnrefSockets(encryption(components))],
     streamMuxers: [yamux({ enableKeepAlive: false })],
     // The connection monitor and yamux's keep-alive would both keep the process alive. The client monitors its

@@ -4,7 +4,7 @@ import { Agent as HttpAgent, type IncomingMessage, request as requestHttp } from
 import { Agent as HttpsAgent, request as requestHttps } from 'node:https'
 import { finished } from 'node:stream/promises'
 import { CONNECTING, decodeKeyFile, hasErrorCode } from '../../base/index.ts'
-import { type SocksProxy, throughProxy } from '../../base/system/index.ts'
+import { type SocksProxy, throughProxy } from '../../base/proxy/index.ts'
 import type { ChangeCaptureConfig, ChangeCaptureTls } from './change-capture-config.ts'
 
 export interface ChangeEndpoint {

@@ -25,7 +25,7 @@ import type {
 import type { EndUsers, Identity } from '../../auth/index.ts'
 import type { ClusterBackups } from '../../backup/index.ts'
 import { DebrosError, errorMessage, isNamespace, NEWEST_LEVEL, REVISION } from '../../base/index.ts'
-import type { SocksProxy } from '../../base/system/index.ts'
+import type { SocksProxy } from '../../base/proxy/index.ts'
 import {
   askNodeInfo,
   type ClusterChanges,

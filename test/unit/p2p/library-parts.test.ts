@@ -1,8 +1,8 @@
 /** What happens if a later version of libp2p no longer has the parts that we use of its inside. */
 import type { StreamMuxer, Upgrader } from '@libp2p/interface'
 import { expect, test } from 'vitest'
+import { useProxy } from '../../../src/base/proxy/index.ts'
 import { keepingRequests } from '../../../src/p2p/muxer.ts'
-import { useProxy } from '../../../src/p2p/tcp.ts'
 import { PageUpgrades } from '../../../src/p2p/web-pages.ts'
 
 test('a multiplexer that accepts streams in another way stays as it is', () => {

@@ -1,7 +1,31 @@
-/** A `fetch` that takes custom certificates, which Node's built-in `fetch` does not. */
-import http from 'node:http'
-import https from 'node:https'
-import type { Fetch } from '../../client/index.ts'
+/** A `fetch` that takes custom certificates and uses the proxy, which Node's built-in `fetch` does not. */
+import type { Agent, IncomingMessage } from 'node:http'
+import { environmentProxy } from './environment.ts'
+import { throughProxy } from './socks.ts'
+
+interface FetchInit {
+  readonly method?: string
+  readonly headers?: Readonly<Record<string, string>>
+  readonly body?: string | Uint8Array<ArrayBuffer>
+  readonly redirect?: 'manual'
+  readonly signal?: AbortSignal
+}
+type Fetch = (url: string, init: FetchInit) => Promise<Response>
+
+const moduleFor = (url: string) =>
+  /^(https|wss):/i.test(url) ? process.getBuiltinModule('node:https') : process.getBuiltinModule('node:http')
+
+/** An agent that reaches this URL through the environment's proxy. Undefined if there is no proxy. */
+export function agentFor(url: string): Agent | undefined {
+  const proxy = environmentProxy()
+  return proxy && throughProxy<Agent>(new (moduleFor(url).Agent)(), proxy)
+}
+
+/** The global `fetch`, unless the environment's proxy applies to the URL. */
+export const proxiedFetch: Fetch = async (url, init) => {
+  const isProxied = environmentProxy()?.takes(new URL(url).hostname.replace(/^\[|\]$/g, ''))
+  return await (isProxied ? createTlsFetch({ insecure: false }) : fetch)(url, init)
+}
 
 export interface TlsFetchInit {
   /** The CA certificates to trust instead of Node's default roots. */
@@ -23,8 +47,8 @@ export function createTlsFetch({ insecure, ...material }: TlsFetchInit): Fetch {
   return (url, { method = 'GET', headers = {}, body, signal }) =>
     new Promise((resolve, reject) => {
       const length = body === undefined ? {} : { 'content-length': Buffer.byteLength(body) }
-      const options = { method, headers: { ...headers, ...length }, agent: false as const, signal }
-      const onResponse = (response: http.IncomingMessage): void => {
+      const options = { method, headers: { ...headers, ...length }, agent: agentFor(url) ?? false, signal }
+      const onResponse = (response: IncomingMessage): void => {
         const chunks: Buffer[] = []
         response.on('data', (chunk: Buffer) => chunks.push(chunk))
         response.on('error', reject)
@@ -38,9 +62,8 @@ export function createTlsFetch({ insecure, ...material }: TlsFetchInit): Fetch {
           resolve(new Response([204, 304].includes(status) ? null : content, { status, headers: fields }))
         })
       }
-      const request = url.startsWith('https:')
-        ? https.request(url, { ...options, ...material, rejectUnauthorized: !insecure }, onResponse)
-        : http.request(url, options, onResponse)
+      const all = { ...options, ...material, rejectUnauthorized: !insecure }
+      const request = moduleFor(url).request(url, all, onResponse)
       request.on('error', reject).end(body)
     })
 }

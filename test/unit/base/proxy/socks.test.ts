@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { expect, test } from 'vitest'
-import { connectThrough, isLocalHost } from '../../../../src/base/system/socks.ts'
+import { connectThrough, isLocalHost } from '../../../../src/base/proxy/socks.ts'
 
 test('proxy - addresses that it cannot reach count as local', () => {
   const local = [

@@ -1,14 +1,16 @@
 /**
- * A node's SOCKS5 proxy (RFC 1928, without a password), used for all outgoing connections except to local addresses. If
+ * A SOCKS5 proxy (RFC 1928, without a password), used for all outgoing connections except to local addresses. If
  * the proxy is down, those connections fail instead of bypassing it.
  */
 import type { Agent } from 'node:http'
-import { Agent as HttpsAgent } from 'node:https'
-import { BlockList, connect, isIP, isIPv4, type Socket } from 'node:net'
+import type { Socket } from 'node:net'
+import type { Multiaddr } from '@multiformats/multiaddr'
 import { errorMessage } from '../errors.ts'
 import { CONNECTING, formatHostPort, type HostPort } from '../host-port.ts'
 import type { Logger } from '../logger.ts'
 import { Waker } from '../waker.ts'
+
+const { BlockList, connect, isIP, isIPv4 } = process.getBuiltinModule('node:net')
 
 /**
  * The timeout for probing the proxy, which may be on another machine. A proxy that is down usually refuses the
@@ -90,8 +92,11 @@ export class SocksProxy {
       return socket
     } catch (error) {
       // Only `ProxyUnreachable` marks the proxy as down. Other errors mean that the target cannot be reached.
-      if (error instanceof ProxyUnreachable) this.#note(error.message)
-      throw error
+      if (!(error instanceof ProxyUnreachable)) throw error
+      this.#note(error.message)
+      throw new ProxyUnreachable(
+        `the SOCKS5 proxy at ${this.status.address} is unreachable: ${error.message}`,
+      )
     }
   }
 
@@ -123,7 +128,9 @@ export function throughProxy<Used extends Agent>(agent: Used, proxy: SocksProxy 
       (socket) => {
         // For HTTPS, start TLS over the proxied socket.
         const secured =
-          agent instanceof HttpsAgent ? direct({ ...options, socket } as typeof options) : socket
+          agent instanceof process.getBuiltinModule('node:https').Agent
+            ? direct({ ...options, socket } as typeof options)
+            : socket
         callback?.(null, secured ?? socket)
       },
       (error: Error) => callback?.(error, undefined as never),
@@ -131,6 +138,32 @@ export function throughProxy<Used extends Agent>(agent: Used, proxy: SocksProxy 
     return undefined
   }
   return agent
+}
+
+/** The private method with which libp2p's transport opens sockets. Remove this once libp2p has an option for it. */
+interface Dialer {
+  _connect?: (address: Multiaddr, options: { readonly signal: AbortSignal }) => Promise<Socket>
+}
+
+/**
+ * Routes the connections of libp2p's TCP transport through the proxy. Throws if libp2p's internals have changed, because connections
+ * would then bypass the proxy.
+ */
+export function useProxy(transport: object, proxy: Pick<SocksProxy, 'takes' | 'connect'>): void {
+  const dialer: Dialer = transport
+  const direct = dialer._connect?.bind(dialer)
+  if (direct === undefined) {
+    throw new Error(
+      'the installed version of @libp2p/tcp cannot use a proxy; install the one that debros depends on',
+    )
+  }
+  dialer._connect = async (address, options) => {
+    const [host, port] = address.getComponents()
+    const target = { host: host?.value ?? '', port: Number(port?.value) }
+    return proxy.takes(target.host)
+      ? await proxy.connect(target, options.signal)
+      : await direct(address, options)
+  }
 }
 
 /** The message for each SOCKS5 reply code. */
