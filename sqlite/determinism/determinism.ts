@@ -56,6 +56,15 @@ const CHANGE_HOOK: readonly Change[] = [
   ['  if( db->xPreUpdateCallback ){\n    pStat1 =', '  if( 0 ){\n    pStat1 ='],
 ]
 
+/** Faults of SQLite 3.54.1 itself. Remove each when a new version has fixed it. */
+const UPSTREAM: readonly Change[] = [
+  // The scan for `(NULL, 2) IN …` starts at the end of a descending index, but moved forward. So NOT IN was true, not NULL.
+  [
+    'sqlite3VdbeAddOp2(v, OP_Next, iTab, addrTop+1);',
+    'sqlite3VdbeAddOp2(v, eType==IN_INDEX_INDEX_DESC ? OP_Prev : OP_Next, iTab, addrTop+1);',
+  ],
+]
+
 /** Corrections to meter.ts, for what happens after the meter is spent. */
 const SPENT_METER: readonly Change[] = [
   // The parser must not get another token: its actions expect that there was no error before.
@@ -188,6 +197,7 @@ export const DETERMINISM: readonly Change[] = [
   ...GUARDS,
   ...COMPILING,
   ...CHANGE_HOOK,
+  ...UPSTREAM,
   ...SPENT_METER,
   ...BYPASSES,
   ...VIRTUAL_TABLES,

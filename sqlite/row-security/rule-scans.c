@@ -27,6 +27,8 @@ static void scansAppendColumns(const WhereClause *pWC, const SrcItem *pItem){
 static void scansNote(WhereInfo *pWInfo, SrcItem *pItem, WhereLoop *pLoop){
   int i;
   if( pScans==0 || pWInfo->gate==GATE_WHOLE || pWInfo->sWC.nTerm==0 || pItem->pSTab->tnum==0 ) return;
+  /* A virtual table compiles statements of its own, but only on a connection that has not used it yet. */
+  SINCE_7( if( pWInfo->pParse->pOuterParse ) return; )
   for(i=0; i<pLoop->nLTerm && !(pLoop->wsFlags & WHERE_AUTO_INDEX); i++){
     if( pLoop->aLTerm[i]->truthProb!=HINT_UNSELECTIVE ) return;
   }

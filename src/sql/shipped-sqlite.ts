@@ -47,7 +47,7 @@ const BUILDS = {
     areDrawsAlike: true,
   },
   'rules-7': {
-    sha256: '20d355223bbbedae310a39b00b042083bcaa5701ce424a0ea1f90e8e228fd8cf',
+    sha256: '571e52292c9d1f1b1cd9bc9192974e12ab13ff92706996646e5eb0492ad8a9ec',
     areDrawsAlike: true,
   },
 } as const satisfies Readonly<Record<string, BuildFacts>>
