@@ -112,7 +112,8 @@ export class Generator {
     yield* times(1, 6, createIndex)
     yield { statements: w.relations('table', 'virtual').map((table) => fill(w, table)) }
     if (w.has('views')) yield* times(1, 3, createView)
-    for (const table of w.relations('virtual'))
+    // Such a view shows the numbers of cursors, which depend on the plan.
+    for (const table of this.setup.reference ? [] : w.relations('virtual'))
       if (table.module === 'fts5' && w.has('rules')) yield { statements: [createSearchView(w, table)] }
     if (w.has('triggers')) yield* times(1, 3, createTrigger)
     const ruled = w.has('rules')

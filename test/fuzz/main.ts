@@ -11,8 +11,8 @@ import type { Report } from './thread.ts'
 
 const HELP = `Usage: npm run fuzz -- [options] [SCRIPT.sql …]
 
-Generates SQL scripts and judges them, or replays the given ones. Each new kind of failure is shrunk, and saved
-in a temporary folder. docs/internals/testing.md describes the format.
+Generates SQL scripts and judges them, or replays the given ones. Failures are saved in a temporary folder, and
+the first of each kind is shrunk. docs/internals/testing.md describes the format.
 
   --checked     use the checked build of SQLite (sqlite/README.md), and compile it if necessary
   --minutes N   how long to generate (default 1)
@@ -132,15 +132,7 @@ async function reportFailure(
   const isNew = !titles.has(finding.title)
   titles.add(finding.title)
   console.log(`${name} fails after ${Math.round((performance.now() - startedMs) / 1000)} s: ${finding.title}`)
-  if (!isNew)
-    return console.log(
-      finding.message
-        .split('\n')
-        .slice(1, 3)
-        .map((line) => `  ${line.slice(0, 200)}`)
-        .join('\n'),
-    )
-  const shrunk = isCutOff ? { script, finding } : await runner.run({ script, shrinkMs })
+  const shrunk = isCutOff || !isNew ? { script, finding } : await runner.run({ script, shrinkMs })
   folder ??= mkdtempSync(join(tmpdir(), 'debros-fuzz-'))
   const file = join(folder, `${name}.sql`)
   writeFileSync(

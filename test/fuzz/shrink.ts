@@ -14,7 +14,8 @@ export async function shrink(given: Script, fails: Fails, isOver: () => boolean)
   const reduce = async (candidates: (script: Script) => readonly (() => Script)[]): Promise<void> => {
     for (let i = 0, list = candidates(script); i < list.length && !isOver(); i++) {
       const candidate = (list[i] as () => Script)()
-      if (!(await fails(candidate))) continue
+      const isBlank = candidate.requests.some(({ statements }) => statements.some((sql) => !/\w/.test(sql)))
+      if (isBlank || !(await fails(candidate))) continue
       script = candidate
       list = candidates(script)
       i--

@@ -237,8 +237,9 @@ function search(w: World, table: StoredRelation): Query {
   const { name, module = '' } = table
   const extras: Record<string, string[]> = {
     fts5: [
-      'rank',
-      `bm25(${name}, 2)`,
+      // The last digit depends on the C library.
+      'round(rank, 9)',
+      `round(bm25(${name}, 2), 9)`,
       `highlight(${name}, 0, '<', '>')`,
       `snippet(${name}, -1, '', '', '.', 2)`,
     ],

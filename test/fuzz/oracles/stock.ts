@@ -1,6 +1,7 @@
 /**
  * Without rules, results equal those of stock SQLite: here, the one in Node, which has the same version. The known differences
- * are this module's exceptions, and the features that the generator leaves out for it.
+ * are this module's exceptions, and the features that the generator leaves out for it. A rare difference can
+ * also be stock SQLite's fault: see `UPSTREAM` in sqlite/determinism/determinism.ts.
  */
 import { DatabaseSync } from 'node:sqlite'
 import { KEPT } from '../../../src/base/index.ts'
@@ -12,6 +13,8 @@ import { expectSame } from './finding.ts'
 /** Our own functions, those that read the clock, and those whose last digit depends on the C library. */
 export const NOT_IN_STOCK =
   /vector|^debros|^(date|time|datetime|julianday|strftime|unixepoch|timediff|a?(sin|cos|tan)h?|atan2|exp|ln|log\d*|pow|power)$/
+
+const WRONG_NAME = /^(no such|ambiguous)/
 
 /** Rows, or undefined for a statement without columns, or the message of an error. */
 type Answer = readonly (readonly unknown[])[] | undefined | string
@@ -43,13 +46,23 @@ export class Stock implements Disposable {
       )
     )
       return false
+    // It has more memory, and allows larger values.
+    if (
+      results.some(
+        (result) => result.kind === 'error' && /too big|too large|out of memory/.test(result.message),
+      )
+    )
+      return false
     const answers = this.#run(request)
     if (this.#hasRandomRowids()) return false
-    expectSame(
-      "a result differs from stock SQLite's",
-      results.map(answerOf).map(comparable),
-      answers.map(comparable),
-    )
+    // Of several mistakes in one statement, stock SQLite may report another.
+    const found = results.map(answerOf).map((own, i) => {
+      const both = [own, answers[i]]
+      const isMistake =
+        both.every((one) => typeof one === 'string') && both.some((one) => WRONG_NAME.test(one))
+      return isMistake ? answers[i] : own
+    })
+    expectSame("a result differs from stock SQLite's", found.map(comparable), answers.map(comparable))
     return true
   }
 
@@ -122,8 +135,6 @@ function answerOf(result: SqlResult): Answer {
 }
 
 function comparable(answer: Answer): unknown {
-  // Of several mistakes in one statement, stock SQLite may report a later one.
-  if (typeof answer === 'string' && /^(no such|ambiguous)/.test(answer)) return 'a wrong name'
   if (typeof answer !== 'object') return answer
   return answer.length === 0 ? undefined : answer.map((row) => row.map(comparableValue))
 }

@@ -8,7 +8,7 @@ import { AMPLE_STEPS, type Request, statementsOf } from '../script.ts'
 import { expectSame } from './finding.ts'
 import { rowsIn } from './replica.ts'
 
-const copy = new TestEngine()
+let copy = new TestEngine()
 
 /** Returns how many results it could judge. */
 export function expectVisibleRows(
@@ -27,6 +27,7 @@ export function expectVisibleRows(
   const tables = catalog.relations.filter(({ name, kind }) => kind === 'table' && rules.has(name))
   // A view with a rule shows hidden rows on purpose.
   const opensRows = catalog.relations.some(({ name, kind }) => kind === 'view' && rules.has(name))
+  if (copy.engine.failure !== undefined) copy = new TestEngine()
   restoreInto(copy.engine, snapshotOf(engine))
   const hiding = [
     ...tables.map(
