@@ -65,19 +65,19 @@ function partsOf(value: string): string[] {
   return [value, ...valuesInJson(value)].flatMap((text) => [
     text,
     ...text.split(/\r?\n|(?:^|,)\d+:/),
-    ...credentialsIn(URL.parse(text)),
+    ...credentialsIn(text),
   ])
 }
 
-function credentialsIn(url: URL | null): string[] {
-  if (url === null) return []
-  // A user name without a password is a token.
-  const [user, secret] = [percentDecoded(url.username), url.password || url.username]
-  const basic = secret && Buffer.from(`${user}:${percentDecoded(url.password)}`).toString('base64')
-  const named = [...url.searchParams].flatMap(([name, value]) =>
-    /key|token|secret|pass|pwd|sig|auth/i.test(name) ? value : [],
+/** Not every connection string is a URL: it may name several hosts, or be a list of `Name=value`. */
+function credentialsIn(text: string): string[] {
+  const [, user = '', password = ''] = /^[\w+.:-]+\/\/([^:/\s]*)(?::([^/\s]*))?@/.exec(text) ?? []
+  const basic = Buffer.from(percentDecoded(`${user}:${password}`)).toString('base64')
+  const named = [...text.matchAll(/(?:key|token|secret|pass|pwd|sig|auth)\w{0,20}=([^&;\s]+)/gi)].map(
+    ([, value = '']) => value,
   )
-  return [secret, percentDecoded(secret), basic, ...named]
+  // A user name without a password is a token.
+  return [password || user, basic, ...named].flatMap((one) => [one, percentDecoded(one)])
 }
 
 function valuesInJson(text: string): string[] {

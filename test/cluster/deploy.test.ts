@@ -202,6 +202,9 @@ test("deploy - code gets the platform's classes, so a cookie stays with its resp
   expect((await get('/api/raw/login')).headers.getSetCookie()).toEqual(['session=ann'])
   expect((await get('/api/raw/page')).headers.getSetCookie()).toEqual([])
   expect(await (await get('/api/raw/copied', { method: 'POST', body: 'hi' })).text()).toBe('hi')
+  // An unread body must not break the next request.
+  for (let i = 0; i < 5; i++)
+    expect((await get('/api/raw/page', { method: 'POST', body: 'x'.repeat(300_000) })).status).toBe(200)
 })
 
 test('deploy - relays streams, slow downloads, and responses that come before the body', async () => {

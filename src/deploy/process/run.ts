@@ -52,10 +52,13 @@ async function start(init: StartApp): Promise<{ readonly server: AppServer; read
   Object.assign(process.env, secrets)
   describeDecodedBodies()
   const listener = getRequestListener(
-    (request, { incoming }) => {
+    (request, { incoming, outgoing }) => {
+      if (request.method === 'TRACE') return new Response(null, { status: 405 }) // a Request cannot have this method
+      const standard = standardRequest(request)
+      outgoing.once('close', () => standard) // its signal only fires while it is reachable
       const header = incoming.headers[CALLER_HEADER]
       const caller = header && JSON.parse(Buffer.from(String(header), 'base64').toString())
-      return server.fetch(standardRequest(request), caller ? { ...env, caller } : env, AFTER_RESPONSE)
+      return server.fetch(standard, caller ? { ...env, caller } : env, AFTER_RESPONSE)
     },
     {
       // The library's own Response shares a `Headers` object instead of copying it, so one user's cookie would reach others.
@@ -81,8 +84,20 @@ async function start(init: StartApp): Promise<{ readonly server: AppServer; read
 /** The library's requests only imitate the class, so `fetch(request)` and `new Request(request)` would reject them. */
 function standardRequest(request: Request): Request {
   const { url, method, headers, signal } = request
-  const body = method === 'GET' || method === 'HEAD' ? null : request.body
+  const body = method === 'GET' || method === 'HEAD' ? null : lazyBodyOf(request)
   return new Request(url, { method, headers, signal, body, duplex: 'half' })
+}
+
+/** Reads nothing until the app does. The library cannot drain a body that was begun, and would reset the connection. */
+function lazyBodyOf(request: Request): ReadableStream<Uint8Array> {
+  let reader: ReadableStreamDefaultReader<Uint8Array> | undefined
+  const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
+    reader ??= request.body?.getReader()
+    const chunk = (await reader?.read())?.value
+    if (chunk === undefined) controller.close()
+    else controller.enqueue(chunk)
+  }
+  return new ReadableStream({ pull, cancel: (reason) => reader?.cancel(reason) }, { highWaterMark: 0 })
 }
 
 async function runTick(server: AppServer, event: ScheduledEvent, env: AppEnv): Promise<void> {
