@@ -39,7 +39,8 @@ export interface GatewayOptions extends Omit<GatewayInit, 'host' | 'port'> {
   readonly port?: number
 }
 
-export interface NodeOptions extends Omit<NodeInit, 'servers' | 'gateway' | 'ioWorkers' | 'hosting'> {
+export interface NodeOptions
+  extends Omit<NodeInit, 'servers' | 'gateway' | 'gatewayNamespace' | 'ioWorkers' | 'hosting'> {
   /** Serve the rqlite-compatible HTTP API. @default off */
   readonly http?: HttpOptions
   /** Serve apps over HTTP and WebSockets. @default off */
@@ -81,7 +82,7 @@ export function createNode(
       counters,
       ioWorkers: { open: ioWorkers, threads },
       ...(http !== undefined && { servers: [serveApi(http)] }),
-      ...(gateway !== undefined && { gateway: serveApps(gateway) }),
+      ...(gateway !== undefined && { gateway: serveApps(gateway), gatewayNamespace: gateway.namespace }),
     },
     call,
   )

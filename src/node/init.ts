@@ -83,6 +83,8 @@ export interface NodeInit extends Partial<Omit<Settings, 'dataDir' | 'raft' | 'r
    * none
    */
   readonly gateway?: CreateServer
+  /** The namespace of that gateway, which no wallet may claim. */
+  readonly gatewayNamespace?: string | undefined
   /**
    * @internal @deprecated I/O workers that accept client connections for the servers. For `threads`, see the
    * `http.threads` setting. @default none

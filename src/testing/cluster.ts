@@ -20,6 +20,7 @@ type OwnOption =
   | 'dataDir'
   | 'firstNodeId'
   | 'gateway'
+  | 'gatewayNamespace'
   | 'joinAddresses'
   | 'keyFile'
   | 'linkFilter'

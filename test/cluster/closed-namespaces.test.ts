@@ -62,3 +62,9 @@ test('a namespace that was opened stays open, and is reported until an administr
   await node.login.grant('*', ['read'], { namespace: 'default' })
   expect(await doctor(node)).not.toContain('every wallet')
 })
+
+test("no wallet claims the namespace of a node's gateway through another port", async () => {
+  await using node = await createNode({ dataDir: new MemoryDataDir(), gateway: { namespace: 'shop' } })
+  await using client = newClient({ appName: 'shop', bootstrapPeers: [node.multiaddrs[0]] })
+  expect((await client.logIn(ethereumWallet())).apiKey).toBeUndefined()
+})

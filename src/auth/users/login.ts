@@ -70,6 +70,7 @@ export interface LoginInit {
   readonly requireWalletGrant: boolean
   /** A login with `shared` may open its namespace to every wallet. */
   readonly openToWallets: boolean
+  readonly gatewayNamespace?: string | undefined
 }
 
 export class WalletLogin implements NodeLogin {
@@ -127,7 +128,9 @@ export class WalletLogin implements NodeLogin {
     if (asksToOpen && !openToWallets && !identity.logins.hasOwnerOrGrants(namespace))
       throw notGranted(wallet.address, namespace)
     const isReserved =
-      options.shared === true || options.mayClaim === false || namespace === DEFAULT_NAMESPACE
+      options.shared === true ||
+      options.mayClaim === false ||
+      [DEFAULT_NAMESPACE, this.#init.gatewayNamespace].includes(namespace)
     const mayOwn =
       !isProtected && !isReserved && !(await within(options, this.#components.holdsData(namespace)))
     // Do these steps before the write, so that a timeout here does not consume the nonce.

@@ -84,6 +84,7 @@ export async function serveNode(components: ServeNodeComponents, init: ServeNode
     ioWorkers: { open: ioWorkers, threads },
     servers: redirects ? [api, redirects] : [api],
     gateway: apps,
+    gatewayNamespace: gateway?.namespace,
   }
   // Pass the root logger, because each subsystem adds its own `component` field.
   const node = await startNode({ ...init.node, ...servers, counters, logger: components.logger }, components)
