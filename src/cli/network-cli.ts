@@ -32,7 +32,10 @@ export function addNetworkCli(init: Omit<CommandContext, 'clientOptions'>): void
   program.description('Command-line client for a cluster.').showHelpAfterError(true)
   addClientOptions(program)
     .addOption(new Option('--production', 'no effect: --peers says where the nodes are').hideHelp())
-    .addOption(new Option('--disable-anonrc', 'no effect: connections are always direct').hideHelp())
+    .addOption(new Option('--disable-anonrc', 'ignore the proxy in ANYONE_SOCKS5').hideHelp())
+    .on('option:disable-anonrc', () => {
+      process.env.ANYONE_DISABLE = '1'
+    })
     .on('command:*', ([name = '']: readonly string[]) => {
       const meant = suggest(
         name,

@@ -82,3 +82,13 @@ test('proxy - is not used for this machine, and is never bypassed by mistake', a
   vi.stubEnv('ANYONE_SOCKS5', '9050')
   await expect(query({ url: hidden(node.gatewayUrl) })).rejects.toThrow('must be host:port')
 })
+
+test("proxy - one that stalls ends with the caller's timeout, and nothing was applied", {
+  tags: 'ci',
+}, async () => {
+  await using stalled = createServer((socket) => socket.resume())
+  await once(stalled.listen(0, '127.0.0.1'), 'listening')
+  vi.stubEnv('ANYONE_SOCKS5', `127.0.0.1:${stalled.address().port}`)
+  const client = createClusterClient({ url: hidden(node.apiUrl), timeoutMs: 1 })
+  await expect(client.finalize()).rejects.toMatchObject({ outcome: 'not-applied' })
+})

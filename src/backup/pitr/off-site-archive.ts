@@ -1,8 +1,10 @@
 /** Restores from the off-site archive, without any node. */
+
 import { mkdir, open, rename, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { ArchiveStatus, FoundMoment } from '../../api/index.ts'
 import { DebrosError, errorMessage, hasErrorCode } from '../../base/index.ts'
+import { environmentProxy } from '../../base/proxy/index.ts'
 import type { Environment } from '../../base/system/index.ts'
 import { openLayers } from '../format/index.ts'
 import { readAutoBackupConfig } from '../scheduled/config.ts'
@@ -40,7 +42,10 @@ export async function openOffSiteArchive(
   const isDirectory = (await stat(source)).isDirectory()
   const store = isDirectory
     ? new DirectoryStore(source)
-    : openOffSiteStore(await readAutoBackupConfig(source, env), { stagingDirectory: init.directory })
+    : openOffSiteStore(await readAutoBackupConfig(source, env), {
+        stagingDirectory: init.directory,
+        proxy: environmentProxy(),
+      })
   const catalog = new Catalog(store)
   try {
     // Retry, because a running cluster may replace the list of timelines during the read, and a 403 may be transient.

@@ -3,14 +3,15 @@
  * the proxy is down, those connections fail instead of bypassing it.
  */
 import type { Agent } from 'node:http'
-import type { Socket } from 'node:net'
+import type { BlockList, Socket } from 'node:net'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { errorMessage } from '../errors.ts'
 import { CONNECTING, formatHostPort, type HostPort } from '../host-port.ts'
 import type { Logger } from '../logger.ts'
 import { Waker } from '../waker.ts'
 
-const { BlockList, connect, isIP, isIPv4 } = process.getBuiltinModule('node:net')
+/** On first use, because a bundler may evaluate this module in a browser. */
+const net = () => process.getBuiltinModule('node:net')
 
 /**
  * The timeout for probing the proxy, which may be on another machine. A proxy that is down usually refuses the
@@ -19,8 +20,7 @@ const { BlockList, connect, isIP, isIPv4 } = process.getBuiltinModule('node:net'
 const PROBE_TIMEOUT_MS = 1_000
 const HTTP_TIMEOUT_MS = 30_000
 
-const LOCAL = new BlockList()
-for (const [network, bits] of [
+const LOCAL = [
   ['127.0.0.0', 8],
   ['10.0.0.0', 8],
   ['172.16.0.0', 12],
@@ -29,8 +29,12 @@ for (const [network, bits] of [
   ['::1', 128],
   ['fe80::', 10],
   ['fc00::', 7],
-] as const) {
-  LOCAL.addSubnet(network, bits, isIPv4(network) ? 'ipv4' : 'ipv6')
+] as const
+
+function localNetworks(): BlockList {
+  const list = new (net().BlockList)()
+  for (const [network, bits] of LOCAL) list.addSubnet(network, bits, net().isIPv4(network) ? 'ipv4' : 'ipv6')
+  return list
 }
 
 /**
@@ -38,9 +42,9 @@ for (const [network, bits] of [
  * such as one without a dot.
  */
 export function isLocalHost(host: string): boolean {
-  const kind = isIP(host)
+  const kind = net().isIP(host)
   if (kind === 0) return !host.replace(/\.$/, '').includes('.') || /\.local(?:host)?\.?$/i.test(host)
-  return LOCAL.check(host, kind === 4 ? 'ipv4' : 'ipv6')
+  return localNetworks().check(host, kind === 4 ? 'ipv4' : 'ipv6')
 }
 
 interface SocksProxyStatus {
@@ -74,7 +78,7 @@ export class SocksProxy {
 
   /** Checks whether anything listens at the proxy's address. */
   async probe(): Promise<boolean> {
-    const socket = connect({ ...this.#address, ...CONNECTING, timeout: PROBE_TIMEOUT_MS })
+    const socket = net().connect({ ...this.#address, ...CONNECTING, timeout: PROBE_TIMEOUT_MS })
     const error = await new Promise<string | undefined>((resolve) => {
       socket.once('connect', () => resolve(undefined))
       socket.once('timeout', () => resolve('it did not answer in time'))
@@ -114,8 +118,12 @@ export class SocksProxy {
   }
 }
 
-/** Makes an HTTP agent use the proxy. */
-export function throughProxy<Used extends Agent>(agent: Used, proxy: SocksProxy | undefined): Used {
+/** Makes an HTTP agent use the proxy. A request's own signal does not reach the handshake, so pass it as `caller`. */
+export function throughProxy<Used extends Agent>(
+  agent: Used,
+  proxy: SocksProxy | undefined,
+  caller?: AbortSignal,
+): Used {
   if (proxy === undefined) return agent
   const direct = agent.createConnection.bind(agent)
   agent.createConnection = (options, callback) => {
@@ -124,7 +132,8 @@ export function throughProxy<Used extends Agent>(agent: Used, proxy: SocksProxy 
       readonly port?: number | string
     }
     if (!proxy.takes(host)) return direct(options, callback)
-    proxy.connect({ host, port: Number(port) }, AbortSignal.timeout(HTTP_TIMEOUT_MS)).then(
+    const signal = caller ?? AbortSignal.timeout(HTTP_TIMEOUT_MS)
+    proxy.connect({ host, port: Number(port) }, signal).then(
       (socket) => {
         // For HTTPS, start TLS over the proxied socket.
         const secured =
@@ -133,7 +142,11 @@ export function throughProxy<Used extends Agent>(agent: Used, proxy: SocksProxy 
             : socket
         callback?.(null, secured ?? socket)
       },
-      (error: Error) => callback?.(error, undefined as never),
+      (cause: Error) => {
+        // As after a refused connection, nothing of the request was sent.
+        const error = Object.assign(new Error(cause.message), { name: 'ProxyError' })
+        callback?.(error, undefined as never)
+      },
     )
     return undefined
   }
@@ -193,7 +206,7 @@ export async function connectThrough(
   signal: AbortSignal,
 ): Promise<Socket> {
   signal.throwIfAborted()
-  const socket = connect({ ...proxy, ...CONNECTING, noDelay: true })
+  const socket = net().connect({ ...proxy, ...CONNECTING, noDelay: true })
   const abort = (): void => void socket.destroy(new Error('the connection attempt timed out'))
   signal.addEventListener('abort', abort)
   try {
@@ -206,7 +219,7 @@ export async function connectThrough(
     const [version, method] = await reader.read(2)
     if (version !== 5 || method !== 0)
       throw new ProxyUnreachable('it is not a SOCKS5 proxy, or it needs a password')
-    const kind = { 0: 3, 4: 1, 6: 4 }[isIP(target.host)] ?? 3
+    const kind = { 0: 3, 4: 1, 6: 4 }[net().isIP(target.host)] ?? 3
     const port = Uint8Array.of(target.port >> 8, target.port & 255)
     socket.write(
       Buffer.concat([
@@ -237,7 +250,7 @@ function nameBytes(name: string): Uint8Array {
 
 /** Converts an IP address to bytes. The URL parser normalizes IPv6 to hex groups, but leaves `::` to be expanded here. */
 function bytesOf(address: string): Uint8Array {
-  if (isIPv4(address)) return Uint8Array.from(address.split('.').map(Number))
+  if (net().isIPv4(address)) return Uint8Array.from(address.split('.').map(Number))
   const [head = '', tail] = new URL(`http://[${address}]`).hostname.slice(1, -1).split('::')
   const groupsOf = (text = ''): number[] =>
     text === '' ? [] : text.split(':').map((group) => Number.parseInt(group, 16))

@@ -16,16 +16,14 @@ const moduleFor = (url: string) =>
   /^(https|wss):/i.test(url) ? process.getBuiltinModule('node:https') : process.getBuiltinModule('node:http')
 
 /** An agent that reaches this URL through the environment's proxy. Undefined if there is no proxy. */
-export function agentFor(url: string): Agent | undefined {
+export function agentFor(url: string, signal?: AbortSignal): Agent | undefined {
   const proxy = environmentProxy()
-  return proxy && throughProxy<Agent>(new (moduleFor(url).Agent)(), proxy)
+  return proxy && throughProxy<Agent>(new (moduleFor(url).Agent)(), proxy, signal)
 }
 
-/** The global `fetch`, unless the environment's proxy applies to the URL. */
-export const proxiedFetch: Fetch = async (url, init) => {
-  const isProxied = environmentProxy()?.takes(new URL(url).hostname.replace(/^\[|\]$/g, ''))
-  return await (isProxied ? createTlsFetch({ insecure: false }) : fetch)(url, init)
-}
+/** The global `fetch`, unless there is a proxy: it would bypass that, even after a redirect from a local address. */
+export const proxiedFetch: Fetch = async (url, init) =>
+  await (environmentProxy() ? createTlsFetch({ insecure: false }) : fetch)(url, init)
 
 export interface TlsFetchInit {
   /** The CA certificates to trust instead of Node's default roots. */
@@ -47,7 +45,12 @@ export function createTlsFetch({ insecure, ...material }: TlsFetchInit): Fetch {
   return (url, { method = 'GET', headers = {}, body, signal }) =>
     new Promise((resolve, reject) => {
       const length = body === undefined ? {} : { 'content-length': Buffer.byteLength(body) }
-      const options = { method, headers: { ...headers, ...length }, agent: agentFor(url) ?? false, signal }
+      const options = {
+        method,
+        headers: { ...headers, ...length },
+        agent: agentFor(url, signal) ?? false,
+        signal,
+      }
       const onResponse = (response: IncomingMessage): void => {
         const chunks: Buffer[] = []
         response.on('data', (chunk: Buffer) => chunks.push(chunk))

@@ -1,6 +1,6 @@
 /** The transport of the HTTP clients: `fetch` with credentials. Runs in browsers as well. */
 
-import { AttemptFailure, hasErrorCode } from '../../base/index.ts'
+import { AttemptFailure, hasErrorCode, toError } from '../../base/index.ts'
 import { loadProxy } from '../node-proxy.ts'
 
 export interface ClientCredentials {
@@ -65,8 +65,8 @@ export async function fetchText(
         cause,
       })
     caller?.throwIfAborted()
-    // Only a refused connection proves that no part of the request was sent.
-    const isUnsent = hasErrorCode(unwrapped(cause), 'ECONNREFUSED')
+    // Only a refused connection, or a proxy that has not connected, proves that no part of the request was sent.
+    const isUnsent = hasErrorCode(unwrapped(cause), 'ECONNREFUSED') || toError(cause).name === 'ProxyError'
     throw new AttemptFailure(reasonOf(cause), { outcome: isUnsent ? 'not-applied' : 'unknown', cause })
   }
 }

@@ -10,7 +10,7 @@ const DRAIN_POLL_MS = 10
 
 export async function dialGateway(base: string, signal: AbortSignal): Promise<ByteStream> {
   const url = `${base}/v1/client`
-  const socket = await newSocket(url.replace(/^http/, 'ws'))
+  const socket = await newSocket(url.replace(/^http/, 'ws'), signal)
   socket.binaryType = 'arraybuffer'
   const hasRoom = (): boolean => {
     if (socket.bufferedAmount < UNSENT_BYTES_MAX) return true
@@ -35,17 +35,19 @@ export async function dialGateway(base: string, signal: AbortSignal): Promise<By
     socket.close()
     if (signal.aborted) throw new Error('the gateway did not respond in time')
     // Only Node exposes network and certificate errors. In a browser, the cause has to be diagnosed separately.
-    if (error?.code !== undefined || error?.name === 'ProxyUnreachable')
+    if (error?.code !== undefined || error?.name === 'ProxyError')
       throw new Error(error.message || error.code, { cause: error })
     throw new Error(await diagnose(url, signal))
   })
   return stream
 }
 
-async function newSocket(url: string): Promise<WebSocket> {
+async function newSocket(url: string, signal: AbortSignal): Promise<WebSocket> {
   if (isBrowser()) return new WebSocket(url)
   // Use the `ws` package, because Node's built-in WebSocket would keep an idle process alive.
-  const socket = new (await import('ws')).WebSocket(url, { agent: (await loadProxy())?.agentFor(url) })
+  const socket = new (await import('ws')).WebSocket(url, {
+    agent: (await loadProxy())?.agentFor(url, signal),
+  })
   socket.once('upgrade', (response) => response.socket.unref())
   return socket as unknown as WebSocket // it implements the standard's interface
 }

@@ -1,6 +1,8 @@
 /** The client side of joining a cluster: sends join requests, and retries them. */
+
 import { setTimeout as sleep } from 'node:timers/promises'
 import { DebrosError, errorMessage, type Logger, silentLogger } from '../../base/index.ts'
+import { environmentProxy } from '../../base/proxy/index.ts'
 import {
   createIdentity,
   type JoinClientComponents,
@@ -162,7 +164,11 @@ export async function tryMember(
   { logger = silentLogger }: { readonly logger?: Logger } = {},
 ): Promise<readonly { readonly id: string; readonly address: string }[]> {
   const identity = await createIdentity()
-  await using host = new PeerHost({ identity, logger }, { listenAddresses: [], nodeAddress: '127.0.0.1:0' })
+  const proxy = environmentProxy()
+  await using host = new PeerHost(
+    { identity, logger, ...(proxy && { proxy }) },
+    { listenAddresses: [], nodeAddress: '127.0.0.1:0' },
+  )
   await host.start()
   const rpc = new RpcService({ host, members: { has: () => false }, logger })
   const request = {
@@ -176,7 +182,7 @@ export async function tryMember(
     return (await requestJoin({ host, rpc }, { address, secret, request, timeoutMs: LOOKUP_TIMEOUT_MS }))
       .members
   } catch (error) {
-    await checkNoHttp(address, error, new AbortController().signal)
+    if (proxy === undefined) await checkNoHttp(address, error, new AbortController().signal)
     throw error
   } finally {
     await rpc.stop()

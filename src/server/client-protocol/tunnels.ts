@@ -3,15 +3,16 @@
  * gateway relays them: it opens a connection for each client, and sends the client's address first. Relaying uses a
  * separate protocol, so that an older node rejects it instead of mistaking the client for the gateway.
  */
+
 import type { Stream } from '@libp2p/interface'
-import { tcp } from '@libp2p/tcp'
 import { lpStream } from '@libp2p/utils'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p, type Libp2p } from 'libp2p'
 import { withoutPrefix } from '../../api/access/index.ts'
 import type { ClientTunnel, TunnelCaller } from '../../api/index.ts'
 import { errorMessage, type Logger, PacedWarning, toError, Waker } from '../../base/index.ts'
-import { muxer, TCP_OPTIONS } from '../../p2p/index.ts'
+import { environmentProxy } from '../../base/proxy/index.ts'
+import { muxer, TCP_OPTIONS, tcpTransport } from '../../p2p/index.ts'
 import {
   ByteStream,
   ChunkQueue,
@@ -89,7 +90,7 @@ export async function createRelay(addresses: readonly string[], logger: Logger) 
     'failed to relay a client connection to a node; trying the next node, if any',
   )
   const libp2p = await createLibp2p({
-    transports: [tcp(TCP_OPTIONS)],
+    transports: [tcpTransport(TCP_OPTIONS, environmentProxy())],
     connectionEncrypters: [encryption],
     streamMuxers: [muxer],
     connectionManager: { maxConnections: Number.POSITIVE_INFINITY },
