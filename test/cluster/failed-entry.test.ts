@@ -261,7 +261,9 @@ test('a queued batch is only lost as a whole by a command that says so', { tags:
   const index = (await appliedBy(cluster.nodes[0])) + 1
   failAtIndex(index, 1)
   const stuck = untilStuck(cluster, 0)
-  await Promise.all([1, 2].map((a) => cluster.nodes[0].node.queuedWrites.enqueue([`INSERT INTO t VALUES (${a})`])))
+  await Promise.all(
+    [1, 2].map((a) => cluster.nodes[0].node.queuedWrites.enqueue([`INSERT INTO t VALUES (${a})`])),
+  )
   expect((await stuck)[1].message).toContain('continue with each of these writes on its own')
   const skip = (options = {}) => cluster.nodes[0].node.cluster.skipEntry(index, options)
   await expect(skip()).rejects.toThrow('has stopped again')
