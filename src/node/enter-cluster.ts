@@ -157,7 +157,7 @@ async function bootstrapTogether(
       }
       if (!signal.aborted && !probed.has(asked)) {
         probed.add(asked)
-        await checkNoHttp(asked, error, signal)
+        await checkNoHttp(asked, error, signal, network.proxy)
       }
       throw error
     }

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { DebrosError, errorMessage, type Logger, silentLogger } from '../../base/index.ts'
-import { environmentProxy } from '../../base/proxy/index.ts'
+import { environmentProxy, type SocksProxy } from '../../base/proxy/index.ts'
 import {
   createIdentity,
   type JoinClientComponents,
@@ -53,7 +53,7 @@ export interface JoinInit {
  * if retrying is pointless.
  */
 export async function joinCluster(
-  components: JoinClientComponents & { readonly logger: Logger },
+  components: JoinClientComponents & { readonly logger: Logger; readonly proxy: SocksProxy | undefined },
   init: JoinInit,
 ): Promise<Accepted> {
   const { attempts, intervalMs, signal } = init
@@ -68,7 +68,7 @@ export async function joinCluster(
       } catch (error) {
         last = error
         if (signal.aborted || isHopeless(error)) throw error
-        if (attempt === 1) await checkNoHttp(address, error, signal)
+        if (attempt === 1) await checkNoHttp(address, error, signal, components.proxy)
         const fields = { address, attempt, error: whyNotReached(address, error) }
         // A first failure is no cause for a warning: nodes that start together often try to join before the first node
         // is up.
@@ -182,7 +182,7 @@ export async function tryMember(
     return (await requestJoin({ host, rpc }, { address, secret, request, timeoutMs: LOOKUP_TIMEOUT_MS }))
       .members
   } catch (error) {
-    if (proxy === undefined) await checkNoHttp(address, error, new AbortController().signal)
+    await checkNoHttp(address, error, new AbortController().signal, proxy)
     throw error
   } finally {
     await rpc.stop()

@@ -16,6 +16,7 @@ import {
   hasErrorCode,
   parseHostPort,
 } from '../../base/index.ts'
+import type { SocksProxy } from '../../base/proxy/index.ts'
 import type { PeerHost, RpcContext, RpcService } from '../../p2p/index.ts'
 import type { Member } from '../../raft/index.ts'
 import { checkName, decodeFrame, ReachRequest } from '../../wire/index.ts'
@@ -146,7 +147,14 @@ const PEER_ERROR_CODE = /^(?:JOIN|RAFT|RPC)_/
  * Detects the common mistake of using the HTTP API's address as a join address. Call this after joining has failed with
  * `error`. Throws `JOIN_ADDRESS_IS_HTTP` if the address responds to HTTP.
  */
-export async function checkNoHttp(address: string, error: unknown, signal: AbortSignal): Promise<void> {
+export async function checkNoHttp(
+  address: string,
+  error: unknown,
+  signal: AbortSignal,
+  proxy: SocksProxy | undefined,
+): Promise<void> {
+  // The probe is too brief for a proxy, and must not bypass it.
+  if (proxy?.takes(parseHostPort(address)?.host ?? '')) return
   if (error instanceof DebrosError && PEER_ERROR_CODE.test(error.code)) return
   const answers = await Promise.all([
     answersHttp(address, 'http', signal),

@@ -91,3 +91,9 @@ test('programs wait long enough in everything they do, and longer if they are to
   expect(waitMs()).toBeGreaterThan(FAR_MS)
   expect(waitMs('--network-family-autoselection-attempt-timeout=5000')).toBe(5_000)
 })
+
+test('the search for a mistake in a join address does not bypass a proxy', async () => {
+  using connect = vi.spyOn(net.Socket.prototype, 'connect')
+  await checkNoHttp(`localhost:${port}`, new Error('no answer'), signal(), { takes: () => true })
+  expect(connect).not.toHaveBeenCalled()
+})
