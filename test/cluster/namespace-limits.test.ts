@@ -27,11 +27,7 @@ let cluster: TestCluster
 const node = (position = 0) => cluster.nodes[position]!.node
 
 beforeAll(async () => {
-  cluster = await startCluster({
-    openToWallets: true,
-    timing: { ...PATIENT_CATCH_UP, ...STOPPED_CLOCK },
-    nodes: 2,
-  })
+  cluster = await startCluster({ timing: { ...PATIENT_CATCH_UP, ...STOPPED_CLOCK }, nodes: 2 })
   return () => cluster.close()
 })
 
@@ -159,7 +155,11 @@ test('request rates - count the lists of a wallet, because they ask every member
 test('limits - for callers apply to wallets that may do everything only because all wallets may', {
   tags: 'ci',
 }, async () => {
-  await using cluster = await startCluster({ timing: { ...PATIENT_CATCH_UP, ...STOPPED_CLOCK }, nodes: 2 })
+  await using cluster = await startCluster({
+    openToWallets: true,
+    timing: { ...PATIENT_CATCH_UP, ...STOPPED_CLOCK },
+    nodes: 2,
+  })
   const leading = await cluster.leader()
   const [leader, follower] = [cluster.nodes[leading]!.node, cluster.nodes[1 - leading]!.node]
   const wallet = await claim('default', follower)

@@ -85,7 +85,8 @@ async function start(init: StartApp): Promise<{ readonly server: AppServer; read
 function standardRequest(request: Request): Request {
   const { url, method, headers, signal } = request
   const body = method === 'GET' || method === 'HEAD' ? null : lazyBodyOf(request)
-  return new Request(url, { method, headers, signal, body, duplex: 'half' })
+  const init = { method, headers, signal, body, duplex: 'half' } as const
+  return new Request(url, init)
 }
 
 /** Reads nothing until the app does. The library cannot drain a body that was begun, and would reset the connection. */
