@@ -85,6 +85,8 @@ static void scansFunc(sqlite3_context *pCtx, int nArg, sqlite3_value **apArg){
   sqlite3ParseObjectInit(&s, db);
   s.nTab = 3;
   pTab = topicFindTable(&s, zTable, action);
+  /* A virtual table has no rule, and no columns until this connection has used it. */
+  SINCE_7( if( pTab && rlsWhyClosed(pTab) ) pTab = 0; )
   pRule = pTab ? ruleForOneRow(&s, rlsRule(&s, pTab, action, zRule, &rows)) : 0;
   if( pRule && action==RLS_READ ) scansCodeList(&s, pTab, zRule);
   if( pRule && s.nErr==0 && sqlite3GetVdbe(&s) ) sqlite3ExprIfFalse(&s, pRule, sqlite3VdbeMakeLabel(&s), 0);

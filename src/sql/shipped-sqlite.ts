@@ -47,7 +47,7 @@ const BUILDS = {
     areDrawsAlike: true,
   },
   'rules-7': {
-    sha256: '571e52292c9d1f1b1cd9bc9192974e12ab13ff92706996646e5eb0492ad8a9ec',
+    sha256: '626e5958ab342fb095a098d7f967d6f330e845ff6af7acdaaaf92a4110554de8',
     areDrawsAlike: true,
   },
 } as const satisfies Readonly<Record<string, BuildFacts>>
