@@ -336,7 +336,27 @@ test('console - an endless statement can be stopped', async () => {
   expect(await obstacles(page)).toEqual([])
   await row.getByRole('button', { name: 'Terminate' }).click()
   expect(await (await endless).text()).toContain('an operator has ended the statement')
-  await page.getByText('The statement was terminated').waitFor()
+  await expect
+    .poll(() => page.locator('.toast').textContent(), SOON)
+    .toContain('The statement was terminated')
+})
+
+test('console - a message stays if it appears just as the previous one expires', async () => {
+  const page = await open('tables/items')
+  await page.evaluate(`{
+    const later = setTimeout
+    globalThis.expiries = []
+    globalThis.setTimeout = (run, ms) => (ms === 6000 ? -expiries.push(run) : later(run, ms))
+    navigator.clipboard.writeText = async () => {}
+  }`)
+  for (const count of [1, 2]) {
+    await page.locator('.copy-as button[title]').first().click()
+    await expect.poll(() => page.evaluate('expiries.length')).toBe(count)
+  }
+  await page.evaluate('expiries[0]()')
+  expect(await page.locator('.toast').textContent()).toContain('Copied')
+  await page.evaluate('expiries[1]()')
+  await page.locator('.toast').waitFor({ state: 'hidden' })
 })
 
 test('console - a backup is checked before it replaces anything, and the console says what will be lost', async () => {

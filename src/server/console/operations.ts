@@ -11,6 +11,8 @@ import type { Health, NodeActivity, NodeHistory } from './contract.ts'
 
 const DATE_MS_MAX = 8.64e15
 
+/** Shorter than the page's timeout. */
+const AUDIT_TIMEOUT_MS = 4_000
 const ID = z.object({ id: z.int() })
 
 const NAMESPACE = z.object({ name: z.string(), changes: z.record(z.string(), z.number().nullable()) })
@@ -35,7 +37,9 @@ export const OPERATION_CALLS: ConsoleRoutes = {
   'end-statement': call(ID, async ({ node, caller, body, options }) => {
     check(caller, 'end')
     if (!node.activity.end(body.id)) throw over('statement')
-    await node.identity.note('statement ended', `on ${node.id}`, options)
+    // The statement has ended, even if the cluster cannot record that, as during an election.
+    const limited = { ...options, timeoutMs: AUDIT_TIMEOUT_MS }
+    await node.identity.note('statement ended', `on ${node.id}`, limited).catch(() => {})
     return {}
   }),
   'end-connection': call(ID, async ({ host, body, caller }) => {

@@ -69,7 +69,12 @@ export function App(): JSX.Element {
   const [session, setSession] = useState<Session>()
   const [refusal, setRefusal] = useState<string>()
   const [message, setMessage] = useState<{ readonly text: string; readonly isBad: boolean }>()
-  const say = useCallback((text: string, isBad = false) => setMessage({ text, isBad }), [])
+  const say = useCallback((text: string, isBad = false) => {
+    const said = { text, isBad }
+    setMessage(said)
+    // Not in an effect, whose cleanup runs a frame late: this timer could then dismiss the next message.
+    if (!isBad) setTimeout(() => setMessage((shown) => (shown === said ? undefined : shown)), 6_000)
+  }, [])
 
   const enter = useCallback(async () => {
     try {
@@ -97,12 +102,6 @@ export function App(): JSX.Element {
     }
     void enter()
   }, [connection, enter, say])
-
-  useEffect(() => {
-    if (message === undefined || message.isBad) return
-    const timer = setTimeout(() => setMessage(undefined), 6_000)
-    return () => clearTimeout(timer)
-  }, [message])
 
   const leave = (): void => {
     const { refresh } = connection
