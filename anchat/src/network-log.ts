@@ -1,69 +1,69 @@
-/**
- * Rooms in the key-value store of a debros cluster:
- *
- *   heads/ROOM              number of changes and messages, such as `3/120`; every append swaps it
- *   changes/ROOM/NUMBER     members, devices and keys
- *   messages/ROOM/NUMBER    encrypted messages
- *   doors/ROOM              the data that new devices need
- *   rooms/ROOM              the list of rooms
- *   inbox/ADDRESS/ROOM      rooms in which somebody has an invitation or messages
- *   bells/ADDRESS           changes whenever the inbox does
- */
-import type { NetworkClient, NetworkOperation, NetworkStorage } from 'debros/client'
+/** A room in the tables of a debros cluster; see `setup.ts`. */
+import { DebrosError, type Feed, type NetworkClient, type NetworkDatabase, sql } from 'debros/client'
 import type { Append, Head, RoomLog } from './core/log.ts'
+import { notAMember } from './core/room.ts'
 
-const DIGITS = 12
-/** Keys with the same prefix are read together. */
-const BLOCK_DIGITS = 2
-const BLOCK = 10 ** BLOCK_DIGITS
-const WAIT_MS = 20_000
+/** How many records one query reads. */
+const PAGES = { changes: 15, messages: 75 }
 
 export class NetworkRoomLog implements RoomLog {
-  readonly #storage: NetworkStorage
+  readonly #database: NetworkDatabase
   readonly #room: string
-  #revision: number | undefined
+  readonly #author: string
+  #feed: Feed<unknown, unknown> | undefined
 
-  constructor(client: NetworkClient, room: string) {
-    this.#storage = client.storage()
+  constructor(client: NetworkClient, room: string, author: string) {
+    this.#database = client.database()
     this.#room = room
+    this.#author = author
   }
 
   async head(): Promise<Head | undefined> {
-    const entry = await this.#storage.entry(`heads/${this.#room}`)
-    this.#revision = entry?.revision
-    return headOf(entry?.value)
+    const { rows } = await this.#database.query<Head & { visible: number }>(
+      sql`SELECT changes, messages, EXISTS (SELECT 1 FROM changes WHERE room = ${this.#room}) AS visible
+        FROM rooms WHERE name = ${this.#room}`,
+    )
+    const [row] = rows
+    if (row?.visible === 0) throw notAMember(this.#room)
+    return row && { changes: row.changes, messages: row.messages }
   }
 
   async changed(head: Head, signal: AbortSignal): Promise<Head> {
-    if (this.#revision === undefined) return (await this.head()) ?? head
-    const options = { timeoutMs: WAIT_MS, signal }
-    const entry = await this.#storage.changed(`heads/${this.#room}`, this.#revision, options)
-    this.#revision = entry?.revision
-    return headOf(entry?.value) ?? head
+    const query = 'SELECT changes, messages FROM rooms WHERE name = ?'
+    this.#feed ??= await this.#database.live(query, [this.#room], { signal })
+    for (;;) {
+      const now = (await this.head()) ?? head
+      if (now.changes > head.changes || now.messages > head.messages) return now
+      const feed: Feed<unknown, unknown> = this.#feed
+      this.#feed = undefined // a feed that fails or ends is opened again by the next call
+      if ((await feed.read()).length === 0) return head
+      this.#feed = feed
+    }
   }
 
   async append(head: Head | undefined, what: Append): Promise<boolean> {
     const { changes, messages } = head ?? { changes: 0, messages: 0 }
-    const { change, message, door, about, ring = [] } = what
-    const next = { changes: changes + Number(!!change), messages: messages + Number(!!message) }
-    const room = this.#room
-    const operations: NetworkOperation[] = [
-      { swap: `heads/${room}`, expected: head && textOf(head), value: textOf(next) },
+    const { change = null, message = null, door = null, about = null, ring = [] } = what
+    const row = [
+      this.#room,
+      this.#author,
+      changes,
+      messages,
+      change,
+      message,
+      door,
+      about,
+      JSON.stringify(ring),
     ]
-    if (change) operations.push({ put: this.#key('changes', changes), value: change })
-    if (message) operations.push({ put: this.#key('messages', messages), value: message })
-    if (door) operations.push({ put: `doors/${room}`, value: door })
-    // Conversations of two are not listed.
-    if (about && !room.startsWith('@')) operations.push({ put: `rooms/${room}`, value: about })
-    for (const address of ring) {
-      operations.push({ put: `inbox/${address}/${room}`, value: textOf(next) })
-      operations.push({ put: `bells/${address}`, value: room })
+    try {
+      await this.#database.query(sql`INSERT INTO appends VALUES ${[row]}`)
+      return true
+    } catch (error) {
+      if (!(error instanceof DebrosError)) throw error
+      const isTaken = head === undefined && error.sqlCode === 'denied'
+      if (isTaken || error.message.includes('the room has changed')) return false
+      throw error
     }
-    return (await this.#storage.batch(operations)).swapped
-  }
-
-  #key(kind: string, number: number): string {
-    return `${kind}/${this.#room}/${String(number).padStart(DIGITS, '0')}`
   }
 
   async changes(from: number, to: number): Promise<readonly (Uint8Array | undefined)[]> {
@@ -74,30 +74,26 @@ export class NetworkRoomLog implements RoomLog {
     return await this.#range('messages', from, to)
   }
 
-  async #range(kind: string, from: number, to: number): Promise<readonly (Uint8Array | undefined)[]> {
-    if (to - from <= 2) {
-      const numbers = Array.from({ length: Math.max(0, to - from) }, (_, i) => from + i)
-      return await Promise.all(numbers.map((number) => this.#storage.get(this.#key(kind, number))))
+  async #range(
+    table: keyof typeof PAGES,
+    from: number,
+    to: number,
+  ): Promise<readonly (Uint8Array | undefined)[]> {
+    const found = new Map<number, Uint8Array>()
+    for (let at = from; at < to; at += PAGES[table]) {
+      const { rows } = await this.#database.query<{ number: number; record: Uint8Array }>(
+        sql`SELECT number, record FROM ${sql.identifier(table)}
+          WHERE room = ${this.#room} AND number >= ${at} AND number < ${Math.min(to, at + PAGES[table])}`,
+      )
+      for (const { number, record } of rows) found.set(number, record)
     }
-    const found = new Map<string, Uint8Array>()
-    for (let block = Math.floor(from / BLOCK); block * BLOCK < to; block += 1) {
-      const prefix = this.#key(kind, block * BLOCK).slice(0, -BLOCK_DIGITS)
-      for await (const { key, value } of this.#storage.entries({ prefix, limit: BLOCK }))
-        found.set(key, value)
-    }
-    return Array.from({ length: to - from }, (_, i) => found.get(this.#key(kind, from + i)))
+    return Array.from({ length: to - from }, (_, i) => found.get(from + i))
   }
 
-  async door(): Promise<Uint8Array | undefined> {
-    return await this.#storage.get(`doors/${this.#room}`)
+  async door(change: number): Promise<Uint8Array | undefined> {
+    const { rows } = await this.#database.query<{ door: Uint8Array | null }>(
+      sql`SELECT door FROM changes WHERE room = ${this.#room} AND number = ${change}`,
+    )
+    return rows[0]?.door ?? undefined
   }
-}
-
-function textOf({ changes, messages }: Head): string {
-  return `${changes}/${messages}`
-}
-
-function headOf(value: Uint8Array | undefined): Head | undefined {
-  const [, changes, messages] = /^(\d{1,12})\/(\d{1,12})$/.exec(new TextDecoder().decode(value)) ?? []
-  return changes === undefined ? undefined : { changes: Number(changes), messages: Number(messages) }
 }

@@ -1,6 +1,6 @@
 /**
- * What a wallet has read lately, in a copy on the device. So the page shows it at once, and without a network. Rooms
- * themselves are keys, and only a connected device can add to them.
+ * What a wallet has read lately, in a copy on the device. So the page shows it at once, and without a network. Only
+ * a connected device can add to the rooms themselves.
  *
  * Each line is a row, encrypted for the wallet. The cluster has the rows, too, and passes them on to its other devices.
  */
@@ -15,9 +15,6 @@ const MESSAGES_KEPT = 200
 const SAVE_MS = 2_000
 
 /** An event comes before the message with the same numbers. */
-const TABLE = `CREATE TABLE IF NOT EXISTS transcripts (wallet TEXT, room TEXT, message INTEGER, change INTEGER,
-  is_message INTEGER, sealed TEXT, PRIMARY KEY (wallet, room, message, change, is_message)) WITHOUT ROWID`
-
 type Place = readonly [room: string, message: number, change: number, isMessage: number]
 
 interface Entry {
@@ -45,11 +42,6 @@ export class Transcript {
     this.#copy = copy
     this.#address = wallet.address
     this.#key = ownKey(wallet, 'transcript')
-  }
-
-  /** Call this once before the first {@link open} on a device. It needs a network. */
-  static async prepare(client: NetworkClient): Promise<void> {
-    await client.database().query(TABLE)
   }
 
   static async open(

@@ -1,4 +1,5 @@
-/** On a cluster that requires a login, as wallets that the first one has let in. */
+/** On a cluster that requires a login, as wallets. */
+
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -8,6 +9,7 @@ import { createAuthorizer } from '../../src/api/access/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { type Line, Session } from '../src/core/session.ts'
 import { newWallet } from '../src/core/wallet.ts'
+import { setUp } from '../src/setup.ts'
 import { Transcript } from '../src/transcript.ts'
 
 const WAIT = { timeout: 60_000 }
@@ -17,7 +19,15 @@ let cluster: TestCluster
 beforeAll(async () => {
   const authorizer = createAuthorizer('[{"username": "ops", "password": "secret", "perms": ["all"]}]')
   cluster = await startCluster({ nodes: 1, authorizer })
+  await setUp(operator())
 })
+
+const operator = () =>
+  newClient({
+    appName: 'anchat',
+    bootstrapPeers: cluster.nodes[0]?.node.multiaddrs,
+    credentials: { username: 'ops', password: 'secret' },
+  })
 
 afterAll(() => cluster?.close())
 
@@ -26,7 +36,6 @@ async function device(wallet = newWallet()) {
   const client = newClient({ appName: 'anchat', bootstrapPeers: cluster.nodes[0]?.node.multiaddrs ?? [] })
   const session = new Session({ client, wallet, onLine: () => {} })
   await session.start()
-  await Transcript.prepare(client)
   const transcript = await Transcript.open(client, wallet, { directory })
   onTestFinished(async () => {
     await transcript.close()
@@ -35,7 +44,7 @@ async function device(wallet = newWallet()) {
     await rm(directory, { recursive: true, force: true })
   })
   const texts = async () => (await transcript.read()).flatMap(({ lines }) => lines.map(({ text }) => text))
-  return { wallet, transcript, texts, db: client.database() }
+  return { wallet, transcript, texts }
 }
 
 const said = (room: string, n: number): Line => {
@@ -50,19 +59,21 @@ test('a wallet has its last lines on each device, and nobody else can read them'
   await expect.poll(bert.texts, WAIT).toEqual(last)
   await expect.poll((await device(bert.wallet)).texts, WAIT).toEqual(last)
   expect(await anna.texts()).toEqual([])
-  expect(JSON.stringify(await anna.db.query('SELECT * FROM transcripts'))).not.toContain('secret')
+  expect(JSON.stringify(await operator().database().query('SELECT * FROM transcripts'))).not.toContain(
+    'secret',
+  )
 
   await bert.transcript.forget('tea')
   expect(await bert.texts()).toEqual([])
 })
 
 test('rows that somebody has moved or made up are left out', async () => {
-  const [anna, bert] = [await device(), await device()]
+  const [anna, db] = [await device(), operator().database()]
   for (const n of [1, 2, 3, 4]) anna.transcript.add(said('cake', n), '#cake')
   const count = "SELECT count(*) FROM transcripts WHERE room = 'cake'"
-  await expect.poll(async () => (await bert.db.query(count)).values, WAIT).toEqual([[4]])
-  await bert.db.query("UPDATE transcripts SET message = 9 WHERE room = 'cake' AND message = 1")
-  await bert.db.query("UPDATE transcripts SET sealed = '%' WHERE room = 'cake' AND message = 2")
-  await bert.db.query("UPDATE transcripts SET sealed = NULL WHERE room = 'cake' AND message = 3")
+  await expect.poll(async () => (await db.query(count)).values, WAIT).toEqual([[4]])
+  await db.query("UPDATE transcripts SET message = 9 WHERE room = 'cake' AND message = 1")
+  await db.query("UPDATE transcripts SET sealed = '%' WHERE room = 'cake' AND message = 2")
+  await db.query("UPDATE transcripts SET sealed = NULL WHERE room = 'cake' AND message = 3")
   await expect.poll(anna.texts, WAIT).toEqual(['secret 4'])
 })

@@ -1,5 +1,6 @@
 export type ChatErrorCode =
   | 'WALLET_INVALID'
+  | 'NOT_SET_UP'
   /** The room does not exist, or this wallet may not enter it. */
   | 'ROOM_UNKNOWN'
   | 'ROOM_EXISTS'

@@ -24,7 +24,7 @@ export interface Append {
 export interface RoomLog {
   /** Undefined if the room does not exist. */
   head(): Promise<Head | undefined>
-  /** Waits until the head differs from this one, or a time limit is over. */
+  /** Waits until the head is past this one. May return early. Calls must not overlap, and share one signal. */
   changed(head: Head, signal: AbortSignal): Promise<Head>
   /**
    * Appends everything or nothing. Returns false if the room has changed since `head`, so nobody can add anything
@@ -34,5 +34,6 @@ export interface RoomLog {
   /** The changes from `from` up to `to`, which is not included. Undefined where nothing is stored. */
   changes(from: number, to: number): Promise<readonly (Uint8Array | undefined)[]>
   messages(from: number, to: number): Promise<readonly (Uint8Array | undefined)[]>
-  door(): Promise<Uint8Array | undefined>
+  /** The door that was appended with this change. */
+  door(change: number): Promise<Uint8Array | undefined>
 }

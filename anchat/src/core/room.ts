@@ -210,7 +210,7 @@ export class Room {
     })
   }
 
-  /** Waits for something new. Returns nothing after some time without news. */
+  /** Waits for something new. May return nothing. */
   async next(signal: AbortSignal): Promise<readonly Item[]> {
     const head = await this.#init.log.changed(this.#head, signal)
     return await this.#run(async () => await this.#readTo(head))
@@ -269,6 +269,7 @@ export class Room {
     const record = decodeRecord(bytes, { type: 'change', room: this.name, number })
     if (record === undefined || bytes === undefined) return undefined
     const { author, change, before, messages } = record
+    if (typeof change?.type !== 'string') return undefined
     const last = this.#epoch
     if (before?.number !== last.number || before.hash !== last.hash) return undefined
     if (!(messages >= last.record.messages)) return undefined
@@ -371,7 +372,8 @@ export class Room {
       for (let i = 0; i < TRIES; i += 1) {
         items.push(...(await this.#finishGoodbyes()))
         const sent = await this.#appendMessage({ nick: this.#init.nick(), kind, text })
-        if (sent) return [...items, ...(await this.#readTo(sent))]
+        // The message is sent even if it cannot be read back now. `next` then returns it.
+        if (sent) return [...items, ...(await this.#readTo(sent).catch(() => []))]
         items.push(...(await this.#catchUp()))
       }
       throw busy(this.name)
@@ -422,8 +424,8 @@ export class Room {
       if (membershipAfter(membership, { ...init, change: { type: 'enter' } }) === undefined) {
         throw notAMember(this.name)
       }
-      const door = (await log.door()) ?? new Uint8Array()
-      // Otherwise it belongs to a later state, which has to be read first, or it is forged.
+      const door = (await log.door(this.#epoch.number)) ?? new Uint8Array()
+      // Otherwise it is forged.
       const doorway = hashOf(door) === this.#epoch.record.door ? decodeDoorway(door) : undefined
       if (doorway === undefined) continue
       const entered = await Group.enter(doorway, wallet)
@@ -529,7 +531,7 @@ export class Room {
   }
 }
 
-function aboutOf({ description, isOpen, members }: Membership): string {
+export function aboutOf({ description, isOpen, members }: Membership): string {
   return JSON.stringify({ description, isOpen, members: members.length })
 }
 
@@ -544,7 +546,7 @@ function busy(room: string): ChatError {
   return new ChatError('ROOM_INVALID', `"${room}" is too busy; nothing was sent`)
 }
 
-function notAMember(room: string): ChatError {
+export function notAMember(room: string): ChatError {
   return new ChatError('NOT_ALLOWED', `"${room}" is by invitation, and you have none`)
 }
 

@@ -1,5 +1,13 @@
 /** One user at one device: the open rooms, and all commands. Independent of the user interface. */
-import { DebrosError, type NetworkClient, type NetworkSubscription, type TopicMember } from 'debros/client'
+import {
+  type ClientStatus,
+  DebrosError,
+  type NetworkClient,
+  type NetworkDatabase,
+  type NetworkSubscription,
+  sql,
+  type TopicMember,
+} from 'debros/client'
 import { NetworkRoomLog } from '../network-log.ts'
 import { fromBase64, toBase64, utf8 } from './bytes.ts'
 import { ChatError } from './errors.ts'
@@ -18,8 +26,7 @@ const PAGE = 50
 /** The most rooms that are opened again at the start. */
 const ROOMS_KEPT = 20
 const RETRY_MS = 1_000
-/** The rights of other wallets on a cluster that requires a login. */
-const EVERYBODY = ['read', 'write', 'publish', 'subscribe'] as const
+const INBOX = 'SELECT room FROM inbox WHERE wallet = ?'
 const SAVE_MS = 2_000
 const SAVE_TIMEOUT_MS = 30_000
 /** The last save must not delay quitting for long. */
@@ -100,6 +107,7 @@ export class Session {
   readonly #rooms = new Map<string, OpenRoom>()
   readonly #closing = new AbortController()
   readonly #key: Uint8Array
+  readonly #database: NetworkDatabase
   readonly #saver = new Saver({
     save: (timeoutMs) => this.#save(timeoutMs),
     pauseMs: SAVE_MS,
@@ -112,6 +120,7 @@ export class Session {
 
   constructor(init: SessionInit) {
     this.#init = init
+    this.#database = init.client.database()
     this.#key = ownKey(init.wallet, 'settings')
   }
 
@@ -154,18 +163,8 @@ export class Session {
 
   /** Connects, and opens the rooms of the last session. */
   async start(): Promise<void> {
-    const { client, wallet } = this.#init
-    try {
-      await client.storage().exists('rooms')
-    } catch (error) {
-      if (!(error instanceof DebrosError) || !/^(AUTH|NOT_AUTHORIZED)/.test(error.code)) throw error
-      await client.logIn({ address: wallet.address, sign: (text) => wallet.signText(text) })
-      // The first wallet owns the namespace, and opens it to everybody. For all others, this call fails.
-      await client
-        .logins()
-        .grant('*', EVERYBODY)
-        .catch(() => {})
-    }
+    const { wallet } = this.#init
+    await this.#connect()
     const settings = await this.#load()
     this.#nick = checkNick(this.#init.nick ?? settings?.nick ?? wallet.address.slice(0, 6))
     this.names.learn(wallet.address, this.#nick)
@@ -177,6 +176,30 @@ export class Session {
     if (this.#current !== undefined && !this.#rooms.has(this.#current)) this.#current = undefined
     void this.#watchInbox()
     this.#changed()
+  }
+
+  /** Signs in with the wallet, unless the client has access already. */
+  async #connect(): Promise<void> {
+    const { client, wallet } = this.#init
+    const probe = () => client.database().query('SELECT 1 FROM appends')
+    try {
+      await probe().catch(async (error: unknown) => {
+        if (!isUnauthorized(error)) throw error
+        await client.logIn({ address: wallet.address, sign: (text) => wallet.signText(text) })
+        await probe()
+      })
+    } catch (error) {
+      if (!isUnauthorized(error) && !(error instanceof DebrosError && error.code === 'SQL_FAILED'))
+        throw error
+      const advice =
+        'Anchat is not set up on this cluster, or not for you. Its operator can run: anchat --setup'
+      throw new ChatError('NOT_SET_UP', `${advice} (${errorText(error)})`)
+    }
+  }
+
+  /** Call this with the client's `onStatus`. */
+  showStatus(status: ClientStatus): void {
+    this.#say(status === 'connected' ? 'connected again' : `waiting for the network (${status})`)
   }
 
   #changed(): void {
@@ -194,8 +217,10 @@ export class Session {
   // Settings
 
   async #load(): Promise<Settings | undefined> {
-    const value = await this.#init.client.storage().get(`own/${this.address}`)
-    const settings = value && decrypt(new TextDecoder().decode(value), this.#key, 'settings')
+    const { rows } = await this.#database.query<{ sealed: string }>(
+      sql`SELECT sealed FROM settings WHERE wallet = ${this.address}`,
+    )
+    const settings = rows[0] && decrypt(rows[0].sealed, this.#key, 'settings')
     return settings as Settings | undefined // nobody else can have written them
   }
 
@@ -203,7 +228,7 @@ export class Session {
     for (const [name, { room }] of this.#rooms) this.#bookmarks[name] = room.bookmark
     const settings: Settings = { nick: this.#nick, current: this.#current, rooms: this.#bookmarks }
     const sealed = encrypt(settings, this.#key, 'settings')
-    await this.#init.client.storage().put(`own/${this.address}`, sealed, { timeoutMs })
+    await this.#database.query('REPLACE INTO settings VALUES (?, ?)', [this.address, sealed], { timeoutMs })
   }
 
   // Rooms
@@ -214,7 +239,7 @@ export class Session {
     return {
       name,
       wallet,
-      log: new NetworkRoomLog(client, name),
+      log: new NetworkRoomLog(client, name, wallet.address),
       nick: () => this.#nick,
       ring: other === undefined || other === this.address ? [] : [other],
       bookmark: this.#bookmarks[name],
@@ -371,18 +396,11 @@ export class Session {
   // Messages for this wallet in rooms that are not open
 
   async #watchInbox(): Promise<void> {
-    const storage = this.#init.client.storage()
     const { signal } = this.#closing
-    let revision: number | undefined = -1
     while (!signal.aborted) {
       try {
-        const entry: { revision: number } | undefined =
-          revision === -1
-            ? await storage.entry(`bells/${this.address}`)
-            : await storage.changed(`bells/${this.address}`, revision, { signal, timeoutMs: 20_000 })
-        if (entry?.revision === revision) continue
-        revision = entry?.revision
-        await this.#readInbox()
+        for await (const _ of await this.#database.live(INBOX, [this.address], { signal }))
+          await this.#readInbox()
       } catch {
         if (!signal.aborted) await new Promise((resolve) => setTimeout(resolve, RETRY_MS))
       }
@@ -392,15 +410,19 @@ export class Session {
   readonly #invitations = new Set<string>()
 
   async #readInbox(): Promise<void> {
-    const prefix = `inbox/${this.address}/`
-    for await (const { key } of this.#init.client.storage().entries({ prefix, keysOnly: true })) {
-      const name = key.slice(prefix.length)
+    const { rows } = await this.#database.query<{ room: string }>(INBOX, [this.address])
+    for (const { room: name } of rows) {
       if (this.#rooms.has(name) || this.#invitations.has(name)) continue
       this.#invitations.add(name)
       if (name.startsWith('@')) {
         if (!name.slice(1).split('+').includes(this.address)) continue
-        this.#bookmarks[name] ??= await this.#beginningOf(name)
-        await this.#open(name).catch((error: Error) => this.#fail(error))
+        try {
+          this.#bookmarks[name] ??= await this.#beginningOf(name)
+          await this.#open(name)
+        } catch (error) {
+          if (!(error instanceof DebrosError && error.retryable)) this.#fail(error as Error)
+          else if (this.#invitations.delete(name)) throw error // the caller reads the inbox again
+        }
         this.#changed()
       } else if (this.#bookmarks[name] === undefined) {
         this.#say(`you are invited to #${harmlessLine(name)}: /join ${harmlessLine(name)}`)
@@ -416,15 +438,15 @@ export class Session {
 
   // Input
 
-  /** Handles one input at a time, and shows errors. Returns false if the user wants to quit. */
-  async type(text: string): Promise<boolean> {
+  /** Handles one input at a time, and shows errors. */
+  async type(text: string): Promise<'done' | 'failed' | 'quit'> {
     const result = this.#last.then(() => this.#do(text.trimEnd()))
     this.#last = result.catch(() => {})
     try {
-      return await result
+      return (await result) ? 'done' : 'quit'
     } catch (error) {
       this.#fail(error as Error)
-      return true
+      return 'failed'
     }
   }
 
@@ -525,13 +547,16 @@ export class Session {
 
   async #list(): Promise<void> {
     let count = 0
-    for await (const { key, value } of this.#init.client.storage().entries({ prefix: 'rooms/' })) {
-      const about = aboutOf(value)
+    const { rows } = await this.#database.query<{ name: string; about: string }>(
+      "SELECT name, about FROM rooms WHERE name NOT LIKE '@%' ORDER BY name LIMIT 2000",
+    )
+    for (const row of rows) {
+      const about = aboutOf(row.about)
       if (about === undefined) continue
       count += 1
       const { members, isOpen, description } = about
       const people = members === 1 ? '1 member' : `${members} members`
-      const name = harmlessLine(key.slice('rooms/'.length))
+      const name = harmlessLine(row.name)
       this.#say(
         `#${name.padEnd(16)} ${people}${isOpen ? '' : ', by invitation'}  ${harmlessLine(description)}`,
       )
@@ -601,7 +626,7 @@ export class Session {
     const title = this.titleOf(room.name)
     await room.leave()
     this.#close(room.name)
-    await this.#init.client.storage().delete(`inbox/${this.address}/${room.name}`)
+    await this.#database.query(sql`DELETE FROM inbox WHERE wallet = ${this.address} AND room = ${room.name}`)
     this.#say(`you have left ${title}`)
   }
 
@@ -698,15 +723,20 @@ function checkNick(text: string): string {
   throw new ChatError('COMMAND_INVALID', `a name has up to ${NICK_LENGTH_MAX} letters, digits, - . and _`)
 }
 
-function aboutOf(value: Uint8Array) {
+function aboutOf(text: string) {
   try {
-    const about = JSON.parse(new TextDecoder().decode(value)) as Record<string, unknown>
+    const about = JSON.parse(text) as Record<string, unknown>
     const { description, isOpen, members } = about
     if (typeof description !== 'string' || typeof members !== 'number') return undefined
     return { description: description.slice(0, DESCRIPTION_LENGTH_MAX), isOpen: isOpen === true, members }
   } catch {
     return undefined
   }
+}
+
+export function isUnauthorized(error: unknown): boolean {
+  if (!(error instanceof DebrosError)) return false
+  return /^(AUTH|NOT_AUTHORIZED)/.test(error.code) || error.sqlCode === 'denied'
 }
 
 export function errorText(error: unknown): string {

@@ -1,10 +1,13 @@
 /** `anchat`: the chat in a terminal, or in a pipe. */
+
 import process from 'node:process'
 import { createInterface } from 'node:readline'
 import { parseArgs } from 'node:util'
-import { newClient } from 'debros/client'
+import { type ClientConfig, type NetworkClient, newClient } from 'debros/client'
 import { textOf } from '../core/names.ts'
-import { errorText, HELP, type Line, Session } from '../core/session.ts'
+import { errorText, HELP, isUnauthorized, type Line, Session } from '../core/session.ts'
+import { harmlessLine } from '../core/text.ts'
+import { setUp } from '../setup.ts'
 import { Screen } from './screen.ts'
 import { lineToText } from './style.ts'
 import { openWallet, pathOf } from './wallet-file.ts'
@@ -17,25 +20,88 @@ needed. In a pipe, each line of the input is a message or a command, and each me
   --room ROOM       begin in this room, and make it if there is none
   --wallet FILE     another Solana keypair, such as ~/.config/solana/id.json
   --peers ADDRESSES nodes of the cluster, separated by commas; default: BOOTSTRAP_PEERS, or nodes on this machine
+  --url URL         a gateway instead, such as http://localhost:8080
   --json            in a pipe: each message as a JSON object
   --web             chat in a browser instead; --port PORT, default 8090
+  --setup           create the tables and rules, and admit all wallets; an operator's first start does this, too
   --help            this text
 
 DEBROS_API_KEY may hold a key for the cluster. Without one, the wallet logs in if that is needed.
 `
 
-const { values, positionals } = parseArgs({
-  allowPositionals: true,
-  options: {
-    room: { type: 'string' },
-    wallet: { type: 'string' },
-    peers: { type: 'string' },
-    port: { type: 'string', default: '8090' },
-    json: { type: 'boolean', default: false },
-    web: { type: 'boolean', default: false },
-    help: { type: 'boolean', short: 'h', default: false },
-  },
-})
+const OPTIONS = {
+  room: { type: 'string' },
+  wallet: { type: 'string' },
+  peers: { type: 'string' },
+  url: { type: 'string' },
+  port: { type: 'string', default: '8090' },
+  json: { type: 'boolean', default: false },
+  web: { type: 'boolean', default: false },
+  setup: { type: 'boolean', default: false },
+  help: { type: 'boolean', short: 'h', default: false },
+} as const
+
+/** How long the web server waits for a local node, to set it up. */
+const LOCAL_NODE_MS = 5_000
+
+function readArguments() {
+  try {
+    return parseArgs({ allowPositionals: true, options: OPTIONS })
+  } catch (error) {
+    process.stderr.write(`anchat: ${errorText(error).split('. ')[0]}. See anchat --help\n`)
+    return process.exit(2)
+  }
+}
+
+const { values, positionals } = readArguments()
+
+function connect(config: Partial<ClientConfig> = {}): NetworkClient {
+  return newClient({
+    appName: 'anchat',
+    bootstrapPeers: values.peers?.split(','),
+    url: values.url?.split(','),
+    apiKey: process.env.DEBROS_API_KEY?.trim() || undefined,
+    ...config,
+  })
+}
+
+/** Only an operator can set Anchat up, so a rejection is an error only with --setup. */
+async function prepare(client: NetworkClient): Promise<void> {
+  try {
+    if (await setUp(client))
+      process.stderr.write('Anchat is now set up: any wallet that reaches this cluster can chat.\n')
+    else if (values.setup) process.stderr.write('Anchat is already set up.\n')
+  } catch (error) {
+    if (values.setup || !isUnauthorized(error)) throw error
+  }
+}
+
+async function serveWeb(): Promise<void> {
+  // With --web, --peers names addresses that only browsers can use.
+  if (values.peers === undefined) {
+    const client = connect()
+    await client
+      .connect({ timeoutMs: LOCAL_NODE_MS })
+      .then(() => prepare(client))
+      .catch((error: unknown) => isUnauthorized(error) || process.stderr.write(`${errorText(error)}\n`))
+    await client.disconnect()
+  }
+  await (await import('./web-server.ts')).serve(Number(values.port), values)
+}
+
+async function sendInput(session: Session): Promise<void> {
+  for await (const text of createInterface({ input: process.stdin })) {
+    const { exitCode } = process
+    process.exitCode = 1 // until this line is sent
+    const outcome = await session.type(text)
+    if (outcome !== 'failed') process.exitCode = exitCode
+    if (outcome === 'quit') return
+    if (outcome === 'done') continue
+    process.stderr.write(`failed input: ${harmlessLine(text)}\n`)
+    // The following lines would go to the wrong room.
+    if (/^\/(?:join|create|private|msg)\s/i.test(text)) return
+  }
+}
 
 async function askForName(): Promise<string> {
   const usual = (process.env.USER ?? 'me').replace(/[^\p{L}\p{N}_.-]/gu, '') || 'me'
@@ -56,12 +122,8 @@ async function chat(): Promise<void> {
   }
   const path = values.wallet ?? pathOf(name ?? '')
   const { wallet, isNew } = openWallet(path)
-  const apiKey = process.env.DEBROS_API_KEY?.trim()
-  const client = newClient({
-    appName: 'anchat',
-    ...(values.peers !== undefined && { bootstrapPeers: values.peers.split(',') }),
-    ...(apiKey ? { apiKey } : {}),
-  })
+  const client = connect({ onStatus: (status) => session.showStatus(status) })
+  await prepare(client)
   // `isTTY` is undefined in a pipe.
   const isScreen = process.stdin.isTTY === true && process.stdout.isTTY === true && !values.json
   const hasColors = isScreen && !process.env.NO_COLOR && process.env.TERM !== 'dumb'
@@ -97,9 +159,7 @@ async function chat(): Promise<void> {
   await session.start()
   if (values.room !== undefined) await enter(session, values.room)
   if (!isScreen) {
-    for await (const text of createInterface({ input: process.stdin })) {
-      if (!(await session.type(text))) break
-    }
+    await sendInput(session)
     await session.stop()
     await client.disconnect()
     return
@@ -110,7 +170,11 @@ async function chat(): Promise<void> {
   screen = new Screen({
     prompt: () => promptOf(session, hasColors),
     complete: (line) => completionsOf(session, line),
-    onInput: (text) => void session.type(text).then((goesOn) => goesOn || screen?.close()),
+    onInput: async (text) => {
+      const outcome = await session.type(text)
+      if (outcome === 'failed') screen?.restore(text)
+      if (outcome === 'quit') screen?.close()
+    },
     onClose: ended.resolve,
   })
   const me = textOf(session.names.person(wallet.address))
@@ -127,7 +191,8 @@ async function chat(): Promise<void> {
 async function enter(session: Session, room: string): Promise<void> {
   await session.join(room).catch(async (error: { code?: string }) => {
     if (error.code !== 'ROOM_UNKNOWN') throw error
-    await session.type(`/create ${room}`)
+    // Somebody else may have just created it.
+    if ((await session.type(`/create ${room}`)) === 'failed') await session.join(room)
   })
 }
 
@@ -150,16 +215,17 @@ function completionsOf(session: Session, line: string): readonly string[] {
 }
 
 // The reader of the output may close it at any time.
-process.stdout.on('error', () => process.exit(0))
+process.stdout.on('error', () => process.exit())
 
 async function main(): Promise<void> {
   if (values.help) process.stdout.write(USAGE)
-  else if (values.web) await (await import('./web-server.ts')).serve(Number(values.port), values.peers)
+  else if (values.setup) await prepare(connect())
+  else if (values.web) await serveWeb()
   else await chat()
 }
 
 main().then(
-  () => process.exit(0),
+  () => process.exit(),
   (error) => {
     process.stderr.write(`\n${errorText(error)}\n`)
     process.exit(1)

@@ -70,6 +70,12 @@ export class Screen {
     process.stdout.write(RELEASE)
   }
 
+  /** Returns a failed input to the prompt. If the prompt is in use, prints it. */
+  restore(text: string): void {
+    if (this.#isClosed || this.#input.line !== '') this.print(`You typed: ${text}`)
+    else this.#input.write(text)
+  }
+
   close(): void {
     this.#input.close()
   }

@@ -1,6 +1,9 @@
 /** Serves the web page to browsers on this machine. The page connects to the cluster itself. */
+
+import { once } from 'node:events'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
+import { connect } from 'node:net'
 import process from 'node:process'
 
 const TYPES: Readonly<Record<string, string>> = { html: 'text/html', js: 'text/javascript', css: 'text/css' }
@@ -8,7 +11,33 @@ const TYPES: Readonly<Record<string, string>> = { html: 'text/html', js: 'text/j
 const POLICY =
   "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; worker-src 'self' blob:; style-src 'self'; connect-src 'self' ws: wss:; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-export async function serve(port: number, peers: string | undefined): Promise<void> {
+/** The ports at which `make run` accepts browsers, and at which `make run-gateway` listens. */
+const [BROWSER_PORT, GATEWAY_PORT] = [4101, 8080]
+
+interface Cluster {
+  readonly peers?: string | undefined
+  readonly url?: string | undefined
+}
+
+/** The query string that tells the page where the cluster is. */
+async function queryOf({ peers, url }: Cluster): Promise<string> {
+  if (peers !== undefined) return `?${new URLSearchParams({ peers })}`
+  if (url !== undefined) return `?${new URLSearchParams({ url })}`
+  if (await isListening(BROWSER_PORT)) return ''
+  if (!(await isListening(GATEWAY_PORT)))
+    process.stderr.write('The page needs a gateway: start "make run-gateway", or name one with --url.\n')
+  return `?url=http://127.0.0.1:${GATEWAY_PORT}`
+}
+
+async function isListening(port: number): Promise<boolean> {
+  const socket = connect(port, '127.0.0.1')
+  const [{ status }] = await Promise.allSettled([once(socket, 'connect')])
+  socket.destroy()
+  return status === 'fulfilled'
+}
+
+export async function serve(port: number, cluster: Cluster): Promise<void> {
+  const query = await queryOf(cluster)
   const folder = new URL('web/', import.meta.url)
   if (!existsSync(new URL('index.html', folder))) throw new Error('the page is not built: make build-anchat')
   const server = createServer(({ url = '/' }, response) => {
@@ -29,7 +58,6 @@ export async function serve(port: number, peers: string | undefined): Promise<vo
     server.once('error', reject)
     server.listen(port, '127.0.0.1', resolve)
   })
-  const query = peers === undefined ? '' : `?peers=${encodeURIComponent(peers)}`
   process.stdout.write(`Anchat is at http://localhost:${port}/${query} until you press Ctrl-C\n`)
   await new Promise((resolve) => process.once('SIGINT', resolve))
 }

@@ -147,7 +147,9 @@ form.onsubmit = async (event) => {
   typedAt = typed.length
   input.value = ''
   scroller.scrollTop = scroller.scrollHeight
-  if (!(await session.type(text))) {
+  const outcome = await session.type(text)
+  if (outcome === 'failed') input.value = input.value === '' ? text : `${text}\n${input.value}`
+  if (outcome === 'quit') {
     await session.stop()
     location.reload()
   }
@@ -183,8 +185,13 @@ document.onkeydown = (event) => {
 }
 
 async function start(wallet: Wallet, nick: string | undefined): Promise<void> {
-  const peers = new URLSearchParams(location.search).get('peers')
-  const client = newClient({ appName: 'anchat', ...(peers !== null && { bootstrapPeers: peers.split(',') }) })
+  const query = new URLSearchParams(location.search)
+  const client = newClient({
+    appName: 'anchat',
+    bootstrapPeers: query.get('peers')?.split(','),
+    url: query.get('url')?.split(','),
+    onStatus: (status) => session?.showStatus(status),
+  })
   welcome.hidden = true
   chat.hidden = false
   older.hidden = true

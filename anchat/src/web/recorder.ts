@@ -48,7 +48,6 @@ export class Recorder {
   }
 
   async #create(): Promise<Transcript> {
-    await Transcript.prepare(this.#client)
     const transcript = await Transcript.open(this.#client, this.#wallet)
     localStorage.setItem(OWNER, this.#wallet.address)
     return transcript
