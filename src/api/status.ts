@@ -231,6 +231,8 @@ export interface CheckupFindings {
   readonly openToWallets?: readonly string[]
   /** Namespaces that a sign-in has opened to every wallet, unless the node is set to allow that. */
   readonly openedBySignIn?: readonly string[]
+  /** Copies of running members that have recently tried to rejoin. Each entry is `<node id> <address>`. */
+  readonly duplicates?: readonly string[]
   /**
    * Namespaces that a wallet has claimed by logging in, and that have row-level security or a login provider. Each
    * entry is `<namespace> <wallet>`.

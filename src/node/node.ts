@@ -17,6 +17,7 @@ import {
   leaveCluster,
   MemoryDataDir,
   openDataDir,
+  untilMoveAllowed,
   untilReady,
   WRITE_QUEUE_DRAIN_MS,
 } from '../cluster/index.ts'
@@ -218,7 +219,10 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
 
     const place = { self, clusterId, ancestors, bootstraps }
     const onFatal = (error: Error): void => this.#failed(error)
-    const raft = await openRaft({ dataDir, network, sql, cleanup }, init, { ...place, onFatal })
+    const move = { ...place, secret: secret.value, joinAddresses: () => this.#joinAddresses.now(), signal }
+    const admit = (members: readonly Member[]) =>
+      untilMoveAllowed({ ...network, logger }, { ...move, members })
+    const raft = await openRaft({ dataDir, network, sql, cleanup }, init, { ...place, admit, onFatal })
     this.#raft = raft
     const opened = { dataDir, network, raft, clusterSecret: secret, cleanup, logger }
     const services = await openServices(opened, init, {
@@ -309,6 +313,7 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
         joinIntervalMs,
         electionTimeoutMs,
         joinAddresses: this.#knownAddresses,
+        onDuplicate: (error) => this.#failed(error),
         signal: this.#lifetime.signal,
       },
     )

@@ -97,6 +97,8 @@ export interface ClusterPlace {
 }
 
 interface OpenRaftInit extends ClusterPlace {
+  /** Called with the members in the stored log. Raft starts when it resolves. */
+  readonly admit: (members: readonly Member[]) => Promise<void>
   /** Called when the driver stops because of an error. */
   readonly onFatal: (error: Error) => void
 }
@@ -122,7 +124,7 @@ export async function openRaft(
     readonly cleanup: Cleanup
   },
   init: ResolvedNodeInit,
-  { self, clusterId, ancestors, bootstraps, onFatal }: OpenRaftInit,
+  { self, clusterId, ancestors, bootstraps, admit, onFatal }: OpenRaftInit,
 ): Promise<Raft> {
   const { dataDir, network, sql, cleanup } = components
   const { host, members } = network
@@ -152,7 +154,9 @@ export async function openRaft(
     },
   })
   const log = dataDir.log.openLog(appliedNote.left?.index)
-  const logStore = readAhead(log, (loaded) => {
+  const logStore = readAhead(log, async (loaded) => {
+    const config = loaded?.entries.findLast((entry) => entry.config)?.config ?? loaded?.snapshot?.config
+    await admit(config?.members ?? [])
     const stored = guard.withoutSkipped(loaded)
     if (archive !== undefined) archiveStored(archive, stored, appliedNote.left, guard.suspectFrom)
     return stored
@@ -332,7 +336,7 @@ function forMembers(
 /** Starts to read the log before the driver asks for it, while the state machines are starting. */
 function readAhead(
   log: LogStore,
-  onLoad: (stored: StoredLog | undefined) => StoredLog | undefined,
+  onLoad: (stored: StoredLog | undefined) => Promise<StoredLog | undefined>,
 ): LogStore {
   const loading = promised<StoredLog | undefined>((done) => log.load(done))
   loading.catch(() => {}) // the driver reports the error

@@ -24,6 +24,7 @@ import {
   type ClusterSecret,
   type DataDir,
   DiskReserve,
+  Duplicates,
   FeatureLevel,
   Integrity,
   JoinResponder,
@@ -371,11 +372,14 @@ function createCluster(
   )
   const onSteppedDown = (to: string | undefined): void => void leaderPriority.steppedDown(to)
   const changes = new ClusterChanges(core, { selfId, servedBy, onSteppedDown })
+  const reach = new Reach(network, self)
+  const duplicates = new Duplicates({ consensus, reach, logger })
   const cluster: Cluster = new Cluster(
     {
       ...network,
       ...core,
       changes,
+      duplicates,
       dataDir,
       backups,
       database: parts.database,
@@ -423,9 +427,8 @@ function createCluster(
     { consensus, remove: (id, limits) => changes.removeSilent(id, limits), counters, logger },
     { selfId, nodeTimeoutMs: reapNodeTimeoutMs, readOnlyNodeTimeoutMs: reapReadOnlyNodeTimeoutMs },
   )
-  const reach = new Reach(network, self)
   const joinResponder = new JoinResponder(
-    { ...core, logger, reach, checkLeaving: (id, limits) => changes.checkLeaving(id, limits) },
+    { ...core, logger, reach, duplicates, checkLeaving: (id, limits) => changes.checkLeaving(id, limits) },
     { clusterId, ancestors, olderForeignKeys: raft.olderForeignKeys },
   )
   const erasure = new Erasure({ ...parts, raft, rpc: core.rpc, dataDir, archiveCopy, outbound }, selfId)

@@ -56,6 +56,7 @@ export function diagnose(checkups: readonly Checkup[]): Finding[] {
     ...internalErrors(answering),
     ...answering.flatMap(diskSpace),
     ...addresses(checkups),
+    ...named(answering, 'duplicates').map(duplicate),
     ...links(answering),
     ...versions(answering),
     ...clocks(answering),
@@ -165,6 +166,15 @@ function addresses(checkups: readonly Checkup[]): Finding[] {
   }))
 }
 
+function duplicate(entry: string): Finding {
+  const [id, address] = entry.split(' ')
+  return {
+    kind: 'address',
+    problem: `a node at ${address} was started from a copy of the data directory of ${id}, and was rejected`,
+    next: 'stop it, and delete the copy. To add a node, start it with an empty directory and another --id',
+  }
+}
+
 function links(answering: readonly Answering[]): Finding[] {
   return answering.flatMap((one, i) =>
     answering
@@ -230,6 +240,7 @@ function named(
   answering: readonly Answering[],
   list:
     | 'appProblems'
+    | 'duplicates'
     | 'internalErrors'
     | 'unsafeRules'
     | 'brokenRules'

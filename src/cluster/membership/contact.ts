@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Credentials } from '../../api/access/index.ts'
 import type { Detached } from '../../api/index.ts'
-import { DebrosError, errorMessage, hasErrorCode, type Logger } from '../../base/index.ts'
+import { DebrosError, errorMessage, hasErrorCode, type Logger, toError } from '../../base/index.ts'
 import { pause } from '../../base/system/index.ts'
 import { type JoinClientComponents, requestJoin } from '../../p2p/index.ts'
 import type { Member, RaftDriver } from '../../raft/index.ts'
@@ -40,6 +40,8 @@ export interface ContactInit {
   readonly electionTimeoutMs: number
   /** Where this node keeps its data, for messages. */
   readonly dataDir: string
+  /** Called if this node turns out to be a copy of a running member. It must stop. */
+  readonly onDuplicate: (error: Error) => void
   readonly signal: AbortSignal
 }
 
@@ -255,6 +257,7 @@ export class Contact {
         })
         if (answer?.confirmed !== true) answer = given
       } catch (error) {
+        this.#stopIfDuplicate(error, by)
         if (hasErrorCode(error, 'JOIN_CLUSTER_RECOVERED') && this.#hasKeyOfMember(by))
           superseded = errorMessage(error)
         else this.#logLookupFailure(address, error)
@@ -267,6 +270,12 @@ export class Contact {
     // report if the original cluster still has a confirmed leader, because the recovery was then a mistake.
     if (answer?.confirmed === true && !this.#isIn(answer.members)) this.#detach('removed')
     else if (answer?.confirmed !== true && superseded !== undefined) this.#detach('superseded', superseded)
+  }
+
+  /** Errors carry no proof of the secret, so only a member is believed. */
+  #stopIfDuplicate(error: unknown, by: string | undefined): void {
+    if (hasErrorCode(error, 'JOIN_DUPLICATE') && this.#hasKeyOfMember(by))
+      this.#init.onDuplicate(toError(error))
   }
 
   /** The addresses to ask: a rotating subset of the known members, plus the join addresses. */

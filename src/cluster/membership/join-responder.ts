@@ -8,6 +8,7 @@ import { type Counters, DebrosError, FIRST_LEVEL, type Logger, otherRevision } f
 import type { JoinRequest, JoinResponse, PeerAddress, RpcContext } from '../../p2p/index.ts'
 import type { ConfigChange, Member } from '../../raft/index.ts'
 import { type CallLimits, type Consensus, callAborted } from '../consensus.ts'
+import type { Duplicates } from './duplicates.ts'
 import type { Accepted } from './join-cluster.ts'
 import { checkMembersReachable, type Reach } from './reach.ts'
 
@@ -29,6 +30,7 @@ export interface JoinResponderComponents {
   /** Rejects a change that would leave the cluster without a majority of responsive voters. */
   readonly checkLeaving: (id: string, limits: CallLimits) => Promise<void>
   readonly reach: Pick<Reach, 'check'>
+  readonly duplicates: Pick<Duplicates, 'check'>
   readonly logger: Logger
 }
 
@@ -61,7 +63,9 @@ export class JoinResponder {
   }
 
   async respond(request: JoinRequest, context: JoinContext): Promise<JoinResponse> {
-    if (request.lookup === true) return await this.#lookUp(request)
+    this.#checkCluster(request)
+    await this.#components.duplicates.check(request)
+    if (request.lookup === true) return await this.#lookUp()
     // Check reachability before queueing the change, because an unreachable address would block the queue for seconds.
     await this.#checkReach(request, context)
     const { signal } = context
@@ -77,7 +81,6 @@ export class JoinResponder {
   /** Verifies that a node is reachable at a new address, before that address enters the configuration. */
   async #checkReach(request: JoinRequest, { remoteHost, signal }: JoinContext): Promise<void> {
     const { consensus, reach } = this.#components
-    this.#checkCluster(request)
     if (!consensus.isLeader) return
     const { nodeId: id, peerId, address, voter } = request
     const { members } = consensus.config
@@ -98,8 +101,7 @@ export class JoinResponder {
    * Handles a request for the member list. Redirects if another node is known to be the leader. Otherwise returns this
    * node's list, which helps a leaderless caller even if it is unconfirmed.
    */
-  async #lookUp(request: JoinRequest): Promise<JoinResponse> {
-    this.#checkCluster(request)
+  async #lookUp(): Promise<JoinResponse> {
     const { consensus } = this.#components
     const leader = consensus.isLeader ? undefined : this.#leader()
     if (leader !== undefined) return { type: 'redirect', leader }
@@ -148,7 +150,6 @@ export class JoinResponder {
 
   async #decide(request: JoinRequest): Promise<JoinResponse> {
     const { consensus } = this.#components
-    this.#checkCluster(request)
     if (!consensus.isLeader) {
       const leader = this.#leader()
       if (leader === undefined) {

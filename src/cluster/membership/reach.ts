@@ -26,6 +26,8 @@ const DIAL_TIMEOUT_MS = 4_000
 const ASK_TIMEOUT_MS = DIAL_TIMEOUT_MS + 1_000
 
 const METHOD = 'member/reach'
+const ADDRESS_METHOD = 'member/address'
+const ADDRESS_TIMEOUT_MS = 1_000
 
 export interface ReachComponents {
   readonly host: Pick<PeerHost, 'connectAddress'>
@@ -49,6 +51,21 @@ export class Reach {
       await this.check({ id, peerId, address: checkName(address, 'address') }, signal)
       return new Uint8Array()
     })
+    components.rpc.handle(ADDRESS_METHOD, 'member', async () => Buffer.from(self.address))
+  }
+
+  /**
+   * Whether a process that advertises the member's address responds right now. The key alone cannot tell a member from
+   * a copy of its directory. Nor can dialing, because one process may be reachable at its old and its new address.
+   */
+  async responds(member: Target): Promise<boolean> {
+    try {
+      const limits = { timeoutMs: ADDRESS_TIMEOUT_MS }
+      const response = await this.#components.rpc.call(member, ADDRESS_METHOD, new Uint8Array(), limits)
+      return Buffer.from(response).toString() === member.address
+    } catch {
+      return false
+    }
   }
 
   /** Throws `JOIN_ADDRESS_UNREACHABLE` unless the node with this peer id responds at the address. */

@@ -15,6 +15,7 @@ import {
   type Consensus,
   type DataDir,
   type DiskReserve,
+  type Duplicates,
   type FailedEntryGuard,
   type FeatureLevel,
   NODE_INFO_TIMEOUT_MS,
@@ -39,6 +40,7 @@ const MISSING_LIMITS_MAX = 50
 export interface CheckupComponents {
   readonly consensus: Consensus
   readonly guard: Pick<FailedEntryGuard, 'stuck'>
+  readonly duplicates: Pick<Duplicates, 'recent'>
   readonly rpc: Rpc
   readonly host: Pick<PeerHost, 'connection'>
   readonly members: Pick<MemberTable, 'list'>
@@ -169,6 +171,7 @@ export class Checkups {
       ...(await this.#components.identity.logins.findings()),
       openedBySignIn: this.#init.openToWallets ? [] : this.#components.identity.logins.opened,
       ...(await this.#databases.findings(consensus.isLeader)),
+      duplicates: this.#components.duplicates.recent,
       missingLimits: this.#missingLimits(),
       internalErrors: [...(sql.internalErrors ?? [])].map(([namespace, count]) => `${namespace} ${count}`),
       stuckAt: guard.stuck?.index ?? 0,

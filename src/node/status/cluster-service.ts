@@ -51,6 +51,7 @@ export interface ClusterComponents {
   readonly consensus: Consensus
   readonly changes: ClusterChanges
   readonly guard: CheckupComponents['guard']
+  readonly duplicates: CheckupComponents['duplicates']
   readonly stuckMembers: Pick<StuckMembers, 'skipEntry'>
   readonly rpc: Rpc
   readonly sql: SqlMachine

@@ -253,6 +253,15 @@ export class RaftCore {
 
   #receiveHeartbeat(message: Extract<Message, { type: 'heartbeat' }>): void {
     const state = this.#state
+    // A heartbeat's commit index never exceeds what this node has acknowledged to that leader.
+    if (message.commit > state.log.lastIndex) {
+      throw new DebrosError(
+        'RAFT_LOG_DAMAGED',
+        `this node has acknowledged log entry ${message.commit}, but its log ends at ${state.log.lastIndex}: its data ` +
+          'directory is an older copy, or its disk has lost writes. Do not start it again. Replace the member as ' +
+          'after a disk loss, with an empty directory (docs/operating/recovery.md#corrupt-data)',
+      )
+    }
     state.log.commitTo(message.commit)
     const { from: to, round } = message
     state.send({ type: 'heartbeat-response', from: state.id, to, term: state.term, round })

@@ -62,6 +62,7 @@ const NO_FINDINGS = {
   appProblems: [],
   internalErrors: [],
   openedBySignIn: [],
+  duplicates: [],
   stuckAt: 0,
   stuckReason: '',
   missingLimits: [],
@@ -153,7 +154,8 @@ export const KV_WAIT = 'kv/wait'
 export const CLIENT_METHODS: ReadonlyMap<string, ClientMethod> = new Map(
   Object.entries<ClientMethod>({
     // The client's liveness check.
-    ping: async () => NO_RESULT,
+    // One byte means that the node has no leader. See `Heartbeat` in the client.
+    ping: async ({ services }) => (services.cluster.leader() === undefined ? Uint8Array.of(1) : NO_RESULT),
     ...DATA_METHODS,
     'sql/rows': readRows,
     // Like `sql/rows`, on behalf of a restricted caller named in the request.

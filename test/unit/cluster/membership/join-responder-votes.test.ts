@@ -31,6 +31,7 @@ function leader(): { ask: (as: Partial<JoinRequest>) => Promise<unknown>; change
   const components = {
     ...{ consensus, authorizer, counters: new Counters(), logger: silentLogger },
     checkLeaving: async () => {},
+    duplicates: { check: async () => {} },
     reach: { check: async () => {} },
     featureLevel: { inForce: 0 },
     // Other members are not used by a leader.

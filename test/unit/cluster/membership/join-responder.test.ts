@@ -33,6 +33,7 @@ function leader(): { joinResponder: JoinResponder; changes: ConfigChange[]; fini
         credentials?.username === permission,
     },
     ...{ counters: new Counters(), checkLeaving: async () => {}, logger: silentLogger },
+    duplicates: { check: async () => {} },
     reach: { check: async () => {} },
     featureLevel: { inForce: 1 },
     // Other members are not used for admitting a node.

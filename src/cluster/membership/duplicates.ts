@@ -1,0 +1,116 @@
+/**
+ * Keeps a copy of a member's data directory, such as a restored VM snapshot, from displacing the member. The copy has
+ * the member's key, but not its latest votes and entries, so a majority that includes it can lose acknowledged writes.
+ *
+ * This is best effort: without a leader, a copy looks like a member of a cluster whose addresses have all changed.
+ */
+import { DebrosError, errorMessage, hasErrorCode, type Logger } from '../../base/index.ts'
+import { pause } from '../../base/system/index.ts'
+import { type JoinClientComponents, type JoinRequest, requestJoin } from '../../p2p/index.ts'
+import type { Member } from '../../raft/index.ts'
+import type { Consensus } from '../consensus.ts'
+import type { Reach } from './reach.ts'
+
+const LOOKUP_TIMEOUT_MS = 5_000
+const RETRY_MS = 1_000
+/** How long `doctor` reports a duplicate after its last attempt. */
+const REPORTED_MS = 60_000
+
+interface DuplicatesComponents {
+  readonly consensus: Pick<Consensus, 'config' | 'isLeader' | 'leaderId'>
+  readonly reach: Pick<Reach, 'responds'>
+  readonly logger: Logger
+}
+
+/** The cluster's side: rejects duplicates, and remembers them for `doctor`. */
+export class Duplicates {
+  readonly #components: DuplicatesComponents
+  readonly #rejected = new Map<string, { readonly address: string; readonly atMs: number }>()
+
+  constructor(components: DuplicatesComponents) {
+    this.#components = components
+  }
+
+  /** Throws `JOIN_DUPLICATE` if the request has the key of a member that responds at another address. */
+  async check({ nodeId: id, peerId, address }: JoinRequest): Promise<void> {
+    const { consensus, reach, logger } = this.#components
+    // A copy of the leader cannot dial its own key, so the followers decide about it.
+    if (!consensus.isLeader && consensus.leaderId !== id) return
+    const member = consensus.config.members.find((one) => one.id === id && one.peerId === peerId)
+    if (member === undefined || member.address === address) return
+    if (!(await reach.responds(member))) {
+      this.#rejected.delete(id)
+      return
+    }
+    const message = `node ${id} is running at ${member.address}, so the node at ${address} has a copy of its data directory. Stop the copy`
+    if (!this.recent.includes(`${id} ${address}`)) logger.warn({ id, address }, message)
+    this.#rejected.set(id, { address, atMs: performance.now() })
+    throw new DebrosError('JOIN_DUPLICATE', message, { retryable: true })
+  }
+
+  /** Each entry is `<node id> <address of the copy>`. */
+  get recent(): string[] {
+    return [...this.#rejected].flatMap(([id, { address, atMs }]) =>
+      performance.now() - atMs < REPORTED_MS ? `${id} ${address}` : [],
+    )
+  }
+}
+
+interface MoveComponents extends JoinClientComponents {
+  readonly host: JoinClientComponents['host'] & { disconnect(peerId: string): void }
+  readonly logger: Logger
+}
+
+interface MoveInit {
+  readonly self: Member
+  /** The members according to this node's log. */
+  readonly members: readonly Member[]
+  readonly joinAddresses: () => Promise<readonly string[]>
+  readonly clusterId: string
+  readonly secret: string | undefined
+  readonly signal: AbortSignal
+}
+
+/**
+ * Resolves when a node may start Raft. At a new address, it first asks the leader, if there is one. Once rejected, it
+ * no longer takes a missing leader for consent, because that is just when its vote would do harm.
+ */
+export async function untilMoveAllowed(components: MoveComponents, init: MoveInit): Promise<void> {
+  const { self, members, clusterId, secret, signal } = init
+  const hasMoved = members.some(({ id, address }) => id === self.id && address !== self.address)
+  if (!hasMoved || secret === undefined) return
+  const others = members.filter(({ id }) => id !== self.id).map(({ address }) => address)
+  const request = { nodeId: self.id, address: self.address, voter: self.voter, clusterId, lookup: true }
+  let rejection: unknown
+  for (;;) {
+    const decided = new AbortController()
+    const asked = new Set<string>()
+    const options = {
+      secret,
+      request,
+      timeoutMs: LOOKUP_TIMEOUT_MS,
+      signal: AbortSignal.any([signal, decided.signal]),
+      onAsked: (peerId: string) => void asked.add(peerId),
+    }
+    let isAllowed = false
+    const ask = async (address: string): Promise<void> => {
+      try {
+        if ((await requestJoin(components, { ...options, address })).confirmed !== true) return
+        isAllowed = true
+      } catch (error) {
+        if (!hasErrorCode(error, 'JOIN_DUPLICATE')) return
+        if (rejection === undefined)
+          components.logger.error({ error: errorMessage(error) }, 'waiting until a leader accepts this node')
+        rejection = error
+      }
+      decided.abort()
+    }
+    await Promise.all([...new Set([...others, ...(await init.joinAddresses())])].map(ask))
+    signal.throwIfAborted()
+    if (isAllowed || rejection === undefined) return
+    // Members would otherwise use these connections to reach the original, which has the same key.
+    for (const { peerId } of members) asked.add(peerId)
+    for (const peerId of asked) components.host.disconnect(peerId)
+    await pause(RETRY_MS, signal)
+  }
+}
