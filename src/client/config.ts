@@ -41,7 +41,15 @@ export interface ClientConfig {
    * reject with `RAFT_NO_LEADER` once the nodes have timed out waiting for an election. @default true
    */
   readonly waitsForLeader?: boolean
+  /**
+   * Called when subscriptions, feeds and live queries fall behind because of an outage, and again when it is over. They
+   * resume by themselves. @default logs a warning for `no-leader`
+   */
+  readonly onStatus?: (status: ClientStatus) => void
 }
+
+/** `no-leader`: none of the reachable nodes has a leader. `unreachable`: no node accepts a connection. */
+export type ClientStatus = 'connected' | 'no-leader' | 'unreachable'
 
 export interface ResolvedClientConfig {
   readonly appName: string

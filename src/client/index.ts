@@ -65,6 +65,7 @@ export type { AppContext, AppEnv, AppServer, ScheduledEvent } from './app-server
 export {
   type ClientConfig,
   type ClientCredential,
+  type ClientStatus,
   defaultBootstrapPeers,
   defaultClientConfig,
   defaultDatabaseEndpoints,

@@ -24,6 +24,7 @@ import { visitedNamespace } from '../sql/portable/index.ts'
 import {
   type ClientConfig,
   type ClientCredential,
+  type ClientStatus,
   greetingOf,
   hasCredential,
   loginGreetingOf,
@@ -156,6 +157,7 @@ const HEALTH_TIMEOUT_MS = 5_000
 const NOT_PERMITTED = 'not permitted'
 
 class StreamClient implements NetworkClient {
+  readonly #onStatus: ClientConfig['onStatus']
   readonly #config: ResolvedClientConfig
   readonly #connectMsMin: number | undefined
   readonly #context: ServiceContext
@@ -192,6 +194,7 @@ class StreamClient implements NetworkClient {
   #pubsub: RemotePubSub | undefined
 
   constructor(config: ClientConfig & TimingOption) {
+    this.#onStatus = config.onStatus ?? warnOfNoLeader
     this.#config = resolveClientConfig(config)
     this.#connectMsMin = config.timing?.connectMsMin
     this.#credential = config
@@ -275,6 +278,7 @@ class StreamClient implements NetworkClient {
         return last
       },
       connectMsMin: this.#connectMsMin,
+      onStatus: this.#onStatus,
       ready: () => tokens?.ready(),
       openDialer: async () => await (await import('./link/dialer.ts')).createDialer(),
     })
@@ -509,4 +513,9 @@ class StreamClient implements NetworkClient {
   config(): ResolvedClientConfig {
     return this.#config
   }
+}
+
+function warnOfNoLeader(status: ClientStatus): void {
+  if (status === 'no-leader')
+    console.warn('debros: no reachable node has a leader; subscriptions may be behind')
 }

@@ -27,7 +27,7 @@ import {
   TIMER_MS_MAX,
 } from '../base/index.ts'
 import { abortable } from '../base/system/index.ts'
-import { callTimeout, DEFAULT_TIMEOUT_MS, principalIn } from '../cluster/index.ts'
+import { callTimeout, DEFAULT_TIMEOUT_MS, principalIn, type Router } from '../cluster/index.ts'
 import type { TopicName } from './durable/durable-pages.ts'
 import { DurableSubscription, type DurableSubscriptionInit } from './durable/durable-subscription.ts'
 import type { DurableTopics } from './durable/durable-topics.ts'
@@ -41,6 +41,7 @@ export interface PubSubComponents {
   readonly durable: DurableTopics
   readonly quotas: Quotas
   readonly access: TopicAccess
+  readonly router: Pick<Router, 'onLeaderLost'>
   readonly identity: Pick<Identity, 'admit' | 'watch' | 'watchRight'>
 }
 
@@ -56,8 +57,10 @@ export class PubSub implements NodePubSub {
   readonly #identity: PubSubComponents['identity']
   readonly #quotas: Quotas
   readonly #access: TopicAccess
+  readonly #router: PubSubComponents['router']
 
-  constructor({ topics, durable, identity, quotas, access }: PubSubComponents) {
+  constructor({ topics, durable, identity, quotas, access, router }: PubSubComponents) {
+    this.#router = router
     this.#access = access
     this.#quotas = quotas
     this.#topics = topics
@@ -116,7 +119,7 @@ export class PubSub implements NodePubSub {
   subscribe(topic: string, options?: SubscribeOptions): Promise<TopicSubscription>
   async subscribe(
     topic: string,
-    options: SubscribeOptions & Partial<ReplayOptions> = {},
+    options: SubscribeOptions & Partial<ReplayOptions> & { readonly failsOver?: boolean } = {},
   ): Promise<TopicSubscription<never>> {
     const { name, namespace, principal, needsRule } = this.#check('subscribe', topic, options)
     if (needsRule) await this.#access.check('subscribe', namespace, [topic], options)
@@ -154,6 +157,8 @@ export class PubSub implements NodePubSub {
       this.#identity.watch(principal, end),
       this.#identity.watchRight(principal, needsRule ? 'rows' : 'subscribe', resource, onDenied),
     ]
+    // The client library looks for a leader itself (`failsOver`), and meanwhile gets the messages that reach this node.
+    if (principal.kind !== 'node' && !options.failsOver) unwatch.push(this.#router.onLeaderLost(end))
     const recheck = needsRule ? setInterval(() => authorize().catch(end), IDLE_CHECK_MS).unref() : undefined
     live.onClosed(() => {
       clearInterval(recheck)

@@ -52,7 +52,11 @@ export function onCluster<Options, Arguments extends readonly unknown[]>(
     const config = clientConfig(options, io)
     // A user who passes --timeout may be waiting for a node to start, so do not fail fast.
     const hasExplicitTimeout = command.getOptionValueSourceWithGlobals('timeout') === 'cli'
-    await using client = await openClient({ ...config, waitsForLeader: waitsForLeader || hasExplicitTimeout })
+    await using client = await openClient({
+      ...config,
+      waitsForLeader: waitsForLeader || hasExplicitTimeout,
+      onStatus: (status) => io.error(`debros: ${STATUS_TEXTS[status]}`),
+    })
     const call = { client, options, json: wantsJson(options), io, streams: io.streams ?? processStreams() }
     try {
       await (hasExplicitTimeout ? client.connect() : connectOrFailFast(client))
@@ -142,3 +146,9 @@ function shortAddress(address: string): string {
   const [, host, port] = /^\/(?:ip4|dns[46]?)\/([^/]+)\/tcp\/(\d+)(?:\/p2p\/\w+)?$/.exec(address) ?? []
   return host === undefined ? address : `${host}:${port}`
 }
+
+const STATUS_TEXTS = {
+  connected: 'reconnected',
+  'no-leader': 'no reachable node has a leader; waiting',
+  unreachable: 'no node is reachable; retrying',
+} as const

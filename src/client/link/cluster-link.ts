@@ -5,9 +5,10 @@
 import { Backoff, countdown, DebrosError, errorMessage, TIMER_MS_MAX } from '../../base/index.ts'
 import { ClientWelcome } from '../../wire/index.ts'
 import { type CallHead, RpcCaller } from '../../wire/rpc/index.ts'
-import { isUrl } from '../config.ts'
+import { type ClientStatus, isUrl } from '../config.ts'
 import { CallWindow } from './call-window.ts'
 import type { Dialer } from './dialer.ts'
+import { Heartbeat } from './heartbeat.ts'
 
 interface ClusterLinkInit {
   /** Addresses of nodes, in order of preference. */
@@ -22,6 +23,7 @@ interface ClusterLinkInit {
   readonly openDialer: () => Promise<Dialer>
   /** Minimum timeout of the greeting on a connection. See `Timing`. */
   readonly connectMsMin?: number | undefined
+  readonly onStatus?: ((status: ClientStatus) => void) | undefined
 }
 
 export interface LinkCall {
@@ -30,6 +32,8 @@ export interface LinkCall {
   readonly head?: CallHead
   /** Whether the call is read-only. A failed read is always reported as not applied. */
   readonly isRead: boolean
+  /** The stream is interrupted if its node has no leader while another has one. Failures are reported to `onStatus`. */
+  readonly isSubscription?: boolean
   /** The call has no request ID, so it is not retried if it may have been applied. */
   readonly isNonIdempotent?: boolean
   /** Make only one attempt, because the caller handles retries. */
@@ -101,6 +105,8 @@ interface NodeLink {
   readonly heartbeat: Heartbeat
   /** The node's response to the greeting on the current connection. */
   welcome: ClientWelcome | undefined
+  /** Interrupts the subscriptions on this node. */
+  subscriptions: AbortController
 }
 
 export class ClusterLink {
@@ -108,6 +114,7 @@ export class ClusterLink {
   #nodes: readonly NodeLink[]
   /** Index of the current node in `#nodes`. */
   #current = 0
+  #status: ClientStatus = 'connected'
   #dialer: Promise<Dialer> | undefined
   readonly #window = new CallWindow()
   readonly #closed = new AbortController()
@@ -132,8 +139,40 @@ export class ClusterLink {
         node.welcome = undefined
       },
     })
-    const node: NodeLink = { address, caller, heartbeat: new Heartbeat(caller), welcome: undefined }
+    const [heartbeat, subscriptions] = [new Heartbeat(caller), new AbortController()]
+    const node: NodeLink = { address, caller, heartbeat, subscriptions, welcome: undefined }
     return node
+  }
+
+  /** Moves the node's subscriptions to a node with a leader. If there is none, they stay. */
+  async #followLeader(node: NodeLink, leaderless: number): Promise<void> {
+    if (leaderless === 0) this.#report('connected')
+    // A single ping may have coincided with an election.
+    if (leaderless === 0 || leaderless % 2 === 1) return
+    // A load balancer may give a new connection to another node.
+    const twin = isUrl(node.address) ? this.#newNode(node.address) : undefined
+    const candidates = this.#nodes.flatMap((one) => (one === node ? (twin ?? []) : one))
+    const probes = candidates.map(async (one) => ((await one.heartbeat.hasLeader()) ? one : Promise.reject()))
+    const greeting = this.#init.greeting()
+    const found = await Promise.any(probes).catch(() => undefined)
+    const isOutdated =
+      this.#closed.signal.aborted || !this.#nodes.includes(node) || greeting !== this.#init.greeting()
+    if (found !== twin || isOutdated) twin?.caller.close()
+    if (isOutdated) return
+    if (found === undefined) return this.#report('no-leader')
+    if (found === twin) this.#nodes = this.#nodes.with(this.#nodes.indexOf(node), twin)
+    if (!this.#nodes.includes(found)) return
+    this.#current = this.#nodes.indexOf(found)
+    node.subscriptions.abort(new DebrosError('RAFT_NO_LEADER', 'leader not found', { retryable: true }))
+    node.subscriptions = new AbortController()
+    node.heartbeat.onPong = undefined
+    if (found === twin) node.caller.close('the node knows no leader')
+  }
+
+  #report(status: ClientStatus): void {
+    if (status === this.#status) return
+    this.#status = status
+    queueMicrotask(() => this.#init.onStatus?.(status)) // so that an exception cannot disrupt the failover
   }
 
   /** The address of the current node. */
@@ -222,8 +261,13 @@ export class ClusterLink {
    * retryable if the stream's credential is no longer valid and the client has a newer credential.
    */
   async stream(call: LinkCall): Promise<AsyncIterable<Uint8Array>> {
-    return await this.#attempts(call, async (caller, attempt, presented) => {
-      const chunks = await caller.stream(attempt)
+    return await this.#attempts(call, async (node, attempt, presented) => {
+      let { signal } = attempt
+      if (call.isSubscription) {
+        signal = AbortSignal.any([node.subscriptions.signal, signal ?? []].flat())
+        node.heartbeat.onPong ??= (leaderless) => this.#followLeader(node, leaderless)
+      }
+      const chunks = await node.caller.stream({ ...attempt, signal })
       return { [Symbol.asyncIterator]: () => this.#renewable(chunks[Symbol.asyncIterator](), presented) }
     })
   }
@@ -249,7 +293,7 @@ export class ClusterLink {
 
   async #attempts<T>(
     call: LinkCall,
-    attempt: (caller: RpcCaller, call: CallInit, presented: Uint8Array) => Promise<T>,
+    attempt: (node: NodeLink, call: CallInit, presented: Uint8Array) => Promise<T>,
   ): Promise<T> {
     const { isRead, isNonIdempotent = false, timeoutMs, patienceMs = Number.POSITIVE_INFINITY, signal } = call
     const deadlineMs = performance.now() + timeoutMs
@@ -277,7 +321,7 @@ export class ClusterLink {
         // stale one.
         const request = isGreeting ? presented : call.request
         const attemptMs = isGreeting ? Math.max(leftMs, this.#init.connectMsMin ?? 0) : leftMs
-        return await attempt(node.caller, within(call, method, request, attemptMs), presented)
+        return await attempt(node, within(call, method, request, attemptMs), presented)
       } catch (error) {
         if (signal?.aborted || !(error instanceof DebrosError)) throw error
         wrong ??= new Set()
@@ -295,6 +339,11 @@ export class ClusterLink {
         if (!isCutShort || !latest.has(node)) latest.set(node, error)
         const isUnreachable = error.code === 'PEER_UNREACHABLE'
         if (isUnreachable && error.cause !== undefined) dialErrors.set(node, error.cause)
+        if (call.isSubscription && latest.size >= this.#nodes.length) {
+          if (this.#isLeaderless(latest)) this.#report('no-leader')
+          else if ([...latest.values()].every(({ code }) => code === 'PEER_UNREACHABLE'))
+            this.#report('unreachable')
+        }
         const addressError = wrongAddress(error)
         if (addressError !== undefined && wrong.add(node).size === this.#nodes.length) throw addressError
         const isSlow = patienceMs < timeoutMs && TIMED_OUT.has(error.code)
@@ -338,7 +387,7 @@ export class ClusterLink {
   #isLeaderless(latest: ReadonlyMap<NodeLink, DebrosError>): boolean {
     const codes = new Set([...latest.values()].map(({ code }) => code))
     const isLeaderless = codes.delete('RAFT_NO_LEADER')
-    return isLeaderless && latest.size === this.#nodes.length && codes.isSubsetOf(NO_RESPONSE)
+    return isLeaderless && latest.size >= this.#nodes.length && codes.isSubsetOf(NO_RESPONSE)
   }
 
   /**
@@ -378,7 +427,7 @@ export class ClusterLink {
   }
 }
 
-function callOnce(caller: RpcCaller, attempt: CallInit): Promise<Uint8Array> {
+function callOnce({ caller }: NodeLink, attempt: CallInit): Promise<Uint8Array> {
   return caller.call(attempt)
 }
 
@@ -432,50 +481,4 @@ export function changed(
 ): DebrosError {
   const { code, message, outcome, retryable, details } = error
   return new DebrosError(code, message, { outcome, retryable, details, ...facts, cause: error })
-}
-
-/** The client pings the node after receiving nothing from it for this long. */
-const SILENT_MS = 2_000
-const PING = { method: 'ping', request: new Uint8Array(), timeoutMs: 5_000 }
-
-/**
- * Detects a node that no longer responds, so that calls fail over. This takes pings, because a dead machine, unlike a
- * dead process, does not close its connections. Pings are only sent while calls are in flight, so an idle client costs
- * nothing.
- */
-class Heartbeat {
-  readonly #caller: RpcCaller
-  #timer: ReturnType<typeof setTimeout> | undefined
-  #bytesReceived: number | undefined
-
-  constructor(caller: RpcCaller) {
-    this.#caller = caller
-  }
-
-  /** Call this before every call. The heartbeat runs while calls are in flight. */
-  begin(): void {
-    if (this.#timer !== undefined) return
-    this.#bytesReceived = this.#caller.bytesReceived
-    this.#wait()
-  }
-
-  #wait(): void {
-    this.#timer = setTimeout(() => void this.#check(), SILENT_MS)
-    // The heartbeat need not keep the process alive: each call's timeout timer already does.
-    if (typeof this.#timer === 'object') this.#timer.unref()
-  }
-
-  async #check(): Promise<void> {
-    const { calls, bytesReceived } = this.#caller
-    if (calls > 0 && bytesReceived !== undefined && bytesReceived === this.#bytesReceived) await this.#ping()
-    this.#bytesReceived = this.#caller.bytesReceived
-    if (this.#caller.calls > 0) this.#wait()
-    else this.#timer = undefined
-  }
-
-  async #ping(): Promise<void> {
-    const before = this.#caller.bytesReceived
-    await this.#caller.call(PING).catch(() => {}) // even an error response proves that the node is alive
-    if (this.#caller.bytesReceived === before) this.#caller.abort('the node does not respond')
-  }
 }

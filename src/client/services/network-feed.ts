@@ -110,7 +110,9 @@ export abstract class ResumedStream<Received, Event> extends EventStream<Event> 
     const signal = AbortSignal.any([this.#closing.signal, this.#attempt.signal])
     const { namespace } = this.#options
     const call = readCall(this.context, this.nextCall(), { namespace, timeoutMs, signal })
-    return decodeStream(await this.context.link().stream(call), (message) => this.decode(message))
+    return decodeStream(await this.context.link().stream({ ...call, isSubscription: true }), (message) =>
+      this.decode(message),
+    )
   }
 
   /** The next batch. Empty at the end of the stream. */

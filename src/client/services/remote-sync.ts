@@ -84,7 +84,7 @@ export class RemoteCopies extends RemoteService implements ClusterSide {
     const what = { method: 'copy/follow', request: copyRequestToWire({ ...request, acceptsGzip: true }) }
     try {
       const call = await upload(this.context, readCall(this.context, what, { signal }))
-      const chunks = await this.context.link().stream(call)
+      const chunks = await this.context.link().stream({ ...call, isSubscription: true })
       yield* syncEventsIn(chunks)
     } catch (error) {
       throw copyError(error)

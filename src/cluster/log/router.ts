@@ -128,6 +128,8 @@ export class Router {
    */
   #leaderlessSince: number | undefined
   readonly #calls = new LinkedList<RemoteCall>()
+  readonly #lossListeners = new Set<(error: DebrosError) => void>()
+  #lossTimer: NodeJS.Timeout | undefined
 
   constructor(
     components: RouterComponents,
@@ -146,11 +148,25 @@ export class Router {
     const leader = this.#components.leader()
     if (leader === undefined) {
       this.#leaderlessSince ??= performance.now()
+      this.#lossTimer ??= setTimeout(() => {
+        for (const listener of [...this.#lossListeners]) listener(leaderNotFound())
+      }, this.#leaderWaitMs).unref()
       return
     }
+    clearTimeout(this.#lossTimer)
+    this.#lossTimer = undefined
     this.#leaderlessSince = undefined
     for (const end of [...this.#pauses]) end()
     for (const call of this.#calls.all()) if (call.leaderId !== leader.id) call.supersede()
+  }
+
+  /**
+   * Calls the listener once per outage, when requests stop waiting for an election. Subscriptions need this, because
+   * on a partitioned node they would just fall silent. Returns a function that removes the listener.
+   */
+  onLeaderLost(listener: (error: DebrosError) => void): () => void {
+    this.#lossListeners.add(listener)
+    return () => this.#lossListeners.delete(listener)
   }
 
   /** The leader, or undefined if this node is the leader. Throws `RAFT_NO_LEADER` if no leader is known. */

@@ -18,7 +18,7 @@ import type { Subscriber } from './subscriber.ts'
 
 export interface FeedsComponents {
   readonly consensus: Pick<Consensus, 'readIndex' | 'resume'>
-  readonly router: Pick<Router, 'attempt'>
+  readonly router: Pick<Router, 'attempt' | 'onLeaderLost'>
   readonly identity: Pick<Identity, 'decide' | 'holderOf' | 'logins' | 'tenants' | 'watch' | 'watchRight'>
 }
 
@@ -183,13 +183,13 @@ export class Feeds {
     return { ...access, publicCaller: identity.logins.publicCaller(principal, namespace) }
   }
 
-  /** Fails the feed when the caller aborts, or loses its credential or right. */
+  /** Fails the feed when the caller aborts or loses its credential or right, or when this node loses its leader. */
   watchCaller(
     feed: Pick<LocalStream<unknown>, 'fail' | 'onEnd'>,
     access: FeedAccess,
     options: CallOptions,
   ): void {
-    const { identity } = this.#components
+    const { identity, router } = this.#components
     const { signal } = options
     const principal = principalIn(options)
     const end = (reason: Error): void => feed.fail(reason)
@@ -200,6 +200,8 @@ export class Feeds {
       identity.watch(principal, end),
       identity.watchRight(principal, access.right, access.resource, end),
     )
+    // The node itself, and an application that embeds it, have nowhere else to go.
+    if (principal.kind !== 'node') feed.onEnd(router.onLeaderLost(end))
     if (signal?.aborted === true) abort()
   }
 

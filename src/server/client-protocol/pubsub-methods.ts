@@ -95,7 +95,7 @@ export const PUBSUB_METHODS: ClientMethods = {
       wire.member === undefined ? undefined : { id: wire.member, meta: memberMetaFromWire(wire.meta) }
     if (member !== undefined && subscriptions.has(id))
       throw new DebrosError('PUBSUB_INVALID', 'a subscription with this id already exists')
-    const options = { ...optionsOf(call), presence, ...(member !== undefined && { member }) }
+    const options = { ...optionsOf(call), presence, failsOver: true, ...(member !== undefined && { member }) }
     const subscription: AnySubscription = await (from === undefined
       ? services.pubsub.subscribe(topic, options)
       : services.pubsub.subscribe(topic, { ...options, from }))

@@ -51,7 +51,7 @@ interface Operation {
   run(call: Call): Promise<Omit<Reply, 'success'>>
 }
 
-const OPERATIONS: ReadonlyMap<unknown, Operation> = new Map<unknown, Operation>([
+export const OPERATIONS: ReadonlyMap<unknown, Operation> = new Map<unknown, Operation>([
   ['put', { failure: 'failed to store key', run: put }],
   ['get', { failure: 'failed to get key', run: get }],
   ['delete', { failure: 'failed to delete key', run: remove }],

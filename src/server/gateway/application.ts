@@ -1,4 +1,5 @@
 /** The gateway's request pipeline: origin check, routing, authentication, body parsing, then the handler. */
+
 import type { IncomingHttpHeaders } from 'node:http'
 import { isBound, ownerName, type Principal, pageAddress, proxiedAddress } from '../../api/access/index.ts'
 import type { IdentityService, OpenTunnel } from '../../api/index.ts'
@@ -24,6 +25,7 @@ import {
   invalidRequest,
   notConnected,
 } from './errors.ts'
+import { keepReconnecting } from './feeds.ts'
 import { embeddedReplicaReply, withHranaError } from './hrana/routes.ts'
 import { openHranaSocket } from './hrana/socket.ts'
 import type { NodeWide } from './node-wide.ts'
@@ -45,7 +47,7 @@ import { openSharedSocket } from './sockets/shared-socket.ts'
 import { openTopicSocket } from './sockets/topic-socket.ts'
 import type { GatewayServices, GatewaySettings } from './types.ts'
 
-const SOCKET_PATHS: ReadonlyMap<string, OpenSocket> = new Map([
+export const SOCKET_PATHS: ReadonlyMap<string, OpenSocket> = new Map([
   ['/v1/pubsub/ws', openTopicSocket],
   ['/v1/ws', openSharedSocket],
   ['/', openHranaSocket],
@@ -244,7 +246,7 @@ export class GatewayApplication implements HttpApplication {
       const reply = this.#fail(error, request, source)
       // Rethrown so that the server closes the connection.
       if (error instanceof BodyRefused) throw error
-      return this.#origins.permit(reply, headers.origin)
+      return this.#origins.permit(keepReconnecting(request, reply), headers.origin)
     }
   }
 

@@ -18,7 +18,7 @@ import type {
 import { DebrosError } from '../../base/index.ts'
 import type { KvEntry } from '../../kv/index.ts'
 import type { SqlValue } from '../../sql/index.ts'
-import { eventTexts, STREAM_HEADERS } from '../http/index.ts'
+import { eventTexts, type HttpReply, type HttpRequest, STREAM_HEADERS } from '../http/index.ts'
 import type { OwnResource } from './caller-rights.ts'
 import { describeError, invalidRequest } from './errors.ts'
 import { flagIn, requiredIn, toBase64 } from './parameters.ts'
@@ -223,6 +223,17 @@ function describeEvent(
 /** The interval of keep-alive messages. Proxies close idle connections, often after a minute. */
 const KEEP_ALIVE_MS = 15_000
 const RETRY_MS = 1_000
+const EVENT_HEADERS = { 'content-type': 'text/event-stream', ...STREAM_HEADERS }
+
+/**
+ * Turns a 503 for a reconnecting `EventSource` into an empty stream. Either fires its `error` event, but after an error
+ * status it would never try again.
+ */
+export function keepReconnecting({ headers }: Pick<HttpRequest, 'headers'>, reply: HttpReply): HttpReply {
+  const isReconnect = headers['last-event-id'] !== undefined && headers.accept === 'text/event-stream'
+  if (!isReconnect || reply.status !== 503) return reply
+  return { status: 200, headers: EVENT_HEADERS, body: `: unavailable\nretry: ${RETRY_MS}\n\n` }
+}
 
 /** Feeds as server-sent events, which web pages read with `EventSource` and other clients line by line. */
 export const FEED_ROUTES: readonly Route[] = Object.values(FEED_KINDS).map(routeOf)
@@ -244,8 +255,7 @@ function routeOf(kind: FeedKind): Route {
       const resource = kind.resource(call.query)
       if (kind.supportsRowSecurity !== true || !call.may('rows', resource)) call.check('read', resource)
       const feed = await kind.follow(call.services, call.query, { ...call.options, ...positionOf(call) })
-      const headers = { 'content-type': 'text/event-stream', ...STREAM_HEADERS }
-      return { status: 200, headers, body: framesOf(feed, kind) }
+      return { status: 200, headers: EVENT_HEADERS, body: framesOf(feed, kind) }
     },
   })
 }
