@@ -39,6 +39,7 @@ export class CallerServices implements GatewayServices {
     NetworkClient,
     { readonly principal: Principal; readonly atMs: number }
   >()
+  readonly #rights = new WeakMap<Principal, NetworkIdentity['rights']>()
   readonly #watch = new CredentialWatch()
 
   readonly database = this.#perCaller('database')
@@ -116,13 +117,23 @@ export class CallerServices implements GatewayServices {
       const client = this.#clientFor(presentedBy(credential))
       const known = this.#identities.get(client)
       if (known !== undefined && performance.now() - known.atMs < IDENTITY_TTL_MS) return known.principal
-      const principal = principalOf(await client.keys().whoAmI())
+      const identity = await client.keys().whoAmI()
+      const { credentialNamespace: namespace = identity.namespace } = identity
+      const { rights } =
+        namespace === identity.namespace ? identity : await client.keys().whoAmI({ namespace })
+      const principal = principalOf(identity)
+      this.#rights.set(principal, rights)
       this.#identities.set(client, { principal, atMs: performance.now() })
       this.#clientsByPrincipal.set(principal, client)
       return principal
     },
-    // Allow everything here: the node that receives the call authorizes it.
-    decide: () => ({ allowed: true }),
+    // Nodes authorize all access to data. Rights on the whole namespace guard what the gateway does by itself, such as
+    // proxying.
+    decide: (principal, right, { kind }) => {
+      const rights = kind === 'namespace' ? this.#rights.get(principal) : undefined
+      if (rights === undefined || rights.includes(right) || rights.includes('admin')) return { allowed: true }
+      return { allowed: false, reason: `this requires the right "${right}"` }
+    },
     watch: (principal, ended) => {
       if (principal.kind === 'anonymous') return () => {}
       return this.#watch.add(this.#clientOf(principal), ended)

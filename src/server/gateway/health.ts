@@ -60,8 +60,9 @@ export const HEALTH_ROUTES: readonly Route[] = [
     access: 'caller',
     summary: 'Get Prometheus metrics',
     replies: { 200: 'text/plain' },
-    handle: async ({ gateway }) => {
-      return { status: 200, type: 'metrics', body: await gateway.host.metrics.text() }
+    handle: async (call) => {
+      checkInsider(call)
+      return { status: 200, type: 'metrics', body: await call.gateway.host.metrics.text() }
     },
   }),
   get('/v1/version', {
@@ -74,6 +75,11 @@ export const HEALTH_ROUTES: readonly Route[] = [
     },
   }),
 ]
+
+/** Anyone can sign in, so that alone does not reveal the nodes' addresses or the cluster's traffic. */
+function checkInsider({ caller: { principal }, check }: Call): void {
+  if (principal.kind === 'wallet' || principal.kind === 'person') check('read', { kind: 'namespace' })
+}
 
 function describeServer({ startedAt }: GatewayContext): z.output<typeof SERVER> {
   return { started_at: startedAt.toISOString(), uptime: formatDuration(Date.now() - startedAt.getTime()) }
@@ -181,6 +187,7 @@ export const NETWORK_ROUTES: readonly Route[] = [
     summary: "List all nodes, starting with the gateway's node",
     replies: { 200: PEERS },
     handle: async (call) => {
+      checkInsider(call)
       const peers = await listPeers(call)
       return json({ peers, count: peers.length })
     },
