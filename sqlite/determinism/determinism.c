@@ -19,6 +19,22 @@ static __attribute__((noinline)) void nestingCheck(void){
   sqlite3OomFault(db);
 }
 
+/* If a statement that pParse has compiled on the side was too deep, undoes the fault that has ended it, and returns true. */
+static int forgiveNesting(Parse *pParse){
+  sqlite3 *db = pParse->db;
+  if( !nesting.isExceeded || nesting.used>DEPTH_WARM_MAX || pParse->pOuterParse ) return 0;
+  nesting.isExceeded = 0;
+  pParse->nErr = 0;
+  pParse->rc = SQLITE_OK;
+  /* sqlite3OomClear() does nothing while a statement runs, as it does for pragma_table_list. */
+  if( db->mallocFailed ){
+    db->mallocFailed = 0;
+    AtomicStore(&db->u1.isInterrupted, 0);
+    EnableLookaside;
+  }
+  return 1;
+}
+
 /* Called with the result of compiling or running a statement. Replaces the codes that would blame the replica. */
 static int ordinaryError(sqlite3 *db, int rc){
   assert( nesting.used>=DEPTH_OF_CALL );

@@ -24,6 +24,7 @@
 #define DEPTH_OF_CALL 100
 
 struct sqlite3;
+struct Parse;
 
 static struct {
   struct sqlite3 *db;                 /* The connection that compiles or runs a statement. Walkers do not always know it */
@@ -46,6 +47,7 @@ static inline void nestingLeave(const int *pUnits){
 #define NESTED(units) const int nestedUnits __attribute__((cleanup(nestingLeave))) = nestingEnter(units)
 
 static void nestingBegin(struct sqlite3*);
+static int forgiveNesting(struct Parse*);
 static int ordinaryError(struct sqlite3*, int rc);
 
 /* WebAssembly leaves the sign of a computed NaN to the CPU. */

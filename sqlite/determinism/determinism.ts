@@ -185,6 +185,8 @@ const NESTING: readonly Change[] = [
   after('  assert( rc==SQLITE_OK || (*ppStmt)==0 );', 'rc = ordinaryError(db, rc);'),
   before('  while( (rc = sqlite3Step(v))==SQLITE_SCHEMA', 'nestingBegin(db); NESTED(DEPTH_OF_CALL);'),
   after('    assert( v->expired==0 );\n  }', 'rc = ordinaryError(db, rc);'),
+  // PRAGMA table_list compiles every view, and ignores those that are broken. Dumps and change capture depend on it.
+  after('              (void)sqlite3_finalize(pDummy);', 'if( forgiveNesting(pParse) ) initNCol = 0;'),
   // An R*Tree node's chain of parents comes from a shadow table, and is released recursively.
   start('fixLeafParent', 'int nParent = 0;'),
   before(

@@ -47,7 +47,7 @@ const BUILDS = {
     areDrawsAlike: true,
   },
   'rules-7': {
-    sha256: '626e5958ab342fb095a098d7f967d6f330e845ff6af7acdaaaf92a4110554de8',
+    sha256: '98e9c95d7bd42f616c82233f1d6607bb8c6b4d281c7ca754d42c147b6378ea5b',
     areDrawsAlike: true,
   },
 } as const satisfies Readonly<Record<string, BuildFacts>>

@@ -58,6 +58,13 @@ describe('nesting', { tags: 'ci' }, () => {
     expect(await outcomeOf(requests)).toBe(TOO_DEEP)
   })
 
+  it('in one view does not keep the tables from being listed', async () => {
+    const views = chain(12, (a, b) => `CREATE VIEW ${b} AS SELECT (SELECT a FROM ${a})${TALL} AS a`)
+    expect(await outcomeOf([views.join(';'), 'PRAGMA table_list', 'SELECT * FROM pragma_table_list'])).toBe(
+      'done',
+    )
+  })
+
   it('of a rule is limited', async () => {
     const views = chain(12, (a, b) => `CREATE VIEW ${b} AS SELECT (SELECT a FROM ${a})${TALL} AS a`)
     const rule = "INSERT INTO debros_rules (on_table, action, allow) VALUES ('c0', 'read', 'a IN c12')"
