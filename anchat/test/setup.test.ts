@@ -48,8 +48,13 @@ test('setup keeps the rooms of 0.3.0, and ends the rights that its first wallet 
   for (const [key, value] of Object.entries(released))
     await anna.client.storage().put(key, Buffer.from(value, 'base64'))
 
-  await anna.client.database().query('CREATE TABLE messages (planted)')
+  await anna.client
+    .database()
+    .query(
+      'CREATE TABLE messages (room TEXT, number INTEGER, record BLOB, PRIMARY KEY (room, number)) STRICT',
+    )
   await expect(setUp(operator)).rejects.toThrow('Drop these, and retry: messages')
+  expect(await operator.logins().grants()).toEqual(new Map([['*', expect.arrayContaining(['write'])]]))
   await operator.database().query('DROP TABLE messages')
   expect((await Promise.all([setUp(operator), setUp(operator)])).sort()).toEqual([false, true])
 
@@ -79,4 +84,11 @@ test('wallets join open rooms by themselves, and private ones by invitation', as
   await bert.session.type('/join den')
   await Promise.all([anna, bert].map(({ session }) => session.type('both')))
   await expect.poll(() => anna.heard.toSorted(), WAIT).toEqual(['both', 'both', 'hello'])
+})
+
+test('a chat of 0.3.0 that was closed stays closed', async () => {
+  const { person, operator } = await start()
+  await operator.storage().put('heads/den', '1/0')
+  await setUp(operator)
+  await expect(person(1).session.start()).rejects.toMatchObject({ code: 'NOT_SET_UP' })
 })

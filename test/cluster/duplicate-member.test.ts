@@ -1,6 +1,8 @@
 /** An older copy of a member's data directory, as after restoring a VM snapshot. */
+
 import { cp } from 'node:fs/promises'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { diagnose } from '../../src/cluster/doctor/index.ts'
 import { createNode } from '../../src/index.ts'
@@ -52,8 +54,10 @@ test.for([0, 2])(
     await expect.poll(problems, SOON).toContain('from a copy of the data directory of node3')
     expect(await address()).toBe(node(2).raftAddress)
 
-    await cluster.kill(0)
     await cluster.kill(2)
+    await node(1).storage.put(Buffer.from('without the original'), Buffer.of(1))
+    await sleep(4_000) // the copy retries meanwhile
+    await cluster.kill(0)
     await expect(node(1).storage.put(Buffer.from('later'), Buffer.of(1))).rejects.toThrow(/leader/)
     expect(await Promise.race([copy, 'waiting'])).toBe('waiting')
   },

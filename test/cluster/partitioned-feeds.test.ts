@@ -67,6 +67,13 @@ test('every kind of subscription moves to a node with a leader, also behind one 
     onTestFinished(() => byUrl.disconnect())
     listeners.set(kind, await open(cluster.client())).set(`${kind} by URL`, await open(byUrl))
   }
+  let changed = false
+  const waiter = cluster.client().storage()
+  void waiter.changed('key', undefined, { timeoutMs: 100_000 }).then(() => {
+    changed = true
+  })
+  await waiter.get('key')
+  listeners.set('long poll', () => changed)
   cluster.isolate(0)
   backend = second
   await expect.poll(() => deaf(writer, listeners), { ...SOON, interval: 500 }).toEqual([])
@@ -92,6 +99,7 @@ test('without a node that has a leader, subscribers are told, and resume later',
   cluster.isolate(0)
   await allReport('no-leader')
   expect((await closed)[0]).toBe(1011)
+  expect((await once(new WebSocket(socket.url), 'close'))[0]).toBe(1011)
   const [, cursor] = /^id: (.*)/m.exec(await events.text())
   expect((await fetch(url)).status).toBe(503)
   const again = await fetch(url, { headers: { accept: 'text/event-stream', 'last-event-id': cursor } })

@@ -7,7 +7,7 @@ import { type ClientConfig, type NetworkClient, newClient } from 'debros/client'
 import { textOf } from '../core/names.ts'
 import { errorText, HELP, isUnauthorized, type Line, Session } from '../core/session.ts'
 import { harmlessLine } from '../core/text.ts'
-import { setUp } from '../setup.ts'
+import { setUp, WALLET_RIGHTS } from '../setup.ts'
 import { Screen } from './screen.ts'
 import { lineToText } from './style.ts'
 import { openWallet, pathOf } from './wallet-file.ts'
@@ -68,9 +68,13 @@ function connect(config: Partial<ClientConfig> = {}): NetworkClient {
 /** Only an operator can set Anchat up, so a rejection is an error only with --setup. */
 async function prepare(client: NetworkClient): Promise<void> {
   try {
-    if (await setUp(client))
-      process.stderr.write('Anchat is now set up: any wallet that reaches this cluster can chat.\n')
-    else if (values.setup) process.stderr.write('Anchat is already set up.\n')
+    if (!(await setUp(client)) && !values.setup) return
+    if (values.setup) await client.logins().grant('*', WALLET_RIGHTS)
+    const isOpen = (await client.logins().grants()).get('*')?.includes('rows')
+    const who = isOpen
+      ? 'Any wallet that reaches this cluster can chat.'
+      : 'To admit all wallets: anchat --setup'
+    process.stderr.write(`Anchat is set up. ${who}\n`)
   } catch (error) {
     if (values.setup || !isUnauthorized(error)) throw error
   }

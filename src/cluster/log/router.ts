@@ -148,9 +148,7 @@ export class Router {
     const leader = this.#components.leader()
     if (leader === undefined) {
       this.#leaderlessSince ??= performance.now()
-      this.#lossTimer ??= setTimeout(() => {
-        for (const listener of [...this.#lossListeners]) listener(leaderNotFound())
-      }, this.#leaderWaitMs).unref()
+      this.#watchLoss()
       return
     }
     clearTimeout(this.#lossTimer)
@@ -161,12 +159,20 @@ export class Router {
   }
 
   /**
-   * Calls the listener once per outage, when requests stop waiting for an election. Subscriptions need this, because
+   * Calls the listener when there has been no leader for as long as requests wait. Subscriptions need this, because
    * on a partitioned node they would just fall silent. Returns a function that removes the listener.
    */
   onLeaderLost(listener: (error: DebrosError) => void): () => void {
     this.#lossListeners.add(listener)
+    if (this.#components.leader() === undefined) this.#watchLoss()
     return () => this.#lossListeners.delete(listener)
+  }
+
+  #watchLoss(): void {
+    this.#lossTimer ??= setTimeout(() => {
+      this.#lossTimer = undefined
+      for (const listener of [...this.#lossListeners]) listener(leaderNotFound())
+    }, this.#leaderWaitMs).unref()
   }
 
   /** The leader, or undefined if this node is the leader. Throws `RAFT_NO_LEADER` if no leader is known. */

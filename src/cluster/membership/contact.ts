@@ -192,6 +192,7 @@ export class Contact {
         return
       } catch (error) {
         failure = error
+        if (rejoin && hasErrorCode(error, 'JOIN_DUPLICATE')) await this.#lookUp(asked, () => {}) // which stops this node
         if (signal.aborted || isFinal(error)) break
       }
     }
@@ -257,7 +258,6 @@ export class Contact {
         })
         if (answer?.confirmed !== true) answer = given
       } catch (error) {
-        this.#stopIfDuplicate(error, by)
         if (hasErrorCode(error, 'JOIN_CLUSTER_RECOVERED') && this.#hasKeyOfMember(by))
           superseded = errorMessage(error)
         else this.#logLookupFailure(address, error)
@@ -270,12 +270,6 @@ export class Contact {
     // report if the original cluster still has a confirmed leader, because the recovery was then a mistake.
     if (answer?.confirmed === true && !this.#isIn(answer.members)) this.#detach('removed')
     else if (answer?.confirmed !== true && superseded !== undefined) this.#detach('superseded', superseded)
-  }
-
-  /** Errors carry no proof of the secret, so only a member is believed. */
-  #stopIfDuplicate(error: unknown, by: string | undefined): void {
-    if (hasErrorCode(error, 'JOIN_DUPLICATE') && this.#hasKeyOfMember(by))
-      this.#init.onDuplicate(toError(error))
   }
 
   /** The addresses to ask: a rotating subset of the known members, plus the join addresses. */
@@ -315,8 +309,21 @@ export class Contact {
     const secret = this.#init.secret.required()
     const { id: nodeId, address, voter } = self
     const request = { nodeId, address, voter, clusterId, lookup: true }
-    const options = { secret, request, timeoutMs: 2 * electionTimeoutMs, signal, onAsked }
-    return await requestJoin(this.#components.network, { address: asked, ...options })
+    const options = { address: asked, secret, request, timeoutMs: 2 * electionTimeoutMs, signal }
+    let isMember = false
+    try {
+      return await requestJoin(this.#components.network, {
+        ...options,
+        onAsked: (peerId) => {
+          isMember = this.#hasKeyOfMember(peerId)
+          onAsked(peerId)
+        },
+      })
+    } catch (error) {
+      // Errors carry no proof of the secret, so only a member is believed.
+      if (isMember && hasErrorCode(error, 'JOIN_DUPLICATE')) this.#init.onDuplicate(toError(error))
+      throw error
+    }
   }
 
   #detach(reason: Detached['reason'], why?: string): void {

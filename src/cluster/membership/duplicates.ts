@@ -4,7 +4,7 @@
  *
  * This is best effort: without a leader, a copy looks like a member of a cluster whose addresses have all changed.
  */
-import { DebrosError, errorMessage, hasErrorCode, type Logger } from '../../base/index.ts'
+import { DETERMINISM_LEVEL, DebrosError, errorMessage, hasErrorCode, type Logger } from '../../base/index.ts'
 import { pause } from '../../base/system/index.ts'
 import { type JoinClientComponents, type JoinRequest, requestJoin } from '../../p2p/index.ts'
 import type { Member } from '../../raft/index.ts'
@@ -17,8 +17,8 @@ const RETRY_MS = 1_000
 const REPORTED_MS = 60_000
 
 interface DuplicatesComponents {
-  readonly consensus: Pick<Consensus, 'config' | 'isLeader' | 'leaderId'>
-  readonly reach: Pick<Reach, 'responds'>
+  readonly consensus: Pick<Consensus, 'config' | 'hears' | 'isLeader' | 'leaderId'>
+  readonly reach: Pick<Reach, 'advertisedBy'>
   readonly logger: Logger
 }
 
@@ -32,16 +32,19 @@ export class Duplicates {
   }
 
   /** Throws `JOIN_DUPLICATE` if the request has the key of a member that responds at another address. */
-  async check({ nodeId: id, peerId, address }: JoinRequest): Promise<void> {
+  async check({ nodeId: id, peerId, address, featureLevel = 0 }: JoinRequest): Promise<void> {
     const { consensus, reach, logger } = this.#components
     // A copy of the leader cannot dial its own key, so the followers decide about it.
     if (!consensus.isLeader && consensus.leaderId !== id) return
     const member = consensus.config.members.find((one) => one.id === id && one.peerId === peerId)
     if (member === undefined || member.address === address) return
-    if (!(await reach.responds(member))) {
-      this.#rejected.delete(id)
-      return
+    const found = await reach.advertisedBy(member)
+    // The original may have stalled, or be too old for that call. A caller that is too old may be the one that is heard.
+    if (found === undefined && featureLevel >= DETERMINISM_LEVEL && consensus.hears(id)) {
+      const message = `node ${id} may still be running at ${member.address}`
+      throw new DebrosError('JOIN_ID_TAKEN', message, { retryable: true })
     }
+    if (found !== member.address) return
     const message = `node ${id} is running at ${member.address}, so the node at ${address} has a copy of its data directory. Stop the copy`
     if (!this.recent.includes(`${id} ${address}`)) logger.warn({ id, address }, message)
     this.#rejected.set(id, { address, atMs: performance.now() })
@@ -50,8 +53,11 @@ export class Duplicates {
 
   /** Each entry is `<node id> <address of the copy>`. */
   get recent(): string[] {
+    const { members } = this.#components.consensus.config
     return [...this.#rejected].flatMap(([id, { address, atMs }]) =>
-      performance.now() - atMs < REPORTED_MS ? `${id} ${address}` : [],
+      performance.now() - atMs < REPORTED_MS && !members.some((one) => one.address === address)
+        ? `${id} ${address}`
+        : [],
     )
   }
 }
@@ -72,8 +78,9 @@ interface MoveInit {
 }
 
 /**
- * Resolves when a node may start Raft. At a new address, it first asks the leader, if there is one. Once rejected, it
- * no longer takes a missing leader for consent, because that is just when its vote would do harm.
+ * Resolves when a node may start Raft. At a new address, it first asks the leader, if there is one. A node that was
+ * found to be a copy waits forever, since it stays outdated after the original has stopped. If it exited instead, a
+ * supervisor would restart it without that knowledge.
  */
 export async function untilMoveAllowed(components: MoveComponents, init: MoveInit): Promise<void> {
   const { self, members, clusterId, secret, signal } = init
@@ -81,33 +88,37 @@ export async function untilMoveAllowed(components: MoveComponents, init: MoveIni
   if (!hasMoved || secret === undefined) return
   const others = members.filter(({ id }) => id !== self.id).map(({ address }) => address)
   const request = { nodeId: self.id, address: self.address, voter: self.voter, clusterId, lookup: true }
-  let rejection: unknown
+  const warned = new Set<string>()
+  let isCopy = false
   for (;;) {
     const decided = new AbortController()
+    const limits = { timeoutMs: LOOKUP_TIMEOUT_MS, signal: AbortSignal.any([signal, decided.signal]) }
     const asked = new Set<string>()
-    const options = {
-      secret,
-      request,
-      timeoutMs: LOOKUP_TIMEOUT_MS,
-      signal: AbortSignal.any([signal, decided.signal]),
-      onAsked: (peerId: string) => void asked.add(peerId),
-    }
-    let isAllowed = false
+    let mustWait = false
     const ask = async (address: string): Promise<void> => {
+      let isMember = false
+      const onAsked = (peerId: string): void => {
+        asked.add(peerId)
+        isMember = members.some((member) => member.peerId === peerId)
+      }
       try {
-        if ((await requestJoin(components, { ...options, address })).confirmed !== true) return
-        isAllowed = true
+        const { confirmed } = await requestJoin(components, { ...limits, secret, request, address, onAsked })
+        if (confirmed !== true) return
       } catch (error) {
-        if (!hasErrorCode(error, 'JOIN_DUPLICATE')) return
-        if (rejection === undefined)
-          components.logger.error({ error: errorMessage(error) }, 'waiting until a leader accepts this node')
-        rejection = error
+        const isDuplicate = hasErrorCode(error, 'JOIN_DUPLICATE')
+        if (!isDuplicate && !hasErrorCode(error, 'JOIN_ID_TAKEN')) return
+        mustWait = true
+        isCopy ||= isDuplicate && isMember // errors carry no proof of the secret
+        const reason = errorMessage(error)
+        if (!warned.has(reason))
+          components.logger[isDuplicate ? 'error' : 'info']({ reason }, 'this node stays out of the cluster')
+        warned.add(reason)
       }
       decided.abort()
     }
     await Promise.all([...new Set([...others, ...(await init.joinAddresses())])].map(ask))
     signal.throwIfAborted()
-    if (isAllowed || rejection === undefined) return
+    if (!mustWait && !isCopy) return
     // Members would otherwise use these connections to reach the original, which has the same key.
     for (const { peerId } of members) asked.add(peerId)
     for (const peerId of asked) components.host.disconnect(peerId)

@@ -55,16 +55,16 @@ export class Reach {
   }
 
   /**
-   * Whether a process that advertises the member's address responds right now. The key alone cannot tell a member from
-   * a copy of its directory. Nor can dialing, because one process may be reachable at its old and its new address.
+   * The address that the process with this member's key advertises, if it responds. The key alone cannot tell a member
+   * from a copy of its directory. Nor can dialing, because one process may be reachable at its old and its new address.
    */
-  async responds(member: Target): Promise<boolean> {
+  async advertisedBy(member: Target): Promise<string | undefined> {
     try {
       const limits = { timeoutMs: ADDRESS_TIMEOUT_MS }
       const response = await this.#components.rpc.call(member, ADDRESS_METHOD, new Uint8Array(), limits)
-      return Buffer.from(response).toString() === member.address
+      return Buffer.from(response).toString()
     } catch {
-      return false
+      return undefined
     }
   }
 

@@ -161,14 +161,14 @@ export class KvService implements GuardedStorage {
     this.#authorizeRead(options, 'key', key)
     checkKvKey(key)
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
-    const { timeoutMs, signal } = limitsOf(options)
+    const { timeoutMs } = limitsOf(options)
     const deadlineMs = performance.now() + timeoutMs
     // The first read is linearizable, because this node may not yet have applied the revision that the caller has seen.
     let level: StorageReadOptions['level'] = 'linearizable'
     const release = this.#waits.take(this.#components.identity.holderOf(principalIn(options), namespace))
     try {
       for (;;) {
-        using change = this.#nextChange(namespace, key, signal)
+        using change = this.#nextChange(namespace, key, options)
         const leftMs = Math.max(1, deadlineMs - performance.now())
         const [entry] = (await this.#read({ get: key }, { ...options, level, timeoutMs: leftMs })).entries
         if (entry?.revision !== revision) return entry
@@ -180,10 +180,12 @@ export class KvService implements GuardedStorage {
     }
   }
 
-  #nextChange(namespace: string, key: Uint8Array, signal: AbortSignal | undefined) {
+  #nextChange(namespace: string, key: Uint8Array, { signal, principal }: CallOptions) {
     const changed = Promise.withResolvers<boolean>()
     const wake = (): void => changed.resolve(true)
     const unwatch = this.#components.kv.watch(namespace, key, wake)
+    const unlisten =
+      principal?.kind === 'node' ? undefined : this.#components.router.onLeaderLost(changed.reject)
     const abort = (): void => changed.reject(callAborted('not-applied', signal?.reason))
     changed.promise.catch(() => {}) // never awaited if the preceding read fails
     signal?.addEventListener('abort', abort)
@@ -197,6 +199,7 @@ export class KvService implements GuardedStorage {
       [Symbol.dispose]: () => {
         clearTimeout(timer)
         unwatch()
+        unlisten?.()
         signal?.removeEventListener('abort', abort)
       },
     }

@@ -185,8 +185,12 @@ test.for(Object.keys(SETUPS))('outsiders neither read nor change anything: %s', 
 
 test('outsiders cannot call the methods of members', SLOW, async () => {
   const handle = vi.spyOn(RpcService.prototype, 'handle')
+  const protocols = vi.spyOn(PeerHost.prototype, 'handle')
   await using node = await createNode({ dataDir: new MemoryDataDir() })
   const methods = handle.mock.calls.map(([method]) => method)
+  // These are only listed, so that a new one is noticed. The tests of Raft's streams and of gossip reject non-members.
+  for (const protocol of protocols.mock.contexts[0].libp2p.getProtocols())
+    access.set(`protocol ${protocol}`, new Set(['(listed)']))
   const identity = await createIdentity()
   await using host = new PeerHost({ identity, logger }, { listenAddresses: [], nodeAddress: '127.0.0.1:0' })
   await host.start()

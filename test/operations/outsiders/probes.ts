@@ -33,6 +33,17 @@ function headersOf({ apiKey, accessToken, origin, namespace }: Outsider) {
   }
 }
 
+/** Reads a feed of the gateway until it is live. The console's feeds have no initial state. */
+async function initialState({ headers, body }: Response): Promise<string> {
+  if (!headers.get('content-type').includes('event-stream')) return String(await body.cancel())
+  let text = ''
+  for await (const chunk of body) {
+    text += Buffer.from(chunk)
+    if (text.includes('"type":"live"')) break
+  }
+  return text
+}
+
 export async function* overHttp(url: string, outsider: Outsider, requests): Results {
   for (const { name, method, path, body } of requests) {
     const response = await fetch(url + path, {
@@ -42,7 +53,7 @@ export async function* overHttp(url: string, outsider: Outsider, requests): Resu
       redirect: 'manual',
     })
     const isEndless = response.ok && /(?:watch|changes|live|subscribe|console health)$/.test(name)
-    const text = isEndless ? String(await response.body.cancel()) : await response.text()
+    const text = isEndless ? await initialState(response) : await response.text()
     yield [
       name,
       response.ok ? (HRANA_DENIAL.test(text) ? 'NOT_AUTHORIZED' : 'ok') : String(response.status),

@@ -77,7 +77,11 @@ export function apiRequests() {
 
 export function gatewayRequests(namespace: string) {
   return ROUTES.flatMap(({ path, methods, needs, body, rawBody }) => {
-    const query = new URLSearchParams({ namespace, ...(needs && { [needs]: FIELDS[needs] ?? 'secrets' }) })
+    const query = new URLSearchParams({
+      namespace,
+      state: 'true',
+      ...(needs && { [needs]: FIELDS[needs] ?? 'secrets' }),
+    })
     return methods.map((method) => ({
       name: `gateway ${method} ${path}`,
       method,
