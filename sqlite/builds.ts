@@ -2,12 +2,14 @@
  * What each build is made of. A build never changes once it is released, because replicas replay the entries of their log
  * with the build that first applied them. A later SQLite is one more build.
  */
+
 import { readFileSync } from 'node:fs'
 import type { Change } from './changes.ts'
 import { DETERMINISM } from './determinism/determinism.ts'
 import { FAILURES } from './failures/failures.ts'
 import { LIBSQL } from './libsql/libsql.ts'
 import { METER } from './meter/meter.ts'
+import { PAGE_BUDGET } from './page-budget/page-budget.ts'
 import { ROW_SECURITY } from './row-security/row-security.ts'
 import { RULE_PLANS } from './row-security/rule-plans.ts'
 import { DEVICE_WRITES } from './sync/device-writes.ts'
@@ -121,7 +123,7 @@ export const BUILDS: readonly Build[] = [
     ...RULES_6,
     name: 'rules-7',
     options: [...RULES_6.options, 'DEBROS_DETERMINISM'],
-    functions: [...RULES_6.functions, 'debros_bypasses_caches'],
-    changes: [...RULES_6.changes, ...DETERMINISM],
+    functions: [...RULES_6.functions, 'debros_bypasses_caches', 'debros_page_budget'],
+    changes: [...RULES_6.changes, ...DETERMINISM, ...PAGE_BUDGET],
   },
 ]

@@ -128,4 +128,5 @@ int emscripten_resize_heap(size_t size){
 
 #ifdef DEBROS_DETERMINISM
 #include "determinism/determinism.c"
+#include "page-budget/page-budget.c"
 #endif

@@ -19,6 +19,8 @@ export interface NodeRegistration {
   readonly uptimeMs: number
   /** Leadership moves to the healthy voter with the highest priority. */
   readonly leaderPriority: number
+  /** Set if its disk has only reserved space left. */
+  readonly isDiskFull?: boolean | undefined
 }
 
 /** A member, as in `/nodes` and `/leader`. */

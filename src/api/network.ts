@@ -18,6 +18,8 @@ export interface PeerInfo {
   readonly voter: boolean
   /** The peer's leadership priority, if known. Leadership moves to the healthy voter with the highest priority. */
   readonly leaderPriority?: number | undefined
+  /** Set if its disk has only reserved space left. */
+  readonly isDiskFull?: boolean | undefined
   readonly version: string
   /** Base URL of its HTTP API; "" if it does not respond. */
   readonly apiUrl: string
@@ -33,7 +35,7 @@ export interface PeerInfo {
 /** The load figures that a node reports. */
 export type PeerLoad = Omit<
   NodeRegistration,
-  'ready' | 'wallet' | 'multiaddrs' | 'uptimeMs' | 'leaderPriority'
+  'ready' | 'wallet' | 'multiaddrs' | 'uptimeMs' | 'leaderPriority' | 'isDiskFull'
 >
 
 /** The status of the node that the client is connected to, and of its cluster. */

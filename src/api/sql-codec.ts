@@ -96,12 +96,21 @@ export function sqlRequestFromWire(wire: WireRequest): SqlRequest {
   }
 }
 
-function writeLimitsIn({ countsWork, valueBytesMax, databaseBytesMax, isTrial }: SqlWriteLimits) {
+function writeLimitsIn({
+  countsWork,
+  valueBytesMax,
+  databaseBytesMax,
+  diskBytesMax,
+  changedBytesMax,
+  isTrial,
+}: SqlWriteLimits) {
   return {
     ...(countsWork === true && { countsWork }),
     ...(isTrial === true && { isTrial }),
     ...(valueBytesMax !== undefined && { valueBytesMax }),
     ...(databaseBytesMax !== undefined && { databaseBytesMax }),
+    ...(diskBytesMax !== undefined && { diskBytesMax }),
+    ...(changedBytesMax !== undefined && { changedBytesMax }),
   }
 }
 

@@ -34,6 +34,7 @@ export {
   WRITE_QUEUE_DRAIN_MS,
 } from './defaults.ts'
 export { DiskReserve, diskFull } from './disk/disk-reserve.ts'
+export { PageBudgets } from './disk/page-budgets.ts'
 export { FailedEntryGuard, readNotes } from './failed-entry/guard.ts'
 export { describeSkip, type SkippedPosition, withoutSkipped } from './failed-entry/skipped-entry.ts'
 export { StuckMembers, stuckAdvice } from './failed-entry/stuck-members.ts'

@@ -51,6 +51,7 @@ import {
   DeploymentStore,
   EmbeddedDatabase,
   embeddedBatches,
+  embeddedPubSub,
   embeddedQueue,
   embeddedStorage,
   FailureLog,
@@ -144,7 +145,7 @@ function createLogParts(
   const logTime = new LogTime({ consensus, kv, logger })
   const writeLeases = new WriteLeases({ consensus, router, rpc }, timing.leaseMs)
   const writing = { consensus, router, rpc, admission: new Admission(), writeLeases, featureLevel, logTime }
-  const disk = new DiskReserve({ consensus, dataDir, logger: nodeLogger })
+  const disk = new DiskReserve({ consensus, dataDir, rpc, logger: nodeLogger }, init)
   const stuckMembers = new StuckMembers(
     {
       ...{ guard: raft.guard, consensus, rpc, logger },
@@ -261,17 +262,18 @@ function createData(
   )
   const batches = new Batches({ ...core, database, timeLimits }, selfId)
   const lookups = new Lookups(core, servedBy)
-  const queuedWrites = new QueuedWrites({ database, counters, logger }, init.writeQueue)
+  const queuedWrites = new QueuedWrites({ database, disk: core.disk, counters, logger }, init.writeQueue)
   const storage = new KvService({ ...core, followed: keyFeeds, shedders: openShedders(counters, 'kv') })
+  const topics = new Topics({ ...network, identity: dataDir.identity })
+  const pubsub = new PubSub({ ...core, topics, durable, access })
   // Variants of these services for calls made within the node's own process.
   const embedded = {
     database: new EmbeddedDatabase(database, embeddedBatches(batches)),
     batches: embeddedBatches(batches),
     queuedWrites: embeddedQueue(queuedWrites),
     storage: embeddedStorage(storage),
+    pubsub: embeddedPubSub(pubsub),
   }
-  const topics = new Topics({ ...network, identity: dataDir.identity })
-  const pubsub = new PubSub({ ...core, topics, durable, access })
   const forCallers = { database, batches, lookups, queuedWrites, copies, storage, pubsub }
   const inspection = new Inspection({ ...core, database, failureLog, timeLimits })
   const activity = new Activity({ ...core, host: network.host, inspection }, selfId)

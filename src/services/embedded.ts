@@ -1,4 +1,5 @@
 /** Wraps the data services for the node itself and for embedding applications, which call with the node's principal. */
+
 import { type Authenticated, NODE } from '../api/access/index.ts'
 import {
   type BatchService,
@@ -15,6 +16,7 @@ import {
   type LiveChange,
   type MessageOptions,
   type NodeDatabase,
+  type NodePubSub,
   type QueryResult,
   type ReadOptions,
   type RowChange,
@@ -31,6 +33,7 @@ import {
   type TransactionWork,
   type WriteQueue,
 } from '../api/index.ts'
+import { withChosenId } from '../base/index.ts'
 import type { SqlValue } from '../sql/index.ts'
 
 function asNode<Options extends CallOptions>(options: Options | undefined): Options & Authenticated {
@@ -42,18 +45,31 @@ export function embeddedStorage(storage: GuardedStorage): StorageService {
     get: (key, options) => storage.get(key, asNode(options)),
     exists: (key, options) => storage.exists(key, asNode(options)),
     list: (options) => storage.list(asNode(options)),
-    put: (key, value, options) => storage.put(key, value, asNode(options)),
-    delete: (key, options) => storage.delete(key, asNode(options)),
-    compareAndSwap: (operation, options) => storage.compareAndSwap(operation, asNode(options)),
+    put: (key, value, options) => withChosenId(options, () => storage.put(key, value, asNode(options))),
+    delete: (key, options) => withChosenId(options, () => storage.delete(key, asNode(options))),
+    compareAndSwap: (operation, options) =>
+      withChosenId(options, () => storage.compareAndSwap(operation, asNode(options))),
     changed: (key, revision, options) => storage.changed(key, revision, asNode(options)),
     watch: (prefix, options) => storage.watch(prefix, asNode(options)),
-    batch: (operations, options) => storage.batch(operations, asNode(options)),
+    batch: (operations, options) => withChosenId(options, () => storage.batch(operations, asNode(options))),
+  }
+}
+
+export function embeddedPubSub(pubsub: NodePubSub): NodePubSub {
+  return {
+    publish: (topic, data, options) => withChosenId(options, () => pubsub.publish(topic, data, options)),
+    publishAll: (topic, all, options) => withChosenId(options, () => pubsub.publishAll(topic, all, options)),
+    keep: (topic, memory, options) => withChosenId(options, () => pubsub.keep(topic, memory, options)),
+    history: pubsub.history.bind(pubsub),
+    subscribe: pubsub.subscribe.bind(pubsub),
+    topics: pubsub.topics.bind(pubsub),
+    presence: pubsub.presence.bind(pubsub),
   }
 }
 
 export function embeddedBatches(batches: GuardedBatches): BatchService {
   return {
-    run: (batch, options) => batches.run(batch, asNode(options)),
+    run: (batch, options) => withChosenId(options, () => batches.run(batch, asNode(options))),
     describe: (request, options) => batches.describe(request, asNode(options)),
     abandon: (transaction, options) => batches.abandon(transaction, asNode(options)),
   }
@@ -61,7 +77,7 @@ export function embeddedBatches(batches: GuardedBatches): BatchService {
 
 export function embeddedQueue(queue: GuardedWriteQueue): WriteQueue {
   return {
-    enqueue: (statements, options) => queue.enqueue(statements, asNode(options)),
+    enqueue: (statements, options) => withChosenId(options, () => queue.enqueue(statements, asNode(options))),
     flush: (options) => queue.flush(asNode(options)),
     get status() {
       return queue.status
@@ -87,8 +103,10 @@ export class EmbeddedDatabase implements NodeDatabase {
   }
 
   admit: DatabaseService['admit'] = (kind) => this.#service.admit(kind)
-  execute: DatabaseService['execute'] = (inputs, options) => this.#service.execute(inputs, asNode(options))
-  request: DatabaseService['request'] = (inputs, options) => this.#service.request(inputs, asNode(options))
+  execute: DatabaseService['execute'] = (inputs, options) =>
+    withChosenId(options, () => this.#service.execute(inputs, asNode(options)))
+  request: DatabaseService['request'] = (inputs, options) =>
+    withChosenId(options, () => this.#service.request(inputs, asNode(options)))
   parse: DatabaseService['parse'] = (inputs, options) => this.#service.parse(inputs, asNode(options))
   parts: DatabaseService['parts'] = (statement, parameters, options) =>
     this.#service.parts(statement, parameters, asNode(options))

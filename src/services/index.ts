@@ -4,6 +4,7 @@ export { type DeploymentItem, DeploymentReader, DeploymentStore } from './deploy
 export {
   EmbeddedDatabase,
   embeddedBatches,
+  embeddedPubSub,
   embeddedQueue,
   embeddedStorage,
 } from './embedded.ts'

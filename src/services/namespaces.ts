@@ -29,6 +29,7 @@ import {
   CLUSTER_LIMITS_LEVEL,
   checkNamespace,
   DEFAULT_NAMESPACE,
+  DETERMINISM_LEVEL,
   DebrosError,
   isNamespace,
   TENANT_LEVEL,
@@ -100,13 +101,16 @@ export class Namespaces {
     await featureLevel.require(TENANT_LEVEL, limitsOf(options), 'limits of namespaces')
     if (namespace === ANY_NAMESPACE)
       await featureLevel.require(CLUSTER_LIMITS_LEVEL, limitsOf(options), 'default limits')
+    if (names.some((name) => changes[name] === 'default'))
+      await featureLevel.require(DETERMINISM_LEVEL, limitsOf(options), 'returning to a default limit')
     const current = identity.tenants.limitsOf(namespace)
     if (names.length === 0) return current
     const isOperator = this.#isOperator(principal)
     // Anybody can create a wallet, so in a wallet-owned namespace only the operator may raise limits.
     const onlyLowers = !isOperator && identity.logins.claimIn(namespace) !== undefined
     for (const name of isOperator ? [] : names) {
-      const raises = (changes[name] ?? Infinity) > (current[name] ?? Number.MAX_SAFE_INTEGER)
+      const amount = changes[name]
+      const raises = typeof amount !== 'number' || amount > (current[name] ?? Number.MAX_SAFE_INTEGER)
       if (LIMITS[name].isPerCaller && !(onlyLowers && raises)) continue
       const verb = LIMITS[name].isPerCaller ? 'raise or remove' : 'change'
       throw new DebrosError('NOT_AUTHORIZED', `only the operator of the cluster can ${verb} ${name} here`)
@@ -236,8 +240,8 @@ function checkChanges(namespace: string, changes: LimitChanges): readonly LimitN
     if (!known.some((one) => one === name)) {
       throw invalid(`${namespace} has no limit ${JSON.stringify(name)}; use ${known.join(', ')}`)
     }
-    if (amount !== null && !(Number.isSafeInteger(amount) && amount > 0)) {
-      throw invalid(`${name} must be a whole number above 0, or null to remove the limit`)
+    if (amount !== null && amount !== 'default' && !(Number.isSafeInteger(amount) && amount > 0)) {
+      throw invalid(`${name} must be a whole number above 0, "default", or null to remove the limit`)
     }
   }
   return known.filter((name) => changes[name] !== undefined)

@@ -13,7 +13,6 @@ export type { ChangeMessage, ChangePage, ChangeSettings, RowHistoryPage } from '
 export { draftConflict } from './drafts/draft-session.ts'
 export type { Draft, DraftOutcome } from './drafts/types.ts'
 export { isPlainText } from './dump/inspect-text.ts'
-export { isDatabaseFull } from './engine/database.ts'
 export { SqlEngine } from './engine/engine.ts'
 export {
   encodeSqlEntry,
@@ -25,6 +24,7 @@ export {
 export { partCountsOf, wasSkipped } from './engine/entry-parts.ts'
 export type { WantedBlock } from './engine/known-blocks.ts'
 export { decodeBranch, encodeBranch, encodeSqlParts } from './engine/request-codec.ts'
+export { exceededSpace, spaceLimitsOf } from './engine/space-limits.ts'
 export { LATE_FOREIGN_KEYS, LATE_FOREIGN_KEYS_ADVICE, SKIPPED } from './errors.ts'
 export {
   checkSqlSize,
@@ -78,6 +78,7 @@ export type {
   DeviceBatch,
   EncodedPlan,
   PublishedSchemas,
+  SpaceLimits,
   SqlApplyItem,
   SqlCommand,
   SqlEntryItem,

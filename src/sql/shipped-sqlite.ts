@@ -47,7 +47,7 @@ const BUILDS = {
     areDrawsAlike: true,
   },
   'rules-7': {
-    sha256: '98e9c95d7bd42f616c82233f1d6607bb8c6b4d281c7ca754d42c147b6378ea5b',
+    sha256: '119461092756f12161c462f1cdcd2a00c825480f1cf9d6e73e54bf8ecf9da208',
     areDrawsAlike: true,
   },
 } as const satisfies Readonly<Record<string, BuildFacts>>

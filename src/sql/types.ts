@@ -69,7 +69,7 @@ export type AnySqlResult = SqlResult | SqlBatchResult
 export type SqlMode = 'execute' | 'query' | 'request'
 
 /** A namespace's limits, as recorded in a log entry. They require the feature level {@link TENANT_LEVEL}. */
-export interface SqlWriteLimits {
+export interface SqlWriteLimits extends SpaceLimits {
   /** Whether `stepsMax` also bounds the work inside instructions, see `execution-guard.ts`. @default false */
   readonly countsWork?: boolean | undefined
   /**
@@ -78,15 +78,20 @@ export interface SqlWriteLimits {
    */
   readonly valueBytesMax?: number | undefined
   /**
-   * The database size quota. A command that grows the used pages beyond it is rolled back entirely. 0 forbids any
-   * growth.
-   */
-  readonly databaseBytesMax?: number | undefined
-  /**
    * Makes the command a trial run: if it exceeds `stepsMax`, it is rolled back and not recorded for deduplication, and
    * its outcome is `forgotten`.
    */
   readonly isTrial?: boolean | undefined
+}
+
+/** The leader sets these. A command or import that exceeds one is rolled back entirely. */
+export interface SpaceLimits {
+  /** The quota: the size to which the database's used pages may grow. 0 forbids any growth. */
+  readonly databaseBytesMax?: number | undefined
+  /** The same limit, for the room on the leader's disk. From feature level 7. */
+  readonly diskBytesMax?: number | undefined
+  /** The size of the pages that may be added or changed. The command stops as soon as it needs more. From feature level 7. */
+  readonly changedBytesMax?: number | undefined
 }
 
 /** See `engine/entry-parts.ts`. */
@@ -189,27 +194,26 @@ export type SqlLoad = {
   readonly timeMs: number
   /** The feature level at which the step was created, as in {@link SqlCommand}. */
   readonly featureLevel?: number
-  /** The database size quota for the `commit` step, as in a {@link SqlCommand}. */
-  readonly databaseBytesMax?: number | undefined
-} & (
-  | { readonly step: 'stage'; readonly offset: number; readonly data: Uint8Array }
-  | {
-      readonly step: 'commit'
-      readonly offset: number
-      readonly data: Uint8Array
-      /**
-       * What the imported bytes contain:
-       * - `file`: a SQLite file, which replaces the namespace's database;
-       * - `text`: SQL in UTF-8, which runs atomically;
-       * - `request`: a command encoded by `encodeSqlParts`, which is applied with this step's time, seed and feature
-       * level. Needs feature level 1;
-       * - `branch`: the name of the database to clone, see `encodeBranch`. Needs {@link SQLITE_BUILD_LEVEL}.
-       */
-      readonly content: 'file' | 'text' | 'request' | 'branch'
-      readonly seed: number
-    }
-  | { readonly step: 'abort' }
-)
+} & SpaceLimits &
+  (
+    | { readonly step: 'stage'; readonly offset: number; readonly data: Uint8Array }
+    | {
+        readonly step: 'commit'
+        readonly offset: number
+        readonly data: Uint8Array
+        /**
+         * What the imported bytes contain:
+         * - `file`: a SQLite file, which replaces the namespace's database;
+         * - `text`: SQL in UTF-8, which runs atomically;
+         * - `request`: a command encoded by `encodeSqlParts`, which is applied with this step's time, seed and feature
+         * level. Needs feature level 1;
+         * - `branch`: the name of the database to clone, see `encodeBranch`. Needs {@link SQLITE_BUILD_LEVEL}.
+         */
+        readonly content: 'file' | 'text' | 'request' | 'branch'
+        readonly seed: number
+      }
+    | { readonly step: 'abort' }
+  )
 
 export interface SqlApplyItem {
   /** Log index. */
@@ -522,6 +526,8 @@ export interface PublishedSchemas {
   }[]
   /** Database growth in bytes, for each write by a restricted caller who has a quota. */
   readonly growth?: { readonly namespace: string; readonly caller: RowCaller; readonly bytes: number }[]
+  /** The size of all stored pages, including the old versions that readers and checkpoints still need. */
+  readonly pageBytes?: number
 }
 
 export interface SqlSnapshot {

@@ -1,7 +1,7 @@
 /** Writes markers, deletes and erases them, and searches every file of three nodes and of the off-site archive. */
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { copyFileSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -128,6 +128,10 @@ test('erasing - leaves deleted rows, keys and namespaces in no file', async () =
     for (const i of markers.keys())
       for (const top of ['n.*', 'backups']) expect(places).toMatch(new RegExp(`${top}/.*log-.* ${i}`))
   }, 20_000)
+
+  // What a crash during an upload leaves behind.
+  const uploaded = (await found([row!])).find((place) => place.startsWith('backups'))!.slice(0, -2)
+  copyFileSync(join(directory, uploaded), join(directory, uploaded, '../base-000000000001-crashed.age.part'))
 
   const onlyBackups = [expect.objectContaining({ reason: expect.stringContaining('scheduled backups') })]
   for (const name of ['gone', namespace]) {

@@ -1,4 +1,5 @@
 /** Nodes on small file systems of their own. */
+
 import { spawn, spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
@@ -7,15 +8,21 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { diagnose } from '../../src/cluster/doctor/index.ts'
 import { createNode, type DebrosNode } from '../../src/index.ts'
 import { freePorts } from '../../src/testing/free-ports.ts'
+import { debros } from '../unit/cli/fake-io.ts'
 
 const MIB = 2 ** 20
-const MOUNT = ['-rm', 'sh', '-c', 'mount -t tmpfs -o size=200m none /mnt && echo && cat']
+const mount = (size = '200m') => [
+  '-rm',
+  'sh',
+  '-c',
+  `mount -t tmpfs -o size=${size} none /mnt && echo && cat`,
+]
 const FULL = { code: 'DISK_FULL', outcome: 'not-applied' }
 const SLOWLY = { timeout: 40_000 }
 
 /** It exists only in the mount namespace of a child process, so nothing can be left behind. */
-async function smallDisk() {
-  const holder = spawn('unshare', MOUNT)
+async function smallDisk(size?: string) {
+  const holder = spawn('unshare', mount(size))
   onTestFinished(() => void holder.kill())
   await once(holder.stdout, 'data')
   const path = `/proc/${holder.pid}/root/mnt`
@@ -28,6 +35,7 @@ async function smallDisk() {
   const start = async (options = {}) => {
     const common = {
       raftAddress,
+      listenAddresses: ['/ip4/127.0.0.1/tcp/0'],
       clusterSecret: 'the secret of this test cluster',
       http: { host: '127.0.0.1', port },
     }
@@ -36,9 +44,41 @@ async function smallDisk() {
     return node
   }
   const get = async (route: string) => await (await fetch(`http://127.0.0.1:${port}${route}`)).text()
-  return { path, raftAddress, leave, start, get }
+  const post = (sql: string, { query = '', headers = {} }) =>
+    fetch(`http://127.0.0.1:${port}/db/execute${query}`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json', ...headers },
+      body: JSON.stringify([sql]),
+    })
+  return { path, raftAddress, leave, start, get, post }
 }
 
+async function smallCluster(length: number, size?: string) {
+  const disks = await Promise.all(Array.from({ length }, () => smallDisk(size)))
+  const nodes: DebrosNode[] = []
+  for (const [i, disk] of disks.entries())
+    nodes.push(await disk.start({ nodeId: `n${i}`, joinAddresses: i > 0 ? [disks[0].raftAddress] : [] }))
+  await nodes[0].database.transaction(['CREATE TABLE t (x)'])
+  const fill = async (leftBytes: number) => {
+    for (const node of nodes) await node.cluster.snapshot().catch(() => {}) // there may be nothing new
+    const full = async () => {
+      for (const disk of disks) disk.leave(leftBytes)
+      return (await findings(nodes[0])).match(/is full/g)
+    }
+    await expect.poll(full).toHaveLength(length)
+  }
+  const free = () => {
+    for (const { path } of disks) rmSync(`${path}/filler`)
+  }
+  const restart = async () => {
+    await Promise.all(nodes.map((node) => node.stop()))
+    return await Promise.all(disks.map((disk, i) => disk.start({ nodeId: `n${i}` })))
+  }
+  return { disks, nodes, fill, free, restart }
+}
+
+const insertMany = (rows: number, bytes: number) =>
+  `WITH n(i) AS (SELECT 1 UNION ALL SELECT 1 FROM n LIMIT ${rows}) INSERT INTO t SELECT printf('%.${bytes}c', 'x') FROM n`
 const findings = async (node: DebrosNode) =>
   diagnose(await node.cluster.checkups())
     .map(({ problem }) => problem)
@@ -46,7 +86,7 @@ const findings = async (node: DebrosNode) =>
 const insert = (node: DebrosNode) => node.database.transaction([`INSERT INTO t VALUES (randomblob(${MIB}))`])
 const count = async (node: DebrosNode) => (await node.database.query('SELECT count(*) FROM t')).values[0][0]
 
-describe.skipIf(spawnSync('unshare', MOUNT).status !== 0)('full disk (needs unshare)', () => {
+describe.skipIf(spawnSync('unshare', mount()).status !== 0)('full disk (needs unshare)', () => {
   test('one node - rejects growth, serves reads, restarts on an exhausted disk, and recovers by deleting', async () => {
     const disk = await smallDisk()
     let node = await disk.start()
@@ -68,7 +108,9 @@ describe.skipIf(spawnSync('unshare', MOUNT).status !== 0)('full disk (needs unsh
     await expect.poll(() => findings(node)).toMatch(/the disk of \S+ is full/)
     await expect(node.storage.put(randomBytes(8), randomBytes(100))).rejects.toMatchObject(FULL)
     await retried()
-    await expect(node.database.transaction(['UPDATE t SET x = x'])).rejects.toMatchObject(FULL)
+    await expect(node.database.transaction(['UPDATE t SET x = randomblob(length(x))'])).rejects.toMatchObject(
+      FULL,
+    )
     await expect(node.database.execute(['VACUUM'])).rejects.toMatchObject(FULL)
     expect(await disk.get('/readyz')).toContain('disk full')
     expect(await disk.get('/metrics')).toMatch(/^debros_disk_available_bytes\S* \d+/m)
@@ -84,22 +126,97 @@ describe.skipIf(spawnSync('unshare', MOUNT).status !== 0)('full disk (needs unsh
   })
 
   test('three nodes - a full leader hands over, and only a full majority rejects writes', async () => {
-    const disks = await Promise.all([0, 1, 2].map(smallDisk))
-    const nodes = [await disks[0].start({ nodeId: 'n0' })]
-    for (const i of [1, 2])
-      nodes.push(await disks[i].start({ nodeId: `n${i}`, joinAddresses: [disks[0].raftAddress] }))
-    await nodes[0].database.transaction(['CREATE TABLE t (x)'])
+    const { disks, nodes, fill, free } = await smallCluster(3)
     disks[0].leave(30 * MIB)
     await expect.poll(() => nodes[0].cluster.leader()?.id, SLOWLY).toMatch(/n[12]/)
     await insert(nodes[0])
     expect(await findings(nodes[1])).toContain('the disk of n0 is full')
 
-    for (const disk of disks) disk.leave(30 * MIB)
-    await expect.poll(async () => (await findings(nodes[0])).match(/is full/g)).toHaveLength(3)
+    await fill(30 * MIB)
     for (const node of nodes) await expect(insert(node)).rejects.toMatchObject(FULL)
     await nodes[0].database.transaction(['DELETE FROM t'])
-    for (const { path } of disks) rmSync(`${path}/filler`)
+    free()
     await expect.poll(() => insert(nodes[0])).toBeDefined()
     expect(await count(nodes[2])).toBe(1)
   })
+
+  test('retries - a rejection never denies an earlier attempt, and does not outlast its cause', async () => {
+    const {
+      disks: [disk],
+      nodes: [node],
+      fill,
+      free,
+    } = await smallCluster(1)
+    const sql = insertMany(1, 99_999)
+    const post = (key: string) => disk.post(sql, { headers: { 'idempotency-key': key } })
+    expect((await post('paid')).status).toBe(200)
+    await fill(40 * MIB)
+    expect((await post('rejected')).status).toBe(507)
+    await fill(20 * MIB)
+    await expect.poll(async () => (await post('paid')).status).toBe(507)
+    expect((await post('paid')).headers.get('x-debros-outcome')).toBe('unknown')
+    expect((await disk.post(sql, {})).headers.get('x-debros-outcome')).toBe('not-applied')
+    await expect(node.database.transaction([sql], { requestId: 'paid' })).rejects.toMatchObject({
+      ...FULL,
+      outcome: 'unknown',
+    })
+    free()
+    await expect.poll(async () => (await post('rejected')).status).toBe(200)
+    for (const key of ['paid', 'rejected']) expect(await (await post(key)).text()).toContain('rows_affected')
+    expect(await count(node)).toBe(2)
+  })
+
+  test('queued writes - are rejected through every node, and health warns', { tags: 'ci' }, async () => {
+    const { disks, nodes, fill } = await smallCluster(3)
+    await fill(40 * MIB)
+    for (const disk of disks)
+      expect((await disk.post(insertMany(1, 99_999), { query: '?queue' })).status).toBe(507)
+    expect((await disks[1].post('DELETE FROM t', { query: '?queue' })).status).toBe(200)
+    await nodes[2].stop()
+    const { code, out } = await debros(['health', '--peers', disks[0].raftAddress])
+    expect(code).toBe(0)
+    expect(out).toMatch(/healthy.*the disk of n0 is full.*n2 is not responding/s)
+  })
+
+  test.for([1, 3])(
+    '%i full - scattered deletions stop in time, and a range or a table can be deleted',
+    { tags: 'ci' },
+    async (length) => {
+      const {
+        nodes: [node],
+        fill,
+        restart,
+      } = await smallCluster(length, '300m')
+      const run = (sql: string) => node.database.transaction([sql], { timeoutMs: 60_000 })
+      await run(insertMany(300_000, 300))
+      await fill(30 * MIB)
+      const scattered = [0, 1, 2].map((i) => run(`DELETE FROM t WHERE rowid % 10 = ${i}`))
+      await Promise.all(scattered.map((one) => expect(one).rejects.toMatchObject(FULL)))
+      await run('DELETE FROM t WHERE rowid > 150000')
+      const [restarted] = await restart()
+      expect(await count(restarted)).toBe(150_000)
+      await restarted.database.transaction(['DROP TABLE t', 'CREATE TABLE t (x)'])
+      await expect.poll(() => insert(restarted), SLOWLY).toBeDefined()
+    },
+  )
+
+  test.for([
+    [1, '2400m'],
+    [3, '500m'],
+  ] as const)(
+    '%i on %s - an insert of 3 GB stops in time, also when it is replayed',
+    { tags: 'ci', timeout: 300_000 },
+    async ([length, size]) => {
+      const {
+        nodes: [node],
+        restart,
+      } = await smallCluster(length, size)
+      await expect(
+        node.database.transaction([insertMany(3_000, 1e6)], { timeoutMs: 200_000 }),
+      ).rejects.toMatchObject(FULL)
+      const [restarted] = await restart()
+      await expect.poll(() => insert(restarted), SLOWLY).toBeDefined()
+      expect(await count(restarted)).toBe(1)
+    },
+  )
 })

@@ -194,6 +194,7 @@ export class Generator {
       { countsWork: true },
       { countsWork: true, valueBytesMax: w.pick([500, 2_000]) },
       { databaseBytesMax: 4096 * w.below(20) },
+      { changedBytesMax: 4096 * w.below(8) },
     ])
   }
 

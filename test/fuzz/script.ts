@@ -42,6 +42,7 @@ export interface Request {
   readonly countsWork?: boolean
   readonly isTrial?: boolean
   readonly databaseBytesMax?: number
+  readonly changedBytesMax?: number
   /** The values of `:p` and `:q`. */
   readonly parameters?: Readonly<Record<string, number | string | null>>
 }
@@ -89,7 +90,7 @@ const OPTIONS = z.strictObject({
     countsWork: flag,
     isTrial: flag,
   },
-  ...{ stepsMax: count, valueBytesMax: count, databaseBytesMax: count },
+  ...{ stepsMax: count, valueBytesMax: count, databaseBytesMax: count, changedBytesMax: count },
   ...{ caller: anything, parts: anything, parameters: anything },
 })
 

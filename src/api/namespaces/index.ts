@@ -39,7 +39,7 @@ export interface NamespaceLimits {
 export type LimitName = keyof NamespaceLimits
 
 /** Changes to a namespace's limits. `null` removes a limit, even a default one. Omitted limits stay unchanged. */
-export type LimitChanges = { readonly [Name in LimitName]?: number | null }
+export type LimitChanges = { readonly [Name in LimitName]?: number | null | 'default' }
 
 export interface LimitDescription {
   /** The option of `debros namespace limit`, without `--`. */
@@ -76,9 +76,10 @@ const SIZE_UNITS = [...'KMGT'].flatMap((prefix, i) => [
 const EXAMPLES = { ms: '100ms or 2s', bytes: '1GB or 16MiB', perSecond: '500' } as const
 
 /** The inverse of {@link formatLimit}. Throws `REQUEST_INVALID`. */
-export function parseLimit(name: LimitName, typed: string): number | null {
+export function parseLimit(name: LimitName, typed: string): number | null | 'default' {
   const text = typed.trim().toLowerCase()
   if (text === 'none') return null
+  if (text === 'default') return text
   const { flag, unit } = LIMITS[name]
   const [, digits, given] = /^(\d+(?:\.\d+)?) ?([kmgt]i?b|b?)$/.exec(text) ?? []
   const { size = 1 } = SIZE_UNITS.find(({ suffix }) => suffix.toLowerCase() === given) ?? {}
@@ -87,13 +88,13 @@ export function parseLimit(name: LimitName, typed: string): number | null {
   if (amount !== undefined && Number.isSafeInteger(amount) && amount > 0) return amount
   throw new DebrosError(
     'REQUEST_INVALID',
-    `--${flag} takes a value above 0, such as ${EXAMPLES[unit]}, or none`,
+    `--${flag} takes a value above 0, such as ${EXAMPLES[unit]}, or none, or default`,
   )
 }
 
 /** Formats a limit in the command line's syntax, without rounding: `100ms`, `16MiB`, `1000`, or `none`. */
-export function formatLimit(name: LimitName, amount: number | null): string {
-  if (amount === null) return 'none'
+export function formatLimit(name: LimitName, amount: number | null | 'default'): string {
+  if (typeof amount !== 'number') return amount ?? 'none'
   const { unit } = LIMITS[name]
   if (unit !== 'bytes') return unit === 'ms' ? formatDuration(amount) : String(amount)
   const { suffix = 'B', size = 1 } = SIZE_UNITS.findLast((one) => amount % one.size === 0) ?? {}

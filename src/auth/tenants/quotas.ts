@@ -8,18 +8,19 @@
  *
  * The size of a SQL write is known only after it has run. Its log entry therefore carries a maximum database size, and
  * the write is rolled back if the database grows beyond that. The maximum is a total size, not an increment, so
- * concurrent writes cannot each use all the free space.
+ * concurrent writes cannot each use all the free space. For the disk, also see `PageBudgets`.
  */
 import { MAINTAINER, NODE, type Principal, rowCallerOf } from '../../api/access/index.ts'
 import type { SqlRequest, StoredBytes } from '../../api/index.ts'
-import { CLUSTER_LIMITS_LEVEL, DebrosError, TENANT_LEVEL } from '../../base/index.ts'
+import { CLUSTER_LIMITS_LEVEL, DETERMINISM_LEVEL, DebrosError, TENANT_LEVEL } from '../../base/index.ts'
 import { BackgroundJob, repeat } from '../../base/system/index.ts'
-import { type DiskReserve, diskFull, type FeatureLevel } from '../../cluster/index.ts'
+import { type DiskReserve, diskFull, type FeatureLevel, PageBudgets } from '../../cluster/index.ts'
 import { growthOf, type KvCommand, type KvSizes, type StreamCommand, writtenBy } from '../../kv/index.ts'
 import {
-  isDatabaseFull,
+  exceededSpace,
   onlyDeletes,
   type PublishedSchemas,
+  type SpaceLimits,
   type SqlMachine,
   type SqlResult,
 } from '../../sql/index.ts'
@@ -41,6 +42,10 @@ const DEVICES_SLACK_BYTES = 1024 * 1024
 const DELETIONS_ONLY = 1 / 2
 
 type GrowingRequest = Pick<SqlRequest, 'namespace'> & Partial<Pick<SqlRequest, 'statements' | 'device'>>
+
+type Applied = { readonly result: readonly SqlResult[]; readonly index: number }
+/** A second attempt must use `since` as its index for deduplication, or it would get the first one's rejection. */
+type Propose<T> = (limits: SpaceLimits, since?: number) => Promise<T>
 
 /**
  * Who is charged for a write: a restricted caller's id, or '' for any other caller. Undefined exempts the write from
@@ -66,8 +71,7 @@ export class Quotas extends BackgroundJob {
   readonly #reserved = new Map<string, number>()
   /** The request ids of the key and message writes in flight. */
   readonly #inFlight = new Set<string>()
-  /** Each database's size already counted against the disk budget, so that growth is not counted twice. */
-  readonly #countedBytes = new Map<string, number>()
+  readonly #budgets: PageBudgets
   /**
    * Caches the sizes of all wallet-claimed namespaces, so that not every write has to add them up. It is rebuilt at the
    * first write of each interval. Only the namespaces written since then (`active`) are measured again.
@@ -77,13 +81,13 @@ export class Quotas extends BackgroundJob {
   constructor(components: QuotasComponents) {
     super()
     this.#components = components
+    this.#budgets = new PageBudgets(components)
     this.#daily = new DailyBytes(components)
   }
 
   protected async run(): Promise<void> {
     await repeat(INTERVAL_MS, this.signal, async () => {
       this.#wallets = undefined
-      this.#countedBytes.clear()
       // Followers also keep the key-value sizes computed, so that a newly elected leader can check quotas without
       // delaying writes.
       if (this.#isInForce) this.#components.kv.sizes(true).catch(() => {})
@@ -177,69 +181,88 @@ export class Quotas extends BackgroundJob {
   }
 
   /**
-   * Runs on the leader, and calls `propose` with the maximum database size for a SQL entry. Rejects with
-   * `LIMIT_EXCEEDED` or `DISK_FULL` if the write exceeds that size.
+   * Runs on the leader, and calls `propose` with the limits for a SQL entry. Rejects with `LIMIT_EXCEEDED` or `DISK_FULL`
+   * if the write exceeds one.
    */
-  grow<T extends { readonly result: readonly SqlResult[] }>(
-    request: GrowingRequest,
-    payer: Payer,
-    propose: (databaseBytesMax?: number) => Promise<T>,
-  ): Promise<T> {
+  async grow<T extends Applied>(request: GrowingRequest, payer: Payer, propose: Propose<T>): Promise<T> {
     const { sql, disk } = this.#components
-    // Check disk space for VACUUM up front. It copies every page without growing the database, so the size limit in the
-    // log entry would not stop it.
+    // VACUUM also copies the database to a temporary file, which the limits in the entry do not cover.
     const isVacuum = this.#watchesDisk && request.statements?.some((one) => /^\s*vacuum\b/i.test(one.sql))
     if (isVacuum && 2 * sql.usedBytes(request.namespace) > (disk.space?.availableBytes ?? Infinity))
-      return Promise.reject(diskFull())
-    const isFree = payer === undefined || this.#diskRoom === Infinity
-    return this.#growInQuota(
-      request,
-      payer,
-      isFree ? propose : (max) => this.#growOnDisk(request, max, propose),
-    )
-  }
-
-  async #growOnDisk<T extends { readonly result: readonly SqlResult[] }>(
-    { namespace, statements = [], device }: GrowingRequest,
-    quotaMax: number | undefined,
-    propose: (databaseBytesMax?: number) => Promise<T>,
-  ): Promise<T> {
-    const { sql, disk } = this.#components
-    const has = (pattern: RegExp): boolean => statements.some((statement) => pattern.test(statement.sql))
-    const before = sql.usedBytes(namespace)
-    const { availableBytes = 0 } = disk.space ?? {}
-    // When the disk is full, most writes are still proposed, so that a retry gets its original outcome. The size limit
-    // in the log entry keeps them from growing the database.
-    //
-    // That limit does not cover the Raft log or copy-on-write pages, which could use up the disk's reserve. So besides
-    // offline writes, two cases are rejected up front: an UPDATE on a database that is large compared with the free
-    // space, and any write that deletes nothing once the reserve is low.
-    const endangersReserve = () =>
-      (before > availableBytes / 2 && has(/(?:^|;)\s*update\b/i)) ||
-      (disk.isBelow(DELETIONS_ONLY) && !statements.some(onlyDeletes) && !has(/(?:^|;)\s*(?:delete|drop)\b/i))
-    if (disk.roomBytes === 0 && (device !== undefined || endangersReserve()))
-      throw diskFull({ retryable: device !== undefined })
-    const slackBytes =
-      statements.length > 0 && statements.every(onlyDeletes) ? availableBytes * DELETION_SLACK : 0
-    const diskMax = before + disk.roomBytes + Math.floor(slackBytes)
-    // Do not put the disk limit on an offline write, because exceeding it would reject the write permanently.
-    const isTighter = device === undefined && diskMax < (quotaMax ?? Infinity)
-    const outcome = await propose(isTighter ? diskMax : quotaMax)
-    // The measured growth includes that of concurrent writes, so charge only what has not been charged yet.
-    disk.spend(sql.usedBytes(namespace) - Math.max(before, this.#countedBytes.get(namespace) ?? 0))
-    this.#countedBytes.set(namespace, sql.usedBytes(namespace))
-    if (isTighter && isDatabaseFull(outcome.result)) throw diskFull()
+      throw diskFull()
+    const isFree = payer === undefined || !this.#watchesDisk || disk.space === undefined
+    const run = (databaseBytesMax?: number): Promise<T> =>
+      isFree ? propose({ databaseBytesMax }) : this.#growOnDisk(request, databaseBytesMax, propose)
+    const tenant = this.#tenantOf(request.namespace, payer)
+    const outcome = await (tenant === undefined ? run() : this.#growInQuota(request, tenant, payer, run))
+    // The result may be that of an earlier attempt, under limits that have since changed.
+    const exceeded = exceededSpace(outcome.result)
+    if (exceeded === 'disk') throw diskFull()
+    if (exceeded === 'quota')
+      throw new DebrosError('LIMIT_EXCEEDED', 'an earlier attempt with this request id did not fit')
     return outcome
   }
 
-  async #growInQuota<T extends { readonly result: readonly SqlResult[] }>(
+  async #growOnDisk<T extends Applied>(
     request: GrowingRequest,
+    databaseBytesMax: number | undefined,
+    propose: Propose<T>,
+  ): Promise<T> {
+    const { disk, consensus, featureLevel } = this.#components
+    if (disk.roomBytes === 0) this.#checkReserve(request)
+    disk.spend(0)
+    // Exceeding a limit would reject an offline write permanently.
+    if (request.device !== undefined) return await propose({ databaseBytesMax })
+    if (featureLevel.inForce < DETERMINISM_LEVEL) {
+      const diskMax = this.#diskBytesMax(request) ?? Infinity
+      if (diskMax >= (databaseBytesMax ?? Infinity)) return await propose({ databaseBytesMax })
+      const outcome = await propose({ databaseBytesMax: diskMax })
+      if (exceededSpace(outcome.result)) throw diskFull()
+      return outcome
+    }
+    let rejectedAt: number | undefined
+    const run = (changedBytesMax: number): Promise<T> =>
+      propose({ databaseBytesMax, changedBytesMax, diskBytesMax: this.#diskBytesMax(request) }, rejectedAt)
+    // An upload cannot run twice, because its commit consumes it.
+    if (!this.#budgets.isIdle && request.statements !== undefined) {
+      const { commitIndex } = consensus
+      const outcome = await this.#budgets.small(run)
+      if (exceededSpace(outcome.result) !== 'disk' || outcome.index <= commitIndex) return outcome
+      rejectedAt = outcome.index
+    }
+    return await this.#budgets.large(run)
+  }
+
+  #diskBytesMax({ namespace, statements = [] }: GrowingRequest): number | undefined {
+    const { sql, disk } = this.#components
+    if (disk.roomBytes === Infinity) return undefined
+    const isDeletion = statements.length > 0 && statements.every(onlyDeletes)
+    const slackBytes = isDeletion ? Math.floor((disk.space?.availableBytes ?? 0) * DELETION_SLACK) : 0
+    return sql.usedBytes(namespace) + disk.roomBytes + slackBytes
+  }
+
+  /**
+   * On a full disk, most writes are still proposed, so that a retry gets its original outcome. This rejects those that
+   * the limits in an entry cannot keep out of the reserve: the log itself takes room, and before feature level 7,
+   * changed pages are not counted.
+   */
+  #checkReserve({ namespace, statements = [], device }: GrowingRequest): void {
+    const { sql, disk, featureLevel } = this.#components
+    if (device !== undefined) throw diskFull({ retryable: true })
+    const has = (pattern: RegExp): boolean => statements.some((statement) => pattern.test(statement.sql))
+    const deletes = statements.some(onlyDeletes) || has(/(?:^|;)\s*(?:delete|drop)\b/i)
+    if (disk.isBelow(DELETIONS_ONLY) && !deletes) throw diskFull()
+    const isLarge = sql.usedBytes(namespace) > (disk.space?.availableBytes ?? 0) / 2
+    if (featureLevel.inForce < DETERMINISM_LEVEL && isLarge && has(/(?:^|;)\s*update\b/i)) throw diskFull()
+  }
+
+  async #growInQuota<T extends Applied>(
+    request: GrowingRequest,
+    tenant: Tenant,
     payer: Payer,
-    propose: (databaseBytesMax?: number) => Promise<T>,
+    propose: (databaseBytesMax: number) => Promise<T>,
   ): Promise<T> {
     const { namespace } = request
-    const tenant = this.#tenantOf(namespace, payer)
-    if (tenant === undefined) return await propose()
     const { sql } = this.#components
     const roomNow = await this.#roomFor(tenant, payer)
     const slackBytes = Math.floor(sql.usedBytes(namespace) * DELETION_SLACK)
@@ -249,7 +272,7 @@ export class Quotas extends BackgroundJob {
     if (request.device !== undefined && roomNow(slackBytes + DEVICES_SLACK_BYTES).bytes === 0)
       throw new DebrosError('LIMIT_EXCEEDED', exceeded().message, { retryable: true })
     const outcome = await propose(Math.min(sql.usedBytes(namespace) + bytes, Number.MAX_SAFE_INTEGER))
-    if (isDatabaseFull(outcome.result)) throw exceeded()
+    if (exceededSpace(outcome.result) === 'quota') throw exceeded()
     return outcome
   }
 
@@ -264,8 +287,9 @@ export class Quotas extends BackgroundJob {
    * Charges database growth to the callers' daily quotas. This happens when the write is applied, so that a caller is
    * charged even if it does not wait for the result.
    */
-  published({ growth = [] }: PublishedSchemas): void {
-    const { consensus } = this.#components
+  published({ growth = [], pageBytes }: PublishedSchemas): void {
+    const { consensus, disk } = this.#components
+    if (pageBytes !== undefined) disk.notePages(pageBytes)
     // Skip replayed entries, which earlier leaders have already counted.
     if (!consensus.isLeader || !consensus.inherited) return
     for (const { namespace, caller, bytes } of growth)

@@ -17,6 +17,8 @@ import type { SystemStatement } from '../system-database.ts'
  */
 const REMOVED = 'removed'
 const EXEMPT = 'exempt'
+/** The same as no row. The row stays for its version. Before feature level 7, members would read this as unlimited. */
+const DEFAULT = 'default'
 
 export const LIMITS_SCHEMA: SystemStatement = {
   sql: `CREATE TABLE IF NOT EXISTS limits (
@@ -83,7 +85,10 @@ export class StoredLimits {
    */
   of(namespace: string, defaults: NamespaceLimits, names = LIMIT_NAMES): NamespaceLimits {
     const rows = this.#rows.get(namespace)
-    const amounts = names.map((name) => [name, rows?.get(name)?.amount ?? defaults[name]])
+    const amounts = names.map((name) => {
+      const amount = rows?.get(name)?.amount ?? DEFAULT
+      return [name, amount === DEFAULT ? defaults[name] : amount]
+    })
     return Object.fromEntries(amounts.filter(([, amount]) => typeof amount === 'number'))
   }
 

@@ -239,6 +239,15 @@ export class Catalog {
     }
   }
 
+  /** Deletes what crashed uploads have left from before this log index, if the store can list its objects. */
+  async deleteUnlisted(index: number, signal: AbortSignal): Promise<void> {
+    const named = new Set(filesOf(this.timelines).flatMap(objectsOf))
+    for (const name of (await this.#store.list?.()) ?? []) {
+      const from = Number(/^(?:base|log)-(\d{12})-/.exec(name)?.[1])
+      if (from < index && !named.has(name)) await this.#store.remove(name, signal)
+    }
+  }
+
   /**
    * Replaces the catalog, or throws `WriteConflict` if it has changed since it was read. Unreferenced files are queued
    * for deletion.

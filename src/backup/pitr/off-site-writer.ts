@@ -44,6 +44,7 @@ const STOP_MS = 10_000
 /** How long a new leader may take to bring the off-site archive up to date before it is reported as lagging. */
 const LATE_MS = 60_000
 const CONFLICT_ATTEMPTS = 5
+const ERASE_ATTEMPTS = 3
 const UPLOAD_BYTES_MAX = 8 * 1024 * 1024
 /** Once a log file has this many small objects, they are merged into one. */
 const PARTS_MAX = 256
@@ -160,6 +161,8 @@ export class OffSiteWriter {
   /** The log index of the data erasure in progress, if any. */
   #erasing: number | undefined
   #problem: string | undefined
+  /** Consecutive rounds that have ended with a problem. */
+  #failures = 0
   #key: { readonly text: string; readonly id: string } | undefined
 
   constructor(components: OffSiteWriterComponents, init: OffSiteWriterInit) {
@@ -215,8 +218,14 @@ export class OffSiteWriter {
   /** Drops all restore points before this index, and the cluster's earlier timelines. Calls must not overlap. */
   async erase(index: number, signal: AbortSignal): Promise<void> {
     this.#erasing = index
+    this.#failures = 0
     while (this.#erasing !== undefined) {
-      if (this.#components.isLeader() && (await pause(POLL_MS / 30, signal))) continue
+      if (
+        this.#components.isLeader() &&
+        this.#failures < ERASE_ATTEMPTS &&
+        (await pause(POLL_MS / 30, signal))
+      )
+        continue
       this.#erasing = undefined
       throw new Error(this.#problem ?? 'the leader has not erased it; erase again')
     }
@@ -262,6 +271,7 @@ export class OffSiteWriter {
         'updating the off-site archive failed; the leader will retry',
       )
     this.#problem = problem
+    this.#failures = problem === undefined ? 0 : this.#failures + 1
   }
 
   /** Runs one round of uploads. Returns whether the off-site archive has caught up. */
@@ -290,7 +300,12 @@ export class OffSiteWriter {
     if (this.#work && before && before.resets !== resets)
       this.#work.wantedBase ??= lastIndexIn(this.#work.timeline)
     const work = this.#work
-    if (work === undefined) return true
+    if (work === undefined) {
+      // Nothing will be expired while another cluster's timeline is the only kind there. `erase` reports that.
+      if (this.#catalog.timelines.length > 0 && !this.#catalog.timelines.some((one) => this.#isOurs(one)))
+        this.#erasing = undefined
+      return true
+    }
     const isRoutine = !this.#stopping.signal.aborted
     if (isRoutine) await this.#expire()
     if (isRoutine || lastIndexIn(work.timeline) === 0) await this.#addBase(work)
@@ -657,7 +672,10 @@ export class OffSiteWriter {
     const retryNow = this.#audits % 1_000 === 999
     const known =
       (await this.#catalog.emptyTrash(signal, { retryNow })) ?? (retryNow ? undefined : this.#mayDelete)
-    if (this.#erasing === erasing && (erased?.isReady || keepMs === 0)) this.#erasing = undefined
+    if (erasing !== undefined && (erased?.isReady || keepMs === 0)) {
+      if (kept.every((one) => this.#isOurs(one))) await this.#catalog.deleteUnlisted(erasing, signal)
+      if (this.#erasing === erasing) this.#erasing = undefined
+    }
     // Probe the delete permission now, instead of finding out when the first file expires.
     this.#mayDelete = known ?? (await this.#components.store.remove(PROBE, signal))
   }

@@ -25,7 +25,7 @@ type Action = (call: Call, name: string) => Promise<number> | Promise<void>
 const HELP = `
 Usage is the sum over the nodes that respond, since each started. The name _wallets stands for all namespaces that
 wallets have claimed, and '*' for the defaults of all namespaces.
-Limits that you do not name stay unchanged, and "none" removes one.
+Limits that you do not name stay unchanged. "none" removes one, and "default" resets it.
 
 Examples:
   $ debros namespace list

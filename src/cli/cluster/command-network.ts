@@ -1,6 +1,6 @@
 /** `debros health`, `peers`, `peer-id`, `connect` and `disconnect`: the nodes as a client sees them. */
 import { formatDuration } from '../../base/index.ts'
-import type { HealthStatus, PeerInfo } from '../../client/index.ts'
+import type { HealthStatus, NetworkClient, PeerInfo } from '../../client/index.ts'
 import type { CommandContext } from '../commands.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
 import { findLocalPeer } from '../connect/open-client.ts'
@@ -10,21 +10,49 @@ import { visible } from '../shell/display.ts'
 import { formatBytes } from '../shell/progress.ts'
 import { formatTable } from '../table.ts'
 
+const WARNINGS_MS = 4_000
+
 export function addHealthCommand(context: CommandContext): void {
   const command = context.program
     .command('health')
     .summary('check that a cluster works')
     .description('Tests the connection, the database and the key-value store. Exits with 1 if a test fails.')
-  const show = ({ json, io }: CommandCall<object>, health: HealthStatus): number => {
-    io.out(json ? prettyJson(healthToJson(health)) : formatHealth(health, io))
+  const show = (
+    { json, io }: CommandCall<object>,
+    health: HealthStatus,
+    warnings: readonly string[] = [],
+  ): number => {
+    const lines = [
+      formatHealth(health, io),
+      ...warnings.map((text) => `${paint(io, 'yellow', 'Warning')}: ${visible(text)}`),
+    ]
+    io.out(
+      json
+        ? prettyJson({ ...healthToJson(health), ...(warnings.length > 0 && { warnings }) })
+        : lines.join('\n'),
+    )
     return health.status === 'healthy' ? EXIT_OK : EXIT_FAILURE
   }
-  onCluster(command, context, async (call: CommandCall<object>) => show(call, await call.client.health()), {
+  const check = async (call: CommandCall<object>): Promise<number> =>
+    show(call, ...(await Promise.all([call.client.health(), warningsOf(call.client)])))
+  onCluster(command, context, check, {
     offline: (call, why) => {
       if (!call.json) return undefined
       const checks = { connection: why, database: 'not tried', storage: 'not tried' }
       return show(call, { status: 'unhealthy', checks, lastUpdated: new Date(), responseTimeMs: 0 })
     },
+  })
+}
+
+/** Warnings do not change the status, because containers are restarted by it, which would not help. */
+async function warningsOf(client: NetworkClient): Promise<readonly string[]> {
+  const peers = await client
+    .network()
+    .getPeers({ timeoutMs: WARNINGS_MS })
+    .catch(() => []) // the checks report why
+  return peers.flatMap(({ id, connected, isDiskFull }) => {
+    if (!connected) return `${id} is not responding; see "debros doctor"`
+    return isDiskFull ? `the disk of ${id} is full; see "debros doctor"` : []
   })
 }
 

@@ -5,7 +5,7 @@
 import { hash } from 'node:crypto'
 import { ANONYMOUS, isLoopback, type Principal } from '../../api/access/index.ts'
 import type { CallOptions, Credential } from '../../api/index.ts'
-import { DebrosError, hasErrorCode } from '../../base/index.ts'
+import { DebrosError, errorOfAttempt, hasErrorCode } from '../../base/index.ts'
 import {
   type ClientConfig,
   type ClientCredential,
@@ -72,7 +72,10 @@ export class CallerServices implements GatewayServices {
     const call = (method: PropertyKey, ...given: readonly unknown[]): unknown => {
       const options = given.at(-1) as CallOptions | undefined
       const service: object = this.#clientOf(options?.principal).services()[name]
-      return (service as Record<PropertyKey, (...given: unknown[]) => unknown>)[method]?.(...given)
+      const result = (service as Record<PropertyKey, (...given: unknown[]) => unknown>)[method]?.(...given)
+      return result instanceof Promise
+        ? result.catch((error) => Promise.reject(errorOfAttempt(error)))
+        : result
     }
     return new Proxy({} as ClientServices[Name], { get: (_, method) => call.bind(undefined, method) })
   }

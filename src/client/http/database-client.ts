@@ -14,6 +14,7 @@ import {
   AttemptFailure,
   DebrosError,
   Failover,
+  REJECTED_OUTCOME,
   randomRequestId,
   type SqlCode,
   type SqlErrorDetails,
@@ -144,6 +145,8 @@ interface Call {
   readonly body?: string
   /** The idempotency key, set only for writes. A write is applied once, however many nodes receive it. */
   readonly requestId?: string | undefined
+  /** The application has chosen the id. */
+  readonly mayBeRetry?: boolean
   readonly signal: AbortSignal | undefined
 }
 
@@ -230,7 +233,13 @@ class HttpDatabaseClient implements DatabaseClient {
     ].join('&')
     const body = encodeStatements(statements)
     const requestId = isRead ? undefined : (options.requestId ?? randomRequestId())
-    const call = { path: query === '' ? path : `${path}?${query}`, body, requestId, signal }
+    const call = {
+      path: query === '' ? path : `${path}?${query}`,
+      body,
+      requestId,
+      signal,
+      mayBeRetry: !isRead && options.requestId !== undefined,
+    }
     return await this.#call(call, (text, isInDoubt) => {
       const { results, error } = parseExact(text) as { results?: readonly StatementResult[]; error?: string }
       if (error === undefined) return results ?? []
@@ -240,7 +249,7 @@ class HttpDatabaseClient implements DatabaseClient {
   }
 
   #call<T>(
-    { path, body, requestId, signal }: Call,
+    { path, body, requestId, signal, mayBeRetry = false }: Call,
     parse: (text: string, isInDoubt: boolean) => T,
   ): Promise<T> {
     const headers = {
@@ -257,7 +266,7 @@ class HttpDatabaseClient implements DatabaseClient {
           signal: signal === undefined ? timeout : AbortSignal.any([timeout, signal]),
         }
         const { response, text } = await fetchText(this.#fetch, url + path, init, signal)
-        if (response.ok) return parse(text, isInDoubt)
+        if (response.ok) return parse(text, isInDoubt || mayBeRetry)
         const { status } = response
         // The status 503 means that the node did nothing: it knows no leader, or is too busy.
         const outcome = status < 500 || status === 503 ? 'not-applied' : 'unknown'
@@ -267,7 +276,7 @@ class HttpDatabaseClient implements DatabaseClient {
       giveUp: ({ message, outcome, status, cause }, isInDoubt, all) =>
         new DatabaseClientError(
           `${all.at(-1)?.node}: ${message}`,
-          isInDoubt ? 'unknown' : outcome,
+          isInDoubt ? 'unknown' : mayBeRetry ? REJECTED_OUTCOME : outcome,
           status,
           cause,
         ),

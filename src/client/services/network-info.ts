@@ -16,7 +16,7 @@ export class RemoteNetwork extends RemoteService implements NetworkInfo, PeerSer
     const now = new Date()
     return members.map(({ time, error, ...member }) => {
       const { address, reachable, ready, multiaddrs, uptimeMs, wallet, lastSeenMs, ...rest } = member
-      const { id, peerId, leader, voter, version, apiUrl, leaderPriority, ...load } = rest
+      const { id, peerId, leader, voter, version, apiUrl, leaderPriority, isDiskFull, ...load } = rest
       // No running process has an uptime of 0, so 0 means that the node did not say.
       const hasReported = uptimeMs > 0
       return {
@@ -25,6 +25,7 @@ export class RemoteNetwork extends RemoteService implements NetworkInfo, PeerSer
         leader,
         voter,
         leaderPriority: hasReported ? leaderPriority : undefined,
+        ...(isDiskFull && { isDiskFull }),
         version,
         apiUrl,
         addresses: [address, ...multiaddrs],

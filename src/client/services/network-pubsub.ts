@@ -156,8 +156,7 @@ export class RemotePubSub extends RemoteService implements NetworkPubSub {
   }
 
   async #publish(request: Uint8Array, options: NetworkWriteOptions): Promise<void> {
-    const call = writeCall(this.context, { method: 'pubsub/publish', request }, options)
-    await this.context.link().call({ ...call, retryMethod: 'pubsub/repeat' })
+    await this.changeKeyed('pubsub/publish', request, options, 'pubsub/repeat')
   }
 
   async #publishAll({ messages, request, ...options }: MessageBatch): Promise<void> {

@@ -32,7 +32,6 @@ import {
   RemoteService,
   readCall,
   type ServiceContext,
-  writeCall,
 } from './service-call.ts'
 
 export interface NetworkReadOptions extends NetworkCallOptions {
@@ -386,8 +385,9 @@ export class RemoteStorage extends RemoteService implements StorageService {
   async batch(operations: readonly KvOperation[], options?: StorageWriteOptions): Promise<KvAnswer> {
     for (const operation of operations) checkKvOperation(operation)
     const request = KvRequest.encode(kvCommandToWire({ namespace: '', operations }))
-    const call = writeCall(this.context, { method: 'kv/write', request }, options)
-    const result = kvResultFromWire(KvWriteResponse.decode(await this.context.link().call(call)))
+    const result = kvResultFromWire(
+      KvWriteResponse.decode(await this.changeKeyed('kv/write', request, options)),
+    )
     if (result.kind !== 'conflict' || result.actual === undefined) return result
     return { ...result, actual: ownEntry(result.actual) }
   }

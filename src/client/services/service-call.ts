@@ -1,7 +1,7 @@
 /** Shared by the client's services: the link to the cluster, per-call options, and value conversions. */
 
 import type { ReadLevel } from '../../api/index.ts'
-import { checkNamespace, DebrosError, type Events } from '../../base/index.ts'
+import { checkNamespace, DebrosError, type Events, withChosenId } from '../../base/index.ts'
 import { ClientReadLevel } from '../../wire/index.ts'
 import type { ClusterLink, LinkCall } from '../link/cluster-link.ts'
 
@@ -125,8 +125,10 @@ export abstract class RemoteService {
     method: string,
     request: Uint8Array,
     options?: NetworkWriteOptions,
+    retryMethod?: string,
   ): Promise<Uint8Array> {
-    return await this.context.link().call(writeCall(this.context, { method, request }, options))
+    const call = { ...writeCall(this.context, { method, request }, options), retryMethod }
+    return await withChosenId(options, () => this.context.link().call(call))
   }
 }
 

@@ -31,6 +31,7 @@ import {
   SqlEntryDecoder,
   type SqlEntryHead,
   type SqlLoad,
+  spaceLimitsOf,
 } from '../../sql/index.ts'
 import {
   LoadAction,
@@ -330,11 +331,11 @@ const COMMITS = {
 } as const
 
 export function loadToWire(load: SqlLoad): LoadStep {
-  const { namespace, loadId, databaseBytesMax } = load
+  const { namespace, loadId } = load
   const offset = load.step === 'abort' ? 0 : load.offset
   const data = load.step === 'abort' ? new Uint8Array(0) : load.data
   const action = load.step === 'commit' ? COMMITS[load.content] : STEPS[load.step]
-  return { namespace, loadId: requestIdToWire(loadId), action, offset, data, databaseBytesMax }
+  return { namespace, loadId: requestIdToWire(loadId), action, offset, data, ...spaceLimitsOf(load) }
 }
 
 /** The fields that the leader chooses. */
@@ -346,7 +347,7 @@ interface LeaderFields {
 
 /** Decodes one step of a database import. An import's id has the same format as a request id. */
 export function loadFromWire(
-  { namespace, loadId: id, action, offset, data, databaseBytesMax }: LoadStep,
+  { namespace, loadId: id, action, offset, data, ...limits }: LoadStep,
   { timeMs, seed, featureLevel }: LeaderFields,
 ): SqlLoad {
   const common = { mode: 'load', namespace, loadId: requestIdFromWire(id), timeMs, featureLevel } as const
@@ -356,7 +357,15 @@ export function loadFromWire(
     case LoadAction.ABORT:
       return { ...common, step: 'abort' }
     default:
-      return { ...common, step: 'commit', offset, data, content: contentOf(action), seed, databaseBytesMax }
+      return {
+        ...common,
+        step: 'commit',
+        offset,
+        data,
+        content: contentOf(action),
+        seed,
+        ...spaceLimitsOf(limits),
+      }
   }
 }
 

@@ -3,18 +3,25 @@
  * compacts its log. Only the leader rejects writes for lack of space (see `Quotas`), so a committed entry has the same
  * effect on every replica, however full its disk.
  */
+
 import type { Checkup, DiskSpace } from '../../api/index.ts'
 import { DebrosError, errorMessage, type Logger } from '../../base/index.ts'
 import { BackgroundJob, diskSpaceOf, pause } from '../../base/system/index.ts'
+import type { Rpc } from '../../p2p/index.ts'
 import type { Consensus } from '../consensus.ts'
 import type { DataDir } from '../data-dir.ts'
 import { adjustBallast } from './ballast.ts'
 
-/** With more free space than this, writes are not limited, because they cannot use it all between two measurements. */
+/** With more room than this, keys and uploads are not counted, because they cannot use it all between two measurements. */
 const PLENTY_BYTES = 2 * 1024 ** 3
 const MEASURE_MS = { plenty: 1_000, scarce: 100 }
 /** With plenty of free space, the ballast file is only created after this uptime, so short-lived nodes never write it. */
 const BALLAST_AFTER_MS = 10 * 60_000
+/** Within the reserve, one write may change pages worth this share of the free space beyond `KEPT_BYTES`. */
+const RESERVE_SHARE = 1 / 4
+const KEPT_BYTES = 16 * 1024 * 1024
+/** A leader that has little room says so to the others, who remember it for this long. */
+const TIGHT = { method: 'cluster/disk-tight', timeoutMs: 3_000 }
 const RELIEVE_MS = 1_000
 const HAND_OVER_MS = 5_000
 const LIMITS = { timeoutMs: 60_000 }
@@ -27,6 +34,7 @@ const SNAPSHOTS_TO_FREE = 8
 interface DiskReserveComponents {
   readonly consensus: Consensus
   readonly dataDir: Pick<DataDir, 'kind' | 'location'>
+  readonly rpc: Rpc
   readonly logger: Logger
 }
 
@@ -43,17 +51,28 @@ export class DiskReserve extends BackgroundJob {
   /** The latest disk space measurement. Undefined for in-memory nodes, and on file systems that report no size. */
   space: DiskSpace | undefined
   /**
-   * How many bytes the data has grown by that may not be on disk yet. `#saving` tracks a portion of this growth: its
+   * How many bytes keys and uploads have added that may not be on disk yet. `#saving` tracks a portion of this growth: its
    * `bytes` will be on disk once a snapshot reaches its `index`.
    */
   #unsavedBytes = 0
-  #saving = { index: 0, bytes: 0 }
+  #saving = { index: 0, bytes: 0, pageBytes: 0 }
+  /** The size of all SQL pages, and how much of that the last measurement includes. */
+  readonly #pages = { bytes: 0, measured: Infinity }
+  /** The most that SQL pages can wait in memory. */
+  readonly #cacheBytes: number
+  #leaderTightMs = -Infinity
+  #announcedMs = -Infinity
   #snapshotsDue = SNAPSHOTS_TO_FREE
   #relievedMs = 0
   #askedMs = -Infinity
 
-  constructor(components: DiskReserveComponents) {
+  constructor(components: DiskReserveComponents, { cacheBytes }: { readonly cacheBytes: number }) {
     super()
+    this.#cacheBytes = cacheBytes
+    components.rpc.handle(TIGHT.method, 'member', async () => {
+      this.#leaderTightMs = performance.now()
+      return new Uint8Array()
+    })
     this.#components = components
   }
 
@@ -64,11 +83,44 @@ export class DiskReserve extends BackgroundJob {
     this.start()
   }
 
-  /** Headroom in bytes; Infinity if no write could exhaust it. */
+  get #pendingBytes(): number {
+    return this.#unsavedBytes + Math.max(0, this.#pages.bytes - this.#pages.measured)
+  }
+
+  get #freeBytes(): number {
+    return (this.space?.availableBytes ?? Infinity) - this.#pendingBytes
+  }
+
+  /** By how much the data may grow; Infinity if that is plenty. */
   get roomBytes(): number {
-    if (this.space === undefined) return Infinity
-    const bytes = this.space.availableBytes - this.space.reserveBytes - this.#unsavedBytes
+    const bytes = this.#freeBytes - (this.space?.reserveBytes ?? 0)
     return bytes > PLENTY_BYTES ? Infinity : Math.max(0, bytes)
+  }
+
+  /** The size of the SQL pages that writes may add or change. Deleting changes pages, so this reaches into the reserve. */
+  get changeableBytes(): number {
+    const free = this.#freeBytes
+    return Math.max(0, free - (this.space?.reserveBytes ?? 0), (free - KEPT_BYTES) * RESERVE_SHARE)
+  }
+
+  /** Writes are rejected before the last byte of room is used, because they are larger than that. */
+  get isFull(): boolean {
+    return this.roomBytes < (this.space?.reserveBytes ?? 0) / 16
+  }
+
+  /** Whether this node's disk or the leader's may reject a write soon. */
+  get isTight(): boolean {
+    return this.#hasLittleRoom || performance.now() < this.#leaderTightMs + TIGHT.timeoutMs
+  }
+
+  get #hasLittleRoom(): boolean {
+    return this.roomBytes < (this.space?.reserveBytes ?? 0) / 2
+  }
+
+  /** Call this with the size of all SQL pages, whenever it has changed. */
+  notePages(bytes: number): void {
+    this.#pages.bytes = bytes
+    this.#pages.measured = Math.min(this.#pages.measured, bytes)
   }
 
   /** Whether free space is below this multiple of the reserve. */
@@ -96,6 +148,7 @@ export class DiskReserve extends BackgroundJob {
     let relieving: Promise<void> | undefined
     while (await pause(MEASURE_MS[this.roomBytes < Infinity ? 'scarce' : 'plenty'], this.signal)) {
       await this.#measure(this.roomBytes < Infinity || performance.now() - sinceMs > BALLAST_AFTER_MS)
+      this.#announceTight()
       if (relieving !== undefined) continue
       relieving = this.#reclaimSpace()
         .catch((error: unknown) => this.#logFailure(error))
@@ -105,18 +158,31 @@ export class DiskReserve extends BackgroundJob {
     }
   }
 
+  #announceTight(): void {
+    const { consensus, rpc } = this.#components
+    if (!consensus.isLeader || !this.#hasLittleRoom || performance.now() < this.#announcedMs + RELIEVE_MS)
+      return
+    this.#announcedMs = performance.now()
+    for (const member of consensus.config.members.filter(({ id }) => id !== consensus.leaderId))
+      rpc.call(member, TIGHT.method, new Uint8Array(), TIGHT).catch(() => {}) // it may be down, or too old
+  }
+
   async #measure(mayCreate: boolean): Promise<void> {
     const { consensus, dataDir, logger } = this.#components
     const { snapshot, applied } = consensus.status
+    const pageBytes = this.#pages.bytes
     const [wasLow, wasFull] = [this.isBelow(2), this.isBelow(1)]
     await adjustBallast(dataDir.location, { mayCreate }).catch((error: unknown) => this.#logFailure(error))
     const found = await diskSpaceOf(dataDir.location).catch((error: unknown) => this.#logFailure(error))
     if (!found?.totalBytes) return
     this.space = { availableBytes: found.availableBytes, reserveBytes: found.reserveBytes }
+    let onDisk = pageBytes - this.#cacheBytes
     if ((snapshot?.index ?? 0) >= this.#saving.index) {
+      onDisk = Math.max(onDisk, this.#saving.pageBytes)
       this.#unsavedBytes -= this.#saving.bytes
-      this.#saving = { index: applied, bytes: this.#unsavedBytes }
+      this.#saving = { index: applied, bytes: this.#unsavedBytes, pageBytes }
     }
+    this.#pages.measured = Math.max(this.#pages.measured, Math.min(onDisk, this.#pages.bytes))
     if (this.isBelow(1) && !wasFull)
       logger.error(
         { ...this.space },
@@ -135,10 +201,10 @@ export class DiskReserve extends BackgroundJob {
     const { consensus } = this.#components
     const reserveBytes = this.space?.reserveBytes ?? 0
     if (this.roomBytes > reserveBytes) return
-    const isUrgent = this.#unsavedBytes > reserveBytes / 4
+    const isUrgent = this.#pendingBytes > reserveBytes / 4
     if (!isUrgent && performance.now() < this.#relievedMs + RELIEVE_MS) return
     this.#relievedMs = performance.now()
-    const isTight = this.roomBytes < reserveBytes / 2
+    const isTight = this.#hasLittleRoom
     if (isTight && consensus.isLeader)
       await this.#transferLeadership().catch((error: unknown) => this.#logFailure(error))
     if (consensus.isLeader && isTight && this.#snapshotsDue-- > 0) await this.#relief?.touch(LIMITS)
@@ -177,6 +243,6 @@ export class DiskReserve extends BackgroundJob {
  */
 export function diskFull({ retryable = false } = {}): DebrosError {
   const message =
-    "the leader's disk is too full for this write. Reads and deletions still work: delete data, or enlarge the disk"
+    "the leader's disk is too full for this write. Enlarge the disk, drop a table, or delete a range of rows; delete scattered rows in small batches"
   return new DebrosError('DISK_FULL', message, { retryable })
 }

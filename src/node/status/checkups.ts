@@ -45,7 +45,7 @@ export interface CheckupComponents {
   readonly host: Pick<PeerHost, 'connection'>
   readonly members: Pick<MemberTable, 'list'>
   readonly dataDir: Pick<DataDir, 'measureDisk'>
-  readonly disk: Pick<DiskReserve, 'space'>
+  readonly disk: Pick<DiskReserve, 'space' | 'isFull'>
   readonly hosting?: Pick<Hosting, 'problems' | 'certificateExpiresMs'> | undefined
   readonly isReady: () => boolean
   readonly stateMachine: Pick<NodeStateMachine, 'integrity'>

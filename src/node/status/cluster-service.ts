@@ -220,6 +220,7 @@ export class Cluster implements ClusterService {
       revision: REVISION,
       gatewayAddress: this.#init.gatewayUrl() ?? '',
       ...registration,
+      isDiskFull: this.#components.disk.isFull || undefined,
       registered: true,
     }
   }
@@ -351,8 +352,9 @@ export class Cluster implements ClusterService {
 }
 
 function registrationOf(info: NodeInfo): NodeRegistration {
-  const { ready, wallet, multiaddrs, cpu, memoryBytes, connections, uptimeMs, leaderPriority } = info
-  return { ready, wallet, multiaddrs, cpu, memoryBytes, connections, uptimeMs, leaderPriority }
+  const { ready, wallet, multiaddrs, cpu, memoryBytes, connections, uptimeMs, leaderPriority, isDiskFull } =
+    info
+  return { ready, wallet, multiaddrs, cpu, memoryBytes, connections, uptimeMs, leaderPriority, isDiskFull }
 }
 
 /** Maps Raft roles to rqlite's state names. rqlite has no pre-vote state. */

@@ -106,9 +106,9 @@ export class DedupTable {
     return this.#forgottenThrough > since ? { kind: 'forgotten' } : { kind: 'new' }
   }
 
-  /** Records an outcome, and evicts the oldest if there are too many. */
+  /** Records an outcome, which supersedes any that its attempt began after. Evicts the oldest if there are too many. */
   record(tag: RequestTag, index: number, outcome: Uint8Array): RecordedOutcome {
-    assert(!this.#store.has(tag.id), 'a request is carried out once')
+    assert((this.#store.get(tag.id)?.index ?? 0) <= tag.since, 'a request is carried out once')
     const kept = outcome.byteLength <= this.#limits.outcomeBytesMax ? outcome : undefined
     const remembered = { id: tag.id, index, timeMs: tag.timeMs, outcome: kept }
     this.#add(remembered)
@@ -177,7 +177,7 @@ export class DedupTable {
     this.replace([...this.entries()].map(redacted), this.#forgottenThrough)
   }
 
-  /** Adds an outcome that another table has recorded. Returns false if there is one with the same id. */
+  /** Adds an outcome that another table has recorded. Returns false if its id has one that is at least as new. */
   addEncoded({ bytes, outcome }: EncodedOutcome): boolean {
     if (!this.#store.addEncoded(bytes)) return false
     this.#bytes += OUTCOME_OVERHEAD_BYTES + (outcome?.byteLength ?? 0)

@@ -24,17 +24,18 @@ export class IdTable {
   }
 
   /**
-   * Finds the position with this hash that satisfies `isIt`. `begin` must be a lower bound on all positions in the
+   * Finds the last position with this hash that satisfies `isIt`. `begin` must be a lower bound on all positions in the
    * table.
    */
   find(hash: number, begin: number, isIt: (position: number) => boolean): number | undefined {
     const slots = this.#slots
+    let last: number | undefined
     for (let at = hash & this.#mask; ; at = (at + 1) & this.#mask) {
       const mark = slots[at * SLOT_LENGTH + 1] as number // `at` is within the array
-      if (mark === 0) return undefined
+      if (mark === 0) return last
       if (slots[at * SLOT_LENGTH] !== hash) continue
       const position = begin + ((mark - markOf(begin)) >>> 0)
-      if (isIt(position)) return position
+      if (position > (last ?? -1) && isIt(position)) last = position
     }
   }
 

@@ -180,18 +180,19 @@ export class OutcomeStore {
     this.#size++
   }
 
-  /** Adds an encoded outcome. Returns false if its request id is already stored. */
+  /** Adds an encoded outcome. Returns false if its request id has one that is at least as new. */
   addEncoded(bytes: Uint8Array): boolean {
     for (let i = 0; i < REQUEST_ID_BYTES; i++) this.#id.setUint8(i, bytes[i] as number)
     const hash = this.#hashOf(this.#id, 0)
-    if (this.#table.find(hash, this.#released, this.#isWanted) !== undefined) return false
+    const known = this.#table.find(hash, this.#released, this.#isWanted)
+    if (
+      known !== undefined &&
+      this.#bytes.read(known).index >= indexAt(new DataView(bytes.buffer), bytes.byteOffset)
+    )
+      return false
     this.#table.add(hash, this.#bytes.addEncoded(bytes))
     this.#size++
     return true
-  }
-
-  has(id: string): boolean {
-    return this.#find(id) !== undefined
   }
 
   get(id: string): RecordedOutcome | undefined {

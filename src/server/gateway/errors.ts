@@ -2,7 +2,7 @@
  * The gateway's errors and error responses. Every error body is `{ error, code }`, with extra fields for a failed
  * statement.
  */
-import { DebrosError, type DebrosErrorOptions } from '../../base/index.ts'
+import { DebrosError, type DebrosErrorOptions, OUTCOME_HEADER } from '../../base/index.ts'
 import { HttpError, type ShortReply } from '../http/index.ts'
 
 interface GatewayErrorOptions extends DebrosErrorOptions {
@@ -25,7 +25,12 @@ export class GatewayError extends DebrosError {
 /** Reports SQLite's errors as a 400, because a retry would not help. Other errors stay as they are. */
 export function asSqlError(error: unknown): unknown {
   if (!(error instanceof DebrosError) || error.code !== 'SQL_FAILED') return error
-  return new GatewayError('SQL_ERROR', 400, error.message, { details: error.details, outcome: error.outcome })
+  const { message, details, outcome } = error
+  return new GatewayError('SQL_ERROR', 400, message, {
+    details,
+    outcome,
+    headers: { [OUTCOME_HEADER]: outcome },
+  })
 }
 
 export function invalidRequest(message: string): GatewayError {

@@ -1,8 +1,10 @@
 /** Sends a response: in one write if it is small, otherwise streamed with backpressure. */
+
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { Readable } from 'node:stream'
 import { TLSSocket } from 'node:tls'
+import { OUTCOME_HEADER, REJECTED_OUTCOME } from '../../base/index.ts'
 import type { HttpReply, ShortReply } from './reply.ts'
 
 const CONTENT_TYPES = {
@@ -69,7 +71,7 @@ export class Sender {
   ): void {
     const { body = '' } = answer
     setSendTimeout(response, timeoutMs)
-    response.writeHead(answer.status, this.#headers(answer, true, Buffer.byteLength(body)))
+    response.writeHead(answer.status, this.#headers(response, answer, true, Buffer.byteLength(body)))
     response.flushHeaders()
     if (body !== '') response.write(body)
 
@@ -94,7 +96,7 @@ export class Sender {
     body: string | Uint8Array,
     options: SendOptions,
   ): undefined {
-    response.writeHead(answer.status, this.#headers(answer, options.close, Buffer.byteLength(body)))
+    response.writeHead(answer.status, this.#headers(response, answer, options.close, Buffer.byteLength(body)))
     response.end(body)
     // Set a send timeout only if some data is still buffered, rather than already accepted by the kernel.
     if (response.socket?.writableLength !== 0) setSendTimeout(response, options.timeoutMs)
@@ -102,7 +104,7 @@ export class Sender {
 
   #sendStream(response: ServerResponse, answer: HttpReply, stream: Readable, options: SendOptions): Readable {
     setSendTimeout(response, options.timeoutMs)
-    response.writeHead(answer.status, this.#headers(answer, options.close))
+    response.writeHead(answer.status, this.#headers(response, answer, options.close))
     stream.on('error', (error) => {
       options.onBroken(error)
       cutOff(response)
@@ -111,10 +113,14 @@ export class Sender {
     return stream
   }
 
-  #headers(answer: HttpReply, close: boolean, length?: number): OutgoingHttpHeaders {
+  #headers({ req }: ServerResponse, answer: HttpReply, close: boolean, length?: number): OutgoingHttpHeaders {
     const headers: OutgoingHttpHeaders = { ...this.#headersOf.get(answer.type), ...answer.headers }
     if (length !== undefined && answer.status !== 204 && answer.status !== 304)
       headers['content-length'] = length
+    // A 400 with an outcome is a failed statement, which is final.
+    const isRejection = answer.status > 400 || (answer.status === 400 && !headers[OUTCOME_HEADER])
+    if (isRejection && req.headers['idempotency-key'] !== undefined)
+      headers[OUTCOME_HEADER] = REJECTED_OUTCOME
     if (close) headers.connection = 'close'
     return headers
   }

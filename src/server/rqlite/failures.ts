@@ -4,7 +4,7 @@
  * `error`, so that clients which only check the status do not retry it.
  */
 
-import { DebrosError } from '../../base/index.ts'
+import { DebrosError, OUTCOME_HEADER } from '../../base/index.ts'
 import { errorReply, type HttpReply } from '../http/index.ts'
 import type { Handler } from './context.ts'
 import { REFUSALS_PER_SECOND } from './defaults.ts'
@@ -88,7 +88,7 @@ const MAPPINGS: Readonly<Record<string, Mapping>> = {
 }
 
 /** Distinguishes a rejection from an unknown outcome, since rqlite's API uses status 500 for both. */
-const NOT_APPLIED = { 'x-debros-outcome': 'not-applied' }
+const NOT_APPLIED = { [OUTCOME_HEADER]: 'not-applied' }
 
 /** Converts an error to a response, and rethrows unexpected errors. `prefix` is prepended to the message of a 500. */
 export function failureReply(error: unknown, kind: RequestKind, prefix = ''): HttpReply {

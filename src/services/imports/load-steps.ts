@@ -172,8 +172,8 @@ export class LoadSteps {
     const countTime = (ms: number) => identity.tenants.usage.add(step.namespace, 'writeTimeMs', ms)
     if ('data' in step) quotas.takeDisk(step.data.length)
     if ('data' in step) identity.tenants.usage.add(step.namespace, 'writtenBytes', step.data.length)
-    const { result, index } = await quotas.grow(step, request && payer, (databaseBytesMax) => {
-      const command = { kind: 'load', request, load: { ...load, databaseBytesMax } } as const
+    const { result, index } = await quotas.grow(step, request && payer, (space) => {
+      const command = { kind: 'load', request, load: { ...load, ...space } } as const
       return commit<readonly SqlResult[]>(consensus, command, limits, countTime)
     })
     return { results: result, raftIndex: index, servedBy: this.#servedBy() }

@@ -16,8 +16,15 @@ import {
   toStatements,
   type WriteQueueStatus,
 } from '../../api/index.ts'
-import { assert, type Counters, DebrosError, type Logger, TIMER_MS_MAX } from '../../base/index.ts'
-import { DEFAULT_TIMEOUT_MS, principalIn, WRITE_QUEUE_BYTES_MAX } from '../../cluster/index.ts'
+import {
+  assert,
+  type Counters,
+  DebrosError,
+  type Logger,
+  TIMER_MS_MAX,
+  withinLimits,
+} from '../../base/index.ts'
+import { DEFAULT_TIMEOUT_MS, limitsOf, principalIn, WRITE_QUEUE_BYTES_MAX } from '../../cluster/index.ts'
 import { inspectRequest } from '../../sql/index.ts'
 import { entryBytesOf } from '../imports/large-requests.ts'
 import {
@@ -34,6 +41,7 @@ type QueueSettings = Pick<WriteQueueStatus, 'capacity' | 'batchSize' | 'timeoutM
 
 interface QueuedWritesComponents {
   readonly database: RepeatableWrites & { authorizeWrite(options: QueueOptions & SqlAccessOptions): void }
+  readonly disk?: { readonly isTight: boolean }
   readonly counters: Counters
   readonly logger: Logger
 }
@@ -99,7 +107,15 @@ export class QueuedWrites implements GuardedWriteQueue {
     this.#components.counters.add('queue', 'statements_rx', statements.length)
     const heldBytes = heldBytesOf(statements)
     const usesSession = inspectRequest(statements).usesSession !== false
-    return await this.#accept({ statements, options, bytes, heldBytes, usesSession, isMarker: false })
+    const queued = await this.#accept({ statements, options, bytes, heldBytes, usesSession, isMarker: false })
+    // Only running the write tells whether it fits, and it must not be acknowledged if it does not.
+    if (this.#components.disk?.isTight)
+      await withinLimits<void>(
+        limitsOf(given),
+        'unknown',
+        (done) => void queued.written.then(() => done(undefined), done),
+      )
+    return queued
   }
 
   async flush(given: QueueOptions & SqlAccessOptions): Promise<QueuedWrite> {

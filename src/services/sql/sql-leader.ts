@@ -116,10 +116,10 @@ export class SqlLeader implements LeaderHandler<LeaderRequest, DatabaseResponse>
     const { usage } = this.#components.identity.tenants
     const countTime = (ms: number) => usage.add(request.namespace, 'writeTimeMs', ms)
     const write = () =>
-      quotas.grow(request, payer, (databaseBytesMax) => {
+      quotas.grow(request, payer, (space, after = since) => {
         const entry = encodeSqlEntry({
-          request: { id, since, timeMs },
-          command: Object.assign(command, { databaseBytesMax }),
+          request: { id, since: after, timeMs },
+          command: Object.assign(command, space),
         })
         usage.add(request.namespace, 'writtenBytes', entry.length)
         const both =

@@ -12,7 +12,7 @@ import {
 import type { RequestOutcome } from '../../raft/dedup/index.ts'
 import { EVENT } from '../changes/captured-changes.ts'
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
-import { DATABASE_FULL, errorResult, hasInternalError } from '../errors.ts'
+import { errorResult, hasInternalError } from '../errors.ts'
 import type { BlockFile } from '../pages/block-file.ts'
 import { normalizeHeader } from '../pages/database-image.ts'
 import { usedBytes } from '../pages/free-pages.ts'
@@ -27,6 +27,7 @@ import { crashedPartOf } from './entry-parts.ts'
 import type { SqlState } from './replicated-state.ts'
 import { decodeBranch, decodeSqlParts } from './request-codec.ts'
 import type { Sharing, SharingItem } from './sharing.ts'
+import { spaceLimitsOf, watchGrowth } from './space-limits.ts'
 
 /**
  * An item for the engine to apply. For a command of mode `query`, `isAbandoned` cancels it once no caller is waiting
@@ -168,12 +169,14 @@ export class SqlApplier {
 
   /** Applies a request that was split across several log entries. If a chunk is missing, no outcome is recorded. */
   #applyStaged(item: EngineItem, load: LoadCommit): SqlOutcome {
-    const { timeMs, seed, featureLevel = FIRST_LEVEL, databaseBytesMax } = load
+    const { timeMs, seed, featureLevel = FIRST_LEVEL } = load
     this.#state.loads.forget(timeMs)
     const content = this.#state.loads.finish(load)
     if (typeof content === 'string') {
       return (
-        (item.request && this.#state.history.recall(item.request, item.wantResults)) ?? { kind: 'forgotten' }
+        (item.request && this.#state.history.recall(item.request, item.wantResults, featureLevel)) ?? {
+          kind: 'forgotten',
+        }
       )
     }
     const entry = new Uint8Array(content.size)
@@ -185,7 +188,7 @@ export class SqlApplier {
     const skipped = load.rejection && { rejection: load.rejection, caller: undefined }
     return this.#applyOnce({
       ...item,
-      command: { ...command, timeMs, seed, featureLevel, salt, databaseBytesMax, ...skipped },
+      command: { ...command, timeMs, seed, featureLevel, salt, ...spaceLimitsOf(load), ...skipped },
     })
   }
 
@@ -201,7 +204,7 @@ export class SqlApplier {
     this.#state.index = index
     this.#onEntry?.(index)
     const request = command.mode === 'query' ? undefined : item.request
-    const earlier = request && this.#state.history.recall(request, wantResults)
+    const earlier = request && this.#state.history.recall(request, wantResults, command.featureLevel)
     if (earlier !== undefined) return earlier
 
     const rememberBytesMax = request && this.#state.history.bytesMax
@@ -294,12 +297,11 @@ function loadContent(target: Target, content: BlockFile): SqlResult[] {
 
 /** Replaces a namespace's database with a file. Returns an error if the file is rejected. */
 function replaceDatabase(target: Target, file: BlockFile): SqlResult[] {
-  const { databases, namespace, recorder, databaseBytesMax = Infinity } = target
+  const { databases, namespace, recorder } = target
   try {
     normalizeHeader(file)
-    const present = databases.get(namespace)?.file
-    const bytesMax = Math.max(databaseBytesMax, present ? usedBytes(present) : 0)
-    if (usedBytes(file) > bytesMax) throw new DebrosError('LIMIT_EXCEEDED', DATABASE_FULL)
+    const lack = watchGrowth(target, databases.get(namespace)?.file)(file)
+    if (lack !== undefined) throw new DebrosError('LIMIT_EXCEEDED', lack)
   } catch (error) {
     file.discard()
     if (!(error instanceof DebrosError)) throw error

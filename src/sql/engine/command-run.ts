@@ -33,6 +33,8 @@ export interface CommandRunInit {
 
 export class CommandRun {
   readonly undoPoint: UndoPoint
+  /** Whether the last attempt exceeded `changedBytesMax`, so that it must be reverted. */
+  isOutOfPages = false
   readonly #database: WritableDatabase
   readonly #init: CommandRunInit
 
@@ -79,6 +81,7 @@ export class CommandRun {
       const { bypassesCaches } = session.connection
       const hasError = results.some(({ kind }) => kind === 'error')
       if ((guard?.isEstimate === true && guard.isSpent) || (bypassesCaches && !isCold)) return undefined
+      if (this.isOutOfPages && !session.isLarge) return results
       if (session.isLarge || (session.misreports && !mayReplace(command) && hasError)) return undefined
       // Leave the connection with the caches of one that has just opened this file. A rollback can make those of a
       // virtual table stale: a full-text table, for example, keeps using a setting that was rolled back.
@@ -180,7 +183,9 @@ export class CommandRun {
         ? runSession(connection, runner, statements, transactionChanges)
         : runEach(runner, statements)
     }
+    connection.limitPages(command.changedBytesMax)
     const results = explained(session, () => session.recording(recorder, run))
+    this.isOutOfPages = connection.limitPages()
     // The counters of other callers must not leak to this one, nor the other way round.
     if (hasOwnCounters) connection.sticky = sticky
     return results

@@ -1,7 +1,6 @@
 /** The database of one namespace: applies commands and imports to it. */
 
 import {
-  detailsOf,
   FAILURES_LEVEL,
   FIRST_LEVEL,
   RESTRICTED_CALLERS_LEVEL,
@@ -9,9 +8,8 @@ import {
 } from '../../base/index.ts'
 import { foreignKeysOf } from '../batches/plan.ts'
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
-import { DATABASE_FULL, errorResult, replicatedDetails } from '../errors.ts'
+import { errorResult, replicatedDetails } from '../errors.ts'
 import type { BlockFile, UndoableFile } from '../pages/block-file.ts'
-import { usedBytes } from '../pages/free-pages.ts'
 import { addsRules, CREATE_RULES_TABLE, type Rule, rulesIn } from '../row-security/rules-table.ts'
 import { ChangeKeeping } from '../session/change-keeping.ts'
 import { accessOf, explained, problemOfNew } from '../session/session.ts'
@@ -20,7 +18,7 @@ import type { DatabaseFile } from '../sqlite/memory-vfs.ts'
 import { statementSeed } from '../sqlite/random.ts'
 import { RowKeeper } from '../statements/row-keeper.ts'
 import { applyDeviceWrites, type DeviceTarget } from '../sync/device-writes.ts'
-import type { SqlCommand, SqlResult } from '../types.ts'
+import type { SpaceLimits, SqlCommand, SqlResult } from '../types.ts'
 import { CommandRun, type CommandRunInit } from './command-run.ts'
 import { mayReplace, traitsOf } from './command-traits.ts'
 import { DatabaseReads } from './database-reads.ts'
@@ -28,12 +26,8 @@ import { applyRemaining } from './entry-parts.ts'
 import { loadText } from './load-text.ts'
 import { OpenDatabase } from './open-database.ts'
 import { canShare, SharedTransaction } from './shared-transaction.ts'
+import { DISK_FULL, watchGrowth } from './space-limits.ts'
 import { UndoPoint } from './undo-point.ts'
-
-/** Whether these are the results of a command that exceeds its `databaseBytesMax`. */
-export function isDatabaseFull([result]: readonly SqlResult[]): boolean {
-  return result?.kind === 'error' && detailsOf(result).reason === 'database-full'
-}
 
 /**
  * The sentinel result of a trial run (a first attempt with a tiny budget) that exceeds its budget. Compared by
@@ -99,24 +93,19 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
    */
   #apply(init: CommandRunInit, rules?: readonly Rule[]): SqlResult[] {
     const { command } = init
-    const { databaseBytesMax } = command
-    const bytesMax =
-      databaseBytesMax === undefined ? undefined : Math.max(databaseBytesMax, usedBytes(this.file))
+    const exceeded = watchGrowth(command, this.file)
     const run = new CommandRun(this, init)
     let results = run.results()
-    const isFull = bytesMax !== undefined && usedBytes(this.file) > bytesMax
-    const problem = isFull ? DATABASE_FULL : rules && problemOfNew(this.#connection, rules)
-    const isUndone = command.batch !== undefined && results[0]?.kind === 'error' // see `runBatch`
+    const lack = run.isOutOfPages ? DISK_FULL : exceeded(this.file)
+    const problem = lack ?? (rules && problemOfNew(this.#connection, rules))
+    const isUndone = !run.isOutOfPages && command.batch !== undefined && results[0]?.kind === 'error' // see `runBatch`
     const isStopped = command.isTrial === true && results.some((result) => isTimeout(result, command))
     if (problem !== undefined || isStopped || isUndone) {
       run.undoPoint.revert()
       if (isStopped) results = TRIAL_STOPPED
       else if (!isUndone)
         results = [
-          errorResult(
-            `${problem}; nothing of the request was done`,
-            isFull ? 'database-full' : 'rule-broken',
-          ),
+          errorResult(`${problem}; nothing of the request was done`, lack ? 'database-full' : 'rule-broken'),
         ]
     }
     run.undoPoint.settle()
@@ -132,12 +121,15 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
     const session = this.open({ foreignKeys: foreignKeysOf(commands[0] ?? {}) })
     // The file never shrinks during a shared transaction, so if it is within the size limit at the end, it was within
     // the limit after each command.
-    const fits = (): boolean =>
-      commands.every(({ databaseBytesMax = Infinity }) => this.file.size <= databaseBytesMax)
+    const least = (limit: keyof SpaceLimits): number =>
+      commands.reduce((bytes, command) => Math.min(bytes, command[limit] ?? Infinity), Infinity)
+    const fits = (): boolean => this.file.size <= Math.min(least('databaseBytesMax'), least('diskBytesMax'))
     if (!canShare(session, this.file) || !fits()) return undefined
     if (this.components.watch() !== undefined && commands.some(mayReplace)) session.expectReplace()
     const { analyses, elapsedMs } = this.components
     const undoPoint = new UndoPoint(this)
+    // If all commands together stay within the smallest budget, each would have stayed within its own.
+    session.connection.limitPages(least('changedBytesMax'))
     return new SharedTransaction({ session, analyses, elapsedMs, fits, undoPoint })
   }
 
@@ -147,13 +139,14 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
    */
   load(
     content: BlockFile,
-    { timeMs, seed, databaseBytesMax = Infinity }: Pick<SqlCommand, 'timeMs' | 'seed' | 'databaseBytesMax'>,
+    { timeMs, seed, ...limits }: Pick<SqlCommand, 'timeMs' | 'seed'> & SpaceLimits,
     recorder?: ChangeRecorder,
   ): SqlResult[] {
-    const bytesMax = Math.max(databaseBytesMax, usedBytes(this.file))
+    const exceeded = watchGrowth(limits, this.file)
     const undoPoint = new UndoPoint(this, recorder)
     const session = this.openFresh(timeMs)
     if (recorder !== undefined) session.expectReplace()
+    session.connection.limitPages(limits.changedBytesMax)
     let results = explained(session, () =>
       session.recording(recorder, () =>
         loadText(session.connection, content, {
@@ -165,10 +158,12 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
         }),
       ),
     )
+    const isOutOfPages = session.connection.limitPages()
     if (session.connection.ranOutOfMemory) results = [...results.slice(0, -1), undoPoint.outOfMemory(session)]
-    if (usedBytes(this.file) > bytesMax) {
+    const lack = isOutOfPages ? DISK_FULL : exceeded(this.file)
+    if (lack !== undefined) {
       undoPoint.revert()
-      results = [errorResult(DATABASE_FULL, 'database-full')]
+      results = [errorResult(lack, 'database-full')]
     }
     undoPoint.settle()
     this.dropSession()

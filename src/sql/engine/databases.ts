@@ -155,6 +155,7 @@ export class Databases {
       isReset,
       pages,
       databases,
+      pageBytes: this.#store.usedBytes,
       ...reports,
     }
   }

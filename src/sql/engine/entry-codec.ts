@@ -53,6 +53,8 @@ const REQUEST = {
   plan: 0x6a,
   parts: 0x72,
   isTrial: 0x78,
+  diskBytesMax: 0x80,
+  changedBytesMax: 0x88,
 } as const
 const PARTS = { count: 0x08, stepsMax: 0x10 } as const
 const CALLER = { id: 0x0a, claims: 0x12 } as const
@@ -105,6 +107,8 @@ export function encodeSqlEntry({ request, command }: SqlEntry): Uint8Array<Array
   }
   if (command.parts !== undefined) putParts(command.parts)
   putCount(REQUEST.isTrial, Number(command.isTrial ?? false))
+  putOptional(REQUEST.diskBytesMax, command.diskBytesMax)
+  putOptional(REQUEST.changedBytesMax, command.changedBytesMax)
   writer.close(from)
   return writer.take()
 }
@@ -166,7 +170,7 @@ function putCount(field: number, count: number): void {
 
 function putOptional(field: number, count: number | undefined): void {
   if (count === undefined) return
-  writer.byte(field)
+  writer.count(field)
   writer.count(count)
 }
 
@@ -310,7 +314,7 @@ export class SqlEntryDecoder {
     }
     const end = messageEnd(reader)
     while (reader.at < end) {
-      const field = reader.byte()
+      const field = reader.count()
       switch (field) {
         case REQUEST.namespace:
           command.namespace = reader.text()
@@ -354,11 +358,17 @@ export class SqlEntryDecoder {
         case REQUEST.valueBytesMax:
           command.valueBytesMax = reader.count()
           break
+        case REQUEST.diskBytesMax:
+          command.diskBytesMax = reader.count()
+          break
+        case REQUEST.changedBytesMax:
+          command.changedBytesMax = reader.count()
+          break
         case REQUEST.databaseBytesMax:
           command.databaseBytesMax = reader.count()
           break
         default:
-          skipField(reader, field)
+          skipField(reader, field & 7) // the whole tag has been read
       }
     }
     checkEnd(reader, end)

@@ -14,7 +14,7 @@ export interface PublishedDatabase {
 }
 
 /** The differences from the previous version. */
-export interface Publication extends Pick<PublishedSchemas, 'growth'> {
+export interface Publication extends Pick<PublishedSchemas, 'growth' | 'pageBytes'> {
   readonly version: number
   /** Index of the last log entry in this version. */
   readonly index: number

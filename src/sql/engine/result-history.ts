@@ -1,4 +1,5 @@
 /** Request deduplication for SQL: the results of recent requests, within the limits of the outcome history. */
+import { DETERMINISM_LEVEL, FIRST_LEVEL } from '../../base/index.ts'
 import {
   DedupTable,
   OUTCOME_LIMITS,
@@ -30,13 +31,25 @@ export class ResultHistory {
   /**
    * Returns the recorded outcome of a duplicate request, or undefined for a new request. The results are empty unless
    * `wantResults` is set.
+   *
+   * From feature level 7, a request that was rolled back for lack of space runs again, since there may be space now.
+   * Attempts that began before that rejection do not: their caller may have been told that they were not applied.
    */
-  recall(tag: RequestTag, wantResults: boolean): RequestOutcome<readonly SqlResult[]> | undefined {
+  recall(
+    tag: RequestTag,
+    wantResults: boolean,
+    featureLevel = FIRST_LEVEL,
+  ): RequestOutcome<readonly SqlResult[]> | undefined {
     const recollection = this.outcomes.lookup(tag)
     if (recollection.kind === 'new') return undefined
     if (recollection.kind === 'forgotten') return { kind: 'forgotten' }
     const { index, outcome } = recollection.remembered
     if (outcome === undefined) return { kind: 'done-before', index }
+    if (featureLevel >= DETERMINISM_LEVEL && tag.since >= index) {
+      const [first, ...others] = decodeResults(outcome)
+      if (first?.kind === 'error' && first.details?.reason === 'database-full' && others.length === 0)
+        return undefined
+    }
     return { kind: 'done', index, result: wantResults ? decodeResults(outcome) : [] }
   }
 

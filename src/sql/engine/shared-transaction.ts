@@ -52,7 +52,7 @@ interface SharedTransactionComponents {
   readonly session: SqliteSession
   readonly analyses: AnalysisCache
   readonly elapsedMs: () => number
-  /** Whether the file is within the `databaseBytesMax` of all commands. */
+  /** Whether the file is within the size limits of all commands. */
   readonly fits: () => boolean
   readonly undoPoint: UndoPoint
 }
@@ -124,7 +124,7 @@ export class SharedTransaction {
     const isDone = this.#tryShared(() => {
       if (session.isLarge) return false
       session.connection.control('COMMIT')
-      return !session.isLarge && fits()
+      return !session.connection.limitPages() && !session.isLarge && fits()
     })
     if (isDone !== true) {
       this.#isSessionSound = false
@@ -137,6 +137,7 @@ export class SharedTransaction {
   /** Undoes everything, even if SQLite has already ended the transaction. */
   undo(): void {
     const { session, undoPoint } = this.#components
+    session.connection.limitPages()
     if (this.#isSessionSound) explained(session, () => session.connection.rollBack())
     undoPoint.revert(this.#isSessionSound)
     undoPoint.settle()

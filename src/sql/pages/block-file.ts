@@ -183,8 +183,12 @@ export class BlockFile implements UndoableFile {
       const within = position % SLOT_BYTES
       const count = Math.min(SLOT_BYTES - within, end - position)
       const from = position - offset
-      const bytes = this.#writable(Math.floor(position / SLOT_BYTES), count === SLOT_BYTES)
-      bytes.set(count === source.length ? source : source.subarray(from, from + count), within)
+      const at = Math.floor(position / SLOT_BYTES)
+      const part = count === source.length ? source : source.subarray(from, from + count)
+      // SQLite zeroes the pages that it frees. Deleting must not need room for them.
+      if (count === SLOT_BYTES && part[0] === 0 && Buffer.compare(part, ZEROS) === 0)
+        this.#replaceSlot(at, NO_SLOT)
+      else this.#writable(at, count === SLOT_BYTES).set(part, within)
       position += count
     }
     this.#size = Math.max(this.#size, end)
@@ -224,6 +228,18 @@ export class BlockFile implements UndoableFile {
     }
     this.#size = before.size
     this.#isChanged = true
+  }
+
+  /** The slot of the page at `offset`, if it keeps its content until the undo scope ends, even if the page changes. */
+  originalSlot(offset: number): number | undefined {
+    const at = offset / SLOT_BYTES
+    const slot = at < Math.min(this.#count, this.#before?.count ?? 0) ? this.#table[at] : undefined
+    return slot === undefined || this.#store.isNew(slot) ? undefined : slot
+  }
+
+  /** The result is valid until the next read. */
+  readSlot(slot: number): Uint8Array {
+    return slot === NO_SLOT ? ZEROS : this.#pages.slot(slot)
   }
 
   settle(): void {

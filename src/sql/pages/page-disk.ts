@@ -35,6 +35,8 @@ const TRUNCATED_BYTES_MAX = 4 * 1024 * 1024
 
 /** Free disk space below this counts as scarce. Twice the largest disk reserve. */
 const SCARCE_BYTES = 1024 ** 3
+/** Temporary files leave this much for the Raft log, without which the node would stop. */
+const LOG_BYTES = 24 * 1024 * 1024
 
 /** The descriptor and shared counters through which several threads use the same file. */
 export interface SharedPageFile {
@@ -144,12 +146,7 @@ export class PageFile implements DurableDisk {
   }
 
   isScarce(): boolean {
-    try {
-      const { bavail, bsize } = statfsSync(this.#path)
-      return bavail * bsize < SCARCE_BYTES
-    } catch {
-      return false // the path may be gone, but the open file still works
-    }
+    return freeBytesAt(this.#path) < SCARCE_BYTES
   }
 
   async writeLater(bytes: Uint8Array, position: number): Promise<void> {
@@ -270,6 +267,8 @@ export class TemporaryFile implements PageDisk {
 
   write(bytes: Uint8Array, position: number): void {
     try {
+      if (freeBytesAt(this.#directory) < LOG_BYTES)
+        throw failed('write', Object.assign(new Error('no space'), { code: 'ENOSPC' }))
       writeAt(this.#open(), bytes, position)
     } catch (error) {
       if (!this.#failsWhenFull || !isDiskFull(error)) throw error
@@ -310,6 +309,15 @@ export class TemporaryFile implements PageDisk {
 
 /** Closes temporary files on garbage collection, because SQLite instances are dropped without closing them. */
 const unused = new FinalizationRegistry((fd: number) => closeSync(fd))
+
+function freeBytesAt(path: string): number {
+  try {
+    const { bavail, bsize, blocks } = statfsSync(path)
+    return blocks > 0 ? bavail * bsize : Infinity
+  } catch {
+    return Infinity // the path may be gone, but an open file still works
+  }
+}
 
 /** Fills the target, with zeros where the file has ended. */
 function readAt(fd: number, target: Uint8Array, position: number): void {

@@ -177,6 +177,10 @@ export class PageStore {
     if (this.#mayTruncate) this.#mayTruncate = this.#disk?.truncate(this.#used.length * SLAB_BYTES) === true
   }
 
+  get usedBytes(): number {
+    return this.#slots * SLOT_BYTES
+  }
+
   get hasChanged(): boolean {
     return this.#changed.size > 0
   }

@@ -309,6 +309,11 @@ export class Connection extends RawConnection {
     return Boolean(this.instance.api._debros_bypasses_caches?.(this.handle))
   }
 
+  /** Limits the pages that statements change from now on, or ends that limit. Returns whether the previous one was exceeded. */
+  limitPages(bytesMax = Infinity): boolean {
+    return Boolean(this.instance.api._debros_page_budget?.(bytesMax < Infinity ? Math.max(1, bytesMax) : 0))
+  }
+
   /**
    * Whether an error is the fault of the statement, rather than of this replica. That includes the corruption that a
    * virtual table reports if its shadow tables were overwritten.

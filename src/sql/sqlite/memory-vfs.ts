@@ -4,10 +4,12 @@
  * Our SQLite builds contain an empty VFS, whose methods are filled in here. Only one database name can be opened, so a
  * connection cannot reach other databases. Snapshots cost nothing, and commits are cheap.
  */
+
 import { assert, toError } from '../../base/index.ts'
 import { EngineFailure } from '../errors.ts'
 import { SQL_TEMPORARY_BYTES_MAX } from '../limits.ts'
 import { BlockFile, type VfsFile } from '../pages/block-file.ts'
+import { JournalFile } from '../pages/journal-file.ts'
 import type { SqliteInstance } from './sqlite-binary.ts'
 
 /** The only names that can be opened: the database and its journal. */
@@ -91,7 +93,7 @@ export class MemoryVfs {
   #readOnly = false
   #refusedWrite = false
   #writes = 0
-  #journal: BlockFile | undefined
+  #journal: VfsFile | undefined
   /**
    * The end of the current transaction's journal. Beyond it, the file holds stale pages from earlier transactions.
    * SQLite normally recognizes those by a random checksum nonce, but our nonces repeat if two log entries have the same
@@ -247,7 +249,8 @@ export class MemoryVfs {
       case DATABASE_NAME:
         return this.#database
       case JOURNAL_NAME:
-        this.#journal = this.#newTemporary()
+        this.#journal =
+          this.#database instanceof BlockFile ? new JournalFile(this.#database) : this.#newTemporary()
         this.#journalEnd = 0
         return this.#journal
       default:

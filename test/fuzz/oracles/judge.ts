@@ -145,8 +145,9 @@ export class Judge implements Disposable {
     if (outcome?.commit === undefined) return errors
     const results = this.#apply({ ...request, isTrial: false }, outcome.commit)
     const [last] = batchOutcomeOf(results, { steps: [stmt('COMMIT')], state }).results
-    // Only the commit checks new rules, and pays for capturing changes.
+    // Only the commit checks new rules, counts pages, and pays for capturing changes.
     const ownReasons = ['rule-broken', ...(this.#setup.captures ? ['timeout'] : [])]
+    if (request.changedBytesMax !== undefined) ownReasons.push('database-full')
     if (last?.kind !== 'error') this.#count('commits of drafts', 1)
     else if (!ownReasons.includes(last.details?.reason ?? ''))
       throw new Finding('a commit differs from its draft', last.message)
@@ -182,6 +183,7 @@ export class Judge implements Disposable {
       countsWork,
       isTrial,
       databaseBytesMax,
+      changedBytesMax = 2 ** 30,
       valueBytesMax,
       qualifyColumns = false,
     }: Request,
@@ -191,7 +193,7 @@ export class Judge implements Disposable {
     const command: SqlCommand = {
       ...{ namespace: NAMESPACE, mode: 'request', transaction: false, featureLevel: NEWEST_LEVEL },
       ...{ timeMs: TIME_MS + index, seed: index, caller, stepsMax, countsWork, isTrial, databaseBytesMax },
-      ...{ valueBytesMax, qualifyColumns },
+      ...{ valueBytesMax, changedBytesMax, qualifyColumns },
       ...body,
     }
     const item = { index, command, request: tag(String(index)), wantResults: true }

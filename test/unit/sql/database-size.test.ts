@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { digestOf, NAMESPACE, resultsOf, stmt, TestEngine, TIME_MS } from './support.ts'
+import { digestOf, NAMESPACE, resultsOf, stmt, TestEngine, TIME_MS, tag } from './support.ts'
 
 const FULL = { kind: 'error', message: expect.stringContaining('the limit storedBytes ') }
 const INSERT = 'INSERT INTO t VALUES (NULL, zeroblob(40000))'
@@ -51,4 +51,65 @@ describe('databaseBytesMax', () => {
     expect(kinds).toEqual(['write', 'error', 'write', 'write'])
     expect(digestOf(together)).toBe(digestOf(alone))
   })
+})
+
+describe('changedBytesMax', () => {
+  const DISK = { kind: 'error', message: expect.stringContaining("the leader's disk is too full") }
+  const BUDGET = { changedBytesMax: 100_000 }
+  const ROWS = 'WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT i, randomblob(300) FROM n'
+
+  function large() {
+    const db = new TestEngine()
+    db.execute('CREATE TABLE t (id INTEGER PRIMARY KEY, v)', `INSERT INTO t ${ROWS} LIMIT 30000`)
+    return db
+  }
+
+  it.each([
+    `CREATE TABLE endless AS ${ROWS}`,
+    'DELETE FROM t WHERE id % 10 = 0',
+    'UPDATE t SET v = randomblob(300)',
+    'VACUUM',
+  ])('stops and rolls back %s', (sql) => {
+    const db = large()
+    expect(db.apply(['DELETE FROM t WHERE id = 1', sql], BUDGET)).toEqual([DISK])
+    expect(db.value('SELECT count(*) FROM t')).toBe(30_000)
+    expect(db.value('PRAGMA integrity_check')).toBe('ok')
+  })
+
+  it.each(['DROP TABLE t', 'DELETE FROM t', 'DELETE FROM t WHERE id BETWEEN 100 AND 29000'])(
+    'does not count the pages that %s frees',
+    (sql) => {
+      expect(large().apply([sql], BUDGET)).toMatchObject([{ kind: 'write' }])
+    },
+  )
+
+  it('rolls back from a journal that only refers to the original pages', () => {
+    const db = large()
+    const content = () => db.value('SELECT sum(id * unicode(hex(v))) FROM t')
+    const before = content()
+    const steps = [
+      'BEGIN',
+      'UPDATE t SET v = 1 WHERE id % 2',
+      'SAVEPOINT s',
+      'DELETE FROM t',
+      'ROLLBACK TO s',
+      'ROLLBACK',
+    ]
+    expect(db.apply(steps).filter(({ kind }) => kind === 'error')).toEqual([])
+    expect(content()).toBe(before)
+    expect(db.value('PRAGMA integrity_check')).toBe('ok')
+  })
+
+  it.each([6, 7])(
+    'at level %i, decides whether a later retry of a rejection runs, and fences earlier ones',
+    (featureLevel) => {
+      const db = filled()
+      const attempt = (since: number, limits = {}) =>
+        db.apply([INSERT], { request: tag('once', since), featureLevel, ...limits })
+      expect(attempt(1, { databaseBytesMax: 0 })).toEqual([FULL])
+      expect(attempt(1)).toEqual([FULL])
+      for (const since of [2, 1, 5])
+        expect(attempt(since)).toMatchObject([featureLevel < 7 ? FULL : { lastInsertId: 3 }])
+    },
+  )
 })

@@ -2,6 +2,7 @@ import { crc32 } from 'node:zlib'
 import { NEWEST_LEVEL } from '../../../src/base/index.ts'
 import type { RequestOutcome, RequestTag } from '../../../src/raft/dedup/index.ts'
 import type { SqlEngineComponents, SqlEngineInit } from '../../../src/sql/engine/engine.ts'
+import { spaceLimitsOf } from '../../../src/sql/engine/space-limits.ts'
 import {
   compileSqlite,
   SqlEngine,
@@ -123,7 +124,7 @@ export class TestEngine {
       countsWork: options.countsWork,
       isTrial: options.isTrial,
       valueBytesMax: options.valueBytesMax,
-      databaseBytesMax: options.databaseBytesMax,
+      ...spaceLimitsOf(options),
     }
     const { request, wantResults = true } = options
     const [outcome] = this.engine.apply([{ index: this.#index, command, request, wantResults }])

@@ -5,7 +5,7 @@
  */
 
 import { z } from 'zod'
-import { DebrosError } from '../../../base/index.ts'
+import { DebrosError, OUTCOME_HEADER, REJECTED_OUTCOME } from '../../../base/index.ts'
 import type { HttpReply, ShortReply } from '../../http/index.ts'
 import { invalidRequest } from '../errors.ts'
 import { HRANA_RESPONSE_CHARS } from '../limits.ts'
@@ -107,6 +107,7 @@ async function runPipeline(call: Call<z.output<typeof PIPELINE>>): Promise<HttpR
     status: 200,
     type: 'json',
     body,
+    headers: outcomeHeader(call, body),
     heldBytes: body.length,
     mustBeSent: hasEffects,
     isRead: !hasEffects,
@@ -122,5 +123,19 @@ async function runCursor(call: Call<z.output<typeof CURSOR>>): Promise<HttpReply
   const entries = await stream.cursor(texts.stepsOf(call.body.batch), call)
   const head = { baton: toBaton({ stream, texts }, call.caller), base_url: null }
   const body = [head, ...entries].map((line) => `${JSON.stringify(line)}\n`).join('')
-  return { status: 200, type: 'ndjson', body, heldBytes: body.length, mustBeSent: stream.hasEffects }
+  return {
+    status: 200,
+    type: 'ndjson',
+    body,
+    headers: outcomeHeader(call, body),
+    heldBytes: body.length,
+    mustBeSent: stream.hasEffects,
+  }
+}
+
+/** Hrana reports rejections with status 200, and their codes must stay. Only its errors have the key `code`. */
+function outcomeHeader({ options }: Call, body: string): Record<string, string> {
+  return options.requestId !== undefined && body.includes('"code":"')
+    ? { [OUTCOME_HEADER]: REJECTED_OUTCOME }
+    : {}
 }
