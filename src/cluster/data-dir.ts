@@ -14,6 +14,7 @@
  *    requests.json  ages of deduplicated requests
  *    settings.json  settings for entries below feature level 5
  *    raft/skipped-entries.json  entries that made the node fail, or were skipped, see failed-entry/guard.ts
+ *    raft/rejected-copy  marks a copy of a running member's directory, see membership/duplicates.ts
  *    cluster.secret the secret for joining
  *    transfers/     a backup on its way to or from an object store
  */
@@ -49,6 +50,8 @@ import { adjustBallast } from './disk/ballast.ts'
 /** It amends the log, which still has the original entries, so it must be kept and deleted with the log. */
 export const FAILED_ENTRY_FILE_NAME = 'raft/skipped-entries.json'
 
+export const REJECTED_COPY_FILE_NAME = 'raft/rejected-copy'
+
 export interface DataDir {
   readonly kind: 'directory' | 'memory'
   /** The directory's location, for display: a path, or "memory". */
@@ -66,6 +69,8 @@ export interface DataDir {
   /** The settings for replaying entries below feature level 5, see `node/legacy/older-settings.ts`. */
   readonly olderSettings: PeerBookStore
   readonly failedEntry: PeerBookStore
+  /** Why the cluster has rejected this directory as a copy, if it has. */
+  readonly rejectedCopy: PeerBookStore
   /** This node's copy of the secret for joining. */
   readonly clusterSecret: PeerBookStore
   /** Where snapshots are stored, for display. */
@@ -168,6 +173,7 @@ async function openDirectory(
       requestAges: textFile(join(path, 'requests.json')),
       olderSettings: textFile(join(path, 'settings.json')),
       failedEntry: textFile(failedEntryFile),
+      rejectedCopy: textFile(join(path, REJECTED_COPY_FILE_NAME)),
       clusterSecret: textFile(join(path, CLUSTER_SECRET_FILE_NAME)),
       snapshotsLocation,
       ...logRecords,
@@ -226,6 +232,7 @@ async function openMemory(memory: MemoryDataDir): Promise<DataDir> {
     requestAges: text('requestAges'),
     olderSettings: text('olderSettings'),
     failedEntry,
+    rejectedCopy: memoryStore(),
     clusterSecret: text('clusterSecret'),
     snapshotsLocation: 'memory',
     ...records(log),

@@ -54,6 +54,7 @@ export function maskerOf(secrets: readonly string[]): (text: string) => string {
       JSON.stringify(part).slice(1, -1),
       inspect(part).slice(1, -1),
       encodeURIComponent(part.toWellFormed()),
+      String(new URLSearchParams({ '': part })).slice(1),
     ])
     .filter(({ length }) => length >= SECRET_CHARS_MIN)
   const longestFirst = [...new Set(parts)].sort((a, b) => b.length - a.length)

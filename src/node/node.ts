@@ -221,7 +221,7 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     const onFatal = (error: Error): void => this.#failed(error)
     const move = { ...place, secret: secret.value, joinAddresses: () => this.#joinAddresses.now(), signal }
     const admit = (members: readonly Member[]) =>
-      untilMoveAllowed({ ...network, logger }, { ...move, members })
+      untilMoveAllowed({ ...network, dataDir, logger }, { ...move, members })
     const raft = await openRaft({ dataDir, network, sql, cleanup }, init, { ...place, admit, onFatal })
     this.#raft = raft
     const opened = { dataDir, network, raft, clusterSecret: secret, cleanup, logger }

@@ -63,7 +63,7 @@ import {
   SqlService,
   TimeLimits,
 } from '../services/index.ts'
-import type { SqlMachine } from '../sql/index.ts'
+import { resolveCacheBytes, type SqlMachine } from '../sql/index.ts'
 import { Erasure } from './erasure.ts'
 import type { ResolvedNodeInit } from './init.ts'
 import type { Cleanup } from './lifecycle.ts'
@@ -145,7 +145,10 @@ function createLogParts(
   const logTime = new LogTime({ consensus, kv, logger })
   const writeLeases = new WriteLeases({ consensus, router, rpc }, timing.leaseMs)
   const writing = { consensus, router, rpc, admission: new Admission(), writeLeases, featureLevel, logTime }
-  const disk = new DiskReserve({ consensus, dataDir, rpc, logger: nodeLogger }, init)
+  const disk = new DiskReserve(
+    { consensus, dataDir, rpc, logger: nodeLogger },
+    { cacheBytes: resolveCacheBytes(init.cacheBytes) },
+  )
   const stuckMembers = new StuckMembers(
     {
       ...{ guard: raft.guard, consensus, rpc, logger },
@@ -221,6 +224,7 @@ function createAccess({ network: { proxy } }: OpenServicesComponents, init: Reso
       ? undefined
       : identity.tenants.holderOf(NODE, namespace, caller)
   const holdsData = async (namespace: string): Promise<boolean> => {
+    if (kv.streams.names(namespace).length > 0) return true
     const { namespaces } = await sql.stats()
     if (namespaces.some(({ name, sizeBytes }) => name === namespace && sizeBytes > 0)) return true
     return (await kv.list(namespace, { limit: 1, keysOnly: true })).entries.length > 0

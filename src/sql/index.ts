@@ -35,6 +35,7 @@ export {
   type SqlReadLimits,
   stepsOfTexts,
 } from './limits.ts'
+export { resolveCacheBytes } from './pages/cache-size.ts'
 export { emptyDatabase, withJournalMode } from './pages/database-image.ts'
 export { inspectCallerRequest } from './row-security/caller-request.ts'
 export { monotonicMs } from './sqlite/execution-guard.ts'

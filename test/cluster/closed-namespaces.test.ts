@@ -68,3 +68,10 @@ test("no wallet claims the namespace of a node's gateway through another port", 
   await using client = newClient({ appName: 'shop', bootstrapPeers: [node.multiaddrs[0]] })
   expect((await client.logIn(ethereumWallet())).apiKey).toBeUndefined()
 })
+
+test('no wallet claims a namespace that holds only a durable topic', async () => {
+  await using node = await createNode({ dataDir: new MemoryDataDir() })
+  await node.pubsub.keep('news', { count: 5 }, { namespace: 'topics' })
+  expect((await signIn(node, 'topics')).json.api_key).toBeFalsy()
+  expect((await signIn(node, 'unused')).json.api_key).toBeTruthy()
+})

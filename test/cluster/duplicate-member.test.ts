@@ -2,7 +2,6 @@
 
 import { cp } from 'node:fs/promises'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { diagnose } from '../../src/cluster/doctor/index.ts'
 import { createNode } from '../../src/index.ts'
@@ -50,16 +49,15 @@ test.for([0, 2])(
     const { cluster, node, start, problems, address } = await copied()
     if ((await cluster.leader()) !== leader) await node(1).cluster.transferLeadership({ to: node(leader).id })
     await expect.poll(() => node(1).cluster.leader()?.id, SOON).toBe(node(leader).id)
-    const copy = start('copy')
+    await expect(start('copy')).rejects.toMatchObject({ code: 'JOIN_DUPLICATE' })
     await expect.poll(problems, SOON).toContain('from a copy of the data directory of node3')
     expect(await address()).toBe(node(2).raftAddress)
 
     await cluster.kill(2)
     await node(1).storage.put(Buffer.from('without the original'), Buffer.of(1))
-    await sleep(4_000) // the copy retries meanwhile
     await cluster.kill(0)
     await expect(node(1).storage.put(Buffer.from('later'), Buffer.of(1))).rejects.toThrow(/leader/)
-    expect(await Promise.race([copy, 'waiting'])).toBe('waiting')
+    await expect(start('copy')).rejects.toMatchObject({ code: 'JOIN_DUPLICATE' })
   },
 )
 

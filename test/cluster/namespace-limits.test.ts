@@ -59,6 +59,14 @@ async function claim(namespace: string, at: DebrosNode) {
   )
 }
 
+test('limits - can return to their defaults', async () => {
+  const defaults = await node().namespaces.limit('reset', {})
+  await node().namespaces.limit('reset', { storedBytes: 2 ** 20, callerReadTimeMs: null })
+  expect(
+    await node(1).namespaces.limit('reset', { storedBytes: 'default', callerReadTimeMs: 'default' }),
+  ).toEqual(defaults)
+})
+
 test('limits - are replicated, can be removed, and are in the audit log', async () => {
   await node(1).namespaces.limit('shop', { storedBytes: 2 ** 20, callerReadTimeMs: null, readTimeMs: 5 })
   const limits = await node().namespaces.limit('shop', { readTimeMs: null })

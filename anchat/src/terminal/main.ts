@@ -76,7 +76,9 @@ async function prepare(client: NetworkClient): Promise<void> {
       : 'To admit all wallets: anchat --setup'
     process.stderr.write(`Anchat is set up. ${who}\n`)
   } catch (error) {
-    if (values.setup || !isUnauthorized(error)) throw error
+    if (!isUnauthorized(error)) throw error
+    const advice = 'set DEBROS_API_KEY to the key from: debros key issue --namespace anchat --rights admin'
+    if (values.setup) throw new Error(`setup needs an administrator; ${advice}`, { cause: error })
   }
 }
 
@@ -102,8 +104,9 @@ async function sendInput(session: Session): Promise<void> {
     if (outcome === 'quit') return
     if (outcome === 'done') continue
     process.stderr.write(`failed input: ${harmlessLine(text)}\n`)
-    // The following lines would go to the wrong room.
-    if (/^\/(?:join|create|private|msg)\s/i.test(text)) return
+    if (!/^\/(?:join|create|private|msg)\s/i.test(text)) continue
+    process.stderr.write('the remaining input was skipped, because it would go to the wrong room\n')
+    return
   }
 }
 

@@ -425,7 +425,7 @@ function walletIn(options: CallOptions): WalletPrincipal {
 
 function notGranted(wallet: string, namespace: string): DebrosError {
   const command = `debros grant ${wallet} ${USUAL_RIGHTS.join(' ')} --namespace ${namespace}`
-  const message = `this wallet has no rights in the namespace "${namespace}"; an administrator can give them with: ${command}`
+  const message = `this wallet has no rights in the namespace "${namespace}"; an administrator can grant "rows" to an app's end user, or full access with: ${command}`
   return new DebrosError('NOT_AUTHORIZED', message)
 }
 

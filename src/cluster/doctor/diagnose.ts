@@ -171,7 +171,7 @@ function duplicate(entry: string): Finding {
   return {
     kind: 'address',
     problem: `a node at ${address} was started from a copy of the data directory of ${id}, and was rejected`,
-    next: 'stop it, and delete the copy. To add a node, start it with an empty directory and another --id',
+    next: 'delete the copy. To add a node, start it with an empty directory and another --id',
   }
 }
 

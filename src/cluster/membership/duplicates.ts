@@ -4,11 +4,13 @@
  *
  * This is best effort: without a leader, a copy looks like a member of a cluster whose addresses have all changed.
  */
+
 import { DETERMINISM_LEVEL, DebrosError, errorMessage, hasErrorCode, type Logger } from '../../base/index.ts'
 import { pause } from '../../base/system/index.ts'
 import { type JoinClientComponents, type JoinRequest, requestJoin } from '../../p2p/index.ts'
 import type { Member } from '../../raft/index.ts'
 import type { Consensus } from '../consensus.ts'
+import { type DataDir, REJECTED_COPY_FILE_NAME } from '../data-dir.ts'
 import type { Reach } from './reach.ts'
 
 const LOOKUP_TIMEOUT_MS = 5_000
@@ -45,7 +47,7 @@ export class Duplicates {
       throw new DebrosError('JOIN_ID_TAKEN', message, { retryable: true })
     }
     if (found !== member.address) return
-    const message = `node ${id} is running at ${member.address}, so the node at ${address} has a copy of its data directory. Stop the copy`
+    const message = `node ${id} is running at ${member.address}, so the node at ${address} has a copy of its data directory`
     if (!this.recent.includes(`${id} ${address}`)) logger.warn({ id, address }, message)
     this.#rejected.set(id, { address, atMs: performance.now() })
     throw new DebrosError('JOIN_DUPLICATE', message, { retryable: true })
@@ -64,6 +66,7 @@ export class Duplicates {
 
 interface MoveComponents extends JoinClientComponents {
   readonly host: JoinClientComponents['host'] & { disconnect(peerId: string): void }
+  readonly dataDir: Pick<DataDir, 'rejectedCopy'>
   readonly logger: Logger
 }
 
@@ -78,18 +81,19 @@ interface MoveInit {
 }
 
 /**
- * Resolves when a node may start Raft. At a new address, it first asks the leader, if there is one. A node that was
- * found to be a copy waits forever, since it stays outdated after the original has stopped. If it exited instead, a
- * supervisor would restart it without that knowledge.
+ * Resolves when a node may start Raft. At a new address, it first asks the leader, if there is one. A directory that was
+ * found to be a copy is marked, and never starts again, since it stays outdated after the original has stopped.
  */
 export async function untilMoveAllowed(components: MoveComponents, init: MoveInit): Promise<void> {
   const { self, members, clusterId, secret, signal } = init
+  const { rejectedCopy } = components.dataDir
+  let duplicate = await rejectedCopy.read()
+  if (duplicate !== undefined) throw markedAsCopy(duplicate)
   const hasMoved = members.some(({ id, address }) => id === self.id && address !== self.address)
   if (!hasMoved || secret === undefined) return
   const others = members.filter(({ id }) => id !== self.id).map(({ address }) => address)
   const request = { nodeId: self.id, address: self.address, voter: self.voter, clusterId, lookup: true }
   const warned = new Set<string>()
-  let isCopy = false
   for (;;) {
     const decided = new AbortController()
     const limits = { timeoutMs: LOOKUP_TIMEOUT_MS, signal: AbortSignal.any([signal, decided.signal]) }
@@ -108,8 +112,8 @@ export async function untilMoveAllowed(components: MoveComponents, init: MoveIni
         const isDuplicate = hasErrorCode(error, 'JOIN_DUPLICATE')
         if (!isDuplicate && !hasErrorCode(error, 'JOIN_ID_TAKEN')) return
         mustWait = true
-        isCopy ||= isDuplicate && isMember // errors carry no proof of the secret
         const reason = errorMessage(error)
+        if (isDuplicate && isMember) duplicate = reason // errors carry no proof of the secret
         if (!warned.has(reason))
           components.logger[isDuplicate ? 'error' : 'info']({ reason }, 'this node stays out of the cluster')
         warned.add(reason)
@@ -117,11 +121,20 @@ export async function untilMoveAllowed(components: MoveComponents, init: MoveIni
       decided.abort()
     }
     await Promise.all([...new Set([...others, ...(await init.joinAddresses())])].map(ask))
+    if (duplicate !== undefined) {
+      await rejectedCopy.write(duplicate)
+      throw markedAsCopy(duplicate)
+    }
     signal.throwIfAborted()
-    if (!mustWait && !isCopy) return
+    if (!mustWait) return
     // Members would otherwise use these connections to reach the original, which has the same key.
     for (const { peerId } of members) asked.add(peerId)
     for (const peerId of asked) components.host.disconnect(peerId)
     await pause(RETRY_MS, signal)
   }
+}
+
+function markedAsCopy(reason: string): DebrosError {
+  const advice = `Delete the copy. To recover a lost majority from it, delete its file ${REJECTED_COPY_FILE_NAME}`
+  return new DebrosError('JOIN_DUPLICATE', `the cluster has rejected this directory: ${reason}. ${advice}`)
 }

@@ -226,12 +226,11 @@ const RETRY_MS = 1_000
 const EVENT_HEADERS = { 'content-type': 'text/event-stream', ...STREAM_HEADERS }
 
 /**
- * Turns a 503 for a reconnecting `EventSource` into an empty stream. Either fires its `error` event, but after an error
+ * Turns a 503 for an `EventSource` into an empty stream. Either fires its `error` event, but after an error
  * status it would never try again.
  */
 export function keepReconnecting({ headers }: Pick<HttpRequest, 'headers'>, reply: HttpReply): HttpReply {
-  const isReconnect = headers['last-event-id'] !== undefined && headers.accept === 'text/event-stream'
-  if (!isReconnect || reply.status !== 503) return reply
+  if (headers.accept !== 'text/event-stream' || reply.status !== 503) return reply
   return { status: 200, headers: EVENT_HEADERS, body: `: unavailable\nretry: ${RETRY_MS}\n\n` }
 }
 

@@ -4,7 +4,7 @@
  * tested program.
  */
 import { execFileSync } from 'node:child_process'
-import { mkdirSync } from 'node:fs'
+import { existsSync, mkdirSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MKFS, MOUNT, pathOf, UMOUNT } from './tools.ts'
 
@@ -14,8 +14,9 @@ const MAKE = ['-q', '-F', '-N', '8192', '-J', 'size=16', '-E', 'lazy_itable_init
 const ATTEMPTS = 40
 const PAUSE_MS = 50
 
-/** Creates an empty disk, and mounts it in this folder. */
+/** Creates an empty disk, and mounts it in this folder, unless another nemesis has done so. */
 export function makeDisk(folder: string): void {
+  if (existsSync(imageOf(folder))) return
   run(MKFS, [...MAKE, imageOf(folder), SIZE])
   mkdirSync(folder, { recursive: true })
   // Hosts have their own mounts, which have to follow when a disk is unmounted and mounted again.

@@ -30,14 +30,23 @@ export function* matrix(options: RunOptions): Generator<RunOptions> {
 const GROUPS = 3
 const GROUP_SECONDS = 40
 
-/** These get a short run of their own: they need many writes a second, which other faults and clients would prevent. */
-const STORAGE = { workloads: ['pages'], nemeses: ['checkpoints', 'outages'], seconds: 20 }
+/** These get short runs of their own: they need many writes a second, which other faults and clients would prevent. */
+const SEPARATE = [
+  { workloads: ['retries'], nemeses: ['fill-disks'], seconds: 20 },
+  { workloads: ['pages'], nemeses: ['checkpoints', 'outages'], seconds: 20 },
+]
 
 export function quick(options: RunOptions): readonly RunOptions[] {
-  const wanted = STORAGE.nemeses.filter((name) => options.nemeses.includes(name))
-  const isApart = wanted.length > 0 && STORAGE.workloads.every((name) => options.workloads.includes(name))
-  const others = options.workloads.filter((name) => !isApart || !STORAGE.workloads.includes(name))
-  const nemeses = options.nemeses.filter((name) => !isApart || !wanted.includes(name))
+  const separate = SEPARATE.map((run) => ({
+    ...options,
+    ...run,
+    nemeses: run.nemeses.filter((name) => options.nemeses.includes(name)),
+  })).filter(
+    (run) => run.nemeses.length > 0 && run.workloads.every((name) => options.workloads.includes(name)),
+  )
+  const remaining = (kind: 'workloads' | 'nemeses') =>
+    options[kind].filter((name) => !separate.some((run) => run[kind].includes(name)))
+  const [others, nemeses] = [remaining('workloads'), remaining('nemeses')]
   const groups = Array.from({ length: GROUPS }, (_, group) => ({
     ...options,
     workloads: others.length > 0 ? others : options.workloads,
@@ -45,7 +54,6 @@ export function quick(options: RunOptions): readonly RunOptions[] {
     seconds: GROUP_SECONDS,
     seed: options.seed + group,
   }))
-  const storage = isApart ? [{ ...options, ...STORAGE, nemeses: wanted }] : []
-  const runs = [...groups, ...storage].filter((run) => run.nemeses.length > 0)
+  const runs = [...groups, ...separate].filter((run) => run.nemeses.length > 0)
   return runs.length > 0 ? runs : groups.slice(0, 1)
 }

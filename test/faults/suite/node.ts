@@ -129,13 +129,16 @@ export class HostNode extends ServerProcess {
 
   /** Runs a command of the debros client on this node's host. */
   command(...args: string[]): string {
-    const { place, root } = this.#init
-    const peers = `127.0.0.1:${place.ports.client}`
-    const program = [process.execPath, join(root, 'dist/cli/main.js'), ...args, '--peers', peers]
-    const [command = '', ...rest] = place.enter(program)
+    const [command = '', ...rest] = this.commandLine(...args)
     const { status, stdout, stderr } = spawnSync(command, rest, { encoding: 'utf8', timeout: 60_000 })
     if (status !== 0) throw new Error(`debros ${args.join(' ')}: ${stderr}`)
     return stdout
+  }
+
+  commandLine(...args: string[]): readonly string[] {
+    const { place, root } = this.#init
+    const peers = `127.0.0.1:${place.ports.client}`
+    return place.enter([process.execPath, join(root, 'dist/cli/main.js'), ...args, '--peers', peers])
   }
 
   async wipe(): Promise<void> {

@@ -296,6 +296,20 @@ export const PROOFS: readonly Proof[] = [
     workloads: ['pages'],
   },
   {
+    id: 'rejected-retries',
+    bugs: [
+      {
+        what: 'a rejected retry is reported as not applied',
+        edits: [
+          edit('src/base/chosen-ids.ts', "REJECTED_OUTCOME = 'unknown'", "REJECTED_OUTCOME = 'not-applied'"),
+        ],
+      },
+    ],
+    checks: ['set'],
+    nemeses: ['fill-disks'],
+    workloads: ['retries'],
+  },
+  {
     id: 'snapshot-order',
     bugs: ['names of snapshots are compared as text'],
     nemeses: ['snapshots', 'kill'],

@@ -27,6 +27,7 @@ export const WIREFILTER: Tool = { name: 'wirefilter', from: 'vde-wirefilter', fi
 export const TUN: Tool = { name: '/dev/net/tun', from: 'the kernel module tun', files: ['/dev/net/tun'] }
 export const MOUNT: Tool = { name: 'mount', from: 'mount', files: ['mount'] }
 export const UMOUNT: Tool = { name: 'umount', from: 'mount', files: ['umount'] }
+export const FALLOCATE: Tool = { name: 'fallocate', from: 'util-linux', files: ['fallocate'] }
 export const MKFS: Tool = { name: 'mkfs.ext4', from: 'e2fsprogs', files: ['mkfs.ext4'] }
 export const LOOP: Tool = {
   name: '/dev/loop-control',

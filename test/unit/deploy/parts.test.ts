@@ -38,6 +38,7 @@ test('log - keeps the newest lines, and masks the parts of secrets', () => {
   const { lines, cursor } = log.after(0)
   expect([lines[0].text, lines.length, log.after(cursor).lines]).toEqual(['3000', 2_000, []])
   expect(maskerOf(['pa"ss\\word'])(JSON.stringify('pa"ss\\word'))).toBe('"[secret]"')
+  expect(maskerOf(['hunter two!'])('p=hunter+two%21')).toBe('p=[secret]')
   expect(maskerOf(['smtp://me:letmein@host', '2:second,1:oldest'])('letmein oldest')).toBe(
     '[secret] [secret]',
   )

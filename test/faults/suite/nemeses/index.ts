@@ -1,6 +1,8 @@
 /** All nemeses, by name. */
+
 import { clocks } from './clocks.ts'
 import { DISKS } from './disks.ts'
+import { fillDisks } from './fill-disks.ts'
 import { LINKS } from './links.ts'
 import { damage, members } from './members.ts'
 import type { Nemesis } from './nemesis.ts'
@@ -15,7 +17,7 @@ export const NEMESES: readonly Nemesis[] = [
   ...LINKS,
   ...DISKS,
   ...[clocks, members, damage, snapshots, transfers, pauseLeader],
-  ...[checkpoints, outages],
+  ...[checkpoints, outages, fillDisks],
 ]
 
 /** After these, a node may rightly find corrupt data. */

@@ -1,4 +1,5 @@
 /** All workloads, by name. */
+
 import { bank } from './bank.ts'
 import { counter } from './counter.ts'
 import { failures } from './failures.ts'
@@ -12,6 +13,7 @@ import { pages } from './pages.ts'
 import { queued } from './queued.ts'
 import { registers } from './registers.ts'
 import { offlineSync, tenant } from './restricted.ts'
+import { retries } from './retries.ts'
 import { revokedKeys } from './revoked-keys.ts'
 import { rows } from './rows.ts'
 import { schema } from './schema.ts'
@@ -21,6 +23,6 @@ import type { WorkloadKind } from './workload.ts'
 export const WORKLOADS: readonly WorkloadKind[] = [
   ...[listAppend, registers, bank, counter, schema, queued, levels],
   ...[gatewaySet, keysAndValues, leases, feeds, rows, revokedKeys, pages],
-  ...[interactiveLists, interactiveBank, tenant, offlineSync, failures],
+  ...[interactiveLists, interactiveBank, tenant, offlineSync, failures, retries],
 ]
 export { type Turn, UnexpectedAnswer, type Workload, type WorkloadKind } from './workload.ts'
