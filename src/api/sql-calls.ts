@@ -2,7 +2,7 @@
  * Convenience wrappers for SQL calls. They reject if a statement fails, because an error in a list of results is easily
  * overlooked.
  */
-import { detailsOf, type SqlFailure, sqlFailed } from '../base/index.ts'
+import { detailsOf, isRejection, REJECTED_OUTCOME, type SqlFailure, sqlFailed } from '../base/index.ts'
 import type { SqlParameter, SqlResult, SqlStatement, SqlValue } from '../sql/index.ts'
 import { SEMICOLON, SqlTokens, type StepResult } from '../sql/portable/index.ts'
 import type { RowValues, StatementInput, StatementParameters } from './database.ts'
@@ -48,7 +48,11 @@ export interface SqlBackend<Options> {
 
 /** Implements `query` and `transaction` for the embedded node, the client library and the HTTP client. */
 export class SqlCalls<
-  Options extends { readonly transaction?: boolean; readonly messages?: readonly unknown[] },
+  Options extends {
+    readonly transaction?: boolean
+    readonly messages?: readonly unknown[]
+    readonly requestId?: string | undefined
+  },
 > {
   readonly #backend: SqlBackend<Options>
 
@@ -64,7 +68,7 @@ export class SqlCalls<
     const statement = statementOf(input, parameters)
     const { results } = await this.#backend.request([statement], options)
     const text = options.transaction === true ? undefined : statement.sql
-    const result: unknown = queryResultsOf(results, text, [statement], this.#backend.failure)[0]
+    const result: unknown = queryResultsOf(results, text, [statement], this.#failureFor(options))[0]
     return result as QueryResult<Row, Values> // the caller declares the types of the columns
   }
 
@@ -72,7 +76,13 @@ export class SqlCalls<
     const statements = toStatements(inputs).map((input) => statementOf(input))
     if (statements.length === 0 && (options.messages ?? []).length === 0) return []
     const { results } = await this.#backend.request(statements, { ...options, transaction: true })
-    return queryResultsOf(results, undefined, statements, this.#backend.failure)
+    return queryResultsOf(results, undefined, statements, this.#failureFor(options))
+  }
+
+  #failureFor({ requestId }: Options): SqlBackend<Options>['failure'] {
+    const { failure = sqlFailed } = this.#backend
+    return (failed, outcome) =>
+      failure(failed, requestId !== undefined && isRejection(failed) ? REJECTED_OUTCOME : outcome)
   }
 }
 

@@ -3,7 +3,10 @@
  * out that an earlier attempt was applied, or is still on its way. So only a result from the log, such as a failed
  * statement, is final. Services report on one attempt; each API that takes such ids passes their errors through here.
  */
+
 import { DebrosError } from './errors.ts'
+import { detailsOf } from './legacy/sql-messages.ts'
+import type { SqlFailure } from './sql-errors.ts'
 
 /** HTTP APIs say this in a header, because clients decide by the status whether to retry. */
 export const OUTCOME_HEADER = 'x-debros-outcome'
@@ -29,4 +32,9 @@ export function withChosenId<T>(
 /** Undoes {@link withChosenId}, for a gateway that relays the attempt. */
 export function errorOfAttempt(error: unknown): unknown {
   return attempts.get(error as object) ?? error
+}
+
+/** Whether a statement has failed outside the log, so that it is not final: its caller may have lost the right to write. */
+export function isRejection(failed: SqlFailure): boolean {
+  return detailsOf(failed).reason === 'write-in-query'
 }

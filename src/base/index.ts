@@ -23,7 +23,7 @@ export {
   type ResultOf,
   toCallError,
 } from './calls.ts'
-export { errorOfAttempt, OUTCOME_HEADER, REJECTED_OUTCOME, withChosenId } from './chosen-ids.ts'
+export { errorOfAttempt, isRejection, OUTCOME_HEADER, REJECTED_OUTCOME, withChosenId } from './chosen-ids.ts'
 export { ChunkReader } from './chunk-reader.ts'
 export { Counters } from './counters.ts'
 export { decodeKeyFile, decodeText } from './decode-text.ts'

@@ -36,7 +36,7 @@ import {
   type TransactionWork,
   toStatement,
 } from '../../api/index.ts'
-import { DebrosError } from '../../base/index.ts'
+import { DebrosError, withChosenId } from '../../base/index.ts'
 import type { SqlResult, SqlStatement, SqlValue } from '../../sql/index.ts'
 import { checkParameters, quoteIdentifier, type RowCaller, rejectCaller } from '../../sql/portable/index.ts'
 import { ClientSqlRequest, SqlRowsResult, DatabaseResponse as WireResponse } from '../../wire/index.ts'
@@ -397,7 +397,9 @@ async function runSql(
   const callOf = mode === 'query' ? readCall : writeCall
   const method = methodFor('sql/run', options)
   const call = callOf(context, { method, request }, options)
-  const { results, raftIndex } = WireResponse.decode(await context.link().call(call))
+  const { results, raftIndex } = WireResponse.decode(
+    await withChosenId(options, () => context.link().call(call)),
+  )
   return { results: results.map(sqlResultFromWire), raftIndex }
 }
 

@@ -2,7 +2,7 @@
  * The gateway's errors and error responses. Every error body is `{ error, code }`, with extra fields for a failed
  * statement.
  */
-import { DebrosError, type DebrosErrorOptions, OUTCOME_HEADER } from '../../base/index.ts'
+import { DebrosError, type DebrosErrorOptions, isRejection, OUTCOME_HEADER } from '../../base/index.ts'
 import { HttpError, type ShortReply } from '../http/index.ts'
 
 interface GatewayErrorOptions extends DebrosErrorOptions {
@@ -29,7 +29,7 @@ export function asSqlError(error: unknown): unknown {
   return new GatewayError('SQL_ERROR', 400, message, {
     details,
     outcome,
-    headers: { [OUTCOME_HEADER]: outcome },
+    headers: isRejection(error) ? {} : { [OUTCOME_HEADER]: outcome },
   })
 }
 

@@ -25,6 +25,8 @@ import {
 const NAMESPACE = 'retries'
 const SCHEMA = 'CREATE TABLE retried (element TEXT, padding BLOB)'
 const SELECT = 'SELECT element FROM retried'
+/** As many as one page lists. */
+const KEYS_MAX = 10_000
 const CALL_MS = 3_000
 const LIMITS = [
   ['--storage', '1'],
@@ -127,6 +129,7 @@ export const retries: WorkloadKind = {
       },
       async step(turn) {
         const { client, clientNumber, cluster, prng } = turn
+        if (elements >= KEYS_MAX) return await sleep(CALL_MS)
         if (clientNumber === 1) return await operate(turn)
         const [protocol, send] = prng.pick(Object.entries(PROTOCOLS))
         const element = `${protocol}-${++elements}`
@@ -146,7 +149,7 @@ export const retries: WorkloadKind = {
           const found = [
             rowsOf(await node.client.query([SELECT], options)),
             (await owner.database().query(SELECT, [], options)).values,
-            await owner.storage().list(''),
+            await owner.storage().list('', KEYS_MAX, options),
           ]
             .flat(3)
             .map(String)

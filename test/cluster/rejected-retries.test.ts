@@ -1,0 +1,34 @@
+/** The outcomes of rejected writes, with and without the application's own request id. */
+import { expect, test } from 'vitest'
+import { newClient } from '../../src/client/index.ts'
+import { createNode, MemoryDataDir } from '../../src/index.ts'
+
+const INSERT = 'INSERT INTO t VALUES (1)'
+
+test('a caller who may no longer write is not told that its request was never applied', async () => {
+  await using node = await createNode({ dataDir: new MemoryDataDir(), gateway: {} })
+  await node.database.execute(['CREATE TABLE t (x UNIQUE)', INSERT])
+  const { text: apiKey } = await node.identity.issue({ rights: ['read'] })
+  await using client = newClient({ appName: 'default', apiKey, bootstrapPeers: [node.multiaddrs[0]] })
+  for (const write of [
+    (options) => client.database().query(INSERT, [], options),
+    (options) => client.database().transaction([INSERT], options),
+    (options) => client.storage().put('key', 'value', options),
+    (options) => client.pubsub().publish('topic', 'message', options),
+    (options) => client.services().pubsub.publishAll('topic', [Buffer.of(1), Buffer.of(2)], options),
+  ]) {
+    const { code, outcome } = await write({}).catch((error) => error)
+    expect(outcome).toBe('not-applied')
+    await expect(write({ requestId: 'mine' })).rejects.toMatchObject({ code, outcome: 'unknown' })
+  }
+  const { headers } = await fetch(`${node.gatewayUrl}/v1/db/query`, {
+    method: 'POST',
+    headers: { 'x-api-key': apiKey, 'idempotency-key': 'mine' },
+    body: JSON.stringify({ sql: INSERT }),
+  })
+  expect(headers.get('x-debros-outcome')).toBe('unknown')
+  await expect(node.database.transaction([INSERT], { requestId: 'final' })).rejects.toMatchObject({
+    sqlCode: 'unique',
+    outcome: 'not-applied',
+  })
+})
