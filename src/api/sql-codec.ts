@@ -103,10 +103,12 @@ function writeLimitsIn({
   diskBytesMax,
   changedBytesMax,
   isTrial,
+  isProvisional,
 }: SqlWriteLimits) {
   return {
     ...(countsWork === true && { countsWork }),
     ...(isTrial === true && { isTrial }),
+    ...(isProvisional === true && { isProvisional }),
     ...(valueBytesMax !== undefined && { valueBytesMax }),
     ...(databaseBytesMax !== undefined && { databaseBytesMax }),
     ...(diskBytesMax !== undefined && { diskBytesMax }),

@@ -82,6 +82,8 @@ export interface SqlWriteLimits extends SpaceLimits {
    * its outcome is `forgotten`.
    */
   readonly isTrial?: boolean | undefined
+  /** A rejection for lack of disk space is not recorded, because the leader will try again with a larger budget. */
+  readonly isProvisional?: boolean | undefined
 }
 
 /** The leader sets these. A command or import that exceeds one is rolled back entirely. */
@@ -375,7 +377,7 @@ export interface SqlOperations {
    */
   wipePages(version: number): Promise<boolean>
   /** Applies a `NamespaceChange` to the databases, without running its statements. */
-  changeNamespace(namespace: string, action: `${NamespaceAction}`, index: number): void
+  changeNamespace(namespace: string, action: `${NamespaceAction}`, index: number, featureLevel?: number): void
 }
 
 export type Promised<Methods> = {

@@ -192,6 +192,12 @@ describe.skipIf(spawnSync('unshare', mount()).status !== 0)('full disk (needs un
       await fill(30 * MIB)
       const scattered = [0, 1, 2].map((i) => run(`DELETE FROM t WHERE rowid % 10 = ${i}`))
       await Promise.all(scattered.map((one) => expect(one).rejects.toMatchObject(FULL)))
+      const undone = node.database.transaction([
+        'DELETE FROM t WHERE rowid > 1',
+        'INSERT INTO t (rowid) VALUES (1)',
+      ])
+      await expect(undone).rejects.toMatchObject({ code: 'SQL_FAILED' })
+      await node.cluster.snapshot()
       await run('DELETE FROM t WHERE rowid > 150000')
       const [restarted] = await restart()
       expect(await count(restarted)).toBe(150_000)

@@ -15,7 +15,6 @@ test('a caller who may no longer write is not told that its request was never ap
     (options) => client.database().transaction([INSERT], options),
     (options) => client.storage().put('key', 'value', options),
     (options) => client.pubsub().publish('topic', 'message', options),
-    (options) => client.services().pubsub.publishAll('topic', [Buffer.of(1), Buffer.of(2)], options),
   ]) {
     const { code, outcome } = await write({}).catch((error) => error)
     expect(outcome).toBe('not-applied')

@@ -12,7 +12,14 @@
  */
 import { MAINTAINER, NODE, type Principal, rowCallerOf } from '../../api/access/index.ts'
 import type { SqlRequest, StoredBytes } from '../../api/index.ts'
-import { CLUSTER_LIMITS_LEVEL, DETERMINISM_LEVEL, DebrosError, TENANT_LEVEL } from '../../base/index.ts'
+import {
+  type CallLimits,
+  CLUSTER_LIMITS_LEVEL,
+  countdown,
+  DETERMINISM_LEVEL,
+  DebrosError,
+  TENANT_LEVEL,
+} from '../../base/index.ts'
 import { BackgroundJob, repeat } from '../../base/system/index.ts'
 import { type DiskReserve, diskFull, type FeatureLevel, PageBudgets } from '../../cluster/index.ts'
 import { growthOf, type KvCommand, type KvSizes, type StreamCommand, writtenBy } from '../../kv/index.ts'
@@ -43,9 +50,8 @@ const DELETIONS_ONLY = 1 / 2
 
 type GrowingRequest = Pick<SqlRequest, 'namespace'> & Partial<Pick<SqlRequest, 'statements' | 'device'>>
 
-type Applied = { readonly result: readonly SqlResult[]; readonly index: number }
-/** A second attempt must use `since` as its index for deduplication, or it would get the first one's rejection. */
-type Propose<T> = (limits: SpaceLimits, since?: number) => Promise<T>
+type Applied = { readonly result: readonly SqlResult[] }
+type Propose<T> = (space: SpaceLimits & { isProvisional?: boolean }, limits: CallLimits) => Promise<T>
 
 /**
  * Who is charged for a write: a restricted caller's id, or '' for any other caller. Undefined exempts the write from
@@ -184,7 +190,12 @@ export class Quotas extends BackgroundJob {
    * Runs on the leader, and calls `propose` with the limits for a SQL entry. Rejects with `LIMIT_EXCEEDED` or `DISK_FULL`
    * if the write exceeds one.
    */
-  async grow<T extends Applied>(request: GrowingRequest, payer: Payer, propose: Propose<T>): Promise<T> {
+  async grow<T extends Applied>(
+    request: GrowingRequest,
+    payer: Payer,
+    limits: CallLimits,
+    propose: Propose<T>,
+  ): Promise<T> {
     const { sql, disk } = this.#components
     // VACUUM also copies the database to a temporary file, which the limits in the entry do not cover.
     const isVacuum = this.#watchesDisk && request.statements?.some((one) => /^\s*vacuum\b/i.test(one.sql))
@@ -192,7 +203,9 @@ export class Quotas extends BackgroundJob {
       throw diskFull()
     const isFree = payer === undefined || !this.#watchesDisk || disk.space === undefined
     const run = (databaseBytesMax?: number): Promise<T> =>
-      isFree ? propose({ databaseBytesMax }) : this.#growOnDisk(request, databaseBytesMax, propose)
+      isFree
+        ? propose({ databaseBytesMax }, limits)
+        : this.#growOnDisk(request, databaseBytesMax, limits, propose)
     const tenant = this.#tenantOf(request.namespace, payer)
     const outcome = await (tenant === undefined ? run() : this.#growInQuota(request, tenant, payer, run))
     // The result may be that of an earlier attempt, under limits that have since changed.
@@ -206,31 +219,33 @@ export class Quotas extends BackgroundJob {
   async #growOnDisk<T extends Applied>(
     request: GrowingRequest,
     databaseBytesMax: number | undefined,
+    limits: CallLimits,
     propose: Propose<T>,
   ): Promise<T> {
-    const { disk, consensus, featureLevel } = this.#components
+    const { disk, featureLevel } = this.#components
     if (disk.roomBytes === 0) this.#checkReserve(request)
     disk.spend(0)
     // Exceeding a limit would reject an offline write permanently.
-    if (request.device !== undefined) return await propose({ databaseBytesMax })
+    if (request.device !== undefined) return await propose({ databaseBytesMax }, limits)
     if (featureLevel.inForce < DETERMINISM_LEVEL) {
       const diskMax = this.#diskBytesMax(request) ?? Infinity
-      if (diskMax >= (databaseBytesMax ?? Infinity)) return await propose({ databaseBytesMax })
-      const outcome = await propose({ databaseBytesMax: diskMax })
+      if (diskMax >= (databaseBytesMax ?? Infinity)) return await propose({ databaseBytesMax }, limits)
+      const outcome = await propose({ databaseBytesMax: diskMax }, limits)
       if (exceededSpace(outcome.result)) throw diskFull()
       return outcome
     }
-    let rejectedAt: number | undefined
-    const run = (changedBytesMax: number): Promise<T> =>
-      propose({ databaseBytesMax, changedBytesMax, diskBytesMax: this.#diskBytesMax(request) }, rejectedAt)
+    const left = countdown(limits)
+    const run = (changedBytesMax: number, isProvisional = false): Promise<T> =>
+      propose(
+        { databaseBytesMax, changedBytesMax, isProvisional, diskBytesMax: this.#diskBytesMax(request) },
+        left(),
+      )
     // An upload cannot run twice, because its commit consumes it.
     if (!this.#budgets.isIdle && request.statements !== undefined) {
-      const { commitIndex } = consensus
-      const outcome = await this.#budgets.small(run)
-      if (exceededSpace(outcome.result) !== 'disk' || outcome.index <= commitIndex) return outcome
-      rejectedAt = outcome.index
+      const outcome = await this.#budgets.small((bytes) => run(bytes, true))
+      if (exceededSpace(outcome.result) !== 'disk') return outcome
     }
-    return await this.#budgets.large(run)
+    return await this.#budgets.large(run, left())
   }
 
   #diskBytesMax({ namespace, statements = [] }: GrowingRequest): number | undefined {

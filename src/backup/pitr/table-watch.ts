@@ -251,7 +251,15 @@ function affectedBy(result: CommandResult | undefined): number {
  * those changes.
  */
 function isNamed(name: string, { request, sql }: Extract<Command, { kind: 'sql' }>): boolean {
-  const { countsWork, valueBytesMax, databaseBytesMax, diskBytesMax, changedBytesMax, ...sent } = sql
+  const {
+    countsWork,
+    valueBytesMax,
+    databaseBytesMax,
+    diskBytesMax,
+    changedBytesMax,
+    isProvisional,
+    ...sent
+  } = sql
   const { stepsMax = 0, transaction, namespace } = sql
   return [stepsMax, 0].some((stepsMax) =>
     [transaction, false].some((transaction) => {

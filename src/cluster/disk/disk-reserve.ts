@@ -17,9 +17,9 @@ const PLENTY_BYTES = 2 * 1024 ** 3
 const MEASURE_MS = { plenty: 1_000, scarce: 100 }
 /** With plenty of free space, the ballast file is only created after this uptime, so short-lived nodes never write it. */
 const BALLAST_AFTER_MS = 10 * 60_000
-/** Within the reserve, one write may change pages worth this share of the free space beyond `KEPT_BYTES`. */
+/** Within the reserve, one write may change pages worth this share of the free space beyond `SPARE_BYTES`. */
 const RESERVE_SHARE = 1 / 4
-const KEPT_BYTES = 16 * 1024 * 1024
+const SPARE_BYTES = 16 * 1024 * 1024
 /** A leader that has little room says so to the others, who remember it for this long. */
 const TIGHT = { method: 'cluster/disk-tight', timeoutMs: 3_000 }
 const RELIEVE_MS = 1_000
@@ -100,7 +100,7 @@ export class DiskReserve extends BackgroundJob {
   /** The size of the SQL pages that writes may add or change. Deleting changes pages, so this reaches into the reserve. */
   get changeableBytes(): number {
     const free = this.#freeBytes
-    return Math.max(0, free - (this.space?.reserveBytes ?? 0), (free - KEPT_BYTES) * RESERVE_SHARE)
+    return Math.max(0, free - (this.space?.reserveBytes ?? 0), (free - SPARE_BYTES) * RESERVE_SHARE)
   }
 
   /** Writes are rejected before the last byte of room is used, because they are larger than that. */

@@ -5,6 +5,7 @@
  * Each entry carries its own budget. A running total would need no second run, but would make the exact page count of
  * every write replicated state, so writes could no longer share a transaction.
  */
+import { type CallLimits, withinLimits } from '../../base/index.ts'
 import type { Consensus } from '../consensus.ts'
 import type { DiskReserve } from './disk-reserve.ts'
 
@@ -47,7 +48,7 @@ export class PageBudgets {
     }
   }
 
-  async large<T>(propose: Propose<T>): Promise<T> {
+  async large<T>(propose: Propose<T>, limits: CallLimits): Promise<T> {
     const { disk, consensus } = this.#components
     const [before, turn] = [this.#line, Promise.withResolvers<void>()]
     this.#line = turn.promise
@@ -56,13 +57,16 @@ export class PageBudgets {
       turn.resolve()
     }
     try {
-      if (before !== undefined) await before
+      if (before !== undefined)
+        await withinLimits<void>(limits, 'not-applied', (done) => void before.then(() => done(undefined)))
       const result = await propose(budgetOf(disk.changeableBytes * (1 - POOL)))
       end()
       return result
     } catch (error) {
       // A write goes on running after its caller has timed out.
-      consensus.readIndex(APPLY_LIMITS).then(end, end)
+      Promise.resolve(before)
+        .then(() => consensus.readIndex(APPLY_LIMITS))
+        .then(end, end)
       throw error
     }
   }

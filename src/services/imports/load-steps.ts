@@ -172,9 +172,9 @@ export class LoadSteps {
     const countTime = (ms: number) => identity.tenants.usage.add(step.namespace, 'writeTimeMs', ms)
     if ('data' in step) quotas.takeDisk(step.data.length)
     if ('data' in step) identity.tenants.usage.add(step.namespace, 'writtenBytes', step.data.length)
-    const { result, index } = await quotas.grow(step, request && payer, (space) => {
+    const { result, index } = await quotas.grow(step, request && payer, limits, (space, left) => {
       const command = { kind: 'load', request, load: { ...load, ...space } } as const
-      return commit<readonly SqlResult[]>(consensus, command, limits, countTime)
+      return commit<readonly SqlResult[]>(consensus, command, { ...limits, ...left }, countTime)
     })
     return { results: result, raftIndex: index, servedBy: this.#servedBy() }
   }

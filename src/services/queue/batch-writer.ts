@@ -118,11 +118,15 @@ export class BatchWriter {
     const counts = batch.map((request) => request.statements.length).filter((count) => count > 0)
     const write = database.repeatable(statements, options, counts)
     let delayMs = RETRY_DELAY_MS.first
+    let doubt: unknown
     for (;;) {
       try {
         return await write.attempt({ timeoutMs: ATTEMPT_TIMEOUT_MS, signal })
       } catch (error) {
-        if (signal.aborted || !isRetryable(error)) throw error
+        const outcome = error instanceof DebrosError ? error.outcome : undefined
+        // A rejection says nothing about earlier attempts, so the requests must not be sent again under other ids.
+        if (signal.aborted || !isRetryable(error)) throw outcome === 'not-applied' ? (doubt ?? error) : error
+        if (outcome === 'unknown') doubt = error
         counters.add('queue', 'num_retries')
         const level = delayMs === RETRY_DELAY_MS.first ? 'warn' : 'debug'
         logger[level]({ error: errorMessage(error) }, 'could not commit queued writes; retrying')

@@ -116,15 +116,15 @@ export class SqlLeader implements LeaderHandler<LeaderRequest, DatabaseResponse>
     const { usage } = this.#components.identity.tenants
     const countTime = (ms: number) => usage.add(request.namespace, 'writeTimeMs', ms)
     const write = () =>
-      quotas.grow(request, payer, (space, after = since) => {
+      quotas.grow(request, payer, limits, (space, left) => {
         const entry = encodeSqlEntry({
-          request: { id, since: after, timeMs },
+          request: { id, since, timeMs },
           command: Object.assign(command, space),
         })
         usage.add(request.namespace, 'writtenBytes', entry.length)
         const both =
           messages && ({ kind: 'sql-with-messages', entry, messages, stamp: outbox.stamp() } as const)
-        return commit<readonly SqlResult[]>(consensus, both ?? entry, limits, countTime)
+        return commit<readonly SqlResult[]>(consensus, both ?? entry, { ...limits, ...left }, countTime)
       })
     const { result, index } = await (messages === undefined
       ? write()

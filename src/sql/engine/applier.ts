@@ -2,6 +2,7 @@
 
 import {
   assert,
+  DETERMINISM_LEVEL,
   DebrosError,
   FAILURES_LEVEL,
   FIRST_LEVEL,
@@ -27,7 +28,7 @@ import { crashedPartOf } from './entry-parts.ts'
 import type { SqlState } from './replicated-state.ts'
 import { decodeBranch, decodeSqlParts } from './request-codec.ts'
 import type { Sharing, SharingItem } from './sharing.ts'
-import { spaceLimitsOf, watchGrowth } from './space-limits.ts'
+import { exceededSpace, spaceLimitsOf, watchGrowth } from './space-limits.ts'
 
 /**
  * An item for the engine to apply. For a command of mode `query`, `isAbandoned` cancels it once no caller is waiting
@@ -214,10 +215,12 @@ export class SqlApplier {
     // The low-budget trial run was stopped. Record no outcome, so that the request can be proposed again under the same
     // id.
     if (result === TRIAL_STOPPED) return { kind: 'forgotten' }
-    if (request !== undefined) {
+    const lack = (command.featureLevel ?? FIRST_LEVEL) >= DETERMINISM_LEVEL && exceededSpace(result)
+    const isFinal = lack !== 'disk' || command.mode === 'load' || !command.isProvisional
+    if (request !== undefined && isFinal) {
       const isLegacy = (command.featureLevel ?? FIRST_LEVEL) < FAILURES_LEVEL
       const remembered = isLegacy ? result.map(withoutDetails) : result
-      this.#state.history.remember(request, index, keeper.canRemember ? remembered : undefined)
+      this.#state.history.remember(request, index, keeper.canRemember || lack ? remembered : undefined)
     }
     return { kind: 'done', index, result: wantResults ? result : [] }
   }

@@ -189,13 +189,18 @@ export class SqlEngine implements SqlOperations {
     return this.#state.check().captures.rowHistories.read(namespace, after, limits)
   }
 
-  changeNamespace(namespace: string, action: `${NamespaceAction}`, index: number): void {
+  changeNamespace(
+    namespace: string,
+    action: `${NamespaceAction}`,
+    index: number,
+    featureLevel?: number,
+  ): void {
     const { databases, captures, history } = this.#state.check()
     captures.rowHistories.empty(namespace, index)
     if (action === 'DELETE') databases.remove(namespace)
     if (action !== 'ERASE') return
     captures.changes.redact(namespace)
-    history.redact()
+    history.redact(featureLevel)
   }
 
   pagesVersion(): number {

@@ -55,6 +55,7 @@ const REQUEST = {
   isTrial: 0x78,
   diskBytesMax: 0x80,
   changedBytesMax: 0x88,
+  isProvisional: 0x90,
 } as const
 const PARTS = { count: 0x08, stepsMax: 0x10 } as const
 const CALLER = { id: 0x0a, claims: 0x12 } as const
@@ -109,6 +110,7 @@ export function encodeSqlEntry({ request, command }: SqlEntry): Uint8Array<Array
   putCount(REQUEST.isTrial, Number(command.isTrial ?? false))
   putOptional(REQUEST.diskBytesMax, command.diskBytesMax)
   putOptional(REQUEST.changedBytesMax, command.changedBytesMax)
+  if (command.isProvisional) putOptional(REQUEST.isProvisional, 1)
   writer.close(from)
   return writer.take()
 }
@@ -351,6 +353,9 @@ export class SqlEntryDecoder {
           break
         case REQUEST.parts:
           command.parts = readParts(reader)
+          break
+        case REQUEST.isProvisional:
+          command.isProvisional = reader.count() !== 0
           break
         case REQUEST.isTrial:
           command.isTrial = reader.count() !== 0

@@ -1,4 +1,5 @@
 /** Request deduplication for SQL: the results of recent requests, within the limits of the outcome history. */
+
 import { DETERMINISM_LEVEL, FIRST_LEVEL } from '../../base/index.ts'
 import {
   DedupTable,
@@ -10,6 +11,7 @@ import {
 import type { SqlResult } from '../types.ts'
 import { decodeResults, ResultEncoder } from './result-codec.ts'
 import type { HistoryState, RestoredHistory } from './snapshot-format.ts'
+import { exceededSpace } from './space-limits.ts'
 
 export class ResultHistory {
   readonly outcomes: DedupTable
@@ -45,11 +47,7 @@ export class ResultHistory {
     if (recollection.kind === 'forgotten') return { kind: 'forgotten' }
     const { index, outcome } = recollection.remembered
     if (outcome === undefined) return { kind: 'done-before', index }
-    if (featureLevel >= DETERMINISM_LEVEL && tag.since >= index) {
-      const [first, ...others] = decodeResults(outcome)
-      if (first?.kind === 'error' && first.details?.reason === 'database-full' && others.length === 0)
-        return undefined
-    }
+    if (tag.since >= index && mayRunAgain(outcome, featureLevel)) return undefined
     return { kind: 'done', index, result: wantResults ? decodeResults(outcome) : [] }
   }
 
@@ -60,9 +58,11 @@ export class ResultHistory {
   }
 
   /** Erases the stored results that can contain a caller's data: rows, batch outcomes and error messages. */
-  redact(): void {
-    this.outcomes.redact((outcome) =>
-      decodeResults(outcome).some(({ kind }) => kind !== 'write' && kind !== 'empty'),
+  redact(featureLevel = FIRST_LEVEL): void {
+    this.outcomes.redact(
+      (outcome) =>
+        !mayRunAgain(outcome, featureLevel) &&
+        decodeResults(outcome).some(({ kind }) => kind !== 'write' && kind !== 'empty'),
     )
   }
 
@@ -74,4 +74,8 @@ export class ResultHistory {
   restore({ forgottenThrough, outcomes }: RestoredHistory): void {
     this.outcomes.takeOver(outcomes, forgottenThrough)
   }
+}
+
+function mayRunAgain(outcome: Uint8Array, featureLevel: number): boolean {
+  return featureLevel >= DETERMINISM_LEVEL && exceededSpace(decodeResults(outcome)) !== undefined
 }

@@ -27,7 +27,9 @@ export function watchGrowth(
 }
 
 /** Which limit has rolled back the command with these results, if any. */
-export function exceededSpace([result]: readonly SqlResult[]): 'quota' | 'disk' | undefined {
-  if (result?.kind !== 'error' || detailsOf(result).reason !== 'database-full') return undefined
+export function exceededSpace(results: readonly SqlResult[]): 'quota' | 'disk' | undefined {
+  const [result] = results
+  if (results.length > 1 || result?.kind !== 'error' || detailsOf(result).reason !== 'database-full')
+    return undefined
   return result.message.startsWith(DISK_FULL) ? 'disk' : 'quota'
 }

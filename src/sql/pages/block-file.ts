@@ -107,6 +107,16 @@ interface Before {
    * original slot.
    */
   readonly changed: number[]
+  /** For each page, the position of its original slot in the first `length` numbers of `changed`, or 0. Built on demand. */
+  index?: { readonly positions: Int32Array; length: number }
+}
+
+/** With fewer changed pages, copies cost less than the index. */
+const RESTORED_PAGES_MIN = 256
+
+function indexedOriginal({ changed, index }: Before, at: number): number | undefined {
+  const position = index?.positions[at]
+  return position ? changed[position] : undefined
 }
 
 export class BlockFile implements UndoableFile {
@@ -188,11 +198,26 @@ export class BlockFile implements UndoableFile {
       // SQLite zeroes the pages that it frees. Deleting must not need room for them.
       if (count === SLOT_BYTES && part[0] === 0 && Buffer.compare(part, ZEROS) === 0)
         this.#replaceSlot(at, NO_SLOT)
-      else this.#writable(at, count === SLOT_BYTES).set(part, within)
+      else if (!this.#restore(at, part)) this.#writable(at, count === SLOT_BYTES).set(part, within)
       position += count
     }
     this.#size = Math.max(this.#size, end)
     this.#isChanged = true
+  }
+
+  /** Gives a zeroed page its original slot back, if that has this content, so that rolling back a large deletion needs no room. */
+  #restore(at: number, content: Uint8Array): boolean {
+    const before = this.#before
+    if (before === undefined || this.#table[at] !== NO_SLOT || before.changed.length < 2 * RESTORED_PAGES_MIN)
+      return false
+    before.index ??= { positions: new Int32Array(before.count), length: 0 }
+    const { changed, index } = before
+    for (; index.length < changed.length; index.length += 2)
+      index.positions[changed[index.length] as number] ||= index.length + 1
+    const slot = indexedOriginal(before, at)
+    if (slot === undefined || Buffer.compare(this.readSlot(slot), content) !== 0) return false
+    this.#setSlot(at, slot)
+    return true
   }
 
   truncate(size: number): void {
@@ -223,7 +248,7 @@ export class BlockFile implements UndoableFile {
     const { changed } = before
     for (let i = changed.length - 2; i >= 0; i -= 2) {
       const at = changed[i] as number
-      this.#store.retire(this.#table[at] as number)
+      if (this.#table[at] !== indexedOriginal(before, at)) this.#store.retire(this.#table[at] as number)
       this.#setSlot(at, changed[i + 1] as number)
     }
     this.#size = before.size
@@ -245,7 +270,8 @@ export class BlockFile implements UndoableFile {
   settle(): void {
     const { changed = [] } = this.#before ?? {}
     this.#before = undefined
-    for (let i = 1; i < changed.length; i += 2) this.#store.retire(changed[i] as number)
+    for (let i = 1; i < changed.length; i += 2)
+      if (changed[i] !== this.#table[changed[i - 1] as number]) this.#store.retire(changed[i] as number)
   }
 
   snapshot(): StoredSnapshot {
@@ -419,8 +445,8 @@ export class BlockFile implements UndoableFile {
   #replaceSlot(at: number, to: number): void {
     const slot = this.#table[at] as number
     const before = this.#before
-    if (before !== undefined && at < before.count && !this.#store.isNew(slot)) before.changed.push(at, slot)
-    else this.#store.retire(slot)
+    if (before === undefined || at >= before.count || this.#store.isNew(slot)) this.#store.retire(slot)
+    else if (slot !== indexedOriginal(before, at)) before.changed.push(at, slot)
     this.#setSlot(at, to)
   }
 

@@ -100,6 +100,34 @@ describe('changedBytesMax', () => {
     expect(db.value('PRAGMA integrity_check')).toBe('ok')
   })
 
+  it('keeps a rejection retryable, also if it had returned many rows, and after erasing', () => {
+    const db = filled()
+    const statements = [`${INSERT} RETURNING v`, INSERT, INSERT]
+    expect(db.apply(statements, { ...BUDGET, request: tag('once', 1) })).toEqual([DISK])
+    db.engine.changeNamespace('other', 'ERASE', 2, 7)
+    expect(db.apply(statements, { request: tag('once', 2) })).toHaveLength(3)
+  })
+
+  it('does not remember a provisional rejection', () => {
+    const db = filled()
+    expect(db.apply([INSERT], { changedBytesMax: 1, isProvisional: true, request: tag('once') })).toEqual([
+      DISK,
+    ])
+    expect(db.apply([INSERT], { request: tag('once') })).toMatchObject([{ lastInsertId: 3 }])
+  })
+
+  it.each([
+    [[], 30_000],
+    [['DELETE FROM t WHERE id > 5'], 5],
+    [[`CREATE TABLE endless AS ${ROWS}`], 30_000],
+  ])('goes on from a deletion that was rolled back, with %j', (after, rows) => {
+    const db = large()
+    db.apply(['BEGIN', 'DELETE FROM t', 'ROLLBACK', ...after], BUDGET)
+    db.execute(`CREATE TABLE later AS ${ROWS} LIMIT 40000`)
+    expect(db.value('SELECT count(*) FROM t')).toBe(rows)
+    expect(db.value('PRAGMA integrity_check')).toBe('ok')
+  })
+
   it.each([6, 7])(
     'at level %i, decides whether a later retry of a rejection runs, and fences earlier ones',
     (featureLevel) => {

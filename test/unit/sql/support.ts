@@ -123,6 +123,7 @@ export class TestEngine {
       caller: options.caller,
       countsWork: options.countsWork,
       isTrial: options.isTrial,
+      isProvisional: options.isProvisional,
       valueBytesMax: options.valueBytesMax,
       ...spaceLimitsOf(options),
     }
