@@ -146,6 +146,7 @@ describe.skipIf(spawnSync('unshare', mount()).status !== 0)('full disk (needs un
       nodes: [node],
       fill,
       free,
+      restart,
     } = await smallCluster(1)
     const sql = insertMany(1, 99_999)
     const post = (key: string) => disk.post(sql, { headers: { 'idempotency-key': key } })
@@ -162,8 +163,10 @@ describe.skipIf(spawnSync('unshare', mount()).status !== 0)('full disk (needs un
     })
     free()
     await expect.poll(async () => (await post('rejected')).status).toBe(200)
+    await node.cluster.snapshot()
+    const [restarted] = await restart()
     for (const key of ['paid', 'rejected']) expect(await (await post(key)).text()).toContain('rows_affected')
-    expect(await count(node)).toBe(2)
+    expect(await count(restarted)).toBe(2)
   })
 
   test('queued writes - are rejected through every node, and health warns', { tags: 'ci' }, async () => {

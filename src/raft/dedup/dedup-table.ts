@@ -177,9 +177,9 @@ export class DedupTable {
     this.replace([...this.entries()].map(redacted), this.#forgottenThrough)
   }
 
-  /** Adds an outcome that another table has recorded. Returns false if its id has one that is at least as new. */
-  addEncoded({ bytes, outcome }: EncodedOutcome): boolean {
-    if (!this.#store.addEncoded(bytes)) return false
+  /** Adds an outcome that another table has recorded. Returns false if its id has one, unless it `maySupersede` an older one. */
+  addEncoded({ bytes, outcome }: EncodedOutcome, { maySupersede = false } = {}): boolean {
+    if (!this.#store.addEncoded(bytes, maySupersede)) return false
     this.#bytes += OUTCOME_OVERHEAD_BYTES + (outcome?.byteLength ?? 0)
     return true
   }

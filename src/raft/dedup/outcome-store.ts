@@ -180,16 +180,15 @@ export class OutcomeStore {
     this.#size++
   }
 
-  /** Adds an encoded outcome. Returns false if its request id has one that is at least as new. */
-  addEncoded(bytes: Uint8Array): boolean {
+  /** Adds an encoded outcome. Returns false if its request id has one that it does not supersede. */
+  addEncoded(bytes: Uint8Array, maySupersede = false): boolean {
     for (let i = 0; i < REQUEST_ID_BYTES; i++) this.#id.setUint8(i, bytes[i] as number)
     const hash = this.#hashOf(this.#id, 0)
     const known = this.#table.find(hash, this.#released, this.#isWanted)
-    if (
-      known !== undefined &&
-      this.#bytes.read(known).index >= indexAt(new DataView(bytes.buffer), bytes.byteOffset)
-    )
-      return false
+    if (known !== undefined) {
+      const index = indexAt(new DataView(bytes.buffer), bytes.byteOffset)
+      if (!maySupersede || this.#bytes.read(known).index >= index) return false
+    }
     this.#table.add(hash, this.#bytes.addEncoded(bytes))
     this.#size++
     return true

@@ -203,7 +203,7 @@ export class StateReader<File extends StateFile> {
 
   #addOutcome(bytes: Uint8Array): void {
     const outcome = firstOutcome(bytes)
-    if (outcome?.bytes.length !== bytes.length || !this.#outcomes.addEncoded(outcome))
+    if (outcome?.bytes.length !== bytes.length || !this.#outcomes.addEncoded(outcome, { maySupersede: true }))
       throw snapshotInvalid('a remembered request is damaged')
   }
 

@@ -40,7 +40,7 @@ async function serve(bytesPerSecond = Infinity) {
     holderOf: (key) => ({ share: key.split('/')[0], caller: key.split('/')[1] }),
     watch: () => () => {},
   }
-  const node = { id: 'n', counters: new Counters(), identity }
+  const node = { id: 'n', counters: new Counters(), cluster: { leader: () => ({}) }, identity }
   const server = new ClientServer({ host, node: () => node, logger: silentLogger } as never, {
     ...{ version: '1', limits: { drainMs: 0 } },
   })

@@ -42,7 +42,14 @@ async function serve(limits: Partial<ClientLimits>, services: object = {}) {
     },
   }
   const warn = vi.fn()
-  const node = { id: 'n', counters: new Counters(), identity, database, ...services }
+  const node = {
+    id: 'n',
+    counters: new Counters(),
+    identity,
+    database,
+    cluster: { leader: () => ({}) },
+    ...services,
+  }
   const components = { host, node: () => node, logger: { ...silentLogger, warn } } as never // only the members that are used
   const server = new ClientServer(components, { version: '1', limits, threads: 1 })
   await server.start()
