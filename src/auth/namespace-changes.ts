@@ -1,7 +1,7 @@
 /** Deletes and reopens namespaces. One log entry carries the change and its statements for `_system`. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Principal } from '../api/access/index.ts'
-import { hasErrorCode, TENANT_LEVEL } from '../base/index.ts'
+import { DETERMINISM_LEVEL, hasErrorCode, TENANT_LEVEL } from '../base/index.ts'
 import { type CallLimits, callTimeout, type FeatureLevel, type NodeStateMachine } from '../cluster/index.ts'
 import { type KvMachine, PURGING } from '../kv/index.ts'
 import { NamespaceAction, type NamespaceChange } from '../wire/index.ts'
@@ -50,7 +50,7 @@ const REOPEN = ['tombstones', 'grants'].map((table) => `DELETE FROM ${table} WHE
 
 interface NamespaceChangesComponents {
   readonly system: Pick<SystemDatabase, 'write'>
-  readonly featureLevel: Pick<FeatureLevel, 'require'>
+  readonly featureLevel: Pick<FeatureLevel, 'require' | 'inForce'>
   readonly stateMachine: Pick<NodeStateMachine, 'tombstones'>
   readonly kv: Pick<KvMachine, 'exists' | 'appliedIndex'>
 }
@@ -91,7 +91,12 @@ export class NamespaceChanges {
 
   /** Removes deleted data from the replicated state, except from the pages of the namespace's own database. */
   async erase(namespace: string, limits: CallLimits): Promise<void> {
-    await this.#write({ namespace, action: NamespaceAction.ERASE }, [{ sql: 'VACUUM', named: {} }], limits)
+    const keepsFailures = this.#components.featureLevel.inForce >= DETERMINISM_LEVEL || undefined
+    await this.#write(
+      { namespace, action: NamespaceAction.ERASE, keepsFailures },
+      [{ sql: 'VACUUM', named: {} }],
+      limits,
+    )
   }
 
   async #write(

@@ -12,6 +12,9 @@ import type { SqlFailure } from './sql-errors.ts'
 export const OUTCOME_HEADER = 'x-debros-outcome'
 export const REJECTED_OUTCOME = 'unknown'
 
+/** These come only from the log, which has then decided about all attempts. */
+const FINAL = ['ENTRY_SKIPPED', 'KV_NOT_A_COUNTER', 'REQUEST_ANSWER_LOST']
+
 const attempts = new WeakMap<object, DebrosError>()
 
 /** Runs a write. Its rejection keeps its code, but has an unknown outcome if the options have a request id. */
@@ -21,7 +24,8 @@ export function withChosenId<T>(
 ): Promise<T> {
   if (options?.requestId === undefined) return write()
   return (async () => await write())().catch((cause: unknown) => {
-    if (!(cause instanceof DebrosError) || cause.outcome !== 'not-applied') throw cause
+    if (!(cause instanceof DebrosError) || cause.outcome !== 'not-applied' || FINAL.includes(cause.code))
+      throw cause
     const { code, message, retryable, details } = cause
     const error = new DebrosError(code, message, { outcome: REJECTED_OUTCOME, retryable, details, cause })
     attempts.set(error, cause)

@@ -167,7 +167,7 @@ export interface KvMachine {
    * Rewrites the database's files without deleted keys and old values, while later calls run. Checkpoints are not
    * rewritten.
    */
-  rewrite?(signal: AbortSignal): Promise<void>
+  rewrite?(signal: AbortSignal, forSpace?: boolean): Promise<void>
   /** Hashes the whole database at a throttled pace, without blocking later calls. */
   digest(): Promise<KvDigest>
 }

@@ -377,7 +377,12 @@ export interface SqlOperations {
    */
   wipePages(version: number): Promise<boolean>
   /** Applies a `NamespaceChange` to the databases, without running its statements. */
-  changeNamespace(namespace: string, action: `${NamespaceAction}`, index: number, featureLevel?: number): void
+  changeNamespace(
+    namespace: string,
+    action: `${NamespaceAction}`,
+    index: number,
+    keepsFailures?: boolean,
+  ): void
 }
 
 export type Promised<Methods> = {

@@ -3,7 +3,8 @@
 import { spawn, spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { appendFileSync, existsSync, rmSync, statfsSync } from 'node:fs'
+import { appendFileSync, existsSync, readdirSync, rmSync, statfsSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { diagnose } from '../../src/cluster/doctor/index.ts'
 import { createNode, type DebrosNode } from '../../src/index.ts'
@@ -167,6 +168,35 @@ describe.skipIf(spawnSync('unshare', mount()).status !== 0)('full disk (needs un
     const [restarted] = await restart()
     for (const key of ['paid', 'rejected']) expect(await (await post(key)).text()).toContain('rows_affected')
     expect(await count(restarted)).toBe(2)
+  })
+
+  test('keys - leave room for compactions, and deleting them frees their space', {
+    tags: 'ci',
+    timeout: 120_000,
+  }, async () => {
+    const {
+      disks: [disk],
+      nodes: [node],
+    } = await smallCluster(1, '400m')
+    const keys: Buffer[] = []
+    const put = async (key = randomBytes(16)) => {
+      await node.storage.put(key, randomBytes(MIB / 2))
+      keys.push(key)
+    }
+    const putAll = async () => {
+      for (;;) await put()
+    }
+    for (let round = 0; round < 10; round++) {
+      await expect(putAll()).rejects.toMatchObject(FULL)
+      await node.cluster.snapshot().catch(() => {})
+      await sleep(500)
+    }
+    expect(keys.length).toBeLessThan(400)
+    expect(existsSync(`${disk.path}/data/ballast`)).toBe(true)
+    for (const key of keys) await node.storage.delete(key)
+    disk.leave(40 * MIB)
+    const tables = () => readdirSync(`${disk.path}/data/kv`).filter((name) => name.endsWith('.ldb'))
+    await expect.poll(() => tables().length, SLOWLY).toBeLessThan(15)
   })
 
   test('queued writes - are rejected through every node, and health warns', { tags: 'ci' }, async () => {

@@ -31,3 +31,19 @@ test('a caller who may no longer write is not told that its request was never ap
     outcome: 'not-applied',
   })
 })
+
+test('a write that has failed is not called applied, if its response is erased or too large to retain', async () => {
+  await using node = await createNode({ dataDir: new MemoryDataDir() })
+  await node.database.execute(['CREATE TABLE t (x UNIQUE)', INSERT])
+  const [key, options] = [Buffer.from('key'), { requestId: 'mine' }]
+  await node.storage.put(key, key)
+  const writes = [
+    () => node.database.transaction([INSERT], options),
+    () => node.database.transaction(['SELECT zeroblob(99999)', INSERT], options),
+    () => node.storage.compareAndSwap({ key, expected: { kind: 'absent' }, value: key }, options),
+  ]
+  const outcomes = () => Promise.all(writes.map((write) => write().catch(({ outcome }) => outcome)))
+  await outcomes()
+  await node.namespaces.erase('other')
+  expect(await outcomes()).toEqual(['not-applied', 'unknown', 'not-applied'])
+})

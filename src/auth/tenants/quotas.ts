@@ -200,7 +200,10 @@ export class Quotas extends BackgroundJob {
     // VACUUM also copies the database to a temporary file, which the limits in the entry do not cover.
     const isVacuum = this.#watchesDisk && request.statements?.some((one) => /^\s*vacuum\b/i.test(one.sql))
     if (isVacuum && 2 * sql.usedBytes(request.namespace) > (disk.space?.availableBytes ?? Infinity))
-      throw diskFull()
+      throw new DebrosError(
+        'DISK_FULL',
+        "nothing was done: VACUUM, which erasing runs too, needs twice the database's size free on the leader's disk",
+      )
     const isFree = payer === undefined || !this.#watchesDisk || disk.space === undefined
     const run = (databaseBytesMax?: number): Promise<T> =>
       isFree

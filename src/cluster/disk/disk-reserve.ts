@@ -7,10 +7,12 @@
 import type { Checkup, DiskSpace } from '../../api/index.ts'
 import { DebrosError, errorMessage, type Logger } from '../../base/index.ts'
 import { BackgroundJob, diskSpaceOf, pause } from '../../base/system/index.ts'
+import type { KvMachine } from '../../kv/index.ts'
 import type { Rpc } from '../../p2p/index.ts'
 import type { Consensus } from '../consensus.ts'
 import type { DataDir } from '../data-dir.ts'
 import { adjustBallast } from './ballast.ts'
+import { KeySpace } from './key-space.ts'
 
 /** With more room than this, keys and uploads are not counted, because they cannot use it all between two measurements. */
 const PLENTY_BYTES = 2 * 1024 ** 3
@@ -34,6 +36,7 @@ const SNAPSHOTS_TO_FREE = 8
 interface DiskReserveComponents {
   readonly consensus: Consensus
   readonly dataDir: Pick<DataDir, 'kind' | 'location'>
+  readonly kv: KvMachine
   readonly rpc: Rpc
   readonly logger: Logger
 }
@@ -47,6 +50,7 @@ interface Relief {
 
 export class DiskReserve extends BackgroundJob {
   readonly #components: DiskReserveComponents
+  readonly #keys: KeySpace
   #relief: Relief | undefined
   /** The latest disk space measurement. Undefined for in-memory nodes, and on file systems that report no size. */
   space: DiskSpace | undefined
@@ -69,6 +73,7 @@ export class DiskReserve extends BackgroundJob {
   constructor(components: DiskReserveComponents, { cacheBytes }: { readonly cacheBytes: number }) {
     super()
     this.#cacheBytes = cacheBytes
+    this.#keys = new KeySpace(components.kv)
     components.rpc.handle(TIGHT.method, 'member', async () => {
       this.#leaderTightMs = performance.now()
       return new Uint8Array()
@@ -149,6 +154,11 @@ export class DiskReserve extends BackgroundJob {
     while (await pause(MEASURE_MS[this.roomBytes < Infinity ? 'scarce' : 'plenty'], this.signal)) {
       await this.#measure(this.roomBytes < Infinity || performance.now() - sinceMs > BALLAST_AFTER_MS)
       this.#announceTight()
+      if (this.roomBytes < Infinity)
+        this.#keys.update(this.isBelow(2) ? this.#freeBytes : 0, this.signal).then(
+          (isCompacted) => isCompacted && this.spend(0),
+          (error: unknown) => this.#logFailure(error),
+        )
       if (relieving !== undefined) continue
       relieving = this.#reclaimSpace()
         .catch((error: unknown) => this.#logFailure(error))
@@ -175,7 +185,10 @@ export class DiskReserve extends BackgroundJob {
     await adjustBallast(dataDir.location, { mayCreate }).catch((error: unknown) => this.#logFailure(error))
     const found = await diskSpaceOf(dataDir.location).catch((error: unknown) => this.#logFailure(error))
     if (!found?.totalBytes) return
-    this.space = { availableBytes: found.availableBytes, reserveBytes: found.reserveBytes }
+    this.space = {
+      availableBytes: found.availableBytes,
+      reserveBytes: found.reserveBytes + this.#keys.reserveBytes,
+    }
     let onDisk = pageBytes - this.#cacheBytes
     if ((snapshot?.index ?? 0) >= this.#saving.index) {
       onDisk = Math.max(onDisk, this.#saving.pageBytes)
@@ -243,6 +256,6 @@ export class DiskReserve extends BackgroundJob {
  */
 export function diskFull({ retryable = false } = {}): DebrosError {
   const message =
-    "the leader's disk is too full for this write. Enlarge the disk, drop a table, or delete a range of rows; delete scattered rows in small batches"
+    "the leader's disk is too full for this write. Enlarge the disk, drop a table, or delete keys or a range of rows; delete scattered rows in small batches"
   return new DebrosError('DISK_FULL', message, { retryable })
 }

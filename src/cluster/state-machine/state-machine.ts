@@ -290,7 +290,7 @@ export class NodeStateMachine implements StateMachine {
     const last = (batch.at(-1) as Decoded).entry.index
     const change = steps[0]?.kv?.change
     if (change && change.action !== NamespaceAction.ERASE) this.#init.onTombstoneChanged?.(change.namespace)
-    if (change) await this.#sql.changeNamespace(change.namespace, change.action, last, this.featureLevel)
+    if (change) await this.#sql.changeNamespace(change.namespace, change.action, last, change.keepsFailures)
     const inDatabases = steps.filter((step) => step.sql !== undefined)
     const applyingSql = this.#applySql(inDatabases)
     // Outbox messages are only stored if their SQL request succeeds, so wait for the SQL outcomes first.

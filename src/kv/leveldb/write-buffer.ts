@@ -116,9 +116,10 @@ class BufferedDatabase implements KvDatabase {
    * Forces LevelDB to rewrite every file. A compaction only rewrites a file if a file in the level above overlaps its
    * key range. So this writes the sentinel keys in {@link BOUNDS} and reopens the database, which flushes them into a
    * top-level file that overlaps all others. It does so for two compactions: the first merges all levels, and the
-   * second rewrites the whole last level.
+   * second rewrites the whole last level. `forSpace` settles for one ordinary compaction.
    */
-  async rewrite(signal: AbortSignal): Promise<void> {
+  async rewrite(signal: AbortSignal, forSpace = false): Promise<void> {
+    if (forSpace) return await this.#db.compact?.(...BOUNDS)
     for (const type of ['put', 'put', 'del'] as const) {
       await this.batch(
         BOUNDS.map((key) => ({ type, key, value: key })),

@@ -254,8 +254,8 @@ class LevelKvMachine implements KvMachine {
     return appliedIndex
   }
 
-  async rewrite(signal: AbortSignal): Promise<void> {
-    await this.#database.running().rewrite?.(signal)
+  async rewrite(signal: AbortSignal, forSpace?: boolean): Promise<void> {
+    await this.#database.running().rewrite?.(signal, forSpace)
   }
 
   async digest(): Promise<KvDigest> {

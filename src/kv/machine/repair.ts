@@ -159,8 +159,8 @@ export class RepairingKvMachine implements KvMachine {
     return await this.#read(() => this.#machine.sizes(maySave))
   }
 
-  async rewrite(signal: AbortSignal): Promise<void> {
-    await this.#read(async () => await this.#machine.rewrite?.(signal))
+  async rewrite(signal: AbortSignal, forSpace?: boolean): Promise<void> {
+    await this.#read(async () => await this.#machine.rewrite?.(signal, forSpace))
   }
 
   async digest(): Promise<KvDigest> {

@@ -9,7 +9,7 @@ import { CommandBatch } from './command-batch.ts'
 import { applySteps, firstToExpire, isExpiry } from './expiry.ts'
 import { advance, type KvClock } from './log-clock.ts'
 import { isPurgeMarker, nextPurgeStep } from './purge.ts'
-import { decodeResult } from './result-codec.ts'
+import { decodeResult, encodeResult } from './result-codec.ts'
 import type { RunningDatabase } from './running-database.ts'
 import { NamespaceSizes } from './sizes.ts'
 import type { StateView } from './state-view.ts'
@@ -104,13 +104,17 @@ export class KvState {
     this.#nextExpiryMs = first[due.length]?.deadlineMs
     await this.#write(db, batch, {
       index,
-      operations: change?.action === 'ERASE' ? this.#redact() : [],
+      operations: change?.action === 'ERASE' ? this.#redact(change) : [],
     })
   }
 
   /** Redacts the stored outcomes of compare-and-swap conflicts, because they contain the key and its value. */
-  #redact(): KvDatabaseOperation[] {
-    this.history.redact((outcome) => decodeResult(outcome)?.kind === 'conflict')
+  #redact({ keepsFailures }: NonNullable<KvApplyItem['change']>): KvDatabaseOperation[] {
+    const message = 'a condition of an earlier attempt was not met; its response has been erased'
+    const erased = keepsFailures
+      ? encodeResult({ kind: 'invalid', code: 'REQUEST_ANSWER_LOST', message })
+      : undefined
+    this.history.redact((outcome) => (decodeResult(outcome)?.kind === 'conflict' ? erased : outcome))
     return this.records.rewrite([...this.history.entries()])
   }
 

@@ -168,12 +168,17 @@ export class DedupTable {
   }
 
   /**
-   * Drops the stored results that match `hasData`, as if they had been too large to store. The request ids remain, so
+   * Replaces each stored result. Undefined drops it, as if it had been too large to store. The request ids remain, so
    * retries are still deduplicated.
    */
-  redact(hasData: (outcome: Uint8Array) => boolean): void {
-    const redacted = (one: RecordedOutcome) =>
-      one.outcome && hasData(one.outcome) ? { ...one, outcome: undefined } : one
+  redact(replace: (outcome: Uint8Array) => Uint8Array | undefined): void {
+    const redacted = (one: RecordedOutcome): RecordedOutcome => {
+      const outcome = one.outcome && replace(one.outcome)
+      return {
+        ...one,
+        outcome: outcome && outcome.length <= this.#limits.outcomeBytesMax ? outcome : undefined,
+      }
+    }
     this.replace([...this.entries()].map(redacted), this.#forgottenThrough)
   }
 

@@ -2,7 +2,6 @@
 
 import {
   assert,
-  DETERMINISM_LEVEL,
   DebrosError,
   FAILURES_LEVEL,
   FIRST_LEVEL,
@@ -215,12 +214,14 @@ export class SqlApplier {
     // The low-budget trial run was stopped. Record no outcome, so that the request can be proposed again under the same
     // id.
     if (result === TRIAL_STOPPED) return { kind: 'forgotten' }
-    const lack = (command.featureLevel ?? FIRST_LEVEL) >= DETERMINISM_LEVEL && exceededSpace(result)
-    const isFinal = lack !== 'disk' || command.mode === 'load' || !command.isProvisional
-    if (request !== undefined && isFinal) {
-      const isLegacy = (command.featureLevel ?? FIRST_LEVEL) < FAILURES_LEVEL
-      const remembered = isLegacy ? result.map(withoutDetails) : result
-      this.#state.history.remember(request, index, keeper.canRemember || lack ? remembered : undefined)
+    const isRepeated = command.mode !== 'load' && command.isProvisional && exceededSpace(result) === 'disk'
+    if (request !== undefined && !isRepeated) {
+      const { featureLevel = FIRST_LEVEL } = command
+      const remembered = featureLevel < FAILURES_LEVEL ? result.map(withoutDetails) : result
+      this.#state.history.remember(request, index, remembered, {
+        hasAllRows: keeper.canRemember,
+        featureLevel,
+      })
     }
     return { kind: 'done', index, result: wantResults ? result : [] }
   }

@@ -193,14 +193,14 @@ export class SqlEngine implements SqlOperations {
     namespace: string,
     action: `${NamespaceAction}`,
     index: number,
-    featureLevel?: number,
+    keepsFailures?: boolean,
   ): void {
     const { databases, captures, history } = this.#state.check()
     captures.rowHistories.empty(namespace, index)
     if (action === 'DELETE') databases.remove(namespace)
     if (action !== 'ERASE') return
     captures.changes.redact(namespace)
-    history.redact(featureLevel)
+    history.redact(keepsFailures)
   }
 
   pagesVersion(): number {

@@ -13,6 +13,13 @@ import { decodeResults, ResultEncoder } from './result-codec.ts'
 import type { HistoryState, RestoredHistory } from './snapshot-format.ts'
 import { exceededSpace } from './space-limits.ts'
 
+const NOT_RETAINED = {
+  kind: 'error',
+  message:
+    'a statement has failed in an earlier attempt, whose results were too large to retain, or have been erased',
+  details: { keptChanges: true },
+} as const
+
 export class ResultHistory {
   readonly outcomes: DedupTable
   readonly #encoder = new ResultEncoder()
@@ -51,19 +58,34 @@ export class ResultHistory {
     return { kind: 'done', index, result: wantResults ? decodeResults(outcome) : [] }
   }
 
-  /** Records a request's results for deduplication. Pass undefined if they are known to be too large to store. */
-  remember(tag: RequestTag, index: number, results: readonly SqlResult[] | undefined): void {
-    const outcome = results === undefined ? this.#tooLarge : this.#encoder.encode(results, this.bytesMax)
+  /** Records a request's results for deduplication. `hasAllRows` is false if they are known to be too large to store. */
+  remember(
+    tag: RequestTag,
+    index: number,
+    results: readonly SqlResult[],
+    { hasAllRows = true, featureLevel = FIRST_LEVEL } = {},
+  ): void {
+    let outcome = hasAllRows ? this.#encoder.encode(results, this.bytesMax) : this.#tooLarge
+    if (outcome.length > this.bytesMax && featureLevel >= DETERMINISM_LEVEL)
+      outcome = this.#failureOf(results) ?? this.#tooLarge
     this.outcomes.record(tag, index, outcome)
   }
 
   /** Erases the stored results that can contain a caller's data: rows, batch outcomes and error messages. */
-  redact(featureLevel = FIRST_LEVEL): void {
-    this.outcomes.redact(
-      (outcome) =>
-        !mayRunAgain(outcome, featureLevel) &&
-        decodeResults(outcome).some(({ kind }) => kind !== 'write' && kind !== 'empty'),
-    )
+  redact(keepsFailures = false): void {
+    this.outcomes.redact((outcome) => {
+      const results = decodeResults(outcome)
+      if (!results.some(hasData)) return outcome
+      return keepsFailures ? this.#failureOf(results) : undefined
+    })
+  }
+
+  /** The results without their data, if one is an error. A retry that found no results would be told that it was applied. */
+  #failureOf(results: readonly SqlResult[]): Uint8Array | undefined {
+    if (!results.some(({ kind }) => kind === 'error')) return undefined
+    const encode = (kept: readonly SqlResult[]) => Uint8Array.from(this.#encoder.encode(kept, this.bytesMax))
+    const outcome = encode(exceededSpace(results) ? results : results.map(withoutData))
+    return outcome.length > this.bytesMax ? encode([NOT_RETAINED]) : outcome
   }
 
   /** The current state, which later changes do not affect. */
@@ -78,4 +100,13 @@ export class ResultHistory {
 
 function mayRunAgain(outcome: Uint8Array, featureLevel: number): boolean {
   return featureLevel >= DETERMINISM_LEVEL && exceededSpace(decodeResults(outcome)) !== undefined
+}
+
+function hasData({ kind }: SqlResult): boolean {
+  return kind !== 'write' && kind !== 'empty'
+}
+
+function withoutData(result: SqlResult): SqlResult {
+  if (result.kind === 'error') return { ...NOT_RETAINED, ...result, message: NOT_RETAINED.message }
+  return hasData(result) ? NOT_RETAINED : result
 }

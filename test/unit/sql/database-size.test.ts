@@ -104,7 +104,7 @@ describe('changedBytesMax', () => {
     const db = filled()
     const statements = [`${INSERT} RETURNING v`, INSERT, INSERT]
     expect(db.apply(statements, { ...BUDGET, request: tag('once', 1) })).toEqual([DISK])
-    db.engine.changeNamespace('other', 'ERASE', 2, 7)
+    db.engine.changeNamespace('other', 'ERASE', 2, true)
     expect(db.apply(statements, { request: tag('once', 2) })).toHaveLength(3)
   })
 
