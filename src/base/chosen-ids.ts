@@ -22,7 +22,7 @@ export function withChosenId<T>(
   options: { readonly requestId?: string | undefined } | undefined,
   write: () => Promise<T>,
 ): Promise<T> {
-  if (options?.requestId === undefined) return write()
+  if (!options?.requestId) return write()
   return (async () => await write())().catch((cause: unknown) => {
     if (!(cause instanceof DebrosError) || cause.outcome !== 'not-applied' || FINAL.includes(cause.code))
       throw cause

@@ -298,12 +298,12 @@ export const FOLLOWING: readonly Bug[] = [
       {
         what: 'one who waits for a key to change begins to watch it after reading it',
         edits: [
-          edit(STORAGE, '        using change = this.#nextChange(namespace, key, signal)\n', ''),
+          edit(STORAGE, '        using change = this.#nextChange(namespace, key, options)\n', ''),
           edit(
             STORAGE,
             '        if (entry?.revision !== revision) return entry\n',
             `        if (entry?.revision !== revision) return entry
-        using change = this.#nextChange(namespace, key, signal)\n`,
+        using change = this.#nextChange(namespace, key, options)\n`,
           ),
         ],
         caughtBy: [

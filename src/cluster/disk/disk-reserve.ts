@@ -19,7 +19,7 @@ const PLENTY_BYTES = 2 * 1024 ** 3
 const MEASURE_MS = { plenty: 1_000, scarce: 100 }
 /** With plenty of free space, the ballast file is only created after this uptime, so short-lived nodes never write it. */
 const BALLAST_AFTER_MS = 10 * 60_000
-/** Within the reserve, one write may change pages worth this share of the free space beyond `SPARE_BYTES`. */
+/** Within the reserve, one write may change pages worth this share of the free space beyond {@link SPARE_BYTES}. */
 const RESERVE_SHARE = 1 / 4
 const SPARE_BYTES = 16 * 1024 * 1024
 /** A leader that has little room says so to the others, who remember it for this long. */

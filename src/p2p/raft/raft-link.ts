@@ -183,6 +183,10 @@ export class RaftLink {
     if (append.status === 'fulfilled') append.value.abort(new Error('the other stream failed'))
     // The connection is unresponsive, so treat it as dead even if it looks open.
     if (timeout.aborted) connection.abort(new Error('the member does not answer'))
+    // A member that dials a bare address closes the new connection once it turns out to be a duplicate. That is just when
+    // this link wakes up, so waiting for the next attempt could miss the lasting connection forever.
+    else if (connection.status !== 'open' && (host.connection(member.peerId) ?? connection) !== connection)
+      return await this.#openSession(onEnded)
     throw control.status === 'rejected' ? control.reason : (append as PromiseRejectedResult).reason
   }
 

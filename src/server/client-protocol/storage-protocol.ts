@@ -51,7 +51,7 @@ interface Operation {
   run(call: Call): Promise<Omit<Reply, 'success'>>
 }
 
-export const OPERATIONS: ReadonlyMap<unknown, Operation> = new Map<unknown, Operation>([
+export const STORAGE_OPERATIONS: ReadonlyMap<unknown, Operation> = new Map<unknown, Operation>([
   ['put', { failure: 'failed to store key', run: put }],
   ['get', { failure: 'failed to get key', run: get }],
   ['delete', { failure: 'failed to delete key', run: remove }],
@@ -165,7 +165,7 @@ export class StorageProtocol {
     let failure: string | undefined
     try {
       const request = await readRequest(stream)
-      const operation = OPERATIONS.get(request.type)
+      const operation = STORAGE_OPERATIONS.get(request.type)
       if (operation === undefined) return failed(`unknown message type: ${String(request.type)}`)
       ;({ failure } = operation)
       return { success: true, ...(await operation.run(await this.#admit(request, caller))) }

@@ -5,7 +5,7 @@ import WebSocket from 'ws'
 import { greetingOf, loginGreetingOf } from '../../../src/client/config.ts'
 import { createDialer } from '../../../src/client/link/dialer.ts'
 import { createTcpPeer } from '../../../src/client/link/tcp-peer.ts'
-import { OPERATIONS } from '../../../src/server/client-protocol/storage-protocol.ts'
+import { STORAGE_OPERATIONS } from '../../../src/server/client-protocol/storage-protocol.ts'
 import { SOCKET_PATHS } from '../../../src/server/gateway/application.ts'
 import { RpcCaller } from '../../../src/wire/rpc/index.ts'
 import { clientRequests, SOCKET_MESSAGES } from './requests.ts'
@@ -119,7 +119,7 @@ export async function* overStorageProtocol(
 ): Results {
   const [peer, signal] = [await createTcpPeer(), AbortSignal.timeout(60_000)]
   const connection = await peer.dial(multiaddr(address), signal)
-  for (const type of OPERATIONS.keys()) {
+  for (const type of STORAGE_OPERATIONS.keys()) {
     const stream = await connection.newStream('/network/storage/1.0.0', { signal })
     const chunks = Array.fromAsync(stream, (chunk) => chunk.subarray())
     stream.send(

@@ -71,6 +71,7 @@ export class SimulatedNode {
         propose: async () => this.#lease(), // feeds propose nothing else
       },
       router: {
+        onLeaderLost: () => () => {},
         attempt: (run, limits) => run(limits),
         route: ({ local }, limits) => local(limits),
       },

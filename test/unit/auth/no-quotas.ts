@@ -3,5 +3,5 @@ export const NO_QUOTAS = {
   check: () => undefined,
   store: (_command, _payer, _id, propose) => propose(),
   takeDisk: () => {},
-  grow: (_namespace, _payer, propose) => propose(),
+  grow: (_namespace, _payer, limits, propose) => propose({}, limits),
 }
