@@ -241,7 +241,7 @@ export class Quotas extends BackgroundJob {
     const run = (changedBytesMax: number, isProvisional = false): Promise<T> =>
       propose(
         { databaseBytesMax, changedBytesMax, isProvisional, diskBytesMax: this.#diskBytesMax(request) },
-        left(),
+        isProvisional ? limits : { ...limits, ...left() },
       )
     // An upload cannot run twice, because its commit consumes it.
     if (!this.#budgets.isIdle && request.statements !== undefined) {

@@ -174,7 +174,7 @@ export class LoadSteps {
     if ('data' in step) identity.tenants.usage.add(step.namespace, 'writtenBytes', step.data.length)
     const { result, index } = await quotas.grow(step, request && payer, limits, (space, left) => {
       const command = { kind: 'load', request, load: { ...load, ...space } } as const
-      return commit<readonly SqlResult[]>(consensus, command, { ...limits, ...left }, countTime)
+      return commit<readonly SqlResult[]>(consensus, command, left, countTime)
     })
     return { results: result, raftIndex: index, servedBy: this.#servedBy() }
   }

@@ -124,7 +124,7 @@ export class SqlLeader implements LeaderHandler<LeaderRequest, DatabaseResponse>
         usage.add(request.namespace, 'writtenBytes', entry.length)
         const both =
           messages && ({ kind: 'sql-with-messages', entry, messages, stamp: outbox.stamp() } as const)
-        return commit<readonly SqlResult[]>(consensus, both ?? entry, { ...limits, ...left }, countTime)
+        return commit<readonly SqlResult[]>(consensus, both ?? entry, left, countTime)
       })
     const { result, index } = await (messages === undefined
       ? write()
