@@ -80,6 +80,11 @@ function withoutTime(outcome: Outcome | undefined): Outcome | undefined {
   return { ...outcome, result }
 }
 
+function errorsOf(outcome: Outcome | undefined): string[] {
+  if (outcome?.kind !== 'done') return []
+  return outcome.result.flatMap((each) => (each.kind === 'error' ? [each.message] : []))
+}
+
 function snapshotOf(engine: SqlEngine): Buffer {
   const snapshot = engine.snapshot()
   const chunks: Uint8Array[] = []
@@ -172,8 +177,13 @@ describe('sql requests', () => {
           else if (index === each.index) {
             expect(outcome).toMatchObject({ kind: 'done', index })
             first.set(tag.id, outcome)
-          } else if (outcome.kind === 'done') expect(outcome).toEqual(first.get(tag.id))
-          else expect(outcome).toEqual({ kind: 'done-before', index })
+          } else if (outcome.kind !== 'done') {
+            expect(outcome).toEqual({ kind: 'done-before', index })
+            expect(errorsOf(first.get(tag.id))).toEqual([])
+          } else if (errorsOf(outcome).some((message) => message.includes('too large to retain'))) {
+            expect(outcome.index).toBe(index)
+            expect(errorsOf(first.get(tag.id))).not.toEqual([])
+          } else expect(outcome).toEqual(first.get(tag.id))
 
           if (attempts[i]?.disturbance === 'restore') disturbed = restored(disturbed)
           if (attempts[i]?.disturbance === 'digest') expect(digestOf(disturbed)).toMatch(/^[0-9a-f]{64}$/)
