@@ -7,6 +7,7 @@ import { readFileSync } from 'node:fs'
 import type { Change } from './changes.ts'
 import { DETERMINISM } from './determinism/determinism.ts'
 import { FAILURES } from './failures/failures.ts'
+import { FOREIGN_KEYS } from './foreign-keys/foreign-keys.ts'
 import { LIBSQL } from './libsql/libsql.ts'
 import { METER } from './meter/meter.ts'
 import { PAGE_BUDGET } from './page-budget/page-budget.ts'
@@ -123,7 +124,13 @@ export const BUILDS: readonly Build[] = [
     ...RULES_6,
     name: 'rules-7',
     options: [...RULES_6.options, 'DEBROS_DETERMINISM'],
-    functions: [...RULES_6.functions, 'debros_bypasses_caches', 'debros_page_budget'],
-    changes: [...RULES_6.changes, ...DETERMINISM, ...PAGE_BUDGET],
+    functions: [
+      ...RULES_6.functions,
+      'debros_bypasses_caches',
+      'debros_page_budget',
+      'debros_failed_key',
+      'debros_keep_children',
+    ],
+    changes: [...RULES_6.changes, ...DETERMINISM, ...PAGE_BUDGET, ...FOREIGN_KEYS],
   },
 ]

@@ -36,6 +36,7 @@ const CALLS = {
   debros_expect_schema: 'n',
   debros_foreign_keys: 'nn',
   debros_safe_drops: 'nn',
+  debros_keep_children: 'nn',
   debros_keeps_changes: 'n',
   debros_changed_at: 'nn',
   debros_bypasses_caches: 'n',

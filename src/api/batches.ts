@@ -56,6 +56,14 @@ export interface InTransaction {
   readonly transaction?: TransactionHandle | undefined
 }
 
+/** What a gateway adds to the batches of a libSQL stream, see `sql/batches/key-marks.ts`. */
+export interface OnStream {
+  /** The same for all streams of one credential and address. */
+  readonly client?: string | undefined
+  /** Whether the stream ends after this batch. */
+  readonly isClosed?: boolean | undefined
+}
+
 export interface BatchResponse extends BatchOutcome, InTransaction {
   /**
    * True if the feature level supports safe drops: on libSQL streams, DROP TABLE keeps child rows even with foreign
@@ -75,7 +83,10 @@ export interface BatchService {
    * original response. After an error has rolled the transaction back, every step fails until a ROLLBACK or COMMIT ends
    * it; the COMMIT fails too.
    */
-  run(batch: SqlBatch & InTransaction, options?: CallOptions & RequestOptions): Promise<BatchResponse>
+  run(
+    batch: SqlBatch & InTransaction & OnStream,
+    options?: CallOptions & RequestOptions,
+  ): Promise<BatchResponse>
   /** Compiles one statement without running it. The handle stays valid. */
   describe(
     request: { readonly sql: string } & InTransaction,

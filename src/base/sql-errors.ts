@@ -41,6 +41,8 @@ export interface SqlErrorDetails {
   /** SQLite's extended result code, such as 2067 for SQLITE_CONSTRAINT_UNIQUE. Its low byte is the primary code. */
   readonly extendedCode?: number | undefined
   readonly reason?: SqlReason | undefined
+  /** A foreign key that failed, such as `photos (album_id) REFERENCES albums`. Restricted callers are not told. */
+  readonly foreignKey?: string | undefined
   /**
    * Whether partial changes remain in the database or the open transaction: for example, rows changed before an OR
    * FAIL, or earlier statements of a multi-statement string.

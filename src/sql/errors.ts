@@ -45,8 +45,13 @@ export function errorResult(message: string, reason?: SqlReason): SqlErrorResult
 
 /** The result of a statement that has thrown this error. */
 export function resultOfError(error: Error, keptChanges = false, message = error.message): SqlErrorResult {
-  const { extendedCode, reason } = error instanceof StatementError ? error : CORRUPTION
-  const details = { ...(extendedCode && { extendedCode }), ...(reason && { reason }), keptChanges }
+  const { extendedCode, reason, foreignKey } = error instanceof StatementError ? error : CORRUPTION
+  const details = {
+    ...(extendedCode && { extendedCode }),
+    ...(reason && { reason }),
+    ...(foreignKey && { foreignKey }),
+    keptChanges,
+  }
   return { kind: 'error', message, details }
 }
 
@@ -182,6 +187,7 @@ interface StatementErrorInit {
   readonly code?: string | undefined
   readonly extendedCode?: number | undefined
   readonly reason?: SqlReason | undefined
+  readonly foreignKey?: string | undefined
   readonly isOrFail?: boolean | undefined
 }
 
@@ -195,6 +201,7 @@ export class StatementError extends Error {
   /** SQLite's extended result code, as in `SqlErrorDetails`. */
   readonly extendedCode: number | undefined
   readonly reason: SqlReason | undefined
+  readonly foreignKey: string | undefined
   /**
    * Whether the FAIL conflict clause applied. Before feature level 6, this is used to infer whether the statement kept
    * its partial changes. Undefined in the SQLite build for feature levels 0 to 3, and if the statement did not run.
@@ -206,6 +213,7 @@ export class StatementError extends Error {
     this.code = code
     this.extendedCode = init.extendedCode
     this.reason = init.reason
+    this.foreignKey = init.foreignKey
     this.isOrFail = init.isOrFail
   }
 }

@@ -47,7 +47,7 @@ const BUILDS = {
     areDrawsAlike: true,
   },
   'rules-7': {
-    sha256: '119461092756f12161c462f1cdcd2a00c825480f1cf9d6e73e54bf8ecf9da208',
+    sha256: '8335d36a6f954b7a4d28df9f4a8a711a531316d3dc0416106d6dc87f9ac5e3bb',
     areDrawsAlike: true,
   },
 } as const satisfies Readonly<Record<string, BuildFacts>>

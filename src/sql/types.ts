@@ -1,4 +1,5 @@
 /** The interface of the SQL state machine. `threads/sql-machine.ts` implements it on top of `engine/engine.ts`. */
+
 import type { Holder } from '../base/index.ts'
 import type { RequestOutcome, RequestTag } from '../raft/dedup/index.ts'
 import type { NamespaceAction } from '../wire/index.ts'
@@ -12,7 +13,14 @@ import type {
 import type { Draft, DraftInit } from './drafts/types.ts'
 import type { SqlErrorResult } from './errors.ts'
 import type { ScrubStep } from './pages/scrub.ts'
-import type { EncodedPlan, RowCaller, SqlStatement, SqlValue, StoredSetting } from './portable/index.ts'
+import type {
+  EncodedPlan,
+  RowCaller,
+  SessionState,
+  SqlStatement,
+  SqlValue,
+  StoredSetting,
+} from './portable/index.ts'
 import type { CopyPiece, CopyRead } from './sync/copy-read.ts'
 import type { DeviceScope } from './sync/write-run.ts'
 
@@ -448,6 +456,11 @@ export interface SqlMachine extends Promised<SqlOperations> {
   usedBytes(namespace: string): number
   /** Whether the setting is on in the newest version of the database. */
   hasSetting(namespace: string, name: StoredSetting): boolean
+  /** The libSQL clients that have left foreign keys off, after the last completed call. */
+  readonly keyMarks: {
+    has(client: string, timeMs: number): boolean
+    stateOf(client: string | undefined, state: SessionState, timeMs: number): SessionState
+  }
   /** Whether there are threads for reads. The first read starts one. */
   readonly hasReaders: boolean
   /** Lets another thread of this process read the databases directly, with a `BudgetedReader`. */

@@ -37,20 +37,23 @@ export function errorFromWire(error: RpcError): DebrosError {
 export function errorDetailsToWire({
   extendedCode = 0,
   reason,
+  foreignKey,
   keptChanges,
 }: SqlErrorDetails): RpcErrorDetails {
-  return { extendedCode, reason: reason ?? '', keptChanges }
+  return { extendedCode, reason: reason ?? '', keptChanges, ...(foreignKey && { foreignKey }) }
 }
 
 /** Decodes SQL error details. `reason` may be an unknown value from a later version. */
 export function errorDetailsFromWire({
   extendedCode,
   reason,
+  foreignKey,
   keptChanges,
 }: RpcErrorDetails): SqlErrorDetails {
   return {
     ...(extendedCode && { extendedCode }),
     ...(reason && { reason: reason as SqlReason }),
+    ...(foreignKey && { foreignKey }),
     keptChanges,
   }
 }

@@ -166,7 +166,8 @@ export class Generator {
       ...common,
       ...(w.has('budgets') && w.oneIn(2) && this.#limits()),
       ...(as ? { as } : !hasSavepoints && w.oneIn(4) && { transaction: true }),
-      ...((as === 'batch' || as === 'draft') && w.oneIn(2) && { isStream: true }),
+      ...((as === 'batch' || as === 'draft') &&
+        w.oneIn(2) && { isStream: true, ...(w.has('foreignKeys') && w.oneIn(2) && { isMarked: true }) }),
       ...(as === 'offline' && { parts: this.#parts(), isStale: w.oneIn(3) }),
       ...(as === undefined && w.oneIn(12) && { qualifyColumns: true }),
       statements: hasSavepoints ? this.#withSavepoints(statements, as === 'draft') : statements,

@@ -31,6 +31,8 @@ export interface Request {
   readonly transaction?: boolean
   /** A batch or a draft comes from a libSQL client, for which DROP TABLE keeps child rows. */
   readonly isStream?: boolean
+  /** Whether the stream's client has left foreign keys off. */
+  readonly isMarked?: boolean
   /** The filters and omitted columns of a sync client. */
   readonly parts?: readonly TablePart[]
   /** The sync client has not seen the writes since its last one. */
@@ -85,6 +87,7 @@ const OPTIONS = z.strictObject({
   ...{
     transaction: flag,
     isStream: flag,
+    isMarked: flag,
     isStale: flag,
     qualifyColumns: flag,
     countsWork: flag,

@@ -264,9 +264,12 @@ export class Quotas extends BackgroundJob {
    * the limits in an entry cannot keep out of the reserve: the log itself takes room, and before feature level 7,
    * changed pages are not counted.
    */
-  #checkReserve({ namespace, statements = [], device }: GrowingRequest): void {
+  #checkReserve(request: GrowingRequest): void {
+    const { namespace, statements = [], device } = request
     const { sql, disk, featureLevel } = this.#components
     if (device !== undefined) throw diskFull({ retryable: true })
+    // Without statements, it marks a client that has turned foreign keys off, as tools do before they delete.
+    if (request.statements?.length === 0) return
     const has = (pattern: RegExp): boolean => statements.some((statement) => pattern.test(statement.sql))
     const deletes = statements.some(onlyDeletes) || has(/(?:^|;)\s*(?:delete|drop)\b/i)
     if (disk.isBelow(DELETIONS_ONLY) && !deletes) throw diskFull()

@@ -9,6 +9,7 @@ const ERROR = z.object({
   sql_code: z.string().optional(),
   sqlite_code: z.string().optional(),
   sqlite_extended_code: z.int().optional(),
+  foreign_key: z.string().optional(),
   outcome: z.string().optional(),
 })
 

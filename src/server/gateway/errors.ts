@@ -120,7 +120,8 @@ export function describeError(error: unknown): { readonly error: string; readonl
   if (error instanceof DebrosError) {
     const { message, code, sqlCode, sqliteCode, sqliteExtendedCode, outcome } = error
     const codes = { sql_code: sqlCode, sqlite_code: sqliteCode, sqlite_extended_code: sqliteExtendedCode }
-    return { error: message, code, ...(sqlCode && { ...codes, reason: error.details?.reason, outcome }) }
+    const { reason, foreignKey } = error.details ?? {}
+    return { error: message, code, ...(sqlCode && { ...codes, reason, foreign_key: foreignKey, outcome }) }
   }
   if (error instanceof HttpError) return { error: error.message, code: codeOf(error.status) }
   return { error: 'internal error', code: 'HTTP_INTERNAL' }

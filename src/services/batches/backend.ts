@@ -9,6 +9,8 @@ import type { SqlCaller } from '../sql/database-service.ts'
 export interface BatchCaller extends SqlCaller {
   /** The caller's idempotency key, if any. The ids of all the request's log entries are derived from it. */
   readonly requestId?: string | undefined
+  /** Identifies a libSQL client that can be marked, see `marked-clients.ts`. */
+  readonly client?: string | undefined
 }
 
 export interface RunningCall extends BatchCaller {

@@ -2,9 +2,11 @@
  * Authorizes and validates batches. A batch in an open transaction is routed to the node that holds the transaction's
  * uncommitted state (its draft). Other batches run on this node.
  */
+
 import { requirePrincipal } from '../../api/access/index.ts'
 import {
   abortOf,
+  type BatchResponse,
   decodeBatchCall,
   decodeBatchResponse,
   decodeDescription,
@@ -38,11 +40,12 @@ import {
   principalToWire,
 } from '../../cluster/index.ts'
 import type { Rpc } from '../../p2p/index.ts'
-import { checkedPlan, describeRequest, descriptionOf } from '../../sql/index.ts'
+import { checkedPlan, describeRequest, descriptionOf, hasForeignKeysPragma } from '../../sql/index.ts'
 import { NEW_SESSION } from '../../sql/portable/index.ts'
 import { TransactionCall } from '../../wire/index.ts'
 import type { BatchCaller } from './backend.ts'
 import { Coordinator, expired, nodeOf } from './coordinator.ts'
+import { followingMark, MarkedClients, withoutMark } from './marked-clients.ts'
 import { type BackendComponents, nodeBackend } from './node-backend.ts'
 
 const METHOD = 'db/transaction'
@@ -56,24 +59,38 @@ export class Batches implements GuardedBatches {
   readonly #components: BatchesComponents
   readonly #selfId: string
   readonly #coordinator: Coordinator
+  readonly #clients: MarkedClients
 
   constructor(components: BatchesComponents, selfId: string) {
     this.#components = components
     this.#selfId = selfId
     this.#coordinator = new Coordinator(nodeBackend(components), selfId)
+    this.#clients = new MarkedClients(components)
     components.rpc.handle(METHOD, 'member', (bytes) => this.#receive(TransactionCall.decode(bytes)))
   }
 
   run: GuardedBatches['run'] = async (batch, options) => {
-    const response = await this.#run(batch, options)
-    const turnsKeysOff =
-      batch.state?.settings.foreign_keys === 1 && response.state.settings.foreign_keys === 0
-    const safeDrops = turnsKeysOff && this.#components.featureLevel.inForce >= STORED_SETTINGS_LEVEL
-    return safeDrops ? { ...response, safeDrops } : response
+    const { database, featureLevel } = this.#components
+    const caller = this.#clients.identify(database.authorizeBatch(batch.steps, options), batch.client)
+    const response = await this.#run(caller, batch, options)
+    const { foreign_keys: keys, keeps_children: mark } = response.state.settings
+    const turnsKeysOn =
+      caller.client !== undefined && keys === 1 && mark === undefined && hasForeignKeysPragma(batch.steps)
+    if (turnsKeysOn || (keys === 0 && batch.isClosed)) {
+      await this.#clients.set(caller, keys === 0, limitsOf(options)).catch(async (error: unknown) => {
+        if (response.transaction !== undefined) await this.abandon(response.transaction, options)
+        throw error
+      })
+    }
+    const turnsKeysOff = batch.state?.settings.foreign_keys === 1 && keys === 0
+    const safeDrops = turnsKeysOff && featureLevel.inForce >= STORED_SETTINGS_LEVEL
+    return { ...response, state: withoutMark(response.state), ...(safeDrops && { safeDrops }) }
   }
 
-  readonly #run: GuardedBatches['run'] = async ({ steps, state = NEW_SESSION, transaction }, options) => {
-    const caller = this.#components.database.authorizeBatch(steps, options)
+  async #run(
+    caller: BatchCaller,
+    ...[{ steps, state = NEW_SESSION, transaction }, options]: Parameters<GuardedBatches['run']>
+  ): Promise<BatchResponse> {
     // Normalize the statements and fill in defaults, so that what runs is exactly what was authorized.
     const batch = {
       steps: steps.map((step) => ({
@@ -81,20 +98,21 @@ export class Batches implements GuardedBatches {
         condition: step.condition,
         wantsRows: step.wantsRows,
       })),
-      state,
+      state: withoutMark(state),
       transaction,
     }
     // Validate the session state and all step conditions before any step runs.
     checkedPlan(batch)
     const limits = limitsOf(options)
+    const marked = { ...batch, state: followingMark(batch.state, caller) }
     if (transaction !== undefined && hasDraft(transaction))
       return decodeBatchResponse(
-        await this.#send({ transaction, run: encodeBatchCall(batch) }, caller, limits),
+        await this.#send({ transaction, run: encodeBatchCall(marked) }, caller, limits),
       )
-    if (options.requestId === undefined) return await this.#coordinator.run(batch, caller, limits)
+    if (options.requestId === undefined) return await this.#coordinator.run(marked, caller, limits)
     const content = Buffer.concat([encodeBatchCall(batch), Buffer.from(JSON.stringify([caller.restricted]))])
     const requestId = namedRequestId(options.requestId, caller.namespace, content)
-    return await this.#coordinator.run(batch, { ...caller, requestId }, limits)
+    return await this.#coordinator.run(marked, { ...caller, requestId }, limits)
   }
 
   describe: GuardedBatches['describe'] = async ({ sql, transaction }, options) => {
@@ -129,7 +147,7 @@ export class Batches implements GuardedBatches {
   /** Sends a call to the node that owns the transaction. The call keeps running there if its caller cancels. */
   async #send(call: Call, caller: BatchCaller, limits: CallLimits): Promise<Uint8Array> {
     const { consensus, rpc } = this.#components
-    const { namespace, principal, mayWrite, restricted } = caller
+    const { namespace, principal, mayWrite, restricted, client } = caller
     const { timeoutMs, signal } = limits
     // Open transactions do not enforce row-level security, so reject a caller who has become restricted since BEGIN.
     if (restricted !== undefined) throw expired()
@@ -142,7 +160,13 @@ export class Batches implements GuardedBatches {
     }
     const member = consensus.config.members.find(({ id }) => id === node)
     if (member === undefined) throw expired()
-    const head = { namespace, mayWrite, timeoutMs, ...principalToWire(principal, { inForce: BATCH_LEVEL }) }
+    const head = {
+      namespace,
+      mayWrite,
+      client,
+      timeoutMs,
+      ...principalToWire(principal, { inForce: BATCH_LEVEL }),
+    }
     return await rpc
       .call(member, METHOD, TransactionCall.encode({ ...call, ...head }), limits)
       .catch((error) => {
@@ -154,11 +178,11 @@ export class Batches implements GuardedBatches {
 
   /** Handles a call forwarded by another member, which has already authorized, counted and validated it. */
   async #receive(call: TransactionCall): Promise<Uint8Array> {
-    const { namespace, mayWrite, timeoutMs } = call
+    const { namespace, mayWrite, client, timeoutMs } = call
     const { permissions, what } = NEEDED[mayWrite ? 'request' : 'query']
     if ((call.run ?? call.describe) !== undefined)
       await checkClient(this.#components, call, permissions, what)
-    const caller = { namespace, principal: principalFromWire(call), mayWrite }
+    const caller = { namespace, principal: principalFromWire(call), mayWrite, client }
     return await this.#answer(call, caller, { timeoutMs })
   }
 

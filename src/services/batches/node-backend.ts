@@ -27,7 +27,7 @@ export function nodeBackend(components: BackendComponents): BatchBackend {
     readIndex: (...read) => database.readIndex(...read),
     async run(batch, call, requestId) {
       const mode = call.mayWrite && !onlyReads(batch.steps) ? 'request' : 'query'
-      const request = { ...batchRequest(batch, featureLevel.inForce), mode } as const
+      const request = { ...batchRequest(batch, featureLevel.inForce, call.client), mode } as const
       return batchOutcomeOf(await database.runBatch(request, call, requestId, call.left()), batch)
     },
     async admit({ principal, namespace, restricted, left }) {
@@ -41,10 +41,10 @@ export function nodeBackend(components: BackendComponents): BatchBackend {
       const caller = `${namespace} ${ownerName(principal) ?? ''}`
       return { ...identity.tenants.holderOf(principal, namespace), caller }
     },
-    async draft({ namespace }, state) {
+    async draft({ namespace, client }, state) {
       const databaseBytesMax = await quotas.databaseBytesMax(namespace)
       const limits = { ...timeLimits.ofWrite({ namespace, mode: 'request' }), databaseBytesMax }
-      return await sql.draft(namespace, { state, limits })
+      return await sql.draft(namespace, { state: sql.keyMarks.stateOf(client, state, Date.now()), limits })
     },
     async commit(entry, batch, call, requestId) {
       const commit = { ...entry, mode: 'request', isCommit: true } as const

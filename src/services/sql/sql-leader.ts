@@ -188,6 +188,8 @@ export class SqlLeader implements LeaderHandler<LeaderRequest, DatabaseResponse>
   }
 
   leased({ logged, request }: LeaderRequest): string | undefined {
+    // An empty batch changes only a client's mark, possibly while that client's own transaction holds the lease.
+    if (request.batch !== undefined && request.statements.length === 0) return undefined
     return logged && request.mode !== 'query' ? request.namespace : undefined
   }
 

@@ -62,7 +62,7 @@ export function packDescription(found: StatementDescription | StepError): SqlRes
 }
 
 function pack(wire: Partial<AppliedSteps>, errors: readonly StepError[], time: number): SqlResult[] {
-  const outcome = new Uint8Array(AppliedSteps.encode(wire)) // copy out of the buffer pool, see `requestOf`
+  const outcome = new Uint8Array(AppliedSteps.encode(wire)) // copy out of the buffer pool, see `encodePlan`
   return [{ kind: 'batch', outcome, time }, ...errors.map(withoutCode)] as SqlResult[] // see `SqlBatchResult`
 }
 

@@ -32,8 +32,9 @@ export const SESSION_SETTINGS: ReadonlyMap<string, number | undefined> = new Map
   ['reverse_unordered_selects', 0],
   ['strict_quotes', 0], // libSQL's dialect, see `SessionState`
   ['lost_temporary', 0], // set once a temporary table that shadowed a real one has been discarded
+  ['keeps_children', 0], // 0: the client's mark applies, if it has one; see key-marks.ts
 ])
-const WITHOUT_PRAGMA = new Set(['foreign_keys', 'strict_quotes', 'lost_temporary'])
+const WITHOUT_PRAGMA = new Set(['foreign_keys', 'strict_quotes', 'lost_temporary', 'keeps_children'])
 
 /** The recorded time of a step, and the hash of its result. `digest` is empty if the result may differ between replicas. */
 export type StepRecord = readonly [timeMs: number, digest: string]
@@ -58,6 +59,10 @@ export interface BatchPlan {
   readonly replay?: { readonly seed: number; readonly salt: string; readonly records: readonly StepRecord[] }
   /** Compile and describe the single statement without running it. */
   readonly describes?: boolean
+  /** A hash of a libSQL client's namespace, credential and address, see key-marks.ts. */
+  readonly client?: string | undefined
+  /** Mark the client if `state` has foreign keys off, and remove its mark otherwise. */
+  readonly marks?: boolean | undefined
 }
 
 export interface BatchRequest {
@@ -69,8 +74,14 @@ export interface BatchRequest {
  * Encodes a batch as a request. The cluster must have reached `featureLevel`, unless the request stays on this node.
  * Throws `REQUEST_INVALID`.
  */
-export function batchRequest(batch: SqlBatch, featureLevel: number): BatchRequest {
-  return requestOf(batch.steps, checkedPlan(batch), featureLevel)
+export function batchRequest(batch: SqlBatch, featureLevel: number, client?: string): BatchRequest {
+  return requestOf(batch.steps, { ...checkedPlan(batch), client }, featureLevel)
+}
+
+/** The request that sets or removes a client's mark. Needs feature level 7. */
+export function markRequest(client: string, isMarked: boolean): BatchRequest {
+  const state = { ...NEW_SESSION, settings: { foreign_keys: Number(!isMarked) } }
+  return { statements: [], batch: encodePlan({ state, client, marks: true }) }
 }
 
 /** Validates a batch's session state and step conditions, and returns its plan. Throws `REQUEST_INVALID`. */
@@ -107,8 +118,7 @@ function requestOf(steps: readonly SqlStatement[], plan: BatchPlan, featureLevel
     throw invalid('this session belongs to a cluster with a higher feature level')
   return {
     statements: steps.map(({ sql, positional, named }) => ({ sql, positional, named })),
-    // Copy out of the buffer pool, or posting the plan to another thread would clone the whole pool.
-    batch: featureLevel < FAILURES_LEVEL ? encodeLegacyPlan(plan) : new Uint8Array(encodePlan(plan)),
+    batch: featureLevel < FAILURES_LEVEL ? encodeLegacyPlan(plan) : encodePlan(plan),
   }
 }
 
@@ -156,8 +166,15 @@ function isSame(a: EncodedPlan, b: EncodedPlan): boolean {
   return a === b || (typeof a !== 'string' && typeof b !== 'string' && Buffer.compare(a, b) === 0)
 }
 
-function encodePlan({ state, steps = [], replay, describes = false }: BatchPlan): Uint8Array {
-  return StepsPlan.encode({
+export function encodePlan({
+  state,
+  steps = [],
+  replay,
+  describes = false,
+  client,
+  marks,
+}: BatchPlan): Uint8Array {
+  const pooled = StepsPlan.encode({
     state: stateToWire(state),
     steps: steps.map(({ condition, wantsRows }) => ({
       condition: condition ? conditionToWire(condition, []) : [],
@@ -165,11 +182,15 @@ function encodePlan({ state, steps = [], replay, describes = false }: BatchPlan)
     })),
     replay: replay && { ...replay, records: replay.records.map(([timeMs, digest]) => ({ timeMs, digest })) },
     describes,
+    client,
+    marks,
   })
+  // Copy out of the buffer pool, or posting the plan to another thread would clone the whole pool.
+  return new Uint8Array(pooled)
 }
 
 function decodePlan(bytes: Uint8Array): BatchPlan {
-  const { state, steps, replay, describes } = StepsPlan.decode(bytes)
+  const { state, steps, replay, describes, client, marks } = StepsPlan.decode(bytes)
   const records = replay?.records.map(({ timeMs, digest }) => [timeMs, digest] as const) ?? []
   return {
     state: stateFromWire(state),
@@ -179,6 +200,8 @@ function decodePlan(bytes: Uint8Array): BatchPlan {
     })),
     ...(replay && { replay: { ...replay, records } }),
     describes,
+    client,
+    marks,
   }
 }
 
@@ -207,13 +230,16 @@ export function stateFromWire(wire: BatchState | undefined): SessionState {
   return { ...wire, settings: Object.fromEntries(wire.settings.map(({ name, value }) => [name, value])) }
 }
 
-/** The settings that require a dedicated connection. */
+/** The settings that PRAGMAs restore. */
 export function pragmasOf({ settings }: SessionState): string[] {
   return Object.keys(settings).filter((name) => !WITHOUT_PRAGMA.has(name))
 }
 
+/** Whether the command has settings that require a dedicated connection. */
 export function hasSettings({ batch }: Pick<SqlCommand, 'batch'>): boolean {
-  return batch !== undefined && pragmasOf(planOf(batch).state).length > 0
+  if (batch === undefined) return false
+  const { state } = planOf(batch)
+  return state.settings.keeps_children === 1 || pragmasOf(state).length > 0
 }
 
 /**

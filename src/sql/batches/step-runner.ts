@@ -32,7 +32,7 @@ import type { Texts } from '../text/analysis-cache.ts'
 import type { SqlSegment, SqlText } from '../text/sql-filter.ts'
 import type { SqlErrorResult, SqlMode, SqlParameter, SqlStatement } from '../types.ts'
 import { pragmasOf, SESSION_SETTINGS } from './plan.ts'
-import { beginningOf, withBackticks } from './step-text.ts'
+import { beginningOf, setsForeignKeys, withBackticks } from './step-text.ts'
 
 export interface StepRunnerInit extends Omit<StatementRunnerInit, 'budget'> {
   readonly analyses: Texts
@@ -117,6 +117,7 @@ export class StepRunner {
     if (init.restricted === undefined) {
       session.useForeignKeys(foreignKeys === undefined ? undefined : foreignKeys === 1, this.#isStream)
       for (const name of pragmasOf(state)) connection.run(`PRAGMA ${name} = ${state.settings[name]}`)
+      connection.keepChildren(state.settings.keeps_children === 1)
     }
     connection.sticky = state
     this.#options = {
@@ -232,8 +233,15 @@ export class StepRunner {
     const error = this.#attempt(beginning ? { ...NO_ARGUMENTS, sql: 'BEGIN' } : step, at)
     if (counters !== undefined) this.#connection.sticky = counters // EXPLAIN of a write changes the counters
     if (segment.session === 'setting') this.#readSetting(segment.pragma)
+    if (error === undefined && setsForeignKeys(segment) && !this.isInTransaction) this.#overrideMark()
     if (error === undefined && beginning === 'read-only') this.#options.mode = 'query'
     return error ?? this.#done
+  }
+
+  /** The caller's own `PRAGMA foreign_keys` has taken effect. The missing setting tells that to the batch service. */
+  #overrideMark(): void {
+    this.#connection.keepChildren(false)
+    delete this.#settings.keeps_children
   }
 
   #attempt(statement: SqlStatement, at: number): StepError | undefined {
@@ -258,8 +266,7 @@ export class StepRunner {
     const text = analyses.get(sql)
     const [segment] = text.segments
     if (restricted === undefined || segment?.session === 'transaction') return text
-    const setsKeys = segment?.session === 'setting' && segment.pragma === 'foreign_keys'
-    return setsKeys ? text : restricted.get(sql)
+    return setsForeignKeys(segment) ? text : restricted.get(sql)
   }
 
   /**

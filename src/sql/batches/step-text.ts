@@ -26,6 +26,14 @@ export function onlyReads(steps: readonly Pick<SqlStatement, 'sql'>[]): boolean 
   )
 }
 
+export function setsForeignKeys(segment: SqlSegment | undefined): boolean {
+  return segment?.session === 'setting' && segment.pragma === 'foreign_keys'
+}
+
+export function hasForeignKeysPragma(steps: readonly Pick<SqlStatement, 'sql'>[]): boolean {
+  return steps.some(({ sql }) => setsForeignKeys(analyses.get(sql).segments[0]))
+}
+
 /**
  * The kind of transaction that a BEGIN starts. Undefined for other statements, and for forms of BEGIN that are left to
  * SQLite.

@@ -2,9 +2,11 @@
  * All databases of a node, with the synchronous form of `SqlMachine`'s methods, which are documented there. The worker thread
  * runs an engine, and a simulation can run one directly.
  */
+
 import { FIRST_LEVEL } from '../../base/index.ts'
 import type { OutcomeLimits } from '../../raft/dedup/index.ts'
 import type { NamespaceAction } from '../../wire/index.ts'
+import type { KeyMark } from '../batches/key-marks.ts'
 import type {
   ChangeLogLimits,
   ChangePage,
@@ -72,6 +74,7 @@ export interface SqlEngineInit {
 
 export class SqlEngine implements SqlOperations {
   readonly #state: SqlState
+  #publishedMarks: readonly KeyMark[] | undefined
   readonly #applier: SqlApplier
   /** An empty database, which serves namespaces without data. */
   readonly #emptyDatabase: Database
@@ -152,9 +155,13 @@ export class SqlEngine implements SqlOperations {
 
   /** The changes since the last call, for readers in other threads. Undefined if there are none. */
   publish(): Publication | undefined {
-    return this.#background('cannot read the databases', (databases) =>
+    const publication = this.#background('cannot read the databases', (databases) =>
       databases.publish(this.#state.index, this.#sessions.foreignKeys),
     )
+    const keyMarks = this.#state.keyMarks.all
+    if (publication === undefined || keyMarks === this.#publishedMarks) return publication
+    this.#publishedMarks = keyMarks
+    return { ...publication, keyMarks }
   }
 
   /** Returns whether each statement is read-only. One that does not compile counts as a write. */

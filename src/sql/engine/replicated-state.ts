@@ -1,5 +1,7 @@
 /** The replicated state of an engine, and its snapshots, checkpoints, digests and restores. */
+
 import type { OutcomeLimits } from '../../raft/dedup/index.ts'
+import { KeyMarks } from '../batches/key-marks.ts'
 import { NO_CHANGES } from '../changes/change-log.ts'
 import { databaseDamaged, engineFailed } from '../errors.ts'
 import type { BlockFile } from '../pages/block-file.ts'
@@ -54,6 +56,7 @@ export class SqlState {
   readonly history: ResultHistory
   readonly loads = new StagedLoads(() => this.databases.newFile())
   readonly captures = new Captures()
+  readonly keyMarks = new KeyMarks()
   /** Index of the last entry that was applied. */
   index = 0
   #failure: Error | undefined
@@ -154,6 +157,7 @@ export class SqlState {
         this.history.restore(state.history)
         this.loads.restore(state.loads)
         this.captures.restore(state)
+        this.keyMarks.all = state.keyMarks
         files.length = 0
       },
       abort: () => {
@@ -169,6 +173,7 @@ export class SqlState {
     this.history.outcomes.clear()
     this.loads.restore([])
     this.captures.restore({ changes: NO_CHANGES, rowHistories: [] })
+    this.keyMarks.all = []
     return true
   }
 
@@ -180,6 +185,7 @@ export class SqlState {
       loads: this.loads.snapshot(),
       changes: this.captures.changes.snapshot(),
       rowHistories: this.captures.rowHistories.snapshot(),
+      keyMarks: this.keyMarks.all,
     }
   }
 }

@@ -18,6 +18,9 @@ import { readResultValue, writeResultValue } from '../bytes/values.ts'
 import type { AnySqlResult, SqlResult, SqlValue } from '../types.ts'
 
 const RESULT = { empty: 0, write: 1, rows: 2, error: 3, errorWithDetails: 4, batch: 5 } as const
+/** Flags of an error's details. */
+const KEPT_CHANGES = 1
+const HAS_FOREIGN_KEY = 2
 
 export class ResultEncoder {
   readonly #writer = new ByteWriter()
@@ -71,7 +74,10 @@ function writeResult(writer: ByteWriter, result: AnySqlResult): void {
       if (result.details === undefined) return
       writer.count(result.details.extendedCode ?? 0)
       writer.text(result.details.reason ?? '')
-      writer.byte(Number(result.details.keptChanges))
+      writer.byte(
+        (result.details.keptChanges ? KEPT_CHANGES : 0) | (result.details.foreignKey ? HAS_FOREIGN_KEY : 0),
+      )
+      if (result.details.foreignKey) writer.text(result.details.foreignKey)
       return
     default:
       assertNever(result)
@@ -112,7 +118,13 @@ function readResult(reader: ByteReader): AnySqlResult {
     case RESULT.errorWithDetails: {
       const [message, extendedCode, reason] = [reader.text(), reader.count(), reader.text() as SqlReason]
       const details = { ...(extendedCode && { extendedCode }), ...(reason && { reason }) }
-      return { kind: 'error', message, details: { ...details, keptChanges: reader.byte() === 1 } }
+      const flags = reader.byte()
+      const key = (flags & HAS_FOREIGN_KEY) !== 0 && { foreignKey: reader.text() }
+      return {
+        kind: 'error',
+        message,
+        details: { ...details, ...key, keptChanges: (flags & KEPT_CHANGES) !== 0 },
+      }
     }
     default:
       assert(kind === RESULT.error, 'results are of a known kind')

@@ -1,4 +1,5 @@
 /** Decides which items of a batch can share a transaction, see `shared-transaction.ts`. */
+import type { KeyMarks } from '../batches/key-marks.ts'
 import { foreignKeysOf, hasSettings } from '../batches/plan.ts'
 import { BlockFile } from '../pages/block-file.ts'
 import type { SessionFactory, SqliteSession } from '../session/session.ts'
@@ -55,12 +56,13 @@ export class Sharing {
   take(
     items: readonly EngineItem[],
     from: number,
+    keyMarks?: KeyMarks,
   ): { readonly together: readonly SharingItem[] } | { readonly alone: readonly EngineItem[] } {
     const taken: SharingItem[] = []
     let statements = 0
     for (let at = from; at < items.length && statements < SHARING_MAX; at++) {
       const item = items[at] as EngineItem // in bounds
-      if (!this.#canShare(item) || !usesSameConnection(taken, item)) break
+      if (!this.#canShare(item) || !usesSameConnection(taken, item) || keyMarks?.concerns(item.command)) break
       taken.push(item)
       statements += item.command.statements.length
     }

@@ -3,6 +3,7 @@
 import { crc32 } from 'node:zlib'
 import { viewOf } from '../../base/index.ts'
 import { DedupTable, firstOutcome } from '../../raft/dedup/index.ts'
+import type { KeyMark } from '../batches/key-marks.ts'
 import { NO_CHANGES } from '../changes/change-log.ts'
 import { decodeChanges, decodeRowHistories } from '../changes/changes-codec.ts'
 import type { RowHistoryState } from '../changes/row-history.ts'
@@ -63,6 +64,8 @@ export class StateReader<File extends StateFile> {
   #forgottenThrough = 0
   #changes = NO_CHANGES
   #rowHistories: readonly RowHistoryState[] = []
+  /** JSON, which is parsed once the checksum has matched. */
+  #keyMarks = '[]'
   /** The number of input bytes that the parser consumed in its last step. */
   #consumed = 0
   #checksum = 0
@@ -110,6 +113,7 @@ export class StateReader<File extends StateFile> {
       loads: this.#loads,
       changes: this.#changes,
       rowHistories: this.#rowHistories,
+      keyMarks: JSON.parse(this.#keyMarks) as KeyMark[],
     }
   }
 
@@ -215,6 +219,9 @@ export class StateReader<File extends StateFile> {
       else if (kind === SECTIONS.changes) this.#changes = yield* decodeChanges((length) => this.#take(length))
       else if (kind === SECTIONS.rowHistories) {
         this.#rowHistories = yield* decodeRowHistories((length) => this.#take(length))
+      } else if (kind === SECTIONS.keyMarks) {
+        const length = viewOf(yield* this.#take(COUNT_BYTES)).getUint32(0)
+        this.#keyMarks = new TextDecoder().decode(yield* this.#take(length))
       } else throw snapshotInvalid('it has a section of an unknown kind')
     }
   }

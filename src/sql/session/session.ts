@@ -161,6 +161,7 @@ export class SqliteSession {
    */
   useForeignKeys(isOn: boolean | undefined, safeDrops = false): void {
     const isStored = this.hasSetting('debros_foreign_keys')
+    this.#connection.keepChildren(false)
     this.#connection.enforceForeignKeys(isOn ?? (isStored || this.#options.foreignKeys))
     this.#instance.api._debros_safe_drops?.(this.#connection.handle, Number(safeDrops || isStored))
   }

@@ -119,6 +119,7 @@ export class Connection extends RawConnection {
   #virtualTables: boolean | undefined
   #deferredKeys: boolean | undefined
   #foreignKeys: boolean
+  #keepsChildren = false
 
   constructor(
     instance: SqliteInstance,
@@ -182,6 +183,14 @@ export class Connection extends RawConnection {
     // would depend on what was cached.
     for (const cache of [this.#statements, this.#variants]) cache.clear()
     this.run(`PRAGMA foreign_keys = ${Number(isOn)}`)
+  }
+
+  /** Suspends the actions of foreign keys, see sqlite/foreign-keys/orphans.c. */
+  keepChildren(isOn: boolean): void {
+    if (isOn === this.#keepsChildren) return
+    this.#keepsChildren = isOn
+    for (const cache of [this.#statements, this.#variants]) cache.clear() // as in `enforceForeignKeys`
+    this.instance.api._debros_keep_children?.(this.handle, Number(isOn))
   }
 
   /** Whether a commit may find a violated foreign key. */

@@ -20,6 +20,7 @@ const DONE = 101
 const NOMEM = 7
 const INTERRUPT = 9
 const CORRUPT = 11
+const CONSTRAINT_FOREIGNKEY = 787
 const TOO_BIG = 18
 const CONSTRAINT = 19
 const AUTH = 23
@@ -249,10 +250,12 @@ export class RawConnection {
     }
     const reported = ownReason === undefined && (found & 0xff) === code ? found : code
     const extendedCode = (GENERIC.has(reported) && guessed?.extendedCode) || reported
+    const key = extendedCode === CONSTRAINT_FOREIGNKEY && instance.api._debros_failed_key?.(handle)
     const init = {
       code: CODE_NAMES[code],
       extendedCode,
       reason: code === ERROR ? reason : undefined,
+      foreignKey: key ? instance.memory.string(key) : undefined,
       isOrFail,
     }
     if (code === TOO_BIG && authorizer) {

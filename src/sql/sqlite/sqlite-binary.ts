@@ -166,6 +166,8 @@ export interface SqliteApi {
    * from feature level 7 on; see sqlite/determinism/determinism.ts.
    */
   _debros_bypasses_caches?(db: Handle): number
+  _debros_failed_key?(db: Handle): number
+  _debros_keep_children?(db: Handle, isOn: number): void
   _debros_page_budget?(bytesMax: number): number
   /** Makes `callback` callable from WebAssembly. */
   addFunction(callback: WasmCallback, signature: Signature): Pointer

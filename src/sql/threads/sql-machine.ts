@@ -1,4 +1,5 @@
 /** The state machine as the node uses it: an engine in a worker thread, and threads that read its databases. */
+
 import type { Worker } from 'node:worker_threads'
 import {
   type ArgsOf,
@@ -13,6 +14,7 @@ import {
 } from '../../base/index.ts'
 import { Outbox } from '../../base/system/index.ts'
 import type { OutcomeLimits, RequestOutcome } from '../../raft/dedup/index.ts'
+import { KeyMarks } from '../batches/key-marks.ts'
 import { draftConflict } from '../drafts/draft-session.ts'
 import { packItems, unpackOutcomes } from '../engine/apply-batch.ts'
 import { engineFailed, hasInternalError, notRunning } from '../errors.ts'
@@ -126,6 +128,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
   #client = new CallClient(() => {})
   #engine = this.#client.root<EngineCalls>()
   holderOf: SqlMachine['holderOf']
+  readonly keyMarks = new KeyMarks()
   onPublished?: SqlMachine['onPublished']
   readonly internalErrors = new Map<string, number>()
   readonly #slow = new SlowStatements()
@@ -520,6 +523,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
       else {
         this.#readers?.publish(response.published)
         for (const namespace of response.published.internalErrors ?? []) this.#countInternalError(namespace)
+        if (response.published.keyMarks) this.keyMarks.all = response.published.keyMarks
         this.onPublished?.(response.published)
       }
     }

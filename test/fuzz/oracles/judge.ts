@@ -154,10 +154,11 @@ export class Judge implements Disposable {
     return [...errors, ...results]
   }
 
-  #sessionOf({ isStream }: Request): SessionState {
+  #sessionOf({ isStream, isMarked }: Request): SessionState {
     const settings = {
       foreign_keys: Number(this.#setup.foreignKeys ?? false),
       ...(isStream && { strict_quotes: 1 }),
+      ...(isMarked && { keeps_children: 1 }),
     }
     return { ...NEW_SESSION, settings }
   }

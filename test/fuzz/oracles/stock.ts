@@ -53,6 +53,10 @@ export class Stock implements Disposable {
       )
     )
       return false
+    // It gives the keys of orphans to new rows of an empty parent.
+    const orphan = 'SELECT 1 FROM pragma_foreign_keys, pragma_foreign_key_check WHERE foreign_keys'
+    const orphans = this.#answer({ sql: orphan, named: {} })
+    if (Array.isArray(orphans) && orphans.length > 0) return false
     const answers = this.#run(request)
     if (this.#hasRandomRowids()) return false
     // Of several mistakes in one statement, stock SQLite may report another.

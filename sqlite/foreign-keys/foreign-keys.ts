@@ -1,0 +1,79 @@
+/** Where SQLite calls orphans.c and violations.c. */
+import { after, before, type Change, start } from '../changes.ts'
+
+const DECLARATIONS: readonly Change[] = [
+  before(
+    'SQLITE_PRIVATE void sqlite3RegisterJsonFunctions(void);',
+    `static void codeNewKey(Parse*, Table*, int iCur, int regKey, int regAutoinc);
+    static void forgiveOrphans(Vdbe*);
+    static void codeViolation(Parse*, FKey*, int nIncr);
+    static int countViolation(Vdbe*, const VdbeOp*);
+    static void blameKey(Vdbe*);
+    static void startViolations(Vdbe*);
+    static int saveViolations(sqlite3*);
+    static void restoreViolations(sqlite3*, int);
+    static void freeViolations(sqlite3*);`,
+  ),
+  after('struct sqlite3 {', 'int keepsChildren; struct Violations *pViolations;'),
+]
+
+const KEPT_CHILDREN: readonly Change[] = [
+  start('sqlite3FkActions', 'if( pParse->db->keepsChildren ) return;'),
+  [
+    '      if( regOld!=0 ){\n        int eAction',
+    '      if( regOld!=0 && !db->keepsChildren ){\n        int eAction',
+  ],
+  // With keys off, `legacy_alter_table` keeps a rename from changing the children's REFERENCES clauses.
+  [
+    'isLegacy==0 || (db->flags & SQLITE_ForeignKeys)',
+    'isLegacy==0 || ((db->flags & SQLITE_ForeignKeys) && !db->keepsChildren)',
+  ],
+  after('      p->nFkConstraint += pOp->p2;\n    }\n  }', 'if( db->keepsChildren ) forgiveOrphans(p);'),
+]
+
+const NEW_KEYS: readonly Change[] = [
+  ...['          appendFlag', '          sqlite3VdbeJumpHere', '      appendFlag'].map(
+    (next): Change => [
+      `sqlite3VdbeAddOp3(v, OP_NewRowid, iDataCur, regRowid, regAutoinc);\n${next}`,
+      `codeNewKey(pParse, pTab, iDataCur, regRowid, regAutoinc);\n${next}`,
+    ],
+  ),
+  // OP_NewRowid has found its table empty.
+  before(
+    '        v = 1;   /* IMP',
+    'if( pOp->p4type==P4_INT32 ) sqlite3VdbeMemSetInt64(&aMem[pOp->p4.i], 1);',
+  ),
+]
+
+const COUNTER = 'sqlite3VdbeAddOp2(v, OP_FkCounter, pFKey->isDeferred, nIncr);'
+const VIOLATIONS: readonly Change[] = [
+  // In fkLookupParent() and fkScanChildren().
+  ...['}\n    ', ');\n    '].map(
+    (last): Change => [last + COUNTER, `${last}codeViolation(pParse, pFKey, nIncr);`],
+  ),
+  ['sqlite3VdbeAddOp2(v, OP_FkCounter, pFKey->isDeferred, -1);', 'codeViolation(pParse, pFKey, -1);'],
+  after('    assert( nIncr==1 );', 'codeViolation(pParse, pFKey, 0);'),
+  before(
+    '          sqlite3CodeRowTriggerDirect(pParse, pAct,',
+    'if( pFKey->aAction[pChanges!=0]==OE_Restrict ) codeViolation(pParse, pFKey, 0);',
+  ),
+  before(
+    '      sqlite3VdbeAddOp2(v, OP_FkIfZero, 0, sqlite3VdbeCurrentAddr(v)+2);',
+    'sqlite3VdbeAddOp0(v, OP_FkCounter);',
+  ),
+  after('case OP_FkCounter: {', 'if( countViolation(p, pOp) ) goto no_mem;'),
+  start('vdbeFkError', 'blameKey(p);'),
+  before('      db->nVdbeActive++;', 'if( db->nVdbeExec==0 ) startViolations(p);'),
+  after('struct Savepoint {', 'int nViolation;'),
+  after('pNew->nDeferredImmCons = db->nDeferredImmCons;', 'pNew->nViolation = saveViolations(db);'),
+  after(
+    'db->nDeferredImmCons = pSavepoint->nDeferredImmCons;',
+    'restoreViolations(db, pSavepoint->nViolation);',
+  ),
+  before('  i64 nStmtDefImmCons;', 'int nViolation;'),
+  after('p->nStmtDefImmCons = db->nDeferredImmCons;', 'p->nViolation = saveViolations(db);'),
+  after('db->nDeferredImmCons = p->nStmtDefImmCons;', 'restoreViolations(db, p->nViolation);'),
+  before('  /* Free any outstanding Savepoint structures. */', 'freeViolations(db);'),
+]
+
+export const FOREIGN_KEYS: readonly Change[] = [...DECLARATIONS, ...KEPT_CHILDREN, ...NEW_KEYS, ...VIOLATIONS]

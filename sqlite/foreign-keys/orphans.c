@@ -1,0 +1,113 @@
+/* Child rows that outlive their parents: keeping them, and keeping new parents from adopting them. */
+
+/*** Keeping children ***/
+
+/*
+** While this is on, deleting or updating a parent neither changes its children nor fails because of them. New children still
+** need a parent. See src/sql/batches/key-marks.ts.
+*/
+void debros_keep_children(sqlite3 *db, int isOn){
+  db->keepsChildren = isOn;
+  sqlite3ExpirePreparedStatements(db, 0);
+}
+
+/* A reloaded parent subtracts orphans that were never added, and SQLite takes a negative count for a violation. */
+static void forgiveOrphans(Vdbe *v){
+  v->nFkConstraint = MAX(v->nFkConstraint, 0);
+  v->db->nDeferredCons = MAX(v->db->nDeferredCons, 0);
+  v->db->nDeferredImmCons = MAX(v->db->nDeferredImmCons, 0);
+}
+
+/*** Automatic keys ***/
+
+/* Counting never reaches a larger key, and starting above one could leave the table no keys. */
+#define CHILD_KEY_MAX ((i64)1<<62)
+
+/* The child's column that refers to the parent's INTEGER PRIMARY KEY, or -1. */
+static int childColumnOf(FKey *pKey, Table *pParent){
+  int i;
+  if( pParent->iPKey<0 || pKey->pFrom==pParent ) return -1;
+  for(i=0; i<pKey->nCol; i++){
+    const char *zParent = parentColumnOf(pKey, pParent, i);
+    if( sqlite3_stricmp(zParent, pParent->aCol[pParent->iPKey].zCnName)==0 ) return pKey->aCol[i].iFrom;
+  }
+  return -1;
+}
+
+/* An index that has all keys of the column in numeric order, or 0. Without numeric affinity, '10' is a key, too. */
+static Index *indexOfKeys(Table *pChild, int iCol){
+  Index *p = pChild->pIndex;
+  if( !sqlite3IsNumericAffinity(pChild->aCol[iCol].affinity) ) return 0;
+  while( p && (p->aiColumn[0]!=iCol || p->pPartIdxWhere) ) p = p->pNext;
+  return p;
+}
+
+/* Raises regKey above the keys in a child's column. Like SQLite's own checks, this sees the rows that rules hide. */
+static void codeAboveChildren(Parse *pParse, Table *pChild, int iCol, int regKey){
+  Vdbe *v = pParse->pVdbe;
+  Index *pIdx = indexOfKeys(pChild, iCol);
+  const int isOrdered = pIdx || iCol==pChild->iPKey;
+  const int isBackward = isOrdered && !(pIdx && pIdx->aSortOrder[0]);
+  const int iDb = sqlite3SchemaToIndex(pParse->db, pChild->pSchema);
+  const int iCur = pParse->nTab++;
+  const int regMax = ++pParse->nMem;
+  const int regChild = ++pParse->nMem;
+  const int next = sqlite3VdbeMakeLabel(pParse);
+  const int done = sqlite3VdbeMakeLabel(pParse);
+  int addrLoop;
+  sqlite3VdbeAddInt64(v, regMax, CHILD_KEY_MAX);
+  if( pIdx ){
+    sqlite3VdbeAddOp3(v, OP_OpenRead, iCur, pIdx->tnum, iDb);
+    sqlite3VdbeSetP4KeyInfo(pParse, pIdx);
+  }else{
+    sqlite3OpenTable(pParse, iCur, iDb, pChild, OP_OpenRead);
+  }
+  if( isOrdered ){
+    sqlite3VdbeAddOp4Int(v, isBackward ? OP_SeekLE : OP_SeekGE, iCur, done, regMax, 1);
+  }else{
+    sqlite3VdbeAddOp2(v, OP_Rewind, iCur, done);
+  }
+  addrLoop = sqlite3VdbeCurrentAddr(v);
+  if( pIdx ){
+    sqlite3VdbeAddOp3(v, OP_Column, iCur, 0, regChild);
+    sqlite3VdbeAddOp2(v, OP_IsNull, regChild, done);
+  }else{
+    sqlite3ExprCodeGetColumnOfTable(v, pChild, iCur, iCol, regChild);
+  }
+  sqlite3VdbeAddOp2(v, OP_MustBeInt, regChild, next);
+  sqlite3VdbeAddOp3(v, OP_Gt, regMax, next, regChild);
+  sqlite3VdbeAddOp3(v, OP_Lt, regKey, isOrdered ? done : next, regChild);
+  sqlite3VdbeAddOp2(v, OP_IntCopy, regChild, regKey);
+  sqlite3VdbeAddOp2(v, OP_AddImm, regKey, 1);
+  sqlite3VdbeResolveLabel(v, next);
+  sqlite3VdbeAddOp2(v, isBackward ? OP_Prev : OP_Next, iCur, addrLoop);
+  sqlite3VdbeResolveLabel(v, done);
+  sqlite3VdbeAddOp1(v, OP_Close, iCur);
+}
+
+/* OP_NewRowid, except that the first key of an empty parent is above those that its orphans refer to. */
+static void codeNewKey(Parse *pParse, Table *pTab, int iCur, int regKey, int regAutoinc){
+  Vdbe *v = pParse->pVdbe;
+  FKey *pKey = (pParse->db->flags & SQLITE_ForeignKeys) ? sqlite3FkReferences(pTab) : 0;
+  int regIsEmpty, done, isDeferred;
+  while( pKey && childColumnOf(pKey, pTab)<0 ) pKey = pKey->pNextTo;
+  if( pKey==0 ){
+    sqlite3VdbeAddOp3(v, OP_NewRowid, iCur, regKey, regAutoinc);
+    return;
+  }
+  regIsEmpty = ++pParse->nMem;
+  done = sqlite3VdbeMakeLabel(pParse);
+  sqlite3VdbeAddOp2(v, OP_Integer, 0, regIsEmpty);
+  sqlite3VdbeAddOp4Int(v, OP_NewRowid, iCur, regKey, regAutoinc, regIsEmpty);
+  sqlite3VdbeAddOp2(v, OP_IfNot, regIsEmpty, done);
+  /* While a violation is pending, a child that was written first may be waiting for this very key. */
+  for(isDeferred=0; isDeferred<2; isDeferred++){
+    sqlite3VdbeAddOp2(v, OP_FkIfZero, isDeferred, sqlite3VdbeCurrentAddr(v)+2);
+    sqlite3VdbeGoto(v, done);
+  }
+  for(; pKey; pKey=pKey->pNextTo){
+    const int iCol = childColumnOf(pKey, pTab);
+    if( iCol>=0 ) codeAboveChildren(pParse, pKey->pFrom, iCol, regKey);
+  }
+  sqlite3VdbeResolveLabel(v, done);
+}

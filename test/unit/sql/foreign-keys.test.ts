@@ -1,0 +1,120 @@
+/** The automatic keys of a parent with orphans, and the name of a key that failed. */
+import { describe, expect, test } from 'vitest'
+import { compileByLevel } from '../../../src/sql/sqlite/sqlite-binary.ts'
+import { BatchEngine } from './batches/support.ts'
+import { TestEngine, tag } from './support.ts'
+
+const ON = 'PRAGMA debros_foreign_keys = ON'
+const PARENT = 'CREATE TABLE p (id INTEGER PRIMARY KEY, a DEFAULT 0, UNIQUE (a, id))'
+const INSERT = 'INSERT INTO p DEFAULT VALUES'
+const rules = (table) =>
+  `INSERT INTO debros_rules VALUES ('${table}', 'read', '1'), ('${table}', 'insert', '1')`
+
+function database(...statements) {
+  const db = new BatchEngine()
+  expect(db.execute(...statements, ON).filter(({ kind }) => kind === 'error')).toEqual([])
+  return db
+}
+
+describe('the first automatic key', () => {
+  const keys = (db) => db.rows('SELECT id FROM p ORDER BY id').join()
+  const ORPHAN = 'CREATE TABLE c (p REFERENCES p DEFERRABLE INITIALLY DEFERRED); INSERT INTO c VALUES (7)'
+
+  test.for([
+    '(p REFERENCES p)',
+    '(p TEXT REFERENCES P (ID)); CREATE INDEX i ON c (p)',
+    '(p INTEGER REFERENCES p); CREATE INDEX i ON c (p)',
+    '(p REAL REFERENCES p); CREATE INDEX i ON c (p DESC)',
+    '(p INTEGER REFERENCES p); CREATE INDEX i ON c (p) WHERE p < 10',
+    '(x, p INTEGER PRIMARY KEY REFERENCES p) WITHOUT ROWID',
+    '(x, p TEXT PRIMARY KEY REFERENCES p) WITHOUT ROWID',
+    '(p INTEGER PRIMARY KEY REFERENCES p)',
+    '(p, q AS (p) REFERENCES p)',
+    '(p, a DEFAULT 0, FOREIGN KEY (a, p) REFERENCES p (a, id))',
+  ])('is above the orphans in c %s', (child) => {
+    const db = database(PARENT, `CREATE TABLE c ${child}`)
+    const values = ['NULL', 9, "'10'", -3, 11.5, "'x'", "x'3939'", 2n ** 63n - 1n]
+    db.execute('PRAGMA foreign_keys = OFF', ...values.map((value) => `INSERT INTO c (p) VALUES (${value})`))
+    db.execute(INSERT, INSERT)
+    expect(keys(db)).toBe('11,12')
+  })
+
+  test.for([
+    'INSERT INTO p VALUES (NULL, 0)',
+    'INSERT INTO p SELECT NULL, 0',
+    'CREATE TABLE t (a); CREATE TRIGGER r AFTER INSERT ON t BEGIN INSERT INTO p (a) VALUES (0); END; INSERT INTO t VALUES (0)',
+    `DROP TABLE p; CREATE TABLE p (id INTEGER PRIMARY KEY AUTOINCREMENT); ${INSERT}`,
+  ])('is above those of all children in %s', (sql) => {
+    const db = database(PARENT, ORPHAN, 'CREATE TABLE d (x REFERENCES p); INSERT INTO d VALUES (3)')
+    db.execute(sql)
+    expect(keys(db)).toBe('8')
+  })
+
+  test('is above orphans that the caller cannot see', () => {
+    const db = database(PARENT, ORPHAN, rules('p'))
+    db.apply([INSERT], { caller: { id: 'bob' } })
+    expect(keys(db)).toBe('8')
+  })
+
+  test('is 1 for a waiting child, with keys off, and at level 6', () => {
+    const [waiting, off] = [database(PARENT, ORPHAN), database(PARENT, ORPHAN)]
+    waiting.apply(['INSERT INTO c VALUES (1)', INSERT], { transaction: true })
+    off.execute('PRAGMA foreign_keys = OFF', INSERT)
+    const old = new TestEngine({}, { binary: compileByLevel() })
+    old.engine.useFeatureLevel(6)
+    for (const sql of [PARENT, ORPHAN, ON, INSERT]) old.apply([sql], { featureLevel: 6 })
+    expect([waiting, off, old].map(keys)).toEqual(['1', '1', '1'])
+  })
+})
+
+describe('a failed foreign key', () => {
+  const family = () =>
+    database(
+      PARENT,
+      `CREATE TABLE c (gone REFERENCES p ON DELETE CASCADE, plain REFERENCES p, strict REFERENCES p ON DELETE RESTRICT,
+        early REFERENCES p DEFERRABLE INITIALLY DEFERRED, late REFERENCES p DEFERRABLE INITIALLY DEFERRED,
+        x, y CHECK (y <> 0), FOREIGN KEY (x, y) REFERENCES p (a, id))`,
+      'INSERT INTO p (id) VALUES (1), (2); INSERT INTO c (gone, plain, strict) VALUES (1, NULL, NULL), (NULL, 1, 2)',
+    )
+  const add = (column, key = 9) => `INSERT INTO c (${column}) VALUES (${key})`
+
+  test.for([
+    ['plain', [add('plain')]],
+    ['x, y', ['INSERT INTO c (x, y) VALUES (0, 1), (1, 1)']],
+    ['plain', ['DELETE FROM p WHERE id = 1']],
+    ['strict', ['DELETE FROM p WHERE id = 2']],
+    ['plain', ['UPDATE c SET plain = 9 RETURNING *']],
+    ['late', [add('late')]],
+    ['late', ['BEGIN', add('early', 8), add('late'), 'INSERT INTO p (id) VALUES (8)', 'COMMIT', 'ROLLBACK']],
+    ['late', ['BEGIN', add('late'), 'SAVEPOINT s', add('early'), 'ROLLBACK TO s', 'COMMIT', 'ROLLBACK']],
+    ['late', ['BEGIN', add('late'), 'INSERT INTO c (early, y) VALUES (9, 1), (9, 0)', 'COMMIT', 'ROLLBACK']],
+    ['plain', ['BEGIN', add('early'), 'UPDATE c SET plain = 9', 'ROLLBACK']],
+    ['plain', ['BEGIN', 'PRAGMA defer_foreign_keys = ON', add('plain'), 'COMMIT', 'ROLLBACK']],
+  ])('is (%s) after %j', ([columns, statements]) => {
+    const db = family()
+    db.execute(add('gone'))
+    expect(db.batch(statements).results.findLast(({ kind }) => kind === 'error')).toMatchObject({
+      message: 'FOREIGN KEY constraint failed',
+      details: { foreignKey: `c (${columns}) REFERENCES p` },
+    })
+  })
+
+  test('is named at the commit of a request, and to its retry', () => {
+    const db = family()
+    for (const _ of [1, 2]) {
+      const failure = db.failure([add('late')], { transaction: true, request: tag('once') })
+      expect(failure.foreignKey).toBe('c (late) REFERENCES p')
+    }
+  })
+
+  test('is not named to a restricted caller', () => {
+    const db = family()
+    db.execute(rules('c'))
+    for (const column of ['plain', 'late'])
+      expect(db.failure([add(column)], { caller: { id: 'bob' } })).toEqual({
+        message: 'FOREIGN KEY constraint failed',
+        extendedCode: 787,
+        keptChanges: false,
+      })
+  })
+})
