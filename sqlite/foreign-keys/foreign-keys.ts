@@ -5,6 +5,8 @@ const DECLARATIONS: readonly Change[] = [
   before(
     'SQLITE_PRIVATE void sqlite3RegisterJsonFunctions(void);',
     `static void codeNewKey(Parse*, Table*, int iCur, int regKey, int regAutoinc);
+    static void codeWaitingChild(Parse*, FKey*);
+    static void suspectOrphans(Vdbe*, const VdbeOp*, int isEmpty);
     static void forgiveOrphans(Vdbe*);
     static void codeViolation(Parse*, FKey*, int nIncr);
     static int countViolation(Vdbe*, const VdbeOp*);
@@ -14,7 +16,7 @@ const DECLARATIONS: readonly Change[] = [
     static void restoreViolations(sqlite3*, int);
     static void freeViolations(sqlite3*);`,
   ),
-  after('struct sqlite3 {', 'int keepsChildren; struct Violations *pViolations;'),
+  after('struct sqlite3 {', 'int keepsChildren, hasWaitingChild; struct Violations *pViolations;'),
 ]
 
 const KEPT_CHILDREN: readonly Change[] = [
@@ -38,11 +40,10 @@ const NEW_KEYS: readonly Change[] = [
       `codeNewKey(pParse, pTab, iDataCur, regRowid, regAutoinc);\n${next}`,
     ],
   ),
-  // OP_NewRowid has found its table empty.
-  before(
-    '        v = 1;   /* IMP',
-    'if( pOp->p4type==P4_INT32 ) sqlite3VdbeMemSetInt64(&aMem[pOp->p4.i], 1);',
-  ),
+  before('        v = 1;   /* IMP', 'suspectOrphans(p, pOp, 1);'),
+  before('          v++;   /* IMP', 'suspectOrphans(p, pOp, 0);'),
+  start('fkLookupParent', 'if( nIncr>0 ) codeWaitingChild(pParse, pFKey);'),
+  after('case OP_FkCounter: {', 'if( pOp->p3 ) db->hasWaitingChild = 1;'),
 ]
 
 const COUNTER = 'sqlite3VdbeAddOp2(v, OP_FkCounter, pFKey->isDeferred, nIncr);'
@@ -61,7 +62,7 @@ const VIOLATIONS: readonly Change[] = [
     '      sqlite3VdbeAddOp2(v, OP_FkIfZero, 0, sqlite3VdbeCurrentAddr(v)+2);',
     'sqlite3VdbeAddOp0(v, OP_FkCounter);',
   ),
-  after('case OP_FkCounter: {', 'if( countViolation(p, pOp) ) goto no_mem;'),
+  after('case OP_FkCounter: {', 'if( pOp->p3==0 && countViolation(p, pOp) ) goto no_mem;'),
   start('vdbeFkError', 'blameKey(p);'),
   before('      db->nVdbeActive++;', 'if( db->nVdbeExec==0 ) startViolations(p);'),
   after('struct Savepoint {', 'int nViolation;'),

@@ -4,7 +4,7 @@
 
 /*
 ** While this is on, deleting or updating a parent neither changes its children nor fails because of them. New children still
-** need a parent. See src/sql/batches/key-marks.ts.
+** need a parent. See src/sql/batches/pragma-marks.ts.
 */
 void debros_keep_children(sqlite3 *db, int isOn){
   db->keepsChildren = isOn;
@@ -57,6 +57,7 @@ static void codeAboveChildren(Parse *pParse, Table *pChild, int iCol, int regKey
   int addrLoop;
   sqlite3VdbeAddInt64(v, regMax, CHILD_KEY_MAX);
   if( pIdx ){
+    sqlite3TableLock(pParse, iDb, pChild->tnum, 0, pChild->zName);
     sqlite3VdbeAddOp3(v, OP_OpenRead, iCur, pIdx->tnum, iDb);
     sqlite3VdbeSetP4KeyInfo(pParse, pIdx);
   }else{
@@ -85,29 +86,49 @@ static void codeAboveChildren(Parse *pParse, Table *pChild, int iCol, int regKey
   sqlite3VdbeAddOp1(v, OP_Close, iCur);
 }
 
-/* OP_NewRowid, except that the first key of an empty parent is above those that its orphans refer to. */
+/* Called for a child row that is written. SQLite does not count its violation if the transaction has dropped the parent. */
+static void codeWaitingChild(Parse *pParse, FKey *pKey){
+  sqlite3 *db = pParse->db;
+  if( !isCheckedAtCommit(db, pKey) || !(pKey->isDeferred || (db->flags & SQLITE_DeferFKs)) ) return;
+  sqlite3VdbeAddOp3(pParse->pVdbe, OP_FkCounter, 0, 0, 1);
+}
+
+/*
+** Called by an OP_NewRowid whose key is above all others. Sets its register P4 if orphans may refer to that key: after the
+** table was emptied, or while deleting a row keeps its children. Not while a violation is pending, because a child that was
+** written first may be waiting for this very key.
+*/
+static void suspectOrphans(Vdbe *v, const VdbeOp *pOp, int isEmpty){
+  const sqlite3 *db = v->db;
+  if( pOp->p4type!=P4_INT32 || !(isEmpty || db->keepsChildren) ) return;
+  if( v->nFkConstraint || db->nDeferredCons || db->nDeferredImmCons || db->hasWaitingChild ) return;
+  sqlite3VdbeMemSetInt64(&v->aMem[pOp->p4.i], 1);
+}
+
+/* OP_NewRowid, except that it skips the keys of suspected orphans. */
 static void codeNewKey(Parse *pParse, Table *pTab, int iCur, int regKey, int regAutoinc){
   Vdbe *v = pParse->pVdbe;
   FKey *pKey = (pParse->db->flags & SQLITE_ForeignKeys) ? sqlite3FkReferences(pTab) : 0;
-  int regIsEmpty, done, isDeferred;
+  int regSuspect, regLeast, addrOnce, done;
   while( pKey && childColumnOf(pKey, pTab)<0 ) pKey = pKey->pNextTo;
   if( pKey==0 ){
     sqlite3VdbeAddOp3(v, OP_NewRowid, iCur, regKey, regAutoinc);
     return;
   }
-  regIsEmpty = ++pParse->nMem;
+  regSuspect = ++pParse->nMem;
+  regLeast = ++pParse->nMem;
   done = sqlite3VdbeMakeLabel(pParse);
-  sqlite3VdbeAddOp2(v, OP_Integer, 0, regIsEmpty);
-  sqlite3VdbeAddOp4Int(v, OP_NewRowid, iCur, regKey, regAutoinc, regIsEmpty);
-  sqlite3VdbeAddOp2(v, OP_IfNot, regIsEmpty, done);
-  /* While a violation is pending, a child that was written first may be waiting for this very key. */
-  for(isDeferred=0; isDeferred<2; isDeferred++){
-    sqlite3VdbeAddOp2(v, OP_FkIfZero, isDeferred, sqlite3VdbeCurrentAddr(v)+2);
-    sqlite3VdbeGoto(v, done);
-  }
+  sqlite3VdbeAddOp2(v, OP_Integer, 0, regSuspect);
+  sqlite3VdbeAddOp4Int(v, OP_NewRowid, iCur, regKey, regAutoinc, regSuspect);
+  sqlite3VdbeAddOp2(v, OP_IfNot, regSuspect, done);
+  addrOnce = sqlite3VdbeAddOp0(v, OP_Once);
+  sqlite3VdbeAddOp2(v, OP_IntCopy, regKey, regLeast);
   for(; pKey; pKey=pKey->pNextTo){
     const int iCol = childColumnOf(pKey, pTab);
-    if( iCol>=0 ) codeAboveChildren(pParse, pKey->pFrom, iCol, regKey);
+    if( iCol>=0 ) codeAboveChildren(pParse, pKey->pFrom, iCol, regLeast);
   }
+  sqlite3VdbeJumpHere(v, addrOnce);
+  sqlite3VdbeAddOp3(v, OP_Ge, regLeast, done, regKey);
+  sqlite3VdbeAddOp2(v, OP_IntCopy, regLeast, regKey);
   sqlite3VdbeResolveLabel(v, done);
 }

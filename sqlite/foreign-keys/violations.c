@@ -1,56 +1,76 @@
 /*
-** Which foreign key has failed. SQLite has one count of violations for all keys. This journals the counts by key, and rolls
-** the journal back wherever SQLite restores its count.
+** Which foreign key has failed. SQLite has one count of violations for all keys. This counts them by key, with a journal to
+** roll deferred ones back wherever SQLite restores its count.
 */
-typedef struct KeyName {
-  struct KeyName *pNext;
-  char z[];
-} KeyName;
 
-typedef struct Violation {
-  KeyName *pKey;
-  int isDeferred;
-  i64 n;
-} Violation;
+/* None of this is metered or counted as a result, so it is bounded. */
+#define KEY_NAME_BYTES 256
+#define COUNTED_KEYS_MAX 1000
+
+typedef struct CountedKey {
+  struct CountedKey *pNext;
+  i64 nDeferred;
+  i64 nImmediate;                     /* In the statement iStatement */
+  i64 iStatement;
+  int iUndo;                          /* Its last entry in the journal, unless that was rolled back */
+  char zName[];
+} CountedKey;
 
 typedef struct Violations {
-  KeyName *pNames;
-  KeyName *pFailed;
-  Violation *a;
-  int n;
-  int nSaved;                         /* A rollback may return to these, so they must not change */
-  int iStatement;                     /* The first of the caller's running statement */
+  Hash byName;
+  CountedKey *pKeys;
+  CountedKey *pFailed;
+  i64 iStatement;
+  struct { CountedKey *pKey; i64 nDeferred; } *aUndo;
+  int nUndo;
+  int nSaved;                         /* nUndo at the last savepoint */
 } Violations;
 
 /* An OP_FkCounter that names its key. With nIncr 0, it blames the key for an error that follows immediately. */
 static void codeViolation(Parse *pParse, FKey *pKey, int nIncr){
-  sqlite3 *db = pParse->db;
-  char *z = sqlite3MPrintf(db, "%s (", pKey->pFrom->zName);
+  char z[KEY_NAME_BYTES];
+  StrAccum name;
   int i;
-  for(i=0; i<pKey->nCol; i++){
-    z = sqlite3MPrintf(db, "%z%s%s", z, i ? ", " : "", pKey->pFrom->aCol[pKey->aCol[i].iFrom].zCnName);
+  sqlite3StrAccumInit(&name, 0, z, sizeof(z), 0);
+  sqlite3_str_appendf(&name, "%.*s (", KEY_NAME_BYTES, pKey->pFrom->zName);
+  for(i=0; i<pKey->nCol && !name.accError; i++){
+    sqlite3_str_appendf(&name, "%s%.*s", i ? ", " : "", KEY_NAME_BYTES, pKey->pFrom->aCol[pKey->aCol[i].iFrom].zCnName);
   }
-  z = sqlite3MPrintf(db, "%z) REFERENCES %s", z, pKey->zTo);
-  sqlite3VdbeAddOp4(pParse->pVdbe, OP_FkCounter, pKey->isDeferred, nIncr, 0, z, P4_DYNAMIC);
+  sqlite3_str_appendf(&name, ") REFERENCES %.*s", KEY_NAME_BYTES, pKey->zTo);
+  sqlite3VdbeAddOp4(pParse->pVdbe, OP_FkCounter, pKey->isDeferred, nIncr, 0, sqlite3StrAccumFinish(&name), P4_TRANSIENT);
 }
 
 /* 0 if there is no memory. */
-static KeyName *keyNamed(Violations *p, const char *z){
-  KeyName *pKey = p->pNames;
-  while( pKey && strcmp(pKey->z, z)!=0 ) pKey = pKey->pNext;
-  if( pKey || (pKey = sqlite3Malloc(sizeof(*pKey) + strlen(z) + 1))==0 ) return pKey;
-  strcpy(pKey->z, z);
-  pKey->pNext = p->pNames;
-  return p->pNames = pKey;
+static CountedKey *addCountedKey(Violations *p, const char *zName){
+  CountedKey *pKey = sqlite3MallocZero(sizeof(*pKey) + strlen(zName) + 1);
+  if( pKey==0 ) return 0;
+  strcpy(pKey->zName, zName);
+  pKey->pNext = p->pKeys;
+  p->pKeys = pKey;
+  return sqlite3HashInsert(&p->byName, pKey->zName, pKey) ? 0 : pKey;
+}
+
+static i64 immediateViolations(const Violations *p, const CountedKey *pKey){
+  return pKey->iStatement==p->iStatement ? pKey->nImmediate : 0;
+}
+
+static int countDeferred(sqlite3 *db, CountedKey *pKey, int nIncr){
+  Violations *p = db->pViolations;
+  if( pKey->iUndo<p->nSaved || pKey->iUndo>=p->nUndo || p->aUndo[pKey->iUndo].pKey!=pKey ){
+    p->aUndo = sqlite3ArrayAllocate(db, p->aUndo, sizeof(*p->aUndo), &p->nUndo, &pKey->iUndo);
+    if( pKey->iUndo<0 ) return SQLITE_NOMEM;
+    p->aUndo[pKey->iUndo].pKey = pKey;
+    p->aUndo[pKey->iUndo].nDeferred = pKey->nDeferred;
+  }
+  pKey->nDeferred += nIncr;
+  return SQLITE_OK;
 }
 
 /* Called for each OP_FkCounter. One without a name precedes the check of DROP TABLE. */
 static int countViolation(Vdbe *v, const VdbeOp *pOp){
   sqlite3 *db = v->db;
-  const int isDeferred = pOp->p1 || (db->flags & SQLITE_DeferFKs);
   Violations *p = db->pViolations;
-  KeyName *pKey;
-  int i;
+  CountedKey *pKey;
   /* The key may belong to a table that a restricted caller must not know of. */
   if( db==rls.db ) return SQLITE_OK;
   if( pOp->p4.z==0 ){
@@ -58,31 +78,17 @@ static int countViolation(Vdbe *v, const VdbeOp *pOp){
     return SQLITE_OK;
   }
   if( p==0 && (p = db->pViolations = sqlite3MallocZero(sizeof(*p)))==0 ) return SQLITE_NOMEM;
-  if( (pKey = keyNamed(p, pOp->p4.z))==0 ) return SQLITE_NOMEM;
-  if( pOp->p2==0 ){
-    p->pFailed = pKey;
-    return SQLITE_OK;
+  {
+    METER_FREE(db);                   /* which keys are known depends on the entries that share the transaction */
+    pKey = sqlite3HashFind(&p->byName, pOp->p4.z);
+    if( pKey==0 && p->byName.count<COUNTED_KEYS_MAX && (pKey = addCountedKey(p, pOp->p4.z))==0 ) return SQLITE_NOMEM;
   }
-  i = p->nSaved;
-  while( i<p->n && (p->a[i].pKey!=pKey || p->a[i].isDeferred!=isDeferred) ) i++;
-  if( i==p->n ){
-    p->a = sqlite3ArrayAllocate(db, p->a, sizeof(*p->a), &p->n, &i);
-    if( i<0 ) return SQLITE_NOMEM;
-    p->a[i].pKey = pKey;
-    p->a[i].isDeferred = isDeferred;
-  }
-  p->a[i].n += pOp->p2;
+  if( pOp->p2==0 ) p->pFailed = pKey;
+  if( pOp->p2==0 || pKey==0 ) return SQLITE_OK;
+  if( pOp->p1 || (db->flags & SQLITE_DeferFKs) ) return countDeferred(db, pKey, pOp->p2);
+  pKey->nImmediate = immediateViolations(p, pKey) + pOp->p2;
+  pKey->iStatement = p->iStatement;
   return SQLITE_OK;
-}
-
-/* The statement's immediate violations, or the transaction's deferred ones. Of all keys if pKey is 0. */
-static i64 violationsOf(const Violations *p, const KeyName *pKey, int isDeferred){
-  i64 n = 0;
-  int i;
-  for(i=isDeferred ? 0 : p->iStatement; i<p->n; i++){
-    if( p->a[i].isDeferred==isDeferred && (pKey==0 || p->a[i].pKey==pKey) ) n += p->a[i].n;
-  }
-  return n;
 }
 
 /* Called when a statement or a commit fails because of SQLite's count. */
@@ -90,15 +96,16 @@ static void blameKey(Vdbe *v){
   Violations *p = v->db->pViolations;
   const int isDeferred = v->nFkConstraint==0;
   const i64 nCounted = isDeferred ? v->db->nDeferredCons + v->db->nDeferredImmCons : v->nFkConstraint;
-  KeyName *pKey;
+  i64 nTotal = 0;
+  CountedKey *pKey;
   if( p==0 ) return;
-  p->pFailed = 0;
-  /* No name is better than a wrong one. PRAGMA defer_foreign_keys, for one, resets the count. */
-  if( nCounted<=0 || violationsOf(p, 0, isDeferred)!=nCounted ) return;
-  for(pKey=p->pNames; pKey; pKey=pKey->pNext){
-    if( violationsOf(p, pKey, isDeferred)<=0 ) continue;
-    if( p->pFailed==0 || strcmp(pKey->z, p->pFailed->z)<0 ) p->pFailed = pKey;
+  for(pKey=p->pKeys; pKey; pKey=pKey->pNext){
+    const i64 n = isDeferred ? pKey->nDeferred : immediateViolations(p, pKey);
+    if( n>0 ) p->pFailed = pKey;
+    nTotal += n;
   }
+  /* No name is better than a wrong one. PRAGMA defer_foreign_keys, for one, resets the count. */
+  if( nCounted<=0 || nTotal!=nCounted ) p->pFailed = 0;
 }
 
 /* Called when a caller's statement starts. */
@@ -106,36 +113,40 @@ static void startViolations(Vdbe *v){
   Violations *p = v->db->pViolations;
   if( p==0 || v->db->nVdbeWrite>0 ) return;
   p->pFailed = 0;
-  p->iStatement = p->nSaved = p->n;
+  p->iStatement++;
   if( v->db->autoCommit ) freeViolations(v->db);
 }
 
 static int saveViolations(sqlite3 *db){
   Violations *p = db->pViolations;
-  return p ? (p->nSaved = p->n) : 0;
+  return p ? (p->nSaved = p->nUndo) : 0;
 }
 
 static void restoreViolations(sqlite3 *db, int nSaved){
   Violations *p = db->pViolations;
   if( p==0 ) return;
-  assert( nSaved<=p->n );
-  p->n = p->nSaved = nSaved;
+  assert( nSaved<=p->nUndo );
+  for(p->nSaved=nSaved; p->nUndo>nSaved; ){
+    p->nUndo--;
+    p->aUndo[p->nUndo].pKey->nDeferred = p->aUndo[p->nUndo].nDeferred;
+  }
 }
 
 static void freeViolations(sqlite3 *db){
   Violations *p = db->pViolations;
   if( p==0 ) return;
-  while( p->pNames ){
-    KeyName *pKey = p->pNames;
-    p->pNames = pKey->pNext;
+  sqlite3HashClear(&p->byName);
+  while( p->pKeys ){
+    CountedKey *pKey = p->pKeys;
+    p->pKeys = pKey->pNext;
     sqlite3_free(pKey);
   }
-  sqlite3DbFree(db, p->a);
+  sqlite3DbFree(db, p->aUndo);
   sqlite3_free(p);
   db->pViolations = 0;
 }
 
 /* The key behind the last statement's SQLITE_CONSTRAINT_FOREIGNKEY, or 0. */
 const char *debros_failed_key(sqlite3 *db){
-  return db->pViolations && db->pViolations->pFailed ? db->pViolations->pFailed->z : 0;
+  return db->pViolations && db->pViolations->pFailed ? db->pViolations->pFailed->zName : 0;
 }

@@ -33,6 +33,7 @@ static Parent *addParent(sqlite3 *db, sqlite3_value *pName){
 }
 
 static void forgetParents(sqlite3 *db){
+  SINCE_7(db->hasWaitingChild = 0);
   while( db->pParents ){
     Parent *p = db->pParents;
     db->pParents = p->pNext;

@@ -25,43 +25,50 @@ export function encodeBatchCall({
   state,
   transaction,
   client,
-  isClosed,
 }: SqlBatch & InTransaction & OnStream): Uint8Array {
   const wire = steps.map((step, i) => ({
     ...statementToWire(step, steps[i - 1]?.sql ?? ''),
     condition: step.condition && JSON.stringify(step.condition),
     omitsRows: step.wantsRows === false,
   }))
-  return BatchCall.encode({ steps: wire, state: stateToWire(state), transaction, client, isClosed })
+  return BatchCall.encode({ steps: wire, state: stateToWire(state), transaction, client })
 }
 
 export function decodeBatchCall(bytes: Uint8Array): SqlBatch & InTransaction & OnStream {
   return decodeFrame('batch', () => {
-    const { steps: wire, state, transaction, client, isClosed } = BatchCall.decode(bytes)
+    const { steps: wire, state, transaction, client } = BatchCall.decode(bytes)
     const steps = statementsFromWire(wire).map((statement, i) => {
       const { condition, omitsRows } = wire[i] ?? {}
       return { ...statement, condition: condition ? JSON.parse(condition) : undefined, wantsRows: !omitsRows }
     })
-    return { steps, state: stateFromWire(state), transaction, client, isClosed }
+    return { steps, state: stateFromWire(state), transaction, client }
   })
 }
 
-export function encodeBatchResponse({ results, state, transaction, safeDrops }: BatchResponse): Uint8Array {
+export function encodeBatchResponse({
+  results,
+  state,
+  transaction,
+  safeDrops,
+  carriesPragmas,
+}: BatchResponse): Uint8Array {
   return BatchReply.encode({
     results: results.map(resultToWire),
     state: stateToWire(state),
     transaction,
     safeDrops,
+    carriesPragmas,
   })
 }
 
 export function decodeBatchResponse(bytes: Uint8Array): BatchResponse {
-  const { results, state, transaction, safeDrops } = BatchReply.decode(bytes)
+  const { results, state, transaction, safeDrops, carriesPragmas } = BatchReply.decode(bytes)
   return {
     results: results.map(resultFromWire),
     state: stateFromWire(state),
     transaction,
     ...(safeDrops && { safeDrops }),
+    ...(carriesPragmas && { carriesPragmas }),
   }
 }
 

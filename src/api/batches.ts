@@ -56,12 +56,10 @@ export interface InTransaction {
   readonly transaction?: TransactionHandle | undefined
 }
 
-/** What a gateway adds to the batches of a libSQL stream, see `sql/batches/key-marks.ts`. */
+/** What a gateway adds to the batches of a libSQL stream, see `sql/batches/pragma-marks.ts`. */
 export interface OnStream {
   /** The same for all streams of one credential and address. */
   readonly client?: string | undefined
-  /** Whether the stream ends after this batch. */
-  readonly isClosed?: boolean | undefined
 }
 
 export interface BatchResponse extends BatchOutcome, InTransaction {
@@ -70,6 +68,8 @@ export interface BatchResponse extends BatchOutcome, InTransaction {
    * keys on. Reported only if this batch turned foreign keys off.
    */
   readonly safeDrops?: boolean | undefined
+  /** True if a PRAGMA of this batch also applies to the client's other streams. */
+  readonly carriesPragmas?: boolean | undefined
 }
 
 /**

@@ -47,7 +47,7 @@ const BUILDS = {
     areDrawsAlike: true,
   },
   'rules-7': {
-    sha256: '8335d36a6f954b7a4d28df9f4a8a711a531316d3dc0416106d6dc87f9ac5e3bb',
+    sha256: '13a5b67445b42665f26107b6c31f168b5ec25568064d2945b141d269928429e0',
     areDrawsAlike: true,
   },
 } as const satisfies Readonly<Record<string, BuildFacts>>

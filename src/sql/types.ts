@@ -456,9 +456,9 @@ export interface SqlMachine extends Promised<SqlOperations> {
   usedBytes(namespace: string): number
   /** Whether the setting is on in the newest version of the database. */
   hasSetting(namespace: string, name: StoredSetting): boolean
-  /** The libSQL clients that have left foreign keys off, after the last completed call. */
-  readonly keyMarks: {
-    has(client: string, timeMs: number): boolean
+  /** The PRAGMAs that libSQL clients have left in effect, after the last completed call. */
+  readonly pragmaMarks: {
+    has(client: string, setting: string, timeMs: number): boolean
     stateOf(client: string | undefined, state: SessionState, timeMs: number): SessionState
   }
   /** Whether there are threads for reads. The first read starts one. */

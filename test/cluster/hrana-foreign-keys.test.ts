@@ -1,12 +1,14 @@
 /** libSQL clients whose PRAGMAs end with their streams, because every statement gets a new one. */
+
 import { DatabaseSync } from 'node:sqlite'
 import fc from 'fast-check'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { DebrosError } from '../../src/base/index.ts'
 import { servicesOfNode } from '../../src/server/gateway/server.ts'
+import { SqlService } from '../../src/services/sql/database-service.ts'
 import { runs } from '../runs.ts'
 import { startGateway } from './gateway.ts'
-import { brief, CLOSE, execute, httpStream, openSocket } from './hrana-clients.ts'
+import { CLOSE, execute, httpStream, openSocket } from './hrana-clients.ts'
 import { sharedCluster } from './shared.ts'
 
 const cluster = await sharedCluster()
@@ -57,16 +59,17 @@ test('a lost OFF keeps children for its credential and address, until ON', async
   expect(await run(CHILDREN)).toBe('1')
 })
 
-test('an open stream, and one that has turned keys back on, affect no other', async () => {
+test('the mark does not wait for its stream to close, and a batch that turns keys back on leaves none', async () => {
   const { run, stream } = await client()
-  const open = stream()
-  await open.run(OFF)
   await run(script(OFF, 'SELECT 1', ON))
   await run(remove(1))
-  await open.run(CLOSE)
+  const open = stream()
+  await open.run(OFF)
   await run(remove(2))
   await run(script(ON, remove(3)))
-  expect(await run(CHILDREN)).toBe('2,4')
+  await open.run(CLOSE)
+  await run(remove(4))
+  expect(await run(CHILDREN)).toBe('2')
 })
 
 test('the mark holds in and after an interactive transaction, whose lease does not delay it', async () => {
@@ -91,42 +94,50 @@ test('on a WebSocket, the next stream need not wait for the response to closing'
   expect(await run(CHILDREN)).toBe('1,2,3,4')
 })
 
-test('OFF fails if the mark cannot be stored, and needs none for a reader', async () => {
-  const { key, run, issue } = await client()
-  const services = servicesOfNode(node())
-  const fail = () => Promise.reject(new DebrosError('RAFT_NO_LEADER', 'no leader'))
-  const batches = {
-    run: (batch, options) => (batch.isClosed ? fail() : services.batches.run(batch, options)),
-  }
-  const gateway = await startGateway(node, { requireAuth: true }, { ...services, batches })
-  expect(await httpStream(gateway, key).run(OFF, CLOSE)).toEqual(['RAFT_NO_LEADER', 'ok'])
-  const { stream, closed } = await openSocket(gateway, key.text)
-  const first = stream(1)
-  await first(OFF)
-  void first(CLOSE_STREAM)
-  void stream(2)(remove(1))
-  await closed
-  expect(await run(CHILDREN)).toBe('1,2,3,4')
-  expect(await run(OFF, await issue(['read']))).toBe('ok')
+test('OFF fails if the mark cannot be stored, with an unknown outcome beside a write', async () => {
+  const { run, issue } = await client()
+  const { runBatch } = SqlService.prototype
+  using _ = vi.spyOn(SqlService.prototype, 'runBatch').mockImplementation(async function (batch, ...rest) {
+    if (batch.statements.length === 0) throw new DebrosError('RAFT_NO_LEADER', 'no leader')
+    return await runBatch.call(this, batch, ...rest)
+  })
+  expect(await run(OFF)).toBe('RAFT_NO_LEADER')
+  expect(await run(script(OFF, remove(1)))).toBe('OUTCOME_UNKNOWN')
+  expect([await run(ON), await run(OFF, await issue(['read']))]).toEqual(['ok', 'ok'])
 })
 
-test('legacy_alter_table is rejected if its stream closes unused, and works with the rename', async () => {
-  const { run, stream } = await client()
-  const legacy = 'PRAGMA legacy_alter_table=ON'
-  expect([await run(legacy), await run(script(OFF, legacy))]).toEqual(['SQL_REFUSED', 'SQL_REFUSED'])
-  expect((await stream().send(legacy, OFF, CLOSE)).map(brief)).toContain('SQL_REFUSED')
-  const rename = script(legacy, 'ALTER TABLE p RENAME TO old')
-  for (const one of [
-    OFF,
-    rename,
+const LEGACY = 'PRAGMA legacy_alter_table=ON'
+
+test('a rebuild that renames first keeps the references of the children', async () => {
+  const { run } = await client()
+  const rebuild = [
+    'ALTER TABLE p RENAME TO old',
     `CREATE TABLE p ${PARENT}`,
     'INSERT INTO p SELECT * FROM old',
     'DROP TABLE old',
-    ON,
-    'INSERT INTO c VALUES (1)',
-  ])
-    expect(await run(one)).toBe('ok')
+  ]
+  const rename = ['PRAGMA legacy_alter_table=OFF', 'ALTER TABLE p RENAME TO q']
+  for (const sql of [LEGACY, OFF, ...rebuild, ...rename, ON, 'INSERT INTO c VALUES (1)'])
+    expect(await run(sql)).toBe('ok')
   expect(await run(CHILDREN)).toBe('1,2,3,4,1')
+})
+
+test('before level 7, legacy_alter_table is rejected if its stream closes unused', async () => {
+  const { key } = await client()
+  const services = servicesOfNode(node())
+  const batches = { run: (batch, options) => services.batches.run({ ...batch, client: undefined }, options) }
+  const stream = httpStream(await startGateway(node, { requireAuth: true }, { ...services, batches }), key)
+  for (const unused of [LEGACY, script(OFF, LEGACY)])
+    expect(await stream.run(unused, CLOSE)).toEqual(['SQL_REFUSED', 'ok'])
+  expect(await stream.run(script(LEGACY, remove(1)), CLOSE)).toEqual(['ok', 'ok'])
+})
+
+test('the error names the foreign key, through every node', async () => {
+  const { stream } = await client()
+  for (const _ of cluster.nodes)
+    expect(await stream().send('INSERT INTO c VALUES (9)')).toMatchObject([
+      { error: { foreign_key: 'c (p) REFERENCES p' } },
+    ])
 })
 
 test('through a pool, no child is lost that a local file keeps, and none is adopted after a reset', async () => {

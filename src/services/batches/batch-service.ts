@@ -20,6 +20,7 @@ import {
 import {
   BATCH_LEVEL,
   DEFAULT_NAMESPACE,
+  DebrosError,
   hasErrorCode,
   STORED_SETTINGS_LEVEL,
   withinLimits,
@@ -40,12 +41,12 @@ import {
   principalToWire,
 } from '../../cluster/index.ts'
 import type { Rpc } from '../../p2p/index.ts'
-import { checkedPlan, describeRequest, descriptionOf, hasForeignKeysPragma } from '../../sql/index.ts'
+import { checkedPlan, describeRequest, descriptionOf, onlyReads } from '../../sql/index.ts'
 import { NEW_SESSION } from '../../sql/portable/index.ts'
 import { TransactionCall } from '../../wire/index.ts'
 import type { BatchCaller } from './backend.ts'
 import { Coordinator, expired, nodeOf } from './coordinator.ts'
-import { followingMark, MarkedClients, withoutMark } from './marked-clients.ts'
+import { followingMarks, MarkedClients, withoutMarks } from './marked-clients.ts'
 import { type BackendComponents, nodeBackend } from './node-backend.ts'
 
 const METHOD = 'db/transaction'
@@ -73,18 +74,23 @@ export class Batches implements GuardedBatches {
     const { database, featureLevel } = this.#components
     const caller = this.#clients.identify(database.authorizeBatch(batch.steps, options), batch.client)
     const response = await this.#run(caller, batch, options)
-    const { foreign_keys: keys, keeps_children: mark } = response.state.settings
-    const turnsKeysOn =
-      caller.client !== undefined && keys === 1 && mark === undefined && hasForeignKeysPragma(batch.steps)
-    if (turnsKeysOn || (keys === 0 && batch.isClosed)) {
-      await this.#clients.set(caller, keys === 0, limitsOf(options)).catch(async (error: unknown) => {
-        if (response.transaction !== undefined) await this.abandon(response.transaction, options)
-        throw error
+    const { state, transaction } = response
+    const carriesPragmas = await this.#clients
+      .follow(caller, { steps: batch.steps, state }, limitsOf(options))
+      .catch(async (cause: unknown) => {
+        if (transaction !== undefined) await this.abandon(transaction, options)
+        const mayHaveWritten = batch.transaction !== undefined || !onlyReads(batch.steps)
+        if (!mayHaveWritten || !(cause instanceof DebrosError)) throw cause
+        throw new DebrosError(cause.code, cause.message, { outcome: 'unknown', cause })
       })
-    }
-    const turnsKeysOff = batch.state?.settings.foreign_keys === 1 && keys === 0
+    const turnsKeysOff = batch.state?.settings.foreign_keys === 1 && state.settings.foreign_keys === 0
     const safeDrops = turnsKeysOff && featureLevel.inForce >= STORED_SETTINGS_LEVEL
-    return { ...response, state: withoutMark(response.state), ...(safeDrops && { safeDrops }) }
+    return {
+      ...response,
+      state: withoutMarks(state),
+      ...(safeDrops && { safeDrops }),
+      ...(carriesPragmas && { carriesPragmas }),
+    }
   }
 
   async #run(
@@ -98,13 +104,13 @@ export class Batches implements GuardedBatches {
         condition: step.condition,
         wantsRows: step.wantsRows,
       })),
-      state: withoutMark(state),
+      state: withoutMarks(state),
       transaction,
     }
     // Validate the session state and all step conditions before any step runs.
     checkedPlan(batch)
     const limits = limitsOf(options)
-    const marked = { ...batch, state: followingMark(batch.state, caller) }
+    const marked = { ...batch, state: followingMarks(batch.state, caller) }
     if (transaction !== undefined && hasDraft(transaction))
       return decodeBatchResponse(
         await this.#send({ transaction, run: encodeBatchCall(marked) }, caller, limits),

@@ -1,10 +1,10 @@
-/** Sets and removes the marks of libSQL clients that have left foreign keys off, see `sql/batches/key-marks.ts`. */
+/** Sets and removes the marks of libSQL clients, see `sql/batches/pragma-marks.ts`. */
 import { hash } from 'node:crypto'
 import { ownerName } from '../../api/access/index.ts'
 import { DETERMINISM_LEVEL, DebrosError } from '../../base/index.ts'
 import { type CallLimits, freshRequestId } from '../../cluster/index.ts'
-import { markRequest } from '../../sql/index.ts'
-import type { SessionState } from '../../sql/portable/index.ts'
+import { CARRIED, markRequest, setsPragma } from '../../sql/index.ts'
+import type { SessionState, SqlBatch } from '../../sql/portable/index.ts'
 import type { BatchCaller } from './backend.ts'
 import type { BackendComponents } from './node-backend.ts'
 
@@ -26,35 +26,41 @@ export class MarkedClients {
     return { ...caller, client: client.slice(0, CLIENT_CHARS) }
   }
 
-  /** Follows the client's PRAGMA. Its errors have an unknown outcome, because the statements around it have run. */
-  async set(caller: BatchCaller, isMarked: boolean, limits: CallLimits): Promise<void> {
+  /** Updates the marks after a batch, given its final state. Returns whether one of its PRAGMAs concerned them. */
+  async follow(
+    caller: BatchCaller,
+    { steps, state: { settings } }: SqlBatch,
+    limits: CallLimits,
+  ): Promise<boolean> {
     const { database, sql } = this.#components
     const { client, namespace } = caller
-    if (client === undefined) return
-    try {
+    if (client === undefined) return false
+    const sent = CARRIED.filter(
+      ({ pragma, setting }) => !(setting in settings) && steps.some((step) => setsPragma(step, pragma)),
+    )
+    for (const { pragma, value, setting } of sent) {
+      const isMarked = settings[pragma] === value
       if (!isMarked) {
         // Many drivers turn keys on for each connection, which must not cost a write.
         await database.readIndex(namespace, limits)
-        if (!sql.keyMarks.has(client, 0)) return
+        if (!sql.pragmaMarks.has(client, setting, 0)) continue
       }
-      const request = { ...markRequest(client, isMarked), mode: 'request' } as const
+      const request = { ...markRequest(client, setting, isMarked), mode: 'request' } as const
       const [result] = await database.runBatch(request, caller, freshRequestId(), limits)
       if (result?.kind === 'error') throw new DebrosError('LIMIT_EXCEEDED', result.message)
-    } catch (cause) {
-      if (!(cause instanceof DebrosError)) throw cause
-      const message = `the statements have run, but PRAGMA foreign_keys may not apply to later ones: ${cause.message}`
-      throw new DebrosError(cause.code, message, { outcome: 'unknown', cause })
     }
+    return sent.length > 0
   }
 }
 
-/** Lets the caller's mark apply to a batch. */
-export function followingMark(state: SessionState, { client }: BatchCaller): SessionState {
-  return client === undefined ? state : { ...state, settings: { ...state.settings, keeps_children: 0 } }
+/** Lets the caller's marks apply to a batch. */
+export function followingMarks(state: SessionState, { client }: BatchCaller): SessionState {
+  if (client === undefined) return state
+  return { ...state, settings: { ...state.settings, keeps_children: 0, legacy_renames: 0 } }
 }
 
-/** Callers neither see nor choose this setting. */
-export function withoutMark(state: SessionState): SessionState {
-  const { keeps_children: _, ...settings } = state.settings
+/** Callers neither see nor choose these settings. */
+export function withoutMarks(state: SessionState): SessionState {
+  const { keeps_children: _, legacy_renames: __, ...settings } = state.settings
   return { ...state, settings }
 }

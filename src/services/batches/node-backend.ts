@@ -44,7 +44,7 @@ export function nodeBackend(components: BackendComponents): BatchBackend {
     async draft({ namespace, client }, state) {
       const databaseBytesMax = await quotas.databaseBytesMax(namespace)
       const limits = { ...timeLimits.ofWrite({ namespace, mode: 'request' }), databaseBytesMax }
-      return await sql.draft(namespace, { state: sql.keyMarks.stateOf(client, state, Date.now()), limits })
+      return await sql.draft(namespace, { state: sql.pragmaMarks.stateOf(client, state, Date.now()), limits })
     },
     async commit(entry, batch, call, requestId) {
       const commit = { ...entry, mode: 'request', isCommit: true } as const

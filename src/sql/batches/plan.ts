@@ -20,6 +20,15 @@ import {
 } from '../portable/index.ts'
 import type { EncodedPlan, SqlCommand, SqlStatement } from '../types.ts'
 
+/**
+ * The PRAGMAs that apply to a libSQL client's other streams while they have `value`, see pragma-marks.ts. A batch starts
+ * with `setting` 0, which the client's mark raises to 1. The setting is removed when the batch's own PRAGMA takes effect.
+ */
+export const CARRIED = [
+  { pragma: 'foreign_keys', value: 0, setting: 'keeps_children' },
+  { pragma: 'legacy_alter_table', value: 1, setting: 'legacy_renames' },
+] as const
+
 /** The settings that outlast a batch, with their defaults. All are 0 or 1. */
 export const SESSION_SETTINGS: ReadonlyMap<string, number | undefined> = new Map([
   ['automatic_index', 1],
@@ -32,9 +41,14 @@ export const SESSION_SETTINGS: ReadonlyMap<string, number | undefined> = new Map
   ['reverse_unordered_selects', 0],
   ['strict_quotes', 0], // libSQL's dialect, see `SessionState`
   ['lost_temporary', 0], // set once a temporary table that shadowed a real one has been discarded
-  ['keeps_children', 0], // 0: the client's mark applies, if it has one; see key-marks.ts
+  ...CARRIED.map(({ setting }): [string, number] => [setting, 0]),
 ])
-const WITHOUT_PRAGMA = new Set(['foreign_keys', 'strict_quotes', 'lost_temporary', 'keeps_children'])
+const WITHOUT_PRAGMA = new Set([
+  'foreign_keys',
+  'strict_quotes',
+  'lost_temporary',
+  ...CARRIED.map(({ setting }) => setting),
+])
 
 /** The recorded time of a step, and the hash of its result. `digest` is empty if the result may differ between replicas. */
 export type StepRecord = readonly [timeMs: number, digest: string]
@@ -59,10 +73,10 @@ export interface BatchPlan {
   readonly replay?: { readonly seed: number; readonly salt: string; readonly records: readonly StepRecord[] }
   /** Compile and describe the single statement without running it. */
   readonly describes?: boolean
-  /** A hash of a libSQL client's namespace, credential and address, see key-marks.ts. */
+  /** A hash of a libSQL client's namespace, credential and address, see pragma-marks.ts. */
   readonly client?: string | undefined
-  /** Mark the client if `state` has foreign keys off, and remove its mark otherwise. */
-  readonly marks?: boolean | undefined
+  /** Mark the client for this setting if it is 1 in `state`, and remove that mark otherwise. */
+  readonly marks?: string | undefined
 }
 
 export interface BatchRequest {
@@ -79,9 +93,9 @@ export function batchRequest(batch: SqlBatch, featureLevel: number, client?: str
 }
 
 /** The request that sets or removes a client's mark. Needs feature level 7. */
-export function markRequest(client: string, isMarked: boolean): BatchRequest {
-  const state = { ...NEW_SESSION, settings: { foreign_keys: Number(!isMarked) } }
-  return { statements: [], batch: encodePlan({ state, client, marks: true }) }
+export function markRequest(client: string, setting: string, isMarked: boolean): BatchRequest {
+  const state = { ...NEW_SESSION, settings: { [setting]: Number(isMarked) } }
+  return { statements: [], batch: encodePlan({ state, client, marks: setting }) }
 }
 
 /** Validates a batch's session state and step conditions, and returns its plan. Throws `REQUEST_INVALID`. */
@@ -239,7 +253,7 @@ export function pragmasOf({ settings }: SessionState): string[] {
 export function hasSettings({ batch }: Pick<SqlCommand, 'batch'>): boolean {
   if (batch === undefined) return false
   const { state } = planOf(batch)
-  return state.settings.keeps_children === 1 || pragmasOf(state).length > 0
+  return CARRIED.some(({ setting }) => state.settings[setting] === 1) || pragmasOf(state).length > 0
 }
 
 /**

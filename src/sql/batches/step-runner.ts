@@ -31,8 +31,8 @@ import {
 import type { Texts } from '../text/analysis-cache.ts'
 import type { SqlSegment, SqlText } from '../text/sql-filter.ts'
 import type { SqlErrorResult, SqlMode, SqlParameter, SqlStatement } from '../types.ts'
-import { pragmasOf, SESSION_SETTINGS } from './plan.ts'
-import { beginningOf, setsForeignKeys, withBackticks } from './step-text.ts'
+import { CARRIED, pragmasOf, SESSION_SETTINGS } from './plan.ts'
+import { beginningOf, withBackticks } from './step-text.ts'
 
 export interface StepRunnerInit extends Omit<StatementRunnerInit, 'budget'> {
   readonly analyses: Texts
@@ -118,6 +118,7 @@ export class StepRunner {
       session.useForeignKeys(foreignKeys === undefined ? undefined : foreignKeys === 1, this.#isStream)
       for (const name of pragmasOf(state)) connection.run(`PRAGMA ${name} = ${state.settings[name]}`)
       connection.keepChildren(state.settings.keeps_children === 1)
+      if (state.settings.legacy_renames === 1) connection.run('PRAGMA legacy_alter_table = 1')
     }
     connection.sticky = state
     this.#options = {
@@ -233,15 +234,18 @@ export class StepRunner {
     const error = this.#attempt(beginning ? { ...NO_ARGUMENTS, sql: 'BEGIN' } : step, at)
     if (counters !== undefined) this.#connection.sticky = counters // EXPLAIN of a write changes the counters
     if (segment.session === 'setting') this.#readSetting(segment.pragma)
-    if (error === undefined && setsForeignKeys(segment) && !this.isInTransaction) this.#overrideMark()
+    if (error === undefined && segment.session === 'setting') this.#overrideMark(segment.pragma)
     if (error === undefined && beginning === 'read-only') this.#options.mode = 'query'
     return error ?? this.#done
   }
 
-  /** The caller's own `PRAGMA foreign_keys` has taken effect. The missing setting tells that to the batch service. */
-  #overrideMark(): void {
-    this.#connection.keepChildren(false)
-    delete this.#settings.keeps_children
+  /** The caller's own PRAGMA replaces its mark, see {@link CARRIED}. */
+  #overrideMark(name: string | undefined): void {
+    if (name === 'foreign_keys') {
+      if (this.isInTransaction) return // SQLite has ignored it
+      this.#connection.keepChildren(false)
+    }
+    for (const { pragma, setting } of CARRIED) if (pragma === name) delete this.#settings[setting]
   }
 
   #attempt(statement: SqlStatement, at: number): StepError | undefined {
@@ -266,7 +270,8 @@ export class StepRunner {
     const text = analyses.get(sql)
     const [segment] = text.segments
     if (restricted === undefined || segment?.session === 'transaction') return text
-    return setsForeignKeys(segment) ? text : restricted.get(sql)
+    const setsKeys = segment?.session === 'setting' && segment.pragma === 'foreign_keys'
+    return setsKeys ? text : restricted.get(sql)
   }
 
   /**

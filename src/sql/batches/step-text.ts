@@ -26,12 +26,9 @@ export function onlyReads(steps: readonly Pick<SqlStatement, 'sql'>[]): boolean 
   )
 }
 
-export function setsForeignKeys(segment: SqlSegment | undefined): boolean {
-  return segment?.session === 'setting' && segment.pragma === 'foreign_keys'
-}
-
-export function hasForeignKeysPragma(steps: readonly Pick<SqlStatement, 'sql'>[]): boolean {
-  return steps.some(({ sql }) => setsForeignKeys(analyses.get(sql).segments[0]))
+export function setsPragma({ sql }: Pick<SqlStatement, 'sql'>, name: string): boolean {
+  const [segment] = analyses.get(sql).segments
+  return segment?.session === 'setting' && segment.pragma === name
 }
 
 /**

@@ -67,7 +67,7 @@ export class SqlApplier {
     }
     while (outcomes.length < items.length) {
       const from = outcomes.length
-      const taken = this.#sharing.take(items, from, this.#state.keyMarks)
+      const taken = this.#sharing.take(items, from, this.#state.pragmaMarks)
       if ('together' in taken) add(this.#applyTogether(taken.together))
       else for (const item of taken.alone) add([this.#applyOnce(item)])
       assert(outcomes.length > from, 'each step applies an item')
@@ -152,7 +152,7 @@ export class SqlApplier {
       const database = this.#state.databases.obtain(command.namespace)
       this.#touched.add(database)
       if (command.mode === 'query') return database.reads.readLogged(command, keeper, isAbandoned)
-      const marked = this.#state.keyMarks.apply(command)
+      const marked = this.#state.pragmaMarks.apply(command)
       if ('kind' in marked) return [marked]
       const { namespace, caller, databaseBytesMax } = command
       const before = caller && databaseBytesMax !== undefined ? usedBytes(database.file) : undefined

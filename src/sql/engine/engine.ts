@@ -6,7 +6,7 @@
 import { FIRST_LEVEL } from '../../base/index.ts'
 import type { OutcomeLimits } from '../../raft/dedup/index.ts'
 import type { NamespaceAction } from '../../wire/index.ts'
-import type { KeyMark } from '../batches/key-marks.ts'
+import type { PragmaMark } from '../batches/pragma-marks.ts'
 import type {
   ChangeLogLimits,
   ChangePage,
@@ -74,7 +74,7 @@ export interface SqlEngineInit {
 
 export class SqlEngine implements SqlOperations {
   readonly #state: SqlState
-  #publishedMarks: readonly KeyMark[] | undefined
+  #publishedMarks: readonly PragmaMark[] | undefined
   readonly #applier: SqlApplier
   /** An empty database, which serves namespaces without data. */
   readonly #emptyDatabase: Database
@@ -158,10 +158,10 @@ export class SqlEngine implements SqlOperations {
     const publication = this.#background('cannot read the databases', (databases) =>
       databases.publish(this.#state.index, this.#sessions.foreignKeys),
     )
-    const keyMarks = this.#state.keyMarks.all
-    if (publication === undefined || keyMarks === this.#publishedMarks) return publication
-    this.#publishedMarks = keyMarks
-    return { ...publication, keyMarks }
+    const pragmaMarks = this.#state.pragmaMarks.all
+    if (publication === undefined || pragmaMarks === this.#publishedMarks) return publication
+    this.#publishedMarks = pragmaMarks
+    return { ...publication, pragmaMarks }
   }
 
   /** Returns whether each statement is read-only. One that does not compile counts as a write. */

@@ -1,5 +1,5 @@
 /** How a version of the databases is passed to other threads. */
-import type { KeyMark } from '../batches/key-marks.ts'
+import type { PragmaMark } from '../batches/pragma-marks.ts'
 import type { FileChange } from '../pages/block-file.ts'
 import { FileView } from '../pages/file-view.ts'
 import type { PageDisk } from '../pages/page-disk.ts'
@@ -29,7 +29,7 @@ export interface Publication extends Pick<PublishedSchemas, 'growth' | 'pageByte
   /** The namespace of each write in this version that has failed with SQLITE_INTERNAL. */
   readonly internalErrors?: readonly string[]
   /** Undefined if they have not changed. */
-  readonly keyMarks?: readonly KeyMark[]
+  readonly pragmaMarks?: readonly PragmaMark[]
 }
 
 /** Accumulates the published deltas, so that a new reader thread can be given the complete state at any time. */

@@ -1,7 +1,7 @@
 /** The replicated state of an engine, and its snapshots, checkpoints, digests and restores. */
 
 import type { OutcomeLimits } from '../../raft/dedup/index.ts'
-import { KeyMarks } from '../batches/key-marks.ts'
+import { PragmaMarks } from '../batches/pragma-marks.ts'
 import { NO_CHANGES } from '../changes/change-log.ts'
 import { databaseDamaged, engineFailed } from '../errors.ts'
 import type { BlockFile } from '../pages/block-file.ts'
@@ -56,7 +56,7 @@ export class SqlState {
   readonly history: ResultHistory
   readonly loads = new StagedLoads(() => this.databases.newFile())
   readonly captures = new Captures()
-  readonly keyMarks = new KeyMarks()
+  readonly pragmaMarks = new PragmaMarks()
   /** Index of the last entry that was applied. */
   index = 0
   #failure: Error | undefined
@@ -157,7 +157,7 @@ export class SqlState {
         this.history.restore(state.history)
         this.loads.restore(state.loads)
         this.captures.restore(state)
-        this.keyMarks.all = state.keyMarks
+        this.pragmaMarks.all = state.pragmaMarks
         files.length = 0
       },
       abort: () => {
@@ -173,7 +173,7 @@ export class SqlState {
     this.history.outcomes.clear()
     this.loads.restore([])
     this.captures.restore({ changes: NO_CHANGES, rowHistories: [] })
-    this.keyMarks.all = []
+    this.pragmaMarks.all = []
     return true
   }
 
@@ -185,7 +185,7 @@ export class SqlState {
       loads: this.loads.snapshot(),
       changes: this.captures.changes.snapshot(),
       rowHistories: this.captures.rowHistories.snapshot(),
-      keyMarks: this.keyMarks.all,
+      pragmaMarks: this.pragmaMarks.all,
     }
   }
 }

@@ -1,6 +1,7 @@
 /** Decides which items of a batch can share a transaction, see `shared-transaction.ts`. */
-import type { KeyMarks } from '../batches/key-marks.ts'
+
 import { foreignKeysOf, hasSettings } from '../batches/plan.ts'
+import type { PragmaMarks } from '../batches/pragma-marks.ts'
 import { BlockFile } from '../pages/block-file.ts'
 import type { SessionFactory, SqliteSession } from '../session/session.ts'
 import { NOTHING_STICKY } from '../sqlite/connection.ts'
@@ -56,13 +57,14 @@ export class Sharing {
   take(
     items: readonly EngineItem[],
     from: number,
-    keyMarks?: KeyMarks,
+    pragmaMarks?: PragmaMarks,
   ): { readonly together: readonly SharingItem[] } | { readonly alone: readonly EngineItem[] } {
     const taken: SharingItem[] = []
     let statements = 0
     for (let at = from; at < items.length && statements < SHARING_MAX; at++) {
       const item = items[at] as EngineItem // in bounds
-      if (!this.#canShare(item) || !usesSameConnection(taken, item) || keyMarks?.concerns(item.command)) break
+      if (!this.#canShare(item) || !usesSameConnection(taken, item) || pragmaMarks?.concerns(item.command))
+        break
       taken.push(item)
       statements += item.command.statements.length
     }

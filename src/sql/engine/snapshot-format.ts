@@ -27,7 +27,7 @@
  *             …  the bytes received so far
  *     …  or 2 captured changes, see changes-codec.ts
  *     …  or 3 the latest row changes of namespaces with subscribers, see changes-codec.ts
- *     …  or 4 the marks of key-marks.ts: 4 bytes of length, and JSON
+ *     …  or 4 the marks of pragma-marks.ts: 4 bytes of length, and JSON
  *   1  0, after the last section
  *   4  CRC-32 of everything before
  *
@@ -46,7 +46,7 @@
 import { createHash } from 'node:crypto'
 import { crc32 } from 'node:zlib'
 import type { DedupTable, EncodedOutcomes } from '../../raft/dedup/index.ts'
-import type { KeyMark } from '../batches/key-marks.ts'
+import type { PragmaMark } from '../batches/pragma-marks.ts'
 import type { ChangeLogState } from '../changes/change-log.ts'
 import { encodeChanges, encodeRowHistories } from '../changes/changes-codec.ts'
 import type { RowHistoryState } from '../changes/row-history.ts'
@@ -64,7 +64,7 @@ export const MAGIC = new TextEncoder().encode('DBSQ0002')
 export const MAGIC_WITH_SECTIONS = new TextEncoder().encode('DBSQ0003')
 export const MAGIC_OF_CHECKPOINT = new TextEncoder().encode('DBSQ0004')
 export const STORE_ID_BYTES = 16
-export const SECTIONS = { end: 0, loads: 1, changes: 2, rowHistories: 3, keyMarks: 4 } as const
+export const SECTIONS = { end: 0, loads: 1, changes: 2, rowHistories: 3, pragmaMarks: 4 } as const
 export const COUNT_BYTES = 4
 export const NAME_LENGTH_BYTES = 2
 export const NUMBERS_BYTES = 4 * 8
@@ -96,7 +96,7 @@ export interface EngineState {
   readonly changes: ChangeLogState
   /** Sorted by namespace. @default none */
   readonly rowHistories?: readonly RowHistoryState[]
-  readonly keyMarks?: readonly KeyMark[]
+  readonly pragmaMarks?: readonly PragmaMark[]
 }
 
 export interface RestoredDatabase<File = BlockFile> {
@@ -115,7 +115,7 @@ export interface RestoredState<File = BlockFile> {
   readonly loads: readonly RestoredLoad<File>[]
   readonly changes: ChangeLogState
   readonly rowHistories: readonly RowHistoryState[]
-  readonly keyMarks: readonly KeyMark[]
+  readonly pragmaMarks: readonly PragmaMark[]
 }
 
 /**
@@ -160,7 +160,7 @@ function* stateParts(
   state: EngineState,
   { withSections }: { readonly withSections: boolean },
 ): Generator<Uint8Array | StoredSnapshot> {
-  const { databases, history, loads, changes, rowHistories = [], keyMarks = [] } = state
+  const { databases, history, loads, changes, rowHistories = [], pragmaMarks = [] } = state
   const count = new DataView(new ArrayBuffer(COUNT_BYTES))
   count.setUint32(0, databases.length)
   yield bytesOf(count)
@@ -183,11 +183,11 @@ function* stateParts(
     yield Uint8Array.of(SECTIONS.rowHistories)
     yield* encodeRowHistories(rowHistories)
   }
-  if (keyMarks.length > 0) {
-    const json = Buffer.from(JSON.stringify(keyMarks))
+  if (pragmaMarks.length > 0) {
+    const json = Buffer.from(JSON.stringify(pragmaMarks))
     const length = Buffer.alloc(COUNT_BYTES)
     length.writeUInt32BE(json.length)
-    yield* [Uint8Array.of(SECTIONS.keyMarks), length, json]
+    yield* [Uint8Array.of(SECTIONS.pragmaMarks), length, json]
   }
   yield Uint8Array.of(SECTIONS.end)
 }
@@ -209,8 +209,10 @@ function* outcomeParts(outcomes: EncodedOutcomes): Generator<Uint8Array> {
 }
 
 /** Whether the snapshot needs format 3's extra sections. Otherwise format 2 is written, which older nodes can also read. */
-function hasSections({ loads, changes, rowHistories = [], keyMarks = [] }: EngineState): boolean {
-  return loads.length > 0 || changes.settings !== undefined || rowHistories.length > 0 || keyMarks.length > 0
+function hasSections({ loads, changes, rowHistories = [], pragmaMarks = [] }: EngineState): boolean {
+  return (
+    loads.length > 0 || changes.settings !== undefined || rowHistories.length > 0 || pragmaMarks.length > 0
+  )
 }
 
 function* loadParts(loads: readonly LoadState[]): Generator<Uint8Array | StoredSnapshot> {

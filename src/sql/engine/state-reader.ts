@@ -3,7 +3,7 @@
 import { crc32 } from 'node:zlib'
 import { viewOf } from '../../base/index.ts'
 import { DedupTable, firstOutcome } from '../../raft/dedup/index.ts'
-import type { KeyMark } from '../batches/key-marks.ts'
+import type { PragmaMark } from '../batches/pragma-marks.ts'
 import { NO_CHANGES } from '../changes/change-log.ts'
 import { decodeChanges, decodeRowHistories } from '../changes/changes-codec.ts'
 import type { RowHistoryState } from '../changes/row-history.ts'
@@ -65,7 +65,7 @@ export class StateReader<File extends StateFile> {
   #changes = NO_CHANGES
   #rowHistories: readonly RowHistoryState[] = []
   /** JSON, which is parsed once the checksum has matched. */
-  #keyMarks = '[]'
+  #pragmaMarks = '[]'
   /** The number of input bytes that the parser consumed in its last step. */
   #consumed = 0
   #checksum = 0
@@ -113,7 +113,7 @@ export class StateReader<File extends StateFile> {
       loads: this.#loads,
       changes: this.#changes,
       rowHistories: this.#rowHistories,
-      keyMarks: JSON.parse(this.#keyMarks) as KeyMark[],
+      pragmaMarks: JSON.parse(this.#pragmaMarks) as PragmaMark[],
     }
   }
 
@@ -219,9 +219,9 @@ export class StateReader<File extends StateFile> {
       else if (kind === SECTIONS.changes) this.#changes = yield* decodeChanges((length) => this.#take(length))
       else if (kind === SECTIONS.rowHistories) {
         this.#rowHistories = yield* decodeRowHistories((length) => this.#take(length))
-      } else if (kind === SECTIONS.keyMarks) {
+      } else if (kind === SECTIONS.pragmaMarks) {
         const length = viewOf(yield* this.#take(COUNT_BYTES)).getUint32(0)
-        this.#keyMarks = new TextDecoder().decode(yield* this.#take(length))
+        this.#pragmaMarks = new TextDecoder().decode(yield* this.#take(length))
       } else throw snapshotInvalid('it has a section of an unknown kind')
     }
   }

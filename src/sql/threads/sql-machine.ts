@@ -14,7 +14,7 @@ import {
 } from '../../base/index.ts'
 import { Outbox } from '../../base/system/index.ts'
 import type { OutcomeLimits, RequestOutcome } from '../../raft/dedup/index.ts'
-import { KeyMarks } from '../batches/key-marks.ts'
+import { PragmaMarks } from '../batches/pragma-marks.ts'
 import { draftConflict } from '../drafts/draft-session.ts'
 import { packItems, unpackOutcomes } from '../engine/apply-batch.ts'
 import { engineFailed, hasInternalError, notRunning } from '../errors.ts'
@@ -128,7 +128,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
   #client = new CallClient(() => {})
   #engine = this.#client.root<EngineCalls>()
   holderOf: SqlMachine['holderOf']
-  readonly keyMarks = new KeyMarks()
+  readonly pragmaMarks = new PragmaMarks()
   onPublished?: SqlMachine['onPublished']
   readonly internalErrors = new Map<string, number>()
   readonly #slow = new SlowStatements()
@@ -523,7 +523,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
       else {
         this.#readers?.publish(response.published)
         for (const namespace of response.published.internalErrors ?? []) this.#countInternalError(namespace)
-        if (response.published.keyMarks) this.keyMarks.all = response.published.keyMarks
+        if (response.published.pragmaMarks) this.pragmaMarks.all = response.published.pragmaMarks
         this.onPublished?.(response.published)
       }
     }

@@ -4,7 +4,7 @@
  */
 
 import { createPrng, FIRST_LEVEL } from '../../../src/base/index.ts'
-import { KeyMarks } from '../../../src/sql/batches/key-marks.ts'
+import { PragmaMarks } from '../../../src/sql/batches/pragma-marks.ts'
 import type { EngineCheckpoint, EngineSnapshot } from '../../../src/sql/engine/replicated-state.ts'
 import {
   type CopyPiece,
@@ -145,7 +145,7 @@ export function createSimSqlMachine(
     hasReaders: true,
     usedBytes: () => 0,
     hasSetting: () => false,
-    keyMarks: new KeyMarks(),
+    pragmaMarks: new PragmaMarks(),
     activity: IDLE,
     classify: async (namespace, statements) => running().classify(namespace, statements),
     parse: async (namespace, statements) => running().parse(namespace, statements),
@@ -239,7 +239,7 @@ export function createNoSqlMachine(): SimSqlMachine {
     hasReaders: true,
     usedBytes: () => 0,
     hasSetting: () => false,
-    keyMarks: new KeyMarks(),
+    pragmaMarks: new PragmaMarks(),
     activity: IDLE,
     classify: none,
     parse: none,

@@ -56,6 +56,14 @@ describe('the first automatic key', () => {
     expect(keys(db)).toBe('8')
   })
 
+  test('is 1 for a child that waits for a recreated parent, in that transaction only', () => {
+    const db = database(PARENT, ORPHAN, 'DELETE FROM c')
+    db.apply(['DROP TABLE p', PARENT, 'INSERT INTO c VALUES (1)', INSERT], { transaction: true })
+    expect(keys(db)).toBe('1')
+    db.execute('DROP TABLE p', PARENT, INSERT)
+    expect(keys(db)).toBe('2')
+  })
+
   test('is 1 for a waiting child, with keys off, and at level 6', () => {
     const [waiting, off] = [database(PARENT, ORPHAN), database(PARENT, ORPHAN)]
     waiting.apply(['INSERT INTO c VALUES (1)', INSERT], { transaction: true })
@@ -105,6 +113,11 @@ describe('a failed foreign key', () => {
       const failure = db.failure([add('late')], { transaction: true, request: tag('once') })
       expect(failure.foreignKey).toBe('c (late) REFERENCES p')
     }
+  })
+
+  test('has a name of limited length', () => {
+    const db = database(PARENT, `CREATE TABLE c (${'x'.repeat(10_000)} REFERENCES p)`)
+    expect(db.failure(['INSERT INTO c VALUES (1)']).foreignKey).toHaveLength(255)
   })
 
   test('is not named to a restricted caller', () => {

@@ -49,8 +49,6 @@ class HranaSocket {
   /** The caller's namespace. Undefined until the first `hello` message. */
   #namespace: string | undefined
   #unwatch = (): void => {}
-  /** Resolves once the cluster knows of the streams that were closed with foreign keys off. New streams wait for it. */
-  #marking: Promise<unknown> = Promise.resolve()
 
   constructor(call: SocketCall, connection: SocketConnection) {
     this.#call = call
@@ -63,7 +61,7 @@ class HranaSocket {
     this.#connection.onMessage((data) => this.#receive(data))
     this.#connection.onClose(() => {
       this.#unwatch()
-      for (const id of [...this.#streams.keys()]) this.#closeStream(id).catch(() => {}) // nobody is left to tell
+      for (const id of [...this.#streams.keys()]) void this.#closeStream(id)
     })
   }
 
@@ -136,7 +134,7 @@ class HranaSocket {
       case 'close_sql':
         return this.#texts.handle(request)
       case 'open_stream':
-        add(this.#streams, request.stream_id, { stream: new Stream(), tail: this.#marking }, 'stream')
+        add(this.#streams, request.stream_id, { stream: new Stream(), tail: Promise.resolve() }, 'stream')
         return { type }
       case 'close_stream':
         await this.#closeStream(request.stream_id)
@@ -185,14 +183,8 @@ class HranaSocket {
     const queue = this.#streams.get(id)
     this.#streams.delete(id)
     for (const [cursorId, { owner }] of this.#cursors) if (owner === queue) this.#cursors.delete(cursorId)
-    if (queue === undefined) return
-    const closing = queue.tail.then(() => queue.stream.close(this.#call))
-    // Clients ignore an error of closing, so disconnect before their next statement can cascade.
-    if (queue.stream.hasKeysOff) {
-      const marked = closing.catch((error: unknown) => this.#connection.closeFor(error))
-      this.#marking = this.#marking.then(() => marked)
-    }
-    await closing
+    await queue?.tail
+    await queue?.stream.close(this.#call)
   }
 
   #openCursor(request: Extract<SocketRequest, { type: 'open_cursor' }>): Promise<object> {

@@ -15,6 +15,7 @@ import {
 import { DebrosError } from '../../../base/index.ts'
 import {
   type BatchStep,
+  headOf,
   NEW_SESSION,
   type SessionState,
   type StepResult,
@@ -36,12 +37,8 @@ const NEW_STREAM: StreamState = {
 }
 
 const POINTLESS_PRAGMA =
-  'PRAGMA foreign_keys=OFF has no effect on later statements, because its stream closes right after it; ' +
+  'has no effect on later statements, because its stream closes right after it; ' +
   "use the client's migrate(), or finish the upgrade with `debros cluster finalize`"
-
-const UNUSED_LEGACY_PRAGMA =
-  'PRAGMA legacy_alter_table=ON has no effect on later statements, because its stream closes right after it; ' +
-  "send it together with ALTER TABLE, as in the client's migrate() or executeMultiple()"
 
 const BEGIN_FAILED = abortedHandle({ code: 'SQLITE_ABORT', message: 'not run, because BEGIN has failed' })
 
@@ -56,15 +53,11 @@ export class Stream {
   #hasBegun = false
   /** Whether DROP TABLE is known to keep child rows even with foreign keys on; see `BatchResponse.safeDrops`. */
   #safeDrops = false
-  /** Whether `legacy_alter_table` was turned on, and nothing was written since. */
-  #isLegacyUnused = false
+  /** See `BatchResponse.carriesPragmas`. */
+  #carriesPragmas = false
 
   constructor(state = NEW_STREAM) {
     this.state = state
-  }
-
-  get hasKeysOff(): boolean {
-    return this.state.session.settings.foreign_keys === 0
   }
 
   get #isAutocommit(): boolean {
@@ -95,22 +88,25 @@ export class Stream {
       return { type, result: descriptionToJson(described) }
     }
     const results = await this.#run(request.steps, call)
-    // Settings last only as long as the stream, but many tools send a PRAGMA on one stream and rely on it on the next.
-    const turnsKeysOff = session.settings.foreign_keys !== 0 && this.hasKeysOff
-    if ((turnsKeysOff || this.#isLegacyUnused) && (await isLast())) {
-      // A rename would make the children refer to the table that the tool drops next.
-      const legacyProblem = this.#isLegacyUnused && UNUSED_LEGACY_PRAGMA
-      // Before feature level 6, a DROP TABLE would delete the children.
-      const problem =
-        turnsKeysOff && !this.#safeDrops && results.length === 1 ? POINTLESS_PRAGMA : legacyProblem
-      if (problem) {
-        this.state = { ...this.state, session }
-        throw new DebrosError('SQL_REFUSED', problem)
-      }
-      // Do this before responding: clients neither wait for the result of closing nor look at it.
-      await this.#endSession(call)
-    }
+    const lost = this.#lostPragma(session)
+    if (
+      lost !== undefined &&
+      request.steps.every(({ sql }) => headOf(sql, 1)[0] === 'PRAGMA') &&
+      (await isLast())
+    )
+      throw new DebrosError('SQL_REFUSED', `PRAGMA ${lost} ${POINTLESS_PRAGMA}`)
     return responseOf(type, results)
+  }
+
+  /**
+   * A PRAGMA of the last batch that migration tools rely on in their next stream, although it ends with this one. Their
+   * rebuild would delete the child rows before feature level 6, or leave them referring to a dropped table before level 7.
+   */
+  #lostPragma(before: SessionState): string | undefined {
+    const sets = (name: string, value: number): boolean =>
+      before.settings[name] !== value && this.state.session.settings[name] === value
+    if (sets('foreign_keys', 0) && !this.#safeDrops) return 'foreign_keys=OFF'
+    return sets('legacy_alter_table', 1) && !this.#carriesPragmas ? 'legacy_alter_table=ON' : undefined
   }
 
   /** Runs a batch, and returns the entries of its cursor. */
@@ -135,16 +131,16 @@ export class Stream {
       // which the idempotency key would not deduplicate.
       if (requestId && this.#hasBegun && kinds.some((kind) => kind === 'commit' || kind === 'release'))
         throw invalidRequest('with an Idempotency-Key, send BEGIN and COMMIT in one batch')
-      const batch = { steps, state: session, transaction, client: clientOf(call) }
-      const response = await call.services.batches.run(batch, options)
+      // Include the credential, because the node cannot tell a standalone gateway's own API keys apart.
+      const client = `${ownerName(options.principal) ?? ''} ${call.remoteAddress}`
+      const response = await call.services.batches.run(
+        { steps, state: session, transaction, client },
+        options,
+      )
       const wrote = response.results.some((one) => one.kind === 'done' && one.lastInsertId !== undefined)
       this.hasEffects ||= wrote || (transaction ?? response.transaction) !== undefined
       this.#safeDrops = response.safeDrops === true
-      this.#isLegacyUnused ||= session.settings.legacy_alter_table !== 1
-      this.#isLegacyUnused &&=
-        response.state.settings.legacy_alter_table === 1 &&
-        !wrote &&
-        response.results.every(({ kind }) => kind !== 'error')
+      this.#carriesPragmas = response.carriesPragmas === true
       this.#hasBegun ||= !hasDraft(transaction) && hasDraft(response.transaction)
       this.state = { session: response.state, transaction: response.transaction }
       return response.results
@@ -152,7 +148,7 @@ export class Stream {
       this.hasEffects = true
       if (transaction === undefined || (this.#isAutocommit && only !== 'rollback')) throw cause
       // Keep the transaction if the client has disconnected, because it may retry with the same baton.
-      if (!call.options.signal?.aborted) void abandon(transaction, call)
+      if (!call.options.signal?.aborted) void this.close(call)
       this.state = { session }
       if (only === 'rollback') return [ROLLED_BACK]
       const error = hranaErrorOf(cause, call.gateway)
@@ -166,33 +162,15 @@ export class Stream {
     }
   }
 
-  /** Rolls back any open transaction. If foreign keys are off, tells the cluster, and rejects if that fails. */
-  async close(call: StreamCall): Promise<void> {
-    const { session, transaction } = this.state
-    this.state = { session }
-    await abandon(transaction, call)
-    await this.#endSession(call)
+  /**
+   * Rolls back any open transaction. Never rejects: if the transaction's node is unreachable, the idle timeout there
+   * rolls it back.
+   */
+  async close({ services, options: { principal, namespace } }: StreamCall): Promise<void> {
+    const { transaction } = this.state
+    this.state = NEW_STREAM
+    // Do not pass the request's abort signal: the rollback must run even if the client has disconnected.
+    if (transaction !== undefined && hasDraft(transaction))
+      await services.batches.abandon(transaction, { principal, namespace }).catch(() => {})
   }
-
-  async #endSession(call: StreamCall): Promise<void> {
-    const { hasKeysOff, state } = this
-    this.state = { ...state, session: NEW_STREAM.session }
-    if (!hasKeysOff) return
-    const { principal, namespace } = call.options
-    const batch = { steps: [], state: state.session, client: clientOf(call), isClosed: true }
-    await call.services.batches.run(batch, { principal, namespace })
-  }
-}
-
-/** The node cannot tell a standalone gateway's own API keys apart, so the credential is part of this. */
-function clientOf({ options, remoteAddress }: StreamCall): string {
-  return `${ownerName(options.principal) ?? ''} ${remoteAddress}`
-}
-
-/** Never rejects: if the transaction's node is unreachable, the idle timeout there rolls it back. */
-async function abandon(transaction: TransactionHandle | undefined, call: StreamCall): Promise<void> {
-  if (transaction === undefined || !hasDraft(transaction)) return
-  // Do not pass the request's abort signal: the rollback must run even if the client has disconnected.
-  const { principal, namespace } = call.options
-  await call.services.batches.abandon(transaction, { principal, namespace }).catch(() => {})
 }

@@ -21,7 +21,10 @@ function family() {
 }
 
 test('a mark applies from its entry to the one that removes it, however entries are batched', () => {
-  const [mark, unmark] = [markRequest('ann', true), markRequest('ann', false)]
+  const [mark, unmark] = [
+    markRequest('ann', 'keeps_children', true),
+    markRequest('ann', 'keeps_children', false),
+  ]
   const log = [remove(1), mark, remove(2), remove(3, 'bob'), remove(4), unmark, remove(5), remove(6)]
   const [together, alone] = [family(), family()]
   together.engine.apply(log.map((request) => together.item(request)))
@@ -32,7 +35,7 @@ test('a mark applies from its entry to the one that removes it, however entries 
 
 test("a mark survives a snapshot, and expires by its entries' time", () => {
   const [db, restored] = [family(), new BatchEngine()]
-  db.engine.apply([db.item(markRequest('ann', true))])
+  db.engine.apply([db.item(markRequest('ann', 'keeps_children', true))])
   restoreInto(restored.engine, db.snapshot())
   expect(restored.digest()).toBe(db.digest())
   restored.engine.apply([1, 2].map((id) => db.item(remove(id), { timeMs: TIME_MS + 119_998 + id })))
@@ -42,7 +45,7 @@ test("a mark survives a snapshot, and expires by its entries' time", () => {
 test('a namespace has a limited number of marks', () => {
   const db = family()
   const mark = (client, options) =>
-    resultsOf(db.engine.apply([db.item(markRequest(client, true), options)])[0])[0].kind
+    resultsOf(db.engine.apply([db.item(markRequest(client, 'keeps_children', true), options)])[0])[0].kind
   for (let i = 0; i < 1000; i++) mark(`${i}`)
   const others = [
     mark('a'),
@@ -57,4 +60,10 @@ test('a reload may put a row before the one that it refers to', () => {
   const db = family()
   const reload = ['DELETE FROM p', 'INSERT INTO p VALUES (9, 1), (1, NULL)']
   expect(brief(db.batch(reload, { state: stateOf(1) }))).toEqual([6, 2])
+})
+
+test('under a mark, no new row gets the key of a deleted one with children', () => {
+  const db = family()
+  db.batch(['DELETE FROM p WHERE id > 4', 'INSERT INTO p (up) VALUES (1), (1)'], { state: stateOf(1) })
+  expect(db.rows('SELECT id FROM p').join()).toBe('1,2,3,4,7,8')
 })

@@ -1,0 +1,81 @@
+/**
+ * Many libSQL clients send a PRAGMA on one stream, and rely on it on the next. For the PRAGMAs in `CARRIED`, that would damage
+ * data, so the client is marked, and its other streams run with a setting that stands in for the PRAGMA. The mark cannot
+ * wait for the stream to close: Go's client closes it in the background, while its next statement already runs.
+ *
+ * The marks are replicated state, and expire by the time in log entries. Replicas look them up as they apply a batch, so
+ * neither a lagging node nor a new leader can miss one.
+ */
+import { errorResult } from '../errors.ts'
+import type { SessionState } from '../portable/index.ts'
+import type { SqlCommand, SqlErrorResult } from '../types.ts'
+import { CARRIED, encodePlan, planOf } from './plan.ts'
+
+const MARK_MS = 120_000
+/** For each namespace. */
+const MARKS_MAX = 1000
+
+export interface PragmaMark {
+  readonly namespace: string
+  /** See `BatchPlan`. */
+  readonly client: string
+  readonly setting: string
+  readonly untilMs: number
+}
+
+export class PragmaMarks {
+  #all: readonly PragmaMark[] = []
+  #byClient = new Map<string | undefined, readonly PragmaMark[]>()
+
+  /** The list is replaced, never changed. */
+  get all(): readonly PragmaMark[] {
+    return this.#all
+  }
+
+  set all(marks: readonly PragmaMark[]) {
+    this.#all = marks
+    this.#byClient = Map.groupBy(marks, ({ client }) => client)
+  }
+
+  has(client: string | undefined, setting: string, timeMs: number): boolean {
+    return (
+      this.#byClient.get(client)?.some((mark) => mark.setting === setting && timeMs < mark.untilMs) === true
+    )
+  }
+
+  /** The state in which a client's batch or transaction starts. */
+  stateOf(client: string | undefined, state: SessionState, timeMs: number): SessionState {
+    const settings = { ...state.settings }
+    for (const { setting } of CARRIED)
+      if (setting in settings && this.has(client, setting, timeMs)) settings[setting] = 1
+    return { ...state, settings }
+  }
+
+  /** Whether the command changes a mark, or its client has one. */
+  concerns({ batch, timeMs }: SqlCommand): boolean {
+    if (batch === undefined) return false
+    const { client, marks } = planOf(batch)
+    return marks !== undefined || CARRIED.some(({ setting }) => this.has(client, setting, timeMs))
+  }
+
+  /** Applies the command's change of a mark, if any. Returns the command that the database is to run. */
+  apply(command: SqlCommand): SqlCommand | SqlErrorResult {
+    const { batch, namespace, timeMs } = command
+    if (batch === undefined || !this.concerns(command)) return command
+    const plan = planOf(batch)
+    const { client = '', state, marks: setting } = plan
+    if (setting === undefined)
+      return { ...command, batch: encodePlan({ ...plan, state: this.stateOf(client, state, timeMs) }) }
+    const marks = this.#all.filter(
+      (mark) => mark.untilMs > timeMs && (mark.client !== client || mark.setting !== setting),
+    )
+    if (state.settings[setting] === 1) marks.push({ namespace, client, setting, untilMs: timeMs + MARK_MS })
+    if (marks.filter((mark) => mark.namespace === namespace).length > MARKS_MAX)
+      return errorResult(
+        `other clients of this namespace have ${MARKS_MAX} such PRAGMAs in effect`,
+        'refused',
+      )
+    this.all = marks
+    return command
+  }
+}
