@@ -89,6 +89,8 @@ async function importCsv(table: string, text: string) {
   await page
     .getByLabel('File', { exact: true })
     .setInputFiles({ name: `${table}.csv`, mimeType: 'text/csv', buffer: Buffer.from(text) })
+  await region('Preview').waitFor()
+  await inspect('import')
   await press('Import')
 }
 

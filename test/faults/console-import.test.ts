@@ -1,4 +1,5 @@
 /** CSV files that are imported on the console's page, in Chromium. */
+import { readFile } from 'node:fs/promises'
 import chromium from '@sparticuz/chromium'
 import { chromium as playwright } from 'playwright-core'
 import { expect, test } from 'vitest'
@@ -12,34 +13,73 @@ test('console - imports a CSV file as the shell does, or says what is wrong with
     args: ['--no-sandbox'],
     executablePath: await chromium.executablePath(),
   })
+  const sql = async (...statements: string[]) => {
+    const request = {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify(statements),
+    }
+    const { results } = await (await fetch(`${cluster.nodes[0]?.url}/db/request`, request)).json()
+    return results.at(-1).values
+  }
+  await sql(
+    'CREATE TABLE prices(id INTEGER PRIMARY KEY, name, price REAL, sold BOOLEAN)',
+    'CREATE TABLE copy(phone TEXT, photo BLOB, absent TEXT, empty TEXT, large)',
+  )
   const page = await browser.newPage()
   page.setDefaultTimeout(40_000)
   await page.goto(`${cluster.nodes[0]?.url}/console/#/tables`)
-  const choose = async (content: string): Promise<void> => {
-    const file = { name: 'people.csv', mimeType: 'text/csv', buffer: Buffer.from(content) }
+  const choose = async (content: string | Buffer, table = 'people'): Promise<void> => {
+    const file = { name: `${table}.csv`, mimeType: 'text/csv', buffer: Buffer.from(content) }
     await page.locator('dialog input[type=file]').setInputFiles(file)
-    await page.locator('dialog button[type=submit]').click()
   }
+  const submit = page.locator('dialog button[type=submit]')
   await page.getByRole('button', { name: 'Import CSV' }).click()
   await choose('Our people;\r\nid;name\r\n1;Anna\r\n')
   await page.getByText(/Nothing was imported: line 1 has one value/).waitFor()
   await choose('id;name\r\n1;Anna\r\n2;"B;ob\r\n!"\r\n')
+  await submit.click()
   await page.getByText('Imported 2 rows').waitFor()
   await page.getByRole('region', { name: 'people' }).getByText('B;ob').waitFor()
 
   await page.getByRole('button', { name: 'Import CSV' }).click()
   await choose('name;id\r\nCem;3\r\n')
-  await page.getByText(/Imported 1 row; line 1 has the names/).waitFor()
-  const answer = await fetch(`${cluster.nodes[0]?.url}/db/query?q=SELECT * FROM people`)
-  expect(await answer.json()).toMatchObject({
-    results: [
-      {
-        values: [
-          ['1', 'Anna'],
-          ['2', 'B;ob\r\n!'],
-          ['3', 'Cem'],
-        ],
-      },
-    ],
-  })
+  await page.getByText(/line 1 has the names/).waitFor()
+  await submit.click()
+  await page.getByText('Imported 1 row').waitFor()
+  expect(await sql('SELECT * FROM people')).toEqual([
+    ['1', 'Anna'],
+    ['2', 'B;ob\r\n!'],
+    ['3', 'Cem'],
+  ])
+
+  await page.getByRole('button', { name: 'Import CSV' }).click()
+  await choose('name,price\nTea,1\n"Rum,2\n', 'prices')
+  await page.getByText('line 3 has a quote that does not end').waitFor()
+  await choose(Buffer.from('Name;Unit price;Gone\r\nThé;12,50;TRUE\r\n<b>Rum</b>;n/a;f\r\n', 'latin1'))
+  await page.getByText('"Unit price" → price, "Gone" → (left out)').waitFor()
+  await page.getByLabel('Accept the warnings').check()
+  if (process.env.SCREENSHOTS) await page.screenshot({ path: `${process.env.SCREENSHOTS}/import.png` })
+  await page.getByLabel('Column for Gone').selectOption('sold')
+  await expect
+    .poll(() => page.locator('dialog td').allTextContents())
+    .toEqual(["'Thé'", '12.50', '1', "'<b>Rum</b>'", "'n/a'", '0'])
+  expect(await submit.isDisabled(), 'consent holds only for the rows that were shown').toBe(true)
+  await page.getByLabel('Accept the warnings').check()
+  await submit.click()
+  await page.getByText('Imported 2 rows').waitFor()
+  expect(await sql('SELECT name, price FROM prices WHERE sold')).toEqual([['Thé', 12.5]])
+
+  const row = "SELECT '+49 30 1234' phone, x'00ff' photo, NULL absent, '' empty, 9223372036854775807 large"
+  await page.getByRole('link', { name: 'SQL', exact: true }).click()
+  await page.locator('textarea').fill(row)
+  await page.locator('textarea').press('Control+Enter')
+  const saving = page.waitForEvent('download')
+  await page.getByRole('button', { name: 'Save as CSV' }).click()
+  await page.getByRole('link', { name: 'Tables', exact: true }).click()
+  await page.getByRole('button', { name: 'Import CSV' }).click()
+  await choose(await readFile(await (await saving).path()), 'copy')
+  await submit.click()
+  await page.getByText('Imported 1 row').waitFor()
+  expect(await sql(`SELECT count(*) FROM (SELECT * FROM copy INTERSECT ${row})`)).toEqual([[1]])
 })

@@ -1,56 +1,49 @@
 /** `.import`, which atomically inserts the rows of a CSV file into a table. */
 
 import { createReadStream } from 'node:fs'
-import { pipeline, Readable } from 'node:stream'
-import { TextDecoder } from 'node:util'
-import { CsvError, type Info, parse } from 'csv-parse'
+import { parse } from 'csv-parse'
 import { DebrosError } from '../../base/index.ts'
 import {
-  CSV_OPTIONS,
-  type CsvCell,
-  type CsvImport,
-  type CsvRow,
-  type CsvSeparator,
-  csvFailure,
-  csvRow,
-  encodingOf,
-  type ImportTarget,
+  type ImportOptions,
+  type ImportPlan,
+  importedLiteral,
   importStatements,
+  planImport,
   quoteString,
-  readImport,
-  separatorOf,
 } from '../../sql/portable/index.ts'
 import { type CommandArguments, type DotCommand, expandHome, usageError } from './dot-command.ts'
 import { loadStatements, TransactionSize } from './large-transaction.ts'
+import { renderRows } from './render.ts'
 import { requestFailed } from './responses.ts'
 import type { PlacedStatement, ShellSession } from './session.ts'
 import { readRows, sendTransaction } from './statements.ts'
 
 export const IMPORT: DotCommand = {
   name: '.import',
-  usage: '[--skip N] [--null X] FILE TABLE',
+  usage: '[--dry-run] [--yes] FILE TABLE',
   summary: 'Import a CSV file into a table, which is created if it does not exist',
   completes: 'files',
   run: (session, args) => importCsv(session, optionsOf(args)),
 }
 
-interface ImportOptions extends CsvFormat, Pick<ImportTarget, 'nullText' | 'isExport'> {
+interface ImportCommand extends Omit<ImportOptions, 'columns'> {
   readonly path: string
   readonly table: string
-  readonly skip: number | undefined
+  readonly acceptsDoubts: boolean
+  readonly isDryRun: boolean
 }
 
 /** Parses the same `.import` options as SQLite's shell, with one hyphen or two. */
-function optionsOf({ words }: CommandArguments): ImportOptions {
+function optionsOf({ words }: CommandArguments): ImportCommand {
   const names: string[] = []
   const given = new Map<string, string>()
   for (let i = 0; i < words.length; i++) {
-    const [, option] = /^--?([a-z]+)$/.exec(words[i] as string) ?? []
+    const [, option] = /^--?([a-z][a-z-]*)$/.exec(words[i] as string) ?? []
     if (option === undefined) names.push(words[i] as string)
     else if (VALUED.has(option)) given.set(option, words[++i] ?? '')
-    else if (option === 'exported') given.set(option, '')
+    else if (SWITCHES.has(option)) given.set(option, '')
     else if (option !== 'csv' && option !== 'v') {
-      const known = ['csv', ...VALUED, 'exported'].map((name) => `--${name}`).join(', ')
+      const known = ['csv', ...VALUED, ...SWITCHES].map((name) => `--${name}`).join(', ')
       throw usageError(`unknown option ${words[i]}; valid options: ${known}`)
     }
   }
@@ -65,56 +58,77 @@ function optionsOf({ words }: CommandArguments): ImportOptions {
   }
   const skip = given.get('skip')
   if (skip !== undefined && !/^\d{1,9}$/.test(skip)) throw usageError('--skip needs a number of rows')
-  const isExport = given.has('exported')
-  const separator = given.get('colsep')?.replace('\\t', '\t') ?? (isExport ? ',' : undefined)
+  const separator = given.get('colsep')?.replace('\\t', '\t')
   if (separator === '') throw usageError('--colsep needs the character between two values')
-  const format = { separator, encoding: given.get('encoding'), nullText: given.get('null'), isExport }
-  return { ...format, path: expandHome(path), table, skip: skip === undefined ? undefined : Number(skip) }
+  const choice = <T extends string>(option: string, values: readonly T[]): T | undefined => {
+    const value = values.find((one) => one === given.get(option))
+    if (given.has(option) && value === undefined) throw usageError(`--${option} needs ${values.join(' or ')}`)
+    return value
+  }
+  const decimal = choice('decimal', ['comma', 'point'])
+  return {
+    path: expandHome(path),
+    table,
+    separator,
+    skip: skip === undefined ? undefined : Number(skip),
+    encoding: given.get('encoding'),
+    nullText: given.get('null'),
+    into: given
+      .get('columns')
+      ?.split(',')
+      .map((name) => name.trim()),
+    decimal: decimal && (decimal === 'comma' ? ',' : '.'),
+    from: choice('from', ['console', 'shell', 'other']) ?? (given.has('exported') ? 'shell' : undefined),
+    // Scripts copy tables with --exported, whatever their columns hold.
+    acceptsDoubts: given.has('yes') || given.has('exported'),
+    isDryRun: given.has('dry-run'),
+  }
 }
 
-const VALUED: ReadonlySet<string> = new Set(['skip', 'colsep', 'encoding', 'schema', 'null'])
+const VALUED: ReadonlySet<string> = new Set([
+  'skip',
+  'colsep',
+  'encoding',
+  'schema',
+  'null',
+  'columns',
+  'decimal',
+  'from',
+])
+const SWITCHES: ReadonlySet<string> = new Set(['exported', 'dry-run', 'yes'])
 
-async function importCsv(session: ShellSession, options: ImportOptions): Promise<void> {
-  const { path, table } = options
-  const target = await columnsOf(session, table)
-  const file = await openCsv(path, options, target.columns)
-  const open = (): Promise<CsvImport> => readImport(file.rows(), { ...target, ...options })
-  const first = await open()
+async function importCsv(session: ShellSession, command: ImportCommand): Promise<void> {
+  const { path, table, acceptsDoubts, isDryRun } = command
+  const { signal } = session
+  const columns = await columnsOf(session, table)
+  const plan = await planImport(() => createReadStream(path, { signal }), parse, { ...command, columns })
+  if (plan.doubts.length > 0 && !acceptsDoubts) {
+    const lines = [
+      'nothing was imported, because:',
+      ...plan.doubts,
+      previewOf(plan),
+      ...plan.notes,
+      'to import the rows like this, add --yes',
+    ]
+    throw new DebrosError('CSV_INVALID', lines.join('\n'))
+  }
+  if (isDryRun) await session.printLine(previewOf(plan))
+  else if (!(await write(session, () => statementsOf(plan, command)))) return
+  await session.remark(describe(plan, command))
+  for (const note of [...plan.doubts, ...plan.notes]) await session.explain(note)
+}
+
+/** Sends a few statements as one request, and streams any more. Returns whether they were committed. */
+async function write(session: ShellSession, read: () => AsyncGenerator<PlacedStatement>): Promise<boolean> {
   const statements: PlacedStatement[] = []
   const size = new TransactionSize()
-  for await (const statement of statementsOf(first, options)) {
+  for await (const statement of read()) {
     statements.push(statement)
     size.add(statement)
     if (size.isLarge) break
   }
-  let { notes } = first
-  let rows = statements.length - Number(first.isNew)
-  if (size.isLarge) {
-    const counted = await importLarge(session, open, options)
-    if (counted === undefined) return
-    ;({ notes, rows } = counted)
-  } else if (statements.length > 0 && !(await sendTransaction(session, statements, 'quiet commit'))) return
-  await session.remark(describe(rows, options, first, file))
-  for (const note of notes) await session.explain(note)
-}
-
-/** Imports a CSV file of any size, by reopening it and streaming its rows. */
-async function importLarge(
-  session: ShellSession,
-  open: () => Promise<CsvImport>,
-  options: ImportOptions,
-): Promise<{ readonly rows: number; readonly notes: readonly string[] } | undefined> {
-  let rows = 0
-  let notes: readonly string[] = []
-  async function* read(): AsyncGenerator<PlacedStatement> {
-    const all = await open()
-    notes = all.notes
-    rows = -Number(all.isNew)
-    for await (const statement of statementsOf(all, options)) {
-      rows++
-      yield statement
-    }
-  }
+  if (!size.isLarge)
+    return statements.length === 0 || (await sendTransaction(session, statements, 'quiet commit'))
   const loaded = await loadStatements(session, read)
   if (loaded === undefined) {
     throw requestFailed(
@@ -122,133 +136,57 @@ async function importLarge(
     )
   }
   const { result, place } = loaded
-  if (result.kind !== 'error') return { rows, notes }
+  if (result.kind !== 'error') return true
   await session.reportSqlError(result.message, place)
   await session.explain('nothing was imported')
-  return undefined
+  return false
 }
 
 async function* statementsOf(
-  all: CsvImport,
-  { path, table }: ImportOptions,
+  plan: ImportPlan,
+  { path, table }: ImportCommand,
 ): AsyncGenerator<PlacedStatement> {
-  for await (const { sql, line } of importStatements(table, all)) {
+  for await (const { sql, line } of importStatements(table, plan)) {
     yield { sql, place: line === undefined ? path : `${path}, line ${line}` }
   }
 }
 
-async function columnsOf(session: ShellSession, table: string): Promise<ImportTarget> {
+async function columnsOf(session: ShellSession, table: string): Promise<ImportOptions['columns']> {
   const name = quoteString(table)
   const rows = await readRows(
     session,
     `SELECT name, type, "notnull" FROM pragma_table_xinfo(${name}) WHERE hidden = 0 ORDER BY cid`,
   )
-  const [columns, types] = [0, 1].map((i) => rows.map((row) => String(row[i])))
-  const required = rows.map((row) => String(row[2]) === '1')
-  return { columns: rows.length === 0 ? undefined : columns, types, required }
+  if (rows.length === 0) return undefined
+  return rows.map((row) => ({
+    name: String(row[0]),
+    type: String(row[1]),
+    isRequired: String(row[2]) === '1',
+  }))
+}
+
+const PREVIEW_CHARS = 40
+
+/** Shows values as SQL literals, which tell `12.5` from `'12,5'`, and NULL from `''`. */
+function previewOf({ header, targets, preview }: ImportPlan): string {
+  const short = (text: string): string =>
+    text.length > PREVIEW_CHARS ? `${text.slice(0, PREVIEW_CHARS)}…` : text
+  const columns = targets.map(
+    (column, i) => `${short(header?.fields[i] || `column ${i + 1}`)} → ${column?.name ?? '(left out)'}`,
+  )
+  const rows = preview.map(({ values }) =>
+    values.map((value, i) => (targets[i] ? short(importedLiteral(value)) : '')),
+  )
+  return [...renderRows({ columns, rows }, 'column', { terminal: true, heading: String })].join('').trimEnd()
 }
 
 function describe(
-  rows: number,
-  { table }: ImportOptions,
-  { isNew, columns: { length } }: CsvImport,
-  file: CsvFile,
+  { count, isNew, targets, separator }: ImportPlan,
+  { table, isDryRun }: ImportCommand,
 ): string {
+  const { length } = targets.filter(Boolean)
   const into = isNew ? `the new table ${table}, with ${length} ${length === 1 ? 'column' : 'columns'}` : table
-  const how =
-    file.separator === ',' ? '' : `, separated by ${file.separator === '\t' ? 'tabs' : file.separator}`
-  return `${rows.toLocaleString('en')} ${rows === 1 ? 'row' : 'rows'} imported into ${into}${how}`
-}
-
-export interface CsvFormat {
-  /** The field separator. @default detected from the file */
-  readonly separator?: string | undefined
-  /** The character encoding, such as `windows-1252`. @default UTF-8, or UTF-16 if detected */
-  readonly encoding?: string | undefined
-}
-
-interface CsvFile {
-  readonly separator: string
-  /** Iterates over the rows. May be called more than once. */
-  rows(): AsyncGenerator<CsvRow>
-}
-
-const SAMPLE_CHARS = 64 * 1024
-
-/** Opens a CSV file, accepting the dialects that spreadsheets and other programs write. */
-export async function openCsv(
-  path: string,
-  { separator, encoding }: CsvFormat,
-  columns?: readonly string[],
-): Promise<CsvFile> {
-  const texts = (): AsyncGenerator<string> => textsOf(path, encoding)
-  let sample = ''
-  for await (const text of texts()) {
-    sample += text
-    if (sample.length >= SAMPLE_CHARS) break
-  }
-  const found = separatorOf(sample, columns)
-  const format = { ...found, separator: separator ?? found.separator }
-  return { separator: format.separator, rows: () => rowsOf(texts(), format) }
-}
-
-async function* rowsOf(
-  texts: AsyncIterable<string>,
-  { separator, isNamed }: CsvSeparator,
-): AsyncGenerator<CsvRow> {
-  const parser = parse({
-    ...CSV_OPTIONS,
-    record_delimiter: [...CSV_OPTIONS.record_delimiter],
-    delimiter: separator,
-  })
-  const records = pipeline(Readable.from(texts), parser, () => {}) // errors surface in the loop below
-  let line = 1
-  try {
-    for await (const { info, record } of records as AsyncIterable<{ info: Info; record: CsvCell[] }>) {
-      if (line > 1 || !isNamed) yield csvRow(line, record)
-      line = info.lines + 1
-    }
-  } catch (error) {
-    throw error instanceof CsvError ? csvFailure(line, error) : error
-  }
-}
-
-async function* textsOf(path: string, encoding: string | undefined): AsyncGenerator<string> {
-  let decoder: TextDecoder | undefined
-  let lines = 1
-  for await (const chunk of createReadStream(path) as AsyncIterable<Buffer>) {
-    decoder ??= decoderFor(encoding ?? encodingOf(chunk))
-    let text: string
-    try {
-      text = decoder.decode(chunk, { stream: true })
-    } catch {
-      throw undecodable(decoder.encoding, lines + linesIn(new TextDecoder().decode(chunk).split('\ufffd')[0]))
-    }
-    lines += linesIn(text)
-    if (text !== '') yield text
-  }
-  try {
-    decoder?.decode()
-  } catch {
-    throw undecodable(decoder?.encoding ?? '', lines)
-  }
-}
-
-function decoderFor(encoding: string): TextDecoder {
-  try {
-    return new TextDecoder(encoding, { fatal: true })
-  } catch {
-    throw usageError(`unknown encoding ${encoding}`)
-  }
-}
-
-function undecodable(encoding: string, line: number): DebrosError {
-  const message =
-    `line ${line} is not ${encoding.toUpperCase()}: save the file as "CSV UTF-8", ` +
-    'or name its encoding, for example --encoding windows-1252'
-  return new DebrosError('CSV_INVALID', message)
-}
-
-function linesIn(text = ''): number {
-  return text.split('\n').length - 1
+  const how = separator === ',' ? '' : `, separated by ${separator === '\t' ? 'tabs' : separator}`
+  const verb = isDryRun ? 'would be imported' : 'imported'
+  return `${count.toLocaleString('en')} ${count === 1 ? 'row' : 'rows'} ${verb} into ${into}${how}`
 }

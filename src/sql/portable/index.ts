@@ -1,5 +1,6 @@
 /** SQL text, CSV and row formats without SQLite, shared by nodes, clients and browsers. */
 export * from './batch.ts'
+export { consoleField } from './csv-exports.ts'
 export * from './csv-import.ts'
 export * from './denials.ts'
 export * from './foreign-keys.ts'

@@ -1,4 +1,5 @@
 /** Exports results as files. */
+import { consoleField } from '../../../sql/portable/index.ts'
 import type { Cell, Result } from '../contract.ts'
 import { hex, isNumeric, textOfCell, toBytes } from './values.tsx'
 
@@ -9,23 +10,14 @@ type Rows = Pick<Extract<Result, { kind: 'rows' }>, 'columns' | 'rows'>
  * formulas.
  */
 export function toCsv({ columns, rows }: Rows): string {
-  const lines = [columns.map((name) => quoted(escapeFormula(name))), ...rows.map((row) => row.map(csvCell))]
+  const lines = [columns.map((name) => consoleField(name, true)), ...rows.map((row) => row.map(csvCell))]
   return `\ufeff${lines.map((cells) => cells.join(',')).join('\r\n')}\r\n`
 }
 
 function csvCell(cell: Cell): string {
-  if (isNumeric(cell)) return textOfCell(cell)
-  if (typeof cell === 'object' && cell !== null && 'bytes' in cell) return `0x${hex(toBytes(cell.bytes))}`
-  return quoted(escapeFormula(textOfCell(cell)))
-}
-
-/** Prefixes formula-like text with an apostrophe. Spreadsheets hide the apostrophe, and show the rest as text. */
-function escapeFormula(text: string): string {
-  return /^[\s\p{Cf}]*[=+\-@＝＋－＠\t\r]/u.test(text) ? `'${text}` : text
-}
-
-function quoted(text: string): string {
-  return /[",\r\n]|^\s|\s$/.test(text) ? `"${text.replaceAll('"', '""')}"` : text
+  if (cell === null || isNumeric(cell)) return textOfCell(cell)
+  if (typeof cell === 'object' && 'bytes' in cell) return `0x${hex(toBytes(cell.bytes))}`
+  return consoleField(textOfCell(cell))
 }
 
 /**

@@ -1,37 +1,39 @@
 /** Imports CSV files into tables, like `.import` of the shell. */
 
-import type { Info } from 'csv-parse/browser/esm'
-import { parse } from 'csv-parse/browser/esm/sync'
+import { parse } from 'csv-parse/browser/esm'
 import type { JSX } from 'preact'
-import { useState } from 'preact/hooks'
+import { useEffect, useMemo, useState } from 'preact/hooks'
 import {
-  CSV_OPTIONS,
-  type CsvCell,
-  type CsvRow,
-  csvFailure,
-  csvRow,
-  encodingOf,
+  type ImportOptions,
+  type ImportPlan,
   type ImportStatement,
-  type ImportTarget,
   importStatements,
-  readImport,
-  separatorOf,
+  planImport,
 } from '../../../sql/portable/index.ts'
 import { importInBatches } from './batch-import.ts'
 import { CallFailed, type Connection } from './connection.ts'
-import { bytesText, Dialog, Field, Form, Input, Problem } from './parts.tsx'
+import { ImportPreview } from './import-preview.tsx'
+import { bytesText, countText, Dialog, Field, Form, Input, Problem } from './parts.tsx'
 import { textOf, useAction, useReason, useShared } from './state.tsx'
 import type { Table } from './table-sql.ts'
 
 /** The maximum file size. It is limited because the page holds several copies of the file in memory. */
 const FILE_BYTES_MAX = 100_000_000
+/** The page can respond between two chunks. */
+const CHUNK_BYTES = 256 * 1024
 
-const NULLS: Readonly<Record<string, Partial<ImportTarget>>> = {
-  'Empty numbers': {},
-  'All empty cells': { nullText: '' },
-  'The word NULL': { nullText: 'NULL' },
-  'As exported by the shell': { isExport: true },
-}
+type Format = Omit<ImportOptions, 'columns'>
+
+const ENCODINGS = ['utf-8', 'windows-1250', 'windows-1251', 'windows-1252', 'macintosh', 'shift_jis', 'gbk']
+
+/** Labels include the shell's flags, because the importer's messages name those. */
+const CHOICES: readonly (readonly [keyof Format, string, Readonly<Record<string, string>>])[] = [
+  ['nullText', 'NULL in text (--null)', { 'Empty cells': '', NULL: 'NULL', null: 'null', '\\N': '\\N' }],
+  ['decimal', 'Decimal mark (--decimal)', { Comma: ',', Point: '.' }],
+  ['from', 'Saved by (--from)', { Console: 'console', Shell: 'shell', Other: 'other' }],
+  ['separator', 'Separator (--colsep)', { Comma: ',', 'Comma and space': ', ', Semicolon: ';', Tab: '\t' }],
+  ['encoding', 'Encoding (--encoding)', Object.fromEntries(ENCODINGS.map((name) => [name, name]))],
+]
 
 interface ImportInit {
   readonly tables: readonly Table[]
@@ -57,34 +59,30 @@ function ImportDialog({ tables, done, close }: ImportInit & { readonly close: ()
   const { connection, session, say } = useShared()
   const [file, setFile] = useState<File>()
   const [name, setName] = useState('')
-  const [skip, setSkip] = useState('')
-  const [nulls, setNulls] = useState('Empty numbers')
+  const [format, setFormat] = useState<Format>({})
+  const [accepted, setAccepted] = useState<ImportPlan>()
   const [problem, setProblem] = useState<string>()
   const [progress, setProgress] = useState<number>()
   const [isBusy, act] = useAction()
   const existing = tables.find((one) => one.name.toLowerCase() === name.trim().toLowerCase())
+  const columns = existing?.columns.filter(({ isGenerated }) => !isGenerated)
+  const { plan, error, isChecking } = usePlan(file, { ...format, columns })
+  const isReady =
+    plan !== undefined && !isChecking && !error && (plan.doubts.length === 0 || accepted === plan)
 
+  const change = (changed: Format): void => {
+    setFormat({ ...format, ...changed })
+    setProblem(undefined)
+  }
   const run = async (): Promise<void> => {
-    if (file === undefined) return
+    if (!isReady) return
     setProblem(undefined)
     try {
-      const stored = existing?.columns.filter(({ isGenerated }) => !isGenerated)
-      const [columns, types] = [stored?.map((column) => column.name), stored?.map(({ type }) => type)]
-      const required = stored?.map(({ isRequired }) => isRequired)
-      const rows = asStream(rowsIn(await textIn(file), columns))
-      const all = await readImport(rows, {
-        columns,
-        types,
-        required,
-        ...NULLS[nulls],
-        skip: skip === '' ? undefined : Number(skip),
-      })
       const statements: ImportStatement[] = []
-      for await (const statement of importStatements(name.trim(), all)) statements.push(statement)
+      for await (const statement of importStatements(name.trim(), plan)) statements.push(statement)
       if (session.may.load === true) await load(connection, statements)
       else await importInBatches(connection, statements, setProgress)
-      const count = statements.length - Number(all.isNew)
-      say([`Imported ${count.toLocaleString()} ${count === 1 ? 'row' : 'rows'}`, ...all.notes].join('; '))
+      say(`Imported ${countText(plan.count, 'row')}`)
       done(name.trim())
       close()
     } catch (error) {
@@ -95,40 +93,88 @@ function ImportDialog({ tables, done, close }: ImportInit & { readonly close: ()
     }
   }
   return (
-    <Dialog title="Import a CSV file" close={close}>
+    <Dialog title="Import a CSV file" close={close} isWide>
       <Form submit={() => act(run)}>
-        <Field label="File" hint="Separated by commas, semicolons or tabs.">
-          <input
-            type="file"
-            accept=".csv,.tsv,.txt,text/csv"
-            required
-            onChange={({ currentTarget }) => {
-              const [chosen] = currentTarget.files ?? []
-              setFile(chosen)
-              if (name === '') setName(chosen?.name.replace(/\.\w+$/, '') ?? '')
-            }}
-          />
-        </Field>
-        <Field
-          label="Table"
-          hint={existing ? 'Existing rows are kept.' : 'A new table; the first row names its columns.'}
-        >
-          <Input required value={name} change={setName} />
-        </Field>
-        <Field label="Rows to skip" hint="Title rows above the header row. Messages call this --skip.">
-          <Input type="number" min="0" value={skip} change={setSkip} />
-        </Field>
-        <Field label="NULL values" hint="Quoted cells are never NULL.">
-          <select value={nulls} onChange={({ currentTarget }) => setNulls(currentTarget.value)}>
-            {Object.keys(NULLS).map((label) => (
-              <option key={label}>{label}</option>
-            ))}
-          </select>
-        </Field>
+        <fieldset disabled={isBusy}>
+          <Field label="File" hint="Separated by commas, semicolons or tabs.">
+            <input
+              type="file"
+              accept=".csv,.tsv,.txt,text/csv"
+              required
+              onChange={({ currentTarget }) => {
+                const [chosen] = currentTarget.files ?? []
+                setFile(chosen)
+                change({ into: undefined })
+                if (name === '') setName(chosen?.name.replace(/\.\w+$/, '') ?? '')
+              }}
+            />
+          </Field>
+          <Field
+            label="Table"
+            hint={existing ? 'Existing rows are kept.' : 'A new table; the first row names its columns.'}
+          >
+            <Input
+              required
+              value={name}
+              change={(text) => {
+                setName(text)
+                change({ into: undefined })
+              }}
+            />
+          </Field>
+          <details>
+            <summary>Options</summary>
+            <div class="pairs">
+              <Field label="Rows to skip (--skip)">
+                <Input
+                  type="number"
+                  min="0"
+                  change={(text) => change({ skip: text === '' ? undefined : Number(text) })}
+                />
+              </Field>
+              {CHOICES.map(([option, label, values]) => (
+                <Field key={option} label={label}>
+                  <select
+                    onChange={({ currentTarget }) =>
+                      change({
+                        [option]: values[currentTarget.value],
+                        ...(option === 'separator' && { into: undefined }),
+                      })
+                    }
+                  >
+                    {['Default', ...Object.keys(values)].map((text) => (
+                      <option key={text}>{text}</option>
+                    ))}
+                  </select>
+                </Field>
+              ))}
+            </div>
+          </details>
+          {plan && (
+            <ImportPreview
+              plan={plan}
+              columns={columns}
+              into={format.into}
+              remap={(into) => change({ into })}
+            />
+          )}
+          {plan !== undefined && plan.doubts.length > 0 && (
+            <label class="choice">
+              <input
+                type="checkbox"
+                disabled={isChecking}
+                checked={accepted === plan}
+                onChange={({ currentTarget }) => setAccepted(currentTarget.checked ? plan : undefined)}
+              />
+              Accept the warnings
+            </label>
+          )}
+        </fieldset>
+        {isChecking && <progress aria-label="Checking" />}
         {isBusy && <progress aria-label="Importing" value={progress} />}
-        <Problem text={problem} />
+        <Problem text={error ?? problem} />
         <div class="tools">
-          <button type="submit" class="main" disabled={isBusy}>
+          <button type="submit" class="main" disabled={isBusy || !isReady}>
             Import
           </button>
           <button type="button" disabled={isBusy} onClick={close}>
@@ -140,6 +186,40 @@ function ImportDialog({ tables, done, close }: ImportInit & { readonly close: ()
   )
 }
 
+interface Planned {
+  readonly plan?: ImportPlan | undefined
+  readonly error?: string
+}
+
+/** Checks the file again whenever an option changes. Keeps the last plan meanwhile, so that its controls keep the focus. */
+function usePlan(file: File | undefined, options: ImportOptions): Planned & { readonly isChecking: boolean } {
+  const check = useMemo(() => new AbortController(), [file, JSON.stringify(options)])
+  const [last, setLast] = useState<Planned & { readonly check?: AbortController }>({})
+  useEffect(() => {
+    if (file === undefined) return
+    const { signal } = check
+    void planImport(() => chunksOf(file, signal), parse, options)
+      .then(
+        (plan) => ({ plan }),
+        // An invalid mapping can only be corrected in the preview.
+        (error) => ({ plan: options.into && last.plan, error: `Nothing was imported: ${textOf(error)}` }),
+      )
+      .then((planned) => signal.aborted || setLast({ ...planned, check }))
+    return () => check.abort()
+  }, [check])
+  return file === undefined ? { isChecking: false } : { ...last, isChecking: last.check !== check }
+}
+
+async function* chunksOf(file: File, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+  if (file.size > FILE_BYTES_MAX) {
+    throw new Error(`the file exceeds ${bytesText(FILE_BYTES_MAX)}; use ".import" in debros shell`)
+  }
+  for (let at = 0; at < file.size; at += CHUNK_BYTES) {
+    signal.throwIfAborted()
+    yield new Uint8Array(await file.slice(at, at + CHUNK_BYTES).arrayBuffer())
+  }
+}
+
 async function load(connection: Connection, statements: readonly ImportStatement[]): Promise<void> {
   const text = new Blob(statements.map(({ sql }) => `${sql};\n`))
   const { signal } = new AbortController()
@@ -147,49 +227,6 @@ async function load(connection: Connection, statements: readonly ImportStatement
     readonly error?: string
   }
   if (answer.error !== undefined) throw new Error(located(answer.error, statements))
-}
-
-async function textIn(file: File): Promise<string> {
-  if (file.size > FILE_BYTES_MAX) {
-    throw new Error(`the file exceeds ${bytesText(FILE_BYTES_MAX)}; use ".import" in debros shell`)
-  }
-  const bytes = new Uint8Array(await file.arrayBuffer())
-  const encoding = encodingOf(bytes)
-  try {
-    return new TextDecoder(encoding, { fatal: true }).decode(bytes)
-  } catch {
-    // Excel on Windows uses a legacy encoding, unless it is asked for "CSV UTF-8".
-    throw new Error(`the file is not ${encoding.toUpperCase()}: save it as "CSV UTF-8"`)
-  }
-}
-
-function rowsIn(text: string, columns: readonly string[] | undefined): CsvRow[] {
-  const { separator, isNamed } = separatorOf(text.slice(0, 65_536), columns)
-  const rows: CsvRow[] = []
-  let line = 1
-  for (const { info, record } of recordsIn(text, separator)) {
-    if (line > 1 || !isNamed) rows.push(csvRow(line, record))
-    line = info.lines + 1
-  }
-  return rows
-}
-
-interface CsvRecord {
-  readonly info: Info
-  readonly record: CsvCell[]
-}
-
-function recordsIn(text: string, delimiter: string): readonly CsvRecord[] {
-  const options = { ...CSV_OPTIONS, record_delimiter: [...CSV_OPTIONS.record_delimiter], delimiter }
-  try {
-    return parse(text, options) as unknown as CsvRecord[] // the typings ignore the `info` option
-  } catch (error) {
-    throw csvFailure((error as { readonly lines?: number }).lines ?? 1, error as Error)
-  }
-}
-
-async function* asStream<T>(items: Iterable<T>): AsyncGenerator<T> {
-  yield* items
 }
 
 /** Maps the SQL line number in the node's error to the line of the CSV file. */

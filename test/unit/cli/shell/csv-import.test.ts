@@ -1,9 +1,9 @@
 /** `.import`: CSV files as people, spreadsheets and Windows save them. */
-import { writeFileSync } from 'node:fs'
+import { createReadStream, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { parse } from 'csv-parse'
 import { expect, test } from 'vitest'
-import { type CsvFormat, openCsv } from '../../../../src/cli/shell/commands-import.ts'
-import { type ImportTarget, readImport } from '../../../../src/sql/portable/index.ts'
+import { type ImportOptions, planImport } from '../../../../src/sql/portable/index.ts'
 import { temporaryDirectory } from '../temporary-directory.ts'
 import { DEBROS_STATUS, fakeServer, shell } from './fake-server.ts'
 
@@ -15,17 +15,18 @@ function saved(content: string | Uint8Array): string {
 
 async function imported(
   content: string | Uint8Array,
-  { columns, ...format }: Partial<ImportTarget> & CsvFormat = {},
+  { columns: names, types = [], required = [], ...options } = {},
 ) {
-  const file = await openCsv(saved(content), format, columns)
-  const all = await readImport(file.rows(), { columns, ...format })
-  const rows: (readonly (string | null)[])[] = []
-  const lines: number[] = []
-  for await (const { line, values } of all.rows) {
-    rows.push(values)
-    lines.push(line)
+  const path = saved(content)
+  const columns = names?.map((name, i) => ({ name, type: types[i] ?? '', isRequired: required[i] }))
+  const plan = await planImport(() => createReadStream(path), parse, { columns, ...options })
+  const rows = await Array.fromAsync(plan.rows())
+  return {
+    ...plan,
+    columns: plan.targets.map((column) => column?.name),
+    rows: rows.map(({ values }) => values.map((value) => value?.number ?? value)),
+    lines: rows.map(({ line }) => line),
   }
-  return { columns: all.columns, rows, lines, notes: all.notes }
 }
 
 const PEOPLE = 'id,name,price\n1,Änna,"1,5"\n2,"a ""b""\nc",3\n'
@@ -38,7 +39,7 @@ const EXPECTED = {
 }
 const bytes = (text: string, encoding: BufferEncoding) => Buffer.from(text, encoding)
 
-test.each<[string, string | Uint8Array, CsvFormat?]>([
+test.each<[string, string | Uint8Array, Partial<ImportOptions>?]>([
   ['as it is', PEOPLE],
   ['without a line feed at its end', PEOPLE.trimEnd()],
   ['with a byte-order mark', `\ufeff${PEOPLE}`],
@@ -84,7 +85,8 @@ test('a title - is never taken for the names of columns', async () => {
 test('an existing table - gets every row but the names of its columns, in whichever order they are', async () => {
   const { rows } = EXPECTED
   expect(await imported(PEOPLE, { columns: ['Price', 'ID', 'name', 'more'] })).toMatchObject({
-    ...EXPECTED,
+    rows,
+    columns: ['ID', 'name', 'Price'],
     notes: [expect.stringContaining('line 1 has the names')],
   })
   expect(await imported(PEOPLE, { columns: ['a', 'b', 'c'] })).toMatchObject({
@@ -108,55 +110,72 @@ test('rows above the names of the columns - are never dropped silently', async (
   await expect(imported('Anna\nname\nCleo\n', { columns: ['name'] })).rejects.toThrow('line 1 has values')
   await expect(imported('Anna,Lyon\ncity,\n', { columns })).rejects.toThrow('line 1 has values')
   expect((await imported('Guests,\nname,city\nCleo,Graz\n', { columns })).notes).toContain(
-    'line 1 ("Guests") was taken for a title, and was not imported',
+    'line 1 ("Guests") has a title, which is not imported',
   )
 })
 
-test('names that are repeated, or do not all match - are imported, with a note', async () => {
-  const columns = ['name', 'city']
-  for (const target of [{ columns }, {}])
-    expect((await imported('name,city\nAnna,Lyon\nName,City\nBen,Porto\n', target)).notes).toContain(
-      'line 3 has the names of the columns, which were imported as values',
-    )
-  expect((await imported('town,name\nLyon,Anna\n', { columns })).notes).toEqual([
-    expect.stringContaining('line 1 may have the names of columns, but the table has no column "town"'),
-  ])
+async function withPrices(line: string, content: string) {
+  const values = [
+    ['name', 'TEXT', 0],
+    ['price', 'REAL', 0],
+  ]
+  const { port, asked } = await fakeServer(
+    ({ url }) =>
+      url.startsWith('/db/query') ? [{ columns: ['name', 'type', 'notnull'], types: [], values }] : [{}],
+    DEBROS_STATUS,
+  )
+  const result = await shell(port, [`.import ${line} ${saved(content)} t`])
+  return {
+    ...result,
+    written: asked.filter(({ body }) => body.includes('INSERT')).flatMap(({ body }) => JSON.parse(body)),
+  }
+}
+
+const TEA = 'Name;Unit price\nTea;12,50\n'
+const PREVIEW = /Name → name \| Unit price → price.*'Tea' +\| 12\.50/s
+
+test('a doubt - stops the import, and shows the mapping and the first rows', async () => {
+  const { code, stderr, written } = await withPrices('', TEA)
+  expect([code, written]).toEqual([1, []])
+  expect(stderr).toMatch(/line 1 has headings that differ.*add --yes/s)
+  expect(stderr).toMatch(PREVIEW)
 })
 
-test('a space after each separator - is kept, with a note', async () => {
-  expect(await imported('name, city\nAnna, Lyon\n')).toMatchObject({
-    rows: [['Anna', ' Lyon']],
-    notes: [expect.stringContaining('line 2 has a space after each separator')],
+test('a doubt at the end of a large file - is found before anything is sent', async () => {
+  const { stderr, written } = await withPrices('', `${'Tea,1\n'.repeat(6_000)}Rum,n/a\n`)
+  expect([stderr, written]).toEqual([expect.stringContaining('line 6001 ("n/a")'), []])
+})
+
+test.each(['--yes', '--skip 1', '--columns name,price --decimal comma'])(
+  '%s - settles a doubtful header',
+  async (flags) => {
+    expect(await withPrices(flags, TEA)).toMatchObject({
+      code: 0,
+      written: [`INSERT INTO "t"("name", "price") VALUES('Tea',12.50)`],
+    })
+  },
+)
+
+test('the option that a doubt suggests - works as it is printed', async () => {
+  const [option] = /--null .*/.exec((await withPrices('', '\\N,1\n')).stderr)
+  expect((await withPrices(option, '\\N,1\n')).written).toEqual([expect.stringContaining('(NULL,1)')])
+})
+
+test('--dry-run - only shows the rows', async () => {
+  expect(await withPrices('--dry-run --yes', TEA)).toMatchObject({
+    code: 0,
+    stdout: expect.stringMatching(PREVIEW),
+    written: [],
   })
 })
 
-test('values that a numeric column cannot convert - get a note', async () => {
-  const target = { columns: ['day', 'count', 'price'], types: ['DATE', 'INTEGER', 'REAL'] }
-  const rows = ['price;count;day', '12,50;1.234;2026-12-24', ' 1e3 ;2.0;', '€3;"";', '-.5;+7;']
-  expect((await imported(rows.join('\n'), target)).notes.slice(1)).toEqual([
-    '2 rows (the first in line 2) have a value that is not a number in the REAL column price: it was stored as text ("12,50")',
-    'line 2 has a fraction in the INTEGER column count ("1.234")',
-    'line 4 has no value for the INTEGER column count: it was stored as empty text, not as NULL',
-  ])
-})
-
-test('.import - asks for the types of the columns, and prints the notes', async () => {
-  const { port } = await fakeServer(({ url, body }) => {
-    if (!url.startsWith('/db/query')) return [{ rows_affected: 1 }]
-    expect(decodeURIComponent(url) + body).toMatch(/name,.type/)
-    return [{ columns: ['name', 'type'], types: ['text', 'text'], values: [['price', 'REAL']] }]
-  }, DEBROS_STATUS)
-  const { stderr } = await shell(port, [`.import ${saved('"12,50"\n')} t`])
-  expect(stderr).toContain('line 1 has a value that is not a number in the REAL column price')
-})
-
 test('a row that is too short - ends with NULL, as in sqlite3, and this is said', async () => {
-  expect(await imported('a,b,c\n1\n2,\n')).toMatchObject({
+  expect(await imported('a,b,c\n1,x\n2,\n')).toMatchObject({
     rows: [
-      ['1', null, null],
+      ['1', 'x', null],
       ['2', '', null],
     ],
-    notes: ['2 rows (the first in line 2) have fewer than 3 values: the rest is NULL'],
+    notes: expect.arrayContaining(['line 2 and 1 more have fewer than 3 values: the rest is NULL']),
   })
 })
 
@@ -167,7 +186,14 @@ test.each<[string, string | Uint8Array, RegExp]>([
     'a,b\n1,2\n3,"4\n5,6\n',
     /^the row that begins in line 3 has a quote that does not end$/,
   ],
-  ['another encoding', bytes(PEOPLE, 'latin1'), /^line 2 is not UTF-8: .*--encoding windows-1252$/],
+  [
+    'two encodings',
+    Buffer.concat([bytes('ä', 'utf8'), bytes(PEOPLE, 'latin1')]),
+    /^line 2 is not UTF-8: .*--encoding windows-1252$/,
+  ],
+  ['a bad row after a quoted CR LF', 'a,b\r\n"x\r\ny",2\r\n3,4,5\r\n', /^line 4 has 3 values/],
+  ['a workbook', 'PK\x03\x04', /is a workbook/],
+  ['no bytes', '', /^the file has no rows$/],
   ['nothing', '\n\n', /^the file has no rows$/],
 ])('%s - is an error that names the line', async (_, content, message) => {
   const expected = { code: 'CSV_INVALID', message: expect.stringMatching(message) }
@@ -212,6 +238,7 @@ test.each([
   ['a.csv', /please specify a CSV file and a table/],
   ['--ascii a.csv t', /unknown option --ascii; valid options: --csv, --skip/],
   ['--skip x a.csv t', /--skip needs a number/],
+  ['--decimal x a.csv t', /--decimal needs comma or point/],
   ['|cat t', /importing from a command is not supported/],
 ])('.import %s - says what is wrong', async (line, message) => {
   const { port } = await fakeServer(() => [])
@@ -232,7 +259,7 @@ test.each([
     ...target,
     nullText,
   })
-  expect(rows.map((row) => row.slice(1))).toEqual([empty, word, ['NULL', '', '1']])
+  expect(rows.map((row) => row.slice(1))).toEqual([empty, word, ['NULL', null, '1']])
 })
 
 test('--exported - reverses what the shell writes', async () => {
@@ -252,7 +279,7 @@ test('--exported - reverses what the shell writes', async () => {
   const path = saved('t,r,b,f\nNULL,-Infinity,AP8=,true\n"NULL",NULL,"[0,255]",NULL\n"","","",""\n')
   await shell(port, [`.import --exported ${path} t`])
   expect(JSON.parse(asked.at(-1).body).map((sql) => sql.split('VALUES')[1])).toEqual([
-    "(NULL,'-9e999',x'00ff','1')",
+    "(NULL,-9e999,x'00ff',1)",
     "('NULL',NULL,x'00ff',NULL)",
     "('','',x'','')",
   ])
@@ -261,6 +288,7 @@ test('--exported - reverses what the shell writes', async () => {
 test.each([
   ['Anna,a|b|c', ['name', 'tags'], ['Anna', 'a|b|c']],
   ['Anna;a,b,c', ['name', 'tags'], ['Anna', 'a,b,c']],
+  ['Tea;12,50', ['name', 'price'], ['Tea', '12,50']],
   ['Anna;1,5;;', ['name', 'price'], ['Anna', '1,5']],
   ['tags\na|b', ['name', 'tags'], ['a|b']],
   ['a|b|c', ['tags'], ['a|b|c']],
@@ -268,6 +296,6 @@ test.each([
   expect((await imported(text, { columns })).rows).toEqual([row])
 })
 
-test.each(['a,b', 'name;city\nAnna;Lyon'])('%j - does not fit one column', async (text) => {
+test.each(['a,b', 'name;\nAnna;Lyon'])('%j - does not fit one column', async (text) => {
   await expect(imported(text, { columns: ['name'] })).rejects.toThrow('2 values for 1 column')
 })

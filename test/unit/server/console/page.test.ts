@@ -55,7 +55,7 @@ test('console - a spreadsheet finds no formulas in a CSV, and no number changes'
   ]
   const csv = toCsv({ columns: ['=name', 'n', 'x', 'y', 'z'], rows })
   expect(csv).toBe(
-    `\ufeff'=name,n,x,y,z\r\n'=1+1,-5,'-5,,9223372036854775807\r\n' @SUM(A1),1.5,"a,""b""\n",שלום,0x00ff\r\n`,
+    `\ufeff"'=name","n","x","y","z"\r\n'=1+1,-5,'-5,,9223372036854775807\r\n' @SUM(A1),1.5,"a,""b""\n",שלום,0x00ff\r\n`,
   )
 })
 
