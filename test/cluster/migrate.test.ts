@@ -175,6 +175,27 @@ test('migrate - finds lost indexes, and views and triggers that no longer compil
   }
 })
 
+test('migrate - stops if a rebuild loses a vector index', async () => {
+  const create = 'CREATE TABLE t (v F32_BLOB(2));'
+  const index = (name) => `CREATE INDEX ${name} ON t (libsql_vector_idx(v));`
+  await values(create + index('Near'))
+  const remake = `DROP TABLE t; ${create}`
+  const cases: [first: string, second: string, code: number, ...checks: string[]][] = [
+    [remake, index('near'), 0],
+    [remake, 'DROP TABLE t', 0],
+    [`DROP INDEX Near; ${remake}`, '', 0],
+    ['ALTER TABLE t RENAME TO u', '', 0],
+    [remake + index('other'), '', 3, 'lost-vector'],
+    [`${remake} CREATE INDEX near ON t (length(v))`, '', 3, 'lost-vector'],
+    [remake, '', 3, 'lost-vector'],
+  ]
+  for (const [first, second, code, ...checks] of cases) {
+    const found = await migrate({ '1.sql': first, '2.sql': second }, '--dry-run')
+    expect.soft(found, `${first}; ${found.error}`).toMatchObject({ code, checks })
+  }
+  expect(await migrate({}, '--allow', 'lost-vector')).toMatchObject({ code: 0 })
+})
+
 test("migrate - the starter's migrations need no flags", async () => {
   folder = 'examples/board/migrations'
   expect(await migrate()).toMatchObject({ code: 0, error: '' })

@@ -3,6 +3,7 @@ export const MIGRATION_CHECKS = [
   'lost-rows',
   'lost-triggers',
   'lost-unique',
+  'lost-vector',
   'lost-indexes',
   'broken-views',
   'broken-triggers',

@@ -63,7 +63,7 @@ export async function rehearse(
     found = found
       .map((one) => ({ ...one, table: change.successors.get(one.table) ?? one.table }))
       .filter(({ isRepaired, table }) => !isRepaired?.(change, table))
-    for (const check of [losses, lostIndexes, brokenStatements, brokenRules, brokenKeys])
+    for (const check of [losses, lostIndexes, lostVectorIndexes, brokenStatements, brokenRules, brokenKeys])
       for (const damage of check(change, existing)) found.push({ ...damage, migration: migration.name })
     migrations.push({ ...migration, rehearsalMs: change.rehearsalMs })
     existing = existing.flatMap((table) => change.successors.get(table) ?? [])
@@ -170,6 +170,18 @@ function* lostIndexes(change: Change, existing: readonly string[]): Generator<Da
       origin === 'u' ? `UNIQUE (${columns.join(', ')})` : `the ${unique ? 'unique ' : ''}index ${name}`
     const message = `${table} loses ${what}; create it again if you still need it`
     yield { check: unique ? 'lost-unique' : 'lost-indexes', table, message, isRepaired }
+  }
+}
+
+/** Vector indexes are matched by name, because searches name them. */
+function* lostVectorIndexes(change: Change, existing: readonly string[]): Generator<Damage> {
+  for (const [name, owner] of change.before.vectorIndexes) {
+    const table = change.successors.get(owner)
+    const isRepaired = ({ after, dropped }: Change, now: string): boolean =>
+      dropped.has(name) || !after.rows.has(now) || after.vectorIndexes.get(name) === now
+    if (table === undefined || !existing.includes(owner) || isRepaired(change, table)) continue
+    const message = `${table} loses the vector index ${name}, so vector_top_k would fail; create it again`
+    yield { check: 'lost-vector', table, message, isRepaired }
   }
 }
 

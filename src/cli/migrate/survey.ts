@@ -20,6 +20,8 @@ export interface DatabaseSurvey {
   readonly failures: readonly Record<'table' | 'verb' | 'problem', string>[]
   readonly columns: ReadonlyMap<string, readonly string[]>
   readonly indexes: readonly SurveyedIndex[]
+  /** The table of each vector index. These are not in `indexes`. */
+  readonly vectorIndexes: ReadonlyMap<string, string>
   readonly hasCounters: boolean
 }
 
@@ -57,7 +59,9 @@ export async function surveyDatabase(connection: MigrationConnection): Promise<D
     await connection.rows<{ name: string; owner: string }>(COLUMNS),
     ({ owner }) => owner,
   )
-  const indexes = await connection.rows<Omit<SurveyedIndex, 'columns'> & { list: string }>(INDEXES)
+  const listed = await connection.rows<Omit<SurveyedIndex, 'columns'> & { list: string }>(INDEXES)
+  const indexes = listed.map(({ list, ...index }) => ({ ...index, columns: JSON.parse(list) }))
+  const vectorIndexes = await vectorIndexesOf(connection, indexes)
   return {
     // A virtual table that can no longer be read counts as having lost all its rows.
     rows: new Map(all.map(({ name }) => [name, Number(rows.get(name)) || 0])),
@@ -66,9 +70,23 @@ export async function surveyDatabase(connection: MigrationConnection): Promise<D
     brokenRules: rules.map((rule) => ({ ...rule, table: foldCase(rule.table) })),
     failures: await failuresOf(connection, views, new Set(triggers.map(({ owner }) => owner))),
     columns: new Map([...columns].map(([table, list]) => [table, list.map(({ name }) => name)])),
-    indexes: indexes.map(({ list, ...index }) => ({ ...index, columns: JSON.parse(list) })),
+    indexes: indexes.filter(({ name }) => !vectorIndexes.has(name)),
+    vectorIndexes,
     hasCounters: (await connection.rows(COUNTERS)).length > 0,
   }
+}
+
+/** Finds vector indexes by compiling a search, because no PRAGMA tells them from other indexes on expressions. */
+async function vectorIndexesOf(
+  connection: MigrationConnection,
+  indexes: readonly SurveyedIndex[],
+): Promise<DatabaseSurvey['vectorIndexes']> {
+  const candidates = indexes.filter(({ columns }) => columns.includes(null))
+  const results = await connection.counts(
+    candidates.map(({ name }) => `EXPLAIN SELECT id FROM vector_top_k(${quoteString(name)}, NULL, 1)`),
+  )
+  const found = candidates.filter((_, at) => typeof results[at] === 'number')
+  return new Map(found.map(({ name, table }) => [name, table]))
 }
 
 /** Finds broken views and triggers by compiling statements that use them, because SQLite resolves their names only then. */
