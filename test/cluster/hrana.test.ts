@@ -86,7 +86,66 @@ async function openSocket({ url, agent }, jwt, protocols = ['hrana2', 'hrana3-pr
   return { socket, closed, hello, send, stream }
 }
 
+describe('hrana 1 over HTTP', () => {
+  const batch = (...all) => ({ batch: { steps: all.map((sql) => ({ stmt: { sql } })) } })
+  const INSERT = 'INSERT INTO t VALUES (1)'
+
+  test('a failed statement has an error status, but a failed step does not', async () => {
+    const { post } = httpStream(await serve(), await issue())
+    const error = { code: 'SQLITE_CONSTRAINT', message: 'SQLite error: UNIQUE constraint failed: t.a' }
+    expect(await post('/v1/batch', batch('CREATE TABLE t (a UNIQUE)', INSERT, INSERT))).toMatchObject({
+      status: 200,
+      json: { result: { step_errors: [null, null, error] } },
+    })
+    expect(await post('/v1/execute', execute(INSERT))).toMatchObject({ status: 400, json: error })
+    const { json } = await post('/v1/execute', execute('SELECT a + ? FROM t', { args: [integer(2)] }))
+    expect(json.result.rows).toEqual([[integer(3)]])
+    expect((await post('/v1/execute', {})).json.message).toMatch(/^invalid body/)
+  })
+
+  test('a transaction that is left open is rolled back, with an error', async () => {
+    const { abandon, started } = serveThrough((_, run) => run())
+    const { post, run } = httpStream(await started, await issue())
+    const { status, json } = await post('/v1/batch', batch('CREATE TABLE t (a)', 'BEGIN', INSERT))
+    expect([status, json.message]).toEqual([400, expect.stringContaining('rolled back')])
+    expect(abandon).toHaveBeenCalledOnce()
+    expect((await post('/v1/execute', execute('BEGIN'))).status).toBe(400)
+    expect(await run('SELECT count(*) FROM t')).toEqual(['0'])
+  })
+
+  test.each([
+    [new DebrosError('SQLITE_BUSY', 'locked', { outcome: 'unknown' }), 520, 'OUTCOME_UNKNOWN'],
+    [new Error('a defect'), 520, 'OUTCOME_UNKNOWN'],
+    [new DebrosError('SQL_BUSY', 'busy', { retryable: true }), 503, 'SQL_BUSY'],
+  ])('the status says whether a retry is safe: %s', async (error, status, code) => {
+    const { post } = httpStream(await serveThrough(() => Promise.reject(error)).started, await issue())
+    expect(await post('/v1/execute', execute(INSERT))).toMatchObject({ status, json: { code } })
+  })
+})
+
 describe('hrana over HTTP', () => {
+  test("errors have sqld's messages", async () => {
+    const stream = httpStream(await serve(), await issue())
+    const surplus = execute('SELECT 1', { args: [integer(1)] })
+    const results = await stream.send('SELECT * FROM t', '', 'SELECT 1; SELECT 2', 'SELEC', surplus)
+    expect(results.map(({ error }) => error.message)).toEqual([
+      'SQLite error: no such table: t',
+      'SQL string does not contain any statement',
+      'SQL string contains more than one statement',
+      'SQL string could not be parsed: near "SELEC": syntax error',
+      expect.stringMatching(/^Arguments do not match SQL parameters: ./),
+    ])
+  })
+
+  test('the error that aborts a transaction has its prefix once', async () => {
+    const full = new DebrosError('SQLITE_FULL', 'full')
+    const { started } = serveThrough(({ steps }, run) =>
+      steps[0].sql === 'SELECT 1' ? Promise.reject(full) : run(),
+    )
+    const [, ...failed] = await httpStream(await started, await issue()).send('BEGIN', 'SELECT 1', 'SELECT 2')
+    expect(failed.map(({ error }) => error.message)).toEqual(['SQLite error: full', 'SQLite error: full'])
+  })
+
   test('values keep their types, and results their declared types and counts', async () => {
     const stream = httpStream(await serve(), await issue())
     const args = [

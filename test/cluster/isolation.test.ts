@@ -398,6 +398,7 @@ test('isolation - every gateway route that belongs to a namespace', async () => 
           sql,
         }
         const hrana = {
+          stmt: { sql },
           requests: [{ type: 'execute', stmt: { sql } }],
           batch: { steps: [{ stmt: { sql } }] },
         }

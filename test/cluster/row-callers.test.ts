@@ -51,7 +51,7 @@ const BY_RULES = new Set([
     'GET /v1/db/live',
     'GET /v1/db/changes',
   ],
-  ...['POST /v2/pipeline', 'POST /v3/pipeline', 'POST /v3/cursor'],
+  ...['POST /v1/execute', 'POST /v1/batch', 'POST /v2/pipeline', 'POST /v3/pipeline', 'POST /v3/cursor'],
 ])
 /** Open to every caller: they tell nothing of what a namespace contains, or only what the caller may follow. */
 const OPEN = new Set([
@@ -90,6 +90,7 @@ const BODY = {
     table: 'notes',
     ops: [{ kind: 'query', sql: SQL }],
     requests: [{ type: 'execute', stmt: { sql: SQL } }],
+    stmt: { sql: SQL },
     batch: { steps: [{ stmt: { sql: SQL } }] },
     schema: 'CREATE TABLE t (a)',
     name: 'x',

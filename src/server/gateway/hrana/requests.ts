@@ -124,6 +124,9 @@ export const PIPELINE = z.object({
   requests: z.array(z.discriminatedUnion('type', [...OF_STREAMS, ...OF_TEXTS, CLOSE])),
 })
 
+export const V1_EXECUTE = z.object({ stmt: STATEMENT })
+export const V1_BATCH = z.object({ batch: BATCH })
+
 export const CURSOR = z.object({ baton: z.string().nullish(), batch: BATCH })
 
 const SOCKET_REQUEST = z.discriminatedUnion('type', [

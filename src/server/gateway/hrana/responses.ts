@@ -23,6 +23,24 @@ const CODES: ReadonlyMap<string, string> = new Map([
   ['TRANSACTION_EXPIRED', 'STREAM_EXPIRED'],
 ])
 
+/** Applications written for Turso compare messages, so these are sqld's. Ours follows those that end with a colon. */
+const MESSAGES: ReadonlyMap<string, string> = new Map([
+  ['SQL_PARSE_ERROR', 'SQL string could not be parsed: '],
+  ['SQL_NO_STATEMENT', 'SQL string does not contain any statement'],
+  ['SQL_MANY_STATEMENTS', 'SQL string contains more than one statement'],
+  ['ARGS_INVALID', 'Arguments do not match SQL parameters: '],
+  ['TRANSACTION_TIMEOUT', 'Transaction timed out: '],
+  ['TRANSACTION_BUSY', 'Server cannot handle additional transactions: '],
+  ['RESPONSE_TOO_LARGE', 'Response is too large: '],
+])
+
+function sqldMessage(code: string, message: string): string {
+  const start = code.startsWith('SQLITE_') ? 'SQLite error: ' : MESSAGES.get(code)
+  // The error that aborted a transaction is converted again for each later statement.
+  if (start === undefined || message.startsWith(start)) return message
+  return start.endsWith(': ') ? start + message : start
+}
+
 export function asThrown({ code, message, details }: Omit<StepError, 'kind'>): DebrosError {
   return new DebrosError(code, message, { details })
 }
@@ -31,7 +49,7 @@ function errorToJson({ code, message, details }: Omit<StepError, 'kind'>): Hrana
   const { extendedCode, reason, keptChanges } = details ?? {}
   // Callers must not learn the addresses of nodes.
   return {
-    message: code === 'PEER_UNREACHABLE' ? 'no node is responding' : message,
+    message: code === 'PEER_UNREACHABLE' ? 'no node is responding' : sqldMessage(code, message),
     code: CODES.get(code) ?? code,
     // These fields extend Hrana's specification. That is safe, because clients ignore unknown fields.
     ...(details && { sqlite_extended_code: extendedCode, reason, kept_changes: keptChanges }),

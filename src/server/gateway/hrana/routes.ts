@@ -5,16 +5,31 @@
  */
 
 import { z } from 'zod'
+import { hasDraft } from '../../../api/index.ts'
 import { DebrosError, OUTCOME_HEADER, REJECTED_OUTCOME } from '../../../base/index.ts'
 import type { HttpReply, ShortReply } from '../../http/index.ts'
-import { invalidRequest } from '../errors.ts'
+import { gatewayErrorReply, invalidRequest } from '../errors.ts'
 import { HRANA_RESPONSE_CHARS } from '../limits.ts'
 import { type Call, get, json, OK, post, type Route } from '../route.ts'
 import { fromBaton, toBaton } from './baton.ts'
-import { CURSOR, components, PIPELINE } from './requests.ts'
+import { CURSOR, components, PIPELINE, type StreamRequest, V1_BATCH, V1_EXECUTE } from './requests.ts'
 import { hranaErrorOf } from './responses.ts'
 
+const V1_REPLIES = { 200: z.object({ result: z.looseObject({}) }) }
+
 export const HRANA_ROUTES: readonly Route[] = [
+  post('/v1/execute', {
+    summary: 'Run a statement on a stream of its own (Hrana 1)',
+    body: { schema: V1_EXECUTE, components, refusal: 'invalid body: {stmt: {sql, args?: [Hrana value]}}' },
+    replies: V1_REPLIES,
+    handle: (call) => runAlone({ type: 'execute', ...call.body }, call),
+  }),
+  post('/v1/batch', {
+    summary: 'Run a batch on a stream of its own (Hrana 1)',
+    body: { schema: V1_BATCH, components, refusal: 'invalid body: {batch: {steps: [{stmt, condition?}]}}' },
+    replies: V1_REPLIES,
+    handle: (call) => runAlone({ type: 'batch', ...call.body }, call),
+  }),
   ...['/v2', '/v3'].flatMap((version) => [
     get(version, {
       access: 'public',
@@ -68,7 +83,7 @@ export function embeddedReplicaReply(path: string): HttpReply | undefined {
  * content type is exactly application/json. The Go client reads `error`.
  */
 export function withHranaError(url: string, reply: ShortReply): ShortReply {
-  if (!/^\/v[23]\//.test(url)) return reply
+  if (!/^\/v(?:[23]\/|1\/(?:execute|batch)\b)/.test(url)) return reply
   const fields = JSON.parse(String(reply.body))
   const body = JSON.stringify({ message: fields.error, ...fields })
   return { ...reply, body, headers: { ...reply.headers, 'content-type': 'application/json' } }
@@ -102,7 +117,32 @@ async function runPipeline(call: Call<z.output<typeof PIPELINE>>): Promise<HttpR
   }
   const next = isClosed ? null : toBaton({ stream, texts }, call.caller)
   const body = `{"baton":${JSON.stringify(next)},"base_url":null,"results":[${results}]}`
-  const { hasEffects } = stream
+  return resultsReply(call, body, stream.hasEffects)
+}
+
+/** Serves Hrana 1, which has no batons, and reports a failed request with an error status. */
+async function runAlone(request: StreamRequest, call: Call): Promise<HttpReply> {
+  const { stream, texts } = fromBaton(null, call.caller)
+  try {
+    const body = JSON.stringify(await stream.handle(texts.resolve(request), call, async () => true))
+    // Without an error, the client would take the transaction's writes for done.
+    if (hasDraft(stream.state.transaction) && !hasError(body))
+      throw invalidRequest('the open transaction was rolled back: send BEGIN and COMMIT in one batch')
+    return resultsReply(call, body, stream.hasEffects)
+  } catch (cause) {
+    const error = hranaErrorOf(cause, call.gateway)
+    const unexpected = new DebrosError('OUTCOME_UNKNOWN', error.message, { outcome: 'unknown' })
+    const reply = gatewayErrorReply(cause instanceof DebrosError ? cause : unexpected)
+    // A failed statement gets 400, not sqld's 500, which proxies retry, and Django does not read as IntegrityError.
+    const status = reply.status === 500 ? 400 : reply.status
+    const body = JSON.stringify({ ...error, error: error.message })
+    return withHranaError(call.request.url, { ...reply, status, body })
+  } finally {
+    await stream.close(call)
+  }
+}
+
+function resultsReply(call: Call, body: string, hasEffects: boolean): HttpReply {
   return {
     status: 200,
     type: 'json',
@@ -133,9 +173,12 @@ async function runCursor(call: Call<z.output<typeof CURSOR>>): Promise<HttpReply
   }
 }
 
-/** Hrana reports rejections with status 200, and their codes must stay. Only its errors have the key `code`. */
+/** Hrana reports rejections with status 200, and their codes must stay. */
 function outcomeHeader({ options }: Call, body: string): Record<string, string> {
-  return options.requestId !== undefined && body.includes('"code":"')
-    ? { [OUTCOME_HEADER]: REJECTED_OUTCOME }
-    : {}
+  return options.requestId !== undefined && hasError(body) ? { [OUTCOME_HEADER]: REJECTED_OUTCOME } : {}
+}
+
+/** Only Hrana's errors have the key `code`. */
+function hasError(body: string): boolean {
+  return body.includes('"code":"')
 }
