@@ -387,8 +387,10 @@ test('console - a backup is checked before it replaces anything, and the console
   const replace = page.getByRole('button', { name: 'Replace the database' })
   expect(await replace.isDisabled()).toBe(true)
   await page.getByRole('textbox', { name: /type its name/ }).fill('default')
+  await execute('PRAGMA debros_extended_errors = ON')
   await replace.click()
   await page.getByText('Restored backup.db').waitFor()
+  await page.getByText('Turned debros_extended_errors back on').waitFor()
 })
 
 test('console - namespaces: limits are edited, and a deletion needs the name', async () => {

@@ -1,11 +1,11 @@
 /** `debros foreign-keys`: checks the foreign keys of a namespace, and turns their enforcement on or off. */
 import { DebrosError, detailsOf } from '../../base/index.ts'
 import type { NetworkClient } from '../../client/index.ts'
-import { type KeyViolation, keyViolations } from '../../sql/portable/index.ts'
+import { describeViolation, type KeyViolation, keyViolations } from '../../sql/portable/index.ts'
 import type { CommandContext } from '../commands.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
 import { EXIT_NO, EXIT_OK } from '../exit-codes.ts'
-import { formatCount, prettyJson } from '../io.ts'
+import { prettyJson } from '../io.ts'
 import { visible } from '../shell/display.ts'
 import { formatTable } from '../table.ts'
 import { queryOf } from '../unenforced-keys.ts'
@@ -86,9 +86,5 @@ async function report({ client, io, json }: Call, violations?: readonly KeyViola
 }
 
 function rowOf(violation: KeyViolation): string[] {
-  const problem =
-    'error' in violation
-      ? `cannot be checked: ${violation.error}`
-      : `${formatCount(violation.rows, 'row')} without a parent in ${violation.parent}`
-  return [visible(violation.table), visible(problem)]
+  return [visible(violation.table), visible(describeViolation(violation))]
 }

@@ -178,6 +178,7 @@ async function restoreDatabase(
     io.error(`Warning: there is no namespace ${namespace} to replace, so this creates it.`)
   const { result } = await loadFile(call, file, {
     namespace,
+    note: (text) => io.error(text),
     prepare: async (kind) => {
       if (kind === 'sqlite' && !replace) await checkEmpty(call, namespace)
       return kind === 'sql' && replace ? await dropAll(call, namespace) : undefined

@@ -6,8 +6,11 @@ import { pipeline, Readable } from 'node:stream'
 import { createGunzip } from 'node:zlib'
 import { isBackup } from '../../backup/format/index.ts'
 import { DEFAULT_NAMESPACE, DebrosError, parseJson } from '../../base/index.ts'
+import { keepingSettings, type RestoreTarget } from '../../sql/portable/index.ts'
+import { visible } from './display.ts'
 import { type DotCommand, expandHome, usageError } from './dot-command.ts'
 import { type CompletenessCheck, dumpCheck, saveWhole, sqliteCheck } from './download.ts'
+import type { NodeResponse } from './endpoint.ts'
 import { TransferProgress } from './progress.ts'
 import {
   askJson,
@@ -88,7 +91,7 @@ async function download(
 }
 
 async function restore(session: ShellSession, path: string): Promise<void> {
-  const { kind, result } = await loadFile(session, path)
+  const { kind, result } = await loadFile(session, path, { note: (text) => session.explain(text) })
   if (result?.kind === 'error') return await session.reportSqlError(result.message)
   if (kind === 'sql' && result?.kind === 'write') {
     await session.printLine(`last inserted ID: ${result.lastInsertId}`)
@@ -99,7 +102,7 @@ async function restore(session: ShellSession, path: string): Promise<void> {
 
 type Transfer = Pick<ShellSession, 'endpoint' | 'signal' | 'showProgress'>
 
-interface LoadFileOptions {
+interface LoadFileOptions extends Pick<RestoreTarget, 'note'> {
   /** The namespace to import into. @default 'default' */
   readonly namespace?: string | undefined
   /** Returns one line of SQL to run before the file's statements. May reject, in which case nothing is sent. */
@@ -116,13 +119,37 @@ export interface Loaded {
 export async function loadFile(
   session: Transfer,
   path: string,
-  { namespace, prepare }: LoadFileOptions = {},
+  { namespace, prepare, note }: LoadFileOptions,
 ): Promise<Loaded> {
   const store = await storeStatus(session)
   const upload = await openUpload(path)
   const prefix = (await prepare?.(upload.kind)) ?? ''
   const suffix = upload.kind === 'sql' ? `\nPRAGMA foreign_keys=${foreignKeys(store)};` : ''
-  const response = await send(session, 'db/load', upload, { prefix, suffix, namespace })
+  const result = await keepingSettings(targetOf(session, { namespace, note }), () =>
+    send(session, 'db/load', upload, { prefix, suffix, namespace }).then(loadResult),
+  )
+  return { kind: upload.kind, result }
+}
+
+function targetOf({ endpoint, signal }: Transfer, { namespace, note }: LoadFileOptions): RestoreTarget {
+  const query: Record<string, string> = namespace === undefined ? {} : { namespace }
+  const post = async (path: string, type: string, body: string): Promise<ShellResult[]> => {
+    const headers = { 'Content-Type': type }
+    const response = await askJson(endpoint, { method: 'POST', path, query, headers, body, signal })
+    return resultsOf(response).map(parseResult)
+  }
+  return {
+    query: async (statements) => {
+      const results = await post('db/query', 'application/json', JSON.stringify(statements))
+      return results.map((one) => (one.kind === 'rows' ? { kind: 'rows', values: one.rows.rows } : one))
+    },
+    run: (sql) => post('db/load', 'text/plain', sql),
+    note: (text) => note(visible(text)),
+    checksKeys: true,
+  }
+}
+
+async function loadResult(response: NodeResponse): Promise<Loaded['result']> {
   if (response.status === 413) {
     const reason = (await responseText(response)).trim()
     throw requestFailed(
@@ -131,7 +158,7 @@ export async function loadFile(
   }
   const text = await responseText(await succeeded(response))
   const [first] = resultsOf(parseJson(text))
-  return { kind: upload.kind, result: first === undefined ? undefined : parseResult(first) }
+  return first === undefined ? undefined : parseResult(first)
 }
 
 async function boot(session: ShellSession, path: string): Promise<void> {
@@ -141,7 +168,12 @@ async function boot(session: ShellSession, path: string): Promise<void> {
   const upload = await openUpload(path)
   if (upload.kind !== 'sqlite')
     throw new DebrosError('SHELL_FILE_INVALID', `${path} is not a valid SQLite file`)
-  const response = await send(session, 'boot', upload)
+  const target = targetOf(session, { note: (text) => session.explain(text) })
+  await keepingSettings(target, () => send(session, 'boot', upload).then(checkBooted))
+  await session.printLine('Node booted successfully.')
+}
+
+async function checkBooted(response: NodeResponse): Promise<undefined> {
   if (response.status !== 200) {
     const reason = (await responseText(response)).trim()
     throw requestFailed(
@@ -149,7 +181,6 @@ async function boot(session: ShellSession, path: string): Promise<void> {
     )
   }
   response.discard()
-  await session.printLine('Node booted successfully.')
 }
 
 interface SendOptions {

@@ -1,10 +1,12 @@
 /** Calls for operators: health, recent metrics, running statements and connections, backups. */
 
+import { Readable } from 'node:stream'
 import { z } from 'zod'
 import type { ArchiveService, Checkup } from '../../api/index.ts'
 import { checkNotFuture } from '../../backup/format/index.ts'
 import { DEFAULT_NAMESPACE, DebrosError, describeFeatureLevel } from '../../base/index.ts'
 import { backupNotes, diagnose } from '../../cluster/doctor/index.ts'
+import { keepingSettings, type RestoreTarget } from '../../sql/portable/index.ts'
 import type { HttpReply } from '../http/index.ts'
 import { type ConsoleCall, type ConsoleRoutes, call, check, rawCall } from './call.ts'
 import type { Health, NodeActivity, NodeHistory } from './contract.ts'
@@ -122,12 +124,24 @@ async function backUp({
 
 async function restore({ node, caller, request, host, options }: ConsoleCall): Promise<object> {
   const bytesMax = host.limits.loadBytesMax
-  const { results } = await node.database.load(request.body.stream(), { ...options, bytesMax })
-  const [result] = results
-  if (result?.kind === 'error') return { error: result.message }
+  const notes: string[] = []
+  // Without the request's signal, so that the settings return even if the browser has left.
+  const lasting = { principal: options.principal, namespace: options.namespace }
+  const target: RestoreTarget = {
+    query: async (statements) => (await node.database.query(statements, lasting)).results,
+    run: (sql) => node.database.load(Readable.from([Buffer.from(sql)]), lasting),
+    note: (text) => notes.push(text),
+    // CSV imports use this call too, and need no scan.
+    checksKeys: request.url.endsWith('?check'),
+  }
   const where = caller.namespace === DEFAULT_NAMESPACE ? '' : ` in ${caller.namespace}`
-  await node.identity.note('file loaded', `into the database${where}`, options).catch(() => {})
-  return {}
+  const result = await keepingSettings(target, async () => {
+    const [first] = (await node.database.load(request.body.stream(), { ...options, bytesMax })).results
+    if (first?.kind !== 'error')
+      await node.identity.note('file loaded', `into the database${where}`, options).catch(() => {})
+    return first
+  })
+  return result?.kind === 'error' ? { error: result.message } : { notes }
 }
 
 /** Summarises the state of the cluster in one sentence, with the next steps for the operator. */

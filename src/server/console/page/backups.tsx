@@ -144,6 +144,7 @@ function Restoring(): JSX.Element {
   const [agreed, setAgreed] = useState('')
   const [progress, setProgress] = useState<Progress>()
   const [problem, setProblem] = useState<string>()
+  const [notes, setNotes] = useState<readonly string[]>()
 
   const send = async <T,>(call: string, what: string, content: File): Promise<T | undefined> => {
     const ended = new AbortController()
@@ -151,12 +152,15 @@ function Restoring(): JSX.Element {
     const show = (done: number): void =>
       setProgress({ what: done < content.size ? 'Uploading' : what, done, all: content.size, cancel })
     setProblem(undefined)
+    setNotes(undefined)
     show(0)
     try {
       return (await connection.upload(call, content, show, ended.signal)) as T
     } catch (error) {
-      const isLoad = call === 'restore'
-      const ending = isLoad ? ' Check the tables: the backup may still have been restored.' : ''
+      const isLoad = call !== 'examine'
+      const ending = isLoad
+        ? ' Check the tables: the backup may still have been restored, with its own foreign key setting.'
+        : ''
       setProblem(ended.signal.aborted ? `Cancelled.${ending}` : textOf(error))
       return undefined
     } finally {
@@ -187,13 +191,18 @@ function Restoring(): JSX.Element {
   }
   const restore = async (): Promise<void> => {
     if (file === undefined) return
-    const answer = await send<{ error?: string }>('restore', 'Replicating to all nodes', file)
+    const answer = await send<{ error?: string; notes?: string[] }>(
+      'restore?check',
+      'Replicating to all nodes',
+      file,
+    )
     if (answer === undefined) return
     if (answer.error !== undefined) {
       setProblem(`Nothing has changed: ${answer.error}`)
       return
     }
     say(`Restored ${file.name}`)
+    setNotes(answer.notes)
     setFile(undefined)
     setExamined(undefined)
   }
@@ -216,6 +225,11 @@ function Restoring(): JSX.Element {
       </Field>
       {progress && <ProgressBar {...progress} />}
       <Problem text={problem} />
+      {notes?.map((note) => (
+        <p key={note} class="notice warning" role="status">
+          {note}
+        </p>
+      ))}
       {examined && file && (
         <>
           <Loss {...examined} namespace={session.namespace} />
