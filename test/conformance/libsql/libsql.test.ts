@@ -101,6 +101,14 @@ describe('libSQL', { timeout: TIMEOUT_MS }, () => {
     await expectSecondSchema()
   })
 
+  test('drizzle-kit push with the dialect sqlite creates an index twice in a local file too', async () => {
+    database.env.TURSO_DATABASE_URL = 'file:pushed.db'
+    await writeSchema(1, 'sqlite')
+    await drizzleKit('push')
+    await writeSchema(2, 'sqlite')
+    await expect(drizzleKit('push', '--force')).rejects.toThrow(/index \w+ already exists/)
+  })
+
   test.each(['turso', 'sqlite'])(
     'drizzle-kit migrate applies migrations of the dialect %s',
 
