@@ -137,6 +137,13 @@ describe('hrana over HTTP', () => {
     ])
   })
 
+  test('an error names the foreign key that failed', async () => {
+    const stream = httpStream(await serve(), await issue())
+    await stream.send('CREATE TABLE t (id INTEGER PRIMARY KEY, parent REFERENCES t)')
+    const [{ error }] = await stream.send('INSERT INTO t VALUES (1, 2)')
+    expect(error.foreign_key).toBe('t (parent) REFERENCES t')
+  })
+
   test('the error that aborts a transaction has its prefix once', async () => {
     const full = new DebrosError('SQLITE_FULL', 'full')
     const { started } = serveThrough(({ steps }, run) =>

@@ -46,13 +46,14 @@ export function asThrown({ code, message, details }: Omit<StepError, 'kind'>): D
 }
 
 function errorToJson({ code, message, details }: Omit<StepError, 'kind'>): HranaError {
-  const { extendedCode, reason, keptChanges } = details ?? {}
+  const { extendedCode, reason, keptChanges, foreignKey } = details ?? {}
   // Callers must not learn the addresses of nodes.
   return {
     message: code === 'PEER_UNREACHABLE' ? 'no node is responding' : sqldMessage(code, message),
     code: CODES.get(code) ?? code,
     // These fields extend Hrana's specification. That is safe, because clients ignore unknown fields.
     ...(details && { sqlite_extended_code: extendedCode, reason, kept_changes: keptChanges }),
+    ...(foreignKey && { foreign_key: foreignKey }),
   }
 }
 
