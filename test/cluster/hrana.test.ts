@@ -1,15 +1,16 @@
 /** libSQL's protocol on the gateway: in the main thread, in I/O workers, and without a node. */
+
 import { once } from 'node:events'
 import { Agent, request } from 'node:http'
 import { json as readJson } from 'node:stream/consumers'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { WebSocket } from 'ws'
 import { DebrosError } from '../../src/base/index.ts'
 import { CallerServices } from '../../src/cli/gateway/gateway-services.ts'
 import { HRANA_SOCKET_LIMITS, HRANA_STORED_CHARS } from '../../src/server/gateway/limits.ts'
 import { servicesOfNode } from '../../src/server/gateway/server.ts'
 import { openIoWorkers } from '../../src/server/spawn-worker.ts'
 import { startGateway } from './gateway.ts'
+import { AUTOCOMMIT, brief, CLOSE, execute, httpStream, integer, openSocket } from './hrana-clients.ts'
 import { sharedCluster } from './shared.ts'
 
 const cluster = await sharedCluster()
@@ -28,62 +29,6 @@ function serveThrough(run) {
   const abandon = vi.fn((handle, options) => batches.abandon(handle, options))
   const own = { run: (batch, options) => run(batch, () => batches.run(batch, options)), abandon }
   return { abandon, started: serve(0, { ...services, batches: own }) }
-}
-
-const CLOSE = { type: 'close' }
-const AUTOCOMMIT = { type: 'get_autocommit' }
-const execute = (sql, rest = {}) => ({ type: 'execute', stmt: { sql, ...rest } })
-const integer = (value) => ({ type: 'integer', value: String(value) })
-
-/** A result in short: the error's code, the first value, or the state of autocommit. */
-function brief({ error, response }) {
-  return error?.code ?? response.is_autocommit ?? response.result?.rows?.[0]?.[0].value ?? 'ok'
-}
-
-function httpStream(gateway, key) {
-  const stream = {
-    gateway,
-    baton: null,
-    post: (path, body, headers = {}) =>
-      stream.gateway.ask('POST', path, {
-        headers: { authorization: `Bearer ${key.text}`, ...headers },
-        body,
-      }),
-    async send(...all) {
-      const requests = all.map((one) => (typeof one === 'string' ? execute(one) : one))
-      const { status, json } = await stream.post('/v2/pipeline', { baton: stream.baton, requests })
-      expect(status, json.message).toBe(200)
-      stream.baton = json.baton
-      return json.results
-    },
-    run: async (...all) => (await stream.send(...all)).map(brief),
-  }
-  return stream
-}
-
-async function openSocket({ url, agent }, jwt, protocols = ['hrana2', 'hrana3-protobuf', 'hrana3']) {
-  const socket = new WebSocket(url.replace('http', 'ws'), protocols, { agent })
-  onTestFinished(() => socket.terminate())
-  const waiting = new Map()
-  const closed = new Promise((resolve) => socket.on('close', resolve))
-  const hello = new Promise((resolve) => waiting.set(undefined, resolve))
-  socket.on('message', (data) => {
-    const message = JSON.parse(String(data))
-    waiting.get(message.request_id)(message)
-  })
-  await once(socket, 'open')
-  socket.send(JSON.stringify({ type: 'hello', jwt }))
-  const send = (request) =>
-    new Promise((resolve) => {
-      const id = waiting.size
-      waiting.set(id, resolve)
-      socket.send(JSON.stringify({ type: 'request', request_id: id, request }))
-    })
-  const stream = (id) => {
-    void send({ type: 'open_stream', stream_id: id })
-    return (one) => send({ ...(typeof one === 'string' ? execute(one) : one), stream_id: id }).then(brief)
-  }
-  return { socket, closed, hello, send, stream }
 }
 
 describe('hrana 1 over HTTP', () => {

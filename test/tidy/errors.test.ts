@@ -182,6 +182,7 @@ describe('this tree', () => {
       'src/raft/state-loss.ts: code',
       'src/server/client-protocol/client-session.ts: transient.code',
       'src/server/gateway/hrana/responses.ts: code',
+      'src/services/batches/batch-service.ts: cause.code',
       'src/services/batches/connection.ts: error.code',
       'src/services/sql/database-service.ts: cause.code',
       'src/wire/errors.ts: code',
