@@ -17,58 +17,45 @@ import {
   errorDetailsFromWire,
   errorDetailsToWire,
 } from '../wire/index.ts'
-import type { BatchResponse, InTransaction, OnStream } from './batches.ts'
+import type { BatchResponse, InTransaction } from './batches.ts'
 import { parameterFromWire, parameterToWire, statementsFromWire, statementToWire } from './sql-codec.ts'
 
-export function encodeBatchCall({
-  steps,
-  state,
-  transaction,
-  client,
-}: SqlBatch & InTransaction & OnStream): Uint8Array {
+export function encodeBatchCall({ steps, state, transaction }: SqlBatch & InTransaction): Uint8Array {
   const wire = steps.map((step, i) => ({
     ...statementToWire(step, steps[i - 1]?.sql ?? ''),
     condition: step.condition && JSON.stringify(step.condition),
     omitsRows: step.wantsRows === false,
   }))
-  return BatchCall.encode({ steps: wire, state: stateToWire(state), transaction, client })
+  return BatchCall.encode({ steps: wire, state: stateToWire(state), transaction })
 }
 
-export function decodeBatchCall(bytes: Uint8Array): SqlBatch & InTransaction & OnStream {
+export function decodeBatchCall(bytes: Uint8Array): SqlBatch & InTransaction {
   return decodeFrame('batch', () => {
-    const { steps: wire, state, transaction, client } = BatchCall.decode(bytes)
+    const { steps: wire, state, transaction } = BatchCall.decode(bytes)
     const steps = statementsFromWire(wire).map((statement, i) => {
       const { condition, omitsRows } = wire[i] ?? {}
       return { ...statement, condition: condition ? JSON.parse(condition) : undefined, wantsRows: !omitsRows }
     })
-    return { steps, state: stateFromWire(state), transaction, client }
+    return { steps, state: stateFromWire(state), transaction }
   })
 }
 
-export function encodeBatchResponse({
-  results,
-  state,
-  transaction,
-  safeDrops,
-  carriesPragmas,
-}: BatchResponse): Uint8Array {
+export function encodeBatchResponse({ results, state, transaction, safeDrops }: BatchResponse): Uint8Array {
   return BatchReply.encode({
     results: results.map(resultToWire),
     state: stateToWire(state),
     transaction,
     safeDrops,
-    carriesPragmas,
   })
 }
 
 export function decodeBatchResponse(bytes: Uint8Array): BatchResponse {
-  const { results, state, transaction, safeDrops, carriesPragmas } = BatchReply.decode(bytes)
+  const { results, state, transaction, safeDrops } = BatchReply.decode(bytes)
   return {
     results: results.map(resultFromWire),
     state: stateFromWire(state),
     transaction,
     ...(safeDrops && { safeDrops }),
-    ...(carriesPragmas && { carriesPragmas }),
   }
 }
 

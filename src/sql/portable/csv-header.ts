@@ -1,9 +1,9 @@
 /** Finds the header among the first rows of a CSV file, and maps the file's columns to the table's. */
 import { Findings, invalidCsv, shown } from './csv-findings.ts'
 import { type CsvRow, compact, filled, indexIn, withoutTrailingEmpty } from './csv-rows.ts'
-import { ColumnReader, type ImportColumn } from './csv-values.ts'
+import { ColumnReader, type ImportColumn, type ValueOptions } from './csv-values.ts'
 
-export interface HeaderOptions {
+export interface HeaderOptions extends Pick<ValueOptions, 'from'> {
   /** The table's writable columns. Undefined if the table does not exist. */
   readonly columns: readonly ImportColumn[] | undefined
   /** The number of leading rows that are neither header nor data. @default detected */
@@ -49,7 +49,10 @@ export function layoutOf(
   const given = into && chosen(into, columns)
   if (skip === 0) return { header: undefined, targets: given ?? columns }
   const exact = first.find((row) => filled(row) > 0 && !byName(row, columns).includes(undefined))
-  const header = exact ?? guessedHeader(first, columns, given ?? columns, skip, findings)
+  // The shell's exports often have no header, and their values need not fit their columns.
+  const header =
+    exact ??
+    (options.from === 'shell' ? undefined : guessedHeader(first, columns, given ?? columns, skip, findings))
   if (header === undefined) return { header, targets: given ?? columns }
   for (const row of first.slice(0, first.indexOf(header))) {
     if (filled(row) > 1 || !mayBeTitle(row, header))

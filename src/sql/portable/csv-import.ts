@@ -48,7 +48,7 @@ export async function planImport(
   options: ImportOptions,
 ): Promise<ImportPlan> {
   const ofFile = new Findings()
-  const { from, separator, read } = await openCsv(bytes, parse, options, ofFile)
+  const { from, hasExactQuotes, separator, read } = await openCsv(bytes, parse, options, ofFile)
   const first: NumberedRow[] = []
   for await (const row of read()) {
     const fields = from === 'console' ? row.fields.map(unescapeFormula) : row.fields
@@ -56,7 +56,9 @@ export async function planImport(
     if (first.push({ ...row, fields }) > TITLE_ROWS_MAX || from === 'console') break
   }
   const layout = layoutOf(first, options, ofFile)
-  const readers = layout.targets.map((column) => column && new ColumnReader(column, { ...options, from }))
+  const readers = layout.targets.map(
+    (column) => column && new ColumnReader(column, { ...options, from, hasExactQuotes }),
+  )
   async function* rows(findings?: Findings): AsyncGenerator<ImportedRow> {
     for await (const row of read(findings)) {
       const { line, fields, quoted } = row
@@ -87,6 +89,7 @@ export async function planImport(
 }
 
 interface CsvFile extends Pick<ValueOptions, 'from'> {
+  readonly hasExactQuotes: boolean
   readonly separator: string
   /** Yields the rows that are neither skipped nor empty. */
   read(findings?: Findings): AsyncGenerator<NumberedRow>
@@ -111,7 +114,8 @@ async function openCsv(
   const rows = (separator: string): AsyncGenerator<CsvRow> =>
     csvRows(textsOf(bytes, encoding), { ...found, separator }, parse)
   let { from } = options
-  if (from === undefined && (await isConsoleExport(sample, rows(',')))) {
+  const hasExactQuotes = (from ?? 'console') === 'console' && (await isConsoleExport(sample, rows(',')))
+  if (from === undefined && hasExactQuotes) {
     from = 'console'
     ofFile.add(
       'note',
@@ -122,15 +126,19 @@ async function openCsv(
   const separator = options.separator ?? (from === 'console' || from === 'shell' ? ',' : found.separator)
   async function* read(findings?: Findings): AsyncGenerator<NumberedRow> {
     let before = -1
+    let width = 0
     for await (const row of rows(separator)) {
       if (++before < (options.skip ?? 0)) continue
       // In an export, a row of NULLs or of empty strings is still a row.
-      const isExported = from === 'console' || (from === 'shell' && (row.quoted[0] || row.fields[0] !== ''))
+      width ||= row.fields.length
+      const isExported =
+        (from === 'console' && row.fields.length === width) ||
+        (from === 'shell' && (row.quoted[0] || row.fields[0] !== ''))
       if (isExported || filled(row) > 0) yield { ...row, before }
       else findings?.add('note', row.line, 'no values: empty rows are not imported')
     }
   }
-  return { from, separator, read }
+  return { from, hasExactQuotes, separator, read }
 }
 
 function checkShape(

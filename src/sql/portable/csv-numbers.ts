@@ -24,8 +24,11 @@ export class ColumnNumbers {
   readonly #declared: DecimalMark | undefined
   #inferred: DecimalMark | undefined
   #suspectsCommas = false
+  #groupsWithPoints = false
+  readonly #isWhole: boolean
 
-  constructor(declared: DecimalMark | undefined) {
+  constructor(declared: DecimalMark | undefined, isWhole: boolean) {
+    this.#isWhole = isWhole
     this.#declared = declared
   }
 
@@ -36,11 +39,14 @@ export class ColumnNumbers {
     if (point === comma) return point
     if (point === undefined || comma === undefined) {
       this.marks.add(point === undefined ? ',' : '.')
+      this.#groupsWithPoints ||= point === undefined && text.includes('.')
       return point ?? comma
     }
     this.#ambiguous.set(text.includes('.'), text)
+    // One stray `1,5` must not multiply the column's `2.125` by a thousand.
+    if (this.#inferred === ',' && point === text && !this.#groupsWithPoints) return AMBIGUOUS
     if (this.#inferred !== undefined) return numberWith(this.#inferred, text)
-    return point === text && !this.#suspectsCommas ? point : AMBIGUOUS
+    return point === text && !this.#suspectsCommas && !this.#isWhole ? point : AMBIGUOUS
   }
 
   /** Infers the decimal mark once the whole column was read. Returns whether that changes any reading. */

@@ -22,6 +22,11 @@ export interface ValueOptions {
   readonly from?: 'console' | 'shell' | 'other' | undefined
 }
 
+interface ReaderOptions extends ValueOptions {
+  /** Whether the file's quotes tell strings from BLOBs, as in a recognized export of the console. */
+  readonly hasExactQuotes?: boolean
+}
+
 const KINDS = [
   ['text', /CHAR|CLOB|TEXT|STRING/i],
   ['untyped', /^(?:ANY)?$/i],
@@ -44,14 +49,17 @@ type Report = (severity: 'note' | 'doubt', what: string, outcome: string) => voi
 export class ColumnReader {
   readonly numbers: ColumnNumbers
   readonly #column: ImportColumn
-  readonly #options: ValueOptions
+  readonly #options: ReaderOptions
+  /** By SQLite's rules of affinity, under which even a STRING column turns `007` into 7. */
+  readonly #keepsText: boolean
   readonly #kind: (typeof KINDS)[number][0] | undefined
 
-  constructor(column: ImportColumn, options: ValueOptions) {
-    this.numbers = new ColumnNumbers(options.decimal)
+  constructor(column: ImportColumn, options: ReaderOptions) {
     this.#column = column
     this.#options = options
     this.#kind = KINDS.find(([, pattern]) => pattern.test(column.type))?.[0]
+    this.#keepsText = !/INT/i.test(column.type) && /CHAR|CLOB|TEXT|BLOB|^(?:ANY)?$/i.test(column.type)
+    this.numbers = new ColumnNumbers(options.decimal, this.#kind === 'integer')
   }
 
   read(text: string, isQuoted: boolean, line: number, findings?: Findings): ImportedValue {
@@ -66,8 +74,12 @@ export class ColumnReader {
       )
     if (!isQuoted && text === nullText && !(isRequired && text === '')) return null
     if (from === 'console' || from === 'shell') return this.#exported(text, isQuoted, report)
-    if (this.#isText) return this.#text(text, isQuoted, report)
     const trimmed = text.trim()
+    const isNumber =
+      !this.#keepsText && (this.#isText || this.#kind === undefined) && PLAIN_NUMBER.test(trimmed)
+    if (isNumber && String(Number(text)) !== text) report('doubt', 'digits', 'SQLite stores them as a number')
+    if (this.#isText) return this.#text(text, isQuoted, report)
+    if (isQuoted && this.#kind === undefined && trimmed !== '') return text // such as JSON's "null"
     if (trimmed !== '' && !NULL_WORD.test(trimmed)) return this.#typed(trimmed, report) ?? text
     if (!isRequired) return null
     report('doubt', 'no value', 'it stays text, because the column is NOT NULL')
@@ -99,7 +111,9 @@ export class ColumnReader {
     else if (kind === 'boolean' && /^(?:true|false)$/.test(text)) value = booleanOf(text) ?? text
     else if (isNumeric) value = text === '' && !isQuoted ? null : (infinityOf(text) ?? text)
     if (typeof value !== 'string')
-      return kind === 'text' && value !== null && 'number' in value ? text : value
+      return kind === 'text' && value !== null && ('number' in value || !this.#options.hasExactQuotes)
+        ? text
+        : value
     if (isNumeric && PLAIN_NUMBER.test(value)) return { number: value }
     if (isNumeric) report('doubt', 'exported text', 'it stays text, unless --from other can convert it')
     return value
@@ -143,6 +157,8 @@ export class ColumnReader {
     if (this.#kind === 'integer') {
       if (isRounded(number)) report('doubt', 'a number that loses digits', 'it is rounded')
       else if (Number(number) % 1 !== 0) report('doubt', 'a fraction', 'it stays a fraction')
+    } else if (!/REAL|FLOA|DOUB/i.test(this.#column.type) && isInexact(number)) {
+      report('doubt', 'a number that loses digits', 'it is rounded')
     }
     return { number }
   }
@@ -164,11 +180,14 @@ function blobOf(text: string): ImportedValue | undefined {
 
 /** Accepts what SQLite's date functions can read. */
 function dateOf(text: string): ImportedValue | undefined {
+  if (/^(?:19|20)\d{6}(?:\d{6})?$/.test(text)) return undefined // 20261224, with or without a time
   // Unix times and Julian days have more digits than the day numbers of spreadsheets.
   if (/^(?:0|-?\d{7,}(?:\.\d+)?)$/.test(text)) return { number: text }
   // PostgreSQL writes the offset +00, which SQLite reads only as +00:00.
   const date = /:[\d.]+[-+]\d\d$/.test(text) ? `${text}:00` : text
   const time = date.replace(DAY, '')
+  if (time !== date && new Date(date.slice(0, 10)).getUTCDate() !== Number(date.slice(8, 10)))
+    return undefined
   return time === '' || TIME.test(time) ? date : undefined
 }
 
@@ -177,4 +196,12 @@ function isRounded(number: string): boolean {
   if (Math.abs(Number(number)) < 1e11) return false
   if (/^[-+]?\d{1,19}$/.test(number)) return BigInt.asIntN(64, BigInt(number)) !== BigInt(number)
   return /e/i.test(number) || Math.abs(Number(number)) > Number.MAX_SAFE_INTEGER
+}
+
+/** Whether a decimal has digits that neither a 64-bit integer nor a double can hold. */
+function isInexact(number: string): boolean {
+  if (/^[-+]?\d+$/.test(number)) return isRounded(number)
+  const digitsOf = (text: string): string | undefined =>
+    /[1-9](?:\d*[1-9])?/.exec(text.replaceAll(/e.*|\./gi, ''))?.[0]
+  return digitsOf(number) !== digitsOf(String(Number(number)))
 }

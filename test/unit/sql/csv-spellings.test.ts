@@ -81,7 +81,7 @@ test.each([
 
 test('a decimal mark - comes from the whole column or from the option, never from another column', async () => {
   const schema = 'a REAL, b REAL'
-  expect((await stored(schema, `${'1.234;1\n'.repeat(500)}0,5;1`)).rows[0]).toEqual([1234, 1])
+  expect((await stored(schema, `${'1.234;1\n'.repeat(500)}1.000,5;1`)).rows[0]).toEqual([1234, 1])
   expect((await stored(schema, '52.520\t0,5')).doubts).toEqual([expect.stringContaining('--decimal')])
   expect(await stored(schema, '52.520,1')).toEqual({ rows: [[52.52, 1]], doubts: [] })
   expect(await stored(schema, '1.234;1,234', { decimal: ',' })).toEqual({ rows: [[1234, 1.234]], doubts: [] })
