@@ -43,7 +43,7 @@ static Index *indexOfKeys(Table *pChild, int iCol){
 }
 
 /* Raises regKey above the keys in a child's column. Like SQLite's own checks, this sees the rows that rules hide. */
-static void codeAboveChildren(Parse *pParse, Table *pChild, int iCol, int regKey){
+static void codeAboveChildren(Parse *pParse, Table *pChild, int iCol, int regKey, int regSuspect){
   Vdbe *v = pParse->pVdbe;
   Index *pIdx = indexOfKeys(pChild, iCol);
   const int isOrdered = pIdx || iCol==pChild->iPKey;
@@ -55,6 +55,11 @@ static void codeAboveChildren(Parse *pParse, Table *pChild, int iCol, int regKey
   const int next = sqlite3VdbeMakeLabel(pParse);
   const int done = sqlite3VdbeMakeLabel(pParse);
   int addrLoop;
+  if( !isOrdered ){
+    /* A scan for every row would make a bulk load quadratic. */
+    sqlite3VdbeAddOp2(v, OP_IfPos, regSuspect, sqlite3VdbeCurrentAddr(v)+2);
+    sqlite3VdbeGoto(v, done);
+  }
   sqlite3VdbeAddInt64(v, regMax, CHILD_KEY_MAX);
   if( pIdx ){
     sqlite3TableLock(pParse, iDb, pChild->tnum, 0, pChild->zName);
@@ -94,15 +99,15 @@ static void codeWaitingChild(Parse *pParse, FKey *pKey){
 }
 
 /*
-** Called by an OP_NewRowid whose key is above all others. Sets its register P4 if orphans may refer to that key: after the
-** table was emptied, or while deleting a row keeps its children. Not while a violation is pending, because a child that was
-** written first may be waiting for this very key.
+** Called by an OP_NewRowid whose key is above all others. Sets its register P4 if orphans may refer to that key: to 1 if the
+** table is empty, and to -1 while deleting a row keeps its children. Not while a violation is pending, because a child that
+** was written first may be waiting for this very key.
 */
 static void suspectOrphans(Vdbe *v, const VdbeOp *pOp, int isEmpty){
   const sqlite3 *db = v->db;
   if( pOp->p4type!=P4_INT32 || !(isEmpty || db->keepsChildren) ) return;
   if( v->nFkConstraint || db->nDeferredCons || db->nDeferredImmCons || db->hasWaitingChild ) return;
-  sqlite3VdbeMemSetInt64(&v->aMem[pOp->p4.i], 1);
+  sqlite3VdbeMemSetInt64(&v->aMem[pOp->p4.i], isEmpty ? 1 : -1);
 }
 
 /* OP_NewRowid, except that it skips the keys of suspected orphans. */
@@ -125,7 +130,7 @@ static void codeNewKey(Parse *pParse, Table *pTab, int iCur, int regKey, int reg
   sqlite3VdbeAddOp2(v, OP_IntCopy, regKey, regLeast);
   for(; pKey; pKey=pKey->pNextTo){
     const int iCol = childColumnOf(pKey, pTab);
-    if( iCol>=0 ) codeAboveChildren(pParse, pKey->pFrom, iCol, regLeast);
+    if( iCol>=0 ) codeAboveChildren(pParse, pKey->pFrom, iCol, regLeast, regSuspect);
   }
   sqlite3VdbeJumpHere(v, addrOnce);
   sqlite3VdbeAddOp3(v, OP_Ge, regLeast, done, regKey);

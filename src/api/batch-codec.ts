@@ -17,26 +17,31 @@ import {
   errorDetailsFromWire,
   errorDetailsToWire,
 } from '../wire/index.ts'
-import type { BatchResponse, InTransaction } from './batches.ts'
+import type { BatchResponse, InTransaction, OnStream } from './batches.ts'
 import { parameterFromWire, parameterToWire, statementsFromWire, statementToWire } from './sql-codec.ts'
 
-export function encodeBatchCall({ steps, state, transaction }: SqlBatch & InTransaction): Uint8Array {
+export function encodeBatchCall({
+  steps,
+  state,
+  transaction,
+  client,
+}: SqlBatch & InTransaction & OnStream): Uint8Array {
   const wire = steps.map((step, i) => ({
     ...statementToWire(step, steps[i - 1]?.sql ?? ''),
     condition: step.condition && JSON.stringify(step.condition),
     omitsRows: step.wantsRows === false,
   }))
-  return BatchCall.encode({ steps: wire, state: stateToWire(state), transaction })
+  return BatchCall.encode({ steps: wire, state: stateToWire(state), transaction, client })
 }
 
-export function decodeBatchCall(bytes: Uint8Array): SqlBatch & InTransaction {
+export function decodeBatchCall(bytes: Uint8Array): SqlBatch & InTransaction & OnStream {
   return decodeFrame('batch', () => {
-    const { steps: wire, state, transaction } = BatchCall.decode(bytes)
+    const { steps: wire, state, transaction, client } = BatchCall.decode(bytes)
     const steps = statementsFromWire(wire).map((statement, i) => {
       const { condition, omitsRows } = wire[i] ?? {}
       return { ...statement, condition: condition ? JSON.parse(condition) : undefined, wantsRows: !omitsRows }
     })
-    return { steps, state: stateFromWire(state), transaction }
+    return { steps, state: stateFromWire(state), transaction, client }
   })
 }
 

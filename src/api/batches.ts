@@ -68,8 +68,6 @@ export interface BatchResponse extends BatchOutcome, InTransaction {
    * keys on. Reported only if this batch turned foreign keys off.
    */
   readonly safeDrops?: boolean | undefined
-  /** True if a PRAGMA of this batch also applies to the client's other streams. */
-  readonly carriesPragmas?: boolean | undefined
 }
 
 /**

@@ -1,6 +1,6 @@
 export { type AppliedBatch, batchOutcomeOf, descriptionOf } from './batches/outcome.ts'
-export { batchRequest, CARRIED, checkedPlan, describeRequest, markRequest } from './batches/plan.ts'
-export { beginningOf, onlyReads, setsPragma } from './batches/step-text.ts'
+export { batchRequest, checkedPlan, describeRequest, markRequest } from './batches/plan.ts'
+export { beginningOf, onlyReads, readsForeignKeys, setsPragma } from './batches/step-text.ts'
 export {
   byColumn,
   type CopiedEvent,

@@ -47,7 +47,7 @@ const BUILDS = {
     areDrawsAlike: true,
   },
   'rules-7': {
-    sha256: '13a5b67445b42665f26107b6c31f168b5ec25568064d2945b141d269928429e0',
+    sha256: '6361a4818f57fc4cf23665c049c49d47b4670ba40cc228bbed5105b1a25b165b',
     areDrawsAlike: true,
   },
 } as const satisfies Readonly<Record<string, BuildFacts>>

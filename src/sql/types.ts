@@ -13,14 +13,7 @@ import type {
 import type { Draft, DraftInit } from './drafts/types.ts'
 import type { SqlErrorResult } from './errors.ts'
 import type { ScrubStep } from './pages/scrub.ts'
-import type {
-  EncodedPlan,
-  RowCaller,
-  SessionState,
-  SqlStatement,
-  SqlValue,
-  StoredSetting,
-} from './portable/index.ts'
+import type { EncodedPlan, RowCaller, SqlStatement, SqlValue, StoredSetting } from './portable/index.ts'
 import type { CopyPiece, CopyRead } from './sync/copy-read.ts'
 import type { DeviceScope } from './sync/write-run.ts'
 
@@ -457,10 +450,7 @@ export interface SqlMachine extends Promised<SqlOperations> {
   /** Whether the setting is on in the newest version of the database. */
   hasSetting(namespace: string, name: StoredSetting): boolean
   /** The PRAGMAs that libSQL clients have left in effect, after the last completed call. */
-  readonly pragmaMarks: {
-    has(client: string, setting: string, timeMs: number): boolean
-    stateOf(client: string | undefined, state: SessionState, timeMs: number): SessionState
-  }
+  readonly pragmaMarks: { of(client: string | undefined): readonly { readonly setting: string }[] }
   /** Whether there are threads for reads. The first read starts one. */
   readonly hasReaders: boolean
   /** Lets another thread of this process read the databases directly, with a `BudgetedReader`. */

@@ -4,7 +4,6 @@ import { DatabaseSync } from 'node:sqlite'
 import fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
 import { DebrosError } from '../../src/base/index.ts'
-import { servicesOfNode } from '../../src/server/gateway/server.ts'
 import { SqlService } from '../../src/services/sql/database-service.ts'
 import { runs } from '../runs.ts'
 import { startGateway } from './gateway.ts'
@@ -108,8 +107,8 @@ test('OFF fails if the mark cannot be stored, with an unknown outcome beside a w
 
 const LEGACY = 'PRAGMA legacy_alter_table=ON'
 
-test('a rebuild that renames first keeps the references of the children', async () => {
-  const { run } = await client()
+test('a rebuild that renames first works for a client that closes its streams later', async () => {
+  const { run, stream } = await client()
   const rebuild = [
     'ALTER TABLE p RENAME TO old',
     `CREATE TABLE p ${PARENT}`,
@@ -118,18 +117,39 @@ test('a rebuild that renames first keeps the references of the children', async 
   ]
   const rename = ['PRAGMA legacy_alter_table=OFF', 'ALTER TABLE p RENAME TO q']
   for (const sql of [LEGACY, OFF, ...rebuild, ...rename, ON, 'INSERT INTO c VALUES (1)'])
-    expect(await run(sql)).toBe('ok')
+    expect(await stream().run(sql)).toEqual(['ok'])
   expect(await run(CHILDREN)).toBe('1,2,3,4,1')
 })
 
-test('before level 7, legacy_alter_table is rejected if its stream closes unused', async () => {
-  const { key } = await client()
-  const services = servicesOfNode(node())
-  const batches = { run: (batch, options) => services.batches.run({ ...batch, client: undefined }, options) }
-  const stream = httpStream(await startGateway(node, { requireAuth: true }, { ...services, batches }), key)
-  for (const unused of [LEGACY, script(OFF, LEGACY)])
-    expect(await stream.run(unused, CLOSE)).toEqual(['SQL_REFUSED', 'ok'])
-  expect(await stream.run(script(LEGACY, remove(1)), CLOSE)).toEqual(['ok', 'ok'])
+test.for([
+  [[LEGACY], 'SQL_REFUSED'],
+  [[script(OFF, LEGACY)], 'SQL_REFUSED'],
+  [[script(LEGACY, 'CREATE TABLE t (a)')], 'ok'],
+  [[LEGACY, 'CREATE TABLE t (a)'], 'ok'],
+])('legacy_alter_table in %j is %s, and does not reach the next migration', async ([requests, result]) => {
+  const { run, stream } = await client()
+  expect((await stream().run(...requests, CLOSE))[0]).toBe(result)
+  await run(script(OFF, 'ALTER TABLE p RENAME TO q', ON))
+  expect(await run('INSERT INTO c VALUES (1)')).toBe('ok')
+})
+
+test('a marked client reads its keys as off, but a stream that has sent ON keeps them', async () => {
+  const { run, stream } = await client()
+  const [connection, read] = [stream(), 'PRAGMA foreign_keys;']
+  await connection.run(ON)
+  await run(OFF)
+  expect(await stream().run(read, 'BEGIN', read, remove(1), 'COMMIT')).toEqual(['0', 'ok', '0', 'ok', 'ok'])
+  expect(await connection.run(read, remove(2), CHILDREN)).toEqual(['1', 'ok', '1,3,4'])
+})
+
+test('the retry of an ON does not undo a later OFF', async () => {
+  const { run, stream } = await client()
+  const send = () => stream().post('/v2/pipeline', { requests: [execute(ON)] }, { 'idempotency-key': 'once' })
+  await send()
+  await run(OFF)
+  await send()
+  await run(remove(1))
+  expect(await run(CHILDREN)).toBe('1,2,3,4')
 })
 
 test('the error names the foreign key, through every node', async () => {

@@ -51,9 +51,11 @@ describe('hrana 1 over HTTP', () => {
   test('a transaction that is left open is rolled back, with an error', async () => {
     const { abandon, started } = serveThrough((_, run) => run())
     const { post, run } = httpStream(await started, await issue())
-    const { status, json } = await post('/v1/batch', batch('CREATE TABLE t (a)', 'BEGIN', INSERT))
-    expect([status, json.message]).toEqual([400, expect.stringContaining('rolled back')])
+    const { json } = await post('/v1/batch', batch('CREATE TABLE t (a UNIQUE)', 'BEGIN', INSERT, INSERT))
+    const codes = json.result.step_errors.map((error) => error?.code)
+    expect(codes).toEqual([undefined, 'SQL_REFUSED', 'SQL_REFUSED', 'SQLITE_CONSTRAINT'])
     expect(abandon).toHaveBeenCalledOnce()
+    expect((await post('/v1/batch', batch('SAVEPOINT s', INSERT))).status).toBe(520)
     expect((await post('/v1/execute', execute('BEGIN'))).status).toBe(400)
     expect(await run('SELECT count(*) FROM t')).toEqual(['0'])
   })
@@ -234,7 +236,7 @@ describe('hrana over HTTP', () => {
     const [gateway, key] = [await older.started, await issue()]
     const stream = httpStream(gateway, key)
     const [off, on] = ['PRAGMA foreign_keys=OFF', 'PRAGMA foreign_keys']
-    expect(await httpStream(await serve(), key).run(on, off, CLOSE)).toEqual(['1', 'ok', 'ok'])
+    expect(await httpStream(await serve(), await issue()).run(on, off, CLOSE)).toEqual(['1', 'ok', 'ok'])
     expect(await stream.run(on, off, CLOSE)).toEqual(['1', 'SQL_REFUSED', 'ok'])
     expect(await stream.run(off)).toEqual(['ok'])
     expect(await stream.run(on, CLOSE)).toEqual(['0', 'ok'])

@@ -75,8 +75,8 @@ export class Batches implements GuardedBatches {
     const caller = this.#clients.identify(database.authorizeBatch(batch.steps, options), batch.client)
     const response = await this.#run(caller, batch, options)
     const { state, transaction } = response
-    const carriesPragmas = await this.#clients
-      .follow(caller, { steps: batch.steps, state }, limitsOf(options))
+    const setsKeys = await this.#clients
+      .follow(caller, { steps: batch.steps, state }, options)
       .catch(async (cause: unknown) => {
         if (transaction !== undefined) await this.abandon(transaction, options)
         const mayHaveWritten = batch.transaction !== undefined || !onlyReads(batch.steps)
@@ -85,16 +85,12 @@ export class Batches implements GuardedBatches {
       })
     const turnsKeysOff = batch.state?.settings.foreign_keys === 1 && state.settings.foreign_keys === 0
     const safeDrops = turnsKeysOff && featureLevel.inForce >= STORED_SETTINGS_LEVEL
-    return {
-      ...response,
-      state: withoutMarks(state),
-      ...(safeDrops && { safeDrops }),
-      ...(carriesPragmas && { carriesPragmas }),
-    }
+    const ownsKeys = setsKeys || batch.state?.settings.owns_keys === 1
+    return { ...response, state: withoutMarks(state, ownsKeys), ...(safeDrops && { safeDrops }) }
   }
 
   async #run(
-    caller: BatchCaller,
+    sender: BatchCaller,
     ...[{ steps, state = NEW_SESSION, transaction }, options]: Parameters<GuardedBatches['run']>
   ): Promise<BatchResponse> {
     // Normalize the statements and fill in defaults, so that what runs is exactly what was authorized.
@@ -110,7 +106,9 @@ export class Batches implements GuardedBatches {
     // Validate the session state and all step conditions before any step runs.
     checkedPlan(batch)
     const limits = limitsOf(options)
-    const marked = { ...batch, state: followingMarks(batch.state, caller) }
+    const marked = { ...batch, state: followingMarks(batch.state, sender) }
+    // A stream that has outlived its own `PRAGMA foreign_keys` is a real connection, and other streams do not affect it.
+    const caller = state.settings.owns_keys === 1 ? { ...sender, client: undefined } : sender
     if (transaction !== undefined && hasDraft(transaction))
       return decodeBatchResponse(
         await this.#send({ transaction, run: encodeBatchCall(marked) }, caller, limits),

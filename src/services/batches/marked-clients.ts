@@ -1,14 +1,18 @@
 /** Sets and removes the marks of libSQL clients, see `sql/batches/pragma-marks.ts`. */
+
 import { hash } from 'node:crypto'
 import { ownerName } from '../../api/access/index.ts'
+import type { CallOptions, RequestOptions } from '../../api/index.ts'
 import { DETERMINISM_LEVEL, DebrosError } from '../../base/index.ts'
-import { type CallLimits, freshRequestId } from '../../cluster/index.ts'
-import { CARRIED, markRequest, setsPragma } from '../../sql/index.ts'
+import { freshRequestId, limitsOf, namedRequestId } from '../../cluster/index.ts'
+import { markRequest, onlyReads, setsPragma } from '../../sql/index.ts'
 import type { SessionState, SqlBatch } from '../../sql/portable/index.ts'
 import type { BatchCaller } from './backend.ts'
 import type { BackendComponents } from './node-backend.ts'
 
 const CLIENT_CHARS = 16
+
+type Options = CallOptions & RequestOptions
 
 export class MarkedClients {
   readonly #components: BackendComponents
@@ -26,30 +30,38 @@ export class MarkedClients {
     return { ...caller, client: client.slice(0, CLIENT_CHARS) }
   }
 
-  /** Updates the marks after a batch, given its final state. Returns whether one of its PRAGMAs concerned them. */
-  async follow(
-    caller: BatchCaller,
-    { steps, state: { settings } }: SqlBatch,
-    limits: CallLimits,
-  ): Promise<boolean> {
+  /** Updates the marks after a batch, given its final state. Returns whether its `PRAGMA foreign_keys` took effect. */
+  async follow(caller: BatchCaller, batch: SqlBatch, options: Options): Promise<boolean> {
+    if (caller.client === undefined) return false
+    const {
+      steps,
+      state: { settings },
+    } = batch
+    const sets = (pragma: string): boolean => steps.some((step) => setsPragma(step, pragma))
+    const setsKeys = !('keeps_children' in settings) && sets('foreign_keys')
+    if (setsKeys) await this.#set('keeps_children', settings.foreign_keys === 0, caller, options)
+    // Once its own stream has used this PRAGMA, it was not lost, and would only break the renames of another migration.
+    const isLegacy = settings.legacy_alter_table === 1
+    const isUsed = isLegacy && !onlyReads(steps)
+    if (isUsed || (!('legacy_renames' in settings) && sets('legacy_alter_table')))
+      await this.#set('legacy_renames', isLegacy && !isUsed, caller, options)
+    return setsKeys
+  }
+
+  async #set(setting: string, isMarked: boolean, caller: BatchCaller, options: Options): Promise<void> {
     const { database, sql } = this.#components
-    const { client, namespace } = caller
-    if (client === undefined) return false
-    const sent = CARRIED.filter(
-      ({ pragma, setting }) => !(setting in settings) && steps.some((step) => setsPragma(step, pragma)),
-    )
-    for (const { pragma, value, setting } of sent) {
-      const isMarked = settings[pragma] === value
-      if (!isMarked) {
-        // Many drivers turn keys on for each connection, which must not cost a write.
-        await database.readIndex(namespace, limits)
-        if (!sql.pragmaMarks.has(client, setting, 0)) continue
-      }
-      const request = { ...markRequest(client, setting, isMarked), mode: 'request' } as const
-      const [result] = await database.runBatch(request, caller, freshRequestId(), limits)
-      if (result?.kind === 'error') throw new DebrosError('LIMIT_EXCEEDED', result.message)
+    const { client = '', namespace } = caller
+    const limits = limitsOf(options)
+    // Many drivers turn keys on for each connection, which must not cost a write. With an idempotency key it does, so
+    // that a retry cannot undo a later PRAGMA.
+    if (!isMarked && options.requestId === undefined) {
+      await database.readIndex(namespace, limits)
+      if (!sql.pragmaMarks.of(client).some((mark) => mark.setting === setting)) return
     }
-    return sent.length > 0
+    const request = { ...markRequest(client, setting, isMarked), mode: 'request' } as const
+    const id = options.requestId && namedRequestId(options.requestId, namespace, Buffer.from(request.batch))
+    const [result] = await database.runBatch(request, caller, id || freshRequestId(), limits)
+    if (result?.kind === 'error') throw new DebrosError('LIMIT_EXCEEDED', result.message)
   }
 }
 
@@ -59,8 +71,8 @@ export function followingMarks(state: SessionState, { client }: BatchCaller): Se
   return { ...state, settings: { ...state.settings, keeps_children: 0, legacy_renames: 0 } }
 }
 
-/** Callers neither see nor choose these settings. */
-export function withoutMarks(state: SessionState): SessionState {
-  const { keeps_children: _, legacy_renames: __, ...settings } = state.settings
-  return { ...state, settings }
+/** Callers neither see nor choose the settings of marks. `owns_keys` is theirs alone, and never reaches the engine. */
+export function withoutMarks(state: SessionState, ownsKeys = false): SessionState {
+  const { keeps_children, legacy_renames, owns_keys, ...settings } = state.settings
+  return { ...state, settings: ownsKeys ? { ...settings, owns_keys: 1 } : settings }
 }

@@ -1,12 +1,20 @@
 /** Connects the coordinator of batches to this node's SQL service, leases and drafts. */
+
 import { ownerName } from '../../api/access/index.ts'
 import type { Identity, Quotas } from '../../auth/index.ts'
 import { BATCH_LEVEL, DebrosError } from '../../base/index.ts'
 import { type FeatureLevel, freshRequestId, systemClock, type WriteLeases } from '../../cluster/index.ts'
-import { batchOutcomeOf, batchRequest, onlyReads, type SqlMachine } from '../../sql/index.ts'
+import {
+  batchOutcomeOf,
+  batchRequest,
+  onlyReads,
+  readsForeignKeys,
+  type SqlMachine,
+} from '../../sql/index.ts'
+import type { SessionState, SqlBatch } from '../../sql/portable/index.ts'
 import type { SqlService } from '../sql/database-service.ts'
 import type { TimeLimits } from '../sql/time-limits.ts'
-import type { BatchBackend } from './backend.ts'
+import type { BatchBackend, RunningCall } from './backend.ts'
 
 export interface BackendComponents {
   readonly database: Pick<SqlService, 'authorizeBatch' | 'runBatch' | 'readIndex'>
@@ -20,15 +28,26 @@ export interface BackendComponents {
 
 export function nodeBackend(components: BackendComponents): BatchBackend {
   const { database, identity, featureLevel, writeLeases, sql, quotas, timeLimits } = components
+  const run = async (mode: 'request' | 'query', batch: SqlBatch, call: RunningCall, requestId: string) => {
+    const request = { ...batchRequest(batch, featureLevel.inForce, call.client), mode }
+    return batchOutcomeOf(await database.runBatch(request, call, requestId, call.left()), batch)
+  }
+  /** Applies the client's marks outside the log, on a node that has caught up. An empty entry tells whether they last. */
+  const withMarks = async (state: SessionState, call: RunningCall): Promise<SessionState> =>
+    sql.pragmaMarks.of(call.client).length === 0
+      ? state
+      : (await run('request', { steps: [], state }, call, freshRequestId())).state
   return {
     clock: systemClock,
     newId: freshRequestId,
     acquire: (...lease) => writeLeases.acquire(...lease),
     readIndex: (...read) => database.readIndex(...read),
     async run(batch, call, requestId) {
-      const mode = call.mayWrite && !onlyReads(batch.steps) ? 'request' : 'query'
-      const request = { ...batchRequest(batch, featureLevel.inForce, call.client), mode } as const
-      return batchOutcomeOf(await database.runBatch(request, call, requestId, call.left()), batch)
+      if (call.mayWrite && !onlyReads(batch.steps)) return await run('request', batch, call, requestId)
+      if (call.client === undefined || !batch.steps.some(({ sql }) => readsForeignKeys(sql)))
+        return await run('query', batch, call, requestId)
+      await database.readIndex(call.namespace, call.left())
+      return await run('query', { ...batch, state: await withMarks(batch.state, call) }, call, requestId)
     },
     async admit({ principal, namespace, restricted, left }) {
       if ((restricted ?? identity.logins.publicCaller(principal, namespace)) !== undefined) {
@@ -41,10 +60,11 @@ export function nodeBackend(components: BackendComponents): BatchBackend {
       const caller = `${namespace} ${ownerName(principal) ?? ''}`
       return { ...identity.tenants.holderOf(principal, namespace), caller }
     },
-    async draft({ namespace, client }, state) {
+    async draft(call, state) {
+      const { namespace } = call
       const databaseBytesMax = await quotas.databaseBytesMax(namespace)
       const limits = { ...timeLimits.ofWrite({ namespace, mode: 'request' }), databaseBytesMax }
-      return await sql.draft(namespace, { state: sql.pragmaMarks.stateOf(client, state, Date.now()), limits })
+      return await sql.draft(namespace, { state: await withMarks(state, call), limits })
     },
     async commit(entry, batch, call, requestId) {
       const commit = { ...entry, mode: 'request', isCommit: true } as const

@@ -21,12 +21,12 @@ import {
 import type { EncodedPlan, SqlCommand, SqlStatement } from '../types.ts'
 
 /**
- * The PRAGMAs that apply to a libSQL client's other streams while they have `value`, see pragma-marks.ts. A batch starts
+ * The PRAGMAs that apply to a libSQL client's other streams, see pragma-marks.ts. A batch starts
  * with `setting` 0, which the client's mark raises to 1. The setting is removed when the batch's own PRAGMA takes effect.
  */
 export const CARRIED = [
-  { pragma: 'foreign_keys', value: 0, setting: 'keeps_children' },
-  { pragma: 'legacy_alter_table', value: 1, setting: 'legacy_renames' },
+  { pragma: 'foreign_keys', setting: 'keeps_children' },
+  { pragma: 'legacy_alter_table', setting: 'legacy_renames' },
 ] as const
 
 /** The settings that outlast a batch, with their defaults. All are 0 or 1. */

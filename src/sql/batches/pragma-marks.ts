@@ -7,9 +7,8 @@
  * neither a lagging node nor a new leader can miss one.
  */
 import { errorResult } from '../errors.ts'
-import type { SessionState } from '../portable/index.ts'
 import type { SqlCommand, SqlErrorResult } from '../types.ts'
-import { CARRIED, encodePlan, planOf } from './plan.ts'
+import { encodePlan, planOf } from './plan.ts'
 
 const MARK_MS = 120_000
 /** For each namespace. */
@@ -37,25 +36,16 @@ export class PragmaMarks {
     this.#byClient = Map.groupBy(marks, ({ client }) => client)
   }
 
-  has(client: string | undefined, setting: string, timeMs: number): boolean {
-    return (
-      this.#byClient.get(client)?.some((mark) => mark.setting === setting && timeMs < mark.untilMs) === true
-    )
-  }
-
-  /** The state in which a client's batch or transaction starts. */
-  stateOf(client: string | undefined, state: SessionState, timeMs: number): SessionState {
-    const settings = { ...state.settings }
-    for (const { setting } of CARRIED)
-      if (setting in settings && this.has(client, setting, timeMs)) settings[setting] = 1
-    return { ...state, settings }
+  /** Includes expired marks, until the client's next entry: only the log's time can tell. */
+  of(client: string | undefined): readonly PragmaMark[] {
+    return this.#byClient.get(client) ?? []
   }
 
   /** Whether the command changes a mark, or its client has one. */
-  concerns({ batch, timeMs }: SqlCommand): boolean {
+  concerns({ batch }: SqlCommand): boolean {
     if (batch === undefined) return false
     const { client, marks } = planOf(batch)
-    return marks !== undefined || CARRIED.some(({ setting }) => this.has(client, setting, timeMs))
+    return marks !== undefined || this.#byClient.has(client)
   }
 
   /** Applies the command's change of a mark, if any. Returns the command that the database is to run. */
@@ -64,10 +54,15 @@ export class PragmaMarks {
     if (batch === undefined || !this.concerns(command)) return command
     const plan = planOf(batch)
     const { client = '', state, marks: setting } = plan
-    if (setting === undefined)
-      return { ...command, batch: encodePlan({ ...plan, state: this.stateOf(client, state, timeMs) }) }
+    const lasts = ({ untilMs }: PragmaMark): boolean => timeMs < untilMs
+    if (setting === undefined) {
+      if (!this.of(client).every(lasts)) this.all = this.#all.filter(lasts)
+      const settings = { ...state.settings }
+      for (const mark of this.of(client)) if (mark.setting in settings) settings[mark.setting] = 1
+      return { ...command, batch: encodePlan({ ...plan, state: { ...state, settings } }) }
+    }
     const marks = this.#all.filter(
-      (mark) => mark.untilMs > timeMs && (mark.client !== client || mark.setting !== setting),
+      (mark) => lasts(mark) && (mark.client !== client || mark.setting !== setting),
     )
     if (state.settings[setting] === 1) marks.push({ namespace, client, setting, untilMs: timeMs + MARK_MS })
     if (marks.filter((mark) => mark.namespace === namespace).length > MARKS_MAX)

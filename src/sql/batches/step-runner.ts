@@ -32,7 +32,7 @@ import type { Texts } from '../text/analysis-cache.ts'
 import type { SqlSegment, SqlText } from '../text/sql-filter.ts'
 import type { SqlErrorResult, SqlMode, SqlParameter, SqlStatement } from '../types.ts'
 import { CARRIED, pragmasOf, SESSION_SETTINGS } from './plan.ts'
-import { beginningOf, withBackticks } from './step-text.ts'
+import { beginningOf, readsForeignKeys, withBackticks } from './step-text.ts'
 
 export interface StepRunnerInit extends Omit<StatementRunnerInit, 'budget'> {
   readonly analyses: Texts
@@ -300,13 +300,15 @@ export class StepRunner {
     const columns = columnsOf(segment, compiled)
     for (const { name, declaredType = '' } of columns) this.#resultBytes += name.length + declaredType.length
     const values: TypedValue[][] = []
+    // Libraries save and restore this PRAGMA. If they read 1, they would remove the client's mark.
+    const showsKeysOff = this.#settings.keeps_children === 1 && readsForeignKeys(segment.sql)
     for (; isRow; isRow = compiled.step(guard)) {
       if (!this.#wantsRows && onRow === undefined) continue
       this.#resultBytes += compiled.measureRow()
       if (this.#resultBytes > this.#resultBytesMax) break
       keeper.count(compiled.rowBytes)
       if (!keeper.readsAll && !keeper.isGathering) continue
-      const row = compiled.exactRow()
+      const row = showsKeysOff ? [0] : compiled.exactRow()
       onRow?.(row)
       if (this.#wantsRows && keeper.isGathering) values.push(row)
     }

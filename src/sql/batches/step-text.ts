@@ -26,6 +26,10 @@ export function onlyReads(steps: readonly Pick<SqlStatement, 'sql'>[]): boolean 
   )
 }
 
+export function readsForeignKeys(sql: string): boolean {
+  return /^PRAGMA (?:MAIN \. )?FOREIGN_KEYS(?: ;)?$/.test(headOf(sql, 6).join(' '))
+}
+
 export function setsPragma({ sql }: Pick<SqlStatement, 'sql'>, name: string): boolean {
   const [segment] = analyses.get(sql).segments
   return segment?.session === 'setting' && segment.pragma === name

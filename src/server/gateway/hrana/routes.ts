@@ -5,7 +5,6 @@
  */
 
 import { z } from 'zod'
-import { hasDraft } from '../../../api/index.ts'
 import { DebrosError, OUTCOME_HEADER, REJECTED_OUTCOME } from '../../../base/index.ts'
 import type { HttpReply, ShortReply } from '../../http/index.ts'
 import { gatewayErrorReply, invalidRequest } from '../errors.ts'
@@ -123,11 +122,9 @@ async function runPipeline(call: Call<z.output<typeof PIPELINE>>): Promise<HttpR
 /** Serves Hrana 1, which has no batons, and reports a failed request with an error status. */
 async function runAlone(request: StreamRequest, call: Call): Promise<HttpReply> {
   const { stream, texts } = fromBaton(null, call.caller)
+  stream.isSingleUse = true
   try {
     const body = JSON.stringify(await stream.handle(texts.resolve(request), call, async () => true))
-    // Without an error, the client would take the transaction's writes for done.
-    if (hasDraft(stream.state.transaction) && !hasError(body))
-      throw invalidRequest('the open transaction was rolled back: send BEGIN and COMMIT in one batch')
     return resultsReply(call, body, stream.hasEffects)
   } catch (cause) {
     const error = hranaErrorOf(cause, call.gateway)

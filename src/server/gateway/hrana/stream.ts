@@ -37,8 +37,12 @@ const NEW_STREAM: StreamState = {
 }
 
 const POINTLESS_PRAGMA =
-  'has no effect on later statements, because its stream closes right after it; ' +
+  'PRAGMA foreign_keys=OFF has no effect on later statements, because its stream closes right after it; ' +
   "use the client's migrate(), or finish the upgrade with `debros cluster finalize`"
+
+const UNUSED_LEGACY_PRAGMA =
+  'PRAGMA legacy_alter_table=ON has no effect on later statements, because its stream closes right after it; ' +
+  "send it together with ALTER TABLE, as in the client's migrate() or executeMultiple()"
 
 const BEGIN_FAILED = abortedHandle({ code: 'SQLITE_ABORT', message: 'not run, because BEGIN has failed' })
 
@@ -48,13 +52,13 @@ export class Stream {
   state: StreamState
   /** Whether a request may have changed data or transaction state. If so, its response must not be dropped. */
   hasEffects = false
+  /** Whether the stream ends after one request, although its client has not closed it. */
+  isSingleUse = false
   #batches = 0
   /** Whether a transaction began during the current HTTP request. */
   #hasBegun = false
   /** Whether DROP TABLE is known to keep child rows even with foreign keys on; see `BatchResponse.safeDrops`. */
   #safeDrops = false
-  /** See `BatchResponse.carriesPragmas`. */
-  #carriesPragmas = false
 
   constructor(state = NEW_STREAM) {
     this.state = state
@@ -88,25 +92,20 @@ export class Stream {
       return { type, result: descriptionToJson(described) }
     }
     const results = await this.#run(request.steps, call)
-    const lost = this.#lostPragma(session)
-    if (
-      lost !== undefined &&
-      request.steps.every(({ sql }) => headOf(sql, 1)[0] === 'PRAGMA') &&
-      (await isLast())
-    )
-      throw new DebrosError('SQL_REFUSED', `PRAGMA ${lost} ${POINTLESS_PRAGMA}`)
-    return responseOf(type, results)
-  }
-
-  /**
-   * A PRAGMA of the last batch that migration tools rely on in their next stream, although it ends with this one. Their
-   * rebuild would delete the child rows before feature level 6, or leave them referring to a dropped table before level 7.
-   */
-  #lostPragma(before: SessionState): string | undefined {
+    // Migration tools send these PRAGMAs alone, and rely on them in their next stream. Their rebuild would then delete
+    // the child rows (before feature level 6), or leave them referring to a dropped table.
     const sets = (name: string, value: number): boolean =>
-      before.settings[name] !== value && this.state.session.settings[name] === value
-    if (sets('foreign_keys', 0) && !this.#safeDrops) return 'foreign_keys=OFF'
-    return sets('legacy_alter_table', 1) && !this.#carriesPragmas ? 'legacy_alter_table=ON' : undefined
+      session.settings[name] !== value && this.state.session.settings[name] === value
+    const isLost = async (): Promise<boolean> =>
+      request.steps.every(({ sql }) => headOf(sql, 1)[0] === 'PRAGMA') && (await isLast())
+    if (sets('foreign_keys', 0) && !this.#safeDrops && (await isLost()))
+      throw new DebrosError('SQL_REFUSED', POINTLESS_PRAGMA)
+    if (sets('legacy_alter_table', 1) && (await isLost())) {
+      await this.#run([{ sql: 'PRAGMA legacy_alter_table=OFF', positional: [], named: {} }], call) // removes its mark
+      throw new DebrosError('SQL_REFUSED', UNUSED_LEGACY_PRAGMA)
+    }
+    const isRolledBack = this.isSingleUse && hasDraft(this.state.transaction)
+    return responseOf(type, isRolledBack ? rolledBack(request.steps, results) : results)
   }
 
   /** Runs a batch, and returns the entries of its cursor. */
@@ -140,7 +139,6 @@ export class Stream {
       const wrote = response.results.some((one) => one.kind === 'done' && one.lastInsertId !== undefined)
       this.hasEffects ||= wrote || (transaction ?? response.transaction) !== undefined
       this.#safeDrops = response.safeDrops === true
-      this.#carriesPragmas = response.carriesPragmas === true
       this.#hasBegun ||= !hasDraft(transaction) && hasDraft(response.transaction)
       this.state = { session: response.state, transaction: response.transaction }
       return response.results
@@ -173,4 +171,17 @@ export class Stream {
     if (transaction !== undefined && hasDraft(transaction))
       await services.batches.abandon(transaction, { principal, namespace }).catch(() => {})
   }
+}
+
+/** Fails the steps of a transaction that was left open, or the client would take their writes for done. */
+function rolledBack(steps: readonly BatchStep[], results: readonly StepResult[]): StepResult[] {
+  const message = 'the open transaction was rolled back: send BEGIN and COMMIT in one batch'
+  const kinds = steps.map(({ sql }, at) => results[at]?.kind === 'done' && transactionStepOf(sql).kind)
+  const begin = kinds.lastIndexOf('begin')
+  // Only SQLite knows which of the savepoints has begun a transaction.
+  if (kinds.lastIndexOf('savepoint') > begin)
+    throw new DebrosError('SQL_REFUSED', message, { outcome: 'unknown' })
+  return results.map((result, at) =>
+    at >= begin && result.kind === 'done' ? { kind: 'error', code: 'SQL_REFUSED', message } : result,
+  )
 }

@@ -14,7 +14,7 @@ const children = (db) => db.rows('SELECT p FROM c').join()
 function family() {
   const db = new BatchEngine()
   db.execute(
-    'CREATE TABLE p (id INTEGER PRIMARY KEY, up REFERENCES p); CREATE TABLE c (p REFERENCES p ON DELETE CASCADE)',
+    'CREATE TABLE p (id INTEGER PRIMARY KEY, up REFERENCES p); CREATE TABLE c (p INTEGER REFERENCES p ON DELETE CASCADE)',
     'INSERT INTO p (id) VALUES (1), (2), (3), (4), (5), (6); INSERT INTO c SELECT id FROM p',
   )
   return db
@@ -62,8 +62,11 @@ test('a reload may put a row before the one that it refers to', () => {
   expect(brief(db.batch(reload, { state: stateOf(1) }))).toEqual([6, 2])
 })
 
-test('under a mark, no new row gets the key of a deleted one with children', () => {
+test('under a mark, no new row gets the key of a deleted one with indexed children', () => {
   const db = family()
+  db.execute(
+    'CREATE INDEX i ON c (p); CREATE TABLE unscanned (p REFERENCES p); INSERT INTO unscanned VALUES (50)',
+  )
   db.batch(['DELETE FROM p WHERE id > 4', 'INSERT INTO p (up) VALUES (1), (1)'], { state: stateOf(1) })
   expect(db.rows('SELECT id FROM p').join()).toBe('1,2,3,4,7,8')
 })
