@@ -152,6 +152,19 @@ test('the retry of an ON does not undo a later OFF', async () => {
   expect(await run(CHILDREN)).toBe('1,2,3,4')
 })
 
+test('after the COMMIT of a lossy rebuild, no write is acknowledged until ROLLBACK', async () => {
+  const { run, stream } = await client()
+  const [connection, insert] = [stream(), 'INSERT INTO p VALUES (50)']
+  await connection.run('BEGIN', 'DROP TABLE p', `CREATE TABLE p ${PARENT}`)
+  expect(await connection.run('COMMIT', insert, 'ROLLBACK', insert)).toEqual([
+    'SQLITE_CONSTRAINT',
+    'SQLITE_ABORT',
+    'ok',
+    'ok',
+  ])
+  expect(await run('SELECT count(*) FROM p')).toBe('5')
+})
+
 test('the error names the foreign key, through every node', async () => {
   const { stream } = await client()
   for (const _ of cluster.nodes)

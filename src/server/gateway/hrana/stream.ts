@@ -44,6 +44,9 @@ const UNUSED_LEGACY_PRAGMA =
   'PRAGMA legacy_alter_table=ON has no effect on later statements, because its stream closes right after it; ' +
   "send it together with ALTER TABLE, as in the client's migrate() or executeMultiple()"
 
+/** From sqlite/libsql/safe-drops.c. A deferred key's message has no colon, and its transaction stays open, as in libSQL. */
+const LOSSY_REBUILD = 'FOREIGN KEY constraint failed:'
+
 const BEGIN_FAILED = abortedHandle({ code: 'SQLITE_ABORT', message: 'not run, because BEGIN has failed' })
 
 export type StreamCall = Pick<Call, 'gateway' | 'services' | 'options' | 'remoteAddress'>
@@ -141,6 +144,13 @@ export class Stream {
       this.#safeDrops = response.safeDrops === true
       this.#hasBegun ||= !hasDraft(transaction) && hasDraft(response.transaction)
       this.state = { session: response.state, transaction: response.transaction }
+      // Go's pool reuses a connection after a failed COMMIT, and its next writes would vanish with the transaction.
+      const [first] = response.results
+      if (only === 'commit' && first?.kind === 'error' && first.message.startsWith(LOSSY_REBUILD)) {
+        await this.close(call)
+        const message = `COMMIT has failed, so send ROLLBACK: ${first.message}`
+        this.state = { session, transaction: abortedHandle({ code: 'SQLITE_ABORT', message }) }
+      }
       return response.results
     } catch (cause) {
       this.hasEffects = true
