@@ -185,6 +185,7 @@ test('migrate - stops if a rebuild loses a vector index', async () => {
     [remake, 'DROP TABLE t', 0],
     [`DROP INDEX Near; ${remake}`, '', 0],
     ['ALTER TABLE t RENAME TO u', '', 0],
+    [`DROP INDEX Near; ${index('"Near"')} ${remake}`, '', 3, 'lost-vector'],
     [remake + index('other'), '', 3, 'lost-vector'],
     [`${remake} CREATE INDEX near ON t (length(v))`, '', 3, 'lost-vector'],
     [remake, '', 3, 'lost-vector'],

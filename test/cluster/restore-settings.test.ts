@@ -91,3 +91,11 @@ test('restore - says so if the settings may be off', async () => {
     [advice, 'unauthorized'].map((text) => expect.stringContaining(text)),
   )
 })
+
+test('debros restore - a dump of nothing replaces nothing', async () => {
+  await query('blank', 'CREATE TABLE t AS SELECT 1')
+  const file = join(temporaryDirectory(), 'typo.sql')
+  writeFileSync(file, '-- create\nPRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nCOMMIT;\n')
+  await expect(restore('blank', file)).rejects.toThrow('creates no table')
+  expect((await query('blank', 'SELECT * FROM t')).values).toEqual([[1]])
+})

@@ -3,9 +3,10 @@
  * problems that a later migration repairs, which lets a folder's whole history be applied to a new database. However,
  * losing existing rows or triggers is reported even if a later migration recreates them.
  */
+
 import { queryResultOfStep } from '../../api/index.ts'
 import { hasErrorCode } from '../../base/index.ts'
-import { headOf, namesIn, wordsOf } from '../../sql/portable/index.ts'
+import { headOf, namesIn, tokenName, wordsOf } from '../../sql/portable/index.ts'
 import { formatCount } from '../io.ts'
 import type { MigrationConnection, MigrationStep } from './connection.ts'
 import type { MigrationFinding } from './findings.ts'
@@ -99,12 +100,27 @@ async function runFile(
   const successors = new Map(
     [...before.rows.keys()].map((table) => [table, successorOf(table, renames, after)]),
   )
-  const drops = migration.statements.filter(({ sql }) =>
-    /^DROP,(?:TRIGGER|INDEX)$/.test(headOf(sql, 2).join()),
-  )
-  const dropped = new Set(drops.map(({ sql }) => wordsOf(sql).findLast(({ name }) => name)?.name))
+  const dropped = droppedBy(migration.statements, after)
   const namesRules = migration.statements.some(({ sql }) => namesIn(sql).has('debros_rules'))
   return { before, after, successors, dropped, namesRules, rehearsalMs }
+}
+
+/** An index or trigger that is created again is meant to stay, so a later rebuild can still lose it. */
+function droppedBy(
+  statements: readonly { readonly sql: string }[],
+  after: DatabaseSurvey,
+): Change['dropped'] {
+  const dropped = new Set<string | undefined>()
+  for (const { sql } of statements) {
+    const head = headOf(sql, 7)
+    const creates = /^CREATE (?:UNIQUE )?(?:TRIGGER|INDEX) (?:IF NOT EXISTS )?/.exec(head.join(' '))
+    const name = creates && tokenName(head[creates[0].split(' ').length - 1])
+    // An index that was redefined, and is still there, has lost its old columns on purpose.
+    if (name && !after.indexes.some((index) => index.name === name)) dropped.delete(name)
+    else if (/^DROP (?:TRIGGER|INDEX) /.test(head.join(' ')))
+      dropped.add(wordsOf(sql).findLast(({ name }) => name)?.name)
+  }
+  return dropped
 }
 
 /**

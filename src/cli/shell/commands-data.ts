@@ -6,7 +6,7 @@ import { pipeline, Readable } from 'node:stream'
 import { createGunzip } from 'node:zlib'
 import { isBackup } from '../../backup/format/index.ts'
 import { DEFAULT_NAMESPACE, DebrosError, parseJson } from '../../base/index.ts'
-import { keepingSettings, type RestoreTarget } from '../../sql/portable/index.ts'
+import { keepingSettings, type RestoreTarget, tokensOf } from '../../sql/portable/index.ts'
 import { visible } from './display.ts'
 import { type DotCommand, expandHome, usageError } from './dot-command.ts'
 import { type CompletenessCheck, dumpCheck, saveWhole, sqliteCheck } from './download.ts'
@@ -124,12 +124,30 @@ export async function loadFile(
   const store = await storeStatus(session)
   const upload = await openUpload(path)
   const prefix = (await prepare?.(upload.kind)) ?? ''
+  if (prefix !== '') await checkNotBlank(upload, path)
   const suffix = upload.kind === 'sql' ? `\nPRAGMA foreign_keys=${foreignKeys(store)};` : ''
   const result = await keepingSettings(targetOf(session, { namespace, note }), () =>
     send(session, 'db/load', upload, { prefix, suffix, namespace }).then(loadResult),
   )
   return { kind: upload.kind, result }
 }
+
+/** `sqlite3 typo.db .dump` writes a valid dump of nothing, which must not replace a database. */
+async function checkNotBlank(upload: Upload, path: string): Promise<void> {
+  let text = ''
+  for await (const chunk of bodyOf(upload, {}, undefined)) {
+    text += chunk.toString()
+    if (text.length > BLANK_CHARS_MAX) return
+  }
+  // Without these characters, the keywords of UTF-16 are readable too.
+  if (new Set(tokensOf(text.replaceAll(/[\0\ufeff\ufffd]/g, ''))).has('CREATE')) return
+  throw new DebrosError(
+    'SHELL_FILE_INVALID',
+    `${path} creates no table, so it would only delete data. Nothing was changed`,
+  )
+}
+
+const BLANK_CHARS_MAX = 64 * 1024
 
 function targetOf({ endpoint, signal }: Transfer, { namespace, note }: LoadFileOptions): RestoreTarget {
   const query: Record<string, string> = namespace === undefined ? {} : { namespace }

@@ -65,6 +65,8 @@ export async function planImport(
       if (fields.some((text) => text.includes('\0'))) throw invalidCsv(`line ${line} has a NUL character`)
       if (line <= (layout.header?.line ?? 0)) continue
       checkShape(row, layout, from === 'console' ? undefined : findings)
+      if (separator === '\t' && fields.some((text) => text.includes('\t') && /[\r\n]/.test(text)))
+        findings?.add('doubt', line, 'a quote that may have swallowed the next rows: they become one value')
       const values = readers.map((reader, i) => {
         const text = fields[i]
         return reader && text !== undefined ? reader.read(text, quoted[i] === true, line, findings) : null

@@ -40,3 +40,8 @@ test.for([
 ])('%j keeps its values in a %s column', async ([text, type, from, values]) => {
   expect(await read(text, type, { from })).toEqual({ values, doubts: [] })
 })
+
+test('a stray quote between tabs raises a doubt', async () => {
+  const { doubts } = await read('a\tb\n1\t"open\n2\tmid\n3\t12"\n4\tend', 'TEXT')
+  expect(doubts).toEqual([expect.stringContaining('swallowed')])
+})
