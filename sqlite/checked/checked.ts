@@ -20,6 +20,8 @@ export const WITH_ASSERTIONS: Build = {
       '|| rc==SQLITE_CANTOPEN\n  );\n\n  /* If an error occurs during a ROLLBACK',
       '|| rc==SQLITE_CANTOPEN || rc==SQLITE_READONLY\n  );\n\n  /* If an error occurs during a ROLLBACK',
     ],
+    // This fails in stock SQLite too: a prefix query has two readers of pending terms, which tie once both are exhausted.
+    ['assert( xCmp(apSegment[i], apSegment[i+1])<0 );', 'assert( xCmp(apSegment[i], apSegment[i+1])<=0 );'],
   ],
 }
 

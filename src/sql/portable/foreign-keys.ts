@@ -82,7 +82,7 @@ export async function keepingSettings<T extends { readonly kind: string } | unde
   if (before.size === 0) return await load()
   const advice = `the namespace's settings may be off. Run: ${turningOn(before)}`
   const result = await load().catch(async (error: unknown) => {
-    // The import may still be running, so turning the settings on now could be in vain.
+    // The import may still be running, and would then turn the settings off again.
     if (!(error instanceof DebrosError) || error.outcome !== 'not-applied')
       await note(`If the file was restored after all, ${advice}`)
     throw error
