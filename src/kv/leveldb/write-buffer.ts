@@ -119,7 +119,10 @@ class BufferedDatabase implements KvDatabase {
    * second rewrites the whole last level. `forSpace` settles for one ordinary compaction.
    */
   async rewrite(signal: AbortSignal, forSpace = false): Promise<void> {
-    if (forSpace) return await this.#db.compact?.(...BOUNDS)
+    if (forSpace) {
+      await this.#flush() // the latest deletions are still in the buffer
+      return await this.#db.compact?.(...BOUNDS)
+    }
     for (const type of ['put', 'put', 'del'] as const) {
       await this.batch(
         BOUNDS.map((key) => ({ type, key, value: key })),
