@@ -379,7 +379,9 @@ function createCluster(
   const onSteppedDown = (to: string | undefined): void => void leaderPriority.steppedDown(to)
   const changes = new ClusterChanges(core, { selfId, servedBy, onSteppedDown })
   const reach = new Reach(network, self)
-  const duplicates = new Duplicates({ consensus, reach, logger })
+  const isLinked = (id: string): boolean =>
+    raft.transport.stats().some((link) => link.id === id && link.connected)
+  const duplicates = new Duplicates({ consensus, reach, isLinked, logger })
   const cluster: Cluster = new Cluster(
     {
       ...network,

@@ -21,6 +21,8 @@ const REPORTED_MS = 60_000
 interface DuplicatesComponents {
   readonly consensus: Pick<Consensus, 'config' | 'hears' | 'isLeader' | 'leaderId'>
   readonly reach: Pick<Reach, 'advertisedBy'>
+  /** Whether Raft's streams to a member are open. */
+  readonly isLinked: (id: string) => boolean
   readonly logger: Logger
 }
 
@@ -35,14 +37,15 @@ export class Duplicates {
 
   /** Throws `JOIN_DUPLICATE` if the request has the key of a member that responds at another address. */
   async check({ nodeId: id, peerId, address, featureLevel = 0 }: JoinRequest): Promise<void> {
-    const { consensus, reach, logger } = this.#components
+    const { consensus, reach, isLinked, logger } = this.#components
     // A copy of the leader cannot dial its own key, so the followers decide about it.
     if (!consensus.isLeader && consensus.leaderId !== id) return
     const member = consensus.config.members.find((one) => one.id === id && one.peerId === peerId)
     if (member === undefined || member.address === address) return
     const found = await reach.advertisedBy(member)
     // The original may have stalled, or be too old for that call. A caller that is too old may be the one that is heard.
-    if (found === undefined && featureLevel >= DETERMINISM_LEVEL && consensus.hears(id)) {
+    // One that has closed its streams has stopped, and waiting for it would cost the leader of two nodes its majority.
+    if (found === undefined && featureLevel >= DETERMINISM_LEVEL && consensus.hears(id) && isLinked(id)) {
       const message = `node ${id} may still be running at ${member.address}`
       throw new DebrosError('JOIN_ID_TAKEN', message, { retryable: true })
     }
