@@ -66,6 +66,7 @@ async function build(commit: string, root: string): Promise<void> {
     await rm(archive)
     await run('npm', ['ci', '--no-audit', '--no-fund'], { cwd: tree })
     await run('npm', ['run', 'build'], { cwd: tree })
+    if (existsSync(join(root, BUILT))) return // another test has finished first, and is running its build
     await rm(root, { recursive: true, force: true })
     await rename(tree, root)
   } finally {
