@@ -190,7 +190,7 @@ function rolledBack(steps: readonly BatchStep[], results: readonly StepResult[])
   const begin = kinds.lastIndexOf('begin')
   // Only SQLite knows which of the savepoints has begun a transaction.
   if (kinds.lastIndexOf('savepoint') > begin)
-    throw new DebrosError('SQL_REFUSED', message, { outcome: 'unknown' })
+    throw new DebrosError('OUTCOME_UNKNOWN', message, { outcome: 'unknown' })
   return results.map((result, at) =>
     at >= begin && result.kind === 'done' ? { kind: 'error', code: 'SQL_REFUSED', message } : result,
   )
