@@ -129,6 +129,7 @@ int emscripten_resize_heap(size_t size){
 #ifdef DEBROS_DETERMINISM
 #include "determinism/determinism.c"
 #include "page-budget/page-budget.c"
+#include "foreign-keys/adoption.c"
 #include "foreign-keys/orphans.c"
 #include "foreign-keys/violations.c"
 #endif

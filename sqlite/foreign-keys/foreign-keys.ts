@@ -1,4 +1,4 @@
-/** Where SQLite calls orphans.c and violations.c. */
+/** Where SQLite calls the C files of this folder. */
 import { after, before, type Change, start } from '../changes.ts'
 
 const DECLARATIONS: readonly Change[] = [
@@ -7,6 +7,9 @@ const DECLARATIONS: readonly Change[] = [
     `static void codeNewKey(Parse*, Table*, int iCur, int regKey, int regAutoinc);
     static void codeWaitingChild(Parse*, FKey*);
     static void suspectOrphans(Vdbe*, const VdbeOp*, int isEmpty);
+    static void codeTrackChild(Parse*, FKey*, int iCur, int regRow, int isWaiting);
+    static void codeAdoptionCheck(Parse*, Table*, FKey*, int regNew);
+    static void forgetWaitingChildren(const sqlite3*);
     static void forgiveOrphans(Vdbe*);
     static void codeViolation(Parse*, FKey*, int nIncr);
     static int countViolation(Vdbe*, const VdbeOp*);
@@ -46,12 +49,35 @@ const NEW_KEYS: readonly Change[] = [
   after('case OP_FkCounter: {', 'if( pOp->p3 ) db->hasWaitingChild = 1;'),
 ]
 
+const ADOPTION: readonly Change[] = [
+  after('  u8 nTempReg;', 'u8 detachesChildren;'),
+  before(
+    '        fkScanChildren(pParse, pSrc, pTab, pIdx, pFKey, aiCol, regOld, 1);',
+    'pParse->detachesChildren = aChange==0 && (eAction==OE_Cascade || eAction==OE_SetNull);',
+  ),
+  before(
+    '    if( !pFKey->isDeferred && !(db->flags & SQLITE_DeferFKs)',
+    'if( regNew ) codeAdoptionCheck(pParse, pTab, pFKey, regNew);',
+  ),
+  before('      db->nVdbeActive++;', 'if( db->nVdbeExec==0 ) forgetWaitingChildren(db);'),
+]
+
 const COUNTER = 'sqlite3VdbeAddOp2(v, OP_FkCounter, pFKey->isDeferred, nIncr);'
 const VIOLATIONS: readonly Change[] = [
-  // In fkLookupParent() and fkScanChildren().
-  ...['}\n    ', ');\n    '].map(
-    (last): Change => [last + COUNTER, `${last}codeViolation(pParse, pFKey, nIncr);`],
-  ),
+  // In fkLookupParent().
+  [
+    `}\n    ${COUNTER}`,
+    `}
+    if( nIncr>0 ) codeTrackChild(pParse, pFKey, 0, regData, 1);
+    codeViolation(pParse, pFKey, nIncr);`,
+  ],
+  // In fkScanChildren(), where nIncr is 0 for codeAdoptionCheck().
+  [
+    `);\n    ${COUNTER}`,
+    `);
+    if( nIncr==0 || (nIncr>0 && !pParse->detachesChildren) ) codeTrackChild(pParse, pFKey, pSrc->a[0].iCursor, 0, nIncr);
+    if( nIncr ) codeViolation(pParse, pFKey, nIncr);`,
+  ],
   ['sqlite3VdbeAddOp2(v, OP_FkCounter, pFKey->isDeferred, -1);', 'codeViolation(pParse, pFKey, -1);'],
   after('    assert( nIncr==1 );', 'codeViolation(pParse, pFKey, 0);'),
   before(
@@ -77,4 +103,10 @@ const VIOLATIONS: readonly Change[] = [
   before('  /* Free any outstanding Savepoint structures. */', 'freeViolations(db);'),
 ]
 
-export const FOREIGN_KEYS: readonly Change[] = [...DECLARATIONS, ...KEPT_CHILDREN, ...NEW_KEYS, ...VIOLATIONS]
+export const FOREIGN_KEYS: readonly Change[] = [
+  ...DECLARATIONS,
+  ...KEPT_CHILDREN,
+  ...NEW_KEYS,
+  ...ADOPTION,
+  ...VIOLATIONS,
+]

@@ -24,9 +24,9 @@ static void forgiveOrphans(Vdbe *v){
 #define CHILD_KEY_MAX ((i64)1<<62)
 
 /* The child's column that refers to the parent's INTEGER PRIMARY KEY, or -1. */
-static int childColumnOf(FKey *pKey, Table *pParent){
+static int childColumnOf(const sqlite3 *db, FKey *pKey, Table *pParent){
   int i;
-  if( pParent->iPKey<0 || pKey->pFrom==pParent ) return -1;
+  if( pParent->iPKey<0 || (pKey->pFrom==pParent && db!=rls.db) ) return -1;
   for(i=0; i<pKey->nCol; i++){
     const char *zParent = parentColumnOf(pKey, pParent, i);
     if( sqlite3_stricmp(zParent, pParent->aCol[pParent->iPKey].zCnName)==0 ) return pKey->aCol[i].iFrom;
@@ -43,7 +43,8 @@ static Index *indexOfKeys(Table *pChild, int iCol){
 }
 
 /* Raises regKey above the keys in a child's column. Like SQLite's own checks, this sees the rows that rules hide. */
-static void codeAboveChildren(Parse *pParse, Table *pChild, int iCol, int regKey, int regSuspect){
+static void codeAboveChildren(Parse *pParse, FKey *pKey, int iCol, int regKey, int regSuspect){
+  Table *pChild = pKey->pFrom;
   Vdbe *v = pParse->pVdbe;
   Index *pIdx = indexOfKeys(pChild, iCol);
   const int isOrdered = pIdx || iCol==pChild->iPKey;
@@ -55,7 +56,7 @@ static void codeAboveChildren(Parse *pParse, Table *pChild, int iCol, int regKey
   const int next = sqlite3VdbeMakeLabel(pParse);
   const int done = sqlite3VdbeMakeLabel(pParse);
   int addrLoop;
-  if( !isOrdered ){
+  if( !isOrdered && !isGuardedKey(pParse->db, pKey) ){
     /* A scan for every row would make a bulk load quadratic. */
     sqlite3VdbeAddOp2(v, OP_IfPos, regSuspect, sqlite3VdbeCurrentAddr(v)+2);
     sqlite3VdbeGoto(v, done);
@@ -100,12 +101,12 @@ static void codeWaitingChild(Parse *pParse, FKey *pKey){
 
 /*
 ** Called by an OP_NewRowid whose key is above all others. Sets its register P4 if orphans may refer to that key: to 1 if the
-** table is empty, and to -1 while deleting a row keeps its children. Not while a violation is pending, because a child that
-** was written first may be waiting for this very key.
+** table is empty, and to -1 while deleting a row keeps its children, or for a restricted caller, whom adoption.c would reject.
+** Not while a violation is pending, because a child that was written first may be waiting for this very key.
 */
 static void suspectOrphans(Vdbe *v, const VdbeOp *pOp, int isEmpty){
   const sqlite3 *db = v->db;
-  if( pOp->p4type!=P4_INT32 || !(isEmpty || db->keepsChildren) ) return;
+  if( pOp->p4type!=P4_INT32 || !(isEmpty || db->keepsChildren || db==rls.db) ) return;
   if( v->nFkConstraint || db->nDeferredCons || db->nDeferredImmCons || db->hasWaitingChild ) return;
   sqlite3VdbeMemSetInt64(&v->aMem[pOp->p4.i], isEmpty ? 1 : -1);
 }
@@ -115,7 +116,7 @@ static void codeNewKey(Parse *pParse, Table *pTab, int iCur, int regKey, int reg
   Vdbe *v = pParse->pVdbe;
   FKey *pKey = (pParse->db->flags & SQLITE_ForeignKeys) ? sqlite3FkReferences(pTab) : 0;
   int regSuspect, regLeast, addrOnce, done;
-  while( pKey && childColumnOf(pKey, pTab)<0 ) pKey = pKey->pNextTo;
+  while( pKey && childColumnOf(pParse->db, pKey, pTab)<0 ) pKey = pKey->pNextTo;
   if( pKey==0 ){
     sqlite3VdbeAddOp3(v, OP_NewRowid, iCur, regKey, regAutoinc);
     return;
@@ -129,8 +130,8 @@ static void codeNewKey(Parse *pParse, Table *pTab, int iCur, int regKey, int reg
   addrOnce = sqlite3VdbeAddOp0(v, OP_Once);
   sqlite3VdbeAddOp2(v, OP_IntCopy, regKey, regLeast);
   for(; pKey; pKey=pKey->pNextTo){
-    const int iCol = childColumnOf(pKey, pTab);
-    if( iCol>=0 ) codeAboveChildren(pParse, pKey->pFrom, iCol, regLeast, regSuspect);
+    const int iCol = childColumnOf(pParse->db, pKey, pTab);
+    if( iCol>=0 ) codeAboveChildren(pParse, pKey, iCol, regLeast, regSuspect);
   }
   sqlite3VdbeJumpHere(v, addrOnce);
   sqlite3VdbeAddOp3(v, OP_Ge, regLeast, done, regKey);

@@ -47,7 +47,7 @@ const BUILDS = {
     areDrawsAlike: true,
   },
   'rules-7': {
-    sha256: '6361a4818f57fc4cf23665c049c49d47b4670ba40cc228bbed5105b1a25b165b',
+    sha256: '131f3f2abbe34c2890e9144019c78e8a4bac06c07c73ccfd509a7191ea0d15ea',
     areDrawsAlike: true,
   },
 } as const satisfies Readonly<Record<string, BuildFacts>>

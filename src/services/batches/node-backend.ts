@@ -33,10 +33,15 @@ export function nodeBackend(components: BackendComponents): BatchBackend {
     return batchOutcomeOf(await database.runBatch(request, call, requestId, call.left()), batch)
   }
   /** Applies the client's marks outside the log, on a node that has caught up. An empty entry tells whether they last. */
-  const withMarks = async (state: SessionState, call: RunningCall): Promise<SessionState> =>
-    sql.pragmaMarks.of(call.client).length === 0
-      ? state
-      : (await run('request', { steps: [], state }, call, freshRequestId())).state
+  const withMarks = async (state: SessionState, call: RunningCall): Promise<SessionState> => {
+    if (sql.pragmaMarks.of(call.client).length === 0) return state
+    const batch = { steps: [], state }
+    const request = { ...batchRequest(batch, featureLevel.inForce, call.client), mode: 'request' } as const
+    const results = await database.runBatch(request, call, freshRequestId(), call.left())
+    // Going on without the marks would cascade deletes.
+    if (results[0]?.kind === 'error') throw new DebrosError('SQL_REFUSED', results[0].message)
+    return batchOutcomeOf(results, batch).state
+  }
   return {
     clock: systemClock,
     newId: freshRequestId,

@@ -131,3 +131,67 @@ describe('a failed foreign key', () => {
       })
   })
 })
+
+describe.for([
+  '(id INTEGER PRIMARY KEY, p KEY)',
+  '(id INTEGER PRIMARY KEY, p INTEGER KEY); CREATE INDEX i ON c (p)',
+  '(x, id TEXT PRIMARY KEY, p TEXT KEY) WITHOUT ROWID; CREATE INDEX i ON c (p)',
+  '(p INTEGER KEY, id REAL PRIMARY KEY) WITHOUT ROWID',
+])('a restricted caller, with an orphan in c %s', (child) => {
+  const allow = (table, read = '1') =>
+    `INSERT INTO debros_rules VALUES ('${table}', 'read', '${read}'), ('${table}', 'insert', '1'), ('${table}', 'update', '1'), ('${table}', 'delete', '1')`
+  const start = (key = '', access = allow('c', 'p IN (SELECT id FROM p)')) =>
+    database(
+      PARENT,
+      `CREATE TABLE c ${child.replace(/(?<!PRIMARY) KEY/, ` REFERENCES p ${key}`)}`,
+      `${INSERT}; INSERT INTO c (id, p) VALUES (1, 1), (2, 2)`,
+      allow('p'),
+      access,
+    )
+  const run = (db, ...statements) =>
+    JSON.stringify(db.apply(statements, { caller: { id: 'bob' }, transaction: true }), (_, value) =>
+      typeof value === 'bigint' ? 0 : value,
+    )
+  const ADOPT = 'INSERT INTO p VALUES (2, 0)'
+  const DEFERRED = 'DEFERRABLE INITIALLY DEFERRED'
+
+  test.for([
+    ['', ADOPT],
+    ['', "INSERT OR IGNORE INTO p VALUES (5, 0), ('2', 0)"],
+    ['ON UPDATE CASCADE', 'UPDATE p SET id = 2'],
+    ['ON UPDATE CASCADE', 'INSERT INTO p VALUES (1, 1) ON CONFLICT DO UPDATE SET id = 2'],
+    ['', 'UPDATE p SET id = 2'],
+    [DEFERRED, 'INSERT INTO c (id, p) VALUES (3, 9)', ADOPT],
+    [DEFERRED, 'INSERT INTO c (id, p) VALUES (3, 9)', INSERT],
+    [DEFERRED, 'INSERT INTO c (id, p) VALUES (3, 2)', ADOPT],
+  ])('cannot adopt it: %s %s', ([key, ...statements]) => {
+    const db = start(key)
+    expect(run(db, ...statements)).toContain('deleted parent')
+    expect(db.rows('SELECT id FROM p').join()).toBe('1')
+  })
+
+  test.for([
+    ['', INSERT, INSERT],
+    ['', 'UPDATE p SET id = id'],
+    ['ON UPDATE CASCADE', 'UPDATE p SET id = id', 'UPDATE p SET id = 7'],
+    [DEFERRED, 'DELETE FROM p', 'INSERT INTO p VALUES (1, 0)'],
+    [DEFERRED, 'INSERT INTO c (id, p) VALUES (3, 9), (4, 9)', 'INSERT INTO p VALUES (9, 0)'],
+  ])('can still write: %s %s', ([key, ...statements]) => {
+    const db = start(key)
+    expect(run(db, ...statements)).not.toContain('error')
+    expect(db.rows('PRAGMA foreign_key_check')).toHaveLength(1)
+  })
+
+  test('cannot adopt it through a view or a rule of another table', () => {
+    const view = 'CREATE VIEW v AS WITH w AS (SELECT p FROM c) SELECT a FROM p JOIN w ON w.p = id'
+    for (const access of [
+      `${view}; INSERT INTO debros_rules VALUES ('v', 'read', 'a = 0')`,
+      `CREATE TABLE d (x); ${allow('d', 'x IN (SELECT C.id FROM C JOIN p ON p.id = C.p)')}`,
+    ])
+      expect(run(start('', access), ADOPT)).toContain('deleted parent')
+  })
+
+  test('pays nothing for a key that no rule reads', () => {
+    expect(run(start('', allow('c')), ADOPT)).not.toContain('error')
+  })
+})
