@@ -124,6 +124,11 @@ export interface LoginService {
   issueToken(options?: CallOptions): Promise<AccessToken>
   /** Revokes the API key of the calling wallet in the namespace. The next login returns a new one. */
   revokeWalletKey(options?: CallOptions): Promise<void>
+  /**
+   * Keeps wallets from claiming the namespace. Returns false if the caller is not the operator or one of its API keys.
+   * Rejects with `NAMESPACE_CLAIMED` if an unconfirmed wallet owns it already.
+   */
+  reserve?(options?: CallOptions): Promise<boolean>
   /** The public keys that verify access tokens, newest last. Empty before the first login. */
   tokenKeys(): Promise<readonly TokenKey[]>
   /**

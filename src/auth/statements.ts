@@ -25,6 +25,8 @@ const HAS_ROOM = `(SELECT count(*) FROM keys WHERE namespace = :namespace AND ${
 export const BY_LOGIN = ','
 /** A pseudo-grantee, whose row records that the owner claimed the namespace by logging in. */
 export const LOGIN_CLAIM = 'login'
+/** A pseudo-grantee, whose row keeps logins from claiming a gateway's namespace. */
+export const GATEWAY_RESERVATION = 'gateway'
 
 export const KEY_COLUMNS =
   'id, hash, namespace, name, rights, patterns, created, lifetime, expires, revoked, used, version'

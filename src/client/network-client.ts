@@ -121,6 +121,8 @@ export interface NetworkClient extends AsyncDisposable {
   renew(credential: ClientCredential, options?: NetworkCallOptions): Promise<void>
   /** Whether a subscription or feed is open. */
   readonly isFollowing: boolean
+  /** Fails all subscriptions and feeds, for a proxy that passes an outage on to its own clients. See `onStatus`. */
+  interrupt?(error: Error): void
   /**
    * The services with an embedded node's interfaces, so that the same code can use a client or a node. KV keys are
    * bytes.
@@ -504,6 +506,11 @@ class StreamClient implements NetworkClient {
       link.present({ timeoutMs }).catch(() => {}) // restores the old credential; later calls report any failure
       throw error
     }
+  }
+
+  interrupt(error: Error): void {
+    for (const stream of this.#context.open) stream.fail?.(error)
+    this.#link?.resetStatus()
   }
 
   get isFollowing(): boolean {

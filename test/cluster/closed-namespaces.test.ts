@@ -1,6 +1,8 @@
 /** A sign-in opens no namespace to every wallet, unless the node is set to allow that. */
-import { expect, test, vi } from 'vitest'
+
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { silentLogger } from '../../src/base/index.ts'
+import { CallerServices } from '../../src/cli/gateway/gateway-services.ts'
 import { newClient } from '../../src/client/index.ts'
 import { createNode, MemoryDataDir } from '../../src/index.ts'
 import { debros } from '../unit/cli/fake-io.ts'
@@ -74,4 +76,54 @@ test('no wallet claims a namespace that holds only a durable topic', async () =>
   await node.pubsub.keep('news', { count: 5 }, { namespace: 'topics' })
   expect((await signIn(node, 'topics')).json.api_key).toBeFalsy()
   expect((await signIn(node, 'unused')).json.api_key).toBeTruthy()
+})
+
+async function gatewayOf(node, kind: string) {
+  if (kind !== 'standalone')
+    return await startGateway(() => node, { namespace: 'shop', threads: Number(kind === 'threaded') })
+  const services = new CallerServices({ appName: 'shop', bootstrapPeers: [node.multiaddrs[0]] })
+  onTestFinished(() => services.close())
+  return await startGateway(() => node, { namespace: 'shop' }, services)
+}
+const KINDS = ['standalone', 'embedded', 'threaded']
+
+test.each(KINDS)('the %s gateway reserves its namespace on nodes that do not know it', async (kind) => {
+  await using node = await createNode({ dataDir: new MemoryDataDir(), openToWallets: true })
+  expect((await (await gatewayOf(node, kind)).ask('GET', '/v1/storage/list')).status).toBe(200)
+  await using client = newClient({ appName: 'shop', bootstrapPeers: [node.multiaddrs[0]] })
+  expect((await client.logIn(ethereumWallet())).apiKey).toBeUndefined()
+  expect([...(await node.login.grants({ namespace: 'shop' }))]).toEqual([])
+  expect((await signIn(node, 'shop')).json.api_key).toBeTruthy()
+})
+
+test.each(KINDS)("the %s gateway stores none of the operator's data in a claimed namespace", async (kind) => {
+  await using node = await createNode({ dataDir: new MemoryDataDir() })
+  const peers = ['--peers', node.multiaddrs[0]]
+  await using stranger = newClient({ appName: 'shop', bootstrapPeers: [node.multiaddrs[0]] })
+  const { apiKey } = await stranger.logIn(ethereumWallet())
+  const issued = await debros(['key', 'issue', '--namespace', 'shop', ...peers])
+  expect(issued.error).toContain('has claimed')
+  const gateway = await gatewayOf(node, kind)
+  const put = (key?: string) =>
+    gateway.ask('POST', '/v1/storage/put?key=k', { body: 'v', headers: key ? { 'x-api-key': key } : {} })
+
+  for (const own of [apiKey, (await stranger.keys().issue()).text]) expect((await put(own)).status).toBe(201)
+  expect((await put(issued.out.trim())).status).toBe(409)
+  const { code, error } = (await put()).json
+  expect(code).toBe('NAMESPACE_CLAIMED')
+  await debros([.../"debros (grant .*?)"/.exec(error)[1].split(' '), ...peers])
+  expect((await put()).status).toBe(201)
+})
+
+test("nor does the client library, through the gateway's URL", async () => {
+  const dataDir = new MemoryDataDir()
+  {
+    await using node = await createNode({ dataDir })
+    await using stranger = newClient({ appName: 'shop', bootstrapPeers: [node.multiaddrs[0]] })
+    await stranger.logIn(ethereumWallet())
+  }
+  await using node = await createNode({ dataDir, gateway: { namespace: 'shop' } })
+  const { text: apiKey } = await node.identity.issue({}, { namespace: 'shop' })
+  await using client = newClient({ appName: 'shop', url: node.gatewayUrl, apiKey })
+  await expect(client.storage().put('k', 'v')).rejects.toMatchObject({ code: 'NAMESPACE_CLAIMED' })
 })

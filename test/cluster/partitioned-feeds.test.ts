@@ -1,10 +1,13 @@
 /** Subscribers of a node that is cut off from the others. */
+
 import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
 import WebSocket from 'ws'
+import { CallerServices } from '../../src/cli/gateway/gateway-services.ts'
 import { newClient } from '../../src/client/index.ts'
 import { startCluster } from '../../src/testing/index.ts'
+import { startGateway } from './gateway.ts'
 
 /** Less than the minute after which a credential lapses. */
 const SOON = { timeout: 30_000 }
@@ -110,4 +113,23 @@ test('without a node that has a leader, subscribers are told, and resume later',
   cluster.heal()
   await expect.poll(() => deaf(writer, listeners), { ...SOON, interval: 500 }).toEqual([])
   await allReport('connected')
+})
+
+test('a standalone gateway interrupts its feeds without a leader, and only then', SLOW, async () => {
+  const { cluster, first, writer } = await start()
+  const services = new CallerServices({ appName: 'default', bootstrapPeers: [first.raftAddress] })
+  onTestFinished(() => services.close())
+  const { url } = await startGateway(() => first, {}, services)
+  const subscribe = () => new WebSocket(`${url}/v1/pubsub/ws?topic=news`)
+  const events = await fetch(`${url}/v1/storage/watch`)
+  const socket = subscribe()
+  await once(socket, 'open')
+  cluster.isolate(0)
+  expect((await once(socket, 'close'))[0]).toBe(1011)
+  expect(await events.text()).not.toContain('ended')
+  expect((await once(subscribe(), 'close'))[0]).toBe(1011)
+
+  cluster.heal()
+  const listeners = new Map([['keys', listen(await services.storage.watch(Buffer.from('')))]])
+  await expect.poll(() => deaf(writer, listeners), SOON).toEqual([])
 })

@@ -8,7 +8,7 @@ import type { KeyPrincipal, Patterns, Right } from '../../api/access/index.ts'
 import type { ApiKey } from '../../api/index.ts'
 import { assert } from '../../base/index.ts'
 import type { SqlResult, SqlValue } from '../../sql/index.ts'
-import { BY_LOGIN, LOGIN_CLAIM, namedRows, type SystemRow } from '../statements.ts'
+import { BY_LOGIN, GATEWAY_RESERVATION, LOGIN_CLAIM, namedRows, type SystemRow } from '../statements.ts'
 
 export interface StoredKey extends ApiKey {
   /** Whether the key's rights stem only from a login. See {@link BY_LOGIN}. */
@@ -124,7 +124,9 @@ export class KeyRing {
 
   /** The rights granted in the namespace, by grantee. */
   grants(namespace: string): ReadonlyMap<string, readonly Right[]> {
-    const grants = [...(this.#grants.get(namespace) ?? [])].filter(([grantee]) => grantee !== LOGIN_CLAIM)
+    const grants = [...(this.#grants.get(namespace) ?? [])].filter(
+      ([grantee]) => grantee !== LOGIN_CLAIM && grantee !== GATEWAY_RESERVATION,
+    )
     return new Map(grants.map(([grantee, { rights }]) => [grantee, rights]))
   }
 

@@ -11,7 +11,7 @@ import { type RowCaller, VISITOR } from '../../sql/portable/index.ts'
 import { EVERY_WALLET, type Grant, type KeyRing } from '../keys/key-ring.ts'
 import type { EndUsers } from '../oidc/end-users.ts'
 import type { RuledNamespaces } from '../ruled-namespaces.ts'
-import { LOGIN_CLAIM } from '../statements.ts'
+import { GATEWAY_RESERVATION, LOGIN_CLAIM } from '../statements.ts'
 
 const WALLET = 'wallet:'
 
@@ -40,6 +40,18 @@ export class LoginRights {
   hasOwnerOrGrants(namespace: string): boolean {
     const { ring } = this.#components
     return ring.owner(namespace) !== undefined || ring.grants(namespace).size > 0
+  }
+
+  /** Whether a login could claim the namespace if it held no data. */
+  isFree(namespace: string): boolean {
+    const { ring } = this.#components
+    const isReserved = [LOGIN_CLAIM, GATEWAY_RESERVATION].some((name) => ring.grantTo(namespace, name))
+    return !isReserved && !this.hasOwnerOrGrants(namespace) && ring.in(namespace).length === 0
+  }
+
+  /** The wallet that owns the namespace only because it logged in first. */
+  claimantOf(namespace: string): string | undefined {
+    return this.claimIn(namespace) && this.#components.ring.owner(namespace)?.slice(WALLET.length)
   }
 
   /** The namespaces that a login has opened to every wallet, without an owner or an administrator deciding so. */

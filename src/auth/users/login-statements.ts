@@ -12,6 +12,7 @@ import {
 } from '../limits.ts'
 import {
   BY_LOGIN,
+  GATEWAY_RESERVATION,
   GRANT_COLUMNS,
   KEY_COLUMNS,
   LOGIN_CLAIM,
@@ -90,7 +91,8 @@ export function logIn(values: LoginValues): readonly SystemStatement[] {
     {
       sql: `INSERT INTO grants (namespace, grantee, granted) SELECT :namespace, '*', :shared || '${BY_LOGIN}'
         WHERE :shared IS NOT NULL AND ${HAS_WON} AND NOT EXISTS (SELECT 1 FROM owners WHERE namespace = :namespace)
-        AND NOT EXISTS (SELECT 1 FROM grants WHERE namespace = :namespace) RETURNING ${GRANT_COLUMNS}`,
+        AND NOT EXISTS (SELECT 1 FROM grants WHERE namespace = :namespace AND grantee <> '${GATEWAY_RESERVATION}')
+        RETURNING ${GRANT_COLUMNS}`,
       named: { nonce, login, namespace, shared },
     },
     { sql: `DELETE FROM refresh_tokens WHERE expires < ${NOW}`, named: {} },
@@ -107,6 +109,13 @@ export function logIn(values: LoginValues): readonly SystemStatement[] {
       named: { namespace, wallet, max: REFRESH_TOKENS_MAX },
     },
   ]
+}
+
+/** Keeps logins from claiming the namespace, unless it has an owner already. */
+export function reserveNamespace(namespace: string): readonly SystemStatement[] {
+  const sql = `INSERT INTO grants (namespace, grantee, granted) SELECT :namespace, '${GATEWAY_RESERVATION}', ''
+    WHERE ${IS_FREE} RETURNING ${GRANT_COLUMNS}`
+  return [...SCHEMA, ...LOGIN_SCHEMA, { sql, named: { namespace } }]
 }
 
 /** Revokes the refresh token with this hash, or all of a wallet's refresh tokens in the namespace. */

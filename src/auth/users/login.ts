@@ -5,6 +5,7 @@
 import { hash, randomBytes } from 'node:crypto'
 import {
   Allowance,
+  isBound,
   isLoopback,
   networkOf,
   type Principal,
@@ -48,7 +49,14 @@ import { loginLimits, type SystemDatabase } from '../system-database.ts'
 import { makeNonce, type NonceTimes, type ReadNonce, readNonce, timesOf } from '../wallets/nonces.ts'
 import { parseWallet, type Wallet } from '../wallets/wallet.ts'
 import { writeWalletKey } from '../wallets/wallet-keys.ts'
-import { confirmClaim, grantRights, logIn, logOut, replaceWalletKey } from './login-statements.ts'
+import {
+  confirmClaim,
+  grantRights,
+  logIn,
+  logOut,
+  replaceWalletKey,
+  reserveNamespace,
+} from './login-statements.ts'
 import type { Secrets } from './secrets.ts'
 import { issueToken } from './tokens.ts'
 
@@ -260,6 +268,34 @@ export class WalletLogin implements NodeLogin {
     const { wallet, namespace } = walletIn(options)
     const number = identity.walletKeyNumber(namespace, wallet)
     await identity.write(replaceWalletKey({ wallet, namespace, number }), loginLimits(options, wallet))
+  }
+
+  async reserve(given: CallOptions = {}): Promise<boolean> {
+    const options = withDeadline(given)
+    const { identity, holdsData } = this.#components
+    const [namespace, principal] = [namespaceOf(options), principalIn(options)]
+    if (namespace === DEFAULT_NAMESPACE) return true
+    const isOperators = isBound(principal)
+      ? principal.kind === 'key' && principal.namespace === namespace
+      : identity.decide(principal, 'write', { kind: 'namespace', namespace }).allowed
+    if (!isOperators) return false
+    await within(options, identity.loaded)
+    if (identity.logins.isFree(namespace)) {
+      const hasData = await within(options, holdsData(namespace))
+      const written = identity.write(reserveNamespace(namespace), limitsOf(hasData ? {} : options))
+      // Data prevents claims too, and must stay readable without a quorum or disk space.
+      if (hasData) written.catch(() => {})
+      else await written.then(() => this.#catchUp(options))
+    }
+    const wallet = identity.logins.claimantOf(namespace)
+    if (wallet === undefined) return true
+    if (identity.logins.isByLogin(principal, namespace)) return false
+    throw new DebrosError(
+      'NAMESPACE_CLAIMED',
+      `the wallet ${wallet} has claimed the namespace "${namespace}" by signing in, and can read what you store there. ` +
+        `If you trust it, run "debros grant ${wallet} admin --namespace ${namespace}". ` +
+        `Otherwise use another namespace, or run "debros namespace delete ${namespace}"`,
+    )
   }
 
   async tokenKeys(): Promise<readonly TokenKey[]> {

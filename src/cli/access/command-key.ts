@@ -2,7 +2,7 @@
 import { closeSync, openSync, unlinkSync, writeFileSync } from 'node:fs'
 import { type Command, InvalidArgumentError } from 'commander'
 import { RIGHTS } from '../../api/access/index.ts'
-import { DebrosError, errorMessage, formatDuration } from '../../base/index.ts'
+import { DebrosError, errorMessage, formatDuration, hasErrorCode } from '../../base/index.ts'
 import type { ApiKey, IssuedKey, KeyInit, Patterns, Right } from '../../client/index.ts'
 import type { CommandContext } from '../commands.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
@@ -58,9 +58,15 @@ export function addKeyCommand(context: CommandContext): void {
     .option('--topics <patterns>', 'restrict access to these topics', commaList)
     .option('--tables <patterns>', 'with --keys or --topics: * also allows the SQL database', commaList)
     .option('--expires <duration>', 'validity period (default: until revoked)', timeoutMs)
-  onCluster(out(issue), context, async (call: CommandCall<IssueOptions>) =>
-    issueAndPrint(call, () => call.client.keys().issue(keyInit(call.options))),
-  )
+  onCluster(out(issue), context, async (call: CommandCall<IssueOptions>) => {
+    await issueAndPrint(call, () => call.client.keys().issue(keyInit(call.options)))
+    await call.client
+      .logins()
+      .reserve?.()
+      .catch((error: unknown) => {
+        if (hasErrorCode(error, 'NAMESPACE_CLAIMED')) call.io.error(`warning: ${errorMessage(error)}`)
+      })
+  })
 
   const list = add('list', 'Lists the API keys of the namespace, newest first.')
   onCluster(list, context, async ({ client, json, io }: CommandCall<object>) => {

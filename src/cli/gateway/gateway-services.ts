@@ -53,7 +53,7 @@ export class CallerServices implements GatewayServices {
 
   constructor(config: ClientConfig) {
     this.#config = config
-    this.#own = newClient(config)
+    this.#own = newProxyClient(config)
     this.network = this.#own.network()
   }
 
@@ -95,7 +95,7 @@ export class CallerServices implements GatewayServices {
     // Access tokens and most API keys already name their namespace.
     const hasNamespace = credential.accessToken !== undefined || credential.apiKey?.includes(':') === true
     const where = namespace === undefined || hasNamespace ? {} : { namespace }
-    const client = this.#clients.get(id) ?? newClient({ ...config, ...where, ...credential })
+    const client = this.#clients.get(id) ?? newProxyClient({ ...config, ...where, ...credential })
     this.#clients.delete(id)
     this.#clients.set(id, client)
     if (this.#clients.size > CLIENTS_MAX) this.#evictIdle()
@@ -143,6 +143,24 @@ export class CallerServices implements GatewayServices {
     },
     register: (key, init, options) => this.#own.keys().register(key, init, options),
   }
+}
+
+/** Long enough for an election, and for the client to notice its end. */
+const OUTAGE_MS = 5_000
+
+/** A client whose feeds fail in an outage, as a node's do, so that subscribers can try another gateway. */
+function newProxyClient(config: ClientConfig): NetworkClient {
+  let timer: NodeJS.Timeout | undefined
+  const interrupt = (): void =>
+    client.interrupt?.(new DebrosError('RAFT_NO_LEADER', 'leader not found', { retryable: true }))
+  const client = newClient({
+    ...config,
+    onStatus: (status) => {
+      clearTimeout(timer)
+      if (status !== 'connected') timer = setTimeout(interrupt, OUTAGE_MS).unref()
+    },
+  })
+  return client
 }
 
 function presentedBy(credential: Exclude<Credential, { kind: 'none' }>): ClientCredential {

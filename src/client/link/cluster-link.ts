@@ -169,6 +169,11 @@ export class ClusterLink {
     if (found === twin) node.caller.close('the node knows no leader')
   }
 
+  /** Makes the next subscription report an outage again. */
+  resetStatus(): void {
+    this.#status = 'connected'
+  }
+
   #report(status: ClientStatus): void {
     if (status === this.#status) return
     this.#status = status

@@ -95,6 +95,10 @@ export class RemoteLogin extends RemoteService implements LoginService {
     await this.changeOnce('login/revoke-key', undefined, options)
   }
 
+  async reserve(options?: NetworkCallOptions): Promise<boolean> {
+    return (await this.ask('login/reserve', undefined, options))[0] === 1
+  }
+
   async tokenKeys(): Promise<readonly TokenKey[]> {
     const { keys } = ClientTokenKeys.decode(await this.ask('login/token-keys'))
     return keys.map(({ kid, n, e }) => ({ kty: 'RSA', use: 'sig', alg: 'RS256', kid, n, e }))

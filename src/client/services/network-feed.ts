@@ -75,6 +75,7 @@ export abstract class ResumedStream<Received, Event> extends EventStream<Event> 
   /** Aborts the current RPC without closing the stream. */
   #attempt = new AbortController()
   #tokenRetries = 0
+  #failure: Error | undefined
   #received: AsyncIterator<readonly Received[]> | undefined
 
   constructor(context: ServiceContext, options: NetworkCallOptions) {
@@ -119,12 +120,14 @@ export abstract class ResumedStream<Received, Event> extends EventStream<Event> 
   protected async receive(): Promise<readonly Received[]> {
     while (!this.isOver) {
       try {
+        if (this.#failure !== undefined) throw this.#failure
         this.#received ??= await this.#subscribe()
         const next = await this.#received.next()
         this.#tokenRetries = 0
         if (next.done !== true) return next.value
       } catch (error) {
         if (this.isOver) break
+        if (this.#failure !== undefined) throw this.#failure
         // Retry if the access token expired while the connection was down. The next attempt asks the app for a new
         // token.
         const isExpired = hasErrorCode(error, 'AUTH_INVALID') && this.context.isTokenExpired?.() === true
@@ -140,6 +143,13 @@ export abstract class ResumedStream<Received, Event> extends EventStream<Event> 
       this.#received = undefined
     }
     return []
+  }
+
+  /** Ends the stream with this error, instead of resuming it. */
+  fail(error: Error): void {
+    this.#failure = error
+    this.#attempt.abort(error)
+    this.#end.reject(error)
   }
 
   /** Resubscribes on the client's current node. */

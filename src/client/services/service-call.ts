@@ -25,7 +25,7 @@ export interface ServiceContext {
   /** Returns the link to the cluster. Throws `CLIENT_DISCONNECTED` if there is none. */
   readonly link: () => ClusterLink
   /** Subscriptions and feeds that have not ended. */
-  readonly open: Set<Pick<Events<unknown>, 'close'>>
+  readonly open: Set<Pick<Events<unknown>, 'close'> & { fail?(error: Error): void }>
   /** Returns a signal that aborts when the client stops acting for its current end user. */
   readonly userChanged?: () => AbortSignal
   /**

@@ -228,7 +228,10 @@ export class ClientSession {
         const message = 'a gateway\'s URL needs an API key or an access token; "debros key issue" makes a key'
         throw new DebrosError('AUTH_REQUIRED', message)
       }
-      return await this.#node.identity.authenticate(credential, this.#init.host)
+      const { host, gatewayNamespace: namespace } = this.#init
+      const principal = await this.#node.identity.authenticate(credential, host)
+      if (namespace !== undefined) await this.#node.login.reserve?.({ principal, namespace })
+      return principal
     } catch (error) {
       const isUnauthenticated = error instanceof DebrosError && error.code === 'AUTH_REQUIRED'
       if (wantsLogin && isUnauthenticated) return LOGGING_IN

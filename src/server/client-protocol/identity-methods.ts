@@ -93,6 +93,8 @@ export const WALLET_METHODS: ClientMethods = {
     await services.login.revokeWalletKey(optionsOf(call))
     return NO_RESULT
   },
+  'login/reserve': async ({ services }, _bytes, call) =>
+    Uint8Array.of((await services.login.reserve?.(optionsOf(call))) ? 1 : 0),
   'grants/set': async ({ services }, bytes, call) => {
     const { wallet, rights } = decodeFrame('rights', () => ClientGrant.decode(bytes))
     await services.login.grant(wallet, rightsFromWire(rights), optionsOf(call))

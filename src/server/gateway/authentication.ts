@@ -2,7 +2,7 @@
 
 import type { IncomingHttpHeaders } from 'node:http'
 import { ANONYMOUS, type Credentials, isBound, isVisitor, type Principal } from '../../api/access/index.ts'
-import { DebrosError, errorMessage, hasErrorCode } from '../../base/index.ts'
+import { DEFAULT_NAMESPACE, DebrosError, errorMessage, hasErrorCode } from '../../base/index.ts'
 import { visitedNamespace } from '../../sql/portable/index.ts'
 import { hasCredentialInUrl, readCredentials } from '../http/index.ts'
 import { isConfigured, keyTextOf } from './configured-keys.ts'
@@ -43,10 +43,14 @@ interface AuthenticationRequest {
 export class Authentication {
   readonly #settings: GatewaySettings
   readonly #nodeWide: NodeWide
+  /** The configured namespaces that a stranger's wallet may have claimed, through another port. */
+  readonly #unreserved: Set<string>
 
   constructor(settings: GatewaySettings, nodeWide: NodeWide) {
     this.#settings = settings
     this.#nodeWide = nodeWide
+    this.#unreserved = new Set([settings, ...settings.apiKeys].map(({ namespace }) => namespace))
+    this.#unreserved.delete(DEFAULT_NAMESPACE)
   }
 
   /** A caller without a credential. */
@@ -61,8 +65,23 @@ export class Authentication {
 
   /** Authenticates the request's caller. Throws a 401 on failure, or a 429 after too many wrong passwords. */
   async identify(services: GatewayServices, request: AuthenticationRequest): Promise<GatewayCaller> {
-    const known = await this.recognize(services, request)
-    if (known !== undefined) return known
+    const caller =
+      (await this.recognize(services, request)) ?? (await this.#admitAnonymous(services, request))
+    if (this.#unreserved.has(caller.namespace)) await this.#reserve(services, caller)
+    return caller
+  }
+
+  async #reserve({ login }: GatewayServices, { principal, namespace }: GatewayCaller): Promise<void> {
+    if (principal.kind === 'wallet' || principal.kind === 'person') return
+    try {
+      if (await login.reserve?.({ principal, namespace })) this.#unreserved.delete(namespace)
+    } catch (error) {
+      // Nodes up to 0.3.0 cannot tell.
+      if (!hasErrorCode(error, 'RPC_METHOD_UNKNOWN')) throw error
+    }
+  }
+
+  async #admitAnonymous(services: GatewayServices, request: AuthenticationRequest): Promise<GatewayCaller> {
     const { requireAuth } = this.#settings
     if (requireAuth === true) throw missingKey()
     // By default, anonymous access depends on the caller's address. An explicit `requireAuth: false` admits everybody.
