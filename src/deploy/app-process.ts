@@ -10,8 +10,8 @@ import { isSingleExecutable } from '../base/index.ts'
 import type { ScheduledEvent } from '../client/index.ts'
 import { type AppLog, maskerOf, readOutputLines } from './app-log.ts'
 import { deployFailed } from './format/index.ts'
+import type { RecordLock } from './locks.ts'
 import { APP_FILES, type FromApp, machineMs, type StartApp, type ToApp } from './process/index.ts'
-import type { RecordLock } from './records.ts'
 
 export const APP_START_MS = 30_000
 const TICK_MS_MAX = 15 * 60_000

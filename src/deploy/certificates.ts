@@ -3,8 +3,8 @@ import { X509Certificate } from 'node:crypto'
 import { errorMessage } from '../base/index.ts'
 import { abortable } from '../base/system/index.ts'
 import type { HostedApp } from './hosted-app.ts'
+import { type Lockable, withLock } from './locks.ts'
 import { callMembers } from './members.ts'
-import type { Lockable } from './records.ts'
 
 const MINUTE_MS = 60_000
 /** Backoff after failed orders. Let's Encrypt allows five failed validations per hour. */
@@ -52,7 +52,7 @@ export async function renewCertificate(
   // order.
   const delayMs = (RETRY_MINUTES[Math.min(failures, RETRY_MINUTES.length - 1)] ?? 0) * MINUTE_MS
   const attempt = { ...state, failures: failures + 1, retryMs: Date.now() + delayMs }
-  await app.records.withLock<CertificateState>(`certificate ${host}`, attempt, async (lock) => {
+  await withLock<CertificateState>(app.records, `certificate ${host}`, attempt, async (lock) => {
     const signal = AbortSignal.any([lock.signal, stopping, AbortSignal.timeout(ORDER_MS)])
     try {
       const next = await abortable(order(app, host, directoryUrl, signal), signal)

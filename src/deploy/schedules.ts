@@ -7,7 +7,7 @@ import { pause } from '../base/system/index.ts'
 import type { AppProcess } from './app-process.ts'
 import { type AppSchedule, cronOf, type ScheduleRun } from './format/index.ts'
 import type { HostedApp } from './hosted-app.ts'
-import type { Lockable } from './records.ts'
+import { type Lockable, withLock } from './locks.ts'
 
 /** How often one scheduled run (tick) may crash its process before it is skipped, so that it cannot block later runs. */
 const CRASHES_MAX = 3
@@ -57,7 +57,7 @@ export async function runSchedule(
   const scheduledTime = progress.runningMs ?? dueTick(schedule, progress.throughMs, Date.now())
   if (scheduledTime === undefined) return
   const begun = { ...progress, runningMs: scheduledTime }
-  await records.withLock<Progress>(name, begun, async (lock) => {
+  await withLock<Progress>(records, name, begun, async (lock) => {
     const signal = AbortSignal.any([lock.signal, stopping])
     const finished = (error: string | undefined): Progress => {
       if (error !== undefined) log.add(`debros: the schedule "${schedule.cron}" failed: ${error}`)

@@ -1,7 +1,7 @@
 import type { ClusterService } from '../api/index.ts'
 import type { CatchUp, EndUsers, Identity, NamespaceChanges, Quotas } from '../auth/index.ts'
 import type { Logger } from '../base/index.ts'
-import type { Consensus } from '../cluster/index.ts'
+import type { Consensus, FeatureLevel } from '../cluster/index.ts'
 import type { Rpc } from '../p2p/index.ts'
 import type { DeploymentStore } from '../services/index.ts'
 import type { Content } from './format/index.ts'
@@ -14,6 +14,7 @@ export interface HostingNode {
   readonly deployments: DeploymentStore
   readonly cluster: Pick<ClusterService, 'ready'>
   readonly consensus: Pick<Consensus, 'config' | 'status'>
+  readonly featureLevel: Pick<FeatureLevel, 'inForce' | 'require'>
   readonly rpc: Rpc
   readonly catchUp: CatchUp
   readonly identity: Identity

@@ -1,6 +1,8 @@
 /** Three nodes compete for a record, while writes are slow, fail, or lose their response. The clock is simulated. */
+
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { createPrng } from '../../../src/base/index.ts'
+import { withLock } from '../../../src/deploy/locks.ts'
 import { AppRecords } from '../../../src/deploy/records.ts'
 
 const sleep = vi.hoisted(() => (ms: number) => new Promise((resolve) => setTimeout(resolve, ms)))
@@ -43,7 +45,7 @@ test.each([1, 2, 3])('locks - never have two holders, and work goes on (seed %i)
     for (;;) {
       await sleep(prng.between(0, 2_000))
       await records.refresh()
-      await records.withLock('job', {}, work).catch(() => {})
+      await withLock(records, 'job', {}, work).catch(() => {})
     }
   }
   for (let node = 0; node < 3; node++) void compete()
