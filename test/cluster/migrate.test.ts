@@ -176,8 +176,8 @@ test('migrate - finds lost indexes, and views and triggers that no longer compil
 })
 
 test('migrate - stops if a rebuild loses a vector index', async () => {
-  const create = 'CREATE TABLE t (v F32_BLOB(2));'
-  const index = (name) => `CREATE INDEX ${name} ON t (libsql_vector_idx(v));`
+  const create = 'CREATE TABLE t (v F32_BLOB(2), w F32_BLOB(2));'
+  const index = (name, on = 'v') => `CREATE INDEX ${name} ON t (libsql_vector_idx(${on}));`
   await values(create + index('Near'))
   const remake = `DROP TABLE t; ${create}`
   const cases: [first: string, second: string, code: number, ...checks: string[]][] = [
@@ -186,6 +186,11 @@ test('migrate - stops if a rebuild loses a vector index', async () => {
     [`DROP INDEX Near; ${remake}`, '', 0],
     ['ALTER TABLE t RENAME TO u', '', 0],
     [`DROP INDEX Near; ${index('"Near"')} ${remake}`, '', 3, 'lost-vector'],
+    ['ALTER TABLE t RENAME v TO x', '', 0],
+    [remake + index('near', `"V", 'metric=cos', 'max_neighbors=8'`), '', 0],
+    [`DROP INDEX near; ${index('near', "w, 'metric=l2'")}`, '', 0],
+    [remake + index('near', "v, 'METRIC=L2'"), '', 3, 'lost-vector'],
+    [remake, index('near', 'w'), 3, 'lost-vector'],
     [remake + index('other'), '', 3, 'lost-vector'],
     [`${remake} CREATE INDEX near ON t (length(v))`, '', 3, 'lost-vector'],
     [remake, '', 3, 'lost-vector'],

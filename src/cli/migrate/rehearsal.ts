@@ -116,7 +116,8 @@ function droppedBy(
     const creates = /^CREATE (?:UNIQUE )?(?:TRIGGER|INDEX) (?:IF NOT EXISTS )?/.exec(head.join(' '))
     const name = creates && tokenName(head[creates[0].split(' ').length - 1])
     // An index that was redefined, and is still there, has lost its old columns on purpose.
-    if (name && !after.indexes.some((index) => index.name === name)) dropped.delete(name)
+    if (name && !after.vectorIndexes.has(name) && !after.indexes.some((index) => index.name === name))
+      dropped.delete(name)
     else if (/^DROP (?:TRIGGER|INDEX) /.test(head.join(' ')))
       dropped.add(wordsOf(sql).findLast(({ name }) => name)?.name)
   }
@@ -189,14 +190,25 @@ function* lostIndexes(change: Change, existing: readonly string[]): Generator<Da
   }
 }
 
-/** Vector indexes are matched by name, because searches name them. */
+/** A vector index must keep its name, which searches use, and its column and metric, which decide their results. */
 function* lostVectorIndexes(change: Change, existing: readonly string[]): Generator<Damage> {
-  for (const [name, owner] of change.before.vectorIndexes) {
+  for (const [name, { table: owner, column, metric }] of change.before.vectorIndexes) {
     const table = change.successors.get(owner)
-    const isRepaired = ({ after, dropped }: Change, now: string): boolean =>
-      dropped.has(name) || !after.rows.has(now) || after.vectorIndexes.get(name) === now
+    const isRepaired = ({ after, dropped }: Change, now: string): boolean => {
+      if (dropped.has(name) || !after.rows.has(now)) return true
+      const index = after.vectorIndexes.get(name)
+      if (index?.table !== now || index.metric !== metric) return false
+      const isRenamed =
+        !after.columns.get(now)?.includes(column) && !change.before.columns.get(owner)?.includes(index.column)
+      return index.column === column || isRenamed
+    }
     if (table === undefined || !existing.includes(owner) || isRepaired(change, table)) continue
-    const message = `${table} loses the vector index ${name}, so vector_top_k would fail; create it again`
+    const other = change.after.vectorIndexes.get(name)
+    const message =
+      other?.table === table
+        ? `the vector index ${name} of ${table} changes from ${column} (${metric}) to ${other.column} (${other.metric}), ` +
+          'so vector_top_k would find other rows; if that is intended, use DROP INDEX first'
+        : `${table} loses the vector index ${name}, so vector_top_k would fail; create it again`
     yield { check: 'lost-vector', table, message, isRepaired }
   }
 }

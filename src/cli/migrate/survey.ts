@@ -2,7 +2,7 @@
  * Reads the facts about a database that a dry run compares before and after each migration. All names are in lower
  * case.
  */
-import { foldCase, quoteIdentifier, quoteString, RULE_CHECK } from '../../sql/portable/index.ts'
+import { foldCase, quoteIdentifier, quoteString, RULE_CHECK, wordsOf } from '../../sql/portable/index.ts'
 import type { MigrationConnection } from './connection.ts'
 
 export interface DatabaseSurvey {
@@ -20,10 +20,12 @@ export interface DatabaseSurvey {
   readonly failures: readonly Record<'table' | 'verb' | 'problem', string>[]
   readonly columns: ReadonlyMap<string, readonly string[]>
   readonly indexes: readonly SurveyedIndex[]
-  /** The table of each vector index. These are not in `indexes`. */
-  readonly vectorIndexes: ReadonlyMap<string, string>
+  /** The vector indexes by name. These are not in `indexes`. */
+  readonly vectorIndexes: ReadonlyMap<string, VectorIndex>
   readonly hasCounters: boolean
 }
+
+type VectorIndex = Readonly<Record<'table' | 'column' | 'metric', string>>
 
 interface SurveyedIndex extends Readonly<Record<'table' | 'name' | 'origin', string>> {
   readonly unique: number
@@ -42,6 +44,8 @@ const COLUMNS = `SELECT lower(t.name) AS owner, lower(c.name) AS name FROM sqlit
 const INDEXES = `SELECT lower(t.name) AS "table", lower(i.name) AS name, origin, i."unique", partial,
     (SELECT json_group_array(lower(name)) FROM pragma_index_info(i.name)) AS list
   FROM sqlite_schema t, pragma_index_list(t.name) i WHERE t.type = 'table'`
+const DEFINITIONS =
+  "SELECT lower(name) AS name, lower(tbl_name) AS owner, sql FROM sqlite_schema WHERE type = 'index'"
 const COUNTERS = "SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_sequence'"
 
 export async function surveyDatabase(connection: MigrationConnection): Promise<DatabaseSurvey> {
@@ -86,7 +90,21 @@ async function vectorIndexesOf(
     candidates.map(({ name }) => `EXPLAIN SELECT id FROM vector_top_k(${quoteString(name)}, NULL, 1)`),
   )
   const found = candidates.filter((_, at) => typeof results[at] === 'number')
-  return new Map(found.map(({ name, table }) => [name, table]))
+  if (found.length === 0) return new Map()
+  const definitions = await connection.rows<Record<'name' | 'owner' | 'sql', string>>(DEFINITIONS)
+  return new Map(
+    definitions
+      .filter(({ name }) => found.some((index) => index.name === name))
+      .map(({ name, owner, sql }) => [name, parseVectorIndex(owner, sql)]),
+  )
+}
+
+/** Reads the arguments of `libsql_vector_idx`. The last metric counts, and other options have no effect. */
+function parseVectorIndex(table: string, sql: string): VectorIndex {
+  const names = wordsOf(sql).flatMap(({ name }) => name || [])
+  const [column = '', ...options] = names.slice(names.lastIndexOf('libsql_vector_idx') + 1)
+  const isL2 = options.findLast((option) => option.startsWith('metric=')) === 'metric=l2'
+  return { table, column, metric: isL2 ? 'l2' : 'cosine' }
 }
 
 /** Finds broken views and triggers by compiling statements that use them, because SQLite resolves their names only then. */
