@@ -64,7 +64,7 @@ test.each([
 
 test('restore - a setting that was off stays off', async () => {
   await query('one', 'PRAGMA debros_extended_errors = ON')
-  expect(await restore('one', foreignFile())).not.toContain(ORPHANS)
+  expect(await restore('one', foreignFile())).toContain(ORPHANS)
   expect(await settings('one')).toEqual([0, 1])
 })
 
@@ -74,6 +74,15 @@ test('restore - reports the violations of a dump', async () => {
   await query('dump', 'PRAGMA debros_foreign_keys = ON')
   expect(await restore('dump', file)).toContain(ORPHANS)
   expect(await settings('dump')).toEqual([1, 0])
+})
+
+test.each([
+  ['plain', DUMP],
+  ['enforcing', `${DUMP} PRAGMA debros_foreign_keys = 1;`],
+])('restore - reports the violations of a dump in the new namespace %s', async (namespace, dump) => {
+  const file = join(temporaryDirectory(), 'dump.sql')
+  writeFileSync(file, dump)
+  expect(await debros(namespace, ['restore', file])).toContain(ORPHANS)
 })
 
 test('restore - says so if the settings may be off', async () => {

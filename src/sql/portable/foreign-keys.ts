@@ -65,8 +65,8 @@ export interface RestoreTarget {
 }
 
 /**
- * Runs an import, and turns the namespace's settings back on. They are in the database's header, which a SQLite file
- * replaces.
+ * Runs an import, turns the namespace's settings back on, and reports foreign key violations. The settings are in the
+ * database's header, which a SQLite file replaces.
  */
 export async function keepingSettings<T extends { readonly kind: string } | undefined>(
   target: RestoreTarget,
@@ -77,14 +77,27 @@ export async function keepingSettings<T extends { readonly kind: string } | unde
   const before = await settingsOn(query).catch(async (error: unknown) => {
     const names = STORED_SETTINGS.join(' and ')
     await note(`Cannot read ${names}, which a SQLite file may turn off: ${errorMessage(error)}`)
-    return new Set<StoredSetting>()
+    return undefined
   })
-  if (before.size === 0) return await load()
+  const result = await (before?.size ? loadAndTurnOn(target, before, load) : load())
+  if (before === undefined || !target.checksKeys || result?.kind === 'error') return result
+  const reportingErrors: Query = (statements) =>
+    query(statements).catch((error: unknown) => [{ kind: 'error', message: errorMessage(error) }])
+  for (const violation of await keyViolations(reportingErrors))
+    await note(`Foreign keys of ${violation.table}: ${describeViolation(violation)}.`)
+  return result
+}
+
+async function loadAndTurnOn<T extends { readonly kind: string } | undefined>(
+  target: RestoreTarget,
+  before: Set<StoredSetting>,
+  load: () => Promise<T>,
+): Promise<T> {
   const advice = `the namespace's settings may be off. Run: ${turningOn(before)}`
   const result = await load().catch(async (error: unknown) => {
     // The import may still be running, and would then turn the settings off again.
     if (!(error instanceof DebrosError) || error.outcome !== 'not-applied')
-      await note(`If the file was restored after all, ${advice}`)
+      await target.note(`If the file was restored after all, ${advice}`)
     throw error
   })
   if (result?.kind === 'error') return result
@@ -92,11 +105,6 @@ export async function keepingSettings<T extends { readonly kind: string } | unde
     const message = `the file was restored, but ${advice} (${errorMessage(cause)})`
     throw new DebrosError('SQL_FAILED', message, { cause, outcome: 'applied' })
   })
-  if (!target.checksKeys || !before.has('debros_foreign_keys')) return result
-  const reportingErrors: Query = (statements) =>
-    query(statements).catch((error: unknown) => [{ kind: 'error', message: errorMessage(error) }])
-  for (const violation of await keyViolations(reportingErrors))
-    await note(`Foreign keys of ${violation.table}: ${describeViolation(violation)}.`)
   return result
 }
 

@@ -52,6 +52,8 @@ export async function fakeServer(handler: Handler, status: object = STATUS): Pro
     const one = { method, url: decodeURIComponent(url), body: Buffer.concat(chunks).toString(), headers }
     // Every import first reads the namespace's settings, which rqlite does not have.
     if (one.body.startsWith('["PRAGMA debros_')) return void response.end('{"results":[{},{}]}')
+    // Afterwards, it looks for tables with foreign keys.
+    if (one.body.includes('pragma_foreign_key_list(t.name)')) return void response.end('{"results":[{}]}')
     if (welcomed || url !== '/status') asked.push(one)
     else {
       welcomed = true
