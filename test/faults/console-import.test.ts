@@ -24,6 +24,8 @@ test('console - imports a CSV file as the shell does, or says what is wrong with
   }
   await sql(
     'CREATE TABLE prices(id INTEGER PRIMARY KEY, name, price REAL, sold BOOLEAN)',
+    'CREATE TABLE tree(id INTEGER PRIMARY KEY ON CONFLICT IGNORE, parent INT REFERENCES tree)',
+    'PRAGMA debros_foreign_keys = ON',
     'CREATE TABLE copy(phone TEXT, photo BLOB, absent TEXT, empty TEXT, large)',
   )
   const page = await browser.newPage()
@@ -67,8 +69,16 @@ test('console - imports a CSV file as the shell does, or says what is wrong with
   expect(await submit.isDisabled(), 'consent holds only for the rows that were shown').toBe(true)
   await page.getByLabel('Accept the warnings').check()
   await submit.click()
-  await page.getByText('Imported 2 rows').waitFor()
+  await page.getByText('Imported 2 rows, read as Windows-1252').waitFor()
   expect(await sql('SELECT name, price FROM prices WHERE sold')).toEqual([['Thé', 12.5]])
+
+  await page.getByRole('button', { name: 'Import CSV' }).click()
+  await choose('id,parent\n1,9\n2,\n', 'tree')
+  await submit.click()
+  await page.getByText('Nothing was imported: FOREIGN KEY').waitFor()
+  await choose(`id,parent\n${Array.from({ length: 600 }, (_, i) => `${i},599\n`).join('')}1,\n`, 'tree')
+  await submit.click()
+  await page.getByText('Imported 600 rows; 1 row skipped').waitFor()
 
   const row = "SELECT '+49 30 1234' phone, x'00ff' photo, NULL absent, '' empty, 9223372036854775807 large"
   await page.getByRole('link', { name: 'SQL', exact: true }).click()

@@ -4,19 +4,26 @@ import { createReadStream } from 'node:fs'
 import { parse } from 'csv-parse'
 import { DebrosError } from '../../base/index.ts'
 import {
+  explainLoadError,
   type ImportOptions,
   type ImportPlan,
+  type ImportStatement,
+  type ImportTarget,
   importedLiteral,
   importStatements,
+  importSteps,
+  importSummary,
   planImport,
+  prefersTransaction,
   quoteString,
+  readImportTarget,
 } from '../../sql/portable/index.ts'
 import { type CommandArguments, type DotCommand, expandHome, usageError } from './dot-command.ts'
 import { loadStatements, TransactionSize } from './large-transaction.ts'
 import { renderRows } from './render.ts'
 import { requestFailed } from './responses.ts'
 import type { PlacedStatement, ShellSession } from './session.ts'
-import { readRows, sendTransaction } from './statements.ts'
+import { postTransaction, readRows } from './statements.ts'
 
 export const IMPORT: DotCommand = {
   name: '.import',
@@ -112,34 +119,70 @@ async function importCsv(session: ShellSession, command: ImportCommand): Promise
     ]
     throw new DebrosError('CSV_INVALID', lines.join('\n'))
   }
+  const target = await readImportTarget(table, (sql) => readRows(session, sql))
+  const job = { command, plan, target }
   if (isDryRun) await session.printLine(previewOf(plan))
-  else if (!(await write(session, () => statementsOf(plan, command)))) return
-  await session.remark(describe(plan, command))
-  for (const note of [...plan.doubts, ...plan.notes]) await session.explain(note)
+  const written = isDryRun ? {} : await write(session, job)
+  if (written === undefined) {
+    if (plan.assumedEncoding) await session.warn(`the file was read as ${plan.assumedEncoding}`)
+    return
+  }
+  await session.remark(describe(job, written))
+  for (const note of [...plan.doubts, ...plan.notes])
+    await (plan.assumedEncoding ? session.warn(note) : session.explain(note))
 }
 
-/** Sends a few statements as one request, and streams any more. Returns whether they were committed. */
-async function write(session: ShellSession, read: () => AsyncGenerator<PlacedStatement>): Promise<boolean> {
-  const statements: PlacedStatement[] = []
+interface ImportJob {
+  readonly command: ImportCommand
+  readonly plan: ImportPlan
+  readonly target: ImportTarget
+}
+
+interface Written {
+  /** The number of rows that SQLite inserted, if known. */
+  readonly inserted?: number
+}
+
+/** Sends a few statements as one request, and streams any more. Returns undefined unless they were committed. */
+async function write(session: ShellSession, job: ImportJob): Promise<Written | undefined> {
+  const {
+    command: { path, table },
+    plan,
+    target,
+  } = job
+  const statements: ImportStatement[] = []
   const size = new TransactionSize()
-  for await (const statement of read()) {
+  for await (const statement of importStatements(table, plan)) {
     statements.push(statement)
     size.add(statement)
-    if (size.isLarge) break
+    if (prefersTransaction(target) ? size.isLong : size.isLarge) return await load(session, job)
   }
-  if (!size.isLarge)
-    return statements.length === 0 || (await sendTransaction(session, statements, 'quiet commit'))
-  const loaded = await loadStatements(session, read)
+  if (statements.length === 0) return { inserted: 0 }
+  // An error at COMMIT is reported for the last statement, which therefore must not be a row.
+  const steps = importSteps(target, statements).concat({ sql: 'SELECT 1' })
+  const placed = steps.map(({ sql, lines }) => ({ sql, place: lines ? `${path}, ${lines}` : path }))
+  const results = await postTransaction(session, placed, 'commit')
+  const counts = results?.map((one, at) =>
+    one.kind === 'write' && steps[at]?.lines ? Number(one.rowsAffected) : 0,
+  )
+  return counts && { inserted: counts.reduce((sum, count) => sum + count) }
+}
+
+async function load(
+  session: ShellSession,
+  { command, plan, target }: ImportJob,
+): Promise<Written | undefined> {
+  const loaded = await loadStatements(session, () => statementsOf(plan, command))
   if (loaded === undefined) {
     throw requestFailed(
       'this file is too large for a user without the permission load; give one with --user-file',
     )
   }
   const { result, place } = loaded
-  if (result.kind !== 'error') return true
-  await session.reportSqlError(result.message, place)
+  if (result.kind !== 'error') return {}
+  await session.reportSqlError(explainLoadError(target, result.message), place ?? command.path)
   await session.explain('nothing was imported')
-  return false
+  return undefined
 }
 
 async function* statementsOf(
@@ -180,13 +223,13 @@ function previewOf({ header, targets, preview }: ImportPlan): string {
   return [...renderRows({ columns, rows }, 'column', { terminal: true, heading: String })].join('').trimEnd()
 }
 
-function describe(
-  { count, isNew, targets, separator }: ImportPlan,
-  { table, isDryRun }: ImportCommand,
-): string {
+function describe({ command: { table, isDryRun }, plan, target }: ImportJob, { inserted }: Written): string {
+  const { count, isNew, targets, separator, assumedEncoding } = plan
   const { length } = targets.filter(Boolean)
   const into = isNew ? `the new table ${table}, with ${length} ${length === 1 ? 'column' : 'columns'}` : table
   const how = separator === ',' ? '' : `, separated by ${separator === '\t' ? 'tabs' : separator}`
   const verb = isDryRun ? 'would be imported' : 'imported'
-  return `${count.toLocaleString('en')} ${count === 1 ? 'row' : 'rows'} ${verb} into ${into}${how}`
+  const read = assumedEncoding ? `, read as ${assumedEncoding}` : ''
+  const { rows, caveats } = importSummary(target, count, inserted)
+  return `${rows} ${verb} into ${into}${how}${read}${caveats}`
 }

@@ -22,7 +22,12 @@ export class TransactionSize {
 
   /** Whether the statements might not fit in one request. */
   get isLarge(): boolean {
-    return this.#statements > STATEMENTS_MAX || this.#chars > CHARS_MAX
+    return this.#statements > STATEMENTS_MAX || this.isLong
+  }
+
+  /** Whether they might not fit even if merged into fewer statements. */
+  get isLong(): boolean {
+    return this.#chars > CHARS_MAX
   }
 }
 

@@ -168,7 +168,12 @@ export class ShellSession {
 
   /** Prints a follow-up note to an error, such as that the transaction was rolled back. */
   async explain(line: string): Promise<void> {
-    if (this.interactive || !this.actsAsRqlite) await writeText(this.#init.errors, `${line}\n`)
+    if (this.interactive || !this.actsAsRqlite) await this.warn(line)
+  }
+
+  /** Prints where errors go, even in scripts for rqlite. */
+  async warn(line: string): Promise<void> {
+    await writeText(this.#init.errors, `${line}\n`)
   }
 
   /** Reports a rejected statement. */

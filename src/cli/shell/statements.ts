@@ -70,7 +70,7 @@ async function trySetting(session: ShellSession, sql: string): Promise<ShellResu
 export async function sendTransaction(
   session: ShellSession,
   statements: readonly PlacedStatement[],
-  end: 'commit' | 'rollback' | 'quiet commit',
+  end: 'commit' | 'rollback',
 ): Promise<boolean> {
   const sql = statements.map((statement) => statement.sql)
   const loaded = end === 'commit' ? await loadLargeTransaction(session, statements) : undefined
@@ -83,18 +83,8 @@ export async function sendTransaction(
     await session.confirm('ok')
     return true
   }
-  // Force a rollback by making the request fail: ROLLBACK is an error inside a transactional request.
-  const sent = end === 'rollback' ? [...sql, 'ROLLBACK'] : sql
-  const results = (await post(session, sent, { transaction: '' })).map(parseResult)
-  const failure = results.findIndex(({ kind }) => kind === 'error')
-  const failed = results[failure]
-  if (failed?.kind === 'error' && failure < sql.length) {
-    await session.reportSqlError(failed.message, statements[failure]?.place)
-    await session.explain('the transaction was rolled back')
-    return false
-  }
-  if (results.length !== sent.length) throw unexpectedResults(results.length)
-  if (end === 'quiet commit') return true
+  const results = await postTransaction(session, statements, end)
+  if (results === undefined) return false
   let written: Written | undefined
   for (const [at, result] of results.entries()) {
     if (result.kind === 'rows') await showRows(session, result)
@@ -107,8 +97,35 @@ export async function sendTransaction(
   return true
 }
 
+/** Runs the statements atomically in one request. Returns their results, or reports the failure and returns undefined. */
+export async function postTransaction(
+  session: ShellSession,
+  statements: readonly PlacedStatement[],
+  end: 'commit' | 'rollback',
+): Promise<readonly ShellResult[] | undefined> {
+  const sql = statements.map((statement) => statement.sql)
+  // Force a rollback by making the request fail: ROLLBACK is an error inside a transactional request.
+  const sent = end === 'rollback' ? [...sql, 'ROLLBACK'] : sql
+  const results = (await post(session, sent, { transaction: '' })).map(parseResult)
+  const failure = results.findIndex(({ kind }) => kind === 'error')
+  const failed = results[failure]
+  if (failed?.kind === 'error' && failure < sql.length) {
+    // The last statement also gets the error of a deferred foreign key, which any statement may have violated.
+    const mayBeDeferred = failure === sent.length - 1 && failed.message.startsWith('FOREIGN KEY')
+    await session.reportSqlError(
+      failed.message,
+      mayBeDeferred ? placesOf(statements) : statements[failure]?.place,
+    )
+    await session.explain('the transaction was rolled back')
+    return undefined
+  }
+  if (results.length !== sent.length) throw unexpectedResults(results.length)
+  return results
+}
+
 function placesOf(statements: readonly PlacedStatement[]): string | undefined {
   const [from, to] = [statements[0]?.place, statements.at(-1)?.place]
+  if (from === to || !/line \d+$/.test(to ?? '')) return to
   return from?.replace(/line (\d+)$/, `lines $1 to ${to?.replace(/.* /, '')}`)
 }
 

@@ -22,6 +22,8 @@ export interface ImportPlan extends CsvLayout {
   /** Whether the table has to be created. */
   readonly isNew: boolean
   readonly separator: string
+  /** The encoding, if it is only a guess. */
+  readonly assumedEncoding: string | undefined
   readonly count: number
   readonly preview: readonly ImportedRow[]
   readonly notes: readonly string[]
@@ -48,7 +50,12 @@ export async function planImport(
   options: ImportOptions,
 ): Promise<ImportPlan> {
   const ofFile = new Findings()
-  const { from, hasExactQuotes, separator, read } = await openCsv(bytes, parse, options, ofFile)
+  const { from, hasExactQuotes, separator, assumedEncoding, read } = await openCsv(
+    bytes,
+    parse,
+    options,
+    ofFile,
+  )
   const first: NumberedRow[] = []
   for await (const row of read()) {
     const fields = from === 'console' ? row.fields.map(unescapeFormula) : row.fields
@@ -81,7 +88,17 @@ export async function planImport(
     for await (const row of rows(ofRows)) if (count++ < PREVIEW_ROWS) preview.push(row)
     const notes = [...ofFile.messages('note'), ...ofRows.messages('note')]
     const doubts = [...ofFile.messages('doubt'), ...ofRows.messages('doubt')]
-    return { ...layout, isNew: options.columns === undefined, separator, count, preview, notes, doubts, rows }
+    return {
+      ...layout,
+      isNew: options.columns === undefined,
+      separator,
+      assumedEncoding,
+      count,
+      preview,
+      notes,
+      doubts,
+      rows,
+    }
   }
   const plan = await survey()
   // Spreadsheets separate with semicolons where the comma is the decimal mark.
@@ -90,7 +107,7 @@ export async function planImport(
   return changed.length > 0 ? await survey() : plan
 }
 
-interface CsvFile extends Pick<ValueOptions, 'from'> {
+interface CsvFile extends Pick<ValueOptions, 'from'>, Pick<ImportPlan, 'assumedEncoding'> {
   readonly hasExactQuotes: boolean
   readonly separator: string
   /** Yields the rows that are neither skipped nor empty. */
@@ -140,7 +157,9 @@ async function openCsv(
       else findings?.add('note', row.line, 'no values: empty rows are not imported')
     }
   }
-  return { from, hasExactQuotes, separator, read }
+  const assumedEncoding =
+    options.encoding === undefined && encoding === 'windows-1252' ? 'Windows-1252' : undefined
+  return { from, hasExactQuotes, separator, assumedEncoding, read }
 }
 
 function checkShape(

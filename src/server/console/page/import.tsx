@@ -4,18 +4,26 @@ import { parse } from 'csv-parse/browser/esm'
 import type { JSX } from 'preact'
 import { useEffect, useMemo, useState } from 'preact/hooks'
 import {
+  explainLoadError,
   type ImportOptions,
   type ImportPlan,
   type ImportStatement,
+  type ImportTarget,
   importStatements,
+  importSteps,
+  importSummary,
   planImport,
+  prefersTransaction,
+  readImportTarget,
 } from '../../../sql/portable/index.ts'
-import { importInBatches } from './batch-import.ts'
+import type { SqlAnswer } from '../contract.ts'
+import { fitsTransaction, importInBatches } from './batch-import.ts'
 import { CallFailed, type Connection } from './connection.ts'
 import { ImportPreview } from './import-preview.tsx'
-import { bytesText, countText, Dialog, Field, Form, Input, Problem } from './parts.tsx'
+import { bytesText, Dialog, Field, Form, Input, Problem } from './parts.tsx'
 import { textOf, useAction, useReason, useShared } from './state.tsx'
 import type { Table } from './table-sql.ts'
+import { textOfCell } from './values.tsx'
 
 /** The maximum file size. It is limited because the page holds several copies of the file in memory. */
 const FILE_BYTES_MAX = 100_000_000
@@ -74,15 +82,30 @@ function ImportDialog({ tables, done, close }: ImportInit & { readonly close: ()
     setFormat({ ...format, ...changed })
     setProblem(undefined)
   }
+  /** Returns the number of rows that SQLite inserted, if known. */
+  const write = async (
+    target: ImportTarget,
+    statements: readonly ImportStatement[],
+  ): Promise<number | undefined> => {
+    const mayLoad = session.may.load === true
+    if (!mayLoad || (session.may.write === true && prefersTransaction(target))) {
+      const steps = importSteps(target, statements)
+      if (!mayLoad || fitsTransaction(steps)) return await importInBatches(connection, steps, setProgress)
+    }
+    await load(connection, target, statements)
+    return undefined
+  }
   const run = async (): Promise<void> => {
     if (!isReady) return
     setProblem(undefined)
     try {
       const statements: ImportStatement[] = []
       for await (const statement of importStatements(name.trim(), plan)) statements.push(statement)
-      if (session.may.load === true) await load(connection, statements)
-      else await importInBatches(connection, statements, setProgress)
-      say(`Imported ${countText(plan.count, 'row')}`)
+      const target = await readImportTarget(name.trim(), async (sql) =>
+        existing ? await rowsOf(connection, sql) : [],
+      )
+      const { rows, caveats } = importSummary(target, plan.count, await write(target, statements))
+      say(`Imported ${rows}${plan.assumedEncoding ? `, read as ${plan.assumedEncoding}` : ''}${caveats}`)
       done(name.trim())
       close()
     } catch (error) {
@@ -220,13 +243,23 @@ async function* chunksOf(file: File, signal: AbortSignal): AsyncGenerator<Uint8A
   }
 }
 
-async function load(connection: Connection, statements: readonly ImportStatement[]): Promise<void> {
+async function rowsOf(connection: Connection, sql: string): Promise<string[][]> {
+  const [result] = (await connection.call<SqlAnswer>('sql', { statements: [{ sql }] })).results
+  if (result?.kind === 'error') throw new Error(result.message)
+  return result?.kind === 'rows' ? result.rows.map((row) => row.map((cell) => textOfCell(cell))) : []
+}
+
+async function load(
+  connection: Connection,
+  target: ImportTarget,
+  statements: readonly ImportStatement[],
+): Promise<void> {
   const text = new Blob(statements.map(({ sql }) => `${sql};\n`))
   const { signal } = new AbortController()
   const answer = (await connection.upload('restore', text, () => {}, signal)) as {
     readonly error?: string
   }
-  if (answer.error !== undefined) throw new Error(located(answer.error, statements))
+  if (answer.error !== undefined) throw new Error(explainLoadError(target, located(answer.error, statements)))
 }
 
 /** Maps the SQL line number in the node's error to the line of the CSV file. */

@@ -121,7 +121,7 @@ async function withPrices(line: string, content: string) {
   ]
   const { port, asked } = await fakeServer(
     ({ url }) =>
-      url.startsWith('/db/query') ? [{ columns: ['name', 'type', 'notnull'], types: [], values }] : [{}],
+      url.startsWith('/db/query') ? [{ columns: ['name', 'type', 'notnull'], types: [], values }] : [{}, {}],
     DEBROS_STATUS,
   )
   const result = await shell(port, [`.import ${line} ${saved(content)} t`])
@@ -151,14 +151,27 @@ test.each(['--yes', '--skip 1', '--columns name,price --decimal comma'])(
   async (flags) => {
     expect(await withPrices(flags, TEA)).toMatchObject({
       code: 0,
-      written: [`INSERT INTO "t"("name", "price") VALUES('Tea',12.50)`],
+      written: [`INSERT INTO "t"("name", "price") VALUES('Tea',12.50)`, 'SELECT 1'],
     })
   },
 )
 
 test('the option that a doubt suggests - works as it is printed', async () => {
   const [option] = /--null .*/.exec((await withPrices('', '\\N,1\n')).stderr)
-  expect((await withPrices(option, '\\N,1\n')).written).toEqual([expect.stringContaining('(NULL,1)')])
+  expect((await withPrices(option, '\\N,1\n')).written).toEqual([
+    expect.stringContaining('(NULL,1)'),
+    'SELECT 1',
+  ])
+})
+
+test('an assumed encoding - is named, also in scripts for rqlite', async () => {
+  const { port } = await fakeServer(({ url }) => (url.startsWith('/db/query') ? [{}] : [{}, {}, {}]))
+  const line = `.import ${saved(bytes('name\nDvo\xf8\xe1k\n', 'latin1'))} t`
+  expect((await shell(port, [line])).stdout).toContain('read as Windows-1252')
+  expect((await shell(port, ['.mode csv', line], { command: 'rqlite' })).out).toContain(
+    'read as Windows-1252',
+  )
+  expect((await shell(port, [`${line} --encoding windows-1250`])).out).not.toContain('read as')
 })
 
 test('--dry-run - only shows the rows', async () => {
@@ -212,6 +225,7 @@ test('a few rows - are one transaction, whose error names the line of the file',
     `INSERT INTO "t"("a", "b") VALUES('1','''x''')`,
     `INSERT INTO "t"("a", "b") VALUES('2','y\nz')`,
     `INSERT INTO "t"("a", "b") VALUES('2','3')`,
+    'SELECT 1',
   ])
   expect(asked.at(-1)?.url).toContain('transaction')
   expect([code, stderr]).toEqual([
@@ -273,16 +287,16 @@ test('--exported - reverses what the shell writes', async () => {
     ({ url }) =>
       url.startsWith('/db/query')
         ? [{ columns: ['name', 'type', 'notnull'], types: [], values }]
-        : [{}, {}, {}],
+        : [{}, {}, {}, {}],
     DEBROS_STATUS,
   )
   const path = saved('t,r,b,f\nNULL,-Infinity,AP8=,true\n"NULL",NULL,"[0,255]",NULL\n"","","",""\n')
   await shell(port, [`.import --exported ${path} t`])
-  expect(JSON.parse(asked.at(-1).body).map((sql) => sql.split('VALUES')[1])).toEqual([
-    "(NULL,-9e999,x'00ff',1)",
-    "('NULL',NULL,x'00ff',NULL)",
-    "('','',x'','')",
-  ])
+  expect(
+    JSON.parse(asked.at(-1).body)
+      .slice(0, -1)
+      .map((sql) => sql.split('VALUES')[1]),
+  ).toEqual(["(NULL,-9e999,x'00ff',1)", "('NULL',NULL,x'00ff',NULL)", "('','',x'','')"])
 })
 
 test.each([
