@@ -43,18 +43,19 @@ static int findTableInSelect(Walker *pWalker, Select *p){
   return WRC_Continue;
 }
 
-/* Whether rules use views, and any view reads the table. */
+/* Whether rules use views, and any view or virtual table reads the table, or a trigger may copy from it. */
 static int isBehindViews(Table *pTab){
   Walker walker = {.xExprCallback = sqlite3ExprWalkNoop, .xSelectCallback = findTableInSelect, .u.pTab = pTab};
   HashElem *p;
-  int usesViews = 0;
+  int i, usesViews = 0;
   for(p=sqliteHashFirst(&pTab->pSchema->tblHash); p; p=sqliteHashNext(p)){
     Table *pView = sqliteHashData(p);
+    for(i=0; IsVirtual(pView) && i<pView->u.vtab.nArg; i++) walker.eCode |= mentions(pView->u.vtab.azArg[i], pTab->zName);
     if( !IsView(pView) ) continue;
     usesViews = usesViews || sqlite3HashFind(&rls.targets, pView->zName) || isInRules(pView->zName);
     sqlite3WalkSelect(&walker, pView->u.view.pSelect);
   }
-  return usesViews && walker.eCode;
+  return usesViews && (walker.eCode || pTab->pTrigger);
 }
 
 /* Whether the caller's access may depend on the key. Other keys, such as those of a log without an index, cost nothing. */
@@ -124,6 +125,30 @@ static void codeTrackChild(Parse *pParse, FKey *pKey, int iCur, int regRow, int 
   sqlite3VdbeAddOp3(v, OP_MakeRecord, regId, 2+nPk, regArgs);
   sqlite3VdbeAddOp2(v, OP_Integer, isWaiting, regArgs+1);
   sqlite3VdbeAddFunctionCall(pParse, 0, regArgs, regArgs+2, 2, &track, 0);
+}
+
+/* Called for a written child without a parent. An update that keeps its key, as a trigger's may, leaves an orphan an orphan. */
+static void codeChildWithoutParent(Parse *pParse, FKey *pKey, const int *aiCol, int regNew){
+  Vdbe *v = pParse->pVdbe;
+  const int regOld = pParse->regUpdated;
+  int i, changed, done;
+  if( !isGuardedKey(pParse->db, pKey) ) return;
+  changed = sqlite3VdbeMakeLabel(pParse);
+  done = sqlite3VdbeMakeLabel(pParse);
+  for(i=0; regOld && i<pKey->nCol; i++){
+    const int offset = 1 + sqlite3TableColumnToStorage(pKey->pFrom, aiCol[i]);
+    sqlite3VdbeAddOp3(v, OP_Ne, regOld+offset, changed, regNew+offset);
+    sqlite3VdbeChangeP5(v, SQLITE_NULLEQ);
+  }
+  if( regOld ) sqlite3VdbeGoto(v, done);
+  sqlite3VdbeResolveLabel(v, changed);
+  codeTrackChild(pParse, pKey, 0, regNew, 1);
+  sqlite3VdbeResolveLabel(v, done);
+}
+
+/* Whether INSERT ... SELECT * must not copy records directly, which would skip the check. */
+static int mayAdopt(const sqlite3 *db, Table *pParent){
+  return db==rls.db && sqlite3FkReferences(pParent)!=0;
 }
 
 /* Called for a parent row with a new key. Fails the statement if a child refers to that key without waiting for it. */

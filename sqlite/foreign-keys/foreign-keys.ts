@@ -8,6 +8,8 @@ const DECLARATIONS: readonly Change[] = [
     static void codeWaitingChild(Parse*, FKey*);
     static void suspectOrphans(Vdbe*, const VdbeOp*, int isEmpty);
     static void codeTrackChild(Parse*, FKey*, int iCur, int regRow, int isWaiting);
+    static void codeChildWithoutParent(Parse*, FKey*, const int *aiCol, int regNew);
+    static int mayAdopt(const sqlite3*, Table*);
     static void codeAdoptionCheck(Parse*, Table*, FKey*, int regNew);
     static void forgetWaitingChildren(const sqlite3*);
     static void forgiveOrphans(Vdbe*);
@@ -50,7 +52,11 @@ const NEW_KEYS: readonly Change[] = [
 ]
 
 const ADOPTION: readonly Change[] = [
-  after('  u8 nTempReg;', 'u8 detachesChildren;'),
+  after('  u8 nTempReg;', 'u8 detachesChildren; int regUpdated;'),
+  // An UPDATE checks its old row, and then its new one.
+  start('sqlite3FkCheck', 'if( aChange==0 || regOld ) pParse->regUpdated = regOld;'),
+  start('xferOptimization', 'if( mayAdopt(pParse->db, pDest) ) return 0;'),
+  ['pTab==pFKey->pFrom && nIncr>0', 'pTab==pFKey->pFrom && nIncr>=0'],
   before(
     '        fkScanChildren(pParse, pSrc, pTab, pIdx, pFKey, aiCol, regOld, 1);',
     'pParse->detachesChildren = aChange==0 && (eAction==OE_Cascade || eAction==OE_SetNull);',
@@ -68,7 +74,7 @@ const VIOLATIONS: readonly Change[] = [
   [
     `}\n    ${COUNTER}`,
     `}
-    if( nIncr>0 ) codeTrackChild(pParse, pFKey, 0, regData, 1);
+    if( nIncr>0 ) codeChildWithoutParent(pParse, pFKey, aiCol, regData);
     codeViolation(pParse, pFKey, nIncr);`,
   ],
   // In fkScanChildren(), where nIncr is 0 for codeAdoptionCheck().

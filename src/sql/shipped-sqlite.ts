@@ -47,7 +47,7 @@ const BUILDS = {
     areDrawsAlike: true,
   },
   'rules-7': {
-    sha256: '131f3f2abbe34c2890e9144019c78e8a4bac06c07c73ccfd509a7191ea0d15ea',
+    sha256: 'e78bf7bbca68a011dfc75955a57c6e7874a56b78c27b3e7414e3f71bc9c92a64',
     areDrawsAlike: true,
   },
 } as const satisfies Readonly<Record<string, BuildFacts>>

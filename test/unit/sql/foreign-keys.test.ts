@@ -173,6 +173,7 @@ describe.for([
   test.for([
     ['', INSERT, INSERT],
     ['', 'UPDATE p SET id = id'],
+    [DEFERRED, 'UPDATE c SET p = 1', 'DELETE FROM p', 'INSERT INTO p VALUES (1, 0)'],
     ['ON UPDATE CASCADE', 'UPDATE p SET id = id', 'UPDATE p SET id = 7'],
     [DEFERRED, 'DELETE FROM p', 'INSERT INTO p VALUES (1, 0)'],
     [DEFERRED, 'INSERT INTO c (id, p) VALUES (3, 9), (4, 9)', 'INSERT INTO p VALUES (9, 0)'],
@@ -186,9 +187,30 @@ describe.for([
     const view = 'CREATE VIEW v AS WITH w AS (SELECT p FROM c) SELECT a FROM p JOIN w ON w.p = id'
     for (const access of [
       `${view}; INSERT INTO debros_rules VALUES ('v', 'read', 'a = 0')`,
+      "CREATE VIRTUAL TABLE f USING fts5 (p, content=c); CREATE VIEW v AS SELECT p FROM f; INSERT INTO debros_rules VALUES ('v', 'read', 'p > 0')",
       `CREATE TABLE d (x); ${allow('d', 'x IN (SELECT C.id FROM C JOIN p ON p.id = C.p)')}`,
     ])
       expect(run(start('', access), ADOPT)).toContain('deleted parent')
+  })
+
+  test.for(['INSERT INTO p SELECT * FROM d', `UPDATE c SET p = p; ${ADOPT}`])(
+    'nor through the trigger %s',
+    (body) => {
+      const db = start(DEFERRED)
+      db.execute(
+        PARENT.replace(' p ', ' d '),
+        allow('d'),
+        `CREATE TRIGGER t AFTER INSERT ON d BEGIN ${body}; END`,
+      )
+      expect(run(db, 'INSERT INTO d VALUES (2, 0)')).toContain('deleted parent')
+    },
+  )
+
+  test.for(['', 'WITHOUT ROWID'])('can save a row that is its own parent %s', (kind) => {
+    const db = start()
+    db.execute(`CREATE TABLE s (id TEXT PRIMARY KEY, p TEXT REFERENCES s) ${kind}`, allow('s', 'p NOTNULL'))
+    const rows = "INSERT INTO s VALUES ('b', 'a'), ('a', NULL), ('c', 'c')"
+    expect(run(db, rows, 'UPDATE s SET id = id', 'UPDATE s SET id = id, p = p')).not.toContain('error')
   })
 
   test('pays nothing for a key that no rule reads', () => {
