@@ -127,3 +127,12 @@ test("nor does the client library, through the gateway's URL", async () => {
   await using client = newClient({ appName: 'shop', url: node.gatewayUrl, apiKey })
   await expect(client.storage().put('k', 'v')).rejects.toMatchObject({ code: 'NAMESPACE_CLAIMED' })
 })
+
+test('a configured API key is not registered in a claimed namespace', async () => {
+  await using node = await createNode({ dataDir: new MemoryDataDir() })
+  await signIn(node, 'other')
+  const apiKeys = ['other', 'unused'].map((namespace) => ({ text: `key-${namespace}`, namespace }))
+  await startGateway(() => node, { apiKeys })
+  await expect.poll(() => node.identity.list({ namespace: 'unused' })).toHaveLength(1)
+  expect(await node.identity.list({ namespace: 'other' })).toEqual([])
+})

@@ -1,6 +1,6 @@
 /** Runs a gateway without a node until it receives a signal to stop. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Counters, errorMessage, hasErrorCode, type Logger } from '../../base/index.ts'
+import { Counters, errorMessage, hasErrorCode, type Logger, TIMER_MS_MAX } from '../../base/index.ts'
 import { defaultBootstrapPeers } from '../../client/index.ts'
 import type { GatewaySection } from '../../node/config/index.ts'
 import { createRelay } from '../../server/client-protocol/index.ts'
@@ -49,10 +49,7 @@ export async function runGateway(
     await server.start()
     logger.info({ peers: bootstrapPeers.join(', ') }, 'the gateway forwards requests to these nodes')
     void watchNodes((limit) => services.network.getStatus({ signal: limit }), { logger, signal })
-    // The first request does this too, but a stranger could be quicker.
-    services.login.reserve?.({ signal }).catch((error: unknown) => {
-      if (hasErrorCode(error, 'NAMESPACE_CLAIMED')) logger.error({}, errorMessage(error))
-    })
+    void reserveNamespace(services, logger, signal)
     await untilAborted(signal)
     logger.info({}, 'stopping')
   } finally {
@@ -61,6 +58,19 @@ export async function runGateway(
     await services.close()
   }
   return EXIT_OK
+}
+
+/** The first request does this too, but a stranger could be quicker. */
+async function reserveNamespace(
+  { login }: CallerServices,
+  logger: Logger,
+  signal: AbortSignal,
+): Promise<void> {
+  try {
+    await login.reserve?.({ signal, timeoutMs: TIMER_MS_MAX }) // the nodes may start much later
+  } catch (error) {
+    if (hasErrorCode(error, 'NAMESPACE_CLAIMED')) logger.error({}, errorMessage(error))
+  }
 }
 
 /**
