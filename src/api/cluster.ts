@@ -140,6 +140,8 @@ export interface ClusterService {
    * member has applied it, or may have.
    */
   skipEntry?(index: number, options?: SkipEntryOptions): Promise<void>
+  /** Changes the cluster secret, in one log entry. All members must respond. Rejects with `SECRET_CHANGE_REFUSED`. */
+  changeSecret?(change: SecretChange): Promise<SecretChanged>
   /**
    * Takes a snapshot of this node's data and truncates its log, whatever the thresholds. Rejects with:
    * - `CALL_TIMEOUT` (unknown), after 5 minutes by default: the snapshot may still be taken;
@@ -183,4 +185,20 @@ export interface SkipEntryOptions {
   readonly whole?: boolean | undefined
   /** The ids of members that need not respond. They must never start with their data again. @default none */
   readonly lost?: readonly string[] | undefined
+}
+
+/**
+ * `rotate` switches to the `next:` secret of the nodes. `reset` continues after a secret was lost, and needs `discard`
+ * if any record of an app cannot be decrypted.
+ */
+export type SecretChange = { readonly kind: 'rotate' } | { readonly kind: 'reset'; readonly discard: boolean }
+
+export interface SecretChanged {
+  /** How many records were encrypted again. */
+  readonly resealed: number
+  readonly discarded: readonly string[]
+  /** Members that have not confirmed the change, and may accept the old secret until they catch up. */
+  readonly pending: readonly string[]
+  /** Members whose file or variable still starts with the old secret. */
+  readonly stale: readonly string[]
 }

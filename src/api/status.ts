@@ -250,6 +250,8 @@ export interface CheckupFindings {
   readonly disk?: DiskSpace | undefined
   /** Problems of deployed apps. Each begins with the namespace. */
   readonly appProblems?: readonly string[]
+  /** What is wrong with the node's cluster secret, and how to fix it. */
+  readonly secretProblem?: string | undefined
   /** Statements that SQLite has failed to plan since the node started: a namespace, a space and a count. */
   readonly internalErrors?: readonly string[]
   /** The log entry before which the node waits, because it cannot apply it. 0 if there is none. */

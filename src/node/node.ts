@@ -188,10 +188,12 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
       { dataDir, logger },
       {
         given: init.clusterSecret,
+        reread: init.rereadClusterSecret,
         isKept: init.keepClusterSecret,
         hasOthers: stored?.clusterId !== undefined || this.#joinAddresses.exist,
       },
     )
+    await init.onClusterSecret?.(secret.value)
     // I/O workers only call this after a client's handshake, by which time `#clients` is set.
     const callable = clientsCallable(() => this.#clients as ClientServer)
     const network = await openNetwork({ dataDir, secret, joinHandler, cleanup, callable }, init)
@@ -245,7 +247,11 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
       openTunnel,
       own: { ...parts, ...embedded },
     }
-    init.hosting?.attach({ ...parts, secret: () => secret.required() })
+    init.hosting?.attach({
+      ...parts,
+      secret: () => services.secretWatch.required(),
+      knownSecrets: () => secret.known,
+    })
     cleanup.add('apps', async () => await init.hosting?.stop())
 
     if (bootstraps) await dataDir.writeIdentity({ nodeId, clusterId })
@@ -324,13 +330,14 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
 
   async #becomeReady(
     { consensus, archive, ...machines }: Raft,
-    { cluster, outbound, identity }: Services,
+    { cluster, outbound, identity, secretWatch }: Services,
     start: { readonly contact: Contact; readonly company: number; readonly selfId: string },
   ): Promise<void> {
     const { contact, company, selfId } = start
     const { signal } = this.#lifetime
     const { electionTimeoutMs } = this.#init.raft
     await untilReady({ consensus, contact }, { electionTimeoutMs, company, signal })
+    if (!signal.aborted) await secretWatch.caughtUp()
     try {
       await outbound.restore(signal)
     } catch (error) {

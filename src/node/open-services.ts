@@ -70,6 +70,8 @@ import type { Cleanup } from './lifecycle.ts'
 import type { Network } from './open-network.ts'
 import type { ClusterPlace, Raft, RaftListeners } from './open-raft.ts'
 import { Outbound } from './outbound.ts'
+import { SecretChanges } from './secret/secret-changes.ts'
+import { SecretWatch } from './secret/secret-watch.ts'
 import { Cluster } from './status/cluster-service.ts'
 import { Maintenance } from './status/maintenance.ts'
 
@@ -315,6 +317,14 @@ function createCluster(
   const access = new AccessCopy(system, { id: clusterId, ancestors })
   const staging = { servedBy, version, stagingDirectory }
   const deployments = new DeploymentStore(core)
+  const sealing = { ...core, deployments, secret: clusterSecret }
+  const secretWatch = new SecretWatch({
+    ...sealing,
+    onChange: async (secret) => {
+      await init.onClusterSecret?.(secret)
+    },
+  })
+  const secretChanges = new SecretChanges({ ...sealing, secretWatch, catchUp: parts.catchUp })
   const backups = new ClusterBackups(
     {
       ...core,
@@ -387,6 +397,8 @@ function createCluster(
       ...network,
       ...core,
       changes,
+      secretChanges,
+      secretWatch,
       duplicates,
       dataDir,
       backups,
@@ -444,6 +456,7 @@ function createCluster(
   const namespaces = new Namespaces({ ...core, ...parts, usage, erase: (...call) => erasure.erase(...call) })
   return {
     deployments,
+    secretWatch,
     namespaces,
     outbound,
     archiveCopy,
@@ -464,7 +477,7 @@ function createPeers(
 ) {
   // If this node has no cluster secret, give discovery a random one. Members still authenticate each other by their
   // keys.
-  const secret = clusterSecret.value ?? randomUUID()
+  const secret = (): string => clusterSecret.value ?? randomUUID()
   const book = new PeerBook({ store: dataDir.seenNodes, logger: network.logger })
   const discovery = new Discovery(
     { ...network, book },
@@ -495,6 +508,8 @@ async function startServices(
     touch: (limits) => parts.system.write([{ sql: 'SELECT 1', named: {} }], limits),
   })
   cleanup.add('disk reserve', () => parts.disk.stop())
+  parts.secretWatch.start()
+  cleanup.add('cluster secret', () => parts.secretWatch.stop())
   parts.quotas.start()
   cleanup.add('quotas', () => parts.quotas.stop())
   cleanup.add('feeds', () => feeds.end())

@@ -3,6 +3,7 @@
  * versioned records that `src/deploy` encrypts. This module is outside `src/deploy` because backups need it even on
  * nodes that run no app.
  */
+
 import { hash } from 'node:crypto'
 import {
   readSystem,
@@ -10,7 +11,8 @@ import {
   type SystemDatabaseComponents,
   type SystemStatement,
 } from '../auth/index.ts'
-import { DEPLOYMENTS_LEVEL, DEPLOYMENTS_NAMESPACE, DebrosError } from '../base/index.ts'
+import { DEPLOYMENTS_LEVEL, DEPLOYMENTS_NAMESPACE, DETERMINISM_LEVEL, DebrosError } from '../base/index.ts'
+import { unseal } from '../base/system/index.ts'
 import type { SqlMachine, SqlValue } from '../sql/index.ts'
 
 const SCHEMA = [
@@ -25,11 +27,24 @@ const UNUSED_SECONDS = 3_600
 const HASHES_PER_ENTRY = 10_000
 const LIMITS = { timeoutMs: 30_000 }
 
+/** Selects the record that says which secret is the cluster's. Apps that start with a colon are not encrypted. */
+const IS_FINGERPRINT = "app = ':cluster' AND name = 'secret'"
+const HAS_OTHER_FINGERPRINT = `EXISTS (SELECT 1 FROM records WHERE ${IS_FINGERPRINT} AND value <> :fingerprint)`
+
+/** What depends on the cluster secret, at one log index. */
+export interface SealedState {
+  readonly fingerprint: string | undefined
+  readonly records: readonly StoredRecord[]
+  /** Grows with every change of any record. */
+  readonly revision: number
+}
+
 export interface StoredRecord {
   readonly app: string
   readonly name: string
   /** The record's version, or 0 if it does not exist. */
   readonly version: number
+  /** Empty if it was discarded. The row stays, so that its version never goes back. */
   readonly value: Uint8Array
 }
 
@@ -65,6 +80,27 @@ export class DeploymentReader {
     return rows.map(([name, version, value]) => ({ app, name, version, value }))
   }
 
+  /** Undefined until the first record is written at level 7, or the secret is rotated. */
+  async fingerprint(): Promise<{ readonly value: string; readonly isRotated: boolean } | undefined> {
+    const [row] = await this.#rows<[string, number]>(
+      `SELECT CAST(value AS TEXT), version FROM records WHERE ${IS_FINGERPRINT}`,
+    )
+    return row && { value: row[0], isRotated: row[1] > 1 }
+  }
+
+  async sealedState(): Promise<SealedState> {
+    const rows = await this.#rows<[string, string, number, Uint8Array]>(
+      'SELECT app, name, version, value FROM records',
+    )
+    const all = rows.map(([app, name, version, value]) => ({ app, name, version, value }))
+    const fingerprint = all.find(({ app }) => app === ':cluster')?.value
+    return {
+      fingerprint: fingerprint && Buffer.from(fingerprint).toString(),
+      records: all.filter(({ app, value }) => !app.startsWith(':') && value.length > 0),
+      revision: all.reduce((sum, { version }) => sum + version, 0),
+    }
+  }
+
   async chunk(app: string, hash: string): Promise<Uint8Array | undefined> {
     return (
       await this.#rows<[Uint8Array]>('SELECT data FROM chunks WHERE app = :app AND hash = :hash', {
@@ -90,7 +126,7 @@ export class DeploymentReader {
     // Include app states that were restored but not yet activated, so that those apps survive another backup and
     // restore.
     const states = await this.#rows<[string, Uint8Array]>(
-      "SELECT app, value, max(name) FROM records WHERE name IN ('restored', 'state') GROUP BY app",
+      "SELECT app, value, max(name) FROM records WHERE name IN ('restored', 'state') AND length(value) > 0 GROUP BY app",
     )
     const read = this.chunk.bind(this)
     return (async function* () {
@@ -105,9 +141,11 @@ export class DeploymentReader {
 
 export class DeploymentStore extends DeploymentReader {
   readonly #database: SystemDatabase
+  readonly #featureLevel: SystemDatabaseComponents['featureLevel']
 
   constructor(components: SystemDatabaseComponents) {
     super(components.sql)
+    this.#featureLevel = components.featureLevel
     this.#database = new SystemDatabase(components, {
       namespace: DEPLOYMENTS_NAMESPACE,
       method: 'deployments/write',
@@ -120,13 +158,57 @@ export class DeploymentStore extends DeploymentReader {
     return (await this.#database.write([...SCHEMA, ...statements], LIMITS)).at(-1)
   }
 
-  /** Compare-and-swap: returns false unless the record still has this version. */
-  async swap(record: StoredRecord): Promise<boolean> {
-    const sql = `INSERT INTO records VALUES (:app, :name, :version + 1, :value)
-      ON CONFLICT DO UPDATE SET version = version + 1, value = :value WHERE version = :version RETURNING version`
-    const result = await this.#write({ sql, named: { ...record } })
-    if (result?.kind === 'rows') return result.values.length > 0
+  /** Writes, and returns the first row of the last statement. */
+  async #writeAndRead(...statements: SystemStatement[]): Promise<readonly SqlValue[]> {
+    const result = await this.#write(...statements)
+    if (result?.kind === 'rows') return result.values[0] ?? []
     throw new DebrosError('DEPLOY_FAILED', 'the result of a write was lost', { outcome: 'unknown' })
+  }
+
+  /**
+   * Compare-and-swap: returns false unless the record still has this version. Rejects if the secret with the
+   * fingerprint `sealedBy` is not the cluster's. The first such write decides which is.
+   */
+  async swap(record: StoredRecord, sealedBy?: string): Promise<boolean> {
+    const fingerprint = sealedBy === undefined ? null : Buffer.from(sealedBy)
+    const pins = fingerprint !== null && this.#featureLevel.inForce >= DETERMINISM_LEVEL
+    const pin = {
+      sql: "INSERT OR IGNORE INTO records VALUES (':cluster', 'secret', 1, :fingerprint)",
+      named: { fingerprint },
+    }
+    const sql = `INSERT INTO records SELECT :app, :name, :version + 1, :value WHERE NOT ${HAS_OTHER_FINGERPRINT}
+      ON CONFLICT DO UPDATE SET version = version + 1, value = :value WHERE version = :version RETURNING version`
+    const [version] = await this.#writeAndRead(...(pins ? [pin] : []), {
+      sql,
+      named: { ...record, fingerprint },
+    })
+    if (version !== undefined) return true
+    if (sealedBy === undefined || ((await this.fingerprint())?.value ?? sealedBy) === sealedBy) return false
+    throw new DebrosError('DEPLOY_FAILED', 'the cluster secret has changed; retry', { retryable: true })
+  }
+
+  /**
+   * Changes the cluster's fingerprint and the records' values in one log entry. Returns false if any record has changed
+   * since `revision`. Only discarded records get a new version, so the holders of locks do not notice.
+   */
+  async reseal({
+    revision,
+    records,
+    fingerprint,
+  }: SealedState & { readonly fingerprint: string }): Promise<boolean> {
+    const afterSuccess = 'WHERE changes() = 1 AND app = :app AND name = :name RETURNING version'
+    const [version] = await this.#writeAndRead(
+      {
+        sql: `INSERT INTO records SELECT ':cluster', 'secret', 2, :fingerprint WHERE (SELECT total(version) FROM records) = :revision
+          ON CONFLICT DO UPDATE SET version = version + 1, value = :fingerprint RETURNING version`,
+        named: { revision, fingerprint: Buffer.from(fingerprint) },
+      },
+      ...records.map(({ app, name, value }) => ({
+        sql: `UPDATE records SET value = :value, version = version + (length(:value) = 0) ${afterSuccess}`,
+        named: { app, name, value },
+      })),
+    )
+    return version !== undefined
   }
 
   /**
@@ -179,4 +261,12 @@ export class DeploymentStore extends DeploymentReader {
     const sql = `INSERT INTO records VALUES (:app, 'restored', 1, :data) ON CONFLICT DO UPDATE SET version = version + 1, value = :data`
     await this.#write({ sql, named: { app, data } })
   }
+}
+
+/** Decrypts a record with whichever secret opens it. Undefined if none does. */
+export function openRecord(secrets: readonly string[], { app, name, value }: StoredRecord): unknown {
+  return secrets
+    .values()
+    .map((secret) => unseal(secret, app, name, value))
+    .find((opened) => opened !== undefined)
 }

@@ -1,6 +1,12 @@
 export { Batches } from './batches/batch-service.ts'
 export { clusterUsage } from './cluster-usage.ts'
-export { type DeploymentItem, DeploymentReader, DeploymentStore } from './deployment-store.ts'
+export {
+  type DeploymentItem,
+  DeploymentReader,
+  DeploymentStore,
+  openRecord,
+  type StoredRecord,
+} from './deployment-store.ts'
 export {
   EmbeddedDatabase,
   embeddedBatches,

@@ -2,10 +2,12 @@
  * The outer layers of a backup: gzip, and encryption in the format of age (age-encryption.org), which other tools can
  * decrypt, too.
  */
+
 import { PassThrough, Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { createGunzip, createGzip } from 'node:zlib'
 import { DebrosError, errorMessage } from '../../base/index.ts'
+import { allSecrets, parseSecrets } from '../../base/system/index.ts'
 import { asInvalidBackup, invalidBackup, webStreamOf } from './format.ts'
 
 const GZIP_START = Buffer.of(0x1f, 0x8b)
@@ -85,7 +87,8 @@ async function decrypted(
   const identities = lines.filter((line) => IDENTITY.test(line))
   try {
     for (const identity of identities) decrypter.addIdentity(identity)
-    if (identities.length === 0) decrypter.addPassphrase(key.trim())
+    if (identities.length === 0)
+      for (const secret of allSecrets(parseSecrets(key.trim()))) decrypter.addPassphrase(secret)
     return checked(await decrypter.decrypt(webStreamOf(chunks)))
   } catch (error) {
     const message = `the key does not open this backup: ${errorMessage(error)}`

@@ -20,5 +20,7 @@ export async function fullBackup(
 export function lockFor(recipients: readonly string[], secret: string | undefined): Lock {
   if (recipients.length > 0) return { recipients }
   if (secret !== undefined) return { passphrase: secret }
-  throw new Error('there is no key for the backup of the cluster: this node has no copy of cluster.secret')
+  throw new Error(
+    'there is no key for the backup of the cluster: this node has no valid copy of cluster.secret',
+  )
 }

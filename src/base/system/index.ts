@@ -5,6 +5,18 @@ export {
   describeValidity,
   type TlsMaterial,
 } from './certificate-files.ts'
+export {
+  allSecrets,
+  type ClusterSecrets,
+  chooseSecret,
+  deriveKey,
+  fingerprintOf,
+  formatSecrets,
+  parseSecrets,
+  SECRET_LENGTH_MIN,
+  seal,
+  unseal,
+} from './cluster-secret.ts'
 export { diskSpaceOf } from './disk-space.ts'
 export { planMemory } from './memory.ts'
 export { randomLatin1, randomUint32 } from './random.ts'

@@ -35,11 +35,15 @@ export async function runNode(resolved: ResolvedConfig, components: RunNodeCompo
   for (const warning of warnings) logger.warn({}, warning)
   const outbound = await readOutboundInit(config.outbound, process.env, config.node.dataDir)
   const authorization = await readAuthorization(config, process.env, logger)
-  const secret = await readClusterSecret({ ...config, dataDir: config.node.dataDir })
+  const readSecret = () => readClusterSecret({ ...config, dataDir: config.node.dataDir })
+  const secret = await readSecret()
   if (secret !== undefined) warnIfExposed(secret, logger)
   logger.info({ version: build.version, role: config.role, data: config.node.dataDir }, 'starting')
   const init: ServeNodeInit = {
-    node: toNodeInit(config, { clusterSecret: secret?.value, authorization, outbound, build }),
+    node: {
+      ...toNodeInit(config, { clusterSecret: secret?.value, authorization, outbound, build }),
+      rereadClusterSecret: async () => (await readSecret())?.value,
+    },
     http: toHttpInit(config, build),
     gateway: config.gateway && toGatewayInit(config.gateway, build),
     started: async (node) => {

@@ -1,6 +1,6 @@
 /** A client for managing a cluster, over the HTTP API of any of its nodes. Runs in browsers as well. */
 
-import type { SkipEntryOptions } from '../../api/index.ts'
+import type { SecretChange, SecretChanged, SkipEntryOptions } from '../../api/index.ts'
 import { DebrosError, errorMessage, Failover, permissionFor } from '../../base/index.ts'
 import { type ConnectionInit, connectionOf, type Fetch, fetchText, unwrapped } from './connection.ts'
 
@@ -44,6 +44,8 @@ export interface ClusterClient {
   finalize(): Promise<void>
   /** Continues without a log entry that no member can apply, as `debros cluster skip-entry` does. Idempotent. */
   skipEntry(index: number, options?: SkipEntryOptions): Promise<void>
+  /** Changes the cluster secret, as `debros cluster rotate-secret` and `reset-secret` do. */
+  changeSecret(change: SecretChange): Promise<SecretChanged>
 }
 
 export function createClusterClient(init: ClusterClientInit): ClusterClient {
@@ -96,6 +98,10 @@ class HttpClusterClient implements ClusterClient {
 
   async skipEntry(index: number, { force, whole, lost }: SkipEntryOptions = {}): Promise<void> {
     await this.#call({ method: 'POST', path: '/skip-entry', body: { index, force, whole, lost } })
+  }
+
+  async changeSecret(change: SecretChange): Promise<SecretChanged> {
+    return JSON.parse(await this.#call({ method: 'POST', path: '/secret', body: change }))
   }
 
   get #timeoutParameter(): string {

@@ -65,6 +65,7 @@ export function diagnose(checkups: readonly Checkup[]): Finding[] {
     ...missingBackups(answering),
     ...answering.flatMap(certificates),
     ...answering.flatMap(logins),
+    ...answering.flatMap(secret),
     ...named(answering, 'appProblems').map((problem) => ({
       kind: 'app' as const,
       problem: `the app ${problem}`,
@@ -225,6 +226,11 @@ function certificates({ id, found }: Answering): Finding[] {
     problem: `a certificate of ${id} must be renewed. ${one}`,
     next: 'replace the certificate files; the node reloads them without a restart',
   }))
+}
+
+function secret({ id, found: { secretProblem } }: Answering): Finding[] {
+  if (secretProblem === undefined) return []
+  return [{ kind: 'secret', problem: `${id} ${secretProblem}`, next: 'see docs/operating/leaks.md' }]
 }
 
 function logins({ id, found }: Answering): Finding[] {

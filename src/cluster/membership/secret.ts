@@ -2,11 +2,20 @@
  * The cluster secret, which nodes need in order to join. Every member stores it in its data directory. So a member can
  * admit nodes whatever options it is restarted with, and the secret can be taken from any member. A member that lacks
  * the secret fetches it from the others. They can trust that member, because they know its key, and it proved knowledge
- * of the secret when it joined.
+ * of the secret when it joined. A rotated secret is never sent, since a member's key may have leaked with the old one.
+ *
+ * This is the node's own copy. `SecretWatch` compares it with the replicated state.
  */
 import { randomBytes } from 'node:crypto'
 import { assert, DebrosError, errorMessage, type Logger } from '../../base/index.ts'
-import { pause } from '../../base/system/index.ts'
+import {
+  allSecrets,
+  type ClusterSecrets,
+  chooseSecret,
+  formatSecrets,
+  parseSecrets,
+  pause,
+} from '../../base/system/index.ts'
 import type { RpcService } from '../../p2p/index.ts'
 import type { Member } from '../../raft/index.ts'
 import { decodeFrame, SecretResponse } from '../../wire/index.ts'
@@ -23,6 +32,8 @@ export interface ClusterSecretComponents {
 
 export interface ClusterSecretInit {
   readonly given: string | undefined
+  /** Reads `given` again, if it came from a file. */
+  readonly reread?: (() => Promise<string | undefined>) | undefined
   /** Whether to store the secret and share it with members. False if the secret is public. */
   readonly isKept: boolean
   /** Whether this node is in a cluster or about to join one. If not, and it has no secret, it generates one. */
@@ -31,35 +42,78 @@ export interface ClusterSecretInit {
 
 export class ClusterSecret {
   readonly #components: ClusterSecretComponents
-  readonly #isKept: boolean
+  readonly #init: ClusterSecretInit
+  #given: ClusterSecrets | undefined
+  #stored: ClusterSecrets | undefined
   #value: string | undefined
+  #isWrong = false
+  #isShared = false
 
-  private constructor(components: ClusterSecretComponents, value: string | undefined, isKept: boolean) {
+  private constructor(components: ClusterSecretComponents, init: ClusterSecretInit) {
     this.#components = components
-    this.#value = value
-    this.#isKept = isKept
+    this.#init = init
+    this.#given = init.given === undefined ? undefined : parseSecrets(init.given)
   }
 
   /**
    * Uses the configured secret, or else the stored one. A new cluster without either generates one. The caller must
    * hold the data directory's lock.
    */
-  static async open(
-    components: ClusterSecretComponents,
-    { given, isKept, hasOthers }: ClusterSecretInit,
-  ): Promise<ClusterSecret> {
-    const stored = (await components.dataDir.clusterSecret.read())?.trim() || undefined
-    const secret = new ClusterSecret(components, given ?? stored, isKept)
-    if (secret.#value === undefined && !hasOthers) await secret.#generate()
+  static async open(components: ClusterSecretComponents, init: ClusterSecretInit): Promise<ClusterSecret> {
+    const secret = new ClusterSecret(components, init)
+    await secret.#readStored()
+    secret.#value = chooseSecret(secret.#given, secret.#stored)
+    if (secret.#value === undefined && !init.hasOthers) await secret.#generate()
     return secret
   }
 
-  /** The secret. Undefined while this node has yet to fetch it from another member. */
-  get value(): string | undefined {
-    return this.#value
+  async #readStored(): Promise<void> {
+    const text = (await this.#components.dataDir.clusterSecret.read())?.trim()
+    this.#stored = text ? parseSecrets(text) : undefined
   }
 
-  /** Returns the secret, or throws `CLUSTER_SECRET_MISSING`. */
+  /** Reads the files again, so that an operator's change needs no restart. */
+  async reload(): Promise<void> {
+    await this.#readStored()
+    const text = await this.#init.reread?.()
+    if (text !== undefined) this.#given = parseSecrets(text)
+  }
+
+  /** The secret. Undefined while this node lacks it, or has another than the cluster. */
+  get value(): string | undefined {
+    return this.#isWrong ? undefined : this.#value
+  }
+
+  /** Every secret that this node has, the one in use first. */
+  get known(): readonly string[] {
+    const listed = [this.#given, this.#stored].flatMap((secrets) => (secrets ? allSecrets(secrets) : []))
+    return [...new Set([this.#value ?? [], listed].flat())]
+  }
+
+  /** The secret in the node's settings, or else in its data directory. */
+  get configured(): string | undefined {
+    return (this.#given ?? this.#stored)?.current
+  }
+
+  /** The secret that the operator has provided for a rotation. */
+  get next(): string | undefined {
+    return [this.#given?.next, this.#stored?.next].find(
+      (one) => one && one !== this.#value && !this.isRetired(one),
+    )
+  }
+
+  isRetired(secret: string): boolean {
+    return [this.#given, this.#stored].some((secrets) => secrets?.previous.includes(secret))
+  }
+
+  /** Uses this secret from now on. Undefined means that none of the known ones is the cluster's. */
+  use(secret: string | undefined, { isShared }: { readonly isShared: boolean }): void {
+    this.#isWrong = secret === undefined
+    this.#isShared = isShared
+    this.#value = secret ?? this.#value
+  }
+
+  /** Returns the secret to present to other nodes, which check it. Throws `CLUSTER_SECRET_MISSING`. */
   required(): string {
     if (this.#value !== undefined) return this.#value
     throw new DebrosError(
@@ -72,13 +126,24 @@ export class ClusterSecret {
   /**
    * Persists the secret once this node is a member, and resolves with whether it is stored. Never rejects: the node
    * works without a stored secret, and the file may be a read-only mount.
+   * `other` says what happens to another secret that is stored already.
    */
-  async keep(): Promise<boolean> {
+  async keep(other: 'stays' | 'replaced' | 'retired' = 'stays'): Promise<boolean> {
     const { dataDir, logger } = this.#components
-    const { clusterSecret } = dataDir
-    if (this.#value === undefined || !this.#isKept) return false
+    const current = this.value
+    if (current === undefined || !this.#init.isKept) return false
     try {
-      if ((await clusterSecret.read())?.trim() !== this.#value) await clusterSecret.write(`${this.#value}\n`)
+      await this.#readStored()
+      const stored = this.#stored
+      if (stored?.current === current) return true
+      if (stored !== undefined && other === 'stays') return false
+      // Retired secrets stay in the file: they open older backups, and expose a stale setting at the next start.
+      const retired = other === 'retired' ? [stored?.current, this.#given?.current] : []
+      const previous = new Set([...retired, ...(stored?.previous ?? [])].flatMap((one) => one ?? []))
+      previous.delete(current)
+      const next = stored?.next === current ? undefined : stored?.next
+      await dataDir.clusterSecret.write(formatSecrets({ current, next, previous: [...previous] }))
+      await this.reload()
       return true
     } catch (error) {
       const fields = { file: `${dataDir.location}/cluster.secret`, error: errorMessage(error) }
@@ -93,7 +158,7 @@ export class ClusterSecret {
     { selfId, members, signal }: ShareInit,
   ): Promise<void> {
     rpc.handle(METHOD, 'member', async () =>
-      SecretResponse.encode({ secret: this.#isKept ? this.required() : '' }),
+      SecretResponse.encode({ secret: (this.#init.isKept && this.#isShared && this.value) || '' }),
     )
     let hasWarned = false
     while (this.#value === undefined && !signal.aborted) {
@@ -105,7 +170,7 @@ export class ClusterSecret {
           .call(member, METHOD, new Uint8Array(), options)
           .then((answer) => decodeFrame('secret response', () => SecretResponse.decode(answer)).secret)
           .catch(() => '') // it may be down, or run a version that lacks this RPC
-        if (secret === '') continue
+        if (secret === '' || this.#value !== undefined) continue
         this.#value = secret
         await this.keep()
         this.#components.logger.info(
@@ -126,7 +191,7 @@ export class ClusterSecret {
     logger.warn(
       {},
       'the cluster secret is missing, so this node cannot accept joins. Requesting it from the other members; if they ' +
-        `do not have it either, copy cluster.secret from another node to ${dataDir.location}, and restart this one`,
+        `do not have it either, or it was rotated, copy cluster.secret from another node to ${dataDir.location}, and restart this one`,
     )
   }
 

@@ -1,3 +1,3 @@
-export { deployKeyOf, generationOf, operatorOf, seal, unseal } from './keys.ts'
+export { deployKeyOf, generationOf, metricsUserOf, operatorOf } from './keys.ts'
 export * from './manifest.ts'
 export type * from './protocol.ts'

@@ -8,11 +8,11 @@ import { link, mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { CLUSTER_SECRET_FILE_NAME } from '../../api/access/index.ts'
 import { DebrosError, decodeText, errorMessage, ifExists } from '../../base/index.ts'
+import { allSecrets, parseSecrets, SECRET_LENGTH_MIN } from '../../base/system/index.ts'
 import type { NodeConfig } from './types.ts'
 
-const SECRET_LENGTH_MIN = 16
-
 export interface ConfiguredSecret {
+  /** The text, which may hold several secrets: see `parseSecrets`. */
   readonly value: string
   /** The file that contains the secret. Undefined if the secret was configured directly. */
   readonly file: string | undefined
@@ -41,7 +41,7 @@ export async function readClusterSecret({
 async function readSecret(file: string): Promise<ConfiguredSecret> {
   try {
     const value = decodeText(await readFile(file)).trim()
-    if (value.length < SECRET_LENGTH_MIN)
+    if (allSecrets(parseSecrets(value)).some(({ length }) => length < SECRET_LENGTH_MIN))
       throw new Error(`it must hold at least ${SECRET_LENGTH_MIN} characters`)
     const mode = process.platform === 'win32' ? 0 : (await stat(file)).mode
     return { value, file, exposed: (mode & 0o077) !== 0 }

@@ -28,6 +28,7 @@ import { type LeftOutComponents, leftOutOf } from '../../services/index.ts'
 import type { SqlMachine } from '../../sql/index.ts'
 import { CheckupAnswer } from '../../wire/index.ts'
 import type { Outbound } from '../outbound.ts'
+import type { SecretWatch } from '../secret/secret-watch.ts'
 import { DatabaseCheckups } from './database-checkups.ts'
 
 const METHOD = 'cluster/checkup'
@@ -46,6 +47,7 @@ export interface CheckupComponents {
   readonly members: Pick<MemberTable, 'list'>
   readonly dataDir: Pick<DataDir, 'measureDisk'>
   readonly disk: Pick<DiskReserve, 'space' | 'isFull'>
+  readonly secretWatch: Pick<SecretWatch, 'problem'>
   readonly hosting?: Pick<Hosting, 'problems' | 'certificateExpiresMs'> | undefined
   readonly isReady: () => boolean
   readonly stateMachine: Pick<NodeStateMachine, 'integrity'>
@@ -167,6 +169,7 @@ export class Checkups {
         problem === undefined ? [] : `${basename(file)}: ${problem}`,
       ),
       appProblems: [...(this.#components.hosting?.problems ?? [])],
+      secretProblem: this.#components.secretWatch.problem,
       loginProviders: [...endUsers.unreachable],
       ...(await this.#components.identity.logins.findings()),
       openedBySignIn: this.#init.openToWallets ? [] : this.#components.identity.logins.opened,

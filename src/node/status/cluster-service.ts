@@ -15,6 +15,8 @@ import type {
   Removed,
   Restored,
   RestoreOptions,
+  SecretChange,
+  SecretChanged,
   SkipEntryOptions,
   SnapshotOptions,
   SnapshotsReaped,
@@ -45,6 +47,7 @@ import type { SqlService } from '../../services/index.ts'
 import type { SqlMachine } from '../../sql/index.ts'
 import type { NodeInfo } from '../../wire/index.ts'
 import type { Outbound } from '../outbound.ts'
+import type { SecretChanges } from '../secret/secret-changes.ts'
 import { type CheckupComponents, Checkups } from './checkups.ts'
 
 export interface ClusterComponents {
@@ -52,6 +55,8 @@ export interface ClusterComponents {
   readonly changes: ClusterChanges
   readonly guard: CheckupComponents['guard']
   readonly duplicates: CheckupComponents['duplicates']
+  readonly secretChanges: SecretChanges
+  readonly secretWatch: CheckupComponents['secretWatch']
   readonly stuckMembers: Pick<StuckMembers, 'skipEntry'>
   readonly rpc: Rpc
   readonly sql: SqlMachine
@@ -243,6 +248,10 @@ export class Cluster implements ClusterService {
 
   finalize(options: CallOptions = {}): Promise<void> {
     return this.#components.changes.finalize(options)
+  }
+
+  changeSecret(change: SecretChange): Promise<SecretChanged> {
+    return this.#components.secretChanges.change(change)
   }
 
   skipEntry(index: number, options: SkipEntryOptions = {}): Promise<void> {

@@ -46,7 +46,7 @@ export interface DiscoveryInit {
   /** `host:port` at which other nodes reach this one. */
   readonly address: string
   readonly clusterId: string
-  readonly secret: string
+  readonly secret: () => string
   /** Nodes to stay connected with, whether they are members or not. */
   readonly bootstrapPeers: readonly PeerAddress[]
   /** Returns seed addresses (`host:port`): additional nodes to ask for the addresses of missing members. */
@@ -321,7 +321,7 @@ class Exchange {
     const by = this.#components.host.peerId
     const peers = role === 'asks' ? [] : this.#known(to)
     const news = PeerNews.encode({ clusterId, address, peers })
-    return PeerExchange.encode({ news, proof: proofOf(secret, [`${PROOF_LABEL}/${role}`, by, to, news]) })
+    return PeerExchange.encode({ news, proof: proofOf(secret(), [`${PROOF_LABEL}/${role}`, by, to, news]) })
   }
 
   /** The known peers to send to `to`, limited to the most recently seen. */
@@ -342,7 +342,10 @@ class Exchange {
     const { clusterId, secret } = this.#init
     const to = host.peerId
     const { news, proof } = decodeFrame('exchange of peers', () => PeerExchange.decode(bytes))
-    if (!members.has(by) && !proofsEqual(proof, proofOf(secret, [`${PROOF_LABEL}/${role}`, by, to, news]))) {
+    if (
+      !members.has(by) &&
+      !proofsEqual(proof, proofOf(secret(), [`${PROOF_LABEL}/${role}`, by, to, news]))
+    ) {
       throw notInCluster(`the node ${by} does not know the secret of this cluster`)
     }
     const said = decodeFrame('news of peers', () => PeerNews.decode(news))

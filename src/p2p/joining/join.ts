@@ -104,7 +104,7 @@ class JoinServer {
     if (secret === undefined) {
       throw new DebrosError(
         'JOIN_SECRET_UNKNOWN',
-        'the member that was asked has no copy of the cluster secret; see its log',
+        'the member that was asked has no valid copy of the cluster secret; see its log',
         { retryable: true },
       )
     }

@@ -79,6 +79,8 @@ const MAPPINGS: Readonly<Record<string, Mapping>> = {
   NAMESPACE_DELETED: { status: 410 },
   BRANCH_REFUSED: { status: 409 },
   RESTORE_REFUSED: { status: 409 },
+  SECRET_CHANGE_REFUSED: { status: 409 },
+  CLUSTER_SECRET_WRONG: { status: 409 },
   SKIP_REFUSED: { status: 409 },
   SQL_IMAGE_INVALID: MALFORMED,
   LOAD_INVALID: MALFORMED,

@@ -19,6 +19,7 @@ import {
   handleFinalize,
   handleReap,
   handleRemove,
+  handleSecret,
   handleSkipEntry,
   handleSnapshot,
   handleStepdown,
@@ -45,7 +46,7 @@ export interface ApiRoute {
   readonly handle: Handler
 }
 
-const INDEX_TEXT = `debros, with rqlite's HTTP API: POST /db/execute, /db/query, /db/request, /db/sql, /db/load, /boot, /restore, /branch; GET /db/backup, /backup, /status, /nodes, /leader, /readyz, /metrics, /debug/vars, /licenses; POST /leader, /snapshot, /reap, /finalize, /skip-entry, DELETE /remove
+const INDEX_TEXT = `debros, with rqlite's HTTP API: POST /db/execute, /db/query, /db/request, /db/sql, /db/load, /boot, /restore, /branch; GET /db/backup, /backup, /status, /nodes, /leader, /readyz, /metrics, /debug/vars, /licenses; POST /leader, /snapshot, /reap, /finalize, /skip-entry, /secret, DELETE /remove
 `
 
 const GET = ['GET']
@@ -88,6 +89,7 @@ export const API_ROUTES: readonly ApiRoute[] = [
   exact('/reap', POST, ['snapshot'], handleReap),
   prefix('/remove', ['DELETE'], ['remove'], handleRemove),
   exact('/finalize', POST, ['leader-ops'], handleFinalize),
+  exact('/secret', POST, ['all'], handleSecret),
   exact('/skip-entry', POST, ['all'], handleSkipEntry),
   prefix('/readyz', GET, ['ready'], handleReadyz, { counter: 'num_readyz' }),
   exact('/', GET, [], () => ({ status: 200, type: 'text', body: INDEX_TEXT })),

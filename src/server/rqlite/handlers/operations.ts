@@ -1,4 +1,4 @@
-/** Routes for operators: POST /leader, /finalize, /skip-entry, /snapshot and /reap, DELETE /remove. */
+/** Routes for operators: POST /leader, /finalize, /skip-entry, /secret, /snapshot and /reap, DELETE /remove. */
 
 import { DebrosError, errorMessage, parseWrittenJson } from '../../../base/index.ts'
 import { badRequest, emptyReply, type HttpReply, jsonReply } from '../../http/index.ts'
@@ -131,6 +131,17 @@ export const handleSkipEntry = failing('order', async (context) => {
   if (cluster.skipEntry === undefined) return emptyReply(501)
   await cluster.skipEntry(index, { force, whole, lost })
   return emptyReply(200)
+})
+
+/** POST /secret: rotates or resets the cluster secret. */
+export const handleSecret = failing('order', async (context) => {
+  const wanted = 'the body must be {"kind": "rotate"} or {"kind": "reset", "discard": false}'
+  const { kind, discard = false } = parseObject(await readText(context, MEMBER_BODY_BYTES_MAX), wanted)
+  if ((kind !== 'rotate' && kind !== 'reset') || typeof discard !== 'boolean')
+    throw badRequest(`invalid JSON: ${wanted}`)
+  const { cluster } = openNode(context.server)
+  if (cluster.changeSecret === undefined) return emptyReply(501)
+  return jsonReply(await cluster.changeSecret({ kind, discard }), false)
 })
 
 async function readNodeId(context: RequestContext): Promise<string> {

@@ -11,7 +11,13 @@ async function startNode(cleanup, init = {}) {
   cleanup.add(() => rpc.stop())
   const store = { read: async () => undefined, write: async () => {} }
   const book = new PeerBook({ store, logger: silentLogger })
-  const settings = { clusterId: 'c', secret: 's', bootstrapPeers: [], seeds: async () => [], intervalMs: 50 }
+  const settings = {
+    clusterId: 'c',
+    secret: () => 's',
+    bootstrapPeers: [],
+    seeds: async () => [],
+    intervalMs: 50,
+  }
   const discovery = new Discovery(
     { host, rpc, members, book, logger: silentLogger },
     { ...settings, address: host.nodeAddress, ...init },
@@ -37,7 +43,7 @@ test('discovery - a member that has moved is found through another one', async (
 test('discovery - reveals nothing to strangers or to nodes of other clusters', async () => {
   await using cleanup = new Cleanup()
   const node = await startNode(cleanup)
-  const stranger = await startNode(cleanup, { secret: 'another one' })
+  const stranger = await startNode(cleanup, { secret: () => 'another one' })
   const foreign = await startNode(cleanup, { clusterId: 'another one' })
   const { signal } = new AbortController()
   for (const other of [stranger, foreign]) {

@@ -1,0 +1,165 @@
+/** Rotates or resets the cluster secret. The operator gives each node the new secret; only fingerprints travel. */
+import type { SecretChange, SecretChanged } from '../../api/index.ts'
+import type { CatchUp } from '../../auth/index.ts'
+import { DETERMINISM_LEVEL, DebrosError, errorMessage } from '../../base/index.ts'
+import { fingerprintOf, SECRET_LENGTH_MIN, seal } from '../../base/system/index.ts'
+import type { ClusterSecret, Consensus, FeatureLevel } from '../../cluster/index.ts'
+import type { Rpc } from '../../p2p/index.ts'
+import { type DeploymentStore, openRecord, type StoredRecord } from '../../services/index.ts'
+import type { SecretWatch } from './secret-watch.ts'
+
+const METHOD = 'member/fingerprints'
+const LIMITS = { timeoutMs: 10_000 }
+/** Locks are renewed all the time, and any change of a record fails an attempt. */
+const ATTEMPTS = 20
+
+/** The fingerprints of a member's secrets. */
+interface Fingerprints {
+  readonly current?: string | undefined
+  readonly configured?: string | undefined
+  readonly next?: string | undefined
+  readonly known?: readonly string[]
+}
+
+type MemberFingerprints = Fingerprints & { readonly id: string; readonly error?: string }
+
+export interface SecretChangesComponents {
+  readonly selfId: string
+  readonly secret: ClusterSecret
+  readonly secretWatch: SecretWatch
+  readonly deployments: DeploymentStore
+  readonly consensus: Pick<Consensus, 'config'>
+  readonly featureLevel: Pick<FeatureLevel, 'require'>
+  readonly catchUp: CatchUp
+  readonly rpc: Rpc
+}
+
+export class SecretChanges {
+  readonly #components: SecretChangesComponents
+
+  constructor(components: SecretChangesComponents) {
+    this.#components = components
+    components.rpc.handle(METHOD, 'member', async () =>
+      Buffer.from(JSON.stringify(await this.#fingerprints())),
+    )
+  }
+
+  /** See `ClusterService.changeSecret`. */
+  async change(change: SecretChange): Promise<SecretChanged> {
+    const { featureLevel, deployments, secret } = this.#components
+    await featureLevel.require(DETERMINISM_LEVEL, LIMITS, 'changing the cluster secret')
+    const members = await this.#askMembers()
+    const failed = members.find(({ error }) => error !== undefined)
+    if (failed) throw refused(`cannot check node ${failed.id}: ${failed.error}. Fix or remove it`)
+    const target = change.kind === 'rotate' ? this.#next(members) : this.#survivor(members)
+    const fingerprint = fingerprintOf(target)
+    const before = (await deployments.fingerprint())?.value
+
+    for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+      const state = await deployments.sealedState()
+      if (state.fingerprint !== before) throw refused('the secret was changed meanwhile')
+      const resealed = state.records.map((record) => reseal(record, secret.known, target))
+      const readable = resealed.filter(({ value }) => value.length > 0)
+      const unreadable = resealed.flatMap((record) => (record.value.length > 0 ? [] : describe(record)))
+      if (change.kind === 'reset' && unreadable.length > 0) checkDiscard(unreadable, change.discard)
+      const records = change.kind === 'reset' ? resealed : readable
+      if (!(await deployments.reseal({ revision: state.revision, records, fingerprint }))) continue
+      const after = await this.#askMembers()
+      return {
+        resealed: readable.length,
+        discarded: change.kind === 'reset' ? unreadable : [],
+        pending: idsOf(after, ({ current }) => current !== fingerprint),
+        stale: idsOf(after, ({ configured = fingerprint }) => configured !== fingerprint),
+      }
+    }
+    throw refused("the apps' records keep changing; retry")
+  }
+
+  #next(members: readonly MemberFingerprints[]): string {
+    const { secret, secretWatch, selfId } = this.#components
+    secretWatch.required()
+    const { next } = secret
+    const lacking = idsOf(members, (member) => member.next === undefined)
+    if (next === undefined || lacking.length > 0)
+      throw refused(
+        `there is no unused new secret on ${lacking.join(', ')}. Add a line "next:NEW" to the secret's file, or add it to the variable and restart the node`,
+      )
+    if (next.length < SECRET_LENGTH_MIN)
+      throw refused(`the new secret must have at least ${SECRET_LENGTH_MIN} characters`)
+    const differing = idsOf(members, (member) => member.next !== fingerprintOf(next))
+    if (differing.length > 0)
+      throw refused(`the new secret on ${differing.join(', ')} differs from that on ${selfId}`)
+    return next
+  }
+
+  /** The secret to continue with after a reset. */
+  #survivor(members: readonly MemberFingerprints[]): string {
+    const { secret, selfId } = this.#components
+    if (secret.value !== undefined) return secret.value
+    const healthy = idsOf(members, ({ current }) => current !== undefined)
+    if (healthy.length > 0)
+      throw refused(`the secret is not lost: copy cluster.secret from ${healthy.join(' or ')}`)
+    const own = secret.configured ?? secret.required()
+    const differing = idsOf(members, ({ known }) => !known?.includes(fingerprintOf(own)))
+    if (differing.length > 0) throw refused(`first give ${differing.join(', ')} the same secret as ${selfId}`)
+    return own
+  }
+
+  async #askMembers(): Promise<readonly MemberFingerprints[]> {
+    const { consensus, rpc, selfId } = this.#components
+    const responses = consensus.config.members.map(async (member) => {
+      const { id } = member
+      try {
+        if (id === selfId) return { ...(await this.#fingerprints()), id }
+        return {
+          ...JSON.parse(Buffer.from(await rpc.call(member, METHOD, new Uint8Array(), LIMITS)).toString()),
+          id,
+        }
+      } catch (error) {
+        return { id, error: errorMessage(error) }
+      }
+    })
+    return await Promise.all(responses)
+  }
+
+  async #fingerprints(): Promise<Fingerprints> {
+    const { catchUp, secret, secretWatch } = this.#components
+    await catchUp.applied(LIMITS)
+    await secretWatch.check()
+    await secret.reload()
+    const [current, configured, next] = [secret.value, secret.configured, secret.next].map(
+      (one) => one && fingerprintOf(one),
+    )
+    return { current, configured, next, known: secret.known.map(fingerprintOf) }
+  }
+}
+
+/** The record under the new secret, or empty if it cannot be read. */
+function reseal(record: StoredRecord, known: readonly string[], target: string): StoredRecord {
+  const content = openRecord(known, record)
+  return {
+    ...record,
+    value: content === undefined ? new Uint8Array() : seal(target, record.app, record.name, content),
+  }
+}
+
+function describe({ app, name }: StoredRecord): string {
+  if (name === 'state') return `${app}: all versions and secrets`
+  return `${app}: ${name === 'restored' ? 'the restored deployment and its secrets' : name}`
+}
+
+function checkDiscard(unreadable: readonly string[], isConfirmed: boolean): void {
+  if (isConfirmed) return
+  const list = unreadable.map((one) => `\n  ${one}`).join('')
+  throw refused(
+    `no secret of this node decrypts these records. To delete them for good, add --discard:${list}`,
+  )
+}
+
+function idsOf(members: readonly MemberFingerprints[], matches: (member: Fingerprints) => boolean): string[] {
+  return members.filter(matches).map(({ id }) => id)
+}
+
+function refused(why: string): DebrosError {
+  return new DebrosError('SECRET_CHANGE_REFUSED', `nothing was changed: ${why}`)
+}
