@@ -196,13 +196,15 @@ async function fetchFromArchives(
   if (first.status !== NOT_FOUND) return await succeeded(first)
   const reason = (await responseText(first)).trim()
   const nodes = Object.values(asObject(await readJson(await endpoint.call({ path: 'nodes', signal }))))
+  let others = 'No other reachable node has this restore point'
   for (const { api_addr: api } of nodes.map(asObject)) {
     if (typeof api !== 'string' || !URL.canParse(api)) continue
     const url = new URL('archive', api.endsWith('/') ? api : `${api}/`)
     url.search = new URLSearchParams(query).toString()
     const response = await endpoint.get(url, signal).catch(() => undefined) // try the next node
     if (response?.status === 200) return response
+    if (response?.status === 401) others = `${api} may have it, but needs a user: give one with --user-file`
     response?.discard()
   }
-  throw new DebrosError('ARCHIVE_MOMENT_MISSING', `${reason}. No other reachable node has this restore point`)
+  throw new DebrosError('ARCHIVE_MOMENT_MISSING', `${reason}. ${others}`)
 }

@@ -146,7 +146,7 @@ async function sendBackup(
   }
   // Request a redirect to the leader, where a restore is fastest.
   const query = {
-    redirect: '',
+    ...(!endpoint.usesOperator && { redirect: '' }),
     ...(replace && { replace: '' }),
     ...(namespace !== undefined && { namespace }),
   }

@@ -4,6 +4,7 @@ import { stripVTControlCharacters } from 'node:util'
 import { DebrosError, suggest } from '../../base/index.ts'
 import type { ClusterClient, ClusterClientInit, ClusterMember, ConnectionInit } from '../../client/index.ts'
 import { askAnyNode } from '../connect/any-node.ts'
+import { asOperator } from '../connect/operator.ts'
 import { type Io, paint } from '../io.ts'
 import { formatTable } from '../table.ts'
 
@@ -78,6 +79,18 @@ export async function reachCluster(
     return { client, members: await client.members() }
   })
   return { url, ...answer }
+}
+
+/** The id of the node at `url`, if the command signs in there with that node's `operator.user`. */
+export async function operatedNodeId(
+  url: string,
+  { credentials, fetch }: ConnectionInit,
+  timeoutMs: number,
+): Promise<unknown> {
+  const status = new URL('/status?key=store.node_id', url)
+  if (credentials !== undefined || asOperator(status).user === undefined) return undefined
+  const response = await fetch?.(status.href, { signal: AbortSignal.timeout(timeoutMs) })
+  return response?.ok ? await response.json() : undefined
 }
 
 /** Describes whether the cluster has a quorum, and how many more failures it can tolerate. */

@@ -15,6 +15,7 @@ import {
   leaderOf,
   memberNamed,
   openClusterClient,
+  operatedNodeId,
   reachCluster,
   requireMajority,
 } from './cluster-report.ts'
@@ -132,7 +133,14 @@ function addRemove(parent: Command, io: Io): void {
       const { leader, reachable } = memberNamed(id, members)
       requireMajority(members)
       if (!json) io.out(`removing node ${id}${leader ? ', the leader: it transfers leadership first' : ''}`)
+      const isOwn = (await operatedNodeId(url, connection, timeout)) === id
       await client.removeNode(id)
+      if (isOwn) {
+        // The removal is committed, but this node hears no more of the cluster, and no other gets its operator's password.
+        const others = members.filter((member) => member.id !== id)
+        const result = { removed: id, leader: others.find((one) => one.leader)?.id ?? null, members: others }
+        return io.out(json ? prettyJson(result) : `node ${id} is no longer a member\n${stillRunning(id)}`)
+      }
       const view = await awaitView(
         { url, connection },
         members,
@@ -142,11 +150,12 @@ function addRemove(parent: Command, io: Io): void {
       const now = leaderOf(view, url).id
       if (json) return io.out(prettyJson({ removed: id, leader: now, members: view }))
       io.out(`node ${id} is no longer a member; node ${now} is the leader\n${describeQuorum(view, io)}`)
-      if (reachable)
-        io.out(
-          `node ${id} is still running: stop it. If it restarts with a join address, it rejoins the cluster`,
-        )
+      if (reachable) io.out(stillRunning(id))
     })
+}
+
+function stillRunning(id: string): string {
+  return `node ${id} is still running: stop it. If it restarts with a join address, it rejoins the cluster`
 }
 
 const FINALIZE_HELP = `

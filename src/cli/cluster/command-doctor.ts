@@ -22,7 +22,8 @@ import {
 } from '../../node/config/index.ts'
 import type { CommandContext } from '../commands.ts'
 import { type ClientOptions, clientConfig, wantsJson } from '../connect/client-options.ts'
-import { openClient, reachable } from '../connect/open-client.ts'
+import { reachable } from '../connect/local-nodes.ts'
+import { openClient } from '../connect/open-client.ts'
 import { NO_RESPONSE, NO_RESPONSE_ADVICE, probePeers } from '../connect/probe.ts'
 import { EXIT_FAILURE, EXIT_OK } from '../exit-codes.ts'
 import { type Io, paint, prettyJson } from '../io.ts'
@@ -77,7 +78,7 @@ async function examine(options: DoctorOptions, io: Io): Promise<Examined> {
     !isInvalid && options.config !== undefined && (options.peers ?? given.url) === undefined
   await using client = await openClient(
     usesConfigFile ? { ...given, bootstrapPeers: ownAddresses(settings) } : given,
-    isInvalid ? [] : ownAddresses(settings),
+    isInvalid ? undefined : { addresses: ownAddresses(settings), dataDir: settings.node.dataDir },
   )
   try {
     await connect(client)

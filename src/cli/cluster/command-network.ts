@@ -3,7 +3,7 @@ import { formatDuration } from '../../base/index.ts'
 import type { HealthStatus, NetworkClient, PeerInfo } from '../../client/index.ts'
 import type { CommandContext } from '../commands.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
-import { findLocalPeer } from '../connect/open-client.ts'
+import { findLocalPeer } from '../connect/local-nodes.ts'
 import { EXIT_FAILURE, EXIT_OK } from '../exit-codes.ts'
 import { type Io, paint, prettyJson } from '../io.ts'
 import { visible } from '../shell/display.ts'
@@ -71,7 +71,9 @@ export function addPeerIdCommand(context: CommandContext): void {
   const command = context.program
     .command('peer-id')
     .summary('show the libp2p peer id of a node')
-    .description('Shows the peer id of the responding node, or else of one in ./data or /opt/debros/data.')
+    .description(
+      'Shows the peer id of the responding node, or else of one in DATA_DIR, /opt/debros/data or ./data.',
+    )
   const show = ({ json, io }: CommandCall<object>, peerId: string, source?: string): void => {
     const lines = [`Peer ID: ${peerId}`, ...(source === undefined ? [] : [`Source: ${source}`])]
     io.out(json ? prettyJson({ peer_id: peerId, source }) : lines.join('\n'))

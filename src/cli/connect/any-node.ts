@@ -1,6 +1,7 @@
 /** Tries the HTTP APIs of several nodes in turn until one responds. */
-import { AttemptFailure, DebrosError, Failover, hasErrorCode } from '../../base/index.ts'
+import { AttemptFailure, DebrosError, errorMessage, Failover, hasErrorCode } from '../../base/index.ts'
 import { adviseOnApi, describeConnectionError, isTimeout } from './connection-errors.ts'
+import { OPERATOR_HINT } from './operator.ts'
 import { NO_RESPONSE, NO_RESPONSE_ADVICE, probe } from './probe.ts'
 
 /**
@@ -17,6 +18,8 @@ export function askAnyNode<T>(
       try {
         return { url, answer: await ask(url) }
       } catch (cause) {
+        if (hasErrorCode(cause, 'NODE_ACCESS_DENIED'))
+          throw new DebrosError('NODE_ACCESS_DENIED', `${errorMessage(cause)}\n${OPERATOR_HINT}`, { cause })
         if (!hasErrorCode(cause, 'NODE_UNREACHABLE')) throw cause
         const isSlow = isTimeout(cause) && (await probe(url)) !== 'unreachable'
         throw new AttemptFailure(isSlow ? NO_RESPONSE : describeConnectionError(cause), {

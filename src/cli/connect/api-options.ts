@@ -1,15 +1,20 @@
 /** Options of commands that use a node's HTTP API: its address, and the user and certificates to present. */
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { DebrosError } from '../../base/index.ts'
-import { createTlsFetch } from '../../base/proxy/index.ts'
-import type { Environment } from '../../base/system/index.ts'
+import { createTlsFetch, proxiedFetch } from '../../base/proxy/index.ts'
 import type { ConnectionInit } from '../../client/index.ts'
 import { readGivenText, toCredentials } from '../option-values.ts'
-import { localOperator, ownsDefaultApi } from './open-client.ts'
+import { asOperator, ownCluster } from './operator.ts'
 
 /** The HTTP APIs of the nodes that `debros dev` starts. A standalone node uses the first URL. */
-export const LOCAL_API_URLS: readonly string[] = [5001, 5002, 5003].map((port) => `http://127.0.0.1:${port}`)
+const LOCAL_API_URLS: readonly string[] = [5001, 5002, 5003].map((port) => `http://127.0.0.1:${port}`)
 export const LOCAL_APIS = '127.0.0.1, ports 5001 to 5003'
+
+/** The nodes to use without `--api`. */
+export function defaultApis(): readonly string[] {
+  const own = ownCluster()?.apis ?? []
+  return own.length > 0 ? own : LOCAL_API_URLS
+}
 
 /** The user and the certificates for requests. */
 export interface ConnectionOptions {
@@ -66,6 +71,10 @@ class FormerApiOption extends Option {
 export function withApi(command: Command): Command {
   return command
     .addOption(apiOption().default(LOCAL_API_URLS, LOCAL_APIS))
+    .hook('preAction', () => {
+      if (command.getOptionValueSource('api') === 'default')
+        command.setOptionValueWithSource('api', defaultApis(), 'default')
+    })
     .addOption(new FormerApiOption('-a <url>'))
     .addOption(new FormerApiOption('-u, --url <url>'))
     .option('--user <name:password>', "user from the node's credentials file (prefer DEBROS_USER)")
@@ -78,33 +87,29 @@ export function withApi(command: Command): Command {
 
 /** Builds connection settings from the options. Throws `CONFIG_INVALID` if a file cannot be read, or options conflict. */
 export function connectionInit(
-  options: ConnectionOptions & Partial<ApiOptions>,
+  options: ConnectionOptions,
   env: Readonly<Record<string, string | undefined>>,
 ): ConnectionInit {
   const { user, userFile, caCert, clientCert, clientKey, insecure = false } = options
   if ((clientCert === undefined) !== (clientKey === undefined)) {
     throw new DebrosError('CONFIG_INVALID', '--client-cert and --client-key must be given together')
   }
-  const text =
-    user ?? (userFile === undefined ? defaultUser(options.api, env) : readGivenText(userFile).trim())
+  const text = user ?? (userFile === undefined ? env.DEBROS_USER : readGivenText(userFile).trim())
   const tls = caCert !== undefined || clientCert !== undefined || insecure
-  return {
-    ...(text !== undefined && text !== '' && { credentials: toCredentials(text) }),
-    ...(tls && {
-      fetch: createTlsFetch({
+  const fetch = tls
+    ? createTlsFetch({
         insecure,
         ...(caCert !== undefined && { ca: readGivenText(caCert) }),
         ...(clientCert !== undefined && { cert: readGivenText(clientCert) }),
         ...(clientKey !== undefined && { key: readGivenText(clientKey) }),
-      }),
-    }),
+      })
+    : proxiedFetch
+  if (text !== undefined) return { fetch, ...(text !== '' && { credentials: toCredentials(text) }) }
+  return {
+    fetch: (address, init) => {
+      const { url, user } = asOperator(new URL(address))
+      const headers = { ...init.headers, ...(user && { Authorization: `Basic ${btoa(user)}` }) }
+      return fetch(url.href, { ...init, headers })
+    },
   }
-}
-
-/**
- * The credentials to use if no option gives any. The local node's operator credentials are only sent to the default
- * address, never to an address given by the user.
- */
-export function defaultUser(api: readonly string[] | undefined, env: Environment): string | undefined {
-  return env.DEBROS_USER ?? (api === LOCAL_API_URLS && ownsDefaultApi() ? localOperator() : undefined)
 }

@@ -7,6 +7,7 @@ import { EXIT_OK, EXIT_UNKNOWN, exitCodeOf } from '../exit-codes.ts'
 import { type Io, processStreams, type Streams } from '../io.ts'
 import { type ClientOptions, clientConfig, wantsJson } from './client-options.ts'
 import { openClient } from './open-client.ts'
+import { OPERATOR_HINT } from './operator.ts'
 import { NO_RESPONSE, NO_RESPONSE_ADVICE, probePeers } from './probe.ts'
 
 export interface CommandCall<Options> {
@@ -89,7 +90,7 @@ async function connectOrFailFast(client: NetworkClient): Promise<void> {
 const HOW = 'API key with --key-file or DEBROS_API_KEY, or a user with --user-file or DEBROS_USER.'
 
 const NEXT_STEPS: Readonly<Record<string, string>> = {
-  AUTH_REQUIRED: `Give an ${HOW}\nThe cluster's operator issues keys with "debros key issue".`,
+  AUTH_REQUIRED: `Give an ${HOW}\nThe cluster's operator issues keys with "debros key issue".\n${OPERATOR_HINT}`,
   AUTH_INVALID: `Give another ${HOW}`,
   NOT_AUTHORIZED: '"debros key list" shows the rights of each key.',
   PEER_CALL_TIMEOUT: 'A longer --timeout may help; "debros status" shows whether the cluster has a leader.',

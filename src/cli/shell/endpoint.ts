@@ -17,6 +17,7 @@ import {
 } from '../../base/index.ts'
 import { environmentProxy, throughProxy } from '../../base/proxy/index.ts'
 import { adviseOnApi, describeConnectionError } from '../connect/connection-errors.ts'
+import { asOperator } from '../connect/operator.ts'
 
 /** The same redirect limit as in rqlite's shell. */
 const REDIRECTS_MAX = 21
@@ -29,7 +30,7 @@ export interface EndpointInit {
   readonly hosts: readonly string[]
   /** A prefix for all paths. Begins and ends with a slash. */
   readonly prefix: string
-  /** `user:password`, for HTTP Basic. */
+  /** `user:password`, for HTTP Basic. @default at a local node, its operator */
   readonly credentials?: string
   readonly tls?: TlsOptions
   /** The timeout for a whole request or, for a download, the idle timeout. 0 disables it. */
@@ -110,6 +111,12 @@ export class Endpoint {
     return this.#failover.current
   }
 
+  /** Whether calls may rely on a local node's operator, whose password does not follow a redirect to another machine. */
+  get usesOperator(): boolean {
+    const { credentials, scheme, hosts } = this.#init
+    return credentials === undefined && hosts.some((host) => asOperator(new URL(`${scheme}://${host}`)).user)
+  }
+
   get scheme(): string {
     return this.#init.scheme
   }
@@ -186,8 +193,9 @@ export class Endpoint {
     }
   }
 
-  #attempt(url: URL, call: EndpointCall): Promise<NodeResponse> {
+  #attempt(given: URL, call: EndpointCall): Promise<NodeResponse> {
     const { timeoutMs, credentials } = this.#init
+    const { url, user } = credentials === undefined ? asOperator(given) : { url: given, user: credentials }
     const { body, timeout = 'whole' } = call
     const limit = timeoutMs > 0 && timeout === 'whole' ? AbortSignal.timeout(timeoutMs) : undefined
     const secure = url.protocol === 'https:'
@@ -202,7 +210,7 @@ export class Endpoint {
       method: call.method ?? 'GET',
       signal: AbortSignal.any([call.signal, limit].filter((one) => one !== undefined)),
       agent: this.#agents[secure ? 'https:' : 'http:'],
-      ...(credentials !== undefined && { auth: credentials }),
+      ...(user !== undefined && { auth: user }),
       headers: {
         ...(typeof body === 'string' && { 'Content-Length': Buffer.byteLength(body) }),
         ...(typeof body === 'function' && { Expect: '100-continue' }),

@@ -13,13 +13,7 @@ import {
   parseHostPort,
 } from '../../base/index.ts'
 import type { Environment } from '../../base/system/index.ts'
-import {
-  type ApiOptions,
-  apiOption,
-  defaultUser,
-  LOCAL_API_URLS,
-  LOCAL_APIS,
-} from '../connect/api-options.ts'
+import { type ApiOptions, apiOption, defaultApis, LOCAL_APIS } from '../connect/api-options.ts'
 import { timeoutMs } from '../option-values.ts'
 import { Endpoint } from './endpoint.ts'
 
@@ -119,8 +113,8 @@ export function resolveShellOptions(command: Command, env: Environment): ShellOp
   // Only `debros shell` tries all local nodes by default, because users of `rqlite` expect a single node.
   const triesLocalNodes =
     !isNodeNamed && !env.RQLITE_HOST && command.name() === 'shell' && options.alternatives === undefined
-  const api = options.api ?? (triesLocalNodes ? LOCAL_API_URLS : undefined)
-  const user = userOf({ ...options, api }, env)
+  const api = options.api ?? (triesLocalNodes ? defaultApis() : undefined)
+  const user = userOf(options, env)
   return {
     ...options,
     ...(!isNodeNamed && env.RQLITE_HOST && hostFromEnvironment(env.RQLITE_HOST)),
@@ -152,16 +146,16 @@ export function endpointAt({ api, ...options }: ApiOptions, env: Environment): E
     api,
     ...nodesOf(api),
     httpTimeout: TIMEOUT_MS,
-    user: userOf({ ...options, api }, env),
+    user: userOf(options, env),
   })
 }
 
 function userOf(
-  { user, userFile, api }: Pick<ShellOptions, 'api' | 'user' | 'userFile'>,
+  { user, userFile }: Pick<ShellOptions, 'user' | 'userFile'>,
   env: Environment,
 ): string | undefined {
   const given =
-    user ?? (userFile === undefined ? defaultUser(api, env) : decodeKeyFile(readFileSync(userFile)).trim())
+    user ?? (userFile === undefined ? env.DEBROS_USER : decodeKeyFile(readFileSync(userFile)).trim())
   if (given === undefined || given.includes(':')) return given
   throw new DebrosError('SHELL_INPUT_INVALID', 'a user is given as name:password')
 }

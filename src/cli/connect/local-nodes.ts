@@ -1,0 +1,85 @@
+/** Finds the nodes of this machine, through the files that they leave in their data directories. */
+import { existsSync, lstatSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+
+/** The file with the operator's credentials, in the data directory of a node that hosts an app. */
+export const OPERATOR_FILE = 'operator.user'
+
+/** The file beside it that holds the node's process id and HTTP API address. */
+export const LISTENER_FILE = 'api.info'
+
+const USUAL_DIRECTORIES = ['node', 'bootstrap', 'dev/node1', '']
+
+/** The data directories of the container image (or the user's choice), of the service, and the default. */
+function roots(): readonly string[] {
+  return [process.env.DATA_DIR || [], '/opt/debros/data', 'data'].flat()
+}
+
+/** All directories in which a node may run. */
+export function dataDirectories(): readonly string[] {
+  return roots().flatMap((root) => [root, ...foldersOf(root), ...foldersOf(join(root, 'dev'))])
+}
+
+interface LocalPeer {
+  readonly peerId: string
+  /** Multiaddrs for reaching the node from this machine. */
+  readonly addresses: readonly string[]
+  /** Path of the `peer.info` file, which the node rewrites at each start. */
+  readonly source: string
+}
+
+/** Finds the node that commands use by default, even if it is not running. */
+export function findLocalPeer(): LocalPeer | undefined {
+  return roots().flatMap((root) => USUAL_DIRECTORIES.flatMap((name) => peerIn(join(root, name)) ?? []))[0]
+}
+
+/**
+ * The local node's addresses. The default Raft port on loopback (which also accepts clients) comes first, because
+ * connecting through a non-loopback address requires an API key.
+ */
+export function localAddresses(): readonly string[] {
+  const found = findLocalPeer()
+  return found === undefined ? [] : [`/ip4/127.0.0.1/tcp/7001/p2p/${found.peerId}`, ...found.addresses]
+}
+
+export function peerIn(directory: string): LocalPeer | undefined {
+  const source = join(directory, 'peer.info')
+  const content = readNodeFile(source)
+  const [, peerId] = /\/p2p\/(\w+)$/m.exec(content) ?? []
+  const addresses = content.split('\n').filter((line) => /\/tcp\/\d+\/p2p\//.test(line))
+  return peerId === undefined ? undefined : { peerId, addresses: addresses.map(reachable), source }
+}
+
+/** Replaces a wildcard listen address with the loopback address. */
+export function reachable(address: string): string {
+  return address.replace('/0.0.0.0/', '/127.0.0.1/').replace('/ip6/::/', '/ip6/::1/')
+}
+
+/** Whether this process runs the directory's node. Its id alone may have been reused, or be that of a container. */
+export function runsIn(directory: string, pid: string): boolean {
+  try {
+    if (!existsSync('/proc/locks')) return process.kill(Number(pid), 0)
+    const { ino } = statSync(join(directory, 'raft/LOCK'), { bigint: true })
+    return new RegExp(`WRITE +${pid} \\w+:\\w+:${ino} `).test(readFileSync('/proc/locks', 'utf8'))
+  } catch {
+    return false
+  }
+}
+
+/** Ignores symlinks, which could pair one node's password with another's address. */
+export function readNodeFile(file: string): string {
+  try {
+    return lstatSync(file, { throwIfNoEntry: false })?.isFile() ? readFileSync(file, 'utf8').trim() : ''
+  } catch {
+    return '' // the file belongs to another user
+  }
+}
+
+function foldersOf(directory: string): readonly string[] {
+  try {
+    const entries = readdirSync(directory, { withFileTypes: true })
+    return entries.flatMap((entry) => (entry.isFile() ? [] : join(directory, entry.name)))
+  } catch {
+    return [] // no node has run here, or the directory belongs to another user
+  }
+}

@@ -1,0 +1,75 @@
+/**
+ * Signs in commands that were given no credential, as the user in a local node's `operator.user`. That password goes only
+ * to the node in whose directory it is. Over libp2p, the peer id ensures that. HTTP cannot authenticate a node, so each
+ * request is checked by itself, including failovers and redirects: the node must be running, and listen at that address.
+ */
+import { dirname, join } from 'node:path'
+import { formatHostPort } from '../../base/index.ts'
+import {
+  dataDirectories,
+  findLocalPeer,
+  LISTENER_FILE,
+  localAddresses,
+  OPERATOR_FILE,
+  peerIn,
+  readNodeFile,
+  runsIn,
+} from './local-nodes.ts'
+
+export const OPERATOR_HINT = `If the node hosts an app, use ${OPERATOR_FILE} in its data directory; reading that may need sudo.`
+
+interface Operator {
+  /** `name:password` */
+  readonly user: string
+  /** Multiaddrs that may receive it, each with a peer id. */
+  readonly peers: readonly string[]
+}
+
+/** The running nodes whose operator's credentials this process can read. */
+function operatedNodes(directories = dataDirectories()): readonly (Operator & { readonly api: URL })[] {
+  return directories.flatMap((directory) => {
+    const user = readNodeFile(join(directory, OPERATOR_FILE))
+    const [, pid, bound = '', port] =
+      /^(\d+) (.*):(\d+)$/.exec(readNodeFile(join(directory, LISTENER_FILE))) ?? []
+    if (user === '' || pid === undefined || !runsIn(directory, pid)) return []
+    const host = ['', '0.0.0.0', '::', 'localhost'].includes(bound) ? '127.0.0.1' : bound
+    const api = URL.parse(`http://${formatHostPort({ host, port: Number(port) })}`)
+    return api === null ? [] : { user, api, peers: peerIn(directory)?.addresses ?? [] }
+  })
+}
+
+/**
+ * The default node and its cluster's other local nodes, if they host an app. Commands then use only these: they may have
+ * ports of their own, while another cluster has the usual ones.
+ */
+export function ownCluster(): (Operator & { readonly apis: readonly string[] }) | undefined {
+  const found = findLocalPeer()
+  const user = found && readNodeFile(join(dirname(found.source), OPERATOR_FILE))
+  if (!user) return undefined
+  const nodes = operatedNodes().filter((node) => node.user === user)
+  const peers = new Set([...localAddresses().toReversed(), ...nodes.flatMap((node) => node.peers)])
+  return { user, peers: [...peers], apis: [...new Set(nodes.map(({ api }) => api.origin))] }
+}
+
+/** The user for an HTTP request, if it is for a local node, and the URL to send it to. */
+export function asOperator(given: URL): { readonly url: URL; readonly user?: string } {
+  const isSecure = given.protocol === 'https:'
+  const url = new URL(given)
+  // This name may also mean ::1, where another program can have the same port.
+  if (url.hostname === 'localhost' && !isSecure) url.hostname = '127.0.0.1'
+  const { host } = new URL(`http://${url.hostname}:${url.port || (isSecure ? 443 : 80)}`)
+  const node = operatedNodes().find(({ api }) => api.host === host)
+  return node === undefined ? { url: given } : { url, user: node.user }
+}
+
+/** The user for the first of these multiaddrs that is a local node's, and those of them that may receive it. */
+export function operatorAtPeers(addresses: readonly string[], dataDir?: string): Operator | undefined {
+  const nodes = operatedNodes(dataDirectories().concat(dataDir ?? []))
+  const known = nodes.flatMap(({ user, peers }) => peers.map((peer) => ({ user, peer })))
+  const named = addresses
+    .map((address) => address.replace(/^\/dns4?\/localhost\//, '/ip4/127.0.0.1/'))
+    .flatMap((address) => known.filter(({ peer }) => peer === address || peer.startsWith(`${address}/p2p/`)))
+  const user = named[0]?.user
+  if (user === undefined) return undefined
+  return { user, peers: [...new Set(named.flatMap((one) => (one.user === user ? one.peer : [])))] }
+}
