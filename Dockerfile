@@ -6,7 +6,9 @@ USER debros
 WORKDIR /data
 VOLUME /data
 ENV DATA_DIR=/data DEBROS_HTTP_HOST=0.0.0.0
-EXPOSE 4001 5001 7001
+# 80 and 443 are for apps: set DEBROS_APPS=board=example.org.
+EXPOSE 80 443 4001 5001 7001
+# With an app, this signs in with the operator.user in DATA_DIR. With a credentials file, set DEBROS_USER.
 HEALTHCHECK --start-period=60s CMD ["debros", "health", "--timeout", "10s"]
 ENTRYPOINT ["debros"]
 CMD ["node"]

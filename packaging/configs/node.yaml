@@ -18,3 +18,6 @@ database:
 
 http:
   host: 127.0.0.1
+
+# gateway:
+#   apps: [board=example.org] # the same on every node; opens ports 80 and 443
