@@ -25,6 +25,7 @@ readReplicas:
 
 # A Secret with cluster-secret, auth.json and admin-password; for the ServiceMonitor also metrics-username and
 # metrics-password. Default: generated on install. Set it with Argo CD and "helm template", which cannot read that one back.
+# During a rotation, its cluster-secret is "CURRENT next:NEW".
 existingSecret: ''
 
 # Kubernetes does not let these change after the install.
@@ -54,7 +55,11 @@ config:
 gateway:
   enabled: true
 
-# Exposes the gateway. List the controller's addresses in config.gateway.trusted_proxies.
+# Apps to host (docs/deploy.md). The Ingress terminates HTTPS, and gets a rule for each. For example:
+#   [{namespace: board, host: example.org, tlsSecretName: board-tls}]
+apps: []
+
+# Exposes the apps, and the gateway at "host". List the controller's addresses in config.gateway.trusted_proxies.
 ingress:
   enabled: false
   className: ''

@@ -11,19 +11,25 @@ spec:
   {{- with .Values.ingress.className }}
   ingressClassName: {{ quote . }}
   {{- end }}
-  {{- with .Values.ingress.tlsSecretName }}
-  tls:
-    - hosts: [{{ quote $.Values.ingress.host }}]
-      secretName: {{ quote . }}
+  {{- $sites := .Values.apps | default list }}
+  {{- if .Values.ingress.host }}{{ $sites = prepend $sites .Values.ingress }}{{ end }}
+  {{- $tls := list }}
+  {{- range $sites }}
+    {{- if .tlsSecretName }}{{ $tls = append $tls (dict "hosts" (list .host) "secretName" .tlsSecretName) }}{{ end }}
+  {{- end }}
+  {{- with $tls }}
+  tls: {{- toYaml . | nindent 4 }}
   {{- end }}
   rules:
-    - host: {{ quote .Values.ingress.host }}
+    {{- range $sites }}
+    - host: {{ quote .host }}
       http:
         paths:
           - path: /
             pathType: Prefix
             backend:
               service:
-                name: {{ include "debros.name" . }}
+                name: {{ include "debros.name" $ }}
                 port: {name: gateway}
+    {{- end }}
 {{- end }}

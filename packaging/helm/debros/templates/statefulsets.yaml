@@ -88,6 +88,10 @@ spec:
                 configMapKeyRef: {name: {{ $name }}, key: bootstrap}
             - name: LEADER_PRIORITIES
               value: {{ join " " .Values.leaderPriorities | quote }}
+            {{- with .Values.apps }}
+            - name: DEBROS_APPS
+              value: "{{ range $i, $app := . }}{{ if $i }},{{ end }}{{ $app.namespace }}={{ $app.host }}{{ end }}"
+            {{- end }}
             {{- if $votes }}
             {{- range $key, $_ := include "debros.backupKeys" . | fromYaml }}
             - name: BACKUP_{{ upper $key }}
@@ -121,7 +125,11 @@ spec:
             failureThreshold: 6
           # Tolerates an election, which would otherwise take all pods out of the Service.
           readinessProbe:
+            {{- if .Values.apps }}
+            httpGet: {path: /v1/ready, port: gateway, scheme: {{ if .Values.config.gateway.tls_cert_file }}HTTPS{{ else }}HTTP{{ end }}}
+            {{- else }}
             httpGet: {path: /readyz, port: http}
+            {{- end }}
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 3

@@ -4,8 +4,20 @@
 {{- if not (regexMatch "^[a-z]([a-z0-9-]{0,45}[a-z0-9])?$" $name) }}
   {{- fail (printf "%q must be a DNS label of at most 47 characters that starts with a letter; set fullnameOverride" $name) }}
 {{- end }}
-{{- if and .Values.ingress.enabled (not (and .Values.gateway.enabled .Values.ingress.host)) }}
-  {{- fail "ingress.enabled needs ingress.host and gateway.enabled" }}
+{{- if and .Values.ingress.enabled (not (and .Values.gateway.enabled (or .Values.ingress.host .Values.apps))) }}
+  {{- fail "ingress.enabled needs ingress.host and gateway.enabled; with apps, the host is optional" }}
+{{- end }}
+{{- if and .Values.apps (or (not .Values.gateway.enabled) .Values.config.gateway.apps) }}
+  {{- fail "apps needs gateway.enabled, and replaces config.gateway.apps" }}
+{{- end }}
+{{- $hosts := list .Values.ingress.host }}
+{{- $namespaces := list }}
+{{- range .Values.apps }}
+  {{- if or (has .host $hosts) (has .namespace $namespaces) }}
+    {{- fail (printf "apps: %s needs a namespace and a host of its own, other than ingress.host" .namespace) }}
+  {{- end }}
+  {{- $hosts = append $hosts .host }}
+  {{- $namespaces = append $namespaces .namespace }}
 {{- end }}
 {{- if gt (len (.Values.leaderPriorities | default list)) (int .Values.replicas) }}
   {{- fail (printf "leaderPriorities has more entries than the %v voters" .Values.replicas) }}

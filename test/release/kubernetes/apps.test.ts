@@ -1,0 +1,48 @@
+/** The chart's objects for apps. */
+import { expect, test } from 'vitest'
+import { parseAllDocuments } from 'yaml'
+import { readConfig } from '../../../src/node/config/index.ts'
+import { CHART, run } from './tools.ts'
+
+const board = { namespace: 'board', host: 'example.org', tlsSecretName: 'tls' }
+const shop = { namespace: 'shop', host: 'shop.example.org' }
+
+async function render(values: object) {
+  const text = await run('helm', ['template', 'debros', CHART, '-f', '-'], { input: JSON.stringify(values) })
+  return Object.groupBy(
+    parseAllDocuments(text).map((one) => one.toJS()),
+    ({ kind }) => kind,
+  )
+}
+
+test('chart - all pods host the apps, and the Ingress leads to them', async () => {
+  const { StatefulSet, Ingress } = await render({
+    apps: [board, shop],
+    ingress: { enabled: true },
+    readReplicas: { replicas: 1 },
+  })
+  expect(StatefulSet).toHaveLength(2)
+  for (const { spec } of StatefulSet) {
+    const [{ env, readinessProbe }] = spec.template.spec.containers
+    const DEBROS_APPS = env.find(({ name }) => name === 'DEBROS_APPS').value
+    expect(readConfig({ env: { DEBROS_APPS } }).config.apps.sites).toEqual([
+      { namespace: 'board', url: 'https://example.org' },
+      { namespace: 'shop', url: 'https://shop.example.org' },
+    ])
+    expect(readinessProbe.httpGet).toEqual({ path: '/v1/ready', port: 'gateway', scheme: 'HTTP' })
+  }
+  expect(Ingress[0].spec).toMatchObject({
+    tls: [{ hosts: [board.host], secretName: 'tls' }],
+    rules: [{ host: board.host }, { host: shop.host }],
+  })
+})
+
+test.each([
+  [{ gateway: { enabled: false } }, /needs gateway.enabled/],
+  [{ config: { gateway: { apps: ['a=a.example.org'] } } }, /replaces config.gateway.apps/],
+  [{ ingress: { host: board.host } }, /of its own/],
+  [{ apps: [board, { ...shop, namespace: 'board' }] }, /of its own/],
+  [{ apps: [{ ...board, host: 'https://example.org' }] }, /pattern/],
+])('chart - rejects an app with %j', async (values, message) => {
+  await expect(render({ apps: [board], ...values })).rejects.toThrow(message)
+})
