@@ -1,6 +1,7 @@
 /**
  * Runs the samples in the documents, as a reader would: on the cluster of `make run`, page after page, and with ALL_RUNS=1
  * all of them again. `node test/samples/main.ts docs/gateway.md` runs those of one page. Uses the ports of `make run`.
+ * With `--app`, all nodes host an app.
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -8,10 +9,11 @@ import { rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import type { Socket } from 'node:net'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { format } from 'node:util'
+import { format, parseArgs } from 'node:util'
 import { runs } from '../runs.ts'
 import { documentPages } from '../tidy/sources.ts'
 import { ethereumWallet } from '../wallets.ts'
+import { appEnvironment, deployApp, writeApp } from './app.ts'
 import { ended, printed, runNodes } from './nodes.ts'
 import { programOf, ROOT, samplesOf, scriptOf } from './pages.ts'
 import { newProject } from './project.ts'
@@ -21,7 +23,10 @@ const END_MS = 15_000
 
 const ROUNDS = [1, 2].slice(0, runs(2, 1))
 
-const given = process.argv.slice(2)
+const { values: flags, positionals: given } = parseArgs({
+  options: { app: { type: 'boolean' } },
+  allowPositionals: true,
+})
 const pages = given.length > 0 ? given : documentPages
 const project = newProject()
 process.once('exit', () => rmSync(project, { recursive: true, force: true }))
@@ -40,12 +45,16 @@ Object.assign(globalThis, {
 
 // They take the ports of the cluster, so they go first.
 const nodes = pages.flatMap(samplesOf).filter(({ mark }) => mark === 'nodes')
-for (const sample of ROUNDS.flatMap(() => nodes)) await runNodes(sample)
+for (const sample of ROUNDS.flatMap(() => nodes))
+  await runNodes(sample, flags.app ? appEnvironment : undefined)
 
-const cluster = spawn(join(ROOT, 'bin/debros'), ['dev'], { stdio: ['ignore', 'pipe', 'inherit'] })
+if (flags.app) writeApp()
+const dev = flags.app ? ['dev', '--app'] : ['dev']
+const cluster = spawn(join(ROOT, 'bin/debros'), dev, { stdio: ['ignore', 'pipe', 'inherit'] })
 process.once('SIGTERM', () => void stop().then(() => process.exit(1)))
 try {
   await printed(cluster, 'The cluster is ready')
+  if (flags.app) await deployApp()
   for (const round of ROUNDS) {
     for (const page of pages) await runPage(page, round)
   }

@@ -5,12 +5,16 @@ import { createInterface } from 'node:readline'
 import type { Sample } from './pages.ts'
 
 /** Every node must run while those before it do. Then all are stopped. */
-export async function runNodes({ page, line, text }: Sample): Promise<void> {
+export async function runNodes(
+  { page, line, text }: Sample,
+  envOf = (_position: number): object => ({}),
+): Promise<void> {
   const commands = text.replaceAll('\\\n', '').split('\n')
   const nodes: ChildProcess[] = []
   try {
     for (const command of commands.filter((one) => /^[^#]/.test(one))) {
-      const node = spawn('bash', ['-c', `exec ${command}`], { stdio: ['ignore', 'pipe', 'inherit'] })
+      const env = { ...process.env, ...envOf(nodes.length) }
+      const node = spawn('bash', ['-c', `exec ${command}`], { env, stdio: ['ignore', 'pipe', 'inherit'] })
       nodes.push(node)
       await printed(node, 'node is running').catch((error) => {
         throw new Error(`${page}:${line}: ${command}\n${error.message}`)

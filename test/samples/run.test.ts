@@ -37,6 +37,12 @@ test('samples - all run on the cluster of "make run", in the order of the pages'
   expect(output).toMatch(new RegExp(`^README.md, round ${runs(2, 1)}`, 'm'))
 })
 
+test('samples - those of the operating manual also run on a cluster with an app', TIMEOUT, async () => {
+  const pages = documentPages.filter((page) => page.startsWith('docs/operating/'))
+  const main = [process.execPath, '--no-warnings', 'test/samples/main.ts', '--app', ...pages]
+  expect(await run(inOwnNetwork(main) ?? main)).toContain('docs/operating/membership.md, round 1')
+})
+
 test(
   'samples - those in TypeScript compile with strict types, and the tests among them pass',
   TIMEOUT,
