@@ -9,9 +9,14 @@ export async function sendDigests({ scheduledTime }: ScheduledEvent, { client, u
      WHERE person IS NOT NULL AND status != 'done' AND ifnull(sent, 0) < ? GROUP BY email`,
     [scheduledTime],
   )
+  let failed = 0
   for (const { email, open } of rows)
     await sendMail(String(email), 'Your daily digest', `Open tasks in your teams: ${open}. ${url}`).then(
       () => db.query('REPLACE INTO digests VALUES (?, ?)', [email, scheduledTime]),
-      console.error, // one bad address must not stop the rest
+      (error) => {
+        failed++ // one bad address must not stop the rest
+        console.error(error)
+      },
     )
+  if (failed > 0 && failed === rows.length) throw new Error('No digest could be sent')
 }

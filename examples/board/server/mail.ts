@@ -5,8 +5,11 @@ const { SMTP_URL, MAIL_FROM: from } = process.env
 
 /** Without a mail server, mail goes to the app's log, which only a deploy key reads. */
 export async function sendMail(to: string, subject: string, text: string): Promise<void> {
-  if (SMTP_URL) await createTransport(SMTP_URL).sendMail({ from, to, subject, text })
-  else console.log(`Mail to ${to}: ${text}`)
+  if (!SMTP_URL) return console.log(`Mail to ${to}: ${text}`)
+  // A server may accept mail without a sender's address, which recipients then drop.
+  if (!from?.includes('@'))
+    throw new Error('Set the secret MAIL_FROM to an address, such as board@example.org')
+  await createTransport(SMTP_URL.trim()).sendMail({ from: from.trim(), to, subject, text })
 }
 
 export const sendCode: EmailOTPOptions['sendVerificationOTP'] = ({ email, otp }, context) =>
