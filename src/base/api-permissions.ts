@@ -13,7 +13,7 @@ const PATH_PERMISSIONS: Readonly<Record<string, string>> = {
   archive: 'all',
   status: 'status',
   nodes: 'status',
-  metrics: 'status',
+  metrics: 'metrics',
   debug: 'status',
   licenses: 'status',
   readyz: 'ready',

@@ -123,7 +123,9 @@ export function permits(
   if (principal.kind === 'node') return true
   if (isBound(principal)) return false
   const credentials = principal.kind === 'user' ? credentialsOf(authorizer, principal) : undefined
-  return permissions.every((permission) => authorizer.allows(credentials, permission))
+  const has = (permission: Permission): boolean => authorizer.allows(credentials, permission)
+  // `status` includes `metrics`. That is decided here, because an application's own authorizer may not know `metrics`.
+  return permissions.every((permission) => (permission === 'metrics' && has('status')) || has(permission))
 }
 
 /** Whether there is a user with this name and password, whatever its permissions. */

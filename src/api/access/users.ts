@@ -15,12 +15,13 @@ import { hash, randomBytes, timingSafeEqual } from 'node:crypto'
 import { readFile, stat } from 'node:fs/promises'
 import { DebrosError, decodeText, errorMessage, parseWrittenJson, suggest } from '../../base/index.ts'
 
-/** The permissions that a user can have. They have the same names and meanings as in rqlite's credentials file. */
+/** The permissions that a user can have. All but `metrics` have the same names and meanings as in rqlite. */
 export const PERMISSIONS = [
   'all',
   'execute',
   'query',
   'status',
+  'metrics',
   'ready',
   'backup',
   'load',

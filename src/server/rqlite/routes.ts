@@ -73,7 +73,7 @@ export const API_ROUTES: readonly ApiRoute[] = [
   prefix('/db/sql', GET_POST, ['query'], handleParse, { counter: 'sql' }),
   prefix('/status', GET, ['status'], handleStatus, { counter: 'num_status' }),
   prefix('/nodes', GET, ['status'], handleNodes),
-  exact('/metrics', GET, ['status'], handleMetrics),
+  exact('/metrics', GET, ['metrics'], handleMetrics),
   exact('/debug/vars', GET, ['status'], handleDebugVars),
   exact('/licenses', GET, ['status'], ({ server }) => {
     return {

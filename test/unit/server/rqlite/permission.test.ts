@@ -1,9 +1,20 @@
 import { describe, expect, test } from 'vitest'
-import { createAuthorizer } from '../../../../src/api/access/index.ts'
+import { ALLOW_ALL, createAuthorizer } from '../../../../src/api/access/index.ts'
 import { serve } from './serve.ts'
 
 /** Users that are named after their only permission. */
-const ALONE = ['execute', 'query', 'load', 'backup', 'status', 'ready', 'remove', 'leader-ops', 'snapshot']
+const ALONE = [
+  'execute',
+  'query',
+  'load',
+  'backup',
+  'status',
+  'metrics',
+  'ready',
+  'remove',
+  'leader-ops',
+  'snapshot',
+]
 
 const authorizer = createAuthorizer(
   JSON.stringify([
@@ -34,7 +45,7 @@ const NEEDED: readonly [string, string, readonly string[]][] = [
   ['POST', '/reap', ['snapshot', 'admin']],
   ['GET', '/status', ['status', 'admin']],
   ['GET', '/nodes', ['status', 'admin']],
-  ['GET', '/metrics', ['status', 'admin']],
+  ['GET', '/metrics', ['status', 'metrics', 'admin']],
   ['GET', '/debug/vars', ['status', 'admin']],
   ['GET', '/licenses', ['status', 'admin']],
   ['GET', '/leader', ['leader-ops', 'admin']],
@@ -47,6 +58,12 @@ const NEEDED: readonly [string, string, readonly string[]][] = [
 const USERS = [...ALONE, 'both', 'admin']
 
 describe('permissions', () => {
+  test("an application's authorizer that knows only `status` allows /metrics", async () => {
+    const allows = (_, permission) => permission === 'status'
+    const { ask } = await serve({ authorizer: { ...ALLOW_ALL, enabled: true, allows } })
+    expect((await ask('GET', '/metrics')).status).toBe(200)
+  })
+
   test.each(NEEDED)('%s %s - is for %j', async (method, url, allowed) => {
     const { ask } = await serve({ authorizer })
     const statuses = new Map<string, number>()
