@@ -106,10 +106,13 @@ interface OpenRaftInit extends ClusterPlace {
 /** Starts the SQL engine in its own thread, in parallel with the rest of the node's startup. */
 export function beginSql(
   { cleanup }: { readonly cleanup: Cleanup },
-  { logger, reads, dataDir, cacheBytes }: ResolvedNodeInit,
+  { logger, reads, dataDir, cacheBytes, slowStatementMs }: ResolvedNodeInit,
 ): SqlMachine {
   const cache = dataDir instanceof MemoryDataDir ? undefined : { directory: dataDir, bytes: cacheBytes }
-  const sql = createSqlMachine({ logger: logger.child({ component: 'SQL' }) }, { reads, cache })
+  const sql = createSqlMachine(
+    { logger: logger.child({ component: 'SQL' }) },
+    { reads, cache, slowStatementMs },
+  )
   cleanup.add('sql', () => sql.stop())
   sql.start().catch(() => {}) // `openRaft` tries again, and reports the failure
   return sql

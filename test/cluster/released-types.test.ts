@@ -40,7 +40,9 @@ const INTERNAL = {
 const ADDED: readonly string[] = [
   'debros/ClusterService.skipEntry',
   'debros/NodeOptions.openToWallets',
+  'debros/NodeOptions.slowStatementMs',
   'testing/ClusterInit.openToWallets',
+  'testing/ClusterInit.slowStatementMs',
 ]
 
 let current: PublicTypes

@@ -114,7 +114,11 @@ export class SqlLeader implements LeaderHandler<LeaderRequest, DatabaseResponse>
     }
     const payer = request.isMaintenance ? undefined : payerFor(request.caller ?? request.publicCaller)
     const { usage } = this.#components.identity.tenants
-    const countTime = (ms: number) => usage.add(request.namespace, 'writeTimeMs', ms)
+    let applyMs = 0
+    const countTime = (ms: number): void => {
+      applyMs = ms
+      usage.add(request.namespace, 'writeTimeMs', ms)
+    }
     const write = () =>
       quotas.grow(request, payer, limits, (space, left) => {
         const entry = encodeSqlEntry({
@@ -129,7 +133,9 @@ export class SqlLeader implements LeaderHandler<LeaderRequest, DatabaseResponse>
     const { result, index } = await (messages === undefined
       ? write()
       : quotas.store(messages, payer, id, write))
-    sql.activity.slow.note('write', request, timeOf(result))
+    // A statement that failed, such as by a timeout, reports no time of its own.
+    const hasFailed = result.some(({ kind }) => kind === 'error')
+    sql.activity.slow.note('write', request, Math.max(timeOf(result), hasFailed ? applyMs : 0))
     return { results: timeLimits.explained(request, result), raftIndex: index, servedBy: servedBy() }
   }
 

@@ -4,11 +4,13 @@
  * connection. So if a thread exits or is blocked by a slow statement, its other drafts continue elsewhere by replaying
  * their steps.
  */
+
 import { randomBytes, randomInt } from 'node:crypto'
 import { setTimeout } from 'node:timers/promises'
 import type { Worker } from 'node:worker_threads'
 import { DebrosError, FairScheduler, FairSlots, type Holder } from '../../base/index.ts'
 import type { RecordedStep } from '../batches/plan.ts'
+import { onlyReads } from '../batches/step-text.ts'
 import { type DraftSessionInit, draftConflict } from '../drafts/draft-session.ts'
 import type { Draft, DraftInit } from '../drafts/types.ts'
 import type { Publication } from '../engine/publication.ts'
@@ -93,7 +95,17 @@ export class DraftPool {
     this.#drafts.add(draft)
     return {
       run: async (...args) => {
-        const { outcome, recorded } = await this.#call(draft, (connection) => connection.call('run', args))
+        const { outcome, recorded } = await this.#call(draft, async (connection) => {
+          const [statements] = args
+          const sinceMs = performance.now()
+          const ran = await connection.call('run', args)
+          this.#readers.slow.note(
+            onlyReads(statements) ? 'read' : 'write',
+            { namespace, statements },
+            performance.now() - sinceMs,
+          )
+          return ran
+        })
         for (const step of recorded) steps.push(step)
         if (!outcome.isOpen) this.#close(draft, CLOSED)
         return outcome

@@ -68,6 +68,8 @@ export interface SqlMachineInit {
   /** Path of the workers' module. @default the one beside this module */
   readonly worker?: URL
   readonly reads?: Partial<SqlReadLimits>
+  /** Log statements that take at least this long. @default 0, which logs none */
+  readonly slowStatementMs?: number
   /**
    * The page cache. Up to `bytes` of pages stay in memory (0 means about a quarter of the memory). The rest are in the
    * file `pages` in `directory`.
@@ -131,7 +133,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
   readonly pragmaMarks = new PragmaMarks()
   onPublished?: SqlMachine['onPublished']
   readonly internalErrors = new Map<string, number>()
-  readonly #slow = new SlowStatements()
+  readonly #slow: SlowStatements
   readonly #progress = new ApplyProgress()
   /** The batch that the worker is applying. */
   #batch: Parameters<SqlMachine['apply']>[0] = []
@@ -144,6 +146,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
   constructor(logger: Logger, init: SqlMachineInit) {
     this.#logger = logger
     this.#init = init
+    this.#slow = new SlowStatements(logger, init.slowStatementMs)
     this.#limits = withDefaults(DEFAULT_SQL_LIMITS, init.limits)
     this.#client.close(notRunning())
   }

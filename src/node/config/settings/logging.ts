@@ -37,4 +37,15 @@ export const LOGGING_SETTINGS = {
     flag: 'log-format',
     env: ['LOG_FORMAT'],
   },
+  'logging.slow_statements': {
+    schema: s.durationMs(0),
+    kind: 'text',
+    fallback: '0s',
+    fills: 'node.slowStatementMs',
+    group: 'Logging',
+    help: 'Log SQL that takes at least this long, without its values; 0 disables',
+    value: 'duration',
+    flag: 'log-slow-statements',
+    env: ['DEBROS_LOG_SLOW_STATEMENTS'],
+  },
 } as const satisfies Record<string, SettingDefinition>
