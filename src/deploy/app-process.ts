@@ -2,12 +2,13 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { addAbortListener } from 'node:events'
 import { realpathSync } from 'node:fs'
-import { mkdtemp, realpath, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Pool } from 'undici'
 import { isSingleExecutable } from '../base/index.ts'
+import { pause } from '../base/system/index.ts'
 import type { ScheduledEvent } from '../client/index.ts'
+import { createAppFolder, hasLostSocket, removeAppFolder } from './app-folders.ts'
 import { type AppLog, maskerOf, readOutputLines } from './app-log.ts'
 import { deployFailed } from './format/index.ts'
 import type { RecordLock } from './locks.ts'
@@ -16,6 +17,7 @@ import { APP_FILES, type FromApp, machineMs, type StartApp, type ToApp } from '.
 export const APP_START_MS = 30_000
 const TICK_MS_MAX = 15 * 60_000
 const LEASE_RENEWAL_MS = 500
+const SOCKET_CHECK_MS = 1_000
 const ERROR_CHARS_MAX = 4_000
 
 export interface AppProcessInit {
@@ -28,6 +30,9 @@ export interface AppProcessInit {
 
 export class AppProcess {
   readonly #child: ChildProcess
+  readonly #directory: string
+  readonly #lifetime = new AbortController()
+  #hasLostSocket = false
   readonly #mask: (text: string) => string
   readonly connections: Pool
   /** Resolves with the reason when the process exits. */
@@ -35,7 +40,7 @@ export class AppProcess {
 
   /** Resolves once the process accepts requests. Rejects with the server code's error. */
   static async start(init: AppProcessInit): Promise<AppProcess> {
-    const directory = await realpath(await mkdtemp(join(tmpdir(), 'debros-app-')))
+    const directory = await createAppFolder()
     let app: AppProcess | undefined
     try {
       await writeFile(join(directory, APP_FILES.bundle), init.bundle)
@@ -46,7 +51,7 @@ export class AppProcess {
       if (error !== undefined) throw deployFailed(error)
       return app
     } catch (error) {
-      await (app?.kill() ?? removeDirectory(directory))
+      await (app?.kill() ?? removeAppFolder(directory))
       throw error
     }
   }
@@ -70,6 +75,7 @@ export class AppProcess {
     })
     const aborting = addAbortListener(signal, () => void this.kill())
     this.#child = child
+    this.#directory = directory
     this.#mask = maskerOf([start.apiKey, ...Object.values(start.secrets)])
     this.connections = new Pool('http://app', {
       socketPath: join(directory, APP_FILES.socket),
@@ -91,14 +97,31 @@ export class AppProcess {
         resolve(`the process ended with ${how ?? `exit code ${code}`}${lastOutput}`),
       )
     }).finally(() => {
+      this.#lifetime.abort()
       aborting[Symbol.dispose]()
       void this.connections.destroy()
-      return removeDirectory(directory)
+      return removeAppFolder(directory)
     })
   }
 
+  /** Whether the process can take requests. */
   get isRunning(): boolean {
-    return this.#child.connected
+    return this.#child.connected && !this.#hasLostSocket
+  }
+
+  /** Resolves with true if the socket's file vanishes, as when the system cleans `/tmp`, or with false on exit. */
+  async watchSocket(): Promise<boolean> {
+    while (!this.#hasLostSocket && (await pause(SOCKET_CHECK_MS, this.#lifetime.signal)))
+      this.#hasLostSocket = await hasLostSocket(this.#directory)
+    return !this.#lifetime.signal.aborted
+  }
+
+  /** Waits for running handlers and their `waitUntil` work. Returns false if time runs out, or the process exits. */
+  finishWork(timeoutMs: number): Promise<boolean> {
+    return this.#call({ type: 'finish' }, timeoutMs).then(
+      (error) => error === undefined,
+      () => false,
+    )
   }
 
   async kill(): Promise<void> {
@@ -116,7 +139,7 @@ export class AppProcess {
   }
 
   #send(message: ToApp): void {
-    if (this.isRunning) this.#child.send(message, () => {}) // `ended` reports a closed channel
+    if (this.#child.connected) this.#child.send(message, () => {}) // `ended` reports a closed channel
   }
 
   async #call(message: ToApp, timeoutMs: number): Promise<string | undefined> {
@@ -153,8 +176,4 @@ function nodeOptions(
     // Cap the heap, or V8 would let uncollected garbage exceed the app's memory limit.
     `--max-old-space-size=${Math.floor(memoryMiB * 0.6)} --max-semi-space-size=8`,
   ].join(' ')
-}
-
-function removeDirectory(directory: string): Promise<void> {
-  return rm(directory, { recursive: true, force: true }).catch(() => {}) // a leftover temporary directory is harmless
 }

@@ -1,6 +1,7 @@
 /** One version of an app with one set of secrets, as it runs on this node. It restarts its process with backoff. */
 import { Backoff, errorMessage } from '../base/index.ts'
 import { pause } from '../base/system/index.ts'
+import { unlessLate } from '../server/http/index.ts'
 import type { AppLog } from './app-log.ts'
 import type { AppProcess } from './app-process.ts'
 import type { Manifest } from './format/index.ts'
@@ -8,11 +9,13 @@ import type { Manifest } from './format/index.ts'
 const RESTART = { delayMs: 200, delayMaxMs: 10_000 }
 /** The uptime after which the restart backoff is reset. */
 const STABLE_MS = 30_000
+/** How long a replaced process may work after its last response. */
+export const BACKGROUND_MS = 30_000
 /**
  * How long a replaced version keeps running. It gets `idle` ms after its last response to finish background work, and
  * is stopped after `max` ms even if streams are still open.
  */
-const DRAIN_MS = { idle: 30_000, check: 1_000, max: 5 * 60_000 }
+const DRAIN_MS = { idle: BACKGROUND_MS, check: 1_000, max: 5 * 60_000 }
 
 interface ReleaseInit {
   readonly manifest: Manifest
@@ -26,6 +29,8 @@ export class AppRelease {
   readonly spawn: ReleaseInit['spawn']
   readonly ended: Promise<void>
   readonly #lifetime = new AbortController()
+  /** The current process, and any replaced ones that are finishing their work. */
+  readonly #started = new Set<AppProcess>()
   #process: Promise<AppProcess> | undefined
   #failedMs = -Infinity
   #respondedMs = -Infinity
@@ -43,13 +48,31 @@ export class AppRelease {
     for (let delayMs = 0; ; delayMs = backoff.next()) {
       const sinceMs = performance.now()
       this.#process = pause(delayMs, signal).then(() => spawn(signal))
-      // Keep only the first line of the reason: the process's last output is already in the log.
-      const why = await this.#process.then(async ({ ended }) => (await ended).split('\n')[0], errorMessage)
+      const why = await this.#process.then((process) => this.#untilUnusable(process), errorMessage)
       if (signal.aborted) return
       log.add(`debros: the server code failed: ${why}`)
       this.#failedMs = performance.now()
       if (this.#failedMs - sinceMs > STABLE_MS) backoff.reset()
     }
+  }
+
+  /** Resolves with the reason once the process needs replacing. */
+  async #untilUnusable(process: AppProcess): Promise<string | undefined> {
+    this.#started.add(process)
+    void process.ended.then(() => this.#started.delete(process))
+    // Keep only the first line of the reason: the process's last output is already in the log.
+    if (!(await process.watchSocket())) return (await process.ended).split('\n')[0]
+    // Open connections still work, so their requests can finish.
+    void unlessLate(Promise.allSettled([process.connections.close()]), DRAIN_MS.max)
+      .then(() => process.finishWork(BACKGROUND_MS))
+      .then(() => process.kill())
+    return 'its temporary folder was cleaned'
+  }
+
+  /** Whether a request would be served now, without waiting for a process to start. */
+  get canServe(): boolean {
+    if (this.#lifetime.signal.aborted) return false
+    return this.spawn === undefined || [...this.#started].some(({ isRunning }) => isRunning)
   }
 
   get inFlight(): number {
@@ -89,8 +112,14 @@ export class AppRelease {
     await this.stop()
   }
 
+  /** Waits for the server code's background work. Returns false if some did not finish. */
+  async finishWork(timeoutMs: number): Promise<boolean> {
+    const finished = await Promise.all([...this.#started].map((process) => process.finishWork(timeoutMs)))
+    return !finished.includes(false)
+  }
+
   async stop(): Promise<void> {
     this.#lifetime.abort()
-    await this.ended
+    await Promise.all([this, ...this.#started].map(({ ended }) => ended))
   }
 }

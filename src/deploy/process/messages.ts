@@ -27,6 +27,8 @@ export interface StartApp {
 export type ToApp =
   | StartApp
   | { readonly type: 'tick'; readonly event: ScheduledEvent }
+  /** Asks for a response once no handler or `waitUntil` work is running. */
+  | { readonly type: 'finish' }
   /** A lease: the process kills itself at `untilMs` unless the node renews it. So it stops even if the node hangs. */
   | { readonly type: 'lease'; readonly untilMs: number }
 
@@ -38,7 +40,7 @@ export function machineMs(): number {
   return Number(process.hrtime.bigint() / 1_000_000n)
 }
 
-/** The response to `start` and to `tick`. */
+/** The response to `start`, `tick` and `finish`. */
 export interface FromApp {
   readonly type: 'debros:done'
   readonly error?: string

@@ -3,12 +3,16 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { inspect } from 'node:util'
 import type { AppContext, AppEnv, AppServer, ScheduledEvent } from '../../client/index.ts'
 import { APP_FILES, CALLER_HEADER, type FromApp, machineMs, type StartApp, type ToApp } from './messages.ts'
 import { startWatchdog } from './watchdog.ts'
 
-const AFTER_RESPONSE: AppContext = { waitUntil: (work) => void Promise.resolve(work).catch(printError) }
+/** Counts running `waitUntil` work, and running handlers, which outlive their request if the caller leaves. */
+let unfinished = 0
+const FINISH_POLL_MS = 20
+const AFTER_RESPONSE: AppContext = { waitUntil: (work) => void track(work).catch(printError) }
 
 /** Runs the app's process. The promise never resolves, because the node kills the process. */
 export function runAppProcess(): Promise<never> {
@@ -32,6 +36,7 @@ export function runAppProcess(): Promise<never> {
       respond(app)
     } else if (message.type === 'tick')
       respond(app.then(({ server, env }) => runTick(server, message.event, env)))
+    else if (message.type === 'finish') respond(finishWork())
     else watchdog.postMessage(message.untilMs - machineMs())
   })
   return new Promise(() => {})
@@ -58,7 +63,7 @@ async function start(init: StartApp): Promise<{ readonly server: AppServer; read
       outgoing.once('close', () => standard) // its signal only fires while it is reachable
       const header = incoming.headers[CALLER_HEADER]
       const caller = header && JSON.parse(Buffer.from(String(header), 'base64').toString())
-      return server.fetch(standard, caller ? { ...env, caller } : env, AFTER_RESPONSE)
+      return track(server.fetch(standard, caller ? { ...env, caller } : env, AFTER_RESPONSE))
     },
     {
       // The library's own Response shares a `Headers` object instead of copying it, so one user's cookie would reach others.
@@ -79,6 +84,15 @@ async function start(init: StartApp): Promise<{ readonly server: AppServer; read
   const http = createServer({ keepAliveTimeout: 0, maxHeaderSize: 64 * 1024 }, listener)
   await once(http.listen({ path: join(directory, APP_FILES.socket), backlog: 4_096 }), 'listening')
   return { server, env }
+}
+
+function track<T>(work: T | Promise<T>): Promise<T> {
+  unfinished++
+  return Promise.resolve(work).finally(() => unfinished--)
+}
+
+async function finishWork(): Promise<void> {
+  while (unfinished > 0) await sleep(FINISH_POLL_MS)
 }
 
 /** The library's requests only imitate the class, so `fetch(request)` and `new Request(request)` would reject them. */
