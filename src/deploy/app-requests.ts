@@ -5,7 +5,7 @@ import { PassThrough } from 'node:stream'
 import type { Dispatcher } from 'undici'
 import { proxiedAddress, rowCallerOf } from '../api/access/index.ts'
 import { errorMessage, hasErrorCode } from '../base/index.ts'
-import { unlessLate } from '../server/http/index.ts'
+import { CALLER_LEFT, unlessLate } from '../server/http/index.ts'
 import type { AppProcess } from './app-process.ts'
 import type { HostedApp } from './hosted-app.ts'
 import { CALLER_HEADER } from './process/index.ts'
@@ -35,6 +35,15 @@ export interface AppExchange {
   readonly path: string
   /** The caller's IP address, even behind a trusted proxy. */
   readonly ip: string
+}
+
+/** Responses that the server code broke off after their headers. */
+const broken = new WeakSet<ServerResponse>()
+
+/** The status to report for a closed response. Streams normally end because their caller leaves, which is no failure. */
+export function outcomeOf(response: ServerResponse): number {
+  if (broken.has(response)) return 502
+  return response.headersSent ? response.statusCode : CALLER_LEFT
 }
 
 export function respondPlain(response: ServerResponse, status: number, message: string): void {
@@ -143,6 +152,7 @@ function relayTo(
       if (response.destroyed || response.writableEnded) return
       if (phase === 'responding') {
         log.add(`debros: a response is invalid or incomplete: ${errorMessage(error)}`)
+        broken.add(response)
         return void response.destroy()
       }
       // A dying process's sockets close before its exit is reported. Wait for the exit, so that the caller's next

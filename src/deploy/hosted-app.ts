@@ -4,13 +4,16 @@ import { AppLog } from './app-log.ts'
 import { APP_START_MS, AppProcess } from './app-process.ts'
 import { AppContents } from './contents.ts'
 import { type Content, deployFailed, type Manifest } from './format/index.ts'
+import { RecentResponses, type ResponseCounts } from './recent-responses.ts'
 import { AppRecords } from './records.ts'
-import { AppRelease } from './release.ts'
+import { AppRelease, BACKGROUND_MS } from './release.ts'
 import type { AppSite, AppState, HostingNode } from './types.ts'
 
 const NO_STATE: AppState = { generation: 1, versions: [], secrets: {} }
 /** A version that was started, but never switched to, is stopped after this time. */
 const PREPARED_MS = 3 * APP_START_MS
+/** A stopping node's wait for background work. Its other steps need the rest of a 60-second grace period. */
+const STOPPING_MS = 15_000
 const PROCESSES_KEPT = 3
 const KEYS_BYTES_MAX = 256 * 1024
 
@@ -22,6 +25,7 @@ export class HostedApp {
   readonly log: AppLog
   /** All running releases, including draining ones. */
   readonly #releases = new Set<AppRelease>()
+  readonly #responses = new RecentResponses()
   #live: { readonly id: string; readonly release: AppRelease } | undefined
   #prepared: { readonly id: string; readonly release: AppRelease; readonly untilMs: number } | undefined
   #key: IssuedKey | undefined
@@ -44,6 +48,15 @@ export class HostedApp {
 
   get live(): AppRelease | undefined {
     return this.#live?.release
+  }
+
+  /** This node's responses of the last five minutes. */
+  get recentResponses(): ResponseCounts {
+    return this.#responses.counts
+  }
+
+  countResponse(status: number): void {
+    this.#responses.add(status)
   }
 
   get #isDeleted(): boolean {
@@ -97,7 +110,7 @@ export class HostedApp {
     if (prepared !== undefined) this.#prepared = undefined
     // Stop old idle releases, so that rapid deployments, such as one per save in development, do not pile up processes.
     for (const old of [...this.#releases].slice(0, -PROCESSES_KEPT))
-      if (old !== this.live && old.inFlight === 0) void old.stop()
+      if (old !== this.live && old.inFlight === 0) void old.finishWork(BACKGROUND_MS).then(() => old.stop())
     void this.live?.drain()
     this.#live = prepared ?? { id: idOf(state), release: this.#start(manifest, state) }
     let provider: ResolvedProvider | undefined
@@ -230,6 +243,16 @@ export class HostedApp {
     }
     if (response.statusCode === 200) return Object(JSON.parse(text))
     throw new Error(`${url} responded with status ${response.statusCode}`)
+  }
+
+  /** Waits for `waitUntil` work. Call it after the last request, while the node still serves its clients. */
+  async finishWork(): Promise<void> {
+    const finished = await Promise.all([...this.#releases].map((release) => release.finishWork(STOPPING_MS)))
+    if (finished.includes(false))
+      this.node.logger.warn(
+        { app: this.site.namespace },
+        "stopping before the app's background work has finished",
+      )
   }
 
   async stop(): Promise<void> {

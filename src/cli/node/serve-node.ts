@@ -6,7 +6,7 @@ import type { LoggingSettings } from '../../node/config/index.ts'
 import type { CreateServer, NodeInit } from '../../node/index.ts'
 import { type ConsoleInit, createConsole } from '../../server/console/index.ts'
 import { createNodeGateway, type GatewayInit } from '../../server/gateway/index.ts'
-import { createHttpServer, type HttpApplication } from '../../server/http/index.ts'
+import { createHttpServer, type HttpApplication, type HttpFront } from '../../server/http/index.ts'
 import { createRqliteServer, type RqliteServerInit } from '../../server/rqlite/index.ts'
 import { openIoWorkers } from '../../server/spawn-worker.ts'
 import { httpWorkers } from '../../server/workers/index.ts'
@@ -60,18 +60,18 @@ export async function serveNode(components: ServeNodeComponents, init: ServeNode
       { node, logger: httpLogger },
       { ...http, version: http.build?.version ?? '', appOf: init.node.hosting?.monitorOf, ...own },
     )
+  const front: HttpFront | undefined = init.node.hosting
   const api: CreateServer = (node) =>
-    createRqliteServer({ node, logger: httpLogger, counters, workers }, { ...http, console: consoleOf(node) })
+    createRqliteServer(
+      { node, logger: httpLogger, counters, workers, appTraffic: front?.traffic },
+      { ...http, console: consoleOf(node) },
+    )
   const apps: CreateServer | undefined =
     gateway &&
     ((node) => {
       const logger = components.logger.child({ component: 'GATEWAY' })
       const console = consoleOf(node, { isGateway: true, requireAuth: gateway.requireAuth })
-      return createNodeGateway(
-        node,
-        { logger, counters, workers, front: init.node.hosting },
-        { threads, ...gateway, console },
-      )
+      return createNodeGateway(node, { logger, counters, workers, front }, { threads, ...gateway, console })
     })
   const redirects: CreateServer | undefined =
     plainHttp &&

@@ -4,6 +4,7 @@
  */
 import { appendFile } from 'node:fs/promises'
 import { errorMessage, type Logger } from '../../base/index.ts'
+import type { FrontRequest } from '../http/index.ts'
 import { LOG_LINES_WAITING } from './limits.ts'
 
 const FLUSH_MS = 1_000
@@ -41,7 +42,7 @@ export class RequestLog {
     )
   }
 
-  add(request: LoggedRequest): void {
+  add(request: LoggedRequest | FrontRequest): void {
     if (this.#lines.length >= LOG_LINES_WAITING) {
       this.#dropped += 1
       return

@@ -30,6 +30,7 @@ export function createGatewayServer(components: GatewayComponents, init: Gateway
   const settings = settingsOf(init)
   const configuredKeys = new ConfiguredKeys(settings.apiKeys, logger)
   const requestLog = init.requestLog === undefined ? undefined : new RequestLog(init.requestLog, logger)
+  if (front?.traffic && requestLog) front.traffic.log = (request) => requestLog.add(request)
   const nodeWide = createNodeWide(configuredKeys, requestLog, (principal) =>
     components.services()?.identity.holderOf?.(principal),
   )
@@ -54,12 +55,11 @@ export function createGatewayServer(components: GatewayComponents, init: Gateway
     )
     configuredKeys.start(services, application.signal)
     requestLog?.begin()
-    application.signal.addEventListener('abort', () => void requestLog?.flush())
     return application
   }
   const opened = () => connected(services())
   return createHttpServer(
-    { logger, counters, createApplication, front },
+    { logger, counters, createApplication, front, onDrained: () => requestLog?.flush() },
     {
       ...init,
       build: settings.build,

@@ -4,7 +4,7 @@ import { monitorEventLoopDelay, performance } from 'node:perf_hooks'
 import { AggregatorRegistry, Counter, Gauge, Histogram, Registry } from 'prom-client'
 import type { Counters } from '../../base/index.ts'
 import { certificatesInUse } from '../../base/system/index.ts'
-import type { HttpServerInit } from './types.ts'
+import type { HttpServerComponents, HttpServerInit } from './types.ts'
 
 interface ServedRequest {
   /** The route's path rather than the request's, to keep label cardinality low. */
@@ -23,13 +23,14 @@ interface HttpMetricsComponents {
   readonly isWorker: boolean
   /** Fetches the current metrics of the I/O workers. */
   readonly others: () => Promise<readonly (readonly object[])[]>
+  readonly moreMetrics?: HttpServerComponents['moreMetrics']
 }
 
 /** The status recorded when the client disconnects before the response is complete, as in nginx. */
 export const CALLER_LEFT = 499
 
 const METHODS: ReadonlySet<string> = new Set(['GET', 'POST', 'DELETE', 'OPTIONS', 'HEAD', 'PUT'])
-const BUCKETS_SECONDS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30]
+export const BUCKETS_SECONDS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30]
 
 export class HttpMetrics {
   readonly #registry = new Registry()
@@ -44,9 +45,11 @@ export class HttpMetrics {
   readonly #counted = new WeakMap<Socket, { received: number; sent: number }>()
   readonly totals = { requests: 0, ms: 0 }
   readonly #others: HttpMetricsComponents['others']
+  readonly #more: HttpMetricsComponents['moreMetrics']
 
-  constructor({ counters, build, inFlight, isWorker, others }: HttpMetricsComponents) {
+  constructor({ counters, build, inFlight, isWorker, others, moreMetrics }: HttpMetricsComponents) {
     this.#others = others
+    this.#more = moreMetrics
     const registers = [this.#registry]
     this.#requests = new Counter({
       name: 'debros_http_requests_total',
@@ -112,8 +115,9 @@ export class HttpMetrics {
 
   async text(): Promise<string> {
     const others = await this.#others()
-    if (others.length === 0) return await this.#registry.metrics()
-    return await AggregatorRegistry.aggregate([await this.json(), ...others]).metrics()
+    const registry =
+      others.length === 0 ? this.#registry : AggregatorRegistry.aggregate([await this.json(), ...others])
+    return (await registry.metrics()) + ((await this.#more?.metrics()) ?? '')
   }
 
   /** This thread's metrics as JSON, which the main thread collects through {@link HttpMetricsComponents.others}. */

@@ -1,7 +1,7 @@
 export { BodyRefused, checkBodySize, TOO_MUCH_DATA } from './body.ts'
 export { requestAborted } from './connections.ts'
 export { hasCredentialInUrl, readBasicAuth, readCredentials } from './credentials.ts'
-export { sumOfMetrics } from './http-metrics.ts'
+export { BUCKETS_SECONDS, CALLER_LEFT, sumOfMetrics } from './http-metrics.ts'
 export { checkHost, checkOrigin, hostOf } from './origin.ts'
 export {
   badRequest,
@@ -19,6 +19,8 @@ export {
 } from './reply.ts'
 export { ApplicationServer, createHttpServer } from './server.ts'
 export type {
+  FrontRequest,
+  FrontTraffic,
   HttpApplication,
   HttpFront,
   HttpHost,

@@ -89,6 +89,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
     }
     this.metrics = new HttpMetrics({
       counters: components.counters,
+      moreMetrics: components.moreMetrics,
       build: init.build,
       inFlight: () => this.#inFlight.total,
       isWorker: this.#isWorker,
@@ -221,6 +222,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
     }, this.limits.stopGraceMs)
     try {
       await Promise.all([listeners.close(), workersEnded])
+      await this.#components.onDrained?.()
     } finally {
       clearTimeout(grace)
       this.#workers = undefined

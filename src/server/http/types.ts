@@ -88,6 +88,24 @@ export interface HttpFront {
   handle(request: IncomingMessage, response: ServerResponse): boolean
   /** Makes the server use TLS, with a certificate for each host name. */
   readonly secureContextOf: ((host: string) => Promise<SecureContext>) | undefined
+  readonly traffic?: FrontTraffic
+}
+
+/** Reports the requests that a front has intercepted. */
+export interface FrontTraffic {
+  /** Set by a server that has a request log. */
+  log: ((request: FrontRequest) => void) | undefined
+  /** Returns the metrics in the Prometheus text format. */
+  metrics(): Promise<string>
+}
+
+export interface FrontRequest {
+  readonly app: string
+  readonly method: string
+  readonly path: string
+  readonly status: number
+  readonly ms: number
+  readonly ip: string
 }
 
 /** A WebSocket upgrade request. */
@@ -139,6 +157,10 @@ export interface HttpHost {
 
 export interface HttpServerComponents {
   readonly front?: HttpFront | undefined
+  /** Called by `stop` after the last request has ended. */
+  readonly onDrained?: () => Promise<void> | undefined
+  /** Metrics to serve after the server's own. */
+  readonly moreMetrics?: Pick<FrontTraffic, 'metrics'> | undefined
   /** Creates the application each time the server starts. */
   readonly createApplication: (host: HttpHost) => HttpApplication
   readonly logger: Logger

@@ -37,7 +37,7 @@ const UNKNOWN_BUILD: HttpBuildInfo = { version: 'unknown', commit: '', buildTime
 
 /** The rqlite-compatible HTTP API of a node. Does no I/O until `start`. */
 export function createRqliteServer(
-  { node, logger, counters, workers }: RqliteServerComponents,
+  { node, logger, counters, workers, appTraffic }: RqliteServerComponents,
   init: RqliteServerInit,
 ): HttpServer {
   const { rqliteVersion = DEFAULT_RQLITE_VERSION, build = UNKNOWN_BUILD } = init
@@ -62,7 +62,7 @@ export function createRqliteServer(
     return new RqliteApplication(context, rqliteVersion, init.console)
   }
   return createHttpServer(
-    { logger, counters, createApplication },
+    { logger, counters, createApplication, moreMetrics: appTraffic },
     {
       ...init,
       build,
