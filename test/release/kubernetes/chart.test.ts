@@ -158,6 +158,13 @@ test('chart - each alert fires for its own fault, and for no other', async () =>
     ['debros_raft_applied_index', '20000', '0', 'ApplyBehind'],
     ['debros_http_requests_total status="503"', '0+1', '0+100', 'RequestsFailing'],
     ['debros_events_total group="http",name="auth_throttled"', '1', '0+1', 'PasswordGuessing'],
+    ['debros_app_state state="down"', '0', '1', 'AppDown'],
+    ['debros_app_problems kind="process"', '0', '1', 'AppDegraded'],
+    ['debros_app_problems kind="schedule"', '0', '1', 'AppScheduleFailing'],
+    ['debros_app_problems kind="certificate"', '0', '1', 'AppCertificateFailing'],
+    ['debros_app_host_certificate_expiry_timestamp_seconds', '172800', '80000', 'AppCertificateExpiring'],
+    ['debros_app_requests_total status="200"', '0+100', '0+10', 'AppErrors'],
+    ['debros_app_requests_total status="500"', '0+1', '0+6', 'AppErrors'],
   ]
   const cluster = (namespace, broken = '') =>
     faults.map(([series, good, bad]) => {

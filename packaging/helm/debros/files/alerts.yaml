@@ -78,3 +78,42 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Someone is guessing passwords
+      - alert: DebrosAppDown
+        expr: debros_app_state{job="debros",state="down"} > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: An app is down on a node
+      - alert: DebrosAppDegraded
+        expr: debros_app_problems{job="debros",kind=~"quorum|secret|deployment|process"} > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: An app has a lasting problem with its quorum, secret, deployment or process
+      - alert: DebrosAppErrors
+        expr: >-
+          sum by (job, namespace, app) (rate(debros_app_requests_total{job="debros",status=~"5.."}[5m]))
+          > 0.05 * sum by (job, namespace, app) (rate(debros_app_requests_total{job="debros"}[5m]))
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: More than 5% of an app's requests fail
+      - alert: DebrosAppScheduleFailing
+        expr: max by (job, namespace, app) (debros_app_problems{job="debros",kind="schedule"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: An app's schedule fails
+      - alert: DebrosAppCertificateFailing
+        expr: max by (job, namespace, app) (debros_app_problems{job="debros",kind="certificate"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: An app's certificate cannot be obtained or renewed
+      # Only a day, because a healthy six-day certificate is renewed with two days left.
+      - alert: DebrosAppCertificateExpiring
+        expr: min by (job, namespace, app, host) (debros_app_host_certificate_expiry_timestamp_seconds{job="debros"}) - time() < 86400
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: An app's certificate expires within a day
