@@ -52,6 +52,8 @@ export interface KeyPrincipal {
   readonly patterns: Patterns | undefined
   /** When the credential expires, in milliseconds since the epoch. Undefined if it never does. */
   readonly expiresMs: number | undefined
+  /** The generation of the signing secrets that made the access token. Undefined if the API key itself was presented. */
+  readonly generation?: number | undefined
 }
 
 /** A caller that has proved with a signature that it controls a wallet. Its rights depend on the namespace. */
@@ -65,6 +67,8 @@ export interface WalletPrincipal {
   readonly keyNumber: number | undefined
   /** When the access token expires, in milliseconds since the epoch. Undefined for an API key. */
   readonly expiresMs: number | undefined
+  /** The generation of the signing secrets that made the access token or API key. */
+  readonly generation?: number | undefined
 }
 
 /** The claims of an end user's token. Arrays and objects are JSON strings. */
@@ -157,8 +161,9 @@ export function claimsOf(principal: Principal): Claims {
 
 /** Whether `a` and `b` are the same caller with the same credential, so that their requests can be batched. */
 export function isSamePrincipal(a: Principal, b: Principal): boolean {
-  if (a.kind === 'key' && b.kind === 'key') return a.id === b.id
+  if (a.kind === 'key' && b.kind === 'key') return a.id === b.id && a.generation === b.generation
   if (a.kind === 'wallet' && b.kind === 'wallet') {
+    if (a.generation !== b.generation) return false
     return a.wallet === b.wallet && a.namespace === b.namespace && a.keyNumber === b.keyNumber
   }
   if (a.kind === 'person') return isDeepStrictEqual(a, b)

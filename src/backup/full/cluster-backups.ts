@@ -172,6 +172,11 @@ export class ClusterBackups {
     const namespaces = [...plan.namespaces.keys()].sort()
     const took = formatDuration(Math.round(performance.now() - startedMs))
     logger.info({ ...from, namespaces: namespaces.length, keys, messages, access, took }, 'restored a backup')
+    if (access === 'taken' && plan.access.some(({ table }) => table === 'secrets'))
+      logger.warn(
+        from,
+        'if the signing keys were replaced after this backup, run "debros key rotate-signing" again',
+      )
     return { namespaces, keys, messages, access, timeMs: about.timeMs, beforeIndex }
   }
 

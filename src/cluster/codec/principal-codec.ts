@@ -53,10 +53,10 @@ export function principalToWire(
 export function principalFromWire({ username, password, principal }: PrincipalFields): Principal {
   if (principal !== undefined) {
     const { user, key, wallet, person } = decodeFrame('principal', () => WirePrincipal.decode(principal))
-    if (key !== undefined) return { kind: 'key', id: key.id, ...NOT_LOOKED_UP }
+    if (key !== undefined) return { kind: 'key', id: key.id, generation: key.generation, ...NOT_LOOKED_UP }
     if (wallet !== undefined) {
-      const { keyNumber, expiresMs } = wallet
-      return { kind: 'wallet', wallet: wallet.wallet, namespace: wallet.namespace, keyNumber, expiresMs }
+      const { namespace, keyNumber, expiresMs, generation } = wallet
+      return { kind: 'wallet', wallet: wallet.wallet, namespace, keyNumber, expiresMs, generation }
     }
     if (person !== undefined) return { kind: 'person', ...person, claims: claimsIn(person.claims) }
     return user === undefined ? ANONYMOUS : { kind: 'user', ...user }
@@ -78,14 +78,19 @@ function claimsIn(text: string): Claims {
  * as anonymous.
  */
 export function encodeHolder(principal: BoundPrincipal): PrincipalFields {
-  if (principal.kind === 'key') return { principal: WirePrincipal.encode({ key: { id: principal.id } }) }
+  if (principal.kind === 'key')
+    return {
+      principal: WirePrincipal.encode({ key: { id: principal.id, generation: principal.generation } }),
+    }
   if (principal.kind === 'person') {
     const { name, namespace, claims, expiresMs } = principal
     const person = { name, namespace, claims: JSON.stringify(claims), expiresMs }
     return { principal: WirePrincipal.encode({ person }) }
   }
-  const { wallet, namespace, keyNumber, expiresMs } = principal
-  return { principal: WirePrincipal.encode({ wallet: { wallet, namespace, keyNumber, expiresMs } }) }
+  const { wallet, namespace, keyNumber, expiresMs, generation } = principal
+  return {
+    principal: WirePrincipal.encode({ wallet: { wallet, namespace, keyNumber, expiresMs, generation } }),
+  }
 }
 
 function encodeUser({ username, salt, digest }: UserPrincipal): Uint8Array {
