@@ -129,6 +129,11 @@ export interface LoginService {
    * Rejects with `NAMESPACE_CLAIMED` if an unconfirmed wallet owns it already.
    */
   reserve?(options?: CallOptions): Promise<boolean>
+  /**
+   * Replaces the token signing keys and the wallets' root secret. In all namespaces, this ends the cluster's access
+   * tokens, refresh tokens, nonces and wallets' API keys. Needs an operator with the permission `all`, and feature level 7.
+   */
+  rotateSigningKeys?(options?: CallOptions): Promise<void>
   /** The public keys that verify access tokens, newest last. Empty before the first login. */
   tokenKeys(): Promise<readonly TokenKey[]>
   /**

@@ -11,6 +11,8 @@ import type { CallLimits } from '../cluster/index.ts'
 import type { SqlParameter } from '../sql/index.ts'
 import {
   AUDIT_SCHEMA,
+  FROM_GENERATION,
+  GENERATION,
   GRANT_COLUMNS,
   KEY_COLUMNS,
   LIMIT_COLUMNS,
@@ -43,6 +45,8 @@ interface Table {
   readonly returning?: string
   /** The ON CONFLICT clause. @default an existing row stays */
   readonly conflict?: string
+  /** A SQL condition for importing a row. @default always */
+  readonly onlyIf?: string
 }
 
 /**
@@ -54,6 +58,8 @@ const TABLES: Readonly<Record<string, Table>> = {
   secrets: {
     columns: ['secret_name', 'value', 'created'],
     returning: 'secret_name',
+    // Once an operator has replaced the secrets, any backup may hold the leaked ones.
+    onlyIf: `NOT EXISTS (SELECT 1 ${FROM_GENERATION})`,
     conflict: `ON CONFLICT (secret_name) DO UPDATE SET value = excluded.value WHERE secret_name = 'root' AND ${NOBODY_HAS_LOGGED_IN}`,
   },
   used_nonces: { columns: ['nonce', 'login', 'expires'] },
@@ -110,7 +116,8 @@ export class AccessCopy {
         const order = table === 'deeds' ? ' ORDER BY id' : ''
         const named: Readonly<Record<string, SqlParameter>> = namespace === undefined ? {} : { namespace }
         const rows = await this.#rows(`SELECT ${columns.join(', ')} FROM ${table}${where}${order}`, named)
-        return rows.map((row) => ({ table, row }))
+        // The generation is this cluster's own, and 0.3.0 would take its row for a signing key.
+        return rows.filter((row) => row.secret_name !== GENERATION).map((row) => ({ table, row }))
       }),
     )
     return tables.flat()
@@ -175,14 +182,14 @@ export function isAccessTable(name: unknown): name is string {
 }
 
 export function insertionOf({ table, row }: AccessRow): SystemStatement {
-  const { columns, returning, conflict = 'ON CONFLICT DO NOTHING' } = TABLES[table] as Table // it was checked
+  const { columns, returning, onlyIf = 'true', conflict = 'ON CONFLICT DO NOTHING' } = TABLES[table] as Table // it was checked
   const named = Object.fromEntries(columns.map((column) => [column, row[column] ?? null]))
   const values = columns.map((column) => `:${column}`)
   // Audit log entries have no unique key in a backup, so duplicates are detected by comparing all columns.
   const source =
     table === 'deeds'
       ? `SELECT ${values.join(', ')} WHERE NOT EXISTS (SELECT 1 FROM deeds WHERE ${columns.map((name) => `${name} = :${name}`).join(' AND ')})`
-      : `VALUES (${values.join(', ')}) ${conflict}`
+      : `SELECT ${values.join(', ')} WHERE ${onlyIf} ${conflict}`
   const end = returning === undefined ? '' : ` RETURNING ${returning}`
   return { sql: `INSERT INTO ${table} (${columns.join(', ')}) ${source}${end}`, named }
 }

@@ -14,3 +14,9 @@ export function notAuthorized(reason: string): DebrosError {
 export function authInvalid(reason: string): DebrosError {
   return new DebrosError('AUTH_INVALID', reason)
 }
+
+/** The error for a credential of an earlier generation of the signing secrets. Undefined for any other. */
+export function endOfGeneration(generation: number | undefined, current: number): DebrosError | undefined {
+  if (generation === undefined || generation >= current) return undefined
+  return authInvalid("the cluster's signing keys were replaced; sign in again")
+}

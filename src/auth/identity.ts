@@ -54,7 +54,7 @@ import {
 import type { Clock } from '../raft/index.ts'
 import type { SqlMachine, SqlResult } from '../sql/index.ts'
 import { VISITOR, visitedNamespace } from '../sql/portable/index.ts'
-import { authInvalid, notAuthorized } from './errors.ts'
+import { authInvalid, endOfGeneration, notAuthorized } from './errors.ts'
 import { type CatchUp, CREDENTIALS, RevocationFreshness, revocationsUnknown } from './freshness.ts'
 import { KeyAdministration } from './keys/key-administration.ts'
 import { EVERY_WALLET, principalOfKey, type StoredKey, walletKeyId, whyEnded } from './keys/key-ring.ts'
@@ -69,7 +69,6 @@ import { LoginRights } from './users/login-rights.ts'
 import type { Secrets } from './users/secrets.ts'
 import { readToken } from './users/tokens.ts'
 import { parseWallet } from './wallets/wallet.ts'
-import { readWalletKey } from './wallets/wallet-keys.ts'
 import { CredentialRotation, KeyWatch, RightsWatch, type Validity } from './watches.ts'
 
 const RELOAD_PAUSE_MS = 100
@@ -169,7 +168,9 @@ export class Identity extends KeyAdministration implements IdentityService {
     this.#revise()
     this.#components.secrets.applied(results)
     this.tenants.learn(results)
+    const { generation } = this.ring
     for (const id of this.ring.learn(results)) this.#watch.look(id)
+    if (generation !== this.ring.generation) this.#watch.lookAtAll()
     const { regranted } = this.ring
     const namespaces = [...regranted]
     regranted.clear()
@@ -303,8 +304,8 @@ export class Identity extends KeyAdministration implements IdentityService {
   }
 
   async #authenticateWalletKey(text: string): Promise<Principal> {
-    const root = await this.#components.secrets.existingRoot()
-    const key = root === undefined ? undefined : readWalletKey(root, text)
+    await this.#untilLoaded() // a snapshot may have replaced the secrets
+    const key = await this.#components.secrets.walletKey(text)
     if (key === undefined) throw authInvalid('there is no such API key')
     const principal: WalletPrincipal = { kind: 'wallet', ...key, expiresMs: undefined }
     await this.#upToDate()
@@ -319,17 +320,20 @@ export class Identity extends KeyAdministration implements IdentityService {
       await this.#upToDate()
       return person
     }
-    const { subject, namespace, expiresMs } = await readToken(this.#components.secrets, text, this.#nowMs)
+    const token = await readToken(this.#components.secrets, text, this.#nowMs)
+    const { subject, namespace, expiresMs, generation } = token
+    await this.#upToDate()
+    const ended = endOfGeneration(generation, this.ring.generation)
+    if (ended !== undefined) throw ended
     if (!subject.startsWith('ak_')) {
       const { address: wallet } = parseWallet(subject)
-      await this.#upToDate()
-      return { kind: 'wallet', wallet, namespace, keyNumber: undefined, expiresMs }
+      return { kind: 'wallet', wallet, namespace, keyNumber: undefined, expiresMs, generation }
     }
     await this.find(subject)
     const validity = this.validity(subject)
     if ('ended' in validity) throw validity.ended
     const principal = principalOfKey(validity.key)
-    return { ...principal, expiresMs: Math.min(expiresMs, principal.expiresMs ?? Infinity) }
+    return { ...principal, generation, expiresMs: Math.min(expiresMs, principal.expiresMs ?? Infinity) }
   }
 
   /** Looks up an API key, catching up with the log in case it was just issued through another node. */
@@ -413,7 +417,7 @@ export class Identity extends KeyAdministration implements IdentityService {
     const ended = principal.kind === 'wallet' ? this.#endOfWallet(principal) : undefined
     if (ended !== undefined) return { allowed: false, reason: ended.message }
     if (principal.kind !== 'key') return decide(principal, right, resource, policy)
-    const validity = this.validity(principal.id)
+    const validity = this.validity(principal.id, principal.generation)
     if ('ended' in validity) return { allowed: false, reason: validity.ended.message }
     if (principal.expiresMs !== undefined && principal.expiresMs <= policy.nowMs) {
       return { allowed: false, reason: 'the access token has expired' }
@@ -441,7 +445,7 @@ export class Identity extends KeyAdministration implements IdentityService {
       return
     }
     await this.find(principal.id)
-    const validity = this.validity(principal.id)
+    const validity = this.validity(principal.id, principal.generation)
     if ('ended' in validity) throw validity.ended
   }
 
@@ -515,11 +519,14 @@ export class Identity extends KeyAdministration implements IdentityService {
    */
   #endOfKey(principal: Principal): Error | undefined {
     if (principal.kind !== 'key') return undefined
-    const validity = this.validity(principal.id)
+    const validity = this.validity(principal.id, principal.generation)
     return 'ended' in validity ? validity.ended : undefined
   }
 
-  #endOfWallet({ wallet, namespace, keyNumber, expiresMs }: WalletPrincipal): DebrosError | undefined {
+  #endOfWallet(principal: WalletPrincipal): DebrosError | undefined {
+    const { wallet, namespace, keyNumber, expiresMs, generation } = principal
+    const replaced = endOfGeneration(generation, this.ring.generation)
+    if (replaced !== undefined) return replaced
     if (expiresMs !== undefined && expiresMs <= this.#nowMs)
       return authInvalid('the access token has expired')
     if (keyNumber === undefined || keyNumber === this.ring.walletKey(namespace, wallet)) return undefined
@@ -538,13 +545,18 @@ export class Identity extends KeyAdministration implements IdentityService {
     return results
   }
 
-  /** Why the API key is invalid, or how long it remains valid. */
-  validity(id: string): Extract<Validity, { ended: Error }> | { leftMs: number; key: StoredKey } {
+  /** Why the API key, or its access token of this `generation`, is invalid, or how long it remains valid. */
+  validity(
+    id: string,
+    generation?: number,
+  ): Extract<Validity, { ended: Error }> | { leftMs: number; key: StoredKey } {
     const key = this.ring.get(id)
     if (key === undefined) return { ended: authInvalid('there is no such API key') }
     const nowMs = this.#nowMs
     const ended = whyEnded(key, nowMs)
     if (ended !== undefined) return { ended: authInvalid(ended) }
+    const replaced = endOfGeneration(generation, this.ring.generation)
+    if (replaced !== undefined) return { ended: replaced }
     return { leftMs: (key.expiresMs ?? Infinity) - nowMs, key }
   }
 
@@ -558,6 +570,10 @@ export class Identity extends KeyAdministration implements IdentityService {
    * even if this node may have missed revocations.
    */
   #ownValidity(id: string): Validity {
+    if (id.startsWith(SIGNED)) {
+      const ended = endOfGeneration(Number(id.slice(SIGNED.length)), this.ring.generation)
+      return ended === undefined ? { leftMs: Infinity } : { ended }
+    }
     if (id.startsWith(END)) {
       const leftMs = Number(id.slice(END.length)) - this.#nowMs
       return leftMs > 0 ? { leftMs } : { ended: authInvalid('the access token has expired') }
@@ -574,12 +590,14 @@ export class Identity extends KeyAdministration implements IdentityService {
 }
 
 const END = 'end:'
+const SIGNED = 'generation:'
 
-/** The watch ids for everything that can invalidate the caller's credential: its API key and its expiry time. */
+/** The watch ids for everything that can invalidate the caller's credential: its API key, expiry time and generation. */
 function watchedBy(principal: BoundPrincipal): readonly string[] {
   const ends = principal.expiresMs === undefined ? [] : [`${END}${principal.expiresMs}`]
-  if (principal.kind === 'key') return [principal.id, ...ends]
   if (principal.kind === 'person') return ends
+  if (principal.generation !== undefined) ends.push(`${SIGNED}${principal.generation}`)
+  if (principal.kind === 'key') return [principal.id, ...ends]
   const { wallet, namespace, keyNumber } = principal
   return keyNumber === undefined ? ends : [walletKeyId(namespace, wallet, keyNumber), ...ends]
 }

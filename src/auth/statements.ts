@@ -51,6 +51,11 @@ export const SCHEMA: readonly SystemStatement[] = [
   ) STRICT, WITHOUT ROWID`,
 ].map((sql) => ({ sql, named: {} }))
 
+/** The row of `secrets` that counts how often an operator has replaced all the others. Absent means 0. */
+export const GENERATION = 'generation'
+export const FROM_GENERATION = `FROM secrets WHERE secret_name = '${GENERATION}'`
+export const GENERATION_COLUMNS = 'secret_name, value AS generation'
+
 /** The queries that load all the state that nodes cache in memory. */
 export const READ_ALL = [
   `SELECT ${KEY_COLUMNS} FROM keys`,
@@ -58,6 +63,7 @@ export const READ_ALL = [
   `SELECT ${GRANT_COLUMNS} FROM grants`,
   `SELECT ${WALLET_KEY_COLUMNS} FROM wallet_keys`,
   `SELECT ${LIMIT_COLUMNS} FROM limits`,
+  `SELECT ${GENERATION_COLUMNS} ${FROM_GENERATION}`,
 ]
 
 /** The id of the key that makes the request. Null if the caller has none. */

@@ -39,6 +39,8 @@ const INTERNAL = {
  */
 const ADDED: readonly string[] = [
   'debros/ClusterService.skipEntry',
+  'debros/DebrosNode.login.reserve',
+  'debros/DebrosNode.login.rotateSigningKeys',
   'debros/NodeOptions.openToWallets',
   'debros/NodeOptions.slowStatementMs',
   'testing/ClusterInit.openToWallets',

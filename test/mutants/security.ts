@@ -89,7 +89,7 @@ export const SECURITY: readonly Bug[] = [
           edit(
             IDENTITY,
             `    await this.find(principal.id)
-    const validity = this.validity(principal.id)
+    const validity = this.validity(principal.id, principal.generation)
     if ('ended' in validity) throw validity.ended
 `,
             '    await this.find(principal.id)\n',

@@ -23,4 +23,20 @@ export const WALLET_GRANTS: readonly Bug[] = [
       },
     ],
   },
+  {
+    id: 'R92',
+    title: 'a credential outlives the replacement of the signing keys',
+    mutants: [
+      {
+        what: 'a request in flight exchanges its old token for a new one',
+        edits: [edit('src/auth/users/tokens.ts', 'if (ended !== undefined) throw ended', '')],
+        caughtBy: [
+          unit(
+            'cluster/signing-keys',
+            'signing keys - a request in flight gets no new token, and the leader rejects it',
+          ),
+        ],
+      },
+    ],
+  },
 ]

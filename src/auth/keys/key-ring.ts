@@ -38,6 +38,9 @@ export class KeyRing {
    */
   readonly #walletKeys = new Map<string, number>()
 
+  /** The current generation of the signing secrets; see `users/secrets.ts`. */
+  generation = 0
+
   /** Namespaces whose rights have changed since this set was last cleared. */
   readonly regranted = new Set<string>()
 
@@ -52,6 +55,8 @@ export class KeyRing {
       else if (row.granted !== undefined) this.#learnGrant(namespace, row)
       else if (row.key_number !== undefined) return this.#learnWalletKey(namespace, row)
       else if (row.hash !== undefined) return this.#learnKey(keyOf(row))
+      else if (row.generation !== undefined)
+        this.generation = Math.max(this.generation, Number(row.generation))
       else if (row.id !== undefined) this.#keys.delete(String(row.id))
       return []
     })

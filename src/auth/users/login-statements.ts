@@ -13,6 +13,8 @@ import {
 import {
   BY_LOGIN,
   GATEWAY_RESERVATION,
+  GENERATION,
+  GENERATION_COLUMNS,
   GRANT_COLUMNS,
   KEY_COLUMNS,
   LOGIN_CLAIM,
@@ -207,6 +209,26 @@ export function addSigningKey(values: {
         WHERE NOT EXISTS (SELECT 1 FROM secrets WHERE ${isSigningKey} AND created > ${NOW} - :lifetime)
         ON CONFLICT (secret_name) DO NOTHING RETURNING secret_name`,
       named: { ...values, lifetime: SIGNING_KEY_MS },
+    },
+  ]
+}
+
+/** Replaces all secrets, begins their next generation, and revokes all refresh tokens. */
+export function replaceSecrets(values: {
+  readonly root: string
+  readonly name: string
+  readonly value: string
+}): readonly SystemStatement[] {
+  return [
+    ...SCHEMA,
+    ...LOGIN_SCHEMA,
+    { sql: 'DELETE FROM refresh_tokens', named: {} },
+    { sql: `DELETE FROM secrets WHERE secret_name <> '${GENERATION}'`, named: {} },
+    { sql: `INSERT INTO secrets VALUES ('root', :root, ${NOW}), (:name, :value, ${NOW})`, named: values },
+    {
+      sql: `INSERT INTO secrets VALUES ('${GENERATION}', '1', ${NOW})
+        ON CONFLICT (secret_name) DO UPDATE SET value = value + 1 RETURNING ${GENERATION_COLUMNS}`,
+      named: {},
     },
   ]
 }

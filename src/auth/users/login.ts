@@ -5,10 +5,12 @@
 import { hash, randomBytes } from 'node:crypto'
 import {
   Allowance,
+  type Authorizer,
   isBound,
   isLoopback,
   networkOf,
   type Principal,
+  permits,
   RIGHTS,
   type Right,
   USUAL_RIGHTS,
@@ -31,6 +33,7 @@ import {
   checkNamespace,
   countdown,
   DEFAULT_NAMESPACE,
+  DETERMINISM_LEVEL,
   DebrosError,
   NONCE_SITE_LEVEL,
   ROW_SECURITY_LEVEL,
@@ -39,12 +42,13 @@ import {
 import { type FeatureLevel, limitsOf, principalIn } from '../../cluster/index.ts'
 import type { SqlResult } from '../../sql/index.ts'
 import { VISITOR } from '../../sql/portable/index.ts'
-import type { CatchUp } from '../freshness.ts'
+import { notAuthorized } from '../errors.ts'
+import { type CatchUp, CREDENTIALS } from '../freshness.ts'
 import type { Identity } from '../identity.ts'
 import { EVERY_WALLET } from '../keys/key-ring.ts'
 import { LOGIN_ADDRESSES, LOGINS_AT_ONCE, LOGINS_REGAINED_MS } from '../limits.ts'
 import type { EndUsers } from '../oidc/end-users.ts'
-import { addAuditEntry, BY_LOGIN } from '../statements.ts'
+import { addAuditEntry, BY_LOGIN, FROM_GENERATION } from '../statements.ts'
 import { loginLimits, type SystemDatabase } from '../system-database.ts'
 import { makeNonce, type NonceTimes, type ReadNonce, readNonce, timesOf } from '../wallets/nonces.ts'
 import { parseWallet, type Wallet } from '../wallets/wallet.ts'
@@ -58,13 +62,14 @@ import {
   reserveNamespace,
 } from './login-statements.ts'
 import type { Secrets } from './secrets.ts'
-import { issueToken } from './tokens.ts'
+import { issueToken, type TokenSubject } from './tokens.ts'
 
 const MESSAGE_LENGTH_MAX = 4_096
 
 export interface LoginComponents {
   readonly system: Pick<SystemDatabase, 'read' | 'write'>
   readonly identity: Identity
+  readonly authorizer: Authorizer
   readonly secrets: Secrets
   readonly endUsers: Pick<EndUsers, 'knows' | 'serves' | 'summaries'>
   readonly catchUp: CatchUp
@@ -116,6 +121,8 @@ export class WalletLogin implements NodeLogin {
     const namespace = namespaceOf(options)
     const { nonce, wallet: subject } = proof
     const wallet = parseWallet(subject, proof.chain)
+    // The root secret may have been replaced through another node.
+    await this.#components.catchUp.applied(limitsOf(options), CREDENTIALS)
     const times = await within(options, this.#checkNonce(nonce, namespace, wallet))
     const publicKey = await verifySignature(proof, wallet, times)
 
@@ -227,18 +234,23 @@ export class WalletLogin implements NodeLogin {
     const { catchUp, system, secrets } = this.#components
     // Catch up first, so that a token revoked through another node is rejected here too.
     await catchUp.applied(limitsOf(options))
-    const sql = 'SELECT namespace, subject, expires FROM refresh_tokens WHERE token_hash = :tokenHash'
+    const sql = `SELECT namespace, subject, expires, (SELECT value ${FROM_GENERATION})
+      FROM refresh_tokens WHERE token_hash = :tokenHash`
     const [result] =
       (await within(options, system.read([{ sql, named: { tokenHash: hashOf(refreshToken) } }]))) ?? []
     const [row] = result?.kind === 'rows' ? result.values : []
-    const [namespace, subject, expires] = row ?? []
+    const [namespace, subject, expires, generation] = row ?? []
     const isOther = options.namespace !== undefined && options.namespace !== namespace
     if (row === undefined || isOther || Number(expires) <= Date.now()) {
       throw new DebrosError('REFRESH_TOKEN_INVALID', 'invalid or expired refresh token')
     }
     if (this.#init.requireWalletGrant)
       await this.#checkGranted(parseWallet(String(subject)).address, String(namespace), options)
-    const holder = { namespace: String(namespace), subject: String(subject) }
+    const holder = {
+      namespace: String(namespace),
+      subject: String(subject),
+      generation: Number(generation ?? 0),
+    }
     return await within(options, issueToken(secrets, holder, Date.now()))
   }
 
@@ -296,6 +308,18 @@ export class WalletLogin implements NodeLogin {
         `If you trust it, run "debros grant ${wallet} admin --namespace ${namespace}". ` +
         `Otherwise use another namespace, or run "debros namespace delete ${namespace}"`,
     )
+  }
+
+  async rotateSigningKeys(given: CallOptions = {}): Promise<void> {
+    const options = withDeadline(given)
+    const { authorizer, catchUp, featureLevel, secrets } = this.#components
+    const principal = principalIn(options)
+    if (!permits(authorizer, principal, ['all']))
+      throw notAuthorized('only an operator with the permission "all" can replace the signing keys')
+    await featureLevel.require(DETERMINISM_LEVEL, limitsOf(options), 'replacing the signing keys')
+    await catchUp.applied(limitsOf(options), CREDENTIALS)
+    const entry = { principal, namespace: DEFAULT_NAMESPACE, what: 'signing keys replaced', about: 'cluster' }
+    await secrets.replace(addAuditEntry(entry), limitsOf(options))
   }
 
   async tokenKeys(): Promise<readonly TokenKey[]> {
@@ -447,10 +471,11 @@ function hashOf(token: string): Uint8Array {
   return hash('sha256', token, 'buffer')
 }
 
-function subjectOf(principal: Principal): { readonly subject: string; readonly namespace: string } {
-  if (principal.kind === 'key') return { subject: principal.id, namespace: principal.namespace }
-  if (principal.kind === 'wallet') return { subject: principal.wallet, namespace: principal.namespace }
-  throw new DebrosError('AUTH_REQUIRED', 'this needs an API key')
+function subjectOf(principal: Principal): TokenSubject {
+  if (principal.kind !== 'key' && principal.kind !== 'wallet')
+    throw new DebrosError('AUTH_REQUIRED', 'this needs an API key')
+  const { namespace, generation } = principal
+  return { subject: principal.kind === 'key' ? principal.id : principal.wallet, namespace, generation }
 }
 
 function walletIn(options: CallOptions): WalletPrincipal {

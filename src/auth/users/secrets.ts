@@ -4,20 +4,25 @@
  *
  * A signing key is rotated after a month. The new key is published an hour before its first use, because verifiers
  * cache the list of keys. The old key stays published for a day.
+ *
+ * After a leak, an operator replaces all secrets without an overlap, which begins a new generation. A principal carries
+ * the generation that verified its credential, so that open connections end too, and a stale cache admits nobody.
  */
 import { randomBytes } from 'node:crypto'
 import type { CryptoKey, JWK } from 'jose'
 import type { TokenKey } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
-import { limitsOf } from '../../cluster/index.ts'
+import { type CallLimits, limitsOf } from '../../cluster/index.ts'
 import type { SqlResult } from '../../sql/index.ts'
 import type { CatchUp } from '../freshness.ts'
 import { SIGNING_KEY_ANNOUNCED_MS, SIGNING_KEY_MS } from '../limits.ts'
-import { namedRows, type SystemRow } from '../statements.ts'
-import type { SystemDatabase } from '../system-database.ts'
-import { addSigningKey, keepSecret, READ_SECRETS } from './login-statements.ts'
+import { GENERATION, namedRows, type SystemRow } from '../statements.ts'
+import type { SystemDatabase, SystemStatement } from '../system-database.ts'
+import { readWalletKey, type WalletKey } from '../wallets/wallet-keys.ts'
+import { addSigningKey, keepSecret, READ_SECRETS, replaceSecrets } from './login-statements.ts'
 
 const ROOT = 'root'
+const KEY_PREFIX = 'gw-'
 const ALGORITHM = 'RS256'
 /**
  * How long secrets are cached. Caching is safe, because secrets change less often than this, and a cache miss triggers
@@ -27,6 +32,7 @@ const CACHED_MS = 60_000
 
 export interface SigningKey {
   readonly id: string
+  readonly generation: number
   readonly createdMs: number
   readonly publicKey: TokenKey
   readonly verify: CryptoKey
@@ -35,6 +41,7 @@ export interface SigningKey {
 
 interface Content {
   readonly readMs: number
+  readonly generation: number
   readonly root: string | undefined
   /** Newest last. */
   readonly signingKeys: readonly SigningKey[]
@@ -68,8 +75,7 @@ export class Secrets {
   /** The secret from which nonces and API keys of wallets are derived. */
   async root(): Promise<string> {
     const create = async (): Promise<void> => {
-      const value = randomBytes(32).toString('base64url')
-      await this.#components.system.write(keepSecret({ name: ROOT, value }), limitsOf({}))
+      await this.#components.system.write(keepSecret({ name: ROOT, value: newRoot() }), limitsOf({}))
     }
     return (await this.#find(({ root }) => root, create)) as string // `create` ensures that it exists
   }
@@ -77,6 +83,20 @@ export class Secrets {
   /** The root secret, without creating it. If undefined, no nonce or wallet API key has been derived yet. */
   async existingRoot(): Promise<string | undefined> {
     return await this.#find(({ root }) => root)
+  }
+
+  /** Verifies and decodes a wallet's API key, without checking revocation. */
+  async walletKey(text: string): Promise<(WalletKey & { readonly generation: number }) | undefined> {
+    return await this.#find(({ root, generation }) => {
+      const key = root === undefined ? undefined : readWalletKey(root, text)
+      return key && { ...key, generation }
+    })
+  }
+
+  /** Replaces all secrets, in one log entry with `audit`. */
+  async replace(audit: readonly SystemStatement[], limits: CallLimits): Promise<void> {
+    const values = { root: newRoot(), ...(await this.#newSigningKey()) }
+    await this.#components.system.write([...replaceSecrets(values), ...audit], limits)
   }
 
   async signingKey(): Promise<SigningKey> {
@@ -93,8 +113,8 @@ export class Secrets {
     return key as SigningKey // a key is added if none exists
   }
 
-  async verifier(id: string): Promise<CryptoKey | undefined> {
-    return await this.#find(({ signingKeys }) => signingKeys.find((key) => key.id === id)?.verify)
+  async verifier(id: string): Promise<SigningKey | undefined> {
+    return await this.#find(({ signingKeys }) => signingKeys.find((key) => key.id === id))
   }
 
   async publicKeys(): Promise<readonly TokenKey[]> {
@@ -128,11 +148,16 @@ export class Secrets {
   }
 
   async #addSigningKey(): Promise<void> {
+    await this.#components.system.write(addSigningKey(await this.#newSigningKey()), limitsOf({}))
+  }
+
+  async #newSigningKey(): Promise<{ readonly name: string; readonly value: string }> {
     const { exportJWK, generateKeyPair } = await import('jose')
     const { privateKey } = await generateKeyPair(ALGORITHM, { modulusLength: 2_048, extractable: true })
     const value = JSON.stringify(await exportJWK(privateKey))
-    const name = `gw-${Math.floor(Date.now() / 1_000)}`
-    await this.#components.system.write(addSigningKey({ name, value }), limitsOf({}))
+    // Verifiers cache keys by id, so an id is not used again, even within a second.
+    const unused = (await this.#read()).signingKeys.map(({ id }) => Number(id.slice(KEY_PREFIX.length)) + 1)
+    return { name: KEY_PREFIX + Math.max(Math.floor(Date.now() / 1_000), ...unused), value }
   }
 
   async #read(): Promise<Content> {
@@ -147,12 +172,18 @@ export class Secrets {
     const readMs = Date.now()
     const rows = ((await this.#components.system.read([READ_SECRETS])) ?? []).flatMap(namedRows)
     const root = rows.find((row) => row.secret_name === ROOT)?.value?.toString()
-    const signingKeys = await Promise.all(rows.filter((row) => row.secret_name !== ROOT).map(signingKeyOf))
-    return { readMs, root, signingKeys }
+    const generation = Number(rows.find((row) => row.secret_name === GENERATION)?.value ?? 0)
+    const keyRows = rows.filter((row) => String(row.secret_name).startsWith(KEY_PREFIX))
+    const signingKeys = await Promise.all(keyRows.map((row) => signingKeyOf(row, generation)))
+    return { readMs, generation, root, signingKeys }
   }
 }
 
-async function signingKeyOf(row: SystemRow): Promise<SigningKey> {
+function newRoot(): string {
+  return randomBytes(32).toString('base64url')
+}
+
+async function signingKeyOf(row: SystemRow, generation: number): Promise<SigningKey> {
   const [id, createdMs] = [String(row.secret_name), Number(row.created)]
   const { n = '', e = '', ...secret } = JSON.parse(String(row.value)) as JWK
   const { importJWK } = await import('jose') // imported here, because it would delay the start of a node
@@ -162,5 +193,5 @@ async function signingKeyOf(row: SystemRow): Promise<SigningKey> {
     importJWK({ ...secret, n, e }, ALGORITHM),
   ])
   // Both are RSA keys.
-  return { id, createdMs, publicKey, verify: verify as CryptoKey, sign: sign as CryptoKey }
+  return { id, generation, createdMs, publicKey, verify: verify as CryptoKey, sign: sign as CryptoKey }
 }

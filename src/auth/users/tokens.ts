@@ -1,10 +1,9 @@
 /** Access tokens: JWTs that any node can verify, and so can anybody with the published keys. */
-import type { CryptoKey } from 'jose'
 import type { AccessToken } from '../../api/index.ts'
 import { isNamespace } from '../../base/index.ts'
-import { authInvalid } from '../errors.ts'
+import { authInvalid, endOfGeneration } from '../errors.ts'
 import { ACCESS_TOKEN_MS, TOKEN_SKEW_MS } from '../limits.ts'
-import type { Secrets } from './secrets.ts'
+import type { Secrets, SigningKey } from './secrets.ts'
 
 const ISSUER = 'debros-gateway'
 const AUDIENCE = 'gateway'
@@ -21,14 +20,19 @@ const TOKEN_LENGTH_MAX = 4_096
 export interface TokenSubject {
   readonly subject: string
   readonly namespace: string
+  /** The generation of the secrets that the subject's credential depends on, if any. */
+  readonly generation?: number | undefined
 }
 
 export async function issueToken(
   secrets: Pick<Secrets, 'signingKey'>,
-  { subject, namespace }: TokenSubject,
+  { subject, namespace, generation }: TokenSubject,
   nowMs: number,
 ): Promise<AccessToken> {
-  const { id, sign } = await secrets.signingKey()
+  const { id, sign, generation: current } = await secrets.signingKey()
+  // A request that was admitted just before the secrets were replaced must not get a token from the new ones.
+  const ended = endOfGeneration(generation, current)
+  if (ended !== undefined) throw ended
   const seconds = Math.floor((nowMs - ISSUED_EARLIER_MS) / 1_000)
   const end = seconds + ACCESS_TOKEN_MS / 1_000
   const { SignJWT } = await import('jose') // imported here, because it would delay the start of a node
@@ -57,7 +61,7 @@ export async function readToken(
       'this is not an access token of this cluster, and no login provider has its issuer ("iss")',
     )
   try {
-    const { payload } = await jwtVerify(text, key, {
+    const { payload } = await jwtVerify(text, key.verify, {
       algorithms: [ALGORITHM],
       issuer: ISSUER,
       audience: AUDIENCE,
@@ -70,7 +74,7 @@ export async function readToken(
     const { sub: subject = '', exp = 0, namespace } = payload
     if (typeof namespace !== 'string' || !isNamespace(namespace))
       throw authInvalid('the access token is malformed')
-    return { subject, namespace, expiresMs: exp * 1_000 + TOKEN_SKEW_MS }
+    return { subject, namespace, generation: key.generation, expiresMs: exp * 1_000 + TOKEN_SKEW_MS }
   } catch (error) {
     if (error instanceof errors.JWTExpired) throw authInvalid('the access token has expired')
     if (error instanceof errors.JOSEError) throw authInvalid('the access token is not valid')
@@ -78,7 +82,7 @@ export async function readToken(
   }
 }
 
-async function keyOf(secrets: Pick<Secrets, 'verifier'>, text: string): Promise<CryptoKey | undefined> {
+async function keyOf(secrets: Pick<Secrets, 'verifier'>, text: string): Promise<SigningKey | undefined> {
   if (text.length > TOKEN_LENGTH_MAX) return undefined
   const { decodeProtectedHeader } = await import('jose')
   try {

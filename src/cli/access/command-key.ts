@@ -2,9 +2,10 @@
 import { closeSync, openSync, unlinkSync, writeFileSync } from 'node:fs'
 import { type Command, InvalidArgumentError } from 'commander'
 import { RIGHTS } from '../../api/access/index.ts'
-import { DebrosError, errorMessage, formatDuration, hasErrorCode } from '../../base/index.ts'
+import { assert, DebrosError, errorMessage, formatDuration, hasErrorCode } from '../../base/index.ts'
 import type { ApiKey, IssuedKey, KeyInit, Patterns, Right } from '../../client/index.ts'
 import type { CommandContext } from '../commands.ts'
+import { confirm } from '../confirm.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
 import { prettyJson } from '../io.ts'
 import { durationOption, timeoutMs } from '../option-values.ts'
@@ -21,6 +22,11 @@ Examples:
   $ debros key issue --rights read --keys 'public/*' --expires 720h
   $ debros storage get public/motd --key-file web.key --peers 10.0.0.1:4001
 `
+
+const SIGNING_EFFECTS = `In ALL namespaces, the cluster's access tokens, refresh tokens, login challenges and wallets' API keys
+stop working, also on open connections. Wallets must sign in again.
+Issued API keys, grants, owners and tokens of login providers stay valid: review "debros key list" and "debros grant".
+Older backups hold the old keys: run this again after restoring one into a new cluster.`
 
 interface IssueOptions {
   readonly name?: string
@@ -87,6 +93,18 @@ export function addKeyCommand(context: CommandContext): void {
   onCluster(out(rotate), context, async (call: CommandCall<RotateOptions>, id: string) =>
     issueAndPrint(call, () => call.client.keys().rotate(id, { overlapMs: call.options.overlap })),
   )
+
+  const signing = add('rotate-signing', "Replaces the token signing keys and the wallets' root secret.")
+  signing.option('--yes', 'skip the confirmation').addHelpText('after', `\n${SIGNING_EFFECTS}`)
+  onCluster(signing, context, rotateSigning)
+}
+
+async function rotateSigning({ client, options, json, io }: CommandCall<{ yes?: boolean }>): Promise<void> {
+  if (options.yes !== true) await confirm(io, `${SIGNING_EFFECTS}\nReplace the signing keys?`, {})
+  const logins = client.logins()
+  assert(logins.rotateSigningKeys !== undefined, 'every client has this method')
+  await logins.rotateSigningKeys()
+  io.out(json ? prettyJson({ replaced: true }) : `Replaced the signing keys.\n${SIGNING_EFFECTS}`)
 }
 
 function commaList(text: string): readonly string[] {

@@ -125,7 +125,7 @@ async function restoreAll(call: BackupCall, file: string, options: RestoreOption
   const what = names.length === 1 ? `the namespace ${names[0]}` : `${names.length} namespaces`
   const access =
     restored.access === 'taken'
-      ? `API keys and rights were restored as of ${made} UTC. Repeat any later revocations ("debros key list").\n${SAVE_NEW_SECRET}`
+      ? `API keys and rights were restored as of ${made} UTC. Repeat any later revocations ("debros key list"). If you replaced the signing keys since, a new cluster has the old ones: run "debros key rotate-signing".\n${SAVE_NEW_SECRET}`
       : 'API keys and rights in this cluster are unchanged: revocations still apply.'
   io.out(`Restored ${file}: ${what}\n${access}`)
 }

@@ -85,7 +85,9 @@ async function restoreAll({ call, options, io, restoreFile }: Restoring, replaye
   await restoreFile(replayed.file, { replace: options.replace ?? false })
   const names = namespaces.map(({ name }) => name).join(', ')
   io.out(`Restored all namespaces as of ${describe(replayed)}: ${names || 'none existed'}`)
-  io.out('Repeat any later revocations ("debros key list").')
+  io.out(
+    'Repeat any later revocations ("debros key list"). If you replaced the signing keys since, a new cluster has the old ones: run "debros key rotate-signing".',
+  )
   io.out(SAVE_NEW_SECRET)
 }
 

@@ -99,6 +99,10 @@ export class RemoteLogin extends RemoteService implements LoginService {
     return (await this.ask('login/reserve', undefined, options))[0] === 1
   }
 
+  async rotateSigningKeys(options?: NetworkCallOptions): Promise<void> {
+    await this.changeOnce('login/rotate-signing-keys', undefined, options)
+  }
+
   async tokenKeys(): Promise<readonly TokenKey[]> {
     const { keys } = ClientTokenKeys.decode(await this.ask('login/token-keys'))
     return keys.map(({ kid, n, e }) => ({ kty: 'RSA', use: 'sig', alg: 'RS256', kid, n, e }))

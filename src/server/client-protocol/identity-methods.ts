@@ -10,7 +10,7 @@ import {
   type WalletChain,
 } from '../../api/index.ts'
 import { siteInNonce } from '../../auth/index.ts'
-import { DebrosError } from '../../base/index.ts'
+import { assert, DebrosError } from '../../base/index.ts'
 import {
   ClientAccessToken,
   ClientAppRequest,
@@ -95,6 +95,11 @@ export const WALLET_METHODS: ClientMethods = {
   },
   'login/reserve': async ({ services }, _bytes, call) =>
     Uint8Array.of((await services.login.reserve?.(optionsOf(call))) ? 1 : 0),
+  'login/rotate-signing-keys': async ({ services: { login } }, _bytes, call) => {
+    assert(login.rotateSigningKeys !== undefined, 'every node has this method')
+    await login.rotateSigningKeys(optionsOf(call))
+    return NO_RESULT
+  },
   'grants/set': async ({ services }, bytes, call) => {
     const { wallet, rights } = decodeFrame('rights', () => ClientGrant.decode(bytes))
     await services.login.grant(wallet, rightsFromWire(rights), optionsOf(call))

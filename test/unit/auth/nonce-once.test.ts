@@ -13,6 +13,7 @@ function componentsOf(inForce = NEWEST_LEVEL) {
   const used = new Set<unknown>()
   return {
     featureLevel: { inForce },
+    catchUp: { applied: async () => {} },
     secrets: {
       root: async () => 'secret',
       existingRoot: async () => 'secret',

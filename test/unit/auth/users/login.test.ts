@@ -154,7 +154,7 @@ test('tokens - expired ones, those for others and those with claims missing are 
   const nowMs = Date.parse('2026-01-01')
   const secrets = {
     signingKey: async () => ({ id: 'gw-1', sign: privateKey }),
-    verifier: async (id) => (id === 'gw-1' ? publicKey : undefined),
+    verifier: async (id) => (id === 'gw-1' ? { verify: publicKey } : undefined),
   } as unknown as Secrets
   const { text } = await issueToken(secrets, { subject: '0x1', namespace: 'a' }, nowMs)
   const read = (token, atMs = nowMs) => readToken(secrets, token, atMs)
