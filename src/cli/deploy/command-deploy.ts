@@ -126,7 +126,8 @@ function addSecretCommands(secret: Command, context: CommandContext): void {
 async function readValue(io: Io): Promise<string> {
   const { input } = io.streams ?? processStreams()
   if (input.isTTY) io.error('Enter the value, and then press Ctrl-D.')
-  const value = decodeText(await buffer(input)).replace(/\r?\n$/, '')
+  // The newline after a single line comes from `echo` or an editor. In several lines, such as PEM, it is content.
+  const value = decodeText(await buffer(input)).replace(/^([^\n]*?)\r?\n$/, '$1')
   if (value === '') throw deployFailed('standard input is empty; pipe the value in')
   return value
 }
