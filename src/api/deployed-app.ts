@@ -20,6 +20,12 @@ export interface ScheduleRun {
   readonly error?: string | undefined
 }
 
+export interface AppCertificate {
+  readonly host: string
+  /** Missing if the host has no certificate yet. */
+  readonly expiresMs?: number
+}
+
 export interface AppOverview {
   readonly url: string
   readonly current: number | undefined
@@ -32,6 +38,9 @@ export interface AppOverview {
     readonly last?: ScheduleRun | undefined
   }[]
   readonly certificateExpiresMs: number | undefined
+  /** Of the app and its console. Nodes of 0.3.0 send neither this nor the problems. */
+  readonly certificates?: readonly AppCertificate[]
+  readonly certificateProblems?: readonly string[]
   /** Whether a restored deployment awaits activation. */
   readonly isRestored: boolean
 }

@@ -2,6 +2,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { z } from 'zod'
 import { DebrosError, errorMessage } from '../base/index.ts'
+import type { AppCertificates } from './certificates/certificates.ts'
 import { activated, restoredOf, rolledBack, switchTo, withSecret, withVersion } from './changes.ts'
 import {
   CHUNK_HASHES,
@@ -27,12 +28,12 @@ type Handlers = {
   readonly [Name in keyof DeployCalls]: (
     app: HostedApp,
     body: Buffer,
-    generation: number,
+    context: { readonly generation: number; readonly certificates: AppCertificates },
   ) => Promise<DeployCalls[Name][1]>
 }
 
 const HANDLERS: Handlers = {
-  list: async (app) => monitorOf(app).overview(),
+  list: async (app, _, { certificates }) => monitorOf(app, certificates).overview(),
   session: (app) => app.issueKey({ name: 'debros deploy', rights: ['admin'], lifetimeMs: SESSION_MS }),
   async missing({ node: { deployments }, site }, body) {
     const { hashes } = read(z.object({ hashes: CHUNK_HASHES }), body)
@@ -51,18 +52,21 @@ const HANDLERS: Handlers = {
     switchTo(app, (state) => rolledBack(state, read(z.object({ to: z.int().optional() }), body).to)),
   activate: (app) => switchTo(app, (state) => activated(app, state)),
   secret: (app, body) => switchTo(app, (state) => withSecret(app, state, read(SECRET_CHANGE, body))),
-  async revoke(app, _, generation) {
+  async revoke(app, _, { generation }) {
     await switchTo(app, (state) => ({ ...state, generation }))
     return { generation }
   },
-  async logs(app, body) {
+  renew: (app, body, { certificates }) =>
+    certificates.renew(app, read(z.object({ which: z.enum(['site', 'console']) }), body).which),
+  async logs(app, body, { certificates }) {
     const { cursors } = read(z.object({ cursors: z.record(z.string(), z.number()) }), body)
-    return await monitorOf(app).logs(cursors)
+    return await monitorOf(app, certificates).logs(cursors)
   },
 }
 
 export async function serveDeployCall(
   app: HostedApp | undefined,
+  certificates: AppCertificates,
   name: string,
   request: IncomingMessage,
   response: ServerResponse,
@@ -88,7 +92,7 @@ export async function serveDeployCall(
     // Check the restored key generation too, so that a restore does not make revoked keys valid again.
     if (generation < Math.max(app.state.generation, restoredOf(app)?.generation ?? 0))
       throw new DebrosError('AUTH_INVALID', 'this deploy key was revoked')
-    send(200, await HANDLERS[name as keyof Handlers](app, body, generation)) // checked above
+    send(200, await HANDLERS[name as keyof Handlers](app, body, { generation, certificates })) // checked above
   } catch (error) {
     const {
       code = 'DEPLOY_FAILED',

@@ -1,7 +1,6 @@
 /** Hosts the apps that the operator has configured on this node: serves their requests, and runs their background jobs. */
-import { lookup } from 'node:dns/promises'
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { createSecureContext, type SecureContext } from 'node:tls'
+import type { SecureContext } from 'node:tls'
 import type { AppMonitor } from '../api/index.ts'
 import { errorMessage } from '../base/index.ts'
 import { BackgroundJob, pause, repeat } from '../base/system/index.ts'
@@ -16,7 +15,7 @@ import {
   unlessLate,
 } from '../server/http/index.ts'
 import { respondPlain, serveApp } from './app-requests.ts'
-import { certificateOf, challengeResponse, type IssuedCertificate, renewCertificate } from './certificates.ts'
+import { AppCertificates } from './certificates/certificates.ts'
 import { serveDeployCall } from './deploy-api.ts'
 import { RESERVED_PATH } from './format/index.ts'
 import { HostedApp } from './hosted-app.ts'
@@ -27,7 +26,6 @@ import type { AppSite, HostingNode } from './types.ts'
 
 const POLL_MS = 500
 const JOB_RETRY_MS = 5_000
-const CONSOLE_LOOKUP_MS = 60_000
 /**
  * How long requests wait for a starting node. Waiting beats failing, because browsers do not try another node after an
  * error response.
@@ -48,7 +46,7 @@ export class Hosting extends BackgroundJob implements HttpFront {
   readonly #hosts: ReadonlyMap<string, string>
   readonly #apps = new Map<string, HostedApp>()
   readonly #jobs = new Set<string>()
-  readonly #contexts = new WeakMap<IssuedCertificate, SecureContext>()
+  readonly #certificates: AppCertificates
   /** Resolves once the apps have caught up. */
   readonly #started = Promise.withResolvers<true>()
   /** The log index at which each app was last synced. */
@@ -58,6 +56,7 @@ export class Hosting extends BackgroundJob implements HttpFront {
   constructor(init: HostingInit) {
     super()
     this.#init = init
+    this.#certificates = new AppCertificates(init.acmeDirectory, this.signal)
     this.#addresses = new ClientAddresses(init.trustedProxies)
     this.#hosts = new Map(init.sites.map(({ url, namespace }) => [hostOf(new URL(url).host), namespace]))
     this.secureContextOf =
@@ -87,16 +86,7 @@ export class Hosting extends BackgroundJob implements HttpFront {
     app.dropPrepared({ onlyExpired: true })
     for (const schedule of app.live?.manifest.schedules ?? [])
       this.#job(app, scheduleName(schedule), () => runSchedule(app, schedule, signal))
-    const { acmeDirectory } = this.#init
-    if (acmeDirectory === undefined) return
-    const host = new URL(app.site.url).hostname
-    this.#job(app, 'certificate', () => renewCertificate(app, host, acmeDirectory, signal))
-    this.#job(app, 'console certificate', async () => {
-      if (certificateOf(app, host).issued === undefined) return
-      if (await lookup(`console.${host}`).catch(() => false))
-        await renewCertificate(app, `console.${host}`, acmeDirectory, signal)
-      await pause(CONSOLE_LOOKUP_MS, signal)
-    })
+    this.#job(app, 'certificates', () => this.#certificates.maintain(app))
   }
 
   /** Starts the job unless it is already running. */
@@ -106,9 +96,6 @@ export class Hosting extends BackgroundJob implements HttpFront {
     this.#jobs.add(name)
     const failed = async (error: unknown): Promise<void> => {
       app.log.add(`debros: "${job}" failed, and will be retried: ${errorMessage(error)}`)
-      // Write certificate errors to the node's log too, because fetching the app's log needs a working TLS certificate.
-      if (job === 'certificate')
-        app.node.logger.warn({ error: errorMessage(error) }, 'could not order a TLS certificate; retrying')
       await pause(JOB_RETRY_MS, this.signal)
     }
     void work()
@@ -128,7 +115,7 @@ export class Hosting extends BackgroundJob implements HttpFront {
   /** Returns the monitor of the namespace's app, or undefined if this node hosts no app for the namespace. */
   readonly monitorOf = (namespace: string): AppMonitor | undefined => {
     const app = this.#apps.get(namespace)
-    return app && monitorOf(app)
+    return app && monitorOf(app, this.#certificates)
   }
 
   /** Finds an app by its own host name or its console's. */
@@ -151,7 +138,8 @@ export class Hosting extends BackgroundJob implements HttpFront {
       await this.#untilStarted()
       const app = this.#apps.get(namespace)
       if (headers.expect !== undefined) response.writeContinue()
-      if (deployed !== undefined) return await serveDeployCall(app, call, request, response)
+      if (deployed !== undefined)
+        return await serveDeployCall(app, this.#certificates, call, request, response)
       // The app's scripts must not share an origin with the console.
       if (app === undefined || isConsole || !path.startsWith('/'))
         return respondPlain(response, 404, 'not found')
@@ -174,38 +162,31 @@ export class Hosting extends BackgroundJob implements HttpFront {
     const [, token] = /^\/\.well-known\/acme-challenge\/(.*)/.exec(url) ?? []
     if (app && token === undefined && url.startsWith('/'))
       return emptyReply(308, { location: `https://${host}${url}` })
-    const body = app && token && challengeResponse(app, host, token)
+    const body = app && token && this.#certificates.challengeResponse(app, host, token)
     return body ? { status: 200, type: 'text', body } : errorReply(404, 'not found')
   }
 
   async #secureContextOf(host: string): Promise<SecureContext> {
     await this.#untilStarted()
     const app = this.#appAt(host)
-    const issued = app && certificateOf(app, host).issued
-    if (issued === undefined) throw new Error(`there is no certificate for ${host}`)
-    const context = this.#contexts.get(issued) ?? createSecureContext({ cert: issued.cert, key: issued.key })
-    this.#contexts.set(issued, context)
+    const context = app && this.#certificates.secureContext(app, host)
+    if (context === undefined) throw new Error(`there is no certificate for ${host}`)
     return context
   }
 
   /** The earliest expiry time among the apps' automatic certificates; 0 if any app has no certificate yet. */
   get certificateExpiresMs(): number | undefined {
     if (this.#init.acmeDirectory === undefined || !this.#hasStarted) return undefined
-    return Math.min(
-      ...[...this.#apps.values()].map(
-        (app) => certificateOf(app, new URL(app.site.url).hostname).issued?.expiresMs ?? 0,
-      ),
-    )
+    const expiries = [...this.#apps.values()].flatMap((app) => this.#certificates.expiries(app))
+    return Math.min(...expiries.map(({ expiresMs = 0 }) => expiresMs))
   }
 
   /** The apps' problems, for `doctor`. Each message begins with the app's namespace. */
   get problems(): readonly string[] {
     return [...this.#apps].flatMap(([namespace, app]) => {
-      const host = new URL(app.site.url).hostname
       const { version, value } = app.records.get('state')
-      const { problem } = certificateOf(app, host)
       return [
-        this.#init.acmeDirectory && problem && `cannot obtain a certificate for ${host}: ${problem}`,
+        ...(this.#synced.has(app) ? this.#certificates.certificateProblems(app) : []),
         app.live?.hasFailedRecently && 'has crashed in the last minute',
         version > 0 && value === undefined && 'was deployed under another cluster secret',
         !app.live &&

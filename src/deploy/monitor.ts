@@ -1,20 +1,23 @@
 import type { AppMonitor } from '../api/index.ts'
-import { certificateOf } from './certificates.ts'
+import type { AppCertificates } from './certificates/certificates.ts'
 import type { HostedApp } from './hosted-app.ts'
 import { callMembers } from './members.ts'
 import { lastRunOf } from './schedules.ts'
 
-export function monitorOf(app: HostedApp): AppMonitor {
+export function monitorOf(app: HostedApp, certificates: AppCertificates): AppMonitor {
   return {
     overview() {
       const { current, versions, secrets } = app.state
+      const expiries = certificates.expiries(app)
       return {
         url: app.site.url,
         current,
         versions: versions.map(({ number, timeMs }) => ({ number, timeMs })),
         secrets: Object.keys(secrets).sort(),
         schedules: (app.live?.manifest.schedules ?? []).map((one) => ({ ...one, last: lastRunOf(app, one) })),
-        certificateExpiresMs: certificateOf(app, new URL(app.site.url).hostname).issued?.expiresMs,
+        certificateExpiresMs: expiries[0]?.expiresMs,
+        certificates: expiries,
+        certificateProblems: certificates.certificateProblems(app),
         isRestored: current === undefined && app.records.get('restored').version > 0,
       }
     },

@@ -97,6 +97,16 @@ export function addDeployCommand(context: CommandContext): void {
     .command('activate')
     .description('start the deployment that a restore has brought back')
   onApp(activate, context, (client) => client.call('activate', {}), describeSwitch)
+  const renew = deploy
+    .command('renew')
+    .description('order a new TLS certificate now, and wait for it')
+    .option('--console', "the console's certificate instead of the app's")
+  onApp(
+    renew,
+    context,
+    (client) => client.call('renew', { which: renew.opts().console ? 'console' : 'site' }),
+    ({ host, expiresMs }) => `The new certificate for ${host} expires at ${timeOf(expiresMs)}.`,
+  )
   addSecretCommands(
     deploy.command('secret').description('change a secret, and restart the app with it'),
     context,
@@ -205,6 +215,8 @@ function describeApp({
   secrets,
   schedules,
   certificateExpiresMs,
+  certificates = [],
+  certificateProblems = [],
   isRestored,
 }: AppOverview): string {
   const deployed = versions
@@ -223,6 +235,10 @@ function describeApp({
     runs.length > 0 && formatTable(['SCHEDULE', 'LAST RUN', 'RESULT'], runs),
     secrets.length > 0 && `Secrets: ${secrets.join(', ')}`,
     certificateExpiresMs && `The certificate expires at ${timeOf(certificateExpiresMs)}.`,
+    ...certificates
+      .slice(1)
+      .map(({ host, expiresMs = 0 }) => `The certificate for ${host} expires at ${timeOf(expiresMs)}.`),
+    ...certificateProblems.map((problem) => `The app ${visible(problem)}`),
   ]
     .filter(Boolean)
     .join('\n\n')

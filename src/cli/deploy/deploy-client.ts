@@ -16,7 +16,13 @@ const RETRY_MS = 1_000
 const CALL_MS = 120_000
 const READ_MS = 20_000
 /** Calls that are not idempotent: a retry could roll back twice, or undo somebody else's change. */
-const NOT_RETRIED: ReadonlySet<keyof DeployCalls> = new Set(['deploy', 'rollback', 'activate', 'secret'])
+const NOT_RETRIED: ReadonlySet<keyof DeployCalls> = new Set([
+  'deploy',
+  'rollback',
+  'activate',
+  'secret',
+  'renew',
+])
 
 export interface DeployTarget {
   readonly url?: string

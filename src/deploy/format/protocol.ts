@@ -1,6 +1,6 @@
 /** The calls of `debros deploy`: `POST /v1/deploy/APP/CALL`, with a deploy key as the bearer token. */
 
-import type { AppLogLine, AppLogPage, AppOverview, ScheduleRun } from '../../api/index.ts'
+import type { AppCertificate, AppLogLine, AppLogPage, AppOverview, ScheduleRun } from '../../api/index.ts'
 import type { Content } from './manifest.ts'
 
 export type { AppLogLine, AppOverview, ScheduleRun }
@@ -29,5 +29,6 @@ export interface DeployCalls {
     Switched,
   ]
   revoke: [Nothing, { readonly generation: number }]
+  renew: [{ readonly which: 'site' | 'console' }, Required<AppCertificate>]
   logs: [Pick<AppLogPage, 'cursors'>, AppLogPage]
 }

@@ -1,0 +1,116 @@
+/** Requests to a CA, by ACME (RFC 8555). */
+import { createPublicKey, hash, sign } from 'node:crypto'
+import { type CaResponse, sendToCa } from './library.ts'
+
+const NONCE_ATTEMPTS = 6
+export const RETRY_AFTER_MS_MAX = 7 * 86_400_000
+
+interface AcmeResponse<Body> extends CaResponse<Body> {
+  /** 0 without a `Retry-After`. */
+  readonly retryAfterMs: number
+}
+
+export interface AcmeDirectory {
+  readonly newNonce: string
+  readonly newAccount: string
+  readonly newOrder: string
+  readonly renewalInfo?: string
+}
+
+export interface AcmeAccount {
+  readonly thumbprint: string
+  /** Without a payload, it reads the resource. */
+  post<Body>(url: string, payload?: object): Promise<AcmeResponse<Body>>
+}
+
+export class AcmeError extends Error {
+  readonly type: string
+  readonly retryAfterMs: number
+  /** Whether repeating the request is pointless. */
+  readonly isFinal: boolean
+
+  constructor(message: string, { type = '', retryAfterMs = 0, isFinal = false }) {
+    super(message)
+    this.type = type
+    this.retryAfterMs = retryAfterMs
+    this.isFinal = isFinal
+  }
+}
+
+export class CertificateAuthority {
+  readonly url: string
+  #clockOffsetMs: number | undefined
+
+  constructor(directoryUrl: string) {
+    this.url = directoryUrl
+  }
+
+  /** The CA's time once it has responded, advanced by the monotonic clock. So nodes with wrong clocks agree on it. */
+  get nowMs(): number {
+    return this.#clockOffsetMs === undefined ? Date.now() : this.#clockOffsetMs + performance.now()
+  }
+
+  async request<Body>(
+    method: string,
+    url: string,
+    signal: AbortSignal,
+    data?: object,
+  ): Promise<AcmeResponse<Body>> {
+    const response = await sendToCa<Body>({ method, url, data, signal })
+    const { status, headers } = response
+    const dateMs = Date.parse(String(headers.date))
+    const after = String(headers['retry-after'])
+    const waitMs = /^\d+$/.test(after) ? Number(after) * 1_000 : Date.parse(after) - (dateMs || this.nowMs)
+    const retryAfterMs = waitMs > 0 ? Math.min(waitMs, RETRY_AFTER_MS_MAX) : 0
+    if (status >= 300) {
+      const problem = Object(response.data)
+      const type = String(problem.type).replace('urn:ietf:params:acme:error:', '')
+      const isTransient =
+        status >= 500 || [408, 429].includes(status) || /^(badNonce|orderNotReady)$/.test(type)
+      const message = `the CA responded with status ${status}: ${problem.detail ?? url}`
+      throw new AcmeError(message, { type, retryAfterMs, isFinal: !isTransient && retryAfterMs === 0 })
+    }
+    // Errors may come from a proxy, and other resources from a cache.
+    if (dateMs && url === this.url) this.#clockOffsetMs = dateMs - performance.now()
+    return { ...response, retryAfterMs }
+  }
+
+  /** Also sets `nowMs`. */
+  async directory(signal: AbortSignal): Promise<AcmeDirectory> {
+    const { data } = await this.request<AcmeDirectory | null>('GET', this.url, signal)
+    if (typeof data?.newOrder !== 'string') throw new Error(`${this.url} is not an ACME directory`)
+    return data
+  }
+
+  /** Finds or registers the account of a P-256 key. */
+  async account(directory: AcmeDirectory, key: string, signal: AbortSignal): Promise<AcmeAccount> {
+    const { crv, kty, x, y } = createPublicKey(key).export({ format: 'jwk' })
+    const jwk = { crv, kty, x, y } // the thumbprint needs this order
+    const post = async <Body>(signer: object, url: string, payload?: object): Promise<AcmeResponse<Body>> => {
+      for (let attempt = 1; ; attempt++) {
+        const nonce = (await this.request('HEAD', directory.newNonce, signal)).headers['replay-nonce']
+        try {
+          return await this.request('POST', url, signal, signed(key, { ...signer, nonce, url }, payload))
+        } catch (error) {
+          if (!(error instanceof AcmeError) || error.type !== 'badNonce' || attempt === NONCE_ATTEMPTS)
+            throw error
+        }
+      }
+    }
+    const { headers } = await post({ jwk }, directory.newAccount, { termsOfServiceAgreed: true })
+    return {
+      thumbprint: hash('sha256', JSON.stringify(jwk), 'base64url'),
+      post: (url, payload) => post({ kid: headers.location }, url, payload),
+    }
+  }
+}
+
+function signed(key: string, header: object, payload: object | undefined): object {
+  const encode = (value: object): string => Buffer.from(JSON.stringify(value)).toString('base64url')
+  const jws = { protected: encode({ alg: 'ES256', ...header }), payload: payload ? encode(payload) : '' }
+  const signature = sign('sha256', Buffer.from(`${jws.protected}.${jws.payload}`), {
+    key,
+    dsaEncoding: 'ieee-p1363',
+  })
+  return { ...jws, signature: signature.toString('base64url') }
+}

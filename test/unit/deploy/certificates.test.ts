@@ -1,0 +1,248 @@
+/** Nodes order from a fake CA in simulated time. Each has its own wall clock, and may crash or be cut off. */
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { createPrng, silentLogger } from '../../../src/base/index.ts'
+import { AppCertificates } from '../../../src/deploy/certificates/certificates.ts'
+import { AppRecords } from '../../../src/deploy/records.ts'
+import { DAY_MS, FakeCa, trueTime } from './fake-ca.ts'
+
+const MINUTE_MS = 60_000
+const HOUR_MS = 3_600_000
+const sleep = vi.hoisted(() => (ms: number) => new Promise((resolve) => setTimeout(resolve, ms)))
+const network = vi.hoisted(() => ({ request: undefined, hasConsole: false }))
+vi.mock('../../../src/base/system/index.ts', async (original) => ({
+  ...(await original<object>()),
+  pause: (ms, signal) => sleep(ms).then(() => !signal.aborted),
+}))
+vi.mock('../../../src/deploy/members.ts', () => ({ callMembers: async () => [] }))
+vi.mock('node:dns/promises', () => ({ lookup: async () => network.hasConsole || Promise.reject() }))
+vi.mock('../../../src/deploy/certificates/library.ts', () => ({
+  sendToCa: (request) => network.request(request),
+  signingRequest: async (_, key) => key,
+}))
+
+const pass = (ms: number) => vi.advanceTimersByTimeAsync(ms)
+
+function simulate(seed = 1) {
+  vi.useFakeTimers()
+  const current = new AsyncLocalStorage<{ skewMs: number; ca: FakeCa; isCrashed: boolean }>()
+  vi.spyOn(Date, 'now').mockImplementation(() => trueTime() + (current.getStore()?.skewMs ?? 0))
+  vi.spyOn(AbortSignal, 'timeout').mockImplementation((ms) => {
+    const controller = new AbortController()
+    setTimeout(() => controller.abort(), ms)
+    return controller.signal
+  })
+  onTestFinished(() => void vi.restoreAllMocks().useRealTimers())
+  const prng = createPrng(seed)
+  const ca = new FakeCa()
+  const stored = new Map()
+  const faults = { chance: 0 }
+  async function travel(node, link: 'ca' | 'cluster') {
+    if (prng.chance(faults.chance)) node.cutOffUntilMs = performance.now() + prng.between(0, 60_000)
+    if (prng.chance(faults.chance / 2) && !node.isCrashed) {
+      node.isCrashed = true
+      setTimeout(start, prng.between(0, 60_000), { skewMs: prng.between(0, 800) * DAY_MS - 400 * DAY_MS })
+    }
+    if (node.isCrashed) await new Promise(() => {})
+    await sleep(prng.chance(faults.chance) ? prng.between(0, 25_000) : 10)
+    if (prng.chance(faults.chance) || (link === 'cluster' && performance.now() < node.cutOffUntilMs))
+      throw new Error('timed out')
+  }
+  network.hasConsole = false
+  network.request = async (request) => {
+    const node = current.getStore()
+    request.signal.throwIfAborted()
+    await travel(node, 'ca')
+    const response = node.ca.respond(request)
+    await travel(node, 'ca')
+    return response
+  }
+  function start(options = {}) {
+    const node = { ca, skewMs: 0, secret: 'right', isCrashed: false, cutOffUntilMs: 0, ...options }
+    let applied = []
+    const deployments = {
+      async records(app) {
+        if (performance.now() >= node.cutOffUntilMs) applied = [...stored.values()]
+        return applied.filter((record) => record.app === app)
+      },
+      async swap(record) {
+        await travel(node, 'cluster')
+        const isCurrent = record.version === (stored.get(record.name)?.version ?? 0)
+        if (isCurrent) stored.set(record.name, { ...record, version: record.version + 1 })
+        await travel(node, 'cluster')
+        return isCurrent
+      },
+    }
+    const hosting = {
+      secret: () => node.secret,
+      knownSecrets: () => [node.secret],
+      deployments,
+      logger: silentLogger,
+    }
+    const records = new AppRecords(hosting, 'shop')
+    const app = Object({ node: hosting, records, site: { url: 'https://shop.test' } })
+    const certificates = new AppCertificates(node.ca.url, new AbortController().signal)
+    void current.run(node, async () => {
+      while (!node.isCrashed) {
+        await records.refresh()
+        await certificates.maintain(app)
+        await sleep(prng.between(1_000, 20_000))
+      }
+    })
+    return Object.assign(node, {
+      records,
+      problems: () => certificates.certificateProblems(app).join('\n'),
+      expiries: () => certificates.expiries(app).map(({ expiresMs }) => expiresMs),
+      async renew() {
+        const result = current
+          .run(node, () => certificates.renew(app, 'site'))
+          .then(
+            () => 'renewed',
+            (error) => `${error.outcome}: ${error.message}`,
+          )
+        await pass(30_000)
+        return await result
+      },
+    })
+  }
+  /** Runs a node for a minute. */
+  async function visit(options = {}) {
+    const node = start(options)
+    await pass(MINUTE_MS)
+    node.isCrashed = true
+    return node
+  }
+  return { ca, stored, faults, prng, start, visit }
+}
+
+const SEEDS = Array.from({ length: Number(process.env.CERTIFICATE_SEEDS ?? 3) }, (_, at) => at + 1)
+test.for(SEEDS)(
+  'certificates - faults neither waste nor stop orders (seed %i)',
+  { tags: ['ci'] },
+  async (seed) => {
+    const { ca, faults, prng, start } = simulate(seed)
+    ca.lifetimeMs = HOUR_MS
+    ca.intercept = () => prng.chance(faults.chance) && { status: 503 }
+    faults.chance = 0.01
+    for (const days of [0, 30, -30]) start({ skewMs: days * DAY_MS })
+    await pass(8 * HOUR_MS)
+    expect(ca.issued.length).toBeGreaterThan(1)
+    faults.chance = 0
+    await pass(1.1 * HOUR_MS)
+    const witness = start()
+    for (let check = 0; check < 12; check++) {
+      await pass(5 * MINUTE_MS)
+      expect(witness.problems()).toBe('')
+    }
+    const gaps = ca.issued.slice(1).map((ms, at) => ms - ca.issued[at])
+    expect(Math.min(...gaps)).toBeGreaterThan(39 * MINUTE_MS)
+  },
+)
+
+test('certificates - lost records, other secrets and wrong clocks do not reset the cap', async () => {
+  const { ca, stored, visit } = simulate()
+  for (let round = 0; round < 8; round++) {
+    for (const [name, { app }] of stored) if (app === 'shop') stored.delete(name)
+    const node = await visit({ secret: `${round}`, skewMs: round * 30 * DAY_MS })
+    expect(node.problems().includes('cap of 5')).toBe(round >= 5)
+    await pass(2 * HOUR_MS)
+  }
+  expect(ca.orders).toHaveLength(5)
+  await pass(7 * DAY_MS)
+  expect((await visit({ secret: '7' })).problems()).toBe('')
+})
+
+test('certificates - a node with another secret writes nothing', async () => {
+  const { stored, visit } = simulate()
+  await visit()
+  const before = new Map(stored)
+  expect((await visit({ secret: 'wrong' })).problems()).toContain('another cluster secret')
+  expect(stored).toEqual(before)
+})
+
+test('certificates - a short-lived one never expires, even after renewals up to the cap', async () => {
+  const { ca, start } = simulate()
+  ca.lifetimeMs = 10 * MINUTE_MS
+  const node = start()
+  await pass(30_000)
+  for (let round = 0; round < 4; round++) expect(await node.renew()).toBe('renewed')
+  expect(await node.renew()).toMatch(/^not-applied: the cap/)
+  for (let check = 0; check < 200; check++) {
+    await pass(20_000)
+    expect(node.problems()).toBe('')
+  }
+})
+
+test('certificates - the one of 0.3.0 is served, and survives another CA', async () => {
+  const { ca, stored, visit } = simulate()
+  const expiries = (await visit()).expiries()
+  for (const name of stored.keys()) if (name.includes(ca.url)) stored.delete(name)
+  expect((await visit()).expiries()).toEqual(expiries)
+  expect((await visit({ ca: new FakeCa('staging') })).expiries()).not.toEqual(expiries)
+  expect((await visit()).expiries()).toEqual(expiries)
+  expect(ca.orders).toHaveLength(1)
+})
+
+test.for([
+  ['directory', 503, () => '7200'],
+  ['new', 429, () => '7200'],
+  ['order', 200, () => '7200'],
+  ['cert', 503, () => new Date(trueTime() + 2 * HOUR_MS).toUTCString()],
+] as const)('certificates - Retry-After of "%s" is honoured', async ([failing, status, after]) => {
+  const { ca, start } = simulate()
+  ca.intercept = (resource) =>
+    resource === failing && { status, data: { status: 'processing' }, headers: { 'retry-after': after() } }
+  const node = start({ skewMs: 30 * DAY_MS })
+  await pass(MINUTE_MS)
+  ca.intercept = vi.fn(() => false as const)
+  expect(await node.renew()).toContain('asked to wait')
+  await pass(1.9 * HOUR_MS)
+  expect(ca.intercept).not.toHaveBeenCalled()
+  await pass(0.2 * HOUR_MS)
+  expect([node.problems(), ca.orders.length]).toEqual(['', 1])
+})
+
+test.for([true, false])(
+  'certificates - renewal information is followed ("replaces" accepted: %s)',
+  async (accepts) => {
+    const { ca, start } = simulate()
+    const id = 'AQID.AIcA'
+    ca.windows = {}
+    ca.intercept = (_, payload) => !accepts && payload?.replaces && { status: 409 }
+    for (const skewMs of [0, DAY_MS]) start({ skewMs })
+    await pass(MINUTE_MS)
+    ca.windows[id] = [trueTime() + HOUR_MS, trueTime() + 2 * HOUR_MS]
+    await pass(2.1 * HOUR_MS)
+    expect(ca.orders.map(({ replaces }) => replaces)).toEqual([undefined, accepts ? id : undefined])
+    expect(ca.issued[1]).toBeGreaterThan(ca.windows[id][0])
+  },
+)
+
+test('certificates - failed validations back off until a restart, and leave room under the cap', async () => {
+  const { ca, start, visit } = simulate()
+  ca.validates = false
+  const node = start()
+  await pass(2.5 * HOUR_MS)
+  expect(ca.orders).toHaveLength(6)
+  expect(await node.renew()).toMatch(/^not-applied: .*check DNS and port 80/)
+  ca.validates = true
+  expect((await visit()).problems()).toBe('')
+})
+
+test("certificates - the console's is monitored until it has expired without a name", async () => {
+  const { ca, start } = simulate()
+  ca.lifetimeMs = HOUR_MS
+  network.hasConsole = true
+  const node = start()
+  await pass(MINUTE_MS)
+  expect(node.expiries()).toHaveLength(2)
+  network.hasConsole = false
+  await pass(50 * MINUTE_MS)
+  expect(node.problems()).toContain('console.shop.test: the name does not resolve')
+  await pass(20 * MINUTE_MS)
+  expect(node.problems()).toBe('')
+  ca.validates = false
+  network.hasConsole = true
+  await pass(2 * MINUTE_MS)
+  expect(node.problems()).toContain('has an expired certificate for console.shop.test')
+})
