@@ -5,10 +5,7 @@ import { createPrng } from '../../../src/base/index.ts'
 import { withLock } from '../../../src/deploy/locks.ts'
 import { AppRecords } from '../../../src/deploy/records.ts'
 
-const sleep = vi.hoisted(() => (ms: number) => new Promise((resolve) => setTimeout(resolve, ms)))
-vi.mock('../../../src/base/system/index.ts', () => ({
-  pause: (ms, signal) => sleep(ms).then(() => !signal.aborted),
-}))
+const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
 
 test.each([1, 2, 3])('locks - never have two holders, and work goes on (seed %i)', async (seed) => {
   vi.useFakeTimers()
@@ -38,8 +35,14 @@ test.each([1, 2, 3])('locks - never have two holders, and work goes on (seed %i)
     return {}
   }
   const compete = async () => {
+    // A lock outlasts single failures, so all of a node's writes must stall for it to be lost.
+    let stall = Promise.resolve()
+    const stalling = (record) => {
+      if (prng.chance(0.05)) stall = sleep(prng.between(10_000, 30_000))
+      return stall.then(() => swap(record))
+    }
     const records = new AppRecords(
-      { secret: () => '', deployments: { swap, records: async () => stored } },
+      { secret: () => '', deployments: { swap: stalling, records: async () => stored } },
       'app',
     )
     for (;;) {
