@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import { errorMessage } from '../base/index.ts'
+import { clockOf } from './cluster-clock.ts'
 import {
   type Content,
   DEPLOY_LIMITS,
@@ -14,6 +15,7 @@ import {
 } from './format/index.ts'
 import { currentManifestOf, type HostedApp } from './hosted-app.ts'
 import { callMembers } from './members.ts'
+import { scheduleName } from './schedules.ts'
 import type { AppState } from './types.ts'
 
 /**
@@ -43,7 +45,7 @@ export async function switchTo(
   const [slow] = await callMembers(app, 'ping', null, silent)
   if (slow) throw deployFailed(`the app did not start in time on ${slow.member.id}, so nothing was switched`)
   if (prepared.length === 0) throw deployFailed('no node is ready to start the app; retry')
-  if (!(await records.swap('state', version, state)))
+  if (!(await records.swap('state', version, await withScheduleTimes(app, before, state))))
     throw deployFailed('another change of the app came first; retry')
   const synced = await callMembers(app, 'sync', null, reachable)
   await collect(app, [state, before]).catch((error: unknown) => {
@@ -55,6 +57,19 @@ export async function switchTo(
   const switched = new Set(synced.flatMap(({ member, error }) => (error === undefined ? member.id : [])))
   const skipped = node.consensus.config.members.flatMap(({ id }) => (switched.has(id) ? [] : id))
   return { url: site.url, current: state.current, skipped }
+}
+
+/** Notes the time for each schedule that a change adds, so that none runs a tick from the time of its absence. */
+async function withScheduleTimes(app: HostedApp, before: AppState, after: AppState): Promise<AppState> {
+  const namesIn = async (state: AppState): Promise<string[]> => {
+    const content = currentManifestOf(state)
+    return content ? (await app.contents.manifest(content)).schedules.map(scheduleName) : []
+  }
+  const [old, names] = [await namesIn(before), await namesIn(after)]
+  if (names.some((name) => !old.includes(name))) await clockOf(app).measure()
+  const { nowMs } = clockOf(app).read(Infinity) // if in doubt the later time, which `runSchedule` can correct
+  const times = names.map((name) => [name, old.includes(name) ? before.schedulesAddedMs?.[name] : nowMs])
+  return { ...after, schedulesAddedMs: Object.fromEntries(times) }
 }
 
 /**

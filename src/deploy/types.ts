@@ -50,4 +50,6 @@ export interface AppState {
   /** The retained versions, oldest first. */
   readonly versions: readonly AppVersion[]
   readonly secrets: Readonly<Record<string, string>>
+  /** When each current schedule was last added, by name. It has no earlier ticks. Lacks those that 0.3.0 added. */
+  readonly schedulesAddedMs?: Readonly<Record<string, number | undefined>>
 }
