@@ -126,14 +126,6 @@ test.each([8_000, 20_000, 120_000])(
   },
 )
 
-test.each([1, 2, 3])('schedules - a tick whose lock came late runs once (cluster %i)', async (seed) => {
-  const world = await started(seed)
-  world.tickMs = () => 5_000
-  await world.pass(PERIOD_MS - (world.nowMs % PERIOD_MS) - 100)
-  await world.cut(world.nodes, 11_000)
-  await checkRecovers(world)
-})
-
 test('schedules - ticks missed during an outage run once, even after another deployment', async () => {
   const world = await started()
   const { time } = await world.nextRun()

@@ -56,3 +56,14 @@ test.each([1, 2, 3])('locks - never have two holders, and work goes on (seed %i)
   expect(counts.most).toBe(1)
   expect(Math.min(counts.finished, counts.lost)).toBeGreaterThan(3)
 })
+
+// Found by seed 18 of test/sim/schedules.test.ts.
+test('locks - a lock that took long to get does not expire as the work begins', async () => {
+  vi.useFakeTimers()
+  onTestFinished(() => void vi.useRealTimers())
+  const swap = ({ version }) => sleep(version === 0 ? 11_000 : 10).then(() => true)
+  const records = new AppRecords({ secret: () => '', deployments: { swap, records: async () => [] } }, 'app')
+  void withLock(records, 'job', {}, ({ signal }) => sleep(5_000).then(() => ({ wasLost: signal.aborted })))
+  await vi.advanceTimersByTimeAsync(20_000)
+  expect(records.get('job').value).toEqual({ wasLost: false, isLocked: false })
+})
