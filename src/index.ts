@@ -40,7 +40,16 @@ export interface GatewayOptions extends Omit<GatewayInit, 'host' | 'port'> {
 }
 
 export interface NodeOptions
-  extends Omit<NodeInit, 'servers' | 'gateway' | 'gatewayNamespace' | 'ioWorkers' | 'hosting'> {
+  extends Omit<
+    NodeInit,
+    | 'servers'
+    | 'gateway'
+    | 'gatewayNamespace'
+    | 'ioWorkers'
+    | 'hosting'
+    | 'rereadClusterSecret'
+    | 'onClusterSecret'
+  > {
   /** Serve the rqlite-compatible HTTP API. @default off */
   readonly http?: HttpOptions
   /** Serve apps over HTTP and WebSockets. @default off */

@@ -26,6 +26,31 @@ export interface AppCertificate {
   readonly expiresMs?: number
 }
 
+export const APP_STATES = ['healthy', 'degraded', 'down'] as const
+export const APP_PROBLEM_KINDS = [
+  'quorum',
+  'secret',
+  'deployment',
+  'process',
+  'certificate',
+  'schedule',
+  'errors',
+] as const
+
+export interface AppProblem {
+  readonly kind: (typeof APP_PROBLEM_KINDS)[number]
+  /** Continues a sentence about the app. */
+  readonly text: string
+  /** The nodes that report it. Missing in a single node's report. */
+  readonly nodes?: readonly string[]
+}
+
+export interface AppHealth {
+  /** `down`: it cannot be used. `degraded`: it can, but has problems. */
+  readonly state: (typeof APP_STATES)[number]
+  readonly problems: readonly AppProblem[]
+}
+
 export interface AppOverview {
   readonly url: string
   readonly current: number | undefined
@@ -38,15 +63,15 @@ export interface AppOverview {
     readonly last?: ScheduleRun | undefined
   }[]
   readonly certificateExpiresMs: number | undefined
-  /** Of the app and its console. Nodes of 0.3.0 send neither this nor the problems. */
+  /** Of the app and its console. Nodes of 0.3.0 send neither this nor the health. */
   readonly certificates?: readonly AppCertificate[]
-  readonly certificateProblems?: readonly string[]
+  readonly health?: AppHealth
   /** Whether a restored deployment awaits activation. */
   readonly isRestored: boolean
 }
 
 /** A read-only view of a deployed app. It does not check the caller's rights. */
 export interface AppMonitor {
-  overview(): AppOverview
+  overview(): Promise<AppOverview>
   logs(cursors: AppLogCursors): Promise<AppLogPage>
 }

@@ -72,6 +72,7 @@ import { parseWallet } from './wallets/wallet.ts'
 import { CredentialRotation, KeyWatch, RightsWatch, type Validity } from './watches.ts'
 
 const RELOAD_PAUSE_MS = 100
+const ALL_USERS = '*'
 
 export interface IdentityComponents {
   readonly system: Pick<SystemDatabase, 'read' | 'write'>
@@ -98,6 +99,7 @@ export class Identity extends KeyAdministration implements IdentityService {
   readonly #components: IdentityComponents
   readonly #watch = new KeyWatch((id) => this.#watchedValidity(id))
   readonly #rights = new RightsWatch()
+  readonly #passwords = new RightsWatch()
   readonly #rotation = new CredentialRotation((principal, ended) => this.#watchCredential(principal, ended))
   readonly ruled: RuledNamespaces
   readonly logins: LoginRights
@@ -202,6 +204,12 @@ export class Identity extends KeyAdministration implements IdentityService {
   providerChanged(namespace: string): void {
     this.#revise()
     this.#rights.changed(namespace)
+  }
+
+  /** Call this when the authorizer's passwords have changed. */
+  usersChanged(): void {
+    this.#revise()
+    this.#passwords.changed(ALL_USERS)
   }
 
   #isDeleted({ namespace }: { readonly namespace: string }): boolean {
@@ -458,6 +466,12 @@ export class Identity extends KeyAdministration implements IdentityService {
   }
 
   #watchCredential(principal: Principal, ended: (reason: Error) => void): () => void {
+    if (principal.kind === 'user')
+      return this.#passwords.add(ALL_USERS, () => {
+        const { authorizer } = this.#components
+        if (authorizer.enabled && !recognizes(authorizer, principal))
+          ended(authInvalid('the password has changed'))
+      })
     if (!isBound(principal)) return () => {}
     let isOver = false
     const watched = watchedBy(principal).map((id) =>

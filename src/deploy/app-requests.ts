@@ -58,6 +58,7 @@ export function respondPlain(response: ServerResponse, status: number, message: 
 export async function serveApp(app: HostedApp, exchange: AppExchange): Promise<void> {
   const { request, response, path } = exchange
   const { live } = app
+  if (!app.hasSecret) return respondPlain(response, 503, 'this node is misconfigured; see "debros doctor"')
   if (live === undefined)
     return respondPlain(response, 503, 'no deployment is active; see "debros deploy list"')
   if (live.inFlight >= IN_FLIGHT_MAX) return respondPlain(response, 503, 'too many requests are in flight')
@@ -84,6 +85,7 @@ async function forward(
   release: AppRelease,
   { request, response, ip }: AppExchange,
 ): Promise<void> {
+  if (!app.node.cluster.ready) return respondPlain(response, 503, 'this node has not reached the cluster yet')
   const { url } = app.site
   const [scheme, host] = url.split('://')
   const headers = without(request.headers, (name) => TRUSTED.test(name))

@@ -1,5 +1,7 @@
 /** Reports each request to an app: to the metrics, the gateway's request log, and the app's health state. */
-import { Counter, Histogram, Registry } from 'prom-client'
+
+import { Counter, Gauge, Histogram, Registry } from 'prom-client'
+import { APP_PROBLEM_KINDS, APP_STATES } from '../api/index.ts'
 import { BUCKETS_SECONDS, CALLER_LEFT, type FrontTraffic } from '../server/http/index.ts'
 import { type AppExchange, outcomeOf } from './app-requests.ts'
 import type { HostedApp } from './hosted-app.ts'
@@ -49,6 +51,28 @@ export class AppTraffic implements FrontTraffic {
   }
 
   metrics(): Promise<string> {
-    return this.#registry.metrics()
+    return Registry.merge([this.#registry, healthMetrics(this.#apps)]).metrics()
   }
+}
+
+function healthMetrics(apps: ReadonlyMap<string, HostedApp>): Registry {
+  const registry = new Registry()
+  const gauge = (name: string, label: string, help: string): Gauge =>
+    new Gauge({ name, help, labelNames: ['app', label], registers: [registry] })
+  const states = gauge('debros_app_state', 'state', "1 for the app's state on this node")
+  const problems = gauge('debros_app_problems', 'kind', "The app's problems on this node")
+  const expiries = gauge(
+    'debros_app_host_certificate_expiry_timestamp_seconds',
+    'host',
+    'When an automatic certificate expires',
+  )
+  for (const [app, hosted] of apps) {
+    const { health, certificates } = hosted
+    for (const state of APP_STATES) states.set({ app, state }, Number(state === health.state))
+    for (const kind of APP_PROBLEM_KINDS)
+      problems.set({ app, kind }, health.problems.filter((one) => one.kind === kind).length)
+    for (const { host, expiresMs } of certificates.expiries(hosted))
+      if (expiresMs !== undefined) expiries.set({ app, host }, expiresMs / 1_000)
+  }
+  return registry
 }

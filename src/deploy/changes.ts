@@ -27,6 +27,7 @@ export async function switchTo(
   change: (state: AppState) => AppState | Promise<AppState>,
 ): Promise<Switched> {
   const { records, node, site } = app
+  const secret = node.secret()
   const before = withRestored(app)
   const { version } = records.get('state')
   const state = await change(before)
@@ -45,7 +46,10 @@ export async function switchTo(
   const [slow] = await callMembers(app, 'ping', null, silent)
   if (slow) throw deployFailed(`the app did not start in time on ${slow.member.id}, so nothing was switched`)
   if (prepared.length === 0) throw deployFailed('no node is ready to start the app; retry')
-  if (!(await records.swap('state', version, await withScheduleTimes(app, before, state))))
+  const timed = await withScheduleTimes(app, before, state)
+  if (node.secret() !== secret)
+    throw deployFailed('the cluster secret was rotated; retry with a new deploy key')
+  if (!(await records.swap('state', version, timed)))
     throw deployFailed('another change of the app came first; retry')
   const synced = await callMembers(app, 'sync', null, reachable)
   await collect(app, [state, before]).catch((error: unknown) => {
@@ -57,6 +61,12 @@ export async function switchTo(
   const switched = new Set(synced.flatMap(({ member, error }) => (error === undefined ? member.id : [])))
   const skipped = node.consensus.config.members.flatMap(({ id }) => (switched.has(id) ? [] : id))
   return { url: site.url, current: state.current, skipped }
+}
+
+/** Throws if a change would start from scratch, with new generated secrets, only because the state is unreadable. */
+export function checkChangeable({ records, state }: HostedApp): void {
+  records.checkReadable('state')
+  if (state.versions.length === 0) records.checkReadable('restored')
 }
 
 /** Notes the time for each schedule that a change adds, so that none runs a tick from the time of its absence. */
@@ -93,6 +103,7 @@ function versionsToRestore({ versions, current }: AppState): AppState['versions'
 }
 
 async function collect(app: HostedApp, states: readonly AppState[]): Promise<void> {
+  app.records.checkReadable('restored') // its files would look unused
   const used = new Set<string>()
   const restored = restoredOf(app)
   const kept = states.flatMap(({ versions }) => versions).concat(restored ? versionsToRestore(restored) : [])
@@ -152,9 +163,11 @@ export function rolledBack(state: AppState, to: number | undefined): AppState {
  * unless the current secret already includes it as an older version.
  */
 export async function activated(app: HostedApp, state: AppState): Promise<AppState> {
-  const restored = restoredOf(app)
+  app.records.checkReadable('restored')
+  const { version, value: restored } = app.records.get<AppState>('restored')
   const content = restored && versionsToRestore(restored)[0]?.manifest
   if (restored && content) {
+    await app.records.swap('restored', version, restored) // from now on, it needs no `previous:` secret
     const secrets = { ...restored.secrets, ...state.secrets }
     for (const name of (await app.contents.manifest(content)).generatedSecrets) {
       const old = restored.secrets[name]
@@ -162,11 +175,7 @@ export async function activated(app: HostedApp, state: AppState): Promise<AppSta
     }
     return await withVersion(app, { ...state, secrets }, content)
   }
-  throw deployFailed(
-    restored || app.records.get('restored').version === 0
-      ? 'no deployment of this app was restored'
-      : 'the restored deployment is encrypted under another cluster secret. Restart all nodes with the old --cluster-secret-file',
-  )
+  throw deployFailed('no deployment of this app was restored')
 }
 
 export function withSecret(

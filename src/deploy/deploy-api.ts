@@ -2,8 +2,15 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { z } from 'zod'
 import { DebrosError, errorMessage } from '../base/index.ts'
-import type { AppCertificates } from './certificates/certificates.ts'
-import { activated, restoredOf, rolledBack, switchTo, withSecret, withVersion } from './changes.ts'
+import {
+  activated,
+  checkChangeable,
+  restoredOf,
+  rolledBack,
+  switchTo,
+  withSecret,
+  withVersion,
+} from './changes.ts'
 import {
   CHUNK_HASHES,
   CONTENT,
@@ -28,12 +35,12 @@ type Handlers = {
   readonly [Name in keyof DeployCalls]: (
     app: HostedApp,
     body: Buffer,
-    context: { readonly generation: number; readonly certificates: AppCertificates },
+    generation: number,
   ) => Promise<DeployCalls[Name][1]>
 }
 
 const HANDLERS: Handlers = {
-  list: async (app, _, { certificates }) => monitorOf(app, certificates).overview(),
+  list: (app) => monitorOf(app).overview(),
   session: (app) => app.issueKey({ name: 'debros deploy', rights: ['admin'], lifetimeMs: SESSION_MS }),
   async missing({ node: { deployments }, site }, body) {
     const { hashes } = read(z.object({ hashes: CHUNK_HASHES }), body)
@@ -52,21 +59,20 @@ const HANDLERS: Handlers = {
     switchTo(app, (state) => rolledBack(state, read(z.object({ to: z.int().optional() }), body).to)),
   activate: (app) => switchTo(app, (state) => activated(app, state)),
   secret: (app, body) => switchTo(app, (state) => withSecret(app, state, read(SECRET_CHANGE, body))),
-  async revoke(app, _, { generation }) {
+  async revoke(app, _, generation) {
     await switchTo(app, (state) => ({ ...state, generation }))
     return { generation }
   },
-  renew: (app, body, { certificates }) =>
-    certificates.renew(app, read(z.object({ which: z.enum(['site', 'console']) }), body).which),
-  async logs(app, body, { certificates }) {
+  renew: (app, body) =>
+    app.certificates.renew(app, read(z.object({ which: z.enum(['site', 'console']) }), body).which),
+  async logs(app, body) {
     const { cursors } = read(z.object({ cursors: z.record(z.string(), z.number()) }), body)
-    return await monitorOf(app, certificates).logs(cursors)
+    return await monitorOf(app).logs(cursors)
   },
 }
 
 export async function serveDeployCall(
   app: HostedApp | undefined,
-  certificates: AppCertificates,
   name: string,
   request: IncomingMessage,
   response: ServerResponse,
@@ -89,10 +95,14 @@ export async function serveDeployCall(
       throw deployFailed('there is no such call')
     const body = await bodyOf(request)
     await app.catchUp()
+    // The secret may have been rotated while the body arrived, or while this node lagged.
+    await app.node.secretWatch.check()
+    const isRetired = generationOf(app.node.secret(), app.site.namespace, key) === undefined
+    checkChangeable(app)
     // Check the restored key generation too, so that a restore does not make revoked keys valid again.
-    if (generation < Math.max(app.state.generation, restoredOf(app)?.generation ?? 0))
+    if (isRetired || generation < Math.max(app.state.generation, restoredOf(app)?.generation ?? 0))
       throw new DebrosError('AUTH_INVALID', 'this deploy key was revoked')
-    send(200, await HANDLERS[name as keyof Handlers](app, body, { generation, certificates })) // checked above
+    send(200, await HANDLERS[name as keyof Handlers](app, body, generation)) // checked above
   } catch (error) {
     const {
       code = 'DEPLOY_FAILED',

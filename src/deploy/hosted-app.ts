@@ -1,9 +1,12 @@
-import type { IssuedKey, KeyInit } from '../api/index.ts'
+import type { AppHealth, IssuedKey, KeyInit } from '../api/index.ts'
 import { type ResolvedProvider, resolveProviders } from '../auth/index.ts'
+import { pause } from '../base/system/index.ts'
 import { AppLog } from './app-log.ts'
 import { APP_START_MS, AppProcess } from './app-process.ts'
+import type { AppCertificates } from './certificates/certificates.ts'
 import { AppContents } from './contents.ts'
 import { type Content, deployFailed, type Manifest } from './format/index.ts'
+import { healthOf } from './health.ts'
 import { RecentResponses, type ResponseCounts } from './recent-responses.ts'
 import { AppRecords } from './records.ts'
 import { AppRelease, BACKGROUND_MS } from './release.ts'
@@ -14,6 +17,7 @@ const NO_STATE: AppState = { generation: 1, versions: [], secrets: {} }
 const PREPARED_MS = 3 * APP_START_MS
 /** A stopping node's wait for background work. Its other steps need the rest of a 60-second grace period. */
 const STOPPING_MS = 15_000
+const READY_POLL_MS = 200
 const PROCESSES_KEPT = 3
 const KEYS_BYTES_MAX = 256 * 1024
 
@@ -22,6 +26,7 @@ export class HostedApp {
   readonly site: AppSite
   readonly records: AppRecords
   readonly contents: AppContents
+  readonly certificates: AppCertificates
   readonly log: AppLog
   /** All running releases, including draining ones. */
   readonly #releases = new Set<AppRelease>()
@@ -32,9 +37,11 @@ export class HostedApp {
   #issuing: Promise<IssuedKey> | undefined
   #provider = ''
   #syncing: Promise<unknown> = Promise.resolve()
+  #isLoaded = false
   #isStopped = false
 
-  constructor(node: HostingNode, site: AppSite) {
+  constructor(node: HostingNode, site: AppSite, certificates: AppCertificates) {
+    this.certificates = certificates
     this.node = node
     this.site = site
     this.records = new AppRecords(node, site.namespace)
@@ -50,6 +57,19 @@ export class HostedApp {
     return this.#live?.release
   }
 
+  /** Whether this node has read the app's state since it started. */
+  get isLoaded(): boolean {
+    return this.#isLoaded
+  }
+
+  get hasSecret(): boolean {
+    return this.node.secretWatch.hasSecret
+  }
+
+  get health(): AppHealth {
+    return healthOf(this)
+  }
+
   /** This node's responses of the last five minutes. */
   get recentResponses(): ResponseCounts {
     return this.#responses.counts
@@ -59,14 +79,14 @@ export class HostedApp {
     this.#responses.add(status)
   }
 
-  get #isDeleted(): boolean {
+  get isDeleted(): boolean {
     return this.node.namespaceChanges.deletedMs(this.site.namespace) !== undefined
   }
 
   /** Issues an API key for the app. Throws if the namespace is deleted, because issuing a key would reopen it. */
   async issueKey(init: KeyInit): Promise<IssuedKey> {
     const { namespace } = this.site
-    if (this.#isDeleted)
+    if (this.isDeleted)
       throw deployFailed(`the namespace ${namespace} was deleted; "debros key issue" reopens it`)
     return await this.node.identity.issue(init, { namespace })
   }
@@ -84,23 +104,26 @@ export class HostedApp {
 
   /** Brings the running app up to date with the log entries that this node has applied. */
   sync(): Promise<void> {
-    const done = this.#syncing.then(() => this.#sync())
+    const done = this.#syncing.then(async () => {
+      await this.#sync()
+      this.#isLoaded = true
+    })
     this.#syncing = done.catch(() => {}) // the caller gets the error
     return done
   }
 
   async #sync(): Promise<void> {
     await this.records.refresh()
-    if (this.#isDeleted) {
+    const { state } = this
+    const content = this.isDeleted || !this.hasSecret ? undefined : currentManifestOf(state)
+    if (this.isDeleted) this.#key = undefined
+    if (content === undefined) {
       void this.live?.stop()
       this.#live = undefined
-      this.#key = undefined
       return
     }
-    const { state } = this
-    const content = currentManifestOf(state)
     const isRevoked = this.#key !== undefined && 'ended' in this.node.identity.validity(this.#key.id)
-    if (content === undefined || (idOf(state) === this.#live?.id && !isRevoked)) return
+    if (idOf(state) === this.#live?.id && !isRevoked) return
     const manifest = await this.contents.manifest(content)
     if (isRevoked) {
       this.#key = undefined
@@ -159,6 +182,8 @@ export class HostedApp {
     const spawn =
       server &&
       (async (signal: AbortSignal) => {
+        // Its API key needs a quorum.
+        while (!node.cluster.ready && (await pause(READY_POLL_MS, signal)));
         signal.throwIfAborted()
         const apiKey = await this.#apiKey()
         return await AppProcess.start({

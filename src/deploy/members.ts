@@ -9,7 +9,11 @@ const METHOD = 'deployments/call'
 const QUICK_MS = 3_000
 
 const CALLS = {
-  ping: (app: HostedApp, _: null) => app.node.cluster.ready,
+  ping: (app: HostedApp, _: null) => app.node.cluster.ready && app.hasSecret,
+  clock: (_app: HostedApp, _: null) => Date.now(),
+  health: (app: HostedApp, _: null) => app.health,
+  challenge: (app: HostedApp, { host, token }: { readonly host: string; readonly token: string }) =>
+    app.certificates.challengeResponse(app, host, token),
   prepare: (app: HostedApp, state: AppState) => app.prepare(state),
   sync: (app: HostedApp, _: null) => app.catchUp(),
   logs: (app: HostedApp, cursors: Readonly<Record<string, number>>) =>

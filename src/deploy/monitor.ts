@@ -1,14 +1,15 @@
-import type { AppMonitor } from '../api/index.ts'
-import type { AppCertificates } from './certificates/certificates.ts'
+import type { AppHealth, AppMonitor } from '../api/index.ts'
+import { combinedHealth } from './health.ts'
 import type { HostedApp } from './hosted-app.ts'
 import { callMembers } from './members.ts'
 import { lastRunOf } from './schedules.ts'
 
-export function monitorOf(app: HostedApp, certificates: AppCertificates): AppMonitor {
+export function monitorOf(app: HostedApp): AppMonitor {
   return {
-    overview() {
+    async overview() {
+      const health = await clusterHealth(app)
       const { current, versions, secrets } = app.state
-      const expiries = certificates.expiries(app)
+      const expiries = app.certificates.expiries(app)
       return {
         url: app.site.url,
         current,
@@ -17,8 +18,8 @@ export function monitorOf(app: HostedApp, certificates: AppCertificates): AppMon
         schedules: (app.live?.manifest.schedules ?? []).map((one) => ({ ...one, last: lastRunOf(app, one) })),
         certificateExpiresMs: expiries[0]?.expiresMs,
         certificates: expiries,
-        certificateProblems: certificates.certificateProblems(app),
-        isRestored: current === undefined && app.records.get('restored').version > 0,
+        health,
+        isRestored: current === undefined && app.records.get('restored').value !== undefined,
       }
     },
     async logs(after) {
@@ -31,4 +32,16 @@ export function monitorOf(app: HostedApp, certificates: AppCertificates): AppMon
       }
     },
   }
+}
+
+async function clusterHealth(app: HostedApp): Promise<AppHealth> {
+  const reports = new Map<string, AppHealth | undefined>(
+    app.node.consensus.config.members.map(({ id }) => [id, undefined]),
+  )
+  for (const { member, result } of await callMembers(app, 'health', null)) {
+    if (result === undefined)
+      reports.delete(member.id) // 0.3.0 does not know the call
+    else reports.set(member.id, result)
+  }
+  return combinedHealth(reports)
 }

@@ -1,7 +1,7 @@
 import type { ClusterService } from '../api/index.ts'
 import type { CatchUp, EndUsers, Identity, NamespaceChanges, Quotas } from '../auth/index.ts'
 import type { Logger } from '../base/index.ts'
-import type { Consensus, FeatureLevel } from '../cluster/index.ts'
+import type { Consensus, Router } from '../cluster/index.ts'
 import type { Rpc } from '../p2p/index.ts'
 import type { DeploymentStore } from '../services/index.ts'
 import type { Content } from './format/index.ts'
@@ -10,11 +10,20 @@ import type { Content } from './format/index.ts'
 export interface HostingNode {
   readonly selfId: string
   readonly multiaddrs: readonly string[]
+  /** Throws if this node lacks the cluster's secret. */
   readonly secret: () => string
+  /** Also the next and the retired ones, which may decrypt a record. */
+  readonly knownSecrets: () => readonly string[]
+  readonly secretWatch: {
+    readonly hasSecret: boolean
+    check(options?: { readonly rereads: boolean }): Promise<void>
+  }
+  readonly stopping: AbortSignal
+  readonly router: Pick<Router, 'hasLostLeader'>
+  readonly guard: { readonly stuck: object | undefined }
   readonly deployments: DeploymentStore
   readonly cluster: Pick<ClusterService, 'ready'>
-  readonly consensus: Pick<Consensus, 'config' | 'status'>
-  readonly featureLevel: Pick<FeatureLevel, 'inForce' | 'require'>
+  readonly consensus: Pick<Consensus, 'config' | 'status' | 'resumed'>
   readonly rpc: Rpc
   readonly catchUp: CatchUp
   readonly identity: Identity
@@ -22,6 +31,13 @@ export interface HostingNode {
   readonly endUsers: EndUsers
   readonly quotas: Pick<Quotas, 'takeDisk'>
   readonly logger: Logger
+}
+
+export interface HostingInit {
+  readonly sites: readonly AppSite[]
+  /** The ACME directory URL. Undefined if a proxy or the operator's certificate provides TLS. */
+  readonly acmeDirectory: string | undefined
+  readonly trustedProxies: readonly string[]
 }
 
 /** An app that the operator has configured this node to host. */

@@ -64,6 +64,10 @@ export interface NodeInit extends Partial<Omit<Settings, 'dataDir' | 'raft' | 'r
    * @default the stored secret; a node that bootstraps a cluster generates one
    */
   readonly clusterSecret?: string
+  /** Reads `clusterSecret` from its file again. */
+  readonly rereadClusterSecret?: () => Promise<string | undefined>
+  /** Called at the start and after each change, with undefined while the node lacks the cluster's secret. */
+  readonly onClusterSecret?: (secret: string | undefined) => Promise<void>
   /** Whether to store the cluster secret. Set it to false for a secret that is publicly known. @default true */
   readonly keepClusterSecret?: boolean
   /**

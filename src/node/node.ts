@@ -250,6 +250,7 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     init.hosting?.attach({
       ...parts,
       secret: () => services.secretWatch.required(),
+      stopping: signal,
       knownSecrets: () => secret.known,
     })
     cleanup.add('apps', async () => await init.hosting?.stop())
@@ -402,6 +403,11 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     void this.#services?.leaderPriority.stop()
     // Transfer leadership while still serving requests, so that clients find a new leader when they fail over.
     const isFollower = await this.#transferLeadership()
+    if (this.#init.hosting && this.#fatal === undefined) {
+      // Apps finish first, because their code may need every service, including topics and feeds.
+      await this.#gateway.stop()
+      await this.#init.hosting.finishWork()
+    }
     // End subscriptions, so that subscribers fail over to other nodes.
     this.#services?.topics.end()
     this.#services?.feeds.end()

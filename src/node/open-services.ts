@@ -321,7 +321,7 @@ function createCluster(
   const secretWatch = new SecretWatch({
     ...sealing,
     onChange: async (secret) => {
-      await init.onClusterSecret?.(secret)
+      await init.onClusterSecret?.(secret).finally(() => identity.usersChanged())
     },
   })
   const secretChanges = new SecretChanges({ ...sealing, secretWatch, catchUp: parts.catchUp })

@@ -45,7 +45,7 @@ export class Membership {
    * other nodes.
    */
   changed(leader: NodeId | undefined, config: ClusterConfig, inLog: readonly Member[]): void {
-    if (this.#logKnows(leader, config)) this.#learned = []
+    if (this.#logKnows(leader, config) && !this.#predatesJoin(inLog)) this.#learned = []
     this.#updateTransport(inLog)
   }
 
@@ -60,8 +60,15 @@ export class Membership {
     return member !== undefined && (learned === undefined || learned.peerId === member.peerId)
   }
 
+  /** Whether our log is still from before this node joined. Its members' keys may have leaked and been removed since. */
+  #predatesJoin(inLog: readonly Member[]): boolean {
+    const self = this.#learned.find(({ id }) => id === this.#self)
+    return self !== undefined && !inLog.some(({ peerId }) => peerId === self.peerId)
+  }
+
   #updateTransport(inLog: readonly Member[]): void {
-    const members = new Map([...inLog, ...this.#learned].map((member) => [member.id, member]))
+    const trusted = this.#predatesJoin(inLog) ? [] : inLog
+    const members = new Map([...trusted, ...this.#learned].map((member) => [member.id, member]))
     if (members.size > 0) this.#transport.setMembers([...members.values()])
   }
 

@@ -265,8 +265,5 @@ export class DeploymentStore extends DeploymentReader {
 
 /** Decrypts a record with whichever secret opens it. Undefined if none does. */
 export function openRecord(secrets: readonly string[], { app, name, value }: StoredRecord): unknown {
-  return secrets
-    .values()
-    .map((secret) => unseal(secret, app, name, value))
-    .find((opened) => opened !== undefined)
+  return secrets.map((secret) => unseal(secret, app, name, value)).find((opened) => opened !== undefined)
 }

@@ -15,6 +15,8 @@ import { freePorts } from './free-ports.ts'
 /** The options that differ between nodes. */
 type OwnOption =
   | 'hosting'
+  | 'rereadClusterSecret'
+  | 'onClusterSecret'
   | 'clusterSecret'
   | 'counters'
   | 'dataDir'

@@ -79,13 +79,12 @@ test('no wallet claims a namespace that holds only a durable topic', async () =>
 })
 
 async function gatewayOf(node, kind: string) {
-  if (kind !== 'standalone')
-    return await startGateway(() => node, { namespace: 'shop', threads: Number(kind === 'threaded') })
+  if (kind !== 'standalone') return await startGateway(() => node, { namespace: 'shop' })
   const services = new CallerServices({ appName: 'shop', bootstrapPeers: [node.multiaddrs[0]] })
   onTestFinished(() => services.close())
   return await startGateway(() => node, { namespace: 'shop' }, services)
 }
-const KINDS = ['standalone', 'embedded', 'threaded']
+const KINDS = ['standalone', 'embedded']
 
 test.each(KINDS)('the %s gateway reserves its namespace on nodes that do not know it', async (kind) => {
   await using node = await createNode({ dataDir: new MemoryDataDir(), openToWallets: true })

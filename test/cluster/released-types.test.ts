@@ -39,6 +39,7 @@ const INTERNAL = {
  */
 const ADDED: readonly string[] = [
   'debros/ClusterService.skipEntry',
+  'debros/ClusterService.changeSecret',
   'debros/DebrosNode.login.reserve',
   'debros/DebrosNode.login.rotateSigningKeys',
   'debros/NodeOptions.openToWallets',

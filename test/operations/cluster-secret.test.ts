@@ -1,5 +1,5 @@
 /** The secret that lets nodes join: who has it, also after a start without it. */
-import { mkdtemp, readdir, readFile, rm, stat } from 'node:fs/promises'
+import { appendFile, mkdtemp, readdir, readFile, rm, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
@@ -67,4 +67,27 @@ test('data directory - a second start by mistake writes nothing into it', {
   const before = await files()
   await expect(createNode({ dataDir })).rejects.toMatchObject({ code: 'DATA_DIR_IN_USE' })
   expect(await files()).toEqual(before)
+})
+
+test('cluster secret - a rotated one is in no log, and is sent to no member', {
+  timeout: TIMEOUT_MS,
+}, async () => {
+  const [one, two] = [await directory(), await directory()]
+  const next = 'Xq7 the new secret of this cluster'
+  const first = await start('n1', { dataDir: one })
+  const second = await start('n2', {
+    dataDir: two,
+    joinAddresses: [first.raftAddress],
+    clusterSecret: await secretIn(one),
+  })
+  for (const dataDir of [one, two]) await appendFile(join(dataDir, 'cluster.secret'), `next:${next}\n`)
+  expect(await second.cluster.changeSecret({ kind: 'rotate' })).toMatchObject({ pending: [] })
+  expect((await secretIn(two)).split('\n')).toEqual([next, expect.stringMatching(/^previous:/)])
+  await second.stop()
+  await rm(join(two, 'cluster.secret'))
+  const again = await start('n2', { dataDir: two })
+  expect((await first.cluster.checkups())[1].found.secretProblem).toContain('lacks')
+  await again.stop()
+  for (const file of await readdir(two, { recursive: true, withFileTypes: true }))
+    if (file.isFile()) expect((await readFile(join(file.parentPath, file.name))).includes(next)).toBe(false)
 })

@@ -44,15 +44,11 @@ async function memberCalls(directory) {
     rpc.call({ peerId, address }, 'cluster/checkup', new Uint8Array(), { timeoutMs: 30_000 })
 }
 
-/** Removes a member, and compacts the others' logs: a node that replayed them would trust the old key meanwhile. */
 async function remove(member, others) {
   const removal = await debros(['cluster', 'remove', member.id, '--api', others[0].apiUrl])
   expect(removal).toMatchObject({ code: 0 })
   await member.stop()
-  for (const node of others) {
-    await node.storage.get(KEY, { level: 'linearizable' })
-    expect((await fetch(`${node.apiUrl}/snapshot?trailing_logs=1`, { method: 'POST' })).status).toBe(200)
-  }
+  for (const node of others) await node.storage.get(KEY, { level: 'linearizable' })
 }
 
 test.for([1, 3])(

@@ -37,6 +37,19 @@ class HttpsNode extends ProcessNode {
     return super.launch(command, [...args, '--acme-directory', this.caUrl], { ...options, env })
   }
 
+  /** Requests a path of the app, whatever its certificate. Returns "STATUS BODY". */
+  async visit(path: string): Promise<string> {
+    const target = { host: '127.0.0.1', port: this.ports[443], headers: { host: HOST }, path }
+    const [response] = await once(get({ ...target, agent: false, rejectUnauthorized: false }), 'response')
+    return `${response.statusCode} ${await text(response)}`.trim()
+  }
+
+  /** What a load balancer gets on port 80. */
+  async probe(): Promise<string> {
+    const response = await fetch(`http://127.0.0.1:${this.ports[80]}/v1/ready`, { redirect: 'error' })
+    return `${response.status} ${await response.text()}`.trim()
+  }
+
   /** The serial number of the certificate that it serves, if that is valid under this CA. */
   async serial({ root }: { root: string }, servername = HOST): Promise<string | undefined> {
     const socket = connect({ host: '127.0.0.1', port: this.ports[443], servername, ca: root })
@@ -166,13 +179,17 @@ export async function httpsCluster({ hasConsole = false } = {}) {
   }
 
   /** Runs a command in the project's folder. Returns "exit CODE: OUTPUT". */
-  function debros(line: string, { node = nodes.find(({ running }) => running)!, input = '' } = {}) {
+  function debros(
+    line: string,
+    { node = nodes.find(({ running }) => running)!, input = '', secret = SECRET } = {},
+  ) {
     const env = {
       NODE_OPTIONS,
       HTTPS_CLUSTER: JSON.stringify({ hosts }),
       NODE_EXTRA_CA_CERTS: path('roots.pem'),
       DEBROS_URL: `https://${HOST}:${node.ports[443]}`,
-      DEBROS_DEPLOY_KEY: deployKeyOf(SECRET, 'shop', 1),
+      DEBROS_DEPLOY_KEY: deployKeyOf(secret, 'shop', 1),
+      DATA_DIR: node.dataDir,
     }
     const args = [join(import.meta.dirname, '../../dist/cli/main.js'), ...line.split(' ')]
     return new Promise<string>((resolve) => {

@@ -306,7 +306,7 @@ export class WalletLogin implements NodeLogin {
       'NAMESPACE_CLAIMED',
       `the wallet ${wallet} has claimed the namespace "${namespace}" by signing in, and can read what you store there. ` +
         `If you trust it, run "debros grant ${wallet} admin --namespace ${namespace}". ` +
-        `Otherwise use another namespace, or run "debros namespace delete ${namespace}"`,
+        `Otherwise use another namespace, or run "debros namespace delete ${namespace}" and issue a new API key`,
     )
   }
 

@@ -1,6 +1,6 @@
 /** `debros grant`: the rights of wallets and end users in a namespace. */
 import { RIGHTS } from '../../api/access/index.ts'
-import { DebrosError } from '../../base/index.ts'
+import { DebrosError, errorMessage, hasErrorCode } from '../../base/index.ts'
 import type { Right } from '../../client/index.ts'
 import type { CommandContext } from '../commands.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
@@ -39,6 +39,7 @@ export function addGrantCommand(context: CommandContext): void {
     await call.client.logins().grant(who, given)
     const shown = given.length === 0 ? 'nothing' : given.join(', ')
     call.io.out(call.json ? JSON.stringify({ who, rights: given }) : `${visible(who)} may: ${shown}`)
+    await warnOfClaim(call)
   })
 }
 
@@ -47,4 +48,14 @@ async function list({ client, json, io }: CommandCall<object>): Promise<void> {
   const rows = grants.map(([who, rights]) => [visible(who), rights.join(',') || NOTHING])
   if (json) io.out(prettyJson(grants.map(([who, rights]) => ({ who, rights }))))
   else io.out(rows.length === 0 ? 'This namespace has no grants.' : formatTable(['WHO', 'RIGHTS'], rows))
+}
+
+/** Warns an operator who hands out access to a namespace that a stranger's wallet may own. */
+export async function warnOfClaim({ client, io }: CommandCall<object>): Promise<void> {
+  try {
+    await client.logins().reserve?.()
+  } catch (error) {
+    // The command has succeeded, whatever else fails here.
+    if (hasErrorCode(error, 'NAMESPACE_CLAIMED')) io.error(`warning: ${errorMessage(error)}`)
+  }
 }

@@ -1,8 +1,9 @@
 /** `debros key`: manages API keys, which give other machines access to a namespace. */
+
 import { closeSync, openSync, unlinkSync, writeFileSync } from 'node:fs'
 import { type Command, InvalidArgumentError } from 'commander'
 import { RIGHTS } from '../../api/access/index.ts'
-import { assert, DebrosError, errorMessage, formatDuration, hasErrorCode } from '../../base/index.ts'
+import { assert, DebrosError, errorMessage, formatDuration } from '../../base/index.ts'
 import type { ApiKey, IssuedKey, KeyInit, Patterns, Right } from '../../client/index.ts'
 import type { CommandContext } from '../commands.ts'
 import { confirm } from '../confirm.ts'
@@ -11,6 +12,7 @@ import { prettyJson } from '../io.ts'
 import { durationOption, timeoutMs } from '../option-values.ts'
 import { visible } from '../shell/display.ts'
 import { formatTable } from '../table.ts'
+import { warnOfClaim } from './command-grant.ts'
 
 const DAY_MS = 86_400_000
 
@@ -66,12 +68,7 @@ export function addKeyCommand(context: CommandContext): void {
     .option('--expires <duration>', 'validity period (default: until revoked)', timeoutMs)
   onCluster(out(issue), context, async (call: CommandCall<IssueOptions>) => {
     await issueAndPrint(call, () => call.client.keys().issue(keyInit(call.options)))
-    await call.client
-      .logins()
-      .reserve?.()
-      .catch((error: unknown) => {
-        if (hasErrorCode(error, 'NAMESPACE_CLAIMED')) call.io.error(`warning: ${errorMessage(error)}`)
-      })
+    await warnOfClaim(call)
   })
 
   const list = add('list', 'Lists the API keys of the namespace, newest first.')

@@ -19,6 +19,7 @@ import {
   reachCluster,
   requireMajority,
 } from './cluster-report.ts'
+import { addSecretCommands } from './command-secret.ts'
 
 interface ClusterOptions extends ApiOptions {
   readonly timeout: number
@@ -38,6 +39,7 @@ export function addClusterCommand({ program, io }: CommandContext): void {
   addRemove(command, io)
   addFinalize(command, io)
   addSkipEntry(command, io)
+  addSecretCommands(command, io)
 }
 
 function withOptions(command: Command, defaultTimeoutMs: number): Command {

@@ -1,4 +1,5 @@
 /** `debros doctor`: finds problems, and says how to solve them. */
+
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 import {
@@ -10,6 +11,7 @@ import {
   tcpMultiaddr,
 } from '../../base/index.ts'
 import { createTlsFetch } from '../../base/proxy/index.ts'
+import { parseSecrets } from '../../base/system/index.ts'
 import type { NetworkClient } from '../../client/index.ts'
 import type { Finding } from '../../cluster/doctor/index.ts'
 import {
@@ -176,7 +178,7 @@ async function examineSettings(
     return [...local, { kind: 'secret', problem: errorMessage(error), next }]
   }
   if (secret === undefined) return [...local, { kind: 'secret', problem: 'there is no cluster secret', next }]
-  const { value } = secret
+  const value = parseSecrets(secret.value).current
   const { tryMember } = await import('../../cluster/index.ts')
   const tried = config.node.joinAddresses.map(async (address) => {
     try {

@@ -4,8 +4,6 @@ import { toCredentials } from '../option-values.ts'
 import { localAddresses } from './local-nodes.ts'
 import { operatorAtPeers, ownCluster } from './operator.ts'
 
-export { findLocalPeer, LISTENER_FILE, OPERATOR_FILE } from './local-nodes.ts'
-
 /** A node whose settings the command has read. */
 interface ConfiguredNode {
   /** Tried in addition to the default addresses, if the user gave none. */

@@ -1,13 +1,15 @@
 /** `debros deploy` and `debros logs`. */
+
 import { dirname, join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Command, Option } from 'commander'
 import { CLUSTER_SECRET_FILE_NAME } from '../../api/access/index.ts'
 import { checkNamespace, DebrosError, decodeText } from '../../base/index.ts'
+import { chooseSecret, parseSecrets } from '../../base/system/index.ts'
 import { type AppOverview, deployFailed, deployKeyOf, type Switched } from '../../deploy/format/index.ts'
 import type { CommandContext } from '../commands.ts'
-import { findLocalPeer } from '../connect/open-client.ts'
+import { findLocalPeer, readNodeFile } from '../connect/local-nodes.ts'
 import { EXIT_NO, EXIT_UNKNOWN } from '../exit-codes.ts'
 import { type Io, prettyJson, processStreams } from '../io.ts'
 import { withMigrationOptions } from '../migrate/command-migrate.ts'
@@ -159,9 +161,11 @@ function addKeyCommands(deploy: Command, context: CommandContext): void {
         { clusterSecretFile, generation }: { clusterSecretFile?: string; generation: number },
       ) => {
         const usual = join(dirname(findLocalPeer()?.source ?? 'data/peer.info'), CLUSTER_SECRET_FILE_NAME)
-        const secret =
+        const text =
           (clusterSecretFile === undefined && io.env.DEBROS_CLUSTER_SECRET) ||
           readGivenText(clusterSecretFile ?? usual).trim()
+        const given = parseSecrets(text)
+        const secret = chooseSecret(given, parseSecrets(readNodeFile(usual))) ?? given.current
         io.out(deployKeyOf(secret, checkNamespace(app), generation))
       },
     )
@@ -205,7 +209,7 @@ function timeOf(ms: number): string {
 
 function describeSwitch({ url, current, skipped }: Switched): string {
   if (current === undefined) return 'Nothing is deployed yet.'
-  const others = `\nNot switched yet, because unreachable or without this --app: ${skipped.join(', ')}`
+  const others = `\nNot switched yet, because unreachable, or without this --app or the cluster's secret: ${skipped.join(', ')}`
   return `Version ${current} is live at ${url}${skipped.length > 0 ? others : ''}`
 }
 
@@ -216,7 +220,7 @@ function describeApp({
   schedules,
   certificateExpiresMs,
   certificates = [],
-  certificateProblems = [],
+  health,
   isRestored,
 }: AppOverview): string {
   const deployed = versions
@@ -238,7 +242,11 @@ function describeApp({
     ...certificates
       .slice(1)
       .map(({ host, expiresMs = 0 }) => `The certificate for ${host} expires at ${timeOf(expiresMs)}.`),
-    ...certificateProblems.map((problem) => `The app ${visible(problem)}`),
+    health &&
+      [
+        `The app is ${health.state}.`,
+        ...health.problems.map(({ nodes = [], text }) => visible(`  On ${nodes.join(', ')}, it ${text}`)),
+      ].join('\n'),
   ]
     .filter(Boolean)
     .join('\n\n')

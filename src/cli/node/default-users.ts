@@ -13,7 +13,7 @@ import {
 } from '../../api/access/index.ts'
 import { ifExists } from '../../base/index.ts'
 import { metricsUserOf, operatorOf } from '../../deploy/format/index.ts'
-import { OPERATOR_FILE } from '../connect/open-client.ts'
+import { OPERATOR_FILE } from '../connect/local-nodes.ts'
 
 const METRICS_FILE = 'metrics.user'
 /** Granting `join` to everybody is safe, because joining still requires the cluster secret. */

@@ -60,7 +60,7 @@ export async function serveNode(components: ServeNodeComponents, init: ServeNode
       { node, logger: httpLogger },
       { ...http, version: http.build?.version ?? '', appOf: init.node.hosting?.monitorOf, ...own },
     )
-  const front: HttpFront | undefined = init.node.hosting
+  const front: HttpFront | undefined = init.node.hosting?.front
   const api: CreateServer = (node) =>
     createRqliteServer(
       { node, logger: httpLogger, counters, workers, appTraffic: front?.traffic },

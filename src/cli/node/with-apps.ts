@@ -1,9 +1,9 @@
 /** Completes the options of a node that hosts apps. Other nodes do not load this module. */
-import { writeFile } from 'node:fs/promises'
+import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Hosting } from '../../deploy/index.ts'
 import type { NodeConfig } from '../../node/config/index.ts'
-import { LISTENER_FILE } from '../connect/open-client.ts'
+import { LISTENER_FILE, OPERATOR_FILE } from '../connect/local-nodes.ts'
 import { DefaultUsers } from './default-users.ts'
 import type { ServeNodeInit } from './serve-node.ts'
 
@@ -14,6 +14,7 @@ export async function withApps(init: ServeNodeInit, config: NodeConfig): Promise
   return {
     ...init,
     async started(node) {
+      if (users === undefined) await rm(join(config.node.dataDir, OPERATOR_FILE), { force: true })
       await writeFile(
         join(config.node.dataDir, LISTENER_FILE),
         `${process.pid} ${config.http.host}:${config.http.port}`,
@@ -25,6 +26,8 @@ export async function withApps(init: ServeNodeInit, config: NodeConfig): Promise
       hosting,
       ...(users && { authorizer: users, onClusterSecret: (secret) => users.use(secret) }),
     },
-    plainHttp: redirectsHttp ? { headers: {}, answer: (request) => hosting.answerPlain(request) } : undefined,
+    plainHttp: redirectsHttp
+      ? { headers: {}, answer: (request) => hosting.front.answerPlain(request) }
+      : undefined,
   }
 }

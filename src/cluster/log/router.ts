@@ -175,6 +175,13 @@ export class Router {
     }, this.#leaderWaitMs).unref()
   }
 
+  /** Whether there has been no leader for longer than requests wait for an election. */
+  get hasLostLeader(): boolean {
+    if (this.#components.leader() !== undefined) return false
+    this.#leaderlessSince ??= performance.now()
+    return performance.now() - this.#leaderlessSince >= this.#leaderWaitMs
+  }
+
   /** The leader, or undefined if this node is the leader. Throws `RAFT_NO_LEADER` if no leader is known. */
   remoteLeader(): Leader | undefined {
     const leader = this.#components.leader()

@@ -79,6 +79,11 @@ export class AppCertificates {
       .map(({ host, served }) => ({ host, ...(served && { expiresMs: served.expiresMs }) }))
   }
 
+  /** Whether browsers cannot connect to the app, for lack of a valid certificate. */
+  isMissing(app: HostedApp): boolean {
+    return this.#hostsOf(app)?.site.isValid === false
+  }
+
   /** Each continues a sentence that begins with the app's name. */
   certificateProblems(app: HostedApp): string[] {
     const hosts = this.#hostsOf(app)

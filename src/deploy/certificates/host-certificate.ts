@@ -19,7 +19,6 @@ import {
   latestCertificate,
   lifetimeMsOf,
   recordWriter,
-  requireReadable,
 } from './stored.ts'
 
 /** Together with the wait for the lock, less than the command waits for its response. */
@@ -166,7 +165,7 @@ export class HostCertificate {
     const { host } = this
     const { records, node } = this.#app
     const name = `certificate ${host}`
-    for (const needed of [name, 'acme account']) requireReadable(records, needed)
+    for (const needed of [name, 'acme account']) records.checkReadable(needed)
     const latest = latestCertificate(records, host)
     const old = this.#state.issued
     let failure: unknown

@@ -54,15 +54,10 @@ export function certificateState(records: AppRecords, host: string, directoryUrl
 
 /** Returns a function that replaces the record. Both throw rather than overwrite what this node has not read. */
 export function recordWriter<T>(records: AppRecords, name: string): (next: T) => Promise<void> {
-  requireReadable(records, name)
+  records.checkReadable(name)
   let { version } = records.get(name)
   return async (next) => {
     if (!(await records.swap(name, version, next))) throw new Error('another node is ordering')
     version++
   }
-}
-
-export function requireReadable(records: AppRecords, name: string): void {
-  const { version, value } = records.get(name)
-  if (version > 0 && value === undefined) throw new Error(`"${name}" was stored under another cluster secret`)
 }

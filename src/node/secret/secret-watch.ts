@@ -55,6 +55,10 @@ export class SecretWatch extends BackgroundJob {
     await this.#tryCheck()
   }
 
+  get hasSecret(): boolean {
+    return this.#components.secret.value !== undefined
+  }
+
   /** What the operator must fix, worded to follow the node's name. */
   get problem(): string | undefined {
     const { value, configured = value } = this.#components.secret
@@ -70,8 +74,8 @@ export class SecretWatch extends BackgroundJob {
   }
 
   /** Compares the node's secrets with the state that it has applied. */
-  check(): Promise<void> {
-    const done = this.#checking.then(() => this.#check())
+  check({ rereads } = { rereads: false }): Promise<void> {
+    const done = this.#checking.then(() => this.#check(rereads))
     this.#checking = done.catch(() => {}) // the caller gets the error
     return done
   }
@@ -86,11 +90,11 @@ export class SecretWatch extends BackgroundJob {
     })
   }
 
-  async #check(): Promise<void> {
+  async #check(rereads: boolean): Promise<void> {
     const { secret, deployments, consensus, logger, onChange } = this.#components
     const [{ applied }, isCurrent] = [consensus.status, this.#hasCaughtUp]
     // If the file is unreadable, the problem stays, and is reported.
-    if (this.problem !== undefined) await secret.reload().catch(() => {})
+    if (rereads || this.problem !== undefined) await secret.reload().catch(() => {})
     const fingerprint = await deployments.fingerprint()
     const found = fingerprint
       ? secret.known.find((one) => fingerprintOf(one) === fingerprint.value)

@@ -47,7 +47,7 @@ export const INSPECTION_CALLS: ConsoleRoutes = {
   requests: call(undefined, ({ node, options }) => node.activity.inspection.requests(options)),
   app: call(undefined, async ({ caller, state }) => {
     check(caller, 'admin')
-    return { app: state.appOf(caller.namespace)?.overview() }
+    return { app: await state.appOf(caller.namespace)?.overview() }
   }),
   'app-logs': call(CURSORS, async ({ caller, state, body: { cursors } }) => {
     check(caller, 'admin')

@@ -67,14 +67,14 @@ export class Authentication {
   async identify(services: GatewayServices, request: AuthenticationRequest): Promise<GatewayCaller> {
     const caller =
       (await this.recognize(services, request)) ?? (await this.#admitAnonymous(services, request))
-    if (this.#unreserved.has(caller.namespace)) await this.#reserve(services, caller)
+    if (this.#unreserved.has(caller.namespace)) await this.#reserve(caller)
     return caller
   }
 
-  async #reserve({ login }: GatewayServices, { principal, namespace }: GatewayCaller): Promise<void> {
+  async #reserve({ principal, namespace }: GatewayCaller): Promise<void> {
     if (principal.kind === 'wallet' || principal.kind === 'person') return
     try {
-      if (await login.reserve?.({ principal, namespace })) this.#unreserved.delete(namespace)
+      if (await this.#nodeWide.reserve({ principal, namespace })) this.#unreserved.delete(namespace)
     } catch (error) {
       // Nodes up to 0.3.0 cannot tell.
       if (!hasErrorCode(error, 'RPC_METHOD_UNKNOWN')) throw error

@@ -26,6 +26,8 @@ export interface NodeWide {
   addSocket(address: string): Promise<{ close(): void }>
   /** Like `addSocket`, but counts the WebSocket against the caller's fair-share quota instead of its address. */
   addCallerSocket(principal: Principal): Promise<{ close(): void }>
+  /** See `LoginService.reserve`. */
+  reserve(caller: { readonly principal: Principal; readonly namespace: string }): Promise<boolean | undefined>
   log(request: LoggedRequest): void
   /** Resolves when the configured API keys are registered, or after a timeout. */
   untilKeys(): Promise<void>
@@ -35,6 +37,7 @@ export function createNodeWide(
   configuredKeys: ConfiguredKeys,
   requestLog: RequestLog | undefined,
   holderOf: (principal: Principal) => Holder | undefined,
+  reserve: NodeWide['reserve'],
 ): NodeWide {
   const rates = new RateLimiter()
   const sockets = new Map<string, number>()
@@ -64,6 +67,7 @@ export function createNodeWide(
       const holder = holderOf(principal)
       return { close: holder?.caller === undefined ? () => {} : shares.take(holder) }
     },
+    reserve,
     log: (request) => requestLog?.add(request),
     untilKeys: () => configuredKeys.untilRegistered(),
   }

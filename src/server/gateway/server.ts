@@ -31,8 +31,11 @@ export function createGatewayServer(components: GatewayComponents, init: Gateway
   const configuredKeys = new ConfiguredKeys(settings.apiKeys, logger)
   const requestLog = init.requestLog === undefined ? undefined : new RequestLog(init.requestLog, logger)
   if (front?.traffic && requestLog) front.traffic.log = (request) => requestLog.add(request)
-  const nodeWide = createNodeWide(configuredKeys, requestLog, (principal) =>
-    components.services()?.identity.holderOf?.(principal),
+  const nodeWide = createNodeWide(
+    configuredKeys,
+    requestLog,
+    (principal) => components.services()?.identity.holderOf?.(principal),
+    async (caller) => await connected(services()).login.reserve?.(caller),
   )
   const createApplication = (host: HttpHost): HttpApplication => {
     if (init.publicDir !== undefined) checkPublicDir(init.publicDir)

@@ -347,6 +347,13 @@ function listenError(cause: unknown, address: string): DebrosError {
     const message = `${address} is in use by another process; stop it or choose another port`
     return new DebrosError('HTTP_ADDRESS_IN_USE', message, { cause })
   }
+  if (hasErrorCode(cause, 'EACCES')) {
+    const message =
+      `cannot listen on ${address}: ports below 1024 need a privilege. Under systemd, set AmbientCapabilities and ` +
+      'CapabilityBoundingSet to CAP_NET_BIND_SERVICE; elsewhere, run "sudo sysctl net.ipv4.ip_unprivileged_port_start=80". ' +
+      'Or use a higher port behind a proxy (for an app: --gateway-addr :8080)'
+    return new DebrosError('HTTP_LISTEN_FAILED', message, { cause })
+  }
   return new DebrosError('HTTP_LISTEN_FAILED', `cannot listen on ${address}: ${errorMessage(cause)}`, {
     cause,
   })

@@ -80,6 +80,7 @@ function nodeWideAt(root: Remote<NodeWide>): NodeWide {
     admit: (address) => (isLoopback(address) ? undefined : root.call('admit', address)),
     addSocket: (address) => root.open('addSocket', address),
     addCallerSocket: (principal) => root.open('addCallerSocket', principal),
+    reserve: (caller) => root.call('reserve', caller),
     log: (request) => root.tell('log', request),
     untilKeys: () => root.call('untilKeys', undefined),
   }

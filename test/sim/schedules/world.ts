@@ -5,8 +5,8 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { onTestFinished, vi } from 'vitest'
 import { createPrng } from '../../../src/base/index.ts'
+import { seal, unseal } from '../../../src/base/system/index.ts'
 import { switchTo } from '../../../src/deploy/changes.ts'
-import { seal, unseal } from '../../../src/deploy/format/index.ts'
 import { serveMembers } from '../../../src/deploy/members.ts'
 import { AppRecords } from '../../../src/deploy/records.ts'
 import { runSchedule, scheduleName, scheduleProblems } from '../../../src/deploy/schedules.ts'
@@ -175,6 +175,7 @@ export class World {
     const host = {
       selfId: node.id,
       secret: () => SECRET,
+      knownSecrets: () => [SECRET],
       deployments,
       rpc,
       cluster: { ready: true },

@@ -42,7 +42,11 @@ test.each([1, 2, 3])('locks - never have two holders, and work goes on (seed %i)
       return stall.then(() => swap(record))
     }
     const records = new AppRecords(
-      { secret: () => '', deployments: { swap: stalling, records: async () => stored } },
+      {
+        secret: () => '',
+        knownSecrets: () => [''],
+        deployments: { swap: stalling, records: async () => stored },
+      },
       'app',
     )
     for (;;) {
@@ -62,7 +66,10 @@ test('locks - a lock that took long to get does not expire as the work begins', 
   vi.useFakeTimers()
   onTestFinished(() => void vi.useRealTimers())
   const swap = ({ version }) => sleep(version === 0 ? 11_000 : 10).then(() => true)
-  const records = new AppRecords({ secret: () => '', deployments: { swap, records: async () => [] } }, 'app')
+  const records = new AppRecords(
+    { secret: () => '', knownSecrets: () => [''], deployments: { swap, records: async () => [] } },
+    'app',
+  )
   void withLock(records, 'job', {}, ({ signal }) => sleep(5_000).then(() => ({ wasLost: signal.aborted })))
   await vi.advanceTimersByTimeAsync(20_000)
   expect(records.get('job').value).toEqual({ wasLost: false, isLocked: false })

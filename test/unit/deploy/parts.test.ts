@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
+import { seal, unseal } from '../../../src/base/system/index.ts'
 import { AppLog, maskerOf } from '../../../src/deploy/app-log.ts'
-import { MANIFEST, parseAs, seal, unseal } from '../../../src/deploy/format/index.ts'
+import { MANIFEST, parseAs } from '../../../src/deploy/format/index.ts'
 import { dueTick } from '../../../src/deploy/schedules.ts'
 import { resolveConfig } from '../../../src/node/config/resolve.ts'
 

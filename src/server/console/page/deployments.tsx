@@ -1,7 +1,7 @@
 /** The deployed app: its versions, schedules, secrets, certificate and log. Read-only, because changes need a deploy key. */
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import type { AppLogCursors, AppLogLine, AppLogPage, AppOverview } from '../../../api/index.ts'
+import type { AppHealth, AppLogCursors, AppLogLine, AppLogPage, AppOverview } from '../../../api/index.ts'
 import { Input, Listing, Problem, Scroll, Title, timeText } from './parts.tsx'
 import { repeat, textOf, useAnswer, useShared } from './state.tsx'
 import { Text } from './values.tsx'
@@ -29,10 +29,26 @@ export function Deployments(): JSX.Element {
       )}
       {app && (
         <>
+          {app.health && <Health {...app.health} />}
           <Details {...app} />
           <AppLog />
         </>
       )}
+    </>
+  )
+}
+
+function Health({ state, problems }: AppHealth): JSX.Element {
+  return (
+    <>
+      <p role="status">
+        The app is <strong class={state === 'healthy' ? undefined : 'bad'}>{state}</strong>.
+      </p>
+      {problems.map(({ nodes = [], text }) => (
+        <p key={text} class="notice">
+          On {nodes.join(', ')}, it {text}
+        </p>
+      ))}
     </>
   )
 }

@@ -1,0 +1,80 @@
+/** An app's one health state, which `doctor`, `deploy list`, the console and the metrics all show. */
+import type { AppHealth, AppProblem } from '../api/index.ts'
+import type { HostedApp } from './hosted-app.ts'
+import { describeUnreadable } from './records.ts'
+import { scheduleProblems } from './schedules.ts'
+
+/** Recent errors are a problem from this count and above this share, which is also the alert's. */
+const ERRORS = { count: 5, share: 0.05 }
+const NOT_DEPLOYED = 'has no deployment yet'
+
+/**
+ * Why a load balancer should avoid this node. Errors, schedules and certificates are no reason: they affect all nodes
+ * alike. Nor is a missing deployment, which has to arrive through the balancer.
+ */
+export function obstacleOf(app: HostedApp): AppProblem | undefined {
+  const { cluster, router, stopping, guard } = app.node
+  const problem = (kind: AppProblem['kind'], text: string): AppProblem => ({ kind, text })
+  if (stopping.aborted) return problem('process', 'is stopping')
+  if (!app.hasSecret) return problem('secret', "lacks the cluster's secret")
+  if (router.hasLostLeader) return problem('quorum', 'has no quorum')
+  if (!cluster.ready || !app.isLoaded || guard.stuck)
+    return problem('quorum', 'has not caught up with the cluster')
+  return app.live?.canServe === false ? problem('process', 'has no running process') : undefined
+}
+
+/** The app's health on this node. */
+export function healthOf(app: HostedApp): AppHealth {
+  const obstacle = obstacleOf(app)
+  const problems = [obstacle ?? [], app.isLoaded && app.hasSecret ? otherProblems(app) : []].flat()
+  const isDown = obstacle !== undefined || app.live === undefined || app.certificates.isMissing(app)
+  if (isDown) return { state: 'down', problems }
+  return { state: problems.length > 0 ? 'degraded' : 'healthy', problems }
+}
+
+function otherProblems(app: HostedApp): AppProblem[] {
+  const { live, records, recentResponses } = app
+  const { failed, total } = recentResponses
+  const problems: AppProblem[] = []
+  const add = (kind: AppProblem['kind'], ...texts: readonly string[]): void => {
+    for (const text of texts) problems.push({ kind, text })
+  }
+  if (records.unreadable.length > 0) add('secret', describeUnreadable(records.unreadable))
+  else if (live === undefined) add('deployment', whyNotLive(app))
+  if (live?.hasFailedRecently) add('process', 'has crashed in the last minute')
+  add('certificate', ...app.certificates.certificateProblems(app))
+  add('schedule', ...scheduleProblems(app))
+  if (failed >= ERRORS.count && failed > ERRORS.share * total)
+    add('errors', `failed ${failed} of ${total} requests in the last five minutes`)
+  return problems
+}
+
+function whyNotLive(app: HostedApp): string {
+  if (app.isDeleted) return 'is stopped, because its namespace was deleted'
+  if (app.state.current !== undefined) return 'cannot load its deployment'
+  const isRestored = app.records.get('restored').value !== undefined
+  return isRestored ? 'was restored, and awaits "debros deploy activate"' : NOT_DEPLOYED
+}
+
+/** Combines the members' reports. A member without one does not respond, or does not host the app. */
+export function combinedHealth(reports: ReadonlyMap<string, AppHealth | undefined>): AppHealth {
+  const silent: AppProblem = { kind: 'quorum', text: 'does not respond, or lacks its --app' }
+  const found = [...reports].flatMap(([node, health]) =>
+    (health?.problems ?? [silent]).map((problem) => ({ node, problem })),
+  )
+  const problems = new Map<string, Required<AppProblem>>()
+  for (const { node, problem } of found)
+    problems.set(problem.text, { ...problem, nodes: [...(problems.get(problem.text)?.nodes ?? []), node] })
+  const isUp = [...reports.values()].some((health) => health !== undefined && health.state !== 'down')
+  if (!isUp) return { state: 'down', problems: [...problems.values()] }
+  return { state: problems.size > 0 ? 'degraded' : 'healthy', problems: [...problems.values()] }
+}
+
+/** For `doctor`. Awaiting the first deployment is no fault. */
+export function findingsOf(app: HostedApp): string[] {
+  const { state, problems } = healthOf(app)
+  const texts = problems.flatMap(({ text }) => (text === NOT_DEPLOYED ? [] : `it ${text}`))
+  return texts.length === 0
+    ? []
+    : [`${app.site.namespace} is ${state} on ${app.node.selfId}: ${texts.join('; ')}`]
+}
