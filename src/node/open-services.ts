@@ -320,6 +320,7 @@ function createCluster(
   const sealing = { ...core, deployments, secret: clusterSecret }
   const secretWatch = new SecretWatch({
     ...sealing,
+    handOver: (): Promise<void> => secretChanges.handOver(),
     onChange: async (secret) => {
       await init.onClusterSecret?.(secret).finally(() => identity.usersChanged())
     },
@@ -379,7 +380,11 @@ function createCluster(
   const leaderPriority = new LeaderPriority(
     {
       ...core,
-      isReady: () => cluster.ready && consensus.resumed && (consensus.isLeader || !core.disk.isBelow(2)),
+      isReady: () =>
+        cluster.ready &&
+        secretWatch.hasSecret &&
+        consensus.resumed &&
+        (consensus.isLeader || !core.disk.isBelow(2)),
       isDiverged: () => stateMachine.integrity?.diverged.includes(selfId) ?? false,
       isConnected: (peerId) => network.host.connection(peerId) !== undefined,
       logger,

@@ -54,7 +54,8 @@ test('cluster secret - only a command discards what a lost one has sealed', WITH
   await soon(() => debros('cluster reset-secret')).toMatch(
     /exit 1.*--discard.*shop: all versions and secrets/s,
   )
-  expect([await node.probe(), ca.issued()]).toEqual(['503 not ready: secret', 1])
+  await soon(() => node.probe()).toBe('503 not ready: secret')
+  expect(ca.issued()).toBe(1)
   expect(await debros('cluster reset-secret --discard')).toMatch(/exit 0.*Discarded shop: all versions/s)
   await soon(() => debros('deploy', as)).toContain('Version 1 is live')
   expect(await node.visit('/api')).not.toContain('the token')

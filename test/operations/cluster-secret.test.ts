@@ -87,6 +87,8 @@ test('cluster secret - a rotated one is in no log, and is sent to no member', {
   await rm(join(two, 'cluster.secret'))
   const again = await start('n2', { dataDir: two })
   expect((await first.cluster.checkups())[1].found.secretProblem).toContain('lacks')
+  await expect.poll(() => first.cluster.transferLeadership({ to: 'n2' }).then(() => true), WAIT).toBe(true)
+  await expect.poll(() => again.cluster.leader()?.id, WAIT).toBe('n1')
   await again.stop()
   for (const file of await readdir(two, { recursive: true, withFileTypes: true }))
     if (file.isFile()) expect((await readFile(join(file.parentPath, file.name))).includes(next)).toBe(false)

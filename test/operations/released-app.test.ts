@@ -13,7 +13,7 @@ const { MAKE_APP_FIXTURE } = process.env
 const NEXT = 'the secret after the upgrade'
 
 test('released app - write the fixture', { ...WITH_PEBBLE, skip: !MAKE_APP_FIXTURE }, async () => {
-  const { nodes, directory, secrets } = await hostedApp(1, { root: await releasedProgram(PREVIOUS) })
+  const { nodes, directory, secrets } = await hostedApp(1, { root: (await releasedProgram(PREVIOUS)).root })
   await nodes[0].stop()
   writeFileSync(fixture(MAKE_APP_FIXTURE, 'txt'), secrets, { flag: 'wx' })
   execFileSync('tar', ['--owner=0', '--group=0', '-czf', fixture(MAKE_APP_FIXTURE, 'tar.gz'), 'node1'], {

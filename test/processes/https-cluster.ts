@@ -187,7 +187,7 @@ export async function httpsCluster({ hasConsole = false } = {}) {
       NODE_OPTIONS,
       HTTPS_CLUSTER: JSON.stringify({ hosts }),
       NODE_EXTRA_CA_CERTS: path('roots.pem'),
-      DEBROS_URL: `https://${HOST}:${node.ports[443]}`,
+      ...(/^(?:deploy|logs)/.test(line) && { DEBROS_URL: `https://${HOST}:${node.ports[443]}` }),
       DEBROS_DEPLOY_KEY: deployKeyOf(secret, 'shop', 1),
       DATA_DIR: node.dataDir,
     }

@@ -28,7 +28,7 @@ export interface SecretChangesComponents {
   readonly secret: ClusterSecret
   readonly secretWatch: SecretWatch
   readonly deployments: DeploymentStore
-  readonly consensus: Pick<Consensus, 'config'>
+  readonly consensus: Pick<Consensus, 'config' | 'transferLeadership'>
   readonly featureLevel: Pick<FeatureLevel, 'require'>
   readonly catchUp: CatchUp
   readonly rpc: Rpc
@@ -73,6 +73,15 @@ export class SecretChanges {
       }
     }
     throw refused("the apps' records keep changing; retry")
+  }
+
+  /** Transfers leadership to a voter with the cluster's secret, if any. Leaders admit nodes, and encrypt the backups. */
+  async handOver(): Promise<void> {
+    const { consensus, secret } = this.#components
+    const healthy = idsOf(await this.#askMembers(), ({ current }) => current !== undefined)
+    const successor = healthy.find((id) => consensus.config.voters.includes(id))
+    if (successor !== undefined && secret.value === undefined)
+      await consensus.transferLeadership(successor, LIMITS)
   }
 
   #next(members: readonly MemberFingerprints[]): string {

@@ -3,7 +3,7 @@
  * opens the apps' state. A node that lacks it still votes, but does nothing that depends on it.
  */
 import { DebrosError, errorMessage, type Logger } from '../../base/index.ts'
-import { BackgroundJob, fingerprintOf, repeat } from '../../base/system/index.ts'
+import { abortable, BackgroundJob, fingerprintOf, repeat } from '../../base/system/index.ts'
 import type { ClusterSecret, Consensus } from '../../cluster/index.ts'
 import { type DeploymentReader, openRecord } from '../../services/index.ts'
 
@@ -20,6 +20,7 @@ export interface SecretWatchComponents {
   readonly deployments: Pick<DeploymentReader, 'fingerprint' | 'sealedState'>
   readonly consensus: Pick<Consensus, 'resumed' | 'status'>
   readonly logger: Logger
+  readonly handOver: () => Promise<void>
   /** Gets the new secret, or undefined if this node lacks it. */
   readonly onChange: (secret: string | undefined) => Promise<void>
 }
@@ -45,6 +46,9 @@ export class SecretWatch extends BackgroundJob {
       const { resumed, status } = this.#components.consensus
       if (resumed && (status.applied !== this.#checkedIndex || this.#logged !== undefined))
         await this.#tryCheck()
+      // A failed transfer is retried in the next round.
+      if (!this.hasSecret && status.role === 'leader')
+        await abortable(this.#components.handOver(), this.signal).catch(() => {})
     })
   }
 
