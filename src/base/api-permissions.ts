@@ -23,6 +23,7 @@ const PATH_PERMISSIONS: Readonly<Record<string, string>> = {
   finalize: 'leader-ops',
   remove: 'remove',
   skip: 'all',
+  secret: 'all',
 }
 
 /** The permission that `path` requires, or undefined if none. `path` may have a leading slash and a query string. */

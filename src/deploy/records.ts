@@ -1,6 +1,6 @@
 /** One app's replicated records, decrypted. A record that cannot be read is never overwritten. */
 import { fingerprintOf, seal } from '../base/system/index.ts'
-import { openRecord } from '../services/index.ts'
+import { unsealRecord } from '../services/index.ts'
 import { deployFailed } from './format/index.ts'
 import type { HostingNode } from './types.ts'
 
@@ -38,7 +38,7 @@ export class AppRecords {
     for (const record of await this.#node.deployments.records(this.#app)) {
       const { name, version } = record
       if (!this.#isNew(name, version)) continue
-      const value = openRecord(this.#node.knownSecrets(), record)
+      const value = unsealRecord(this.#node.knownSecrets(), record)
       const isUnreadable = value === undefined && record.value.length > 0
       this.#known.set(name, { version, value, isUnreadable, seenMs: performance.now() })
     }

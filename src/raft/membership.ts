@@ -24,6 +24,8 @@ export class Membership {
   readonly #transport: Pick<Transport, 'setMembers'>
   readonly #self: NodeId
   #learned: readonly Member[] = []
+  /** This node's key, until the log reaches its join. Earlier members' keys may have leaked, and been removed since. */
+  #joinedAs: string | undefined
   #retired: Retirement | undefined
 
   constructor(transport: Pick<Transport, 'setMembers'>, self: NodeId) {
@@ -36,6 +38,7 @@ export class Membership {
    * own log: those of the last committed configuration and of all later ones.
    */
   learn(members: readonly Member[], inLog: readonly Member[]): void {
+    if (inLog.length === 0) this.#joinedAs ??= members.find(({ id }) => id === this.#self)?.peerId
     this.#learned = members
     this.#updateTransport(inLog)
   }
@@ -45,7 +48,9 @@ export class Membership {
    * other nodes.
    */
   changed(leader: NodeId | undefined, config: ClusterConfig, inLog: readonly Member[]): void {
-    if (this.#logKnows(leader, config) && !this.#predatesJoin(inLog)) this.#learned = []
+    if (leader === this.#self || inLog.some(({ peerId }) => peerId === this.#joinedAs))
+      this.#joinedAs = undefined
+    if (this.#logKnows(leader, config) && this.#joinedAs === undefined) this.#learned = []
     this.#updateTransport(inLog)
   }
 
@@ -60,14 +65,8 @@ export class Membership {
     return member !== undefined && (learned === undefined || learned.peerId === member.peerId)
   }
 
-  /** Whether our log is still from before this node joined. Its members' keys may have leaked and been removed since. */
-  #predatesJoin(inLog: readonly Member[]): boolean {
-    const self = this.#learned.find(({ id }) => id === this.#self)
-    return self !== undefined && !inLog.some(({ peerId }) => peerId === self.peerId)
-  }
-
   #updateTransport(inLog: readonly Member[]): void {
-    const trusted = this.#predatesJoin(inLog) ? [] : inLog
+    const trusted = this.#joinedAs === undefined ? inLog : []
     const members = new Map([...trusted, ...this.#learned].map((member) => [member.id, member]))
     if (members.size > 0) this.#transport.setMembers([...members.values()])
   }

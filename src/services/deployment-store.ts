@@ -184,7 +184,7 @@ export class DeploymentStore extends DeploymentReader {
     })
     if (version !== undefined) return true
     if (sealedBy === undefined || ((await this.fingerprint())?.value ?? sealedBy) === sealedBy) return false
-    throw new DebrosError('DEPLOY_FAILED', 'the cluster secret has changed; retry', { retryable: true })
+    throw new DebrosError('DEPLOY_FAILED', 'the cluster secret has changed; retry')
   }
 
   /**
@@ -264,6 +264,6 @@ export class DeploymentStore extends DeploymentReader {
 }
 
 /** Decrypts a record with whichever secret opens it. Undefined if none does. */
-export function openRecord(secrets: readonly string[], { app, name, value }: StoredRecord): unknown {
+export function unsealRecord(secrets: readonly string[], { app, name, value }: StoredRecord): unknown {
   return secrets.map((secret) => unseal(secret, app, name, value)).find((opened) => opened !== undefined)
 }

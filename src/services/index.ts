@@ -4,8 +4,8 @@ export {
   type DeploymentItem,
   DeploymentReader,
   DeploymentStore,
-  openRecord,
   type StoredRecord,
+  unsealRecord,
 } from './deployment-store.ts'
 export {
   EmbeddedDatabase,

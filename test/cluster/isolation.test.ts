@@ -256,6 +256,7 @@ describe('isolation - frames by hand', () => {
       'pubsub/update',
       'pubsub/topics',
       'login/token',
+      'login/reserve',
       'upload',
       'batch/abandon',
       ...Object.keys(LOGIN_METHODS),

@@ -5,7 +5,7 @@ import { DETERMINISM_LEVEL, DebrosError, errorMessage } from '../../base/index.t
 import { fingerprintOf, SECRET_LENGTH_MIN, seal } from '../../base/system/index.ts'
 import type { ClusterSecret, Consensus, FeatureLevel } from '../../cluster/index.ts'
 import type { Rpc } from '../../p2p/index.ts'
-import { type DeploymentStore, openRecord, type StoredRecord } from '../../services/index.ts'
+import { type DeploymentStore, type StoredRecord, unsealRecord } from '../../services/index.ts'
 import type { SecretWatch } from './secret-watch.ts'
 
 const METHOD = 'member/fingerprints'
@@ -145,7 +145,7 @@ export class SecretChanges {
 
 /** The record under the new secret, or empty if it cannot be read. */
 function reseal(record: StoredRecord, known: readonly string[], target: string): StoredRecord {
-  const content = openRecord(known, record)
+  const content = unsealRecord(known, record)
   return {
     ...record,
     value: content === undefined ? new Uint8Array() : seal(target, record.app, record.name, content),

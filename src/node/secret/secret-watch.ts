@@ -5,7 +5,7 @@
 import { DebrosError, errorMessage, type Logger } from '../../base/index.ts'
 import { abortable, BackgroundJob, fingerprintOf, repeat } from '../../base/system/index.ts'
 import type { ClusterSecret, Consensus } from '../../cluster/index.ts'
-import { type DeploymentReader, openRecord } from '../../services/index.ts'
+import { type DeploymentReader, unsealRecord } from '../../services/index.ts'
 
 const POLL_MS = 2_000
 const WRONG =
@@ -123,7 +123,7 @@ export class SecretWatch extends BackgroundJob {
     const states = own.filter(({ name }) => name === 'state')
     const records = states.length > 0 ? states : own
     return secret.known.find(
-      (one) => records.length === 0 || records.some((record) => openRecord([one], record) !== undefined),
+      (one) => records.length === 0 || records.some((record) => unsealRecord([one], record) !== undefined),
     )
   }
 }

@@ -186,6 +186,7 @@ export class World {
     const records = new AppRecords(host, 'app')
     return {
       node: host,
+      hasSecret: true,
       records,
       site: { namespace: 'app' },
       log: { add() {} },
