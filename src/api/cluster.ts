@@ -188,8 +188,8 @@ export interface SkipEntryOptions {
 }
 
 /**
- * `rotate` switches to the `next:` secret of the nodes. `reset` continues after a secret was lost, and needs `discard`
- * if any record of an app cannot be decrypted.
+ * `rotate` switches to the `next:` secret of the nodes. `reset` continues after a secret was lost, and changes nothing
+ * without `discard`.
  */
 export type SecretChange = { readonly kind: 'rotate' } | { readonly kind: 'reset'; readonly discard: boolean }
 

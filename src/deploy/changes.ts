@@ -36,6 +36,12 @@ export async function switchTo(
   const reachable = (await callMembers(app, 'ping', null)).flatMap(({ member, result }) =>
     result ? member : [],
   )
+  // Code that is deployed with a leaked key could read the secret that is to replace it.
+  const rotating = (await callMembers(app, 'isRotating', null, reachable)).find(({ result }) => result)
+  if (rotating)
+    throw deployFailed(
+      `${rotating.member.id} has a "next:" secret; first run "debros cluster rotate-secret", or remove it`,
+    )
   const prepared = await callMembers(app, 'prepare', state, reachable)
   const failed = prepared.find(({ error }) => error !== undefined)
   if (failed)
@@ -61,12 +67,6 @@ export async function switchTo(
   const switched = new Set(synced.flatMap(({ member, error }) => (error === undefined ? member.id : [])))
   const skipped = node.consensus.config.members.flatMap(({ id }) => (switched.has(id) ? [] : id))
   return { url: site.url, current: state.current, skipped }
-}
-
-/** Throws if a change would start from scratch, with new generated secrets, only because the state is unreadable. */
-export function checkChangeable({ records, state }: HostedApp): void {
-  records.checkReadable('state')
-  if (state.versions.length === 0) records.checkReadable('restored')
 }
 
 /** Notes the time for each schedule that a change adds, so that none runs a tick from the time of its absence. */

@@ -2,15 +2,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { z } from 'zod'
 import { DebrosError, errorMessage } from '../base/index.ts'
-import {
-  activated,
-  checkChangeable,
-  restoredOf,
-  rolledBack,
-  switchTo,
-  withSecret,
-  withVersion,
-} from './changes.ts'
+import { activated, restoredOf, rolledBack, switchTo, withSecret, withVersion } from './changes.ts'
 import {
   CHUNK_HASHES,
   CONTENT,
@@ -98,7 +90,9 @@ export async function serveDeployCall(
     // The secret may have been rotated while the body arrived, or while this node lagged.
     await app.node.secretWatch.check()
     const isRetired = generationOf(app.node.secret(), app.site.namespace, key) === undefined
-    checkChangeable(app)
+    app.records.checkReadable('state') // it says which keys are revoked
+    // Starting from scratch would generate new secrets, which cannot decrypt the restored data.
+    if (name !== 'list' && app.state.versions.length === 0) app.records.checkReadable('restored')
     // Check the restored key generation too, so that a restore does not make revoked keys valid again.
     if (isRetired || generation < Math.max(app.state.generation, restoredOf(app)?.generation ?? 0))
       throw new DebrosError('AUTH_INVALID', 'this deploy key was revoked')

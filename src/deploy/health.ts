@@ -20,6 +20,9 @@ export function obstacleOf(app: HostedApp): AppProblem | undefined {
   if (router.hasLostLeader) return problem('quorum', 'has no quorum')
   if (!cluster.ready || !app.isLoaded || guard.stuck)
     return problem('quorum', 'has not caught up with the cluster')
+  const isDeployed = app.state.current !== undefined || app.records.unreadable.includes('state')
+  if (app.live === undefined && isDeployed && !app.isDeleted)
+    return problem('deployment', 'cannot load its deployment')
   return app.live?.canServe === false ? problem('process', 'has no running process') : undefined
 }
 
@@ -40,7 +43,7 @@ function otherProblems(app: HostedApp): AppProblem[] {
     for (const text of texts) problems.push({ kind, text })
   }
   if (records.unreadable.length > 0) add('secret', describeUnreadable(records.unreadable))
-  else if (live === undefined) add('deployment', whyNotLive(app))
+  else if (app.isDeleted || app.state.current === undefined) add('deployment', whyNotLive(app))
   if (live?.hasFailedRecently) add('process', 'has crashed in the last minute')
   add('certificate', ...app.certificates.certificateProblems(app))
   add('schedule', ...scheduleProblems(app))
@@ -51,7 +54,6 @@ function otherProblems(app: HostedApp): AppProblem[] {
 
 function whyNotLive(app: HostedApp): string {
   if (app.isDeleted) return 'is stopped, because its namespace was deleted'
-  if (app.state.current !== undefined) return 'cannot load its deployment'
   const isRestored = app.records.get('restored').value !== undefined
   return isRestored ? 'was restored, and awaits "debros deploy activate"' : NOT_DEPLOYED
 }

@@ -4,6 +4,11 @@ import type { HostedApp } from './hosted-app.ts'
 import { callMembers } from './members.ts'
 import { lastRunOf } from './schedules.ts'
 
+const UNKNOWN: AppHealth = {
+  state: 'degraded',
+  problems: [{ kind: 'process', text: 'does not report its health; upgrade that node' }],
+}
+
 export function monitorOf(app: HostedApp): AppMonitor {
   return {
     async overview() {
@@ -38,10 +43,7 @@ async function clusterHealth(app: HostedApp): Promise<AppHealth> {
   const reports = new Map<string, AppHealth | undefined>(
     app.node.consensus.config.members.map(({ id }) => [id, undefined]),
   )
-  for (const { member, result } of await callMembers(app, 'health', null)) {
-    if (result === undefined)
-      reports.delete(member.id) // 0.3.0 does not know the call
-    else reports.set(member.id, result)
-  }
+  for (const { member, result = UNKNOWN } of await callMembers(app, 'health', null))
+    reports.set(member.id, result)
   return combinedHealth(reports)
 }

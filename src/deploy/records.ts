@@ -87,7 +87,7 @@ export class AppRecords {
 /** Worded to follow the app's name. */
 export function describeUnreadable(names: readonly string[]): string {
   return (
-    `has records under another cluster secret (${names.join(', ')}). Add that secret to each node's as a line ` +
+    `has records under another cluster secret (${names.join(', ')}). Finalize any upgrade, and add that secret to each node's as a line ` +
     '"previous:OLD"; if it is lost, see "debros cluster reset-secret"'
   )
 }

@@ -16,6 +16,7 @@ export interface HostingNode {
   readonly knownSecrets: () => readonly string[]
   readonly secretWatch: {
     readonly hasSecret: boolean
+    readonly isRotating: boolean
     check(options?: { readonly rereads: boolean }): Promise<void>
   }
   readonly stopping: AbortSignal

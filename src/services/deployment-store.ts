@@ -34,6 +34,8 @@ const HAS_OTHER_FINGERPRINT = `EXISTS (SELECT 1 FROM records WHERE ${IS_FINGERPR
 /** What depends on the cluster secret, at one log index. */
 export interface SealedState {
   readonly fingerprint: string | undefined
+  /** The fingerprints of rotated secrets, which must never return. */
+  readonly retired: readonly string[]
   readonly records: readonly StoredRecord[]
   /** Grows with every change of any record. */
   readonly revision: number
@@ -96,6 +98,7 @@ export class DeploymentReader {
     const fingerprint = all.find(({ app }) => app === ':cluster')?.value
     return {
       fingerprint: fingerprint && Buffer.from(fingerprint).toString(),
+      retired: all.flatMap(({ app, name }) => (app === ':retired' ? name : [])),
       records: all.filter(({ app, value }) => !app.startsWith(':') && value.length > 0),
       revision: all.reduce((sum, { version }) => sum + version, 0),
     }
@@ -195,6 +198,7 @@ export class DeploymentStore extends DeploymentReader {
     revision,
     records,
     fingerprint,
+    retired,
   }: SealedState & { readonly fingerprint: string }): Promise<boolean> {
     const afterSuccess = 'WHERE changes() = 1 AND app = :app AND name = :name RETURNING version'
     const [version] = await this.#writeAndRead(
@@ -203,6 +207,10 @@ export class DeploymentStore extends DeploymentReader {
           ON CONFLICT DO UPDATE SET version = version + 1, value = :fingerprint RETURNING version`,
         named: { revision, fingerprint: Buffer.from(fingerprint) },
       },
+      ...retired.map((name) => ({
+        sql: "INSERT INTO records SELECT ':retired', :name, 1, x'' WHERE changes() = 1 RETURNING version",
+        named: { name },
+      })),
       ...records.map(({ app, name, value }) => ({
         sql: `UPDATE records SET value = :value, version = version + (length(:value) = 0) ${afterSuccess}`,
         named: { app, name, value },

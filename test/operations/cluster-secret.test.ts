@@ -1,5 +1,5 @@
 /** The secret that lets nodes join: who has it, also after a start without it. */
-import { appendFile, mkdtemp, readdir, readFile, rm, stat } from 'node:fs/promises'
+import { appendFile, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
@@ -92,4 +92,31 @@ test('cluster secret - a rotated one is in no log, and is sent to no member', {
   await again.stop()
   for (const file of await readdir(two, { recursive: true, withFileTypes: true }))
     if (file.isFile()) expect((await readFile(join(file.parentPath, file.name))).includes(next)).toBe(false)
+})
+
+test('cluster secret - a retired one reaches joiners, and no reset brings it back', {
+  timeout: TIMEOUT_MS,
+}, async () => {
+  const [one, two] = [await directory(), await directory()]
+  const [old, next] = ['the old secret, which leaked', 'the new secret of this cluster']
+  const first = await start('n1', { dataDir: one, clusterSecret: `${old} next:${next}` })
+  await expect(first.cluster.changeSecret({ kind: 'reset', discard: true })).rejects.toThrow(
+    'can decrypt everything',
+  )
+  await first.cluster.changeSecret({ kind: 'rotate' })
+  const joining = {
+    joinAddresses: [first.raftAddress],
+    clusterSecret: await secretIn(one),
+    removeOnShutdown: true,
+  }
+  await (await start('n2', { dataDir: two, ...joining })).stop()
+  expect(await secretIn(two)).toBe(`${next}\nprevious:${old}`)
+
+  await first.stop()
+  await writeFile(join(one, 'cluster.secret'), old)
+  const { cluster } = await start('n1', { dataDir: one })
+  await expect(cluster.changeSecret({ kind: 'reset', discard: true })).rejects.toThrow('retired')
+  await writeFile(join(one, 'cluster.secret'), 'a third secret, never used')
+  await expect(cluster.changeSecret({ kind: 'reset', discard: false })).rejects.toThrow('--discard')
+  expect(await cluster.changeSecret({ kind: 'reset', discard: true })).toMatchObject({ pending: [] })
 })

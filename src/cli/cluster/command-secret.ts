@@ -10,13 +10,14 @@ import { openClusterClient } from './cluster-report.ts'
 const TIMEOUT_MS = 90_000
 
 const ROTATE_HELP = `
-First give every node the same new secret, as a line "next:NEW" after the current
+Finalize any upgrade first.
+Then give every node the same new secret, as a line "next:NEW" after the current
 one. Nodes read their file again; a variable needs a rolling restart. Afterwards
 the old secret, its deploy keys and the default users' passwords stop working.
 See docs/operating/leaks.md.
 
 Example:
-  $ echo "next:$NEW" >> data/cluster.secret    # on every machine
+  $ printf '\\nnext:%s\\n' "$NEW" >> data/cluster.secret    # on every machine
   $ debros cluster rotate-secret
 `
 const RESET_HELP = `

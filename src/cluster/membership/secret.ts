@@ -135,11 +135,14 @@ export class ClusterSecret {
     try {
       await this.#readStored()
       const stored = this.#stored
-      if (stored?.current === current) return true
+      const given = this.#given?.previous ?? []
+      if (stored?.current === current && given.every((one) => stored.previous.includes(one))) return true
       if (stored !== undefined && other === 'stays') return false
       // Retired secrets stay in the file: they open older backups, and expose a stale setting at the next start.
       const retired = other === 'retired' ? [stored?.current, this.#given?.current] : []
-      const previous = new Set([...retired, ...(stored?.previous ?? [])].flatMap((one) => one ?? []))
+      const previous = new Set(
+        [...retired, ...given, ...(stored?.previous ?? [])].flatMap((one) => one ?? []),
+      )
       previous.delete(current)
       const next = stored?.next === current ? undefined : stored?.next
       await dataDir.clusterSecret.write(formatSecrets({ current, next, previous: [...previous] }))

@@ -54,16 +54,18 @@ export class SecretChanges {
     const target = change.kind === 'rotate' ? this.#next(members) : this.#survivor(members)
     const fingerprint = fingerprintOf(target)
     const before = (await deployments.fingerprint())?.value
+    const retired = change.kind === 'rotate' ? [fingerprintOf(secret.required())] : []
 
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
       const state = await deployments.sealedState()
       if (state.fingerprint !== before) throw refused('the secret was changed meanwhile')
+      if (state.retired.includes(fingerprint)) throw refused('this secret was retired; generate a new one')
       const resealed = state.records.map((record) => reseal(record, secret.known, target))
       const readable = resealed.filter(({ value }) => value.length > 0)
       const unreadable = resealed.flatMap((record) => (record.value.length > 0 ? [] : describe(record)))
-      if (change.kind === 'reset' && unreadable.length > 0) checkDiscard(unreadable, change.discard)
+      if (change.kind === 'reset') this.#checkReset(members, unreadable, change.discard)
       const records = change.kind === 'reset' ? resealed : readable
-      if (!(await deployments.reseal({ revision: state.revision, records, fingerprint }))) continue
+      if (!(await deployments.reseal({ revision: state.revision, records, fingerprint, retired }))) continue
       const after = await this.#askMembers()
       return {
         resealed: readable.length,
@@ -91,7 +93,7 @@ export class SecretChanges {
     const lacking = idsOf(members, (member) => member.next === undefined)
     if (next === undefined || lacking.length > 0)
       throw refused(
-        `there is no unused new secret on ${lacking.join(', ')}. Add a line "next:NEW" to the secret's file, or add it to the variable and restart the node`,
+        `there is no unused new secret on ${lacking.join(', ')}. Unless an earlier attempt has rotated it, add a line "next:NEW" to the secret's file, or add it to the variable and restart the node`,
       )
     if (next.length < SECRET_LENGTH_MIN)
       throw refused(`the new secret must have at least ${SECRET_LENGTH_MIN} characters`)
@@ -104,14 +106,34 @@ export class SecretChanges {
   /** The secret to continue with after a reset. */
   #survivor(members: readonly MemberFingerprints[]): string {
     const { secret, selfId } = this.#components
-    if (secret.value !== undefined) return secret.value
     const healthy = idsOf(members, ({ current }) => current !== undefined)
-    if (healthy.length > 0)
+    if (secret.value === undefined && healthy.length > 0)
       throw refused(`the secret is not lost: copy cluster.secret from ${healthy.join(' or ')}`)
-    const own = secret.configured ?? secret.required()
+    const own = secret.value ?? secret.configured ?? secret.required()
     const differing = idsOf(members, ({ known }) => !known?.includes(fingerprintOf(own)))
     if (differing.length > 0) throw refused(`first give ${differing.join(', ')} the same secret as ${selfId}`)
     return own
+  }
+
+  #checkReset(
+    members: readonly MemberFingerprints[],
+    unreadable: readonly string[],
+    isConfirmed: boolean,
+  ): void {
+    const { secret, selfId } = this.#components
+    if (secret.value !== undefined && unreadable.length === 0)
+      throw refused(`${selfId} can decrypt everything`)
+    const own = secret.known.map(fingerprintOf)
+    const richer = idsOf(members, ({ known = [] }) => known.some((one) => !own.includes(one)))
+    if (richer.length > 0)
+      throw refused(
+        `a secret on ${richer.join(', ')} may decrypt more. Give all nodes the same "previous:" lines`,
+      )
+    if (isConfirmed) return
+    const list = unreadable.map((one) => `\n  ${one}`).join('') || ' none'
+    throw refused(
+      `add --discard to continue with this secret, and delete these unreadable records for good:${list}`,
+    )
   }
 
   async #askMembers(): Promise<readonly MemberFingerprints[]> {
@@ -155,14 +177,6 @@ function reseal(record: StoredRecord, known: readonly string[], target: string):
 function describe({ app, name }: StoredRecord): string {
   if (name === 'state') return `${app}: all versions and secrets`
   return `${app}: ${name === 'restored' ? 'the restored deployment and its secrets' : name}`
-}
-
-function checkDiscard(unreadable: readonly string[], isConfirmed: boolean): void {
-  if (isConfirmed) return
-  const list = unreadable.map((one) => `\n  ${one}`).join('')
-  throw refused(
-    `no secret of this node decrypts these records. To delete them for good, add --discard:${list}`,
-  )
 }
 
 function idsOf(members: readonly MemberFingerprints[], matches: (member: Fingerprints) => boolean): string[] {

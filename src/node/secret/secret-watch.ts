@@ -63,6 +63,11 @@ export class SecretWatch extends BackgroundJob {
     return this.#components.secret.value !== undefined
   }
 
+  /** Whether a new secret is waiting for its rotation. */
+  get isRotating(): boolean {
+    return this.#components.secret.next !== undefined
+  }
+
   /** What the operator must fix, worded to follow the node's name. */
   get problem(): string | undefined {
     const { value, configured = value } = this.#components.secret
@@ -95,7 +100,7 @@ export class SecretWatch extends BackgroundJob {
   }
 
   async #check(rereads: boolean): Promise<void> {
-    const { secret, deployments, consensus, logger, onChange } = this.#components
+    const { secret, deployments, consensus, logger } = this.#components
     const [{ applied }, isCurrent] = [consensus.status, this.#hasCaughtUp]
     // If the file is unreadable, the problem stays, and is reported.
     if (rereads || this.problem !== undefined) await secret.reload().catch(() => {})
@@ -105,8 +110,7 @@ export class SecretWatch extends BackgroundJob {
       : await this.#secretOfRecords()
     if (!isCurrent && found !== undefined && secret.isRetired(found)) return
     secret.use(found, { isShared: isCurrent && !fingerprint?.isRotated })
-    if (found !== this.#announced) await onChange(found)
-    this.#announced = found
+    if (found !== this.#announced) await this.#announce(found)
     this.#checkedIndex = applied
     if (!isCurrent) return
     // Versions before the fingerprint cannot read a file with retired secrets.
@@ -115,6 +119,19 @@ export class SecretWatch extends BackgroundJob {
     const { problem } = this
     if (problem !== undefined && problem !== this.#logged) logger.warn({}, `this node ${problem}`)
     this.#logged = problem
+  }
+
+  async #announce(secret: string | undefined): Promise<void> {
+    const { onChange, logger } = this.#components
+    try {
+      await onChange(secret)
+      this.#announced = secret
+    } catch (error) {
+      logger.warn(
+        { error: errorMessage(error) },
+        "could not store the default users' new passwords; retrying",
+      )
+    }
   }
 
   async #secretOfRecords(): Promise<string | undefined> {
