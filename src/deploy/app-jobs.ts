@@ -9,7 +9,7 @@ const RETRY_MS = 5_000
 export class AppJobs {
   readonly #app: HostedApp
   readonly #signal: AbortSignal
-  readonly #running = new Set<string>()
+  readonly #running = new Map<string, Promise<unknown>>()
   readonly #loaded = Promise.withResolvers<void>()
   /** Resolves once the app's state has been read. */
   readonly loaded = this.#loaded.promise
@@ -25,6 +25,11 @@ export class AppJobs {
     // A starting node catches up first, so that it serves no old version. If it cannot, what it has beats nothing.
     if (cluster.ready || (consensus.resumed && router.hasLostLeader))
       this.#start('sync', () => this.#maintain())
+  }
+
+  /** Resolves when the running jobs have ended. A stopping node starts no more. */
+  async finish(): Promise<void> {
+    await Promise.all(this.#running.values())
   }
 
   async #maintain(): Promise<void> {
@@ -50,14 +55,14 @@ export class AppJobs {
 
   /** Starts the job unless it is already running. */
   #start(name: string, work: () => Promise<void>): void {
-    if (this.#running.has(name) || this.#signal.aborted) return
-    this.#running.add(name)
+    if (this.#running.has(name) || this.#app.node.stopping.aborted) return
     const failed = async (error: unknown): Promise<void> => {
       this.#app.log.add(`debros: "${name}" failed, and will be retried: ${errorMessage(error)}`)
-      await pause(RETRY_MS, this.#signal)
+      await pause(RETRY_MS, this.#app.node.stopping)
     }
-    void work()
+    const done = work()
       .catch(failed)
       .finally(() => this.#running.delete(name))
+    this.#running.set(name, done)
   }
 }

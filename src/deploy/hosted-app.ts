@@ -16,7 +16,7 @@ const NO_STATE: AppState = { generation: 1, versions: [], secrets: {} }
 /** A version that was started, but never switched to, is stopped after this time. */
 const PREPARED_MS = 3 * APP_START_MS
 /** A stopping node's wait for background work. Its other steps need the rest of a 60-second grace period. */
-const STOPPING_MS = 15_000
+export const STOPPING_MS = 15_000
 const READY_POLL_MS = 200
 const PROCESSES_KEPT = 3
 const KEYS_BYTES_MAX = 256 * 1024

@@ -1,11 +1,13 @@
 /** Hosts the apps that the operator has configured on this node, and reports on them. */
+
 import type { AppMonitor } from '../api/index.ts'
 import { BackgroundJob, repeat } from '../base/system/index.ts'
+import { unlessLate } from '../server/http/index.ts'
 import { AppFront } from './app-front.ts'
 import { AppJobs } from './app-jobs.ts'
 import { AppCertificates } from './certificates/certificates.ts'
 import { findingsOf } from './health.ts'
-import { HostedApp } from './hosted-app.ts'
+import { HostedApp, STOPPING_MS } from './hosted-app.ts'
 import { serveMembers } from './members.ts'
 import { monitorOf } from './monitor.ts'
 import type { HostingInit, HostingNode } from './types.ts'
@@ -17,6 +19,7 @@ export class Hosting extends BackgroundJob {
   readonly #init: HostingInit
   /** By namespace. Empty until the node is open. */
   readonly #apps = new Map<string, HostedApp>()
+  #jobs: readonly AppJobs[] = []
 
   constructor(init: HostingInit) {
     super()
@@ -34,17 +37,22 @@ export class Hosting extends BackgroundJob {
 
   protected async run(): Promise<void> {
     const apps = [...this.#apps.values()]
-    const jobs = apps.map((app) => new AppJobs(app, this.signal))
-    void Promise.all(jobs.map(({ loaded }) => loaded)).then(() => this.front.open())
+    this.#jobs = apps.map((app) => new AppJobs(app, this.signal))
+    void Promise.all(this.#jobs.map(({ loaded }) => loaded)).then(() => this.front.open())
     await repeat(POLL_MS, this.signal, async () => {
-      for (const one of jobs) one.poll()
+      for (const one of this.#jobs) one.poll()
     })
     await Promise.all(apps.map((app) => app.stop()))
   }
 
-  /** See {@link HostedApp.finishWork}. */
+  /**
+   * Gives background work and running ticks time to finish, and then stops the apps. Call it while the node still serves
+   * them: a tick that lost its database would count as failed, instead of running again elsewhere.
+   */
   async finishWork(): Promise<void> {
-    await Promise.all([...this.#apps.values()].map((app) => app.finishWork()))
+    const jobs = unlessLate(Promise.all(this.#jobs.map((one) => one.finish())), STOPPING_MS)
+    await Promise.all([jobs, ...[...this.#apps.values()].map((app) => app.finishWork())])
+    await this.stop()
   }
 
   /** Returns the monitor of the namespace's app, or undefined if this node hosts no app for the namespace. */

@@ -1,4 +1,6 @@
 /** An app's health state, and what a load balancer is told. */
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { getAs, hostedApp, soon, userOf, WITH_PEBBLE, writeProject } from './hosted-app.ts'
 
@@ -62,3 +64,29 @@ test(
     expect(await metricsOf(node)).toContain(inState('healthy'))
   },
 )
+
+test('app health - a stopping node finishes its tick', WITH_PEBBLE, async () => {
+  const {
+    nodes: [node],
+    debros,
+    directory,
+  } = await hostedApp(1)
+  writeProject(directory, { schedules: ['* * * * * *'] })
+  writeFileSync(
+    join(directory, 'server.js'),
+    `export default {
+      fetch: async (_, { client }) => Response.json(await client.storage().list('')),
+      async scheduled(_, { client }) {
+        await client.storage().put('began by ' + process.ppid, '')
+        await new Promise((resolve) => setTimeout(resolve, 4000))
+        await client.storage().put('ended by ' + process.ppid, '')
+      },
+    }`,
+  )
+  expect(await debros('deploy')).toContain('exit 0')
+  await soon(() => node.visit('/api')).toContain('began by')
+  const [by] = /by \d+/.exec(await node.visit('/api'))
+  await node.stop()
+  node.start()
+  await soon(() => node.visit('/api')).toContain(`ended ${by}`)
+})

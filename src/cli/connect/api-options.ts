@@ -109,7 +109,9 @@ export function connectionInit(
     fetch: (address, init) => {
       const { url, user } = asOperator(new URL(address))
       const headers = { ...init.headers, ...(user && { Authorization: `Basic ${btoa(user)}` }) }
-      return fetch(url.href, { ...init, headers })
+      // The node is on this machine, and a proxy could read the password.
+      const send = user && url.protocol === 'http:' ? globalThis.fetch : fetch
+      return send(url.href, { ...init, headers })
     },
   }
 }

@@ -88,7 +88,10 @@ export async function startRqlited(
   const context = { clusterSecret, authorization, outbound, build }
   return await serveNode(components, {
     // The first node gets no discovery, because it bootstraps the cluster instead of joining.
-    node: rqlitedNodeInit(line, { ...context, discovery: leaders?.isFirst ? undefined : discovery }),
+    node: {
+      ...rqlitedNodeInit(line, { ...context, discovery: leaders?.isFirst ? undefined : discovery }),
+      rereadClusterSecret: async () => (await readClusterSecret({ ...config, dataDir: line.dataDir }))?.value,
+    },
     http: rqlitedHttpInit(line, { build, discovery }),
     ...(leaders && { started: async (node) => leaders.discovery.report(node) }),
   })

@@ -29,7 +29,7 @@ test('chart - all pods host the apps, and the Ingress leads to them', async () =
       { namespace: 'board', url: 'https://example.org' },
       { namespace: 'shop', url: 'https://shop.example.org' },
     ])
-    expect(readinessProbe.httpGet).toEqual({ path: '/v1/ready', port: 'gateway', scheme: 'HTTP' })
+    expect(readinessProbe.httpGet).toEqual({ path: '/readyz', port: 'http' })
   }
   expect(Ingress[0].spec).toMatchObject({
     tls: [{ hosts: [board.host], secretName: 'tls' }],

@@ -23,7 +23,7 @@ data:
     {{- end }}
   {{- end }}
   {{- $admin := dict "username" "admin" "password" (randAlphaNum 32) "perms" (list "all") }}
-  {{- $metrics := dict "username" "metrics" "password" (randAlphaNum 32) "perms" (list "status") }}
+  {{- $metrics := dict "username" "metrics" "password" (randAlphaNum 32) "perms" (list "metrics") }}
   {{- $probes := dict "username" "*" "perms" (list "ready") }}
   admin-password: {{ b64enc $admin.password }}
   auth.json: {{ list $admin $metrics $probes | toJson | b64enc }}

@@ -125,11 +125,7 @@ spec:
             failureThreshold: 6
           # Tolerates an election, which would otherwise take all pods out of the Service.
           readinessProbe:
-            {{- if .Values.apps }}
-            httpGet: {path: /v1/ready, port: gateway, scheme: {{ if .Values.config.gateway.tls_cert_file }}HTTPS{{ else }}HTTP{{ end }}}
-            {{- else }}
             httpGet: {path: /readyz, port: http}
-            {{- end }}
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 3
