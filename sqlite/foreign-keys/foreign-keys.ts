@@ -55,6 +55,8 @@ const ADOPTION: readonly Change[] = [
   after('  u8 nTempReg;', 'u8 detachesChildren; int regUpdated;'),
   // An UPDATE checks its old row, and then its new one.
   start('sqlite3FkCheck', 'if( aChange==0 || regOld ) pParse->regUpdated = regOld;'),
+  // fts3BinHash(), which only adoption.c uses, overflows a signed integer, and spreads consecutive ids badly.
+  ['h = (h<<3) ^ h ^ *(z++);', 'h = (int)(((u32)h ^ (u8)*(z++)) * 16777619u);'],
   start('xferOptimization', 'if( mayAdopt(pParse->db, pDest) ) return 0;'),
   ['pTab==pFKey->pFrom && nIncr>0', 'pTab==pFKey->pFrom && nIncr>=0'],
   before(

@@ -47,7 +47,7 @@ const BUILDS = {
     areDrawsAlike: true,
   },
   'rules-7': {
-    sha256: 'e78bf7bbca68a011dfc75955a57c6e7874a56b78c27b3e7414e3f71bc9c92a64',
+    sha256: 'beaf86f69476d3cf2b1ad7c355394d3d5555b71b9b225b93bc8b8a3c9ac09739',
     areDrawsAlike: true,
   },
 } as const satisfies Readonly<Record<string, BuildFacts>>

@@ -1,5 +1,7 @@
 /** The automatic keys of a parent with orphans, and the name of a key that failed. */
+
 import { describe, expect, test } from 'vitest'
+import { createPrng } from '../../../src/base/index.ts'
 import { compileByLevel } from '../../../src/sql/sqlite/sqlite-binary.ts'
 import { BatchEngine } from './batches/support.ts'
 import { TestEngine, tag } from './support.ts'
@@ -212,6 +214,31 @@ describe.for([
     const rows = "INSERT INTO s VALUES ('b', 'a'), ('a', NULL), ('c', 'c')"
     expect(run(db, rows, 'UPDATE s SET id = id', 'UPDATE s SET id = id, p = p')).not.toContain('error')
   })
+
+  test.for(['', DEFERRED, `ON DELETE SET NULL ON UPDATE CASCADE ${DEFERRED}`])(
+    'is denied nothing else in random transactions: %s',
+    (key) => {
+      const prng = createPrng(1)
+      const [guarded, free] = [start(key, allow('c', 'p IS NOT 2')), start(key, allow('c', 'id <> 2'))]
+      const id = () => prng.pick([1, 3, 4, 5])
+      const statement = () =>
+        prng.pick([
+          `INSERT OR IGNORE INTO p VALUES (${id()}, 0), (${id()}, 0)`,
+          `REPLACE INTO p VALUES (${id()}, 0)`,
+          `UPDATE p SET id = ${id()} WHERE id = ${id()}`,
+          `DELETE FROM p WHERE id = ${id()}`,
+          `REPLACE INTO c (id, p) VALUES (${id()}, ${id()})`,
+          `UPDATE c SET p = ${id()} WHERE id = ${id()}`,
+          `DELETE FROM c WHERE id = ${id()}`,
+        ])
+      for (let i = 0; i < 60; i++) {
+        const statements = Array.from({ length: 4 }, statement)
+        expect(run(guarded, ...statements, ADOPT)).toContain('error')
+        run(free, ...statements, 'SELECT nothing')
+        expect(run(guarded, ...statements), statements.join('; ')).toBe(run(free, ...statements))
+      }
+    },
+  )
 
   test('pays nothing for a key that no rule reads', () => {
     expect(run(start('', allow('c')), ADOPT)).not.toContain('error')
