@@ -1,5 +1,5 @@
 /** Real nodes order from Pebble. Skipped without it: install Debian's `pebble`. */
-import { writeFileSync } from 'node:fs'
+import { appendFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { HAS_PEBBLE, HOST, httpsCluster } from '../processes/https-cluster.ts'
@@ -33,6 +33,25 @@ test('certificates - an order is resumed, and "renew" reports its outcome', OPTI
   const list = await debros('deploy list')
   expect(list).toContain(`The certificate for console.${HOST} expires`)
   expect(list).toContain(`cannot obtain a certificate for console.${HOST}`)
+})
+
+test('certificates - a rotation of the cluster secret replaces the account', OPTIONS, async () => {
+  const { startCa, startNode, debros } = await httpsCluster()
+  const ca = await startCa()
+  const node = await startNode(ca)
+  await node.until('it has a certificate', () => node.serial(ca))
+  const secret = 'the next secret of this test cluster'
+  appendFileSync(node.secretFile, ` next:${secret}`)
+  expect(await debros('cluster rotate-secret')).toMatch(/^exit 0/)
+
+  ca.failOnce = { path: /my-account/, status: 503 }
+  expect(await debros('deploy renew', { secret })).toMatch(/^exit 1: .*503/)
+  for (let round = 0; round < 2; round++) expect(await debros('deploy renew', { secret })).toMatch(/^exit 0/)
+  const count = (start: string) => ca.requests.filter((line) => line.startsWith(start)).length
+  expect({ registered: count('201 /sign-me-up'), deactivated: count('200 /my-account') }).toEqual({
+    registered: 2,
+    deactivated: 1,
+  })
 })
 
 test('certificates - correcting the CA takes effect at the next start', OPTIONS, async () => {

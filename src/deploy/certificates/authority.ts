@@ -1,8 +1,10 @@
 /** Requests to a CA, by ACME (RFC 8555). */
 import { createPublicKey, hash, sign } from 'node:crypto'
+import { pause } from '../../base/system/index.ts'
 import { type CaResponse, sendToCa } from './library.ts'
 
-const NONCE_ATTEMPTS = 6
+const POST_ATTEMPTS = 6
+const REPLICA_LAG_MS = 1_000
 export const RETRY_AFTER_MS_MAX = 7 * 86_400_000
 
 interface AcmeResponse<Body> extends CaResponse<Body> {
@@ -18,6 +20,7 @@ export interface AcmeDirectory {
 }
 
 export interface AcmeAccount {
+  readonly url: string
   readonly thumbprint: string
   /** Without a payload, it reads the resource. */
   post<Body>(url: string, payload?: object): Promise<AcmeResponse<Body>>
@@ -28,12 +31,15 @@ export class AcmeError extends Error {
   readonly retryAfterMs: number
   /** Whether repeating the request is pointless. */
   readonly isFinal: boolean
+  /** The CA does not know the resource. Its lagging replicas also say that of a new one. */
+  readonly isMissing: boolean
 
-  constructor(message: string, { type = '', retryAfterMs = 0, isFinal = false }) {
+  constructor(message: string, { type = '', retryAfterMs = 0, isFinal = false, isMissing = false }) {
     super(message)
     this.type = type
     this.retryAfterMs = retryAfterMs
     this.isFinal = isFinal
+    this.isMissing = isMissing
   }
 }
 
@@ -68,7 +74,9 @@ export class CertificateAuthority {
       const isTransient =
         status >= 500 || [408, 429].includes(status) || /^(badNonce|orderNotReady)$/.test(type)
       const message = `the CA responded with status ${status}: ${problem.detail ?? url}`
-      throw new AcmeError(message, { type, retryAfterMs, isFinal: !isTransient && retryAfterMs === 0 })
+      const isFinal = !isTransient && retryAfterMs === 0
+      const isMissing = isFinal && (status === 404 || type === 'accountDoesNotExist')
+      throw new AcmeError(message, { type, retryAfterMs, isFinal, isMissing })
     }
     // Errors may come from a proxy, and other resources from a cache.
     if (dateMs && url === this.url) this.#clockOffsetMs = dateMs - performance.now()
@@ -82,8 +90,24 @@ export class CertificateAuthority {
     return data
   }
 
+  /** Makes a key useless at this CA (RFC 8555 §7.3.6). Succeeds if it already is. */
+  async deactivate(directory: AcmeDirectory, key: string, signal: AbortSignal): Promise<void> {
+    try {
+      const account = await this.account(directory, key, signal, { onlyReturnExisting: true })
+      await account.post(account.url, { status: 'deactivated' })
+    } catch (error) {
+      if (!(error instanceof AcmeError && ['unauthorized', 'accountDoesNotExist'].includes(error.type)))
+        throw error
+    }
+  }
+
   /** Finds or registers the account of a P-256 key. */
-  async account(directory: AcmeDirectory, key: string, signal: AbortSignal): Promise<AcmeAccount> {
+  async account(
+    directory: AcmeDirectory,
+    key: string,
+    signal: AbortSignal,
+    request: object = { termsOfServiceAgreed: true },
+  ): Promise<AcmeAccount> {
     const { crv, kty, x, y } = createPublicKey(key).export({ format: 'jwk' })
     const jwk = { crv, kty, x, y } // the thumbprint needs this order
     const post = async <Body>(signer: object, url: string, payload?: object): Promise<AcmeResponse<Body>> => {
@@ -92,13 +116,15 @@ export class CertificateAuthority {
         try {
           return await this.request('POST', url, signal, signed(key, { ...signer, nonce, url }, payload))
         } catch (error) {
-          if (!(error instanceof AcmeError) || error.type !== 'badNonce' || attempt === NONCE_ATTEMPTS)
-            throw error
+          if (!(error instanceof AcmeError) || attempt === POST_ATTEMPTS) throw error
+          if (error.isMissing) await pause(REPLICA_LAG_MS, signal)
+          else if (error.type !== 'badNonce') throw error
         }
       }
     }
-    const { headers } = await post({ jwk }, directory.newAccount, { termsOfServiceAgreed: true })
+    const { headers } = await post({ jwk }, directory.newAccount, request)
     return {
+      url: String(headers.location),
       thumbprint: hash('sha256', JSON.stringify(jwk), 'base64url'),
       post: (url, payload) => post({ kid: headers.location }, url, payload),
     }

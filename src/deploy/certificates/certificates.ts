@@ -14,6 +14,7 @@ interface AppHosts {
   readonly site: HostCertificate
   readonly console: HostCertificate
   consoleResolves?: boolean
+  sharesAddress?: boolean
   nextLookupMs: number
 }
 
@@ -100,12 +101,19 @@ export class AppCertificates {
   #monitored(app: HostedApp): HostCertificate[] {
     const hosts = this.#hostsOf(app)
     if (hosts === undefined) return []
-    return hosts.consoleResolves || hosts.console.isValid ? [hosts.site, hosts.console] : [hosts.site]
+    // A wildcard in DNS may point the console's name to someone else's server.
+    const isOurs = hosts.sharesAddress || hosts.console.served !== undefined
+    return (hosts.consoleResolves && isOurs) || hosts.console.isValid
+      ? [hosts.site, hosts.console]
+      : [hosts.site]
   }
 }
 
 async function lookUpConsole(hosts: AppHosts): Promise<boolean> {
   hosts.nextLookupMs = performance.now() + CONSOLE_LOOKUP_MS
-  hosts.consoleResolves = await lookup(hosts.console.host).then(Boolean, () => false)
+  const addressesOf = ({ host }: HostCertificate) => lookup(host, { all: true }).catch(() => [])
+  const [site, console] = await Promise.all([addressesOf(hosts.site), addressesOf(hosts.console)])
+  hosts.sharesAddress = console.some(({ address }) => site.some((one) => one.address === address))
+  hosts.consoleResolves = console.length > 0
   return hosts.consoleResolves
 }

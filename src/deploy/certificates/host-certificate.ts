@@ -66,8 +66,9 @@ export class HostCertificate {
   }
 
   get #renewMs(): number {
-    const { issued } = this.#state
-    return (this.#advice && this.#advice.cert === issued?.cert ? this.#advice : issued)?.renewMs ?? 0
+    const { issued, earliestRenewMs = 0 } = this.#state
+    if (!this.#advice || this.#advice.cert !== issued?.cert) return issued?.renewMs ?? 0
+    return Math.max(this.#advice.renewMs, earliestRenewMs)
   }
 
   /** Why a renewal that is due has failed. */
@@ -85,7 +86,7 @@ export class HostCertificate {
       const backoffMs = this.#leftMs(this.#state.retryMs)
       const mayTry = backoffMs === 0 || (isFirst && backoffMs > LONG_BACKOFF_MS)
       if (this.isDue && mayTry && this.#leftMs(this.#state.busyUntilMs) === 0)
-        await this.#order(directory, signal)
+        await this.#order(directory, signal, { isForced: false })
       this.#failure = undefined
     } catch (error) {
       if (!signal.aborted) this.#failed(errorMessage(error))
@@ -106,17 +107,16 @@ export class HostCertificate {
       : { cert: issued?.cert, text, delayMs, untilMs: performance.now() + delayMs }
   }
 
-  /** Resolves once a new certificate is stored, whichever node has ordered it. */
+  /** Resolves once a certificate is stored whose key this call has generated: any earlier key may have leaked. */
   async renew(signal: AbortSignal): Promise<IssuedCertificate> {
-    const old = this.#state.issued
+    const oldUrl = this.#state.order?.url
     try {
       for (let second = 0; second < LOCK_WAIT_SECONDS; second++) {
         this.#requireIdleCa()
         const directory = await this.#consult(signal)
         this.#requireIdleCa() // another node's attempt may have ended meanwhile
-        if (this.#state.issued?.cert === old?.cert) await this.#order(directory, signal)
-        const { issued } = this.#state
-        if (issued !== undefined && issued.cert !== old?.cert) {
+        const issued = await this.#order(directory, signal, { isForced: true })
+        if (issued !== undefined) {
           await callMembers(this.#app, 'sync', null)
           return issued
         }
@@ -124,11 +124,12 @@ export class HostCertificate {
       }
     } catch (error) {
       if (error instanceof DebrosError && error.code === 'DEPLOY_FAILED') throw error
+      const { url = oldUrl } = this.#state.order ?? {}
       // Even a write that was not applied may have followed an order, so the command must not simply retry.
-      if (!(error instanceof DebrosError || this.#state.order?.url)) throw deployFailed(errorMessage(error))
+      if (!(error instanceof DebrosError) && url === oldUrl) throw deployFailed(errorMessage(error))
       throw new DebrosError('DEPLOY_FAILED', errorMessage(error), { outcome: 'unknown' })
     }
-    throw new DebrosError('DEPLOY_FAILED', 'another order is still in progress', { outcome: 'unknown' })
+    throw deployFailed('another order is still in progress; try again')
   }
 
   #requireIdleCa(): void {
@@ -161,13 +162,18 @@ export class HostCertificate {
   }
 
   /** Does nothing if another node holds the lock, or has held it since this node read the records. */
-  async #order(directory: AcmeDirectory, stopping: AbortSignal): Promise<void> {
+  async #order(
+    directory: AcmeDirectory,
+    stopping: AbortSignal,
+    { isForced }: { isForced: boolean },
+  ): Promise<IssuedCertificate | undefined> {
     const { host } = this
     const { records, node } = this.#app
     const name = `certificate ${host}`
     for (const needed of [name, 'acme account']) records.checkReadable(needed)
     const latest = latestCertificate(records, host)
     const old = this.#state.issued
+    let issued: IssuedCertificate | undefined
     let failure: unknown
     await withLock<LatestCertificate>(records, name, latest, async (lock) => {
       const timeout = AbortSignal.timeout(ATTEMPT_MS)
@@ -175,7 +181,7 @@ export class HostCertificate {
       try {
         if (this.#state.issued?.cert !== old?.cert) return { issued: this.#state.issued } // a late write of the last holder
         if (latest.issued && latest.issued.directoryUrl !== this.#ca.url) await this.#keep(latest.issued)
-        const issued = await attemptOrder({ app: this.#app, host, ca: this.#ca, directory, signal })
+        issued = await attemptOrder({ app: this.#app, host, ca: this.#ca, directory, signal, isForced })
         node.logger.info(
           { host, expires: new Date(issued.expiresMs).toISOString() },
           'obtained a TLS certificate',
@@ -187,6 +193,7 @@ export class HostCertificate {
       }
     })
     if (failure !== undefined) throw failure
+    return issued
   }
 
   /** Copies a certificate to its CA's record, where 0.3.0 did not store it. */

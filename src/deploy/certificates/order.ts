@@ -2,11 +2,12 @@
  * One attempt to complete an order, under the host's lock. The order's key and URL are stored before the CA can issue
  * anything, and the CA knows the rest, so any node can resume it.
  */
-import { createPrivateKey, generateKeyPairSync, X509Certificate } from 'node:crypto'
+import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { DebrosError, errorMessage } from '../../base/index.ts'
 import { pause } from '../../base/system/index.ts'
 import type { HostedApp } from '../hosted-app.ts'
 import { callMembers } from '../members.ts'
+import { accountKey, latestRotation, newKey } from './account.ts'
 import { type AcmeAccount, type AcmeDirectory, AcmeError, type CertificateAuthority } from './authority.ts'
 import { signingRequest } from './library.ts'
 import { findOrderSlot, ORDER_SLOT_MS } from './order-cap.ts'
@@ -25,6 +26,8 @@ const BACKOFF_SECONDS = [10, 60, 300, 900, 2_700]
 const BACKOFF_SECONDS_MAX = 3_600
 const POLL_MS = { min: 1_000, max: 15_000 }
 const ABANDON_MS = 86_400_000
+const ABANDON_FIRST_MS = 3_600_000
+const AGE_MS_MIN = 6 * 3_600_000
 
 interface Attempt {
   readonly app: HostedApp
@@ -32,6 +35,8 @@ interface Attempt {
   readonly ca: CertificateAuthority
   readonly directory: AcmeDirectory
   readonly signal: AbortSignal
+  /** The operator wants a new key, so no earlier order is resumed. */
+  readonly isForced: boolean
 }
 
 interface Resource {
@@ -43,13 +48,16 @@ type Authorization = Resource & { challenges: (Resource & Record<'type' | 'url' 
 
 /** The CA has ended the order without a certificate. */
 class OrderRejected extends Error {}
+class WrongCertificate extends Error {}
 
 /** Stores the certificate or the failure. The error's outcome is unknown if the order may still succeed. */
 export async function attemptOrder(attempt: Attempt): Promise<IssuedCertificate> {
-  const { app, host, ca, directory, signal } = attempt
+  const { app, host, ca, directory, signal, isForced } = attempt
   const state = certificateState(app.records, host, ca.url)
   const save = recordWriter<CertificateState>(app.records, `certificate ${host} ${ca.url}`)
-  let order: PendingOrder = state.order ?? { key: newKey(), sinceMs: ca.nowMs }
+  const rotation = await latestRotation(app)
+  const resumed = !isForced && state.order?.rotation === rotation ? state.order : undefined
+  let order: PendingOrder = resumed ?? { key: newKey(), sinceMs: ca.nowMs, rotation }
   const holdSlot = await findOrderSlot(app.node, ca, host, order)
   const unissuedMs = Math.min(ORDER_SLOT_MS.unissued, lifetimeMsOf(state.issued) / 2)
   const failures = (state.failures ?? 0) + 1
@@ -57,7 +65,8 @@ export async function attemptOrder(attempt: Attempt): Promise<IssuedCertificate>
   const begun = { ...state, failures, retryMs: retryTime(ca, failures - 1, state.issued) }
   await save({ ...begun, order })
   try {
-    const account = await ca.account(directory, await accountKey(app), signal)
+    const key = await accountKey(app, ca.url, (old) => ca.deactivate(directory, old, signal))
+    const account = await ca.account(directory, key, signal)
     let { url } = order
     if (url === undefined) {
       await holdSlot(unissuedMs)
@@ -65,26 +74,29 @@ export async function attemptOrder(attempt: Attempt): Promise<IssuedCertificate>
       order = { ...order, url, sinceMs: ca.nowMs }
       await save({ ...begun, order })
     }
-    const cert = await complete(attempt, account, url, order.key, () => holdSlot(ORDER_SLOT_MS.issued))
+    const cert = await complete(attempt, account, url, order.key, async () => {
+      await holdSlot(issuedSlotMs(state.issued))
+      order = { ...order, isFinalized: true }
+      await save({ ...begun, order })
+    })
     const issued = checked(attempt, cert, order.key)
-    // A short-lived certificate frees its slot before its renewal is due.
-    await holdSlot(Math.min(ORDER_SLOT_MS.issued, lifetimeMsOf(issued) / 2))
-    await save({ issued, retryMs: retryTime(ca, 1, issued) })
+    await holdSlot(issuedSlotMs(issued))
+    const earliestRenewMs = isForced ? 0 : earliestRenewal(ca, issued, state.issued)
+    await save({ issued, earliestRenewMs, retryMs: retryTime(ca, 1, issued) })
     return issued
   } catch (error) {
-    const { isFinal = error instanceof OrderRejected, retryAfterMs = 0 } =
-      error instanceof AcmeError ? error : {}
-    const isKept = !isFinal && ca.nowMs < order.sinceMs + ABANDON_MS
+    const retryAfterMs = error instanceof AcmeError ? error.retryAfterMs : 0
+    const kept = orderAfter(error, order, ca, state.issued)
     const problem = errorMessage(error)
     if (error instanceof OrderRejected) await holdSlot(unissuedMs)
     await save({
       ...begun,
       problem,
-      order: isKept ? order : undefined,
-      retryMs: retryTime(ca, isKept ? failures - 1 : failures, state.issued),
+      order: kept,
+      retryMs: retryTime(ca, kept ? failures - 1 : failures, state.issued),
       busyUntilMs: retryAfterMs && ca.nowMs + retryAfterMs + 1_000, // the CA's clock is known to a second
     })
-    const outcome = isKept && order.url !== undefined ? 'unknown' : 'not-applied'
+    const outcome = kept?.url !== undefined ? 'unknown' : 'not-applied'
     throw new DebrosError('DEPLOY_FAILED', `${problem}; the cluster will retry`, { outcome })
   }
 }
@@ -95,16 +107,36 @@ function retryTime({ nowMs }: CertificateAuthority, step: number, issued?: Issue
   return nowMs + Math.min(1_000 * (BACKOFF_SECONDS[step] ?? BACKOFF_SECONDS_MAX), limitMs)
 }
 
-function newKey(): string {
-  const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
-  return privateKey.export({ type: 'pkcs8', format: 'pem' }).toString()
+/** The order to resume after an error, if any. */
+function orderAfter(
+  error: unknown,
+  order: PendingOrder,
+  { nowMs }: CertificateAuthority,
+  old?: IssuedCertificate,
+): PendingOrder | undefined {
+  if (error instanceof OrderRejected || error instanceof WrongCertificate) return undefined
+  const isFinal = error instanceof AcmeError && error.isFinal
+  if (!order.isFinalized) return isFinal || nowMs >= order.sinceMs + ABANDON_MS ? undefined : order
+  if (!isFinal) return order
+  // A certificate may exist, so only a lasting rejection counts.
+  const { rejectedMs = nowMs } = order
+  const patienceMs = old ? Math.min(ABANDON_MS, lifetimeMsOf(old) / 24) : ABANDON_FIRST_MS
+  return nowMs < rejectedMs + patienceMs ? { ...order, rejectedMs } : undefined
 }
 
-async function accountKey({ records }: HostedApp): Promise<string> {
-  const { value } = records.get<string>('acme account')
-  const key = value ?? newKey()
-  if (key !== value) await recordWriter(records, 'acme account')(key)
-  return key
+/** A short-lived certificate frees its slot before its renewal is due. */
+function issuedSlotMs(issued?: IssuedCertificate): number {
+  return Math.min(ORDER_SLOT_MS.issued, lifetimeMsOf(issued) / 2)
+}
+
+/** One early renewal may follow a revocation. A second in a row waits, as the CA's window may be stuck in the past. */
+function earliestRenewal(
+  { nowMs }: CertificateAuthority,
+  issued: IssuedCertificate,
+  old?: IssuedCertificate,
+): number {
+  const isEarly = old !== undefined && nowMs < old.expiresMs - lifetimeMsOf(old) / 2
+  return isEarly ? nowMs + Math.min(AGE_MS_MIN, lifetimeMsOf(issued) / 12) : 0
 }
 
 async function placeOrder(attempt: Attempt, account: AcmeAccount, old?: IssuedCertificate): Promise<string> {
@@ -115,7 +147,7 @@ async function placeOrder(attempt: Attempt, account: AcmeAccount, old?: IssuedCe
     return new URL(String((await account.post(newOrder, { identifiers, replaces })).headers.location)).href
   } catch (error) {
     // The CA may have forgotten the old certificate, or count it as replaced by an order whose URL was lost.
-    if (replaces && error instanceof AcmeError && error.retryAfterMs === 0)
+    if (replaces && error instanceof AcmeError && error.isFinal && error.type !== 'accountDoesNotExist')
       return await placeOrder(attempt, account)
     throw error
   }
@@ -140,7 +172,8 @@ async function complete(
       const csr = await signingRequest(attempt.host, key)
       await beforeIssuing()
       response = await account.post<Order>(finalize, { csr }).catch((cause) => {
-        throw cause instanceof AcmeError && cause.isFinal ? new OrderRejected(cause.message) : cause
+        const isRejected = cause instanceof AcmeError && cause.isFinal && !cause.isMissing
+        throw isRejected ? new OrderRejected(cause.message) : cause
       })
     }
     await beforePolling(response.retryAfterMs, attempt.signal)
@@ -171,9 +204,14 @@ async function beforePolling(retryAfterMs: number, signal: AbortSignal): Promise
 }
 
 function checked({ host, ca }: Attempt, cert: string, key: string): IssuedCertificate {
-  const parsed = new X509Certificate(cert)
+  let parsed: X509Certificate
+  try {
+    parsed = new X509Certificate(cert)
+  } catch {
+    throw new AcmeError('the CA sent an unreadable certificate', { isFinal: true })
+  }
   if (!parsed.checkHost(host) || !parsed.checkPrivateKey(createPrivateKey(key)))
-    throw new AcmeError('the CA sent a certificate for another host or key', { isFinal: true })
+    throw new WrongCertificate('the CA sent a certificate for another host or key')
   const expiresMs = Date.parse(parsed.validTo)
   const renewMs = expiresMs - (expiresMs - Date.parse(parsed.validFrom)) / 3
   return { cert, key, directoryUrl: ca.url, expiresMs, renewMs }

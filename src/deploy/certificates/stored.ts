@@ -23,12 +23,20 @@ export interface PendingOrder {
   readonly sinceMs: number
   /** Missing until the CA has accepted the order. */
   readonly url?: string
+  /** The `latestRotation` when the key was made. */
+  readonly rotation?: string | undefined
+  /** Whether the CA may have issued the certificate. */
+  readonly isFinalized?: boolean
+  /** When the CA first rejected a request for the finalized order. */
+  readonly rejectedMs?: number
 }
 
 /** All times are the CA's. */
 export interface CertificateState {
   readonly issued?: IssuedCertificate | undefined
   readonly order?: PendingOrder | undefined
+  /** The CA's advice cannot bring the renewal before this time. */
+  readonly earliestRenewMs?: number
   readonly failures?: number
   readonly problem?: string
   /** The end of the backoff, which an operator may skip. */

@@ -9,13 +9,18 @@ import { DAY_MS, FakeCa, trueTime } from './fake-ca.ts'
 const MINUTE_MS = 60_000
 const HOUR_MS = 3_600_000
 const sleep = vi.hoisted(() => (ms: number) => new Promise((resolve) => setTimeout(resolve, ms)))
-const network = vi.hoisted(() => ({ request: undefined, hasConsole: false }))
+const network = vi.hoisted(() => ({ request: undefined, consoleAddress: '' }))
 vi.mock('../../../src/base/system/index.ts', async (original) => ({
   ...(await original<object>()),
   pause: (ms, signal) => sleep(ms).then(() => !signal.aborted),
 }))
 vi.mock('../../../src/deploy/members.ts', () => ({ callMembers: async () => [] }))
-vi.mock('node:dns/promises', () => ({ lookup: async () => network.hasConsole || Promise.reject() }))
+vi.mock('node:dns/promises', () => ({
+  lookup: async (host) => {
+    const address = host === 'shop.test' ? '127.0.0.1' : network.consoleAddress
+    return address ? [{ address }] : Promise.reject()
+  },
+}))
 vi.mock('../../../src/deploy/certificates/library.ts', () => ({
   sendToCa: (request) => network.request(request),
   signingRequest: async (_, key) => key,
@@ -36,6 +41,7 @@ function simulate(seed = 1) {
   const prng = createPrng(seed)
   const ca = new FakeCa()
   const stored = new Map()
+  const fingerprint = { value: 'first', isRotated: false }
   const faults = { chance: 0 }
   async function travel(node, link: 'ca' | 'cluster') {
     if (prng.chance(faults.chance)) node.cutOffUntilMs = performance.now() + prng.between(0, 60_000)
@@ -48,7 +54,7 @@ function simulate(seed = 1) {
     if (prng.chance(faults.chance) || (link === 'cluster' && performance.now() < node.cutOffUntilMs))
       throw new Error('timed out')
   }
-  network.hasConsole = false
+  network.consoleAddress = ''
   network.request = async (request) => {
     const node = current.getStore()
     request.signal.throwIfAborted()
@@ -61,6 +67,7 @@ function simulate(seed = 1) {
     const node = { ca, skewMs: 0, secret: 'right', isCrashed: false, cutOffUntilMs: 0, ...options }
     let applied = []
     const deployments = {
+      fingerprint: async () => fingerprint,
       async records(app) {
         if (performance.now() >= node.cutOffUntilMs) applied = [...stored.values()]
         return applied.filter((record) => record.app === app)
@@ -91,6 +98,7 @@ function simulate(seed = 1) {
     })
     return Object.assign(node, {
       records,
+      state: () => Object(records.get(`certificate shop.test ${ca.url}`).value),
       problems: () => certificates.certificateProblems(app).join('\n'),
       expiries: () => certificates.expiries(app).map(({ expiresMs }) => expiresMs),
       async renew() {
@@ -112,7 +120,7 @@ function simulate(seed = 1) {
     node.isCrashed = true
     return node
   }
-  return { ca, stored, faults, prng, start, visit }
+  return { ca, fingerprint, stored, faults, prng, start, visit }
 }
 
 const SEEDS = Array.from({ length: Number(process.env.CERTIFICATE_SEEDS ?? 3) }, (_, at) => at + 1)
@@ -232,17 +240,145 @@ test('certificates - failed validations back off until a restart, and leave room
 test("certificates - the console's is monitored until it has expired without a name", async () => {
   const { ca, start } = simulate()
   ca.lifetimeMs = HOUR_MS
-  network.hasConsole = true
+  network.consoleAddress = '127.0.0.1'
   const node = start()
   await pass(MINUTE_MS)
   expect(node.expiries()).toHaveLength(2)
-  network.hasConsole = false
+  network.consoleAddress = ''
   await pass(50 * MINUTE_MS)
   expect(node.problems()).toContain('console.shop.test: the name does not resolve')
   await pass(20 * MINUTE_MS)
   expect(node.problems()).toBe('')
   ca.validates = false
-  network.hasConsole = true
+  network.consoleAddress = '127.0.0.1'
   await pass(2 * MINUTE_MS)
   expect(node.problems()).toContain('has an expired certificate for console.shop.test')
 })
+
+const rejection = (status: number, type = 'malformed') => ({
+  status,
+  data: { type: `urn:ietf:params:acme:error:${type}` },
+})
+
+test.for(['new', 'order', 'authz', 'finalize', 'cert'])(
+  'certificates - a replica may lag at "%s"',
+  async (lagging) => {
+    const { ca, visit } = simulate()
+    const response = lagging === 'new' ? rejection(400, 'accountDoesNotExist') : rejection(404)
+    let count = 0
+    ca.intercept = (resource) => resource === lagging && count++ < 3 && response
+    expect([(await visit()).problems(), ca.orders.length]).toEqual(['', 1])
+  },
+)
+
+test.for([
+  [404, 20 * MINUTE_MS],
+  [503, 2 * DAY_MS],
+])('certificates - a finalized order survives status %i', async ([status, ms]) => {
+  const { ca, visit } = simulate()
+  ca.intercept = (resource) => resource === 'cert' && { status }
+  for (let round = 0; round < 2; round++) {
+    await visit()
+    await pass(ms)
+  }
+  ca.intercept = () => false
+  expect([(await visit()).problems(), ca.orders.length]).toEqual(['', 1])
+})
+
+test.for([404, 200])(
+  'certificates - lost ones (status %i) do not let a short-lived one expire',
+  async (status) => {
+    const { ca, start } = simulate()
+    ca.lifetimeMs = HOUR_MS
+    ca.intercept = (resource) => resource === 'cert' && ca.issued.length % 2 === 0 && { status, data: '' }
+    const node = start()
+    for (let minute = 0; minute < 400; minute++) {
+      await pass(MINUTE_MS)
+      expect(node.expiries()[0]).toBeGreaterThan(trueTime())
+    }
+  },
+)
+
+test.for(['new', 'cert'])('certificates - "renew" drops the key of an order stuck at "%s"', async (stuck) => {
+  const { ca, start } = simulate()
+  ca.intercept = (resource) => resource === stuck && { status: 503 }
+  const node = start()
+  await pass(MINUTE_MS)
+  const { key } = node.state().order
+  ca.intercept = () => false
+  expect(await node.renew()).toBe('renewed')
+  expect(node.state().issued.key).not.toBe(key)
+})
+
+test('certificates - "renew" does not settle for an order in progress', async () => {
+  const { ca, start } = simulate()
+  const node = start()
+  await pass(500)
+  expect([await node.renew(), ca.issued.length]).toEqual(['renewed', 2])
+})
+
+test('certificates - each rotation replaces the account at each CA, and a pending order', async () => {
+  const { ca, fingerprint, visit } = simulate()
+  const [keys, deactivated] = [new Set(), []]
+  const cas = [ca, new FakeCa('staging')]
+  for (const one of cas)
+    one.intercept = (resource, payload) => {
+      if (payload?.status === 'deactivated') deactivated.push(one)
+      return resource === 'cert' && { status: 503 }
+    }
+  for (const value of ['first', 'second', 'second', 'third']) {
+    Object.assign(fingerprint, { value, isRotated: value !== 'first' })
+    for (const one of cas) {
+      const { records } = await visit({ ca: one })
+      keys.add(Object(records.get(`acme account ${one.url}`).value).key)
+      await pass(HOUR_MS)
+    }
+  }
+  expect([deactivated, keys.size, ca.orders.length]).toEqual([[...cas, ...cas], 5, 3])
+})
+
+test('certificates - a console that resolves elsewhere is no problem', async () => {
+  const { ca, visit } = simulate()
+  await visit()
+  ca.validates = false
+  network.consoleAddress = '127.0.0.2'
+  expect((await visit()).problems()).toBe('')
+  network.consoleAddress = '127.0.0.1'
+  expect((await visit()).problems()).toContain('console.shop.test')
+})
+
+test.for([429, 503])('certificates - "replaces" survives status %i', async (status) => {
+  const { ca, start } = simulate()
+  ca.windows = { 'AQID.AIcA': [0, 1] }
+  let count = 0
+  ca.intercept = (_, payload) => payload?.replaces && count++ === 0 && { status }
+  start()
+  await pass(5 * MINUTE_MS)
+  expect(ca.orders[1].replaces).toBe('AQID.AIcA')
+})
+
+test('certificates - a window that stays in the past is followed at once, then every six hours', async () => {
+  const { ca, start } = simulate()
+  ca.windows = new Proxy({}, { get: () => [0, 1] })
+  const node = start()
+  for (const [hours, count] of [
+    [0.05, 2],
+    [5.9, 2],
+    [0.2, 3],
+  ]) {
+    await pass(hours * HOUR_MS)
+    expect([node.problems(), ca.issued.length]).toEqual(['', count])
+  }
+})
+
+test.for(['unauthorized', 'accountDoesNotExist'])(
+  'certificates - an old account may be gone already (%s)',
+  async (type) => {
+    const { ca, fingerprint, start } = simulate()
+    const node = start()
+    await pass(MINUTE_MS)
+    fingerprint.isRotated = true
+    ca.intercept = (_, payload) => payload?.onlyReturnExisting && rejection(403, type)
+    expect(await node.renew()).toBe('renewed')
+  },
+)

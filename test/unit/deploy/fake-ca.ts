@@ -67,6 +67,8 @@ export class FakeCa {
             renewalInfo: this.windows && at('info'),
           },
         }
+      case 'account':
+        return { headers: { location: at('account/own') } }
       case 'info': {
         const [start, end] = (this.windows[id] ?? []).map((ms) => new Date(ms).toISOString())
         return { data: { suggestedWindow: { start, end } }, headers: { 'retry-after': '600' } }
