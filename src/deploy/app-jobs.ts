@@ -5,6 +5,7 @@ import type { HostedApp } from './hosted-app.ts'
 import { runSchedule, scheduleName } from './schedules.ts'
 
 const RETRY_MS = 5_000
+const KEY_CHECK_MS = 30_000
 
 export class AppJobs {
   readonly #app: HostedApp
@@ -41,6 +42,11 @@ export class AppJobs {
     for (const schedule of app.live?.manifest.schedules ?? [])
       this.#start(scheduleName(schedule), () => runSchedule(app, schedule, this.#signal))
     this.#start('certificates', () => app.certificates.maintain(app))
+    if (app.node.consensus.status.role === 'leader')
+      this.#start('API keys', async () => {
+        await app.revokeDepartedKeys()
+        await pause(KEY_CHECK_MS, app.node.stopping)
+      })
   }
 
   async #sync(): Promise<void> {

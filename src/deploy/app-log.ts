@@ -77,8 +77,8 @@ function credentialsIn(text: string): string[] {
   const named = [...text.matchAll(/(?:key|token|secret|pass|pwd|sig|auth)\w{0,20}=([^&;\s]+)/gi)].map(
     ([, value = '']) => value,
   )
-  // A user name without a password is a token.
-  return [password || user, basic, ...named].flatMap((one) => [one, percentDecoded(one)])
+  // A user name may be a token too.
+  return [user, password, basic, ...named].flatMap((one) => [one, percentDecoded(one)])
 }
 
 function valuesInJson(text: string): string[] {

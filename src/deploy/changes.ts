@@ -167,13 +167,20 @@ export async function activated(app: HostedApp, state: AppState): Promise<AppSta
   const { version, value: restored } = app.records.get<AppState>('restored')
   const content = restored && versionsToRestore(restored)[0]?.manifest
   if (restored && content) {
-    await app.records.swap('restored', version, restored) // from now on, it needs no `previous:` secret
+    if (state.activatedRestore === version)
+      throw deployFailed('the restored deployment was activated already')
+    // Reseal it, so that it no longer needs a `previous:` secret.
+    if (!(await app.records.swap('restored', version, restored)))
+      throw deployFailed('a restore came first; retry')
     const secrets = { ...restored.secrets, ...state.secrets }
     for (const name of (await app.contents.manifest(content)).generatedSecrets) {
       const old = restored.secrets[name]
-      if (old !== undefined && !secrets[name]?.endsWith(old)) secrets[name] = old
+      const interim = secrets[name]
+      if (old === undefined || interim === undefined || interim.endsWith(old)) continue
+      secrets[name] = old
+      secrets[`${name}_BEFORE_RESTORE_${version}`] = interim // the app may have encrypted data with it meanwhile
     }
-    return await withVersion(app, { ...state, secrets }, content)
+    return await withVersion(app, { ...state, secrets, activatedRestore: version + 1 }, content)
   }
   throw deployFailed('no deployment of this app was restored')
 }

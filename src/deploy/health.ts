@@ -43,19 +43,15 @@ function otherProblems(app: HostedApp): AppProblem[] {
     for (const text of texts) problems.push({ kind, text })
   }
   if (records.unreadable.length > 0) add('secret', describeUnreadable(records.unreadable))
-  else if (app.isDeleted || app.state.current === undefined) add('deployment', whyNotLive(app))
+  else if (app.isDeleted) add('deployment', 'is stopped, because its namespace was deleted')
+  else if (app.awaitsActivation) add('deployment', 'was restored, and awaits "debros deploy activate"')
+  else if (app.state.current === undefined) add('deployment', NOT_DEPLOYED)
   if (live?.hasFailedRecently) add('process', 'has crashed in the last minute')
   add('certificate', ...app.certificates.certificateProblems(app))
   add('schedule', ...scheduleProblems(app))
   if (failed >= ERRORS.count && failed > ERRORS.share * total)
     add('errors', `failed ${failed} of ${total} requests in the last five minutes`)
   return problems
-}
-
-function whyNotLive(app: HostedApp): string {
-  if (app.isDeleted) return 'is stopped, because its namespace was deleted'
-  const isRestored = app.records.get('restored').value !== undefined
-  return isRestored ? 'was restored, and awaits "debros deploy activate"' : NOT_DEPLOYED
 }
 
 /** Combines the members' reports. A member without one does not respond, or does not host the app. */

@@ -37,6 +37,7 @@ export class HostedApp {
   #issuing: Promise<IssuedKey> | undefined
   #provider = ''
   #syncing: Promise<unknown> = Promise.resolve()
+  #revocations = 0
   #isLoaded = false
   #isStopped = false
 
@@ -60,6 +61,23 @@ export class HostedApp {
   /** Whether this node has read the app's state since it started. */
   get isLoaded(): boolean {
     return this.#isLoaded
+  }
+
+  /** Whether a deployment was restored, and nothing runs, or what runs lacks the secrets of the restored data. */
+  get awaitsActivation(): boolean {
+    const { version, value: restored } = this.records.get<AppState>('restored')
+    const { current, secrets, activatedRestore } = this.state
+    if (restored === undefined || activatedRestore === version) return false
+    const generated = this.live?.manifest.generatedSecrets ?? []
+    return (
+      current === undefined ||
+      generated.some((name) => !secrets[name]?.endsWith(restored.secrets[name] ?? ''))
+    )
+  }
+
+  /** How often the server code's API key was revoked. */
+  get revocations(): number {
+    return this.#revocations
   }
 
   get hasSecret(): boolean {
@@ -126,6 +144,7 @@ export class HostedApp {
     if (idOf(state) === this.#live?.id && !isRevoked) return
     const manifest = await this.contents.manifest(content)
     if (isRevoked) {
+      this.#revocations++
       this.#key = undefined
       this.dropPrepared()
     }
@@ -214,12 +233,23 @@ export class HostedApp {
    * because it was never stored.
    */
   async #replaceKey(): Promise<IssuedKey> {
-    const { identity, selfId } = this.node
-    const options = { namespace: this.site.namespace }
-    const name = `server code on ${selfId.slice(-80)}`
-    for (const key of await identity.list(options))
-      if (key.name === name && 'key' in identity.validity(key.id)) await identity.revoke(key.id, options)
+    const name = keyNameOf(this.node.selfId)
+    await this.#revokeKeys((other) => other === name)
     return await this.issueKey({ name })
+  }
+
+  /** Revokes the API keys of server code on nodes that were removed, or lost before a restore. */
+  async revokeDepartedKeys(): Promise<void> {
+    const isMembers = (name: string): boolean =>
+      this.node.consensus.config.members.some(({ id }) => keyNameOf(id) === name)
+    if (!this.isDeleted) await this.#revokeKeys((name) => name.startsWith(keyNameOf('')) && !isMembers(name))
+  }
+
+  async #revokeKeys(matches: (name: string) => boolean): Promise<void> {
+    const { identity } = this.node
+    const options = { namespace: this.site.namespace }
+    for (const key of await identity.list(options))
+      if (matches(key.name) && 'key' in identity.validity(key.id)) await identity.revoke(key.id, options)
   }
 
   /** Resolves the manifest's login provider, if any. Throws if the provider is invalid. */
@@ -293,4 +323,8 @@ export function currentManifestOf({ versions, current }: AppState): Content | un
 /** Identifies a state's version, manifest and secrets. States with the same id share a process. */
 function idOf(state: AppState): string {
   return JSON.stringify([state.current, currentManifestOf(state), state.secrets])
+}
+
+function keyNameOf(nodeId: string): string {
+  return `server code on ${nodeId.slice(-80)}`
 }

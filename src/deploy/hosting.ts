@@ -28,7 +28,11 @@ export class Hosting extends BackgroundJob {
   }
 
   attach(node: HostingNode): void {
-    const certificates = new AppCertificates(this.#init.acmeDirectory, this.signal)
+    const certificates = new AppCertificates(
+      this.#init.acmeDirectory,
+      this.signal,
+      this.#init.certificateFile,
+    )
     for (const site of this.#init.sites)
       this.#apps.set(site.namespace, new HostedApp(node, site, certificates))
     serveMembers(node, this.#apps)

@@ -24,7 +24,7 @@ export function monitorOf(app: HostedApp): AppMonitor {
         certificateExpiresMs: expiries[0]?.expiresMs,
         certificates: expiries,
         health,
-        isRestored: current === undefined && app.records.get('restored').value !== undefined,
+        isRestored: app.awaitsActivation,
       }
     },
     async logs(after) {

@@ -131,7 +131,12 @@ export async function runSchedule(
     let process: AppProcess | undefined
     try {
       process = await live.spawn(signal)
-      return finished(await process.tick({ cron: schedule.cron, scheduledTime }, lock))
+      const { revocations } = app
+      const error = await process.tick({ cron: schedule.cron, scheduledTime }, lock)
+      if (error !== undefined) await app.sync()
+      // It is not the code's fault if its API key was revoked, so that is retried like a crash.
+      if (error !== undefined && app.revocations !== revocations) throw new Error(error)
+      return finished(error)
     } catch (error) {
       signal.throwIfAborted()
       if (process === undefined) {

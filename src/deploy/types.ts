@@ -38,6 +38,8 @@ export interface HostingInit {
   readonly sites: readonly AppSite[]
   /** The ACME directory URL. Undefined if a proxy or the operator's certificate provides TLS. */
   readonly acmeDirectory: string | undefined
+  /** The operator's certificate, if browsers get it rather than a proxy. */
+  readonly certificateFile: string | undefined
   readonly trustedProxies: readonly string[]
 }
 
@@ -64,6 +66,8 @@ export interface AppState {
   /** The current generation of the deploy key. Keys of earlier generations are revoked. */
   readonly generation: number
   readonly current?: number | undefined
+  /** The version of the record `restored` that was last activated. */
+  readonly activatedRestore?: number
   /** The retained versions, oldest first. */
   readonly versions: readonly AppVersion[]
   readonly secrets: Readonly<Record<string, string>>

@@ -284,6 +284,13 @@ test(
     expect((await get('/api/version')).status).toBe(503)
     expect(await debros('deploy activate', { generation: 2 })).toMatch(/^exit 0/)
     expect(await json('/api/secrets')).toEqual(secrets)
+    expect(await debros('deploy activate', { generation: 2 })).toMatch(/^exit 1.*already/)
+    const list = `key list --namespace shop --peers ${nodes[0].clientAddress} --user ${OPERATOR}`
+    const valid = async () =>
+      (await debros(list))
+        .split('\n')
+        .filter((line) => line.includes('server code') && !line.includes('revoked'))
+    await expect.poll(valid, SLOWLY).toEqual([expect.stringContaining('on new')])
 
     expect(
       await debros(`namespace delete shop --yes --peers ${nodes[0].clientAddress} --user ${OPERATOR}`),

@@ -294,6 +294,8 @@ describe('gateway - operation', () => {
     await ask('GET', '/nowhere')
     const { bytes } = await ask('GET', '/metrics')
     expect(bytes.toString()).toContain('{group="gateway",name="GATEWAY_NOT_FOUND"} 1')
+    const { text } = await node().identity.issue({ rights: ['rows'] })
+    expect((await ask('GET', '/metrics', { headers: { 'x-api-key': text } })).status).toBe(403)
   })
 })
 

@@ -90,3 +90,27 @@ test('app health - a stopping node finishes its tick', WITH_PEBBLE, async () => 
   node.start()
   await soon(() => node.visit('/api')).toContain(`ended ${by}`)
 })
+
+test(
+  'app health - a restore after a fresh deployment awaits activation, which loses no secret',
+  WITH_PEBBLE,
+  async () => {
+    const {
+      nodes: [node],
+      debros,
+      secrets,
+    } = await hostedApp(1)
+    const read = (response: string) => JSON.parse(response.slice('200 '.length))
+    await debros('backup --all full.tar.gz')
+    await node.stop()
+    await node.wipe()
+    node.start()
+    expect(await debros('deploy')).toContain('exit 0')
+    const interim = read(await node.visit('/api'))
+    expect(await debros('restore full.tar.gz --replace --yes')).toContain('exit 0')
+    expect(await debros('deploy list')).toContain('awaits "debros deploy activate"')
+    expect(await debros('deploy activate')).toContain('exit 0')
+    expect(read(await node.visit('/api'))).toEqual({ ...read(secrets), AUTH_BEFORE_RESTORE_1: interim.AUTH })
+    expect(await debros('deploy list')).not.toContain('activate')
+  },
+)

@@ -215,3 +215,16 @@ test('schedules - report failed and overdue ticks, but not a long one', async ()
   await world.pass(150_000)
   expect(world.problems.flat()).toEqual([])
 })
+
+test('schedules - a tick that fails after losing its API key runs again', async () => {
+  const world = await started()
+  const before = world.runs.length
+  world.tickError = 'the API key was revoked'
+  world.tickMs = () => {
+    for (const { app } of world.nodes) app.revocations = 1
+    return 100
+  }
+  await world.pass(3 * PERIOD_MS)
+  const [first, second, third] = world.runs.slice(before).map(({ time }) => time)
+  expect([second, third]).toEqual([first, first + PERIOD_MS])
+})

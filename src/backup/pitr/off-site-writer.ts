@@ -7,8 +7,10 @@
  * them, so neither a crash nor a second writer can corrupt the archive. Each entry is uploaded at most twice:
  * immediately in a small object, and again when many small objects are merged.
  */
+
 import { scryptSync } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { isDeepStrictEqual } from 'node:util'
 import type { ArchiveCopyStatus, Checkup } from '../../api/index.ts'
 import { assert, errorMessage, type Logger } from '../../base/index.ts'
 import { pause, repeat } from '../../base/system/index.ts'
@@ -163,6 +165,7 @@ export class OffSiteWriter {
   #problem: string | undefined
   /** Consecutive rounds that have ended with a problem. */
   #failures = 0
+  #pinnedLock: Lock | undefined
   #key: { readonly text: string; readonly id: string } | undefined
 
   constructor(components: OffSiteWriterComponents, init: OffSiteWriterInit) {
@@ -291,7 +294,9 @@ export class OffSiteWriter {
     }
     const { resets } = await archive.contents()
     const before = this.#work
-    if (isChanged || before?.resets !== resets) {
+    const lock = this.#components.lock()
+    if (isChanged || before?.resets !== resets || !isDeepStrictEqual(lock, this.#lock)) {
+      this.#pinnedLock = lock
       this.#work = undefined
       this.#work = await this.#chooseTimeline(archive, resets)
     }
@@ -346,12 +351,17 @@ export class OffSiteWriter {
     logger.warn({ at: store.url }, 'deleting the off-site archive, because all voters have archive_keep 0')
   }
 
+  /** The key changes only when a timeline is chosen, so that a rotation of the secret never mixes two keys in one. */
+  get #lock(): Lock {
+    return this.#pinnedLock ?? this.#components.lock()
+  }
+
   /**
    * A fingerprint of the encryption key. It uses scrypt, so brute-forcing the secret from it is no cheaper than from an
    * encrypted file.
    */
   get #keyId(): string {
-    const lock = this.#components.lock()
+    const lock = this.#lock
     const text = 'passphrase' in lock ? lock.passphrase : lock.recipients.toSorted().join()
     if (this.#key?.text !== text) {
       const hash = scryptSync(text, `archive key ${this.#cluster.id}`, 6, { N: 2 ** SCRYPT_WORK_FACTOR })
@@ -461,7 +471,7 @@ export class OffSiteWriter {
 
   /** Starts to upload the newest base snapshot if it is needed, or if it shortens a restore enough to be worth its size. */
   async #startBase(work: Work): Promise<BaseUpload | undefined> {
-    const { store, encrypt = encrypted, lock } = this.#components
+    const { store, encrypt = encrypted } = this.#components
     const newest = work.archive.newestBase
     if (newest === undefined) return undefined
     const { base } = newest
@@ -481,7 +491,7 @@ export class OffSiteWriter {
       keyId: this.#keyId,
       cancel,
       ended: store
-        .write(name, encrypt(newest.open(), lock()), signal)
+        .write(name, encrypt(newest.open(), this.#lock), signal)
         .then(
           () => ({}),
           (error: unknown) => ({ problem: errorMessage(error) }),
@@ -616,8 +626,8 @@ export class OffSiteWriter {
   }
 
   async #upload(name: string, chunks: AsyncIterable<Uint8Array> | readonly Uint8Array[]): Promise<void> {
-    const { encrypt = encrypted, lock } = this.#components
-    await this.#catalog.upload(name, encrypt(asAsync(chunks), lock()), this.#lifetime.signal)
+    const { encrypt = encrypted } = this.#components
+    await this.#catalog.upload(name, encrypt(asAsync(chunks), this.#lock), this.#lifetime.signal)
   }
 
   /** Writes the changed timeline to the catalog, as the newest one. */

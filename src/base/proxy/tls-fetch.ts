@@ -1,5 +1,7 @@
 /** A `fetch` that takes custom certificates and uses the proxy, which Node's built-in `fetch` does not. */
+
 import type { Agent, IncomingMessage } from 'node:http'
+import type { LookupFunction } from 'node:net'
 import { environmentProxy } from './environment.ts'
 import { throughProxy } from './socks.ts'
 
@@ -33,6 +35,8 @@ export interface TlsFetchInit {
   readonly key?: Buffer | string
   /** The host name to verify the node's certificate against. @default the URL's host */
   readonly servername?: string
+  /** Resolves host names, unless a proxy does. */
+  readonly lookup?: LookupFunction
   /** Accept any certificate from the node. */
   readonly insecure: boolean
 }

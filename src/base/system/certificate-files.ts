@@ -5,7 +5,7 @@
  */
 import { X509Certificate } from 'node:crypto'
 import { readFile, stat } from 'node:fs/promises'
-import { createSecureContext } from 'node:tls'
+import { checkServerIdentity, createSecureContext } from 'node:tls'
 import { decodeKeyFile } from '../decode-text.ts'
 import { errorMessage } from '../errors.ts'
 import type { Logger } from '../logger.ts'
@@ -47,6 +47,15 @@ interface CertificateInUse extends Validity {
 export function certificatesInUse(): readonly CertificateInUse[] {
   const byFile = new Map([...inUse].map((files) => [files.file, files.validity]))
   return [...byFile].map(([file, validity]) => ({ file, ...validity, problem: describeValidity(validity) }))
+}
+
+/** Why browsers would reject the certificate that was loaded from this file, at this host. */
+export function certificateFault(file: string, host: string): 'validity' | 'name' | undefined {
+  const files = [...inUse].find((one) => one.file === file)
+  if (files === undefined) return undefined
+  if (!isValid(files.validity)) return 'validity'
+  const certificate = new X509Certificate(files.material.cert).toLegacyObject()
+  return checkServerIdentity(host, certificate) === undefined ? undefined : 'name'
 }
 
 /**

@@ -1,6 +1,7 @@
 export {
   CertificateFiles,
   type CertificatePaths,
+  certificateFault,
   certificatesInUse,
   describeValidity,
   type TlsMaterial,

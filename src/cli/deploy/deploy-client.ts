@@ -1,10 +1,12 @@
 /** Calls the deploy API of a gateway. */
 
+import dns from 'node:dns'
 import { existsSync } from 'node:fs'
+import type { LookupFunction } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isLoopback } from '../../api/access/index.ts'
 import { DebrosError, errorMessage } from '../../base/index.ts'
-import { proxiedFetch } from '../../base/proxy/index.ts'
+import { createTlsFetch, environmentProxy, proxiedFetch } from '../../base/proxy/index.ts'
 import { type DeployCalls, deployFailed, deployKeyOf } from '../../deploy/format/index.ts'
 import type { Io } from '../io.ts'
 import { readGivenText } from '../option-values.ts'
@@ -37,6 +39,8 @@ export class DeployClient {
   readonly #key: string
   readonly #timeoutMs: number
   readonly #io: Io
+  #fetch = proxiedFetch
+  #failures = 0
 
   constructor({ url, keyFile, dev, timeout }: DeployTarget, io: Io) {
     const { project } = this
@@ -92,13 +96,16 @@ export class DeployClient {
         )
       if (performance.now() > untilMs) throw deployFailed(message)
       if (attempt === 3) this.#io.error(`Retrying: ${message}`)
+      // A node that is cut off or misconfigured still accepts connections, so Node would not try another by itself.
+      if (!environmentProxy())
+        this.#fetch = createTlsFetch({ insecure: false, lookup: lookupFrom(++this.#failures) })
       await sleep(RETRY_MS)
     }
   }
 
   async #post(name: string, request: object) {
     try {
-      const response = await proxiedFetch(`${this.url}/v1/deploy/${this.project.namespace}/${name}`, {
+      const response = await this.#fetch(`${this.url}/v1/deploy/${this.project.namespace}/${name}`, {
         method: 'POST',
         headers: { authorization: `Bearer ${this.#key}` },
         body: request instanceof Uint8Array ? new Uint8Array(request) : JSON.stringify(request),
@@ -114,4 +121,15 @@ export class DeployClient {
       }
     }
   }
+}
+
+/** Starts with the name's nth address. They are sorted, because resolvers may rotate them too. */
+function lookupFrom(n: number): LookupFunction {
+  return (host, options, done) =>
+    dns.lookup(host, { ...options, all: true }, (error, found = []) => {
+      const sorted = found.toSorted((a, b) => a.address.localeCompare(b.address))
+      const rotated = [...sorted.splice(n % sorted.length), ...sorted]
+      if (options.all) done(error, rotated)
+      else done(error, rotated[0]?.address ?? '', rotated[0]?.family)
+    })
 }

@@ -9,7 +9,9 @@ import type { ServeNodeInit } from './serve-node.ts'
 
 export async function withApps(init: ServeNodeInit, config: NodeConfig): Promise<ServeNodeInit> {
   const { sites, acmeDirectory, redirectsHttp } = config.apps
-  const hosting = new Hosting({ sites, acmeDirectory, trustedProxies: init.gateway?.trustedProxies ?? [] })
+  const { trustedProxies = [], tls } = init.gateway ?? {}
+  const certificateFile = trustedProxies.length === 0 ? tls?.certFile : undefined
+  const hosting = new Hosting({ sites, acmeDirectory, certificateFile, trustedProxies })
   const users = init.node.authorizer === undefined ? new DefaultUsers(config.node.dataDir) : undefined
   return {
     ...init,

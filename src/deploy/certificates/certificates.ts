@@ -1,7 +1,9 @@
 /** The automatic certificates of a node's apps and their consoles. One node orders at a time, and all serve the result. */
+
 import { lookup } from 'node:dns/promises'
 import { createSecureContext, type SecureContext } from 'node:tls'
 import type { AppCertificate } from '../../api/index.ts'
+import { certificateFault } from '../../base/system/index.ts'
 import { deployFailed } from '../format/index.ts'
 import type { HostedApp } from '../hosted-app.ts'
 import { CertificateAuthority } from './authority.ts'
@@ -21,11 +23,13 @@ interface AppHosts {
 export class AppCertificates {
   readonly #ca: CertificateAuthority | undefined
   readonly #stopping: AbortSignal
+  readonly #ownFile: string | undefined
   readonly #hosts = new Map<HostedApp, AppHosts>()
   readonly #contexts = new WeakMap<IssuedCertificate, SecureContext>()
 
-  /** Without a directory URL, there are no certificates and no problems. */
-  constructor(directoryUrl: string | undefined, stopping: AbortSignal) {
+  /** Without a directory URL, nothing is ordered. `ownFile` is the operator's certificate, which is only monitored. */
+  constructor(directoryUrl: string | undefined, stopping: AbortSignal, ownFile?: string) {
+    this.#ownFile = ownFile
     this.#ca = directoryUrl === undefined ? undefined : new CertificateAuthority(directoryUrl)
     this.#stopping = stopping
   }
@@ -82,11 +86,20 @@ export class AppCertificates {
 
   /** Whether browsers cannot connect to the app, for lack of a valid certificate. */
   isMissing(app: HostedApp): boolean {
-    return this.#hostsOf(app)?.site.isValid === false
+    return this.#hostsOf(app)?.site.isValid === false || this.#ownProblem(app) !== undefined
+  }
+
+  #ownProblem({ site }: HostedApp): string | undefined {
+    const host = new URL(site.url).hostname.replace(/^\[|\]$/g, '')
+    const fault = this.#ownFile && certificateFault(this.#ownFile, host)
+    if (!fault) return undefined
+    return `has a certificate that is ${fault === 'name' ? `not for ${host}` : 'expired or not yet valid'}`
   }
 
   /** Each continues a sentence that begins with the app's name. */
   certificateProblems(app: HostedApp): string[] {
+    const own = this.#ownProblem(app)
+    if (own !== undefined) return [own]
     const hosts = this.#hostsOf(app)
     return this.#monitored(app).flatMap((one) => {
       const isLost = one === hosts?.console && hosts.consoleResolves === false && one.isDue

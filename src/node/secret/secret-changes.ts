@@ -130,9 +130,9 @@ export class SecretChanges {
         `a secret on ${richer.join(', ')} may decrypt more. Give all nodes the same "previous:" lines`,
       )
     if (isConfirmed) return
-    const list = unreadable.map((one) => `\n  ${one}`).join('') || ' none'
+    const list = unreadable.join('; ') || 'none'
     throw refused(
-      `add --discard to continue with this secret, and delete these unreadable records for good:${list}`,
+      `add --discard to continue with this secret, and delete these unreadable records for good: ${list}`,
     )
   }
 

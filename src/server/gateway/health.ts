@@ -78,7 +78,9 @@ export const HEALTH_ROUTES: readonly Route[] = [
 
 /** Anyone can sign in, so that alone does not reveal the nodes' addresses or the cluster's traffic. */
 function checkInsider({ caller: { principal }, check }: Call): void {
-  if (principal.kind === 'wallet' || principal.kind === 'person') check('read', { kind: 'namespace' })
+  const isPublicKey = principal.kind === 'key' && principal.rights.every((right) => right === 'rows')
+  if (isPublicKey || principal.kind === 'wallet' || principal.kind === 'person')
+    check('read', { kind: 'namespace' })
 }
 
 function describeServer({ startedAt }: GatewayContext): z.output<typeof SERVER> {

@@ -293,6 +293,8 @@ export class ReaderPool implements SqlActivity {
       turn?.end(usedMs ?? performance.now() - turn.beganMs)
       turn = undefined
     }
+    /** How long a stream has waited for its consumer. */
+    let pausedMs = 0
     const read: Read = {
       holder,
       id: ++this.#lastId,
@@ -305,7 +307,11 @@ export class ReaderPool implements SqlActivity {
         take &&
         ((piece, next) => {
           endTurn()
-          take(piece, next)
+          const sinceMs = performance.now()
+          take(piece, (...args) => {
+            pausedMs += performance.now() - sinceMs
+            next(...args)
+          })
         }),
       settle(response, index = 0) {
         if (read.isSettled) return // a reassigned read can finish on its old and its new thread
@@ -317,7 +323,8 @@ export class ReaderPool implements SqlActivity {
         endTurn(usedMs)
         // Reads made before the first thread was ready include its startup time, so keep them out of the slow statement
         // log.
-        if (wasReady && take === undefined) slow.note('read', request, performance.now() - read.askedMs)
+        if (wasReady && !(take && signal?.aborted))
+          slow.note('read', request, performance.now() - read.askedMs - pausedMs)
         if (response instanceof Error) reject(response)
         else if ('error' in response) reject(fromCallError(response.error))
         else resolve(response.result as ReadResults[K], index) // the result depends on the kind

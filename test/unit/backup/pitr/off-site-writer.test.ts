@@ -501,3 +501,18 @@ test('archive copy - nodes that stop together leave no file outside the catalog'
   await Promise.all([1, 2, 3].map(() => copyOf(nodeWith(entriesFrom(1, 3)), directory).stop()))
   expect(filesIn(directory, 'log')).toHaveLength(2)
 })
+
+test('archive copy - a rotation of the secret starts a timeline, also under the same leader', async () => {
+  const [directory, archive] = [temporary(), nodeWith(entriesFrom(1, 5))]
+  let passphrase = 'old'
+  const copy = copyOf(archive, directory, { lock: () => ({ passphrase }) })
+  await copy.look()
+  passphrase = 'new'
+  archive.write(entriesFrom(6, 7))
+  await copy.look()
+  expect(await restored(directory, { key: 'new' })).toEqual({ state: 'state 7', log: [] })
+  expect(await restored(directory, { key: 'old', timeline: 1 })).toEqual({
+    state: '',
+    log: logOf(entriesFrom(1, 5)),
+  })
+})

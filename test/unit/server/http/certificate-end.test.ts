@@ -1,10 +1,12 @@
 /** Nobody is surprised by the end of a certificate. */
+
 import { copyFile, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { describeValidity } from '../../../../src/base/system/certificate-files.ts'
 import { CertificateFiles, certificatesInUse } from '../../../../src/base/system/index.ts'
+import { AppCertificates } from '../../../../src/deploy/certificates/certificates.ts'
 import { recordingLogger } from '../../cli/recording-logger.ts'
 import { serve } from '../rqlite/serve.ts'
 
@@ -90,4 +92,17 @@ test('metrics - say when each certificate ends', async () => {
   const { body } = await ask('GET', '/metrics')
   const end = found.validity.endsMs / 1_000
   expect(body).toContain(`debros_certificate_end_timestamp_seconds{file="${certFile}"} ${end}`)
+})
+
+test.each([
+  ['node.pem', '127.0.0.1', []],
+  ['node.pem', 'other.test', ['has a certificate that is not for other.test']],
+  ['expired.pem', '127.0.0.1', ['has a certificate that is expired or not yet valid']],
+])('a certificate - %s is checked for an app at %s', async (name, host, problems) => {
+  const { certFile, found } = await files(name)
+  found.watch()
+  const certificates = new AppCertificates(undefined, AbortSignal.abort(), certFile)
+  const app = { site: { url: `https://${host}` } }
+  expect(certificates.certificateProblems(app)).toEqual(problems)
+  expect(certificates.isMissing(app)).toBe(problems.length > 0)
 })
