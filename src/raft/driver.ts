@@ -76,7 +76,7 @@ export class RaftDriver {
   constructor(components: RaftDriverComponents, init: RaftDriverInit) {
     this.#components = components
     this.#init = init
-    this.#membership = new Membership(components.transport, init.id)
+    this.#membership = new Membership(components.transport, init.id, init.peerId)
     this.#reports = new ChangeReports(
       { ...components, membership: this.#membership, proposals: this.#proposals },
       init,

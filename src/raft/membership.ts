@@ -28,7 +28,8 @@ export class Membership {
   #joinedAs: string | undefined
   #retired: Retirement | undefined
 
-  constructor(transport: Pick<Transport, 'setMembers'>, self: NodeId) {
+  constructor(transport: Pick<Transport, 'setMembers'>, self: NodeId, peerId?: string) {
+    this.#joinedAs = peerId
     this.#transport = transport
     this.#self = self
   }
@@ -38,7 +39,6 @@ export class Membership {
    * own log: those of the last committed configuration and of all later ones.
    */
   learn(members: readonly Member[], inLog: readonly Member[]): void {
-    if (inLog.length === 0) this.#joinedAs ??= members.find(({ id }) => id === this.#self)?.peerId
     this.#learned = members
     this.#updateTransport(inLog)
   }
