@@ -1,6 +1,8 @@
 /** An app's background work on this node: following the log, running schedules, and renewing certificates. */
+
 import { errorMessage } from '../base/index.ts'
 import { pause } from '../base/system/index.ts'
+import { keepRestoredSecrets } from './changes.ts'
 import type { HostedApp } from './hosted-app.ts'
 import { runSchedule, scheduleName } from './schedules.ts'
 
@@ -41,6 +43,7 @@ export class AppJobs {
     if (!app.node.cluster.ready || !app.hasSecret) return
     for (const schedule of app.live?.manifest.schedules ?? [])
       this.#start(scheduleName(schedule), () => runSchedule(app, schedule, this.#signal))
+    this.#start('restored secrets', () => keepRestoredSecrets(app))
     this.#start('certificates', () => app.certificates.maintain(app))
     if (app.node.consensus.status.role === 'leader')
       this.#start('API keys', async () => {

@@ -16,7 +16,7 @@ import {
 import { currentManifestOf, type HostedApp } from './hosted-app.ts'
 import { callMembers } from './members.ts'
 import { scheduleName } from './schedules.ts'
-import type { AppState } from './types.ts'
+import type { AppSecrets, AppState } from './types.ts'
 
 /**
  * Starts the app with the changed state on all reachable nodes. Commits that state only if every start succeeds and
@@ -36,12 +36,6 @@ export async function switchTo(
   const reachable = (await callMembers(app, 'ping', null)).flatMap(({ member, result }) =>
     result ? member : [],
   )
-  // Code that is deployed with a leaked key could read the secret that is to replace it.
-  const rotating = (await callMembers(app, 'isRotating', null, reachable)).find(({ result }) => result)
-  if (rotating)
-    throw deployFailed(
-      `${rotating.member.id} has a "next:" secret; first run "debros cluster rotate-secret", or remove it`,
-    )
   const prepared = await callMembers(app, 'prepare', state, reachable)
   const failed = prepared.find(({ error }) => error !== undefined)
   if (failed)
@@ -93,6 +87,7 @@ function withRestored(app: HostedApp): AppState {
   return {
     generation,
     versions: versionsToRestore(restored),
+    restoredSecrets: restored.restoredSecrets,
     secrets: { ...restored.secrets, ...state.secrets },
   }
 }
@@ -172,17 +167,39 @@ export async function activated(app: HostedApp, state: AppState): Promise<AppSta
     // Reseal it, so that it no longer needs a `previous:` secret.
     if (!(await app.records.swap('restored', version, restored)))
       throw deployFailed('a restore came first; retry')
-    const secrets = { ...restored.secrets, ...state.secrets }
-    for (const name of (await app.contents.manifest(content)).generatedSecrets) {
-      const old = restored.secrets[name]
-      const interim = secrets[name]
-      if (old === undefined || interim === undefined || interim.endsWith(old)) continue
-      secrets[name] = old
-      secrets[`${name}_BEFORE_RESTORE_${version}`] = interim // the app may have encrypted data with it meanwhile
-    }
-    return await withVersion(app, { ...state, secrets, activatedRestore: version + 1 }, content)
+    const { generatedSecrets } = await app.contents.manifest(content)
+    const merged = mergeSecrets(state.secrets, restored.secrets, generatedSecrets)
+    const secrets = mergeSecrets(merged, restored.restoredSecrets ?? {}, generatedSecrets)
+    const next = { ...state, secrets, restoredSecrets: undefined, activatedRestore: version + 1 }
+    return await withVersion(app, next, content)
   }
   throw deployFailed('no deployment of this app was restored')
+}
+
+/** A generated secret that a restored one displaces gets another name, because data may be encrypted with it too. */
+function mergeSecrets(own: AppSecrets, restored: AppSecrets, generated: readonly string[]): AppSecrets {
+  const secrets = { ...restored, ...own }
+  for (const name of generated) {
+    const [old, interim] = [restored[name], own[name]]
+    if (old === undefined || interim === undefined || interim.endsWith(old)) continue
+    let number = 1
+    while (`${name}_BEFORE_RESTORE_${number}` in secrets) number++
+    Object.assign(secrets, { [name]: old, [`${name}_BEFORE_RESTORE_${number}`]: interim })
+  }
+  return secrets
+}
+
+/** Backups hold only an app's state. So until activation, it carries the secrets that the restored data needs. */
+export async function keepRestoredSecrets(app: HostedApp): Promise<void> {
+  const { version, value: state } = app.records.get<AppState>('state')
+  const restored = restoredOf(app)
+  const restoredSecrets = restored?.restoredSecrets ?? restored?.secrets
+  if (
+    state?.current !== undefined &&
+    app.awaitsActivation &&
+    !isDeepStrictEqual(state.restoredSecrets, restoredSecrets)
+  )
+    await app.records.swap('state', version, { ...state, restoredSecrets })
 }
 
 export function withSecret(

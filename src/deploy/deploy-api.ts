@@ -2,7 +2,15 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { z } from 'zod'
 import { DebrosError, errorMessage } from '../base/index.ts'
-import { activated, restoredOf, rolledBack, switchTo, withSecret, withVersion } from './changes.ts'
+import {
+  activated,
+  keepRestoredSecrets,
+  restoredOf,
+  rolledBack,
+  switchTo,
+  withSecret,
+  withVersion,
+} from './changes.ts'
 import {
   CHUNK_HASHES,
   CONTENT,
@@ -96,6 +104,8 @@ export async function serveDeployCall(
     // Check the restored key generation too, so that a restore does not make revoked keys valid again.
     if (isRetired || generation < Math.max(app.state.generation, restoredOf(app)?.generation ?? 0))
       throw new DebrosError('AUTH_INVALID', 'this deploy key was revoked')
+    await keepRestoredSecrets(app) // or the background job would conflict with this call's change
+    await app.sync()
     send(200, await HANDLERS[name as keyof Handlers](app, body, generation)) // checked above
   } catch (error) {
     const {
@@ -103,7 +113,11 @@ export async function serveDeployCall(
       outcome = 'unknown',
       retryable = false,
     } = error instanceof DebrosError ? error : {}
-    send(code === 'AUTH_INVALID' ? 401 : retryable ? 503 : 422, { error: errorMessage(error), code, outcome })
+    send(code === 'AUTH_INVALID' ? 401 : retryable || code === 'CLUSTER_SECRET_WRONG' ? 503 : 422, {
+      error: errorMessage(error),
+      code,
+      outcome,
+    })
   }
 }
 

@@ -68,11 +68,9 @@ export class HostedApp {
     const { version, value: restored } = this.records.get<AppState>('restored')
     const { current, secrets, activatedRestore } = this.state
     if (restored === undefined || activatedRestore === version) return false
+    const needed = restored.restoredSecrets ?? restored.secrets
     const generated = this.live?.manifest.generatedSecrets ?? []
-    return (
-      current === undefined ||
-      generated.some((name) => !secrets[name]?.endsWith(restored.secrets[name] ?? ''))
-    )
+    return current === undefined || generated.some((name) => !secrets[name]?.endsWith(needed[name] ?? ''))
   }
 
   /** How often the server code's API key was revoked. */
@@ -174,6 +172,12 @@ export class HostedApp {
     if (content === undefined || idOf(state) === this.#live?.id) return
     const manifest = await this.contents.manifest(content)
     this.#providerOf(manifest)
+    // Code that is deployed with a leaked key could read the secret that is to replace it.
+    await this.node.secretWatch.check({ rereads: true })
+    if (this.node.secretWatch.isRotating)
+      throw deployFailed(
+        'this node has a "next:" secret; first run "debros cluster rotate-secret", or remove it',
+      )
     this.dropPrepared()
     const release = this.#start(manifest, state)
     this.#prepared = { id: idOf(state), release, untilMs: performance.now() + PREPARED_MS }

@@ -10,10 +10,6 @@ const QUICK_MS = 3_000
 
 const CALLS = {
   ping: (app: HostedApp, _: null) => app.node.cluster.ready && app.hasSecret,
-  isRotating: async ({ node: { secretWatch } }: HostedApp, _: null) => {
-    await secretWatch.check({ rereads: true })
-    return secretWatch.isRotating
-  },
   clock: (_app: HostedApp, _: null) => Date.now(),
   health: (app: HostedApp, _: null) => app.health,
   challenge: (app: HostedApp, { host, token }: { readonly host: string; readonly token: string }) =>

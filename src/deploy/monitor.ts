@@ -4,8 +4,9 @@ import type { HostedApp } from './hosted-app.ts'
 import { callMembers } from './members.ts'
 import { lastRunOf } from './schedules.ts'
 
+/** For nodes of 0.3.0, which are no evidence that the app is up. */
 const UNKNOWN: AppHealth = {
-  state: 'degraded',
+  state: 'down',
   problems: [{ kind: 'process', text: 'does not report its health; upgrade that node' }],
 }
 

@@ -130,8 +130,8 @@ export async function runSchedule(
     if (app.state.schedulesAddedMs?.[name] !== addedMs) return progress
     let process: AppProcess | undefined
     try {
-      process = await live.spawn(signal)
       const { revocations } = app
+      process = await live.spawn(signal)
       const error = await process.tick({ cron: schedule.cron, scheduledTime }, lock)
       if (error !== undefined) await app.sync()
       // It is not the code's fault if its API key was revoked, so that is retried like a crash.

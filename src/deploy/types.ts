@@ -50,6 +50,8 @@ export interface AppSite {
   readonly url: string
 }
 
+export type AppSecrets = Readonly<Record<string, string>>
+
 export interface AppVersion {
   readonly number: number
   readonly timeMs: number
@@ -70,7 +72,9 @@ export interface AppState {
   readonly activatedRestore?: number
   /** The retained versions, oldest first. */
   readonly versions: readonly AppVersion[]
-  readonly secrets: Readonly<Record<string, string>>
+  readonly secrets: AppSecrets
+  /** Those of a restore that awaits activation. The code does not get them. */
+  readonly restoredSecrets?: AppSecrets | undefined
   /** When each current schedule was last added, by name. It has no earlier ticks. Lacks those that 0.3.0 added. */
   readonly schedulesAddedMs?: Readonly<Record<string, number | undefined>>
 }

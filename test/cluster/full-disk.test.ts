@@ -84,7 +84,8 @@ const findings = async (node: DebrosNode) =>
   diagnose(await node.cluster.checkups())
     .map(({ problem }) => problem)
     .join('\n')
-const insert = (node: DebrosNode) => node.database.transaction([`INSERT INTO t VALUES (randomblob(${MIB}))`])
+const insert = (node: DebrosNode, options = {}) =>
+  node.database.transaction([`INSERT INTO t VALUES (randomblob(${MIB}))`], options)
 const count = async (node: DebrosNode) => (await node.database.query('SELECT count(*) FROM t')).values[0][0]
 
 describe.skipIf(spawnSync('unshare', mount()).status !== 0)('full disk (needs unshare)', () => {
@@ -254,7 +255,8 @@ describe.skipIf(spawnSync('unshare', mount()).status !== 0)('full disk (needs un
         node.database.transaction([insertMany(3_000, 1e6)], { timeoutMs: 200_000 }),
       ).rejects.toMatchObject(FULL)
       const [restarted] = await restart()
-      await expect.poll(() => insert(restarted), SLOWLY).toBeDefined()
+      // An attempt that times out behind the replay may still be applied.
+      await expect.poll(() => insert(restarted, { requestId: 'once' }), SLOWLY).toBeDefined()
       expect(await count(restarted)).toBe(1)
     },
   )

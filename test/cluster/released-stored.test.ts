@@ -26,7 +26,7 @@ const RELEASED = join(import.meta.dirname, '../fixtures/released')
 /** `0719c321/stored` and so on. */
 const FIXTURES = readdirSync(RELEASED, { recursive: true })
   .map(String)
-  .filter((path) => path.endsWith('.tar.gz'))
+  .filter((path) => /stored.*\.tar\.gz$/.test(path))
   .map((path) => path.replace(/\.tar\.gz$/, ''))
 
 async function started(options: NodeOptions): Promise<DebrosNode> {

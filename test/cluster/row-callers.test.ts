@@ -58,13 +58,7 @@ const OPEN = new Set([
   'sql/from-device',
   'batch/describe', // names columns, but no rows
   'batch/abandon', // needs the caller's own handle
-  ...[
-    'GET /metrics',
-    'POST /v1/auth/token',
-    'GET /v1/auth/whoami',
-    'GET /v1/network/status',
-    'GET /v1/network/peers',
-  ],
+  ...['POST /v1/auth/token', 'GET /v1/auth/whoami', 'GET /v1/network/status'],
   ...['GET /v1/pubsub/topics', 'session', 'topics', 'pubsub/topics', 'pubsub/update', 'ping', 'whoami'],
   'namespaces', // only lists those that the caller administers
   'upload', // only stores bytes; the method that it then calls authorizes them

@@ -109,6 +109,14 @@ test(
     const interim = read(await node.visit('/api'))
     expect(await debros('restore full.tar.gz --replace --yes')).toContain('exit 0')
     expect(await debros('deploy list')).toContain('awaits "debros deploy activate"')
+
+    // The cluster is lost again before the activation.
+    await debros('backup --all second.tar.gz')
+    await node.stop()
+    await node.wipe()
+    node.start()
+    await soon(() => node.probe()).toBe('200 ready')
+    expect(await debros('restore second.tar.gz --yes')).toContain('exit 0')
     expect(await debros('deploy activate')).toContain('exit 0')
     expect(read(await node.visit('/api'))).toEqual({ ...read(secrets), AUTH_BEFORE_RESTORE_1: interim.AUTH })
     expect(await debros('deploy list')).not.toContain('activate')

@@ -94,7 +94,7 @@ test(
     expect(await debros('cluster rotate-secret')).toMatch(/exit 1.*node3 differs/s)
     writeFileSync(third.secretFile, `${SECRET} next:${OTHER}`)
 
-    expect(await debros('deploy')).toMatch(/exit 1.*rotate-secret/s)
+    expect(await debros('deploy secret rotate AUTH')).toMatch(/exit 1.*rotate-secret/s)
 
     let output: string | undefined
     void debros('cluster rotate-secret', { node: second }).then((printed) => {

@@ -97,7 +97,7 @@ export class DeployClient {
       if (performance.now() > untilMs) throw deployFailed(message)
       if (attempt === 3) this.#io.error(`Retrying: ${message}`)
       // A node that is cut off or misconfigured still accepts connections, so Node would not try another by itself.
-      if (!environmentProxy())
+      if (!environmentProxy() && !this.#io.env.NODE_USE_ENV_PROXY)
         this.#fetch = createTlsFetch({ insecure: false, lookup: lookupFrom(++this.#failures) })
       await sleep(RETRY_MS)
     }

@@ -135,11 +135,12 @@ export class ClusterSecret {
     try {
       await this.#readStored()
       const stored = this.#stored
-      const given = this.#given?.previous ?? []
+      const given = this.#given?.previous.filter((one) => one !== current) ?? []
       if (stored?.current === current && given.every((one) => stored.previous.includes(one))) return true
       if (stored !== undefined && other === 'stays') return false
       // Retired secrets stay in the file: they open older backups, and expose a stale setting at the next start.
-      const retired = other === 'retired' ? [stored?.current, this.#given?.current] : []
+      const retired =
+        other === 'retired' && stored?.current !== current ? [stored?.current, this.#given?.current] : []
       const previous = new Set(
         [...retired, ...given, ...(stored?.previous ?? [])].flatMap((one) => one ?? []),
       )

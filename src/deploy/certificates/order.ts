@@ -117,10 +117,9 @@ function orderAfter(
   if (error instanceof OrderRejected || error instanceof WrongCertificate) return undefined
   const isFinal = error instanceof AcmeError && error.isFinal
   if (!order.isFinalized) return isFinal || nowMs >= order.sinceMs + ABANDON_MS ? undefined : order
-  if (!isFinal) return order
-  // A certificate may exist, so only a lasting rejection counts.
+  // A certificate may exist, so only a lasting failure counts.
   const { rejectedMs = nowMs } = order
-  const patienceMs = old ? Math.min(ABANDON_MS, lifetimeMsOf(old) / 24) : ABANDON_FIRST_MS
+  const patienceMs = isFinal && !old ? ABANDON_FIRST_MS : Math.min(ABANDON_MS, lifetimeMsOf(old) / 24)
   return nowMs < rejectedMs + patienceMs ? { ...order, rejectedMs } : undefined
 }
 

@@ -19,6 +19,8 @@ interface Fingerprints {
   readonly configured?: string | undefined
   readonly next?: string | undefined
   readonly known?: readonly string[]
+  /** The records that none of them decrypts. */
+  readonly unreadable?: readonly string[]
 }
 
 type MemberFingerprints = Fingerprints & { readonly id: string; readonly error?: string }
@@ -123,11 +125,10 @@ export class SecretChanges {
     const { secret, selfId } = this.#components
     if (secret.value !== undefined && unreadable.length === 0)
       throw refused(`${selfId} can decrypt everything`)
-    const own = secret.known.map(fingerprintOf)
-    const richer = idsOf(members, ({ known = [] }) => known.some((one) => !own.includes(one)))
+    const richer = idsOf(members, (member) => unreadable.some((one) => !member.unreadable?.includes(one)))
     if (richer.length > 0)
       throw refused(
-        `a secret on ${richer.join(', ')} may decrypt more. Give all nodes the same "previous:" lines`,
+        `a secret on ${richer.join(', ')} decrypts more. Give all nodes the same "previous:" lines`,
       )
     if (isConfirmed) return
     const list = unreadable.join('; ') || 'none'
@@ -154,14 +155,18 @@ export class SecretChanges {
   }
 
   async #fingerprints(): Promise<Fingerprints> {
-    const { catchUp, secret, secretWatch } = this.#components
+    const { catchUp, deployments, secret, secretWatch } = this.#components
     await catchUp.applied(LIMITS)
     await secretWatch.check()
     await secret.reload()
     const [current, configured, next] = [secret.value, secret.configured, secret.next].map(
       (one) => one && fingerprintOf(one),
     )
-    return { current, configured, next, known: secret.known.map(fingerprintOf) }
+    const { records } = await deployments.sealedState()
+    const unreadable = records
+      .filter((record) => unsealRecord(secret.known, record) === undefined)
+      .map(describe)
+    return { current, configured, next, unreadable, known: secret.known.map(fingerprintOf) }
   }
 }
 

@@ -111,7 +111,7 @@ export class SecretWatch extends BackgroundJob {
     if (!isCurrent && found !== undefined && secret.isRetired(found)) return
     secret.use(found, { isShared: isCurrent && !fingerprint?.isRotated })
     if (found !== this.#announced) await this.#announce(found)
-    this.#checkedIndex = applied
+    this.#checkedIndex = found === this.#announced ? applied : -1
     if (!isCurrent) return
     // Versions before the fingerprint cannot read a file with retired secrets.
     if (found !== this.#kept) await secret.keep(fingerprint ? 'retired' : 'replaced')

@@ -273,7 +273,7 @@ test.for(['new', 'order', 'authz', 'finalize', 'cert'])(
 
 test.for([
   [404, 20 * MINUTE_MS],
-  [503, 2 * DAY_MS],
+  [503, 20 * HOUR_MS],
 ])('certificates - a finalized order survives status %i', async ([status, ms]) => {
   const { ca, visit } = simulate()
   ca.intercept = (resource) => resource === 'cert' && { status }
@@ -285,7 +285,7 @@ test.for([
   expect([(await visit()).problems(), ca.orders.length]).toEqual(['', 1])
 })
 
-test.for([404, 200])(
+test.for([404, 200, 500])(
   'certificates - lost ones (status %i) do not let a short-lived one expire',
   async (status) => {
     const { ca, start } = simulate()

@@ -23,7 +23,9 @@ data:
     {{- end }}
   {{- end }}
   {{- $admin := dict "username" "admin" "password" (randAlphaNum 32) "perms" (list "all") }}
-  {{- $metrics := dict "username" "metrics" "password" (randAlphaNum 32) "perms" (list "metrics") }}
+  {{- /* 0.3.0 does not start with a permission that it does not know. */}}
+  {{- $scrape := eq (toString (.Values.image.tag | default .Chart.AppVersion)) "0.3.0" | ternary "status" "metrics" }}
+  {{- $metrics := dict "username" "metrics" "password" (randAlphaNum 32) "perms" (list $scrape) }}
   {{- $probes := dict "username" "*" "perms" (list "ready") }}
   admin-password: {{ b64enc $admin.password }}
   auth.json: {{ list $admin $metrics $probes | toJson | b64enc }}
