@@ -198,7 +198,7 @@ for (const one of SCREENS)
       await shows('The rule for insert on teams')
       await press('Close')
       await press('Deployments', 'link')
-      await shows(/1 live.*succeeded.*BETTER_AUTH_SECRETS/s)
+      await shows(/The app is (?:healthy|degraded).*1 live.*succeeded.*BETTER_AUTH_SECRETS/s)
       const line = `${MARKUP} ${one.width} ${one.colorScheme}`
       await fetch(`${board.site}/api/log`, { method: 'POST', body: line })
       await shows(line, region('Live log'))
