@@ -191,6 +191,12 @@ describe('libSQL', { timeout: TIMEOUT_MS }, () => {
     await expectAda()
   })
 
+  test('Go: no write vanishes after a deferred key has failed a COMMIT', async ({ skip }) => {
+    skip(spawnSync('go', ['version']).status !== 0, 'needs Go')
+    await database.run(['go', '-C', 'go', 'run', './deferred'])
+    expect(await database.rows('SELECT id FROM t')).toEqual([[2]])
+  })
+
   test.each(['turso', 'd1'])('a dump in the format of %s can be imported and used', async (source) => {
     await database.restore(`dump-${source}.sql`)
     await database.restore(`dump-${source}.sql`, '--replace')

@@ -134,7 +134,12 @@ class HranaSocket {
       case 'close_sql':
         return this.#texts.handle(request)
       case 'open_stream':
-        add(this.#streams, request.stream_id, { stream: new Stream(), tail: Promise.resolve() }, 'stream')
+        add(
+          this.#streams,
+          request.stream_id,
+          { stream: this.#newStream(), tail: Promise.resolve() },
+          'stream',
+        )
         return { type }
       case 'close_stream':
         await this.#closeStream(request.stream_id)
@@ -177,6 +182,13 @@ class HranaSocket {
     })
     queue.tail = tail
     return response
+  }
+
+  #newStream(): Stream {
+    const stream = new Stream()
+    // Go's database/sql does. Other clients may fix a deferred violation and commit again, as in SQLite.
+    stream.forgetsFailedCommit = /^Go-http-client\//.test(this.#call.request.headers['user-agent'] ?? '')
+    return stream
   }
 
   async #closeStream(id: number): Promise<void> {

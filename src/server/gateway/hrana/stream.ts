@@ -57,6 +57,8 @@ export class Stream {
   hasEffects = false
   /** Whether the stream ends after one request, although its client has not closed it. */
   isSingleUse = false
+  /** Whether the client takes any failed COMMIT for the end of its transaction, and goes on using the stream. */
+  forgetsFailedCommit = false
   #batches = 0
   /** Whether a transaction began during the current HTTP request. */
   #hasBegun = false
@@ -146,7 +148,12 @@ export class Stream {
       this.state = { session: response.state, transaction: response.transaction }
       // Go's pool reuses a connection after a failed COMMIT, and its next writes would vanish with the transaction.
       const [first] = response.results
-      if (only === 'commit' && first?.kind === 'error' && first.message.startsWith(LOSSY_REBUILD)) {
+      const isForgotten = this.forgetsFailedCommit && hasDraft(response.transaction)
+      if (
+        only === 'commit' &&
+        first?.kind === 'error' &&
+        (isForgotten || first.message.startsWith(LOSSY_REBUILD))
+      ) {
         await this.close(call)
         const message = `COMMIT has failed, so send ROLLBACK: ${first.message}`
         this.state = { session, transaction: abortedHandle({ code: 'SQLITE_ABORT', message }) }
