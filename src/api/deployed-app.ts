@@ -66,6 +66,8 @@ export interface AppOverview {
   /** Of the app and its console. Nodes of 0.3.0 send neither this nor the health. */
   readonly certificates?: readonly AppCertificate[]
   readonly health?: AppHealth
+  /** The cluster's feature level. Nodes of 0.3.0 do not send it. */
+  readonly featureLevel?: number
   /** Whether a restored deployment awaits activation. */
   readonly isRestored: boolean
 }

@@ -1,4 +1,5 @@
 /** Routes a request for an app's host to its files or its server code. A request is never sent twice. */
+
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http'
 import { unescape as decodePath } from 'node:querystring'
 import { PassThrough } from 'node:stream'
@@ -7,6 +8,7 @@ import { proxiedAddress, rowCallerOf } from '../api/access/index.ts'
 import { errorMessage, hasErrorCode } from '../base/index.ts'
 import { CALLER_LEFT, unlessLate } from '../server/http/index.ts'
 import type { AppProcess } from './app-process.ts'
+import { hasServer } from './format/index.ts'
 import type { HostedApp } from './hosted-app.ts'
 import { CALLER_HEADER } from './process/index.ts'
 import type { AppRelease } from './release.ts'
@@ -68,7 +70,7 @@ export async function serveApp(app: HostedApp, exchange: AppExchange): Promise<v
     respondPlain(response.setTimeout(IDLE_MS), 504, 'the request timed out; its outcome is unknown'),
   )
   const { manifest } = live
-  const routes = manifest.server === undefined ? [] : manifest.routes
+  const routes = hasServer(manifest) ? manifest.routes : []
   const isRouted = routes.some((route) => route !== '/' && `${path}/`.startsWith(route.replace(/\/?$/, '/')))
   const rendersPages = routes.includes('/')
   if (

@@ -25,6 +25,7 @@ export function monitorOf(app: HostedApp): AppMonitor {
         certificateExpiresMs: expiries[0]?.expiresMs,
         certificates: expiries,
         health,
+        featureLevel: app.node.featureLevel.inForce,
         isRestored: app.awaitsActivation,
       }
     },

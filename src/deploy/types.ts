@@ -19,6 +19,7 @@ export interface HostingNode {
     readonly isRotating: boolean
     check(options?: { readonly rereads: boolean }): Promise<void>
   }
+  readonly featureLevel: { readonly inForce: number }
   readonly stopping: AbortSignal
   readonly router: Pick<Router, 'hasLostLeader'>
   readonly guard: { readonly stuck: object | undefined }

@@ -5,30 +5,16 @@
 import { Cron } from 'croner'
 import { z } from 'zod'
 import { DebrosError, errorMessage } from '../../base/index.ts'
-
-const MIB = 1024 * 1024
-
-export const DEPLOY_LIMITS = {
-  chunkBytes: MIB,
-  files: 20_000,
-  bytes: 1024 * MIB,
-  serverBytes: 64 * MIB,
-  manifestBytes: 16 * MIB,
-  secretsBytes: 256 * 1024,
-  versions: 10,
-  schedules: 20,
-} as const
+import { CODE_TREE } from './code-tree.ts'
+import { CONTENT, type Content, DEPLOY_LIMITS } from './content.ts'
+import { SITE_RULES } from './site-rules.ts'
 
 /** Paths that are reserved for the gateway, even on an app's host name. */
 export const RESERVED_PATH =
   /^\/(?:v[123](?:-protobuf)?|health|status|metrics|console|\.well-known\/acme-challenge)(?:\/|$)/
 
 export const SECRET_NAME = z.string().regex(/^[A-Z][A-Z0-9_]{0,99}$/, 'must be like SMTP_URL')
-export const CHUNK_HASHES = z.array(z.string().regex(/^[0-9a-f]{64}$/))
-
-/** A file's size and chunk hashes. All chunks but the last are full-sized. */
-export const CONTENT = z.strictObject({ size: z.int().min(0), chunks: CHUNK_HASHES })
-export type Content = z.output<typeof CONTENT>
+export const HEALTH_PATH = z.string().regex(/^\/[!-~]*$/, 'must be a path, such as /healthz')
 
 const SCHEDULE = z.strictObject({ cron: z.string().max(200), timezone: z.string().default('UTC') })
 export type AppSchedule = z.output<typeof SCHEDULE>
@@ -69,30 +55,54 @@ export const APP_SETTINGS = {
   memoryMiB: z.int().min(192).max(16_384).default(512),
 }
 
+/** Fields that 0.3.0 lacks have no defaults, because a node rejects a manifest that parsing changes. */
 export const MANIFEST = z
   .strictObject({
     ...APP_SETTINGS,
     files: z.record(
       z.string().startsWith('/'),
-      CONTENT.extend({ type: z.string().regex(/^[ -~]+$/), gzip: CONTENT.optional() }),
+      CONTENT.extend({
+        type: z.string().regex(/^[ -~]+$/),
+        gzip: CONTENT.optional(),
+        br: CONTENT.optional(),
+      }),
     ),
     server: CONTENT.refine(({ size }) => size <= DEPLOY_LIMITS.serverBytes, 'exceeds 64 MiB').optional(),
+    /** Instead of `server`. Its entry starts a Node server, or exports `fetch`. */
+    code: CODE_TREE.optional(),
+    /** A module that exports `scheduled`, if the server does not. */
+    scheduler: CODE_TREE.optional(),
+    /** What to request before the switch to this deployment. */
+    health: HEALTH_PATH.optional(),
+    site: SITE_RULES.optional(),
   })
-  .superRefine(({ files, server, schedules }, context) => {
+  .superRefine(({ files, server, code, scheduler, schedules }, context) => {
     const all = Object.entries(files)
     if (all.length > DEPLOY_LIMITS.files) context.addIssue(`there are more than ${DEPLOY_LIMITS.files} files`)
     if (all.reduce((sum, [, { size }]) => sum + size, 0) > DEPLOY_LIMITS.bytes)
       context.addIssue('the files exceed 1 GiB')
     const [hidden] = all.find(([path]) => RESERVED_PATH.test(path)) ?? []
     if (hidden !== undefined) context.addIssue(`the path of the file ${hidden} belongs to the gateway`)
-    if (server === undefined && schedules.length > 0) context.addIssue('schedules need a "server"')
+    if (server && code) context.addIssue('there are two servers')
+    if (!(server || code || scheduler) && schedules.length > 0) context.addIssue('schedules need a "server"')
   })
 export type Manifest = z.output<typeof MANIFEST>
 
-export function deployedContents({ files, server }: Manifest): Content[] {
-  return [server, ...Object.values(files).flatMap((file) => [file, file.gzip])].filter(
-    (one) => one !== undefined,
-  )
+export function deployedContents({ files, server, code, scheduler }: Manifest): Content[] {
+  return [
+    server,
+    ...[code, scheduler].flatMap((tree) => Object.values(tree?.files ?? {})),
+    ...Object.values(files).flatMap((file) => [file, file.gzip, file.br]),
+  ].filter((one) => one !== undefined)
+}
+
+export function hasServer({ server, code }: Manifest): boolean {
+  return server !== undefined || code !== undefined
+}
+
+/** Whether nodes of 0.3.0 would misread the manifest, and delete chunks that it needs. */
+export function needsLevel7({ files, code, scheduler, health, site }: Manifest): boolean {
+  return Boolean(code || scheduler || health || site) || Object.values(files).some(({ br }) => br)
 }
 
 export function deployFailed(message: string): DebrosError {

@@ -1,7 +1,7 @@
 /** The calls of `debros deploy`: `POST /v1/deploy/APP/CALL`, with a deploy key as the bearer token. */
 
 import type { AppCertificate, AppLogLine, AppLogPage, AppOverview, ScheduleRun } from '../../api/index.ts'
-import type { Content } from './manifest.ts'
+import type { Content } from './content.ts'
 
 export type { AppLogLine, AppOverview, ScheduleRun }
 

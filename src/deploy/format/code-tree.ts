@@ -1,0 +1,34 @@
+/** Server code with all that it imports, which a node unpacks into a process's folder. */
+import { dirname } from 'node:path/posix'
+import { z } from 'zod'
+import { CONTENT, DEPLOY_LIMITS } from './content.ts'
+
+/** Relative to the tree's root, which it cannot leave. */
+const PATH = z
+  .string()
+  .max(2_000)
+  .refine(
+    (path) => path.split('/').every((name) => !/^\.{0,2}$|[\\\0]/.test(name)),
+    'must be a normalized relative path',
+  )
+
+export const CODE_TREE = z
+  .strictObject({
+    entry: PATH,
+    /** The working directory, if it is not the root. */
+    cwd: PATH.optional(),
+    files: z.record(PATH, CONTENT),
+    /** Symlinks. Their targets are relative to the root, too. */
+    links: z.record(PATH, PATH),
+  })
+  .superRefine(({ entry, files, links }, context) => {
+    const paths = new Set([...Object.keys(files), ...Object.keys(links)])
+    if (paths.size > DEPLOY_LIMITS.codeFiles) context.addIssue(`has over ${DEPLOY_LIMITS.codeFiles} files`)
+    if (Object.values(files).reduce((sum, { size }) => sum + size, 0) > DEPLOY_LIMITS.codeBytes)
+      context.addIssue('exceeds 512 MiB')
+    if (!Object.hasOwn(files, entry)) context.addIssue(`lacks its entry, ${entry}`)
+    for (const path of paths)
+      for (let parent = dirname(path); parent !== dirname(parent); parent = dirname(parent))
+        if (paths.has(parent)) return context.addIssue(`has ${path}, but ${parent} is not a folder`)
+  })
+export type CodeTree = z.output<typeof CODE_TREE>
