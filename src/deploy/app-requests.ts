@@ -88,10 +88,15 @@ async function forward(
   { request, response, ip }: AppExchange,
 ): Promise<void> {
   if (!app.node.cluster.ready) return respondPlain(response, 503, 'this node has not reached the cluster yet')
-  const { url } = app.site
-  const [scheme, host] = url.split('://')
+  const { protocol, host, port } = new URL(app.site.url)
   const headers = without(request.headers, (name) => TRUSTED.test(name))
-  Object.assign(headers, { host, 'x-forwarded-for': ip, 'x-forwarded-proto': scheme })
+  Object.assign(headers, {
+    host,
+    'x-forwarded-for': ip,
+    'x-forwarded-proto': protocol.slice(0, -1),
+    'x-forwarded-host': host,
+    'x-forwarded-port': port || (protocol === 'https:' ? '443' : '80'),
+  })
   const token = /^Bearer ([\w-]+\.[\w-]+\.[\w-]+)$/i.exec(headers.authorization ?? '')?.[1]
   const caller = token && (await callerOf(app, token, ip))
   if (caller) headers[CALLER_HEADER] = Buffer.from(JSON.stringify(caller)).toString('base64')
@@ -111,7 +116,7 @@ async function forward(
   // connection.
   const body = hasBody ? request.pipe(new PassThrough()) : null
   process.connections.dispatch(
-    { method, path: url + request.url, headers, body, idempotent: false },
+    { method, path: request.url ?? '/', headers, body, idempotent: false },
     relayTo(response, app, process),
   )
 }
