@@ -11,7 +11,7 @@ import {
   type Manifest,
   parseAs,
 } from '../../deploy/format/index.ts'
-import { PROJECT_FILE, type Project } from './project.ts'
+import { PROJECT_FILE, type Project, publicFoldersOf } from './project.ts'
 
 const COMPRESSIBLE = /^text\/|json|xml|wasm|font\/[ot]tf/
 const COMPRESS_BYTES_MIN = 1_024
@@ -23,10 +23,11 @@ export interface AppPackage {
 }
 
 export async function packageOf(project: Project): Promise<AppPackage> {
-  const { routes, schedules, login, generatedSecrets, memoryMiB, files: root, server } = project
+  const { routes, schedules, login, generatedSecrets, memoryMiB, server } = project
+  const root = publicFoldersOf(project)[0]?.folder
   // @ts-expect-error: the package has no types
   const { default: mime } = await import('mime')
-  checkPaths(project)
+  checkPaths(root, server)
   const chunks = new Map<string, Buffer>()
   const add = (data: Buffer): Content => {
     const content: Content = { size: data.length, chunks: [] }
@@ -65,7 +66,7 @@ export async function packageOf(project: Project): Promise<AppPackage> {
   return { manifest: add(Buffer.from(JSON.stringify(parseAs(MANIFEST, 'the deployment', manifest)))), chunks }
 }
 
-function checkPaths({ files, server }: Project): void {
+function checkPaths(files?: string, server?: string): void {
   if (files !== undefined && !statSync(files, { throwIfNoEntry: false })?.isDirectory())
     throw deployFailed(`${files} is not a folder; build the app first`)
   if (server !== undefined && !statSync(server, { throwIfNoEntry: false })?.isFile())

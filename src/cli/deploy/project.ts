@@ -2,21 +2,43 @@
 import { existsSync } from 'node:fs'
 import { z } from 'zod'
 import { errorMessage, isNamespace, parseWrittenJson } from '../../base/index.ts'
-import { APP_SETTINGS, deployFailed, parseAs } from '../../deploy/format/index.ts'
+import { APP_SETTINGS, deployFailed, HEALTH_PATH, parseAs } from '../../deploy/format/index.ts'
 import { readGivenText } from '../option-values.ts'
 
 export const PROJECT_FILE = 'debros.json'
 
+const PATH = z.string().min(1)
+const URL_PREFIX = z.string().startsWith('/')
+
 const PROJECT = z.strictObject({
   namespace: z.string().refine(isNamespace, 'is not a namespace'),
   url: z.url().optional(),
-  files: z.string().optional(),
-  server: z.string().optional(),
+  files: z.union([PATH, z.record(URL_PREFIX, z.union([PATH, z.array(PATH)]))]).optional(),
+  immutable: z.array(URL_PREFIX).optional(),
+  server: PATH.optional(),
+  entry: PATH.optional(),
+  args: z.array(z.string()).optional(),
+  include: z.array(PATH).optional(),
+  scheduler: PATH.optional(),
+  health: z.union([HEALTH_PATH, z.literal(false)]).optional(),
   migrations: z.string().optional(),
   devPort: z.int().min(1_024).max(65_000).default(5_173),
   ...APP_SETTINGS,
+  // The default depends on whether `server` is a folder, which is known only after the build.
+  routes: APP_SETTINGS.routes.unwrap().optional(),
 })
 export type Project = z.output<typeof PROJECT>
+/** `debros.json` as it is written. */
+export type ProjectFile = z.input<typeof PROJECT>
+
+/** The folders of static files, each with the URL prefix that it is served at. */
+export function publicFoldersOf({
+  files = {},
+}: Project): { readonly prefix: string; readonly folder: string }[] {
+  return Object.entries(typeof files === 'string' ? { '/': files } : files).flatMap(([prefix, folders]) =>
+    [folders].flat().map((folder) => ({ prefix, folder })),
+  )
+}
 
 export function readProject(): Project {
   if (!existsSync(PROJECT_FILE))

@@ -15,6 +15,8 @@ const PATH = z
 export const CODE_TREE = z
   .strictObject({
     entry: PATH,
+    /** The entry's command-line arguments. */
+    args: z.array(z.string().max(2_000)).max(100).optional(),
     /** The working directory, if it is not the root. */
     cwd: PATH.optional(),
     files: z.record(PATH, CONTENT),
