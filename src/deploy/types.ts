@@ -47,8 +47,10 @@ export interface HostingInit {
 /** An app that the operator has configured this node to host. */
 export interface AppSite {
   readonly namespace: string
-  /** The origin at which the app is served. */
+  /** The app's primary origin. */
   readonly url: string
+  /** Its further origins, each with a host name of its own. */
+  readonly aliases?: readonly string[]
 }
 
 export type AppSecrets = Readonly<Record<string, string>>

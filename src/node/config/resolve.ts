@@ -1,5 +1,6 @@
 import { formatDuration, formatHostPort, type HostPort, hostKind } from '../../base/index.ts'
-import { dialAddressOf, isLoopbackHost, parseAppSite, parseHostOptionalPort } from './addresses.ts'
+import { dialAddressOf, isLoopbackHost, parseHostOptionalPort } from './addresses.ts'
+import { appProblems, appSettings } from './apps.ts'
 import { NO_DOCUMENT, readDocument } from './document.ts'
 import { type Layered, type LayeredValues, resolveLayers } from './layers.ts'
 import { ConfigError, type Problem } from './problems.ts'
@@ -92,27 +93,6 @@ function socksProxy(values: LayeredValues): NodeConfig['node']['socksProxy'] {
   if (isDisabled === true) return undefined
   if (address !== '') return { address, optional: false }
   return isDisabled === false ? { address: ANYONE_PROXY, optional: true } : undefined
-}
-
-function appSettings(values: LayeredValues): NodeConfig['apps'] {
-  const sites = values.get('gateway.apps').flatMap((text) => parseAppSite(text) ?? [])
-  const redirectsHttp = sites.length > 0 && values.get('gateway.listen_addr') === undefined
-  const orders = redirectsHttp && values.get('gateway.tls_cert_file') === undefined
-  return { sites, redirectsHttp, acmeDirectory: orders ? values.get('gateway.acme_directory') : undefined }
-}
-
-function appProblems({ sites, redirectsHttp, acmeDirectory }: NodeConfig['apps']): Problem[] {
-  const hostOf = (url: string): string => new URL(url).hostname
-  return sites.flatMap(({ namespace, url }, at) => {
-    const problem = (message: string): Problem => ({ path: 'gateway.apps', message })
-    if (
-      sites.slice(0, at).some((other) => other.namespace === namespace || hostOf(other.url) === hostOf(url))
-    )
-      return problem('each app needs a namespace and a host name of its own')
-    const isPublic = /\.(?!localhost$)[a-z][\w-]*$/.test(hostOf(url))
-    const fits = url === `https://${hostOf(url)}` && (isPublic || acmeDirectory === undefined)
-    return redirectsHttp && !fits ? problem(`${url} cannot have automatic HTTPS; set --gateway-addr`) : []
-  })
 }
 
 function nodeGateway(

@@ -95,7 +95,11 @@ export interface NodeConfig {
   /** The gateway's settings, or undefined if the node runs no gateway. */
   readonly gateway: GatewaySection | undefined
   readonly apps: {
-    readonly sites: readonly { readonly namespace: string; readonly url: string }[]
+    readonly sites: readonly {
+      readonly namespace: string
+      readonly url: string
+      readonly aliases?: readonly string[]
+    }[]
     /** The ACME directory from which the node orders certificates. Undefined if it orders none. */
     readonly acmeDirectory: string | undefined
     /** Whether the node listens on port 80, to redirect to HTTPS. */

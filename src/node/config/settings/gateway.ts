@@ -86,7 +86,7 @@ export const GATEWAY_SETTINGS = {
     kind: 'list',
     fallback: [],
     group: 'Gateway',
-    help: 'Apps to host, each as namespace=domain. Their code runs as this user. Without gateway.listen_addr, implies ports 80 and 443, and automatic HTTPS',
+    help: 'Apps to host, each as namespace=domain; list a namespace again for each further domain. Their code runs as this user. Without gateway.listen_addr, implies ports 80 and 443, and automatic HTTPS',
     value: 'apps',
     flag: 'app',
     env: ['DEBROS_APPS'],
