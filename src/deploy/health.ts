@@ -68,6 +68,11 @@ export function combinedHealth(reports: ReadonlyMap<string, AppHealth | undefine
   return { state: problems.size > 0 ? 'degraded' : 'healthy', problems: [...problems.values()] }
 }
 
+/** Whether the node is ready for an app that was never deployed. The app is down then, but that is no reason to alert. */
+export function awaitsFirstDeployment(app: HostedApp): boolean {
+  return obstacleOf(app) === undefined && otherProblems(app).some(({ text }) => text === NOT_DEPLOYED)
+}
+
 /** For `doctor`. Awaiting the first deployment is no fault. */
 export function findingsOf(app: HostedApp): string[] {
   const { state, problems } = healthOf(app)

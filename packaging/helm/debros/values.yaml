@@ -56,7 +56,7 @@ gateway:
   enabled: true
 
 # Apps to host (docs/deploy.md). The Ingress terminates HTTPS, and gets a rule for each. For example:
-#   [{namespace: board, host: example.org, tlsSecretName: board-tls}]
+#   [{namespace: board, host: example.org, aliases: [www.example.org], tlsSecretName: board-tls}]
 apps: []
 
 # Exposes the apps, and the gateway at "host". List the controller's addresses in config.gateway.trusted_proxies.

@@ -79,13 +79,17 @@ groups:
         annotations:
           summary: Someone is guessing passwords
       - alert: DebrosAppDown
-        expr: debros_app_state{job="debros",state="down"} > 0
+        expr: >-
+          debros_app_state{job="debros",state="down"} > 0
+          unless on (job, namespace, instance, app) debros_app_awaiting_first_deployment{job="debros"} > 0
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: An app is down on a node
       - alert: DebrosAppDegraded
-        expr: debros_app_problems{job="debros",kind=~"quorum|secret|deployment|process"} > 0
+        expr: >-
+          debros_app_problems{job="debros",kind=~"quorum|secret|deployment|process"} > 0
+          unless on (job, namespace, instance, app) debros_app_awaiting_first_deployment{job="debros"} > 0
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -94,6 +98,7 @@ groups:
         expr: >-
           sum by (job, namespace, app) (rate(debros_app_requests_total{job="debros",status=~"5.."}[5m]))
           > 0.05 * sum by (job, namespace, app) (rate(debros_app_requests_total{job="debros"}[5m]))
+          unless on (job, namespace, app) debros_app_awaiting_first_deployment{job="debros"} > 0
         for: 5m
         labels: {severity: warning}
         annotations:

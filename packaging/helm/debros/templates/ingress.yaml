@@ -14,15 +14,18 @@ spec:
   {{- $sites := .Values.apps | default list }}
   {{- if .Values.ingress.host }}{{ $sites = prepend $sites .Values.ingress }}{{ end }}
   {{- $tls := list }}
+  {{- $hosts := list }}
   {{- range $sites }}
-    {{- if .tlsSecretName }}{{ $tls = append $tls (dict "hosts" (list .host) "secretName" .tlsSecretName) }}{{ end }}
+    {{- $names := prepend (.aliases | default list) .host }}
+    {{- $hosts = concat $hosts $names }}
+    {{- if .tlsSecretName }}{{ $tls = append $tls (dict "hosts" $names "secretName" .tlsSecretName) }}{{ end }}
   {{- end }}
   {{- with $tls }}
   tls: {{- toYaml . | nindent 4 }}
   {{- end }}
   rules:
-    {{- range $sites }}
-    - host: {{ quote .host }}
+    {{- range $hosts }}
+    - host: {{ quote . }}
       http:
         paths:
           - path: /

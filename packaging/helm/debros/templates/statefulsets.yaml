@@ -90,7 +90,7 @@ spec:
               value: {{ join " " .Values.leaderPriorities | quote }}
             {{- with .Values.apps }}
             - name: DEBROS_APPS
-              value: "{{ range $i, $app := . }}{{ if $i }},{{ end }}{{ $app.namespace }}={{ $app.host }}{{ end }}"
+              value: "{{ range $i, $app := . }}{{ if $i }},{{ end }}{{ $app.namespace }}={{ $app.host }}{{ range $app.aliases }},{{ $app.namespace }}={{ . }}{{ end }}{{ end }}"
             {{- end }}
             {{- if $votes }}
             {{- range $key, $_ := include "debros.backupKeys" . | fromYaml }}

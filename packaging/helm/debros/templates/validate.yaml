@@ -13,10 +13,10 @@
 {{- $hosts := list .Values.ingress.host }}
 {{- $namespaces := list }}
 {{- range .Values.apps }}
-  {{- if or (has .host $hosts) (has .namespace $namespaces) }}
+  {{- $hosts = concat $hosts (list .host) (.aliases | default list) }}
+  {{- if or (ne (len $hosts) (len (uniq $hosts))) (has .namespace $namespaces) }}
     {{- fail (printf "apps: %s needs a namespace and a host of its own, other than ingress.host" .namespace) }}
   {{- end }}
-  {{- $hosts = append $hosts .host }}
   {{- $namespaces = append $namespaces .namespace }}
 {{- end }}
 {{- if gt (len (.Values.leaderPriorities | default list)) (int .Values.replicas) }}
