@@ -44,6 +44,6 @@ export function consoleHostOf({ namespace, url }: AppSite): AppHost {
   return { name, namespace, origin: `https://${name}`, isConsole: true }
 }
 
-export function nameOf(origin: string): string {
+function nameOf(origin: string): string {
   return hostOf(new URL(origin).host)
 }

@@ -1,30 +1,32 @@
-/** The automatic certificates of a node's apps and their consoles. One node orders at a time, and all serve the result. */
+/**
+ * The automatic certificates of a node's apps and their consoles. One node orders at a time, and all serve the result.
+ * Each host name has its own certificate, backoff and cap on orders, so one that fails does not affect the others.
+ */
 
-import { lookup } from 'node:dns/promises'
 import { createSecureContext, type SecureContext } from 'node:tls'
+import { domainToASCII } from 'node:url'
 import type { AppCertificate } from '../../api/index.ts'
 import { certificateFault } from '../../base/system/index.ts'
+import { appHostsOf, consoleHostOf } from '../app-hosts.ts'
 import { deployFailed } from '../format/index.ts'
 import type { HostedApp } from '../hosted-app.ts'
 import { CertificateAuthority } from './authority.ts'
+import { HostAddresses } from './host-addresses.ts'
 import { HostCertificate } from './host-certificate.ts'
 import type { IssuedCertificate } from './stored.ts'
 
-const CONSOLE_LOOKUP_MS = 60_000
-
-interface AppHosts {
-  readonly site: HostCertificate
+interface HostCertificates {
+  readonly primary: HostCertificate
+  readonly aliases: readonly HostCertificate[]
   readonly console: HostCertificate
-  consoleResolves?: boolean
-  sharesAddress?: boolean
-  nextLookupMs: number
 }
 
 export class AppCertificates {
   readonly #ca: CertificateAuthority | undefined
   readonly #stopping: AbortSignal
   readonly #ownFile: string | undefined
-  readonly #hosts = new Map<HostedApp, AppHosts>()
+  readonly #hosts = new Map<HostedApp, HostCertificates>()
+  readonly #addresses = new HostAddresses()
   readonly #contexts = new WeakMap<IssuedCertificate, SecureContext>()
 
   /** Without a directory URL, nothing is ordered. `ownFile` is the operator's certificate, which is only monitored. */
@@ -34,37 +36,65 @@ export class AppCertificates {
     this.#stopping = stopping
   }
 
-  #hostsOf(app: HostedApp): AppHosts | undefined {
-    if (this.#ca !== undefined && !this.#hosts.has(app)) {
-      const { hostname } = new URL(app.site.url)
-      const site = new HostCertificate(app, hostname, this.#ca)
-      const console = new HostCertificate(app, `console.${hostname}`, this.#ca)
-      this.#hosts.set(app, { site, console, nextLookupMs: 0 })
+  #hostsOf(app: HostedApp): HostCertificates | undefined {
+    const ca = this.#ca
+    if (ca !== undefined && !this.#hosts.has(app)) {
+      const { url, aliases = [] } = app.site
+      const certificateOf = (origin: string) => new HostCertificate(app, new URL(origin).hostname, ca)
+      this.#hosts.set(app, {
+        primary: certificateOf(url),
+        aliases: aliases.map(certificateOf),
+        console: certificateOf(consoleHostOf(app.site).origin),
+      })
     }
     return this.#hosts.get(app)
+  }
+
+  #find(app: HostedApp, name: string): HostCertificate | undefined {
+    const hosts = this.#hostsOf(app)
+    return hosts && [hosts.primary, ...hosts.aliases, hosts.console].find(({ host }) => host === name)
   }
 
   /** Orders whatever is due. Failures become problems. */
   async maintain(app: HostedApp): Promise<void> {
     const hosts = this.#hostsOf(app)
-    await hosts?.site.maintain(this.#stopping)
-    if (hosts?.site.served === undefined) return
-    if (performance.now() >= hosts.nextLookupMs) await lookUpConsole(hosts)
-    if (hosts.consoleResolves) await hosts.console.maintain(this.#stopping)
+    if (hosts === undefined) return
+    const { primary, aliases, console } = hosts
+    await primary.maintain(this.#stopping)
+    // The first attempt creates the account's key, for which the other hosts' orders would race.
+    if (primary.served === undefined && primary.problem === undefined) return
+    for (const alias of aliases) await this.#maintainIfResolves(alias)
+    if (primary.served === undefined) return
+    await this.#addresses.refresh(primary.host) // to compare it with the console's
+    await this.#maintainIfResolves(console)
   }
 
-  async renew(app: HostedApp, which: 'site' | 'console'): Promise<Required<AppCertificate>> {
+  async #maintainIfResolves(certificate: HostCertificate): Promise<void> {
+    if (this.#stopping.aborted) return
+    await this.#addresses.refresh(certificate.host)
+    if (this.#addresses.resolves(certificate.host)) await certificate.maintain(this.#stopping)
+  }
+
+  /** `which` is a host name, `site` for the primary one, or `console`. */
+  async renew(app: HostedApp, which: string): Promise<Required<AppCertificate>> {
     const hosts = this.#hostsOf(app)
     if (hosts === undefined)
       throw deployFailed('this node orders no certificates: it has --gateway-addr or --gateway-tls-cert-file')
-    const { host } = hosts[which]
-    if (which === 'console' && !(await lookUpConsole(hosts))) throw deployFailed(`${host} does not resolve`)
-    return { host, expiresMs: (await hosts[which].renew(this.#stopping)).expiresMs }
+    const { primary, console } = hosts
+    const certificate =
+      which === 'site' ? primary : which === 'console' ? console : this.#find(app, domainToASCII(which))
+    if (certificate === undefined)
+      throw deployFailed(`${which} is not a host name of this app; add it to --app on every node`)
+    const { host } = certificate
+    if (certificate !== primary) {
+      await this.#addresses.lookUp(host)
+      if (!this.#addresses.resolves(host)) throw deployFailed(`${host} does not resolve`)
+    }
+    return { host, expiresMs: (await certificate.renew(this.#stopping)).expiresMs }
   }
 
   secureContext(app: HostedApp, host: string): SecureContext | undefined {
-    const hosts = this.#hostsOf(app)
-    const issued = [hosts?.site, hosts?.console].find((one) => one?.host === host)?.served
+    const issued = this.#find(app, host)?.served
     if (issued === undefined) return undefined
     const context = this.#contexts.get(issued) ?? createSecureContext({ cert: issued.cert, key: issued.key })
     this.#contexts.set(issued, context)
@@ -77,20 +107,21 @@ export class AppCertificates {
     return value?.startsWith(`${token}.`) ? value : undefined
   }
 
-  /** The app's host, followed by the console's once that has a certificate. */
+  /** The primary host, followed by the others that have a certificate. */
   expiries(app: HostedApp): AppCertificate[] {
     return this.#monitored(app)
       .filter(({ served }, at) => at === 0 || served !== undefined)
       .map(({ host, served }) => ({ host, ...(served && { expiresMs: served.expiresMs }) }))
   }
 
-  /** Whether browsers cannot connect to the app, for lack of a valid certificate. */
+  /** Whether browsers can reach the app at none of its hosts, for lack of a valid certificate. */
   isMissing(app: HostedApp): boolean {
-    return this.#hostsOf(app)?.site.isValid === false || this.#ownProblem(app) !== undefined
+    return appHostsOf(app.site)
+      .filter(({ redirectTo }) => redirectTo === undefined)
+      .every(({ name }) => this.#find(app, name)?.isValid === false || this.#ownProblem(name) !== undefined)
   }
 
-  #ownProblem({ site }: HostedApp): string | undefined {
-    const host = new URL(site.url).hostname.replace(/^\[|\]$/g, '')
+  #ownProblem(host: string): string | undefined {
     const fault = this.#ownFile && certificateFault(this.#ownFile, host)
     if (!fault) return undefined
     return `has a certificate that is ${fault === 'name' ? `not for ${host}` : 'expired or not yet valid'}`
@@ -98,11 +129,11 @@ export class AppCertificates {
 
   /** Each continues a sentence that begins with the app's name. */
   certificateProblems(app: HostedApp): string[] {
-    const own = this.#ownProblem(app)
-    if (own !== undefined) return [own]
+    const own = new Set(appHostsOf(app.site).flatMap(({ name }) => this.#ownProblem(name) ?? []))
+    if (own.size > 0) return [...own]
     const hosts = this.#hostsOf(app)
     return this.#monitored(app).flatMap((one) => {
-      const isLost = one === hosts?.console && hosts.consoleResolves === false && one.isDue
+      const isLost = one !== hosts?.primary && this.#addresses.resolves(one.host) === false && one.isDue
       const problem = isLost ? 'the name does not resolve' : one.problem
       const problems = problem ? [`cannot obtain a certificate for ${one.host}: ${problem}`] : []
       if (one.served && !one.isValid) problems.push(`has an expired certificate for ${one.host}`)
@@ -114,19 +145,10 @@ export class AppCertificates {
   #monitored(app: HostedApp): HostCertificate[] {
     const hosts = this.#hostsOf(app)
     if (hosts === undefined) return []
+    const { primary, aliases, console } = hosts
     // A wildcard in DNS may point the console's name to someone else's server.
-    const isOurs = hosts.sharesAddress || hosts.console.served !== undefined
-    return (hosts.consoleResolves && isOurs) || hosts.console.isValid
-      ? [hosts.site, hosts.console]
-      : [hosts.site]
+    const isOurs = this.#addresses.overlap(console.host, primary.host) || console.served !== undefined
+    const hasConsole = (this.#addresses.resolves(console.host) && isOurs) || console.isValid
+    return [primary, ...aliases, ...(hasConsole ? [console] : [])]
   }
-}
-
-async function lookUpConsole(hosts: AppHosts): Promise<boolean> {
-  hosts.nextLookupMs = performance.now() + CONSOLE_LOOKUP_MS
-  const addressesOf = ({ host }: HostCertificate) => lookup(host, { all: true }).catch(() => [])
-  const [site, console] = await Promise.all([addressesOf(hosts.site), addressesOf(hosts.console)])
-  hosts.sharesAddress = console.some(({ address }) => site.some((one) => one.address === address))
-  hosts.consoleResolves = console.length > 0
-  return hosts.consoleResolves
 }

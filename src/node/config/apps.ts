@@ -7,6 +7,9 @@ import type { LayeredValues } from './layers.ts'
 import type { Problem } from './problems.ts'
 import type { NodeConfig } from './types.ts'
 
+/** So that even if all of them fail, their retries stay below Let's Encrypt's 300 orders per account in three hours. */
+const ORDERED_NAMES_MAX = 20
+
 type Apps = NodeConfig['apps']
 
 export function appSettings(values: LayeredValues): Apps {
@@ -26,6 +29,12 @@ export function appSettings(values: LayeredValues): Apps {
 
 export function appProblems({ sites, redirectsHttp, acmeDirectory }: Apps): Problem[] {
   const problem = (message: string): Problem => ({ path: 'gateway.apps', message })
+  if (acmeDirectory !== undefined && sites.some(({ aliases = [] }) => 1 + aliases.length > ORDERED_NAMES_MAX))
+    return [
+      problem(
+        `automatic HTTPS allows ${ORDERED_NAMES_MAX} host names per app; use your own certificate or proxy`,
+      ),
+    ]
   const aliases = sites.flatMap((site) => site.aliases ?? [])
   const origins = [...sites.map(({ url }) => url), ...aliases]
   return origins.flatMap((origin, at) => {
