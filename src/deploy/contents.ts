@@ -1,7 +1,9 @@
-/** Reads the files of an app's deployments, through a cache. */
+/** Reads the files of an app's deployments, through a cache in memory, and one on disk for large files. */
+import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import type { DeploymentReader } from '../services/index.ts'
 import { type Content, DEPLOY_LIMITS, deployFailed, type Manifest } from './format/index.ts'
+import { UnpackedChunks } from './site/unpacked-chunks.ts'
 
 const CACHE_BYTES = 32 * 1024 * 1024
 const { chunkBytes: CHUNK_BYTES } = DEPLOY_LIMITS
@@ -13,16 +15,39 @@ export class AppContents {
   readonly #chunks = new Map<string, Uint8Array>()
   readonly #manifests = new Map<string, Manifest>()
   readonly #reading = new Map<string, Promise<Uint8Array>>()
+  readonly #unpacked: UnpackedChunks | undefined
   #bytes = 0
 
-  constructor(store: DeploymentReader, app: string) {
+  /** Without a `directory` of the node's own, nothing is unpacked. */
+  constructor(store: DeploymentReader, app: string, directory?: string) {
     this.#store = store
     this.#app = app
+    if (directory !== undefined)
+      this.#unpacked = new UnpackedChunks(join(directory, 'unpacked.tmp'), (hash) => this.#stored(hash))
   }
 
   async *read({ chunks, size }: Content, start = 0, end = size): AsyncGenerator<Uint8Array> {
     for (let at = start - (start % CHUNK_BYTES); at < end; at += CHUNK_BYTES)
       yield (await this.#chunk(chunks[at / CHUNK_BYTES] ?? '')).subarray(Math.max(0, start - at), end - at)
+  }
+
+  /** Reads a file of exactly one chunk. */
+  readSmall({ chunks: [hash = ''] }: Content): Promise<Uint8Array> {
+    return this.#chunk(hash)
+  }
+
+  /** Reads from `start` until `target` is full or a chunk ends. Returns the filled part. */
+  async readInto(target: Uint8Array, { chunks, size }: Content, start: number): Promise<Uint8Array> {
+    const hash = chunks[Math.floor(start / CHUNK_BYTES)] ?? ''
+    const offset = start % CHUNK_BYTES
+    const part = target.subarray(0, Math.min(CHUNK_BYTES - offset, size - start))
+    if (!(await this.#unpacked?.read(hash, offset, part)))
+      part.set((await this.#chunk(hash)).subarray(offset, offset + part.length))
+    return part
+  }
+
+  dropUnpacked(): void {
+    this.#unpacked?.drop()
   }
 
   /** Reads a manifest without validating it, because it was validated when it was deployed. */
@@ -49,9 +74,14 @@ export class AppContents {
     return await reading
   }
 
-  async #load(hash: string): Promise<Uint8Array> {
+  async #stored(hash: string): Promise<Uint8Array> {
     const data = await this.#store.chunk(this.#app, hash)
     if (data === undefined) throw deployFailed('a file of the deployment is missing; deploy it again')
+    return data
+  }
+
+  async #load(hash: string): Promise<Uint8Array> {
+    const data = await this.#stored(hash)
     this.#chunks.set(hash, data)
     this.#bytes += data.length
     for (const [oldest, { length }] of this.#chunks) {

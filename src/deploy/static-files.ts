@@ -1,83 +1,127 @@
-/** Serves a deployment's files, with the same paths as `--public`. */
-import { hash } from 'node:crypto'
-import type { IncomingMessage, ServerResponse } from 'node:http'
+/** Decides which file or redirect a path gets. A deployment without site rules has the same paths as `--public`. */
 import { basename, extname } from 'node:path/posix'
-import { pipeline } from 'node:stream/promises'
-import { rangeOf } from '../server/gateway/index.ts'
-import type { Manifest } from './format/index.ts'
+import { isRedirect, type Manifest } from './format/index.ts'
 import type { HostedApp } from './hosted-app.ts'
-
-type StaticFile = Manifest['files'][string]
+import { applyHeaderRules, isImmutable, pathOf, redirectOf } from './site/rules.ts'
+import { type FileRequest, type FileResponse, type StaticFile, sendFile } from './site/send-file.ts'
 
 /**
  * Matches scripts, styles, fonts and images whose names may contain a bundler's content hash. If a new deployment omits
- * such a file, it is still served from another version of the app. Other omitted files are not.
+ * such a file or an immutable one, it is still served from another version of the app. Other omitted files are not.
  */
 const HASHED =
   /[-./][\w-]{8,}\.(?:m?js|css|wasm|woff2?)$|^\/(?:assets|static|_\w+)\/.*[-.][\w-]{8,}\.(?:png|jpe?g|svg|webp|avif|gif|[ot]tf)$/
+/** Tells a link to a missing file from a single-page app's route with a dot, such as `/users/jane.doe`. */
+const FILE_EXTENSION =
+  /^\.(?:pdf|epub|(?:doc|xls|ppt)x?|od[tsp]|csv|txt|xml|json|ics|zip|t?gz|tar|xz|7z|dmg|exe|msi|apk|deb|rpm|iso|png|jpe?g|gif|svg|webp|avif|ico|mp[34]|webm|mov|wav|ogg|m?js|css|map|wasm|woff2?|html?|php)$/i
+/** How deep a folder with its own `404.html` may be. */
+const NOT_FOUND_DEPTH_MAX = 8
+
+type Resolved =
+  | { readonly status: number; readonly location: string }
+  | { readonly status: number; readonly file: StaticFile | undefined; readonly isImmutable?: boolean }
 
 /**
- * Serves the file at the URL-decoded `path`, or returns false if there is none. If `isApp` is set, unknown pages fall
- * back to `index.html`, as in a single-page app.
+ * Responds to the URL-decoded `path`, or returns false if no file or rule applies. `isApp` means that no server code
+ * renders pages, so that unknown ones get `404.html` or `index.html`.
  */
 export async function serveFile(
   app: HostedApp,
-  { files }: Manifest,
+  manifest: Manifest,
   { path, isApp }: { readonly path: string; readonly isApp: boolean },
-  request: IncomingMessage,
-  response: ServerResponse,
+  request: FileRequest,
+  response: FileResponse,
 ): Promise<boolean> {
   if (request.method !== 'GET' && request.method !== 'HEAD') return false
-  let file = files[path.endsWith('/') ? `${path}index.html` : path]
-  if (file === undefined && files[`${path}/index.html`] !== undefined) {
-    const location = `./${encodeURIComponent(basename(path))}/${request.url?.replace(/^[^?]*/, '')}`
-    response.writeHead(302, { location }).end()
+  const existing = inVersion(manifest, path) ?? (await inOtherVersion(app, path))
+  const resolved =
+    byRule(manifest, path, { hasFile: existing !== undefined }) ??
+    existing ??
+    (isApp ? fallback(manifest, path, request) : undefined)
+  if (resolved === undefined) return false
+  if ('location' in resolved) {
+    response.writeHead(resolved.status, { location: withQuery(resolved.location, request) }).end()
     return true
   }
-  file ??= files[`${path}.html`] ?? (await inOtherVersion(app, path))
-  if (isApp && (extname(path) === '' || request.headers.accept?.includes('text/html')))
-    file ??= files['/index.html']
-  if (file !== undefined) await send(app, file, request, response)
-  return file !== undefined
-}
-
-/**
- * Looks for the file in the app's other versions, because open browser tabs still request the files of the version that
- * they loaded.
- */
-async function inOtherVersion(app: HostedApp, path: string): Promise<StaticFile | undefined> {
-  let file = app.upcoming?.files[path]
-  for (const { manifest } of app.state.versions.toReversed())
-    file ??= (await app.contents.manifest(manifest)).files[path]
-  return file && HASHED.test(path) ? file : undefined
-}
-
-async function send(
-  { contents }: HostedApp,
-  file: StaticFile,
-  { method, headers }: IncomingMessage,
-  response: ServerResponse,
-): Promise<void> {
-  const acceptsGzip =
-    headers.range === undefined &&
-    /\bgzip\b(?!\s*;\s*q=0(?:\.0*)?(?![.\d]))/.test(headers['accept-encoding'] ?? '')
-  const content = (acceptsGzip && file.gzip) || file
-  const etag = `"${hash('sha256', content.chunks.join(), 'base64url')}"`
-  const common = { etag, vary: 'accept-encoding', 'cache-control': 'no-cache', 'accept-ranges': 'bytes' }
-  if (headers['if-none-match']?.includes(etag)) return void response.writeHead(304, common).end()
-  const { size } = content
-  const range =
-    size > 0 && (headers['if-range'] ?? etag) === etag ? rangeOf(headers.range ?? '', size) : undefined
-  const { start = 0, end = size } = range ?? {}
-  if (range && start >= size)
-    return void response.writeHead(416, { 'content-range': `bytes */${size}` }).end()
-  response.writeHead(range ? 206 : 200, {
-    ...common,
+  const { file, status } = resolved
+  if (file === undefined) {
+    response
+      .writeHead(status, { 'content-type': 'text/plain; charset=utf-8', 'cache-control': 'no-cache' })
+      .end('not found\n')
+    return true
+  }
+  const headers = {
     'content-type': file.type,
-    'content-length': end - start,
+    'cache-control': resolved.isImmutable ? 'public, max-age=31536000, immutable' : 'no-cache',
     'x-content-type-options': 'nosniff',
-    ...(content !== file && { 'content-encoding': 'gzip' }),
-    ...(range && { 'content-range': `bytes ${start}-${end - 1}/${size}` }),
-  })
-  await pipeline(contents.read(content, start, method === 'HEAD' ? start : end), response)
+  }
+  if (manifest.site) applyHeaderRules(manifest.site, path, headers)
+  // The rules for these two were meant for the missing file.
+  if (status !== 200) Object.assign(headers, { 'content-type': file.type, 'cache-control': 'no-cache' })
+  await sendFile(app.contents, { file, status, headers }, request, response)
+  return true
+}
+
+function fileAt({ files }: Manifest, path: string): StaticFile | undefined {
+  return files[path.endsWith('/') ? `${path}index.html` : path] ?? files[`${path}.html`]
+}
+
+function inVersion(manifest: Manifest, path: string): Resolved | undefined {
+  const { files, site } = manifest
+  const file = fileAt(manifest, path)
+  // A folder's page needs the slash for its relative links. 0.3.0 prefers it even to `PATH.html`.
+  if ((site ? file : files[path]) === undefined && files[`${path}/index.html`])
+    return { status: 302, location: `./${encodeURIComponent(basename(path))}/` }
+  return file && { status: 200, file, isImmutable: isImmutable(site, path) }
+}
+
+/** Open browser tabs still request the files of the version that they loaded. */
+async function inOtherVersion(app: HostedApp, path: string): Promise<Resolved | undefined> {
+  if (extname(path) === '') return undefined
+  const keptIn = ({ files, site }: Manifest): Resolved | undefined => {
+    const kept = files[path] && { status: 200, file: files[path], isImmutable: isImmutable(site, path) }
+    return kept && (kept.isImmutable || HASHED.test(path)) ? kept : undefined
+  }
+  let kept = app.upcoming && keptIn(app.upcoming)
+  for (const { manifest } of app.state.versions.toReversed())
+    kept ??= keptIn(await app.contents.manifest(manifest))
+  return kept
+}
+
+function byRule(
+  manifest: Manifest,
+  path: string,
+  options: { readonly hasFile: boolean },
+): Resolved | undefined {
+  const rule = manifest.site && redirectOf(manifest.site, path, options)
+  if (rule === undefined) return undefined
+  const { status, to } = rule
+  if (isRedirect(rule)) return { status, location: to }
+  const file = fileAt(manifest, pathOf(to)) ?? fileAt(manifest, `${pathOf(to)}/`)
+  if (file) return { status, file }
+  return { status: status === 200 ? 404 : status, file: notFoundPage(manifest, path) }
+}
+
+function fallback(manifest: Manifest, path: string, { headers }: FileRequest): Resolved | undefined {
+  const { files, site } = manifest
+  if (site) {
+    if (path.endsWith('/') && files[`${path.slice(0, -1)}.html`])
+      return { status: 302, location: `../${encodeURIComponent(basename(path))}` }
+    const file = notFoundPage(manifest, path)
+    if (file || FILE_EXTENSION.test(extname(path)) || isImmutable(site, path)) return { status: 404, file }
+  }
+  const file = files['/index.html']
+  const isPage = extname(path) === '' || headers.accept?.includes('text/html')
+  return file && isPage ? { status: 200, file } : undefined
+}
+
+/** The nearest `404.html` above the path. */
+function notFoundPage({ files }: Manifest, path: string): StaticFile | undefined {
+  const folders = path.split('/', NOT_FOUND_DEPTH_MAX + 2).slice(0, -1)
+  return folders.map((_, i) => files[`${folders.slice(0, i + 1).join('/')}/404.html`]).findLast(Boolean)
+}
+
+/** Passes the request's query on, unless the location has its own. */
+function withQuery(location: string, { url = '' }: FileRequest): string {
+  return location.includes('?') ? location : location.replace(/(?=#)|$/, () => url.replace(/^[^?]*/, ''))
 }
