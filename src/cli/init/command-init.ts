@@ -1,4 +1,4 @@
-/** `debros init`: writes a new project. */
+/** `debros init`: writes a new project, or sets up an existing one. */
 import { existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { DebrosError, errorMessage } from '../../base/index.ts'
@@ -9,6 +9,7 @@ import { ownTarball, readTarball } from './tarball.ts'
 
 const HELP = `
 Examples:
+  $ debros init           in an existing project
   $ debros init board
   $ cd board && npm install && npm run dev
 `
@@ -16,15 +17,26 @@ Examples:
 export function addInitCommand({ program, io }: CommandContext): void {
   program
     .command('init')
-    .summary('create a web app to start from')
-    .description('Creates a team task board that works offline, with Vite, React, Drizzle and Better Auth.')
-    .argument('<dir>', 'a new or empty directory')
+    .summary('set up a project for deployment, or create one')
+    .description(
+      'Writes a debros.json for the project in this folder: SvelteKit, Next.js, Nuxt, Astro, React Router or a Node server. With a directory, creates a team task board that works offline, with Vite, React, Drizzle and Better Auth.',
+    )
+    .argument('[dir]', 'a new or empty directory')
     .option('--package <file>', 'the tarball of debros that the app uses (default: this installation)')
     .addHelpText('after', HELP)
-    .action(async (dir: string, options: { readonly package?: string }) => {
+    .action(async (dir: string | undefined, options: { readonly package?: string }) => {
+      if (dir === undefined) {
+        if (options.package !== undefined)
+          throw new DebrosError('INPUT_INVALID', '--package is for a new project; name its directory')
+        const { initExistingProject } = await import('./existing-project.ts')
+        return io.out(await initExistingProject(process.cwd()))
+      }
       const isEmpty = (): boolean => readdirSync(dir).every((name) => name === '.git')
       if (dir === '' || (existsSync(dir) && !(statSync(dir).isDirectory() && isEmpty())))
-        throw new DebrosError('INPUT_INVALID', `"${dir}" is not an empty directory; choose a new name`)
+        throw new DebrosError(
+          'INPUT_INVALID',
+          `"${dir}" is not an empty directory; choose a new name, or run "debros init" alone in an existing project`,
+        )
       const tarball = await (options.package === undefined ? ownTarball() : readTarball(options.package))
       writeAll(dir, [...(await projectFiles(dir)), ['vendor/debros.tgz', tarball]])
       io.out(`Created a task board. Start it with Node 22.12 or newer:\n\n  ${commandLine(['cd', dir])}`)

@@ -26,7 +26,7 @@ export async function projectFiles(dir: string): Promise<[path: string, text: st
  * Derives a namespace name from the directory name. The project's login provider gets the same name, so it must also
  * meet the stricter rules for provider names.
  */
-async function namespaceOf(dir: string): Promise<string> {
+export async function namespaceOf(dir: string): Promise<string> {
   const { isProviderName } = await import('../../auth/index.ts')
   const words = basename(dir).normalize('NFKD').replace(/\p{M}/gu, '').toLowerCase().match(/\w+/g) ?? ['app']
   const name = words.join('-').slice(0, 32)
@@ -37,7 +37,7 @@ async function namespaceOf(dir: string): Promise<string> {
  * Picks a block of development ports. The search starts at a hash of the path, and skips ports used by running
  * processes or sibling projects.
  */
-async function devPortOf(dir: string): Promise<number> {
+export async function devPortOf(dir: string): Promise<number> {
   const { first, size, count } = PORT_BLOCKS
   const cwd = dirname(dir)
   const taken = globSync('*/debros.json', { cwd }).map((path) => devPortIn(join(cwd, path)))

@@ -1,0 +1,137 @@
+/** `debros init` in an existing project: writes its `debros.json`. None of the project's code is run or changed. */
+import { appendFileSync, existsSync, globSync, writeFileSync } from 'node:fs'
+import { join, posix } from 'node:path'
+import { z } from 'zod'
+import { DebrosError, errorMessage, parseWrittenJson } from '../../base/index.ts'
+import { PROJECT_FILE, type ProjectFile } from '../deploy/project.ts'
+import { readGivenText } from '../option-values.ts'
+import { FRAMEWORKS, type Layout, PLAIN_SERVER } from './frameworks.ts'
+import { devPortOf, namespaceOf } from './project-files.ts'
+
+const STRINGS = z.record(z.string(), z.string()).catch({})
+const PACKAGE = z.object({
+  main: z.string().catch(''),
+  scripts: STRINGS,
+  dependencies: STRINGS,
+  devDependencies: STRINGS,
+})
+type Package = z.output<typeof PACKAGE>
+
+/** Not all of `data`, where the project may keep files of its own. */
+const DEV_DATA = '/data/dev/'
+
+const ORMS = [
+  {
+    files: 'drizzle.config.*',
+    sqlite: /dialect\W+(?:sqlite|turso)/,
+    folder: /\bout['"]?:\s*['"`]([^'"`]+)/,
+    usualFolder: 'drizzle',
+    generate: 'npx drizzle-kit generate',
+  },
+  {
+    files: '{prisma.config.*,prisma/**/*.prisma}',
+    sqlite: /provider\W+sqlite/,
+    folder: /\bmigrations:\s*\{[^}]*\bpath:\s*['"`]([^'"`]+)/,
+    usualFolder: 'prisma/migrations',
+    generate: 'npx prisma migrate dev',
+  },
+]
+
+/** Sets up the project at the absolute path `dir`, and returns what to tell the user. */
+export async function initExistingProject(dir: string): Promise<string> {
+  const file = join(dir, PROJECT_FILE)
+  if (existsSync(file)) throw invalid(`${PROJECT_FILE} already exists; edit it, or delete it to start again`)
+  const manifest = readPackage(dir)
+  const server = findServer(dir, manifest)
+  const { migrations, advice } = findMigrations(dir)
+  const [namespace, devPort] = await Promise.all([namespaceOf(dir), devPortOf(dir)])
+  const project: ProjectFile = { namespace, ...server.layout, migrations, devPort }
+  const isIgnored = /^\/?data(?:\/dev)?\/?$/m.test(textOf(dir, '.gitignore'))
+  try {
+    if (!isIgnored) appendFileSync(join(dir, '.gitignore'), `\n# The cluster of "debros dev"\n${DEV_DATA}\n`)
+    writeFileSync(file, `${JSON.stringify(project, undefined, 2)}\n`, { flag: 'wx' })
+  } catch (cause) {
+    throw new DebrosError('FILE_NOT_WRITTEN', `cannot set up ${dir}: ${errorMessage(cause)}`, { cause })
+  }
+  const { dev, build } = manifest.scripts
+  return [
+    `Wrote ${PROJECT_FILE} for ${server.name}${migrations ? `, with the migrations in ${migrations}` : ''}.`,
+    ...[...server.advice, ...advice].map((line) => `To do: ${line}`),
+    '\nDevelop with a local database:',
+    `  debros dev -- ${dev ? 'npm run dev' : 'npm start'}`,
+    `Deploy to nodes that run with --app ${namespace}=DOMAIN:`,
+    `  ${build ? 'npm run build && ' : ''}debros deploy --url DOMAIN`,
+  ].join('\n')
+}
+
+function readPackage(dir: string): Package {
+  const file = join(dir, 'package.json')
+  if (!existsSync(file))
+    throw invalid(
+      'there is no package.json here. Run this in your project, or create one with "debros init DIR"',
+    )
+  try {
+    return PACKAGE.parse(parseWrittenJson(readGivenText(file)))
+  } catch (error) {
+    throw invalid(`cannot read package.json: ${errorMessage(error)}`)
+  }
+}
+
+function findServer(dir: string, manifest: Package): { name: string; layout: Layout; advice: string[] } {
+  const has = (path: string): boolean => existsSync(join(dir, path))
+  const uses = (name: string): boolean => name in manifest.dependencies || name in manifest.devDependencies
+  const framework = FRAMEWORKS.find(({ dependency }) => uses(dependency))
+  if (framework !== undefined) {
+    const { name, layout, withPublic, needs } = framework
+    const unmet = needs.filter(({ files, pattern }) => !pattern.test(textOf(dir, files)))
+    return {
+      name,
+      layout: { ...layout, ...(has('public') && withPublic) },
+      advice: unmet.map(({ advice }) => advice),
+    }
+  }
+  // The file of the start script need not exist yet: it may be the output of a build.
+  const started = /\bnode(?:mon)? +(?:(?:-r|--require|--import|--env-file) +\S+ +|-\S+ +)*([\w./][\w./-]*\w)/
+  const named = started.exec(manifest.scripts.start ?? '')?.[1]
+  const candidates = named ? [`${named}.js`, named] : [manifest.main || 'index.js', 'server.js', 'app.js']
+  const server = candidates.find(has) ?? named
+  if (server === undefined) {
+    const names = FRAMEWORKS.map(({ name }) => name).join(', ')
+    throw invalid(`this project uses none of ${names}. Name its server in package.json: "start": "node FILE"`)
+  }
+  const engines = PLAIN_SERVER.viewEngines.filter(uses).map((name) => `node_modules/${name}`)
+  // `public` is not served as `files`, because only the server knows where it is mounted, and for whom.
+  const include = [...PLAIN_SERVER.folders.filter(has), ...engines]
+  return {
+    name: 'a Node server',
+    layout: { server: posix.normalize(server), include, routes: ['/'] },
+    advice: [],
+  }
+}
+
+function findMigrations(dir: string): { migrations?: string; advice: string[] } {
+  for (const { files, sqlite, folder, usualFolder, generate } of ORMS) {
+    const text = textOf(dir, files)
+    if (text === '') continue
+    if (!sqlite.test(text))
+      return {
+        advice: ['Move the schema to SQLite, or keep your database: debros deploy secret set DATABASE_URL'],
+      }
+    const migrations = posix.normalize(folder.exec(text)?.[1] ?? usualFolder)
+    return {
+      migrations,
+      advice: existsSync(join(dir, migrations)) ? [] : [`Create the first migration: ${generate}`],
+    }
+  }
+  return { advice: [] }
+}
+
+/** The text of all files that match, without lines that are commented out. */
+function textOf(dir: string, glob: string): string {
+  const texts = globSync(glob, { cwd: dir }).map((path) => readGivenText(join(dir, path)))
+  return texts.join('\n').replaceAll(/^\s*\/\/.*/gm, '')
+}
+
+function invalid(message: string): DebrosError {
+  return new DebrosError('INPUT_INVALID', message)
+}
