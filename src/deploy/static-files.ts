@@ -1,9 +1,10 @@
 /** Decides which file or redirect a path gets. A deployment without site rules has the same paths as `--public`. */
 import { basename, extname } from 'node:path/posix'
+import type { IncomingRequest, OutgoingResponse } from '../server/http/index.ts'
 import { isRedirect, type Manifest } from './format/index.ts'
 import type { HostedApp } from './hosted-app.ts'
 import { applyHeaderRules, isImmutable, pathOf, redirectOf } from './site/rules.ts'
-import { type FileRequest, type FileResponse, type StaticFile, sendFile } from './site/send-file.ts'
+import { type StaticFile, sendFile } from './site/send-file.ts'
 
 /**
  * Matches scripts, styles, fonts and images whose names may contain a bundler's content hash. If a new deployment omits
@@ -29,8 +30,8 @@ export async function serveFile(
   app: HostedApp,
   manifest: Manifest,
   { path, isApp }: { readonly path: string; readonly isApp: boolean },
-  request: FileRequest,
-  response: FileResponse,
+  request: IncomingRequest,
+  response: OutgoingResponse,
 ): Promise<boolean> {
   if (request.method !== 'GET' && request.method !== 'HEAD') return false
   const existing = inVersion(manifest, path) ?? (await inOtherVersion(app, path))
@@ -102,7 +103,7 @@ function byRule(
   return { status: status === 200 ? 404 : status, file: notFoundPage(manifest, path) }
 }
 
-function fallback(manifest: Manifest, path: string, { headers }: FileRequest): Resolved | undefined {
+function fallback(manifest: Manifest, path: string, { headers }: IncomingRequest): Resolved | undefined {
   const { files, site } = manifest
   if (site) {
     if (path.endsWith('/') && files[`${path.slice(0, -1)}.html`])
@@ -122,6 +123,6 @@ function notFoundPage({ files }: Manifest, path: string): StaticFile | undefined
 }
 
 /** Passes the request's query on, unless the location has its own. */
-function withQuery(location: string, { url = '' }: FileRequest): string {
+function withQuery(location: string, { url = '' }: IncomingRequest): string {
   return location.includes('?') ? location : location.replace(/(?=#)|$/, () => url.replace(/^[^?]*/, ''))
 }

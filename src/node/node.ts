@@ -251,6 +251,7 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
       ...parts,
       secret: () => services.secretWatch.required(),
       stopping: signal,
+      dataDirectory: dataDir.kind === 'memory' ? undefined : dataDir.location,
       knownSecrets: () => secret.known,
     })
     cleanup.add('apps', async () => await init.hosting?.stop())

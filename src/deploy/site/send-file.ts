@@ -1,8 +1,8 @@
 /** Sends one file: its encoding, validators, ranges and body. */
 import { hash } from 'node:crypto'
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from 'node:http'
-import type { Writable } from 'node:stream'
 import { rangeOf } from '../../server/gateway/index.ts'
+import type { IncomingRequest, OutgoingResponse } from '../../server/http/index.ts'
 import type { AppContents } from '../contents.ts'
 import type { Content, Manifest } from '../format/index.ts'
 
@@ -17,16 +17,6 @@ const ENCODINGS = (['br', 'gzip'] as const).map((name) => ({
 
 export type StaticFile = Manifest['files'][string]
 
-/** What HTTP/1 and HTTP/2 have in common. */
-export interface FileRequest {
-  readonly method?: string | undefined
-  readonly url?: string | undefined
-  readonly headers: IncomingHttpHeaders
-}
-export interface FileResponse extends Writable {
-  writeHead(status: number, headers: OutgoingHttpHeaders): this
-}
-
 export interface FileReply {
   readonly file: StaticFile
   readonly status: number
@@ -40,8 +30,8 @@ let largeBuffers = 0
 export async function sendFile(
   contents: AppContents,
   { file, status, headers }: FileReply,
-  { method, headers: given }: FileRequest,
-  response: FileResponse,
+  { method, headers: given }: IncomingRequest,
+  response: OutgoingResponse,
 ): Promise<void> {
   const encoding = headers['content-encoding'] === undefined ? encodingOf(file, given) : undefined
   const content = (encoding && file[encoding]) || file
@@ -63,7 +53,7 @@ export async function sendFile(
   headers['content-length'] = end - start
 
   // The headers wait for the first read, so that its failure can still get an error response.
-  const begin = (): FileResponse => response.writeHead(range ? 206 : status, headers)
+  const begin = (): OutgoingResponse => response.writeHead(range ? 206 : status, headers)
   if (method === 'HEAD' || size === 0) return void begin().end()
   if (size > SMALL_BYTES_MAX) return await sendLarge(contents, content, { start, end, begin }, response)
   const data = await contents.readSmall(content)
@@ -74,7 +64,7 @@ async function sendLarge(
   contents: AppContents,
   content: Content,
   { start, end, begin }: { readonly start: number; readonly end: number; readonly begin: () => void },
-  response: FileResponse,
+  response: OutgoingResponse,
 ): Promise<void> {
   const isLarge = largeBuffers < BUFFERS.largeMax
   const buffer = Buffer.alloc(Math.min(end - start, isLarge ? BUFFERS.largeBytes : BUFFERS.smallBytes))
@@ -84,16 +74,16 @@ async function sendLarge(
       const part = await contents.readInto(buffer.subarray(0, end - at), content, at)
       if (at === start) begin()
       at += part.length
-      if (at === end) response.end(part)
-      else if (!(await written(response, part))) return void response.destroy()
+      if (!(await written(response, part))) return void response.destroy()
     }
+    response.end()
   } finally {
     if (isLarge) largeBuffers--
   }
 }
 
 /** Resolves to true once `part` may be overwritten, or to false if the caller has left. */
-function written(response: FileResponse, part: Uint8Array): Promise<boolean> {
+function written(response: OutgoingResponse, part: Uint8Array): Promise<boolean> {
   return new Promise((resolve) => {
     const onClose = (): void => resolve(false)
     response.once('close', onClose).write(part, (error) => {
