@@ -17,7 +17,7 @@ async function render(values: object) {
 
 test('chart - all pods host the apps, and the Ingress leads to them', async () => {
   const { StatefulSet, Ingress } = await render({
-    apps: [board, shop],
+    apps: [{ ...board, aliases: ['www.example.org'] }, shop],
     ingress: { enabled: true },
     readReplicas: { replicas: 1 },
   })
@@ -26,14 +26,14 @@ test('chart - all pods host the apps, and the Ingress leads to them', async () =
     const [{ env, readinessProbe }] = spec.template.spec.containers
     const DEBROS_APPS = env.find(({ name }) => name === 'DEBROS_APPS').value
     expect(readConfig({ env: { DEBROS_APPS } }).config.apps.sites).toEqual([
-      { namespace: 'board', url: 'https://example.org' },
+      { namespace: 'board', url: 'https://example.org', aliases: ['https://www.example.org'] },
       { namespace: 'shop', url: 'https://shop.example.org' },
     ])
     expect(readinessProbe.httpGet).toEqual({ path: '/readyz', port: 'http' })
   }
   expect(Ingress[0].spec).toMatchObject({
-    tls: [{ hosts: [board.host], secretName: 'tls' }],
-    rules: [{ host: board.host }, { host: shop.host }],
+    tls: [{ hosts: [board.host, 'www.example.org'], secretName: 'tls' }],
+    rules: [{ host: board.host }, { host: 'www.example.org' }, { host: shop.host }],
   })
 })
 
@@ -41,6 +41,7 @@ test.each([
   [{ gateway: { enabled: false } }, /needs gateway.enabled/],
   [{ config: { gateway: { apps: ['a=a.example.org'] } } }, /replaces config.gateway.apps/],
   [{ ingress: { host: board.host } }, /of its own/],
+  [{ apps: [board, { ...shop, aliases: [board.host] }] }, /of its own/],
   [{ apps: [board, { ...shop, namespace: 'board' }] }, /of its own/],
   [{ apps: [{ ...board, host: 'https://example.org' }] }, /pattern/],
 ])('chart - rejects an app with %j', async (values, message) => {

@@ -186,7 +186,14 @@ test('chart - each alert fires for its own fault, and for no other', async () =>
       },
     ],
   })
+  const awaiting = {
+    series: 'debros_app_awaiting_first_deployment{job="debros-headless",namespace="default"}',
+    values: '1x15',
+  }
   const tests = [
+    ...faults
+      .filter(([, , , alert]) => /^App(?:Down|Degraded|Errors)$/.test(alert))
+      .map(([series]) => scenario([...cluster('default', series), awaiting], [])),
     scenario(cluster('default'), []),
     scenario([], ['Down']),
     ...faults.map(([series, , , ...alerts]) => scenario(cluster('default', series), alerts)),

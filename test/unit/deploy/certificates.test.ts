@@ -9,7 +9,7 @@ import { DAY_MS, FakeCa, trueTime } from './fake-ca.ts'
 const MINUTE_MS = 60_000
 const HOUR_MS = 3_600_000
 const sleep = vi.hoisted(() => (ms: number) => new Promise((resolve) => setTimeout(resolve, ms)))
-const network = vi.hoisted(() => ({ request: undefined, consoleAddress: '' }))
+const network = vi.hoisted(() => ({ request: undefined, consoleAddress: '', names: [] }))
 vi.mock('../../../src/base/system/index.ts', async (original) => ({
   ...(await original<object>()),
   pause: (ms, signal) => sleep(ms).then(() => !signal.aborted),
@@ -17,7 +17,7 @@ vi.mock('../../../src/base/system/index.ts', async (original) => ({
 vi.mock('../../../src/deploy/members.ts', () => ({ callMembers: async () => [] }))
 vi.mock('node:dns/promises', () => ({
   lookup: async (host) => {
-    const address = host === 'shop.test' ? '127.0.0.1' : network.consoleAddress
+    const address = network.names.includes(host) ? '127.0.0.1' : network.consoleAddress
     return address ? [{ address }] : Promise.reject()
   },
 }))
@@ -55,6 +55,7 @@ function simulate(seed = 1) {
       throw new Error('timed out')
   }
   network.consoleAddress = ''
+  network.names = ['shop.test']
   network.request = async (request) => {
     const node = current.getStore()
     request.signal.throwIfAborted()
@@ -64,7 +65,15 @@ function simulate(seed = 1) {
     return response
   }
   function start(options = {}) {
-    const node = { ca, skewMs: 0, secret: 'right', isCrashed: false, cutOffUntilMs: 0, ...options }
+    const node = {
+      ca,
+      aliases: [],
+      skewMs: 0,
+      secret: 'right',
+      isCrashed: false,
+      cutOffUntilMs: 0,
+      ...options,
+    }
     let applied = []
     const deployments = {
       fingerprint: async () => fingerprint,
@@ -87,7 +96,7 @@ function simulate(seed = 1) {
       logger: silentLogger,
     }
     const records = new AppRecords(hosting, 'shop')
-    const app = Object({ node: hosting, records, site: { url: 'https://shop.test' } })
+    const app = Object({ node: hosting, records, site: { url: 'https://shop.test', aliases: node.aliases } })
     const certificates = new AppCertificates(node.ca.url, new AbortController().signal)
     void current.run(node, async () => {
       while (!node.isCrashed) {
@@ -101,9 +110,10 @@ function simulate(seed = 1) {
       state: () => Object(records.get(`certificate shop.test ${ca.url}`).value),
       problems: () => certificates.certificateProblems(app).join('\n'),
       expiries: () => certificates.expiries(app).map(({ expiresMs }) => expiresMs),
-      async renew() {
+      isDown: () => certificates.isMissing(app),
+      async renew(which = 'site') {
         const result = current
-          .run(node, () => certificates.renew(app, 'site'))
+          .run(node, () => certificates.renew(app, which))
           .then(
             () => 'renewed',
             (error) => `${error.outcome}: ${error.message}`,
@@ -382,3 +392,37 @@ test.for(['unauthorized', 'accountDoesNotExist'])(
     expect(await node.renew()).toBe('renewed')
   },
 )
+
+test('certificates - a further name is ordered only once it resolves', async () => {
+  const { ca, start } = simulate()
+  const node = start({ aliases: ['https://other.test'] })
+  await pass(HOUR_MS)
+  expect(node.problems()).toBe('cannot obtain a certificate for other.test: the name does not resolve')
+  expect(await node.renew('Other.test')).toBe('not-applied: other.test does not resolve')
+  expect(await node.renew('unknown.test')).toContain('is not a host name of this app')
+  expect([ca.orders.length, node.isDown()]).toEqual([1, false])
+  network.names.push('other.test')
+  await pass(2 * MINUTE_MS)
+  expect([ca.issued.length, node.problems()]).toEqual([2, ''])
+})
+
+test.each([
+  { failing: 'a.test', names: ['a.test', 'b.test'], isDown: false },
+  { failing: 'shop.test', names: ['a.test'], isDown: false },
+  { failing: 'shop.test', names: ['www.shop.test'], isDown: true },
+])('certificates - $failing fails alone, with $names', async ({ failing, names, isDown }) => {
+  const { ca, start } = simulate()
+  network.names.push(...names)
+  const failed = () => ca.orders.filter(({ identifiers }) => identifiers[0].value === failing)
+  ca.intercept = () => {
+    for (const order of failed()) order.status = 'invalid'
+    return false
+  }
+  const [node] = [1, 2, 3].map(() => start({ aliases: names.map((name) => `https://${name}`) }))
+  await pass(MINUTE_MS)
+  expect(ca.issued).toHaveLength(names.length)
+  await pass(3 * HOUR_MS)
+  expect(failed().length).toBeLessThanOrEqual(7)
+  expect(node.problems()).toBe(`cannot obtain a certificate for ${failing}: the CA rejected the order`)
+  expect([ca.issued.length, node.isDown()]).toEqual([names.length, isDown])
+})

@@ -106,3 +106,12 @@ test.each([
   expect(certificates.certificateProblems(app)).toEqual(problems)
   expect(certificates.isMissing(app)).toBe(problems.length > 0)
 })
+
+test("a certificate - that lacks one of an app's names does not make it down", async () => {
+  const { certFile, found } = await files('node.pem')
+  found.watch()
+  const certificates = new AppCertificates(undefined, AbortSignal.abort(), certFile)
+  const app = { site: { url: 'https://127.0.0.1', aliases: ['https://other.test'] } }
+  expect(certificates.certificateProblems(app)).toEqual(['has a certificate that is not for other.test'])
+  expect(certificates.isMissing(app)).toBe(false)
+})
