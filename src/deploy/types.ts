@@ -10,6 +10,10 @@ import type { Content } from './format/index.ts'
 export interface HostingNode {
   readonly selfId: string
   readonly multiaddrs: readonly string[]
+  /** Undefined if the node keeps its data in memory. */
+  readonly dataDirectory?: string | undefined
+  /** The loopback gateway for server code. It always requires a credential. */
+  readonly localGatewayUrl?: string | undefined
   /** Throws if this node lacks the cluster's secret. */
   readonly secret: () => string
   /** Also the next and the retired ones, which may decrypt a record. */
