@@ -47,6 +47,7 @@ export interface NodeOptions
     | 'gatewayNamespace'
     | 'ioWorkers'
     | 'hosting'
+    | 'localGateway'
     | 'rereadClusterSecret'
     | 'onClusterSecret'
   > {

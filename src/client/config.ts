@@ -165,6 +165,15 @@ function invalid(message: string): DebrosError {
   return new DebrosError('CLIENT_CONFIG_INVALID', message)
 }
 
+/** The configuration that a node puts in the environment of its app's server code. */
+export function hostedConfig(): ClientConfig {
+  const { DEBROS_APP_NAMESPACE: appName, DEBROS_APP_URL: url, DEBROS_APP_KEY: apiKey } = environment()
+  if (appName && url && apiKey) return { appName, url, apiKey }
+  throw invalid(
+    'newClient() needs a configuration, except in deployed server code or under "debros dev -- COMMAND"',
+  )
+}
+
 const HTTP_PORT = 5001
 const PEER_PORT = 4001
 /** The default WebSocket port, which browsers connect to. */

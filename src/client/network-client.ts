@@ -1,4 +1,5 @@
 /** The client library: SQL, keys and values, and the state of the cluster, over one connection to any node. */
+
 import type {
   AppService,
   BatchService,
@@ -27,6 +28,7 @@ import {
   type ClientStatus,
   greetingOf,
   hasCredential,
+  hostedConfig,
   loginGreetingOf,
   personOf,
   type ResolvedClientConfig,
@@ -151,7 +153,8 @@ export interface ClientServices extends Pick<NodeServices, 'peers'> {
   readonly copies: ClusterSide
 }
 
-export function newClient(config: ClientConfig): NetworkClient {
+/** In a deployed app's server code, and under `debros dev`, omit `config` to reach the app's own namespace. */
+export function newClient(config: ClientConfig = hostedConfig()): NetworkClient {
   return new StreamClient(config)
 }
 

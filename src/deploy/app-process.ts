@@ -4,25 +4,47 @@ import { addAbortListener } from 'node:events'
 import { realpathSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { Pool } from 'undici'
-import { isSingleExecutable } from '../base/index.ts'
+import { type Dispatcher, Pool } from 'undici'
+import { errorMessage, isSingleExecutable } from '../base/index.ts'
 import { pause } from '../base/system/index.ts'
 import type { ScheduledEvent } from '../client/index.ts'
 import { createAppFolder, hasLostSocket, removeAppFolder } from './app-folders.ts'
 import { type AppLog, maskerOf, readOutputLines } from './app-log.ts'
-import { deployFailed } from './format/index.ts'
+import type { AppContents } from './contents.ts'
+import { type CodeTree, deployFailed } from './format/index.ts'
 import type { RecordLock } from './locks.ts'
-import { APP_FILES, type FromApp, machineMs, type StartApp, type ToApp } from './process/index.ts'
+import {
+  APP_FILES,
+  type FromApp,
+  HEADER_BYTES_MAX,
+  machineMs,
+  type StartApp,
+  type ToApp,
+} from './process/index.ts'
+import { touch, unpack } from './unpack.ts'
 
 export const APP_START_MS = 30_000
 const TICK_MS_MAX = 15 * 60_000
 const LEASE_RENEWAL_MS = 500
 const SOCKET_CHECK_MS = 1_000
 const ERROR_CHARS_MAX = 4_000
+const TOUCH_MS = 6 * 60 * 60_000
+const HEALTH_MS = 20_000
+/** How long a failed request's error may take to appear in the output. */
+const OUTPUT_MS = 200
+/** What libraries read to choose a native module, a time zone or a font. */
+const SYSTEM_FILES = [
+  '/usr/bin/ldd',
+  '/proc/self/exe',
+  '/etc/os-release',
+  '/etc/alpine-release',
+  '/usr/share',
+]
 
 export interface AppProcessInit {
-  readonly start: Omit<StartApp, 'type' | 'directory'>
-  readonly bundle: AsyncIterable<Uint8Array>
+  readonly start: Omit<StartApp, 'type' | 'directory' | 'entry'>
+  readonly code: CodeTree
+  readonly contents: AppContents
   readonly log: AppLog
   /** Aborting this signal kills the process. */
   readonly signal: AbortSignal
@@ -34,6 +56,8 @@ export class AppProcess {
   readonly #lifetime = new AbortController()
   #hasLostSocket = false
   readonly #mask: (text: string) => string
+  #lastOutput = ''
+  readonly socketPath: string
   readonly connections: Pool
   /** Resolves with the reason when the process exits. */
   readonly ended: Promise<string>
@@ -43,12 +67,15 @@ export class AppProcess {
     const directory = await createAppFolder()
     let app: AppProcess | undefined
     try {
-      await writeFile(join(directory, APP_FILES.bundle), init.bundle)
-      await writeFile(join(directory, APP_FILES.loader), `module.exports = import('./${APP_FILES.bundle}')`)
+      await unpack(init.code, join(directory, APP_FILES.code), init.contents, init.signal)
+      await writeFile(join(directory, APP_FILES.loader), 'module.exports = (url) => import(url)')
+      // Otherwise Node would look for one in the shared folders above.
+      await writeFile(join(directory, 'package.json'), '{}')
       init.signal.throwIfAborted()
       app = new AppProcess(directory, init)
-      const error = await app.#call({ ...init.start, type: 'start', directory }, APP_START_MS)
-      if (error !== undefined) throw deployFailed(error)
+      const entry = join(directory, APP_FILES.code, init.code.entry)
+      const error = await app.#call({ ...init.start, type: 'start', directory, entry }, APP_START_MS)
+      if (error !== undefined) throw deployFailed(error + app.#lastOutput)
       return app
     } catch (error) {
       await (app?.kill() ?? removeAppFolder(directory))
@@ -56,17 +83,19 @@ export class AppProcess {
     }
   }
 
-  private constructor(directory: string, { start, log, signal }: AppProcessInit) {
+  private constructor(directory: string, { start, code, log, signal }: AppProcessInit) {
+    const root = join(directory, APP_FILES.code)
     const script = isSingleExecutable() ? undefined : realpathSync(process.argv[1] ?? '')
     const { NODE_EXTRA_CA_CERTS, SSL_CERT_FILE, SSL_CERT_DIR } = process.env
     const inherited = { NODE_EXTRA_CA_CERTS, SSL_CERT_FILE, SSL_CERT_DIR }
     const child = spawn(process.execPath, [...(script ? [script] : []), 'app-process'], {
-      cwd: directory,
+      cwd: join(root, code.cwd ?? ''),
       // Pass Node's flags through the environment, because the single executable ignores them on the command line.
       env: {
         ...inherited,
         TZ: 'UTC',
         TMPDIR: directory,
+        HOME: directory,
         NODE_ENV: 'production',
         NODE_OPTIONS: nodeOptions(directory, script, start),
       },
@@ -77,27 +106,30 @@ export class AppProcess {
     this.#child = child
     this.#directory = directory
     this.#mask = maskerOf([start.apiKey, ...Object.values(start.secrets)])
+    this.socketPath = join(directory, APP_FILES.socket)
     this.connections = new Pool('http://app', {
-      socketPath: join(directory, APP_FILES.socket),
+      socketPath: this.socketPath,
+      maxHeaderSize: HEADER_BYTES_MAX,
       // Disable undici's timeouts, because each request has its own.
       headersTimeout: 0,
       bodyTimeout: 0,
     })
-    let lastOutput = ''
+    const touching = setInterval(() => void touch(code, root), TOUCH_MS).unref()
     const print = (line: string): void => {
       const text = this.#mask(line)
       log.add(text)
-      lastOutput = `${lastOutput}\n${text}`.slice(-ERROR_CHARS_MAX)
+      this.#lastOutput = `${this.#lastOutput}\n${text}`.slice(-ERROR_CHARS_MAX)
     }
     if (child.stdout) readOutputLines(child.stdout, (line) => log.add(this.#mask(line)))
     if (child.stderr) readOutputLines(child.stderr, print)
     child.on('error', (error) => print(error.message))
     this.ended = new Promise<string>((resolve) => {
       child.on('close', (code, how) =>
-        resolve(`the process ended with ${how ?? `exit code ${code}`}${lastOutput}`),
+        resolve(`the process ended with ${how ?? `exit code ${code}`}${this.#lastOutput}`),
       )
     }).finally(() => {
       this.#lifetime.abort()
+      clearInterval(touching)
       aborting[Symbol.dispose]()
       void this.connections.destroy()
       return removeAppFolder(directory)
@@ -114,6 +146,35 @@ export class AppProcess {
     while (!this.#hasLostSocket && (await pause(SOCKET_CHECK_MS, this.#lifetime.signal)))
       this.#hasLostSocket = await hasLostSocket(this.#directory)
     return !this.#lifetime.signal.aborted
+  }
+
+  /** Makes a request of the node's own, which looks to the code like one from a visitor on this machine. */
+  get(url: string, signal: AbortSignal): Promise<Dispatcher.ResponseData> {
+    const { protocol, host, pathname, search } = new URL(url)
+    const headers = {
+      host,
+      accept: '*/*',
+      'user-agent': 'debros',
+      'x-forwarded-for': '127.0.0.1',
+      'x-forwarded-host': host,
+      'x-forwarded-proto': protocol.slice(0, -1),
+    }
+    return this.connections.request({ method: 'GET', path: pathname + search, headers, signal })
+  }
+
+  /** Rejects, with the code's error output, if the URL gets a 5xx status or no response. */
+  async checkHealth(url: string): Promise<void> {
+    const signal = AbortSignal.timeout(HEALTH_MS)
+    const problem = await this.get(url, signal).then(
+      ({ statusCode, body }) => {
+        body.on('error', () => {}).resume() // an endless stream ends with the timeout
+        return statusCode >= 500 && `status ${statusCode}`
+      },
+      (error) => `no response (${errorMessage(error)})`,
+    )
+    if (!problem) return
+    await pause(OUTPUT_MS, this.#lifetime.signal)
+    throw deployFailed(`the health check, GET ${url}, got ${problem}${this.#lastOutput}`)
   }
 
   /** Waits for running handlers and their `waitUntil` work. Returns false if time runs out, or the process exits. */
@@ -169,8 +230,8 @@ function nodeOptions(
     script === undefined ? [] : ['../..', '../../../package.json'].map((path) => join(script, path))
   return [
     known.has('--permission') ? '--permission' : '--experimental-permission',
-    ...['--allow-net', '--allow-worker'].filter((flag) => known.has(flag)),
-    ...[directory, ...program].map((path) => `--allow-fs-read=${JSON.stringify(path)}`),
+    ...['--allow-net', '--allow-worker', '--allow-addons'].filter((flag) => known.has(flag)),
+    ...[directory, ...program, ...SYSTEM_FILES].map((path) => `--allow-fs-read=${JSON.stringify(path)}`),
     `--allow-fs-write=${JSON.stringify(directory)}`,
     '--disable-warning=SecurityWarning --disable-warning=ExperimentalWarning',
     // Cap the heap, or V8 would let uncollected garbage exceed the app's memory limit.

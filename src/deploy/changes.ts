@@ -1,7 +1,7 @@
 /** The changes that a deploy key can make to an app. Each computes a new state, which `switchTo` commits. */
 import { randomBytes } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
-import { errorMessage } from '../base/index.ts'
+import { DETERMINISM_LEVEL, errorMessage } from '../base/index.ts'
 import { clockOf } from './cluster-clock.ts'
 import {
   type Content,
@@ -10,10 +10,11 @@ import {
   deployedContents,
   deployFailed,
   MANIFEST,
+  needsLevel7,
   parseAs,
   type Switched,
 } from './format/index.ts'
-import { currentManifestOf, type HostedApp } from './hosted-app.ts'
+import { currentManifestOf, type HostedApp, type PreparedState } from './hosted-app.ts'
 import { callMembers } from './members.ts'
 import { scheduleName } from './schedules.ts'
 import type { AppSecrets, AppState } from './types.ts'
@@ -36,7 +37,10 @@ export async function switchTo(
   const reachable = (await callMembers(app, 'ping', null)).flatMap(({ member, result }) =>
     result ? member : [],
   )
-  const prepared = await callMembers(app, 'prepare', state, reachable)
+  const isNewDeployment =
+    state.versions.at(-1) !== before.versions.at(-1) && state.activatedRestore === before.activatedRestore
+  const toPrepare: PreparedState = { ...state, isNewDeployment }
+  const prepared = await callMembers(app, 'prepare', toPrepare, reachable)
   const failed = prepared.find(({ error }) => error !== undefined)
   if (failed)
     throw deployFailed(
@@ -117,6 +121,10 @@ export async function withVersion(app: HostedApp, state: AppState, content: Cont
   const manifest = await app.contents.manifest(content)
   if (!isDeepStrictEqual(parseAs(MANIFEST, 'the deployment', manifest), manifest))
     throw deployFailed('the manifest lacks settings')
+  if (needsLevel7(manifest) && app.node.featureLevel.inForce < DETERMINISM_LEVEL)
+    throw deployFailed(
+      'this deployment needs feature level 7; upgrade all nodes, and run "debros cluster finalize"',
+    )
   const sizes = await app.node.deployments.chunkSizes(app.site.namespace)
   const isWhole = ({ chunks, size }: Content): boolean =>
     chunks.reduce((sum, hash) => sum + (sizes.get(hash) ?? Number.NaN), 0) === size

@@ -5,8 +5,9 @@ import { AppLog } from './app-log.ts'
 import { APP_START_MS, AppProcess } from './app-process.ts'
 import type { AppCertificates } from './certificates/certificates.ts'
 import { AppContents } from './contents.ts'
-import { type Content, deployFailed, type Manifest } from './format/index.ts'
+import { type CodeTree, type Content, deployFailed, type Manifest } from './format/index.ts'
 import { healthOf } from './health.ts'
+import type { StartApp } from './process/index.ts'
 import { RecentResponses, type ResponseCounts } from './recent-responses.ts'
 import { AppRecords } from './records.ts'
 import { AppRelease, BACKGROUND_MS } from './release.ts'
@@ -14,12 +15,15 @@ import type { AppSite, AppState, HostingNode } from './types.ts'
 
 const NO_STATE: AppState = { generation: 1, versions: [], secrets: {} }
 /** A version that was started, but never switched to, is stopped after this time. */
-const PREPARED_MS = 3 * APP_START_MS
+const PREPARED_MS = 5 * APP_START_MS
 /** A stopping node's wait for background work. Its other steps need the rest of a 60-second grace period. */
 export const STOPPING_MS = 15_000
 const READY_POLL_MS = 200
 const PROCESSES_KEPT = 3
 const KEYS_BYTES_MAX = 256 * 1024
+
+/** Only new deployments get a health check. A rollback or a new secret may be the cure for a failing one. */
+export type PreparedState = AppState & { readonly isNewDeployment?: boolean }
 
 export class HostedApp {
   readonly node: HostingNode
@@ -166,7 +170,7 @@ export class HostedApp {
    * Starts the version of an uncommitted state alongside the live version. Rejects with the server code's error if it
    * fails to start.
    */
-  async prepare(state: AppState): Promise<void> {
+  async prepare(state: PreparedState): Promise<void> {
     await this.catchUp()
     const content = currentManifestOf(state)
     if (content === undefined || idOf(state) === this.#live?.id) return
@@ -183,6 +187,7 @@ export class HostedApp {
     this.#prepared = { id: idOf(state), release, untilMs: performance.now() + PREPARED_MS }
     try {
       await release.process()
+      if (state.isNewDeployment) await release.check(this.site.url)
     } catch (error) {
       if (this.#prepared?.release !== release) throw deployFailed('another deployment has begun')
       this.dropPrepared()
@@ -198,25 +203,38 @@ export class HostedApp {
 
   #start(manifest: Manifest, { secrets }: AppState): AppRelease {
     if (this.#isStopped) throw deployFailed('the node is stopping')
-    const { server, memoryMiB, schedules } = manifest
-    const { log, site, node } = this
+    const { server, scheduler, memoryMiB, schedules } = manifest
+    const { log, site, node, contents } = this
     const peers = node.multiaddrs.filter((address) => !/\/wss?\b/.test(address))
-    const start = { ...site, peers, secrets, memoryMiB, hasSchedules: schedules.length > 0 }
-    const spawn =
-      server &&
+    const common = { ...site, peers, localGatewayUrl: node.localGatewayUrl, secrets, memoryMiB }
+    const spawnerOf = (
+      code: CodeTree | undefined,
+      role: Pick<StartApp, 'args' | 'servesRequests' | 'hasSchedules'>,
+    ) =>
+      code &&
       (async (signal: AbortSignal) => {
         // Its API key needs a quorum.
         while (!node.cluster.ready && (await pause(READY_POLL_MS, signal)));
         signal.throwIfAborted()
-        const apiKey = await this.#apiKey()
-        return await AppProcess.start({
-          start: { ...start, apiKey },
-          bundle: this.contents.read(server),
-          log,
-          signal,
-        })
+        const start = { ...common, ...role, apiKey: await this.#apiKey() }
+        return await AppProcess.start({ start, code, contents, log, signal })
       })
-    const release = new AppRelease({ manifest, spawn, log })
+    const code = server ? { entry: 'server.mjs', files: { 'server.mjs': server }, links: {} } : manifest.code
+    const args = manifest.code && (manifest.code.args ?? [])
+    const release = new AppRelease({
+      manifest,
+      spawn: spawnerOf(code, {
+        args,
+        servesRequests: true,
+        hasSchedules: !scheduler && schedules.length > 0,
+      }),
+      spawnScheduler: spawnerOf(scheduler ?? code, {
+        args: undefined,
+        servesRequests: false,
+        hasSchedules: true,
+      }),
+      log,
+    })
     this.#releases.add(release)
     void release.ended.then(() => this.#releases.delete(release))
     return release
@@ -292,8 +310,7 @@ export class HostedApp {
   async #fetchKeys(url: string, signal: AbortSignal): Promise<Record<string, unknown>> {
     const process = await this.live?.process()
     if (process === undefined) throw new Error('the app has no server code')
-    const headers = { host: new URL(url).host, 'x-forwarded-for': '127.0.0.1' }
-    const response = await process.connections.request({ method: 'GET', path: url, headers, signal })
+    const response = await process.get(url, signal)
     const decoder = new TextDecoder()
     let text = ''
     for await (const part of response.body) {

@@ -16,17 +16,21 @@ export const BACKGROUND_MS = 30_000
  * is stopped after `max` ms even if streams are still open.
  */
 const DRAIN_MS = { idle: BACKGROUND_MS, check: 1_000, max: 5 * 60_000 }
+const SHUTDOWN_MS = 5_000
 
 interface ReleaseInit {
   readonly manifest: Manifest
   /** Starts the app's process. Undefined if the app has no server code. */
   readonly spawn: ((signal: AbortSignal) => Promise<AppProcess>) | undefined
+  /** Starts a process for one tick of a schedule. */
+  readonly spawnScheduler?: ReleaseInit['spawn']
   readonly log: AppLog
 }
 
 export class AppRelease {
   readonly manifest: Manifest
   readonly spawn: ReleaseInit['spawn']
+  readonly spawnScheduler: ReleaseInit['spawn']
   readonly ended: Promise<void>
   readonly #lifetime = new AbortController()
   /** The current process, and any replaced ones that are finishing their work. */
@@ -35,10 +39,12 @@ export class AppRelease {
   #failedMs = -Infinity
   #respondedMs = -Infinity
   #inFlight = 0
+  #finishing: Promise<boolean[]> | undefined
 
-  constructor({ manifest, spawn, log }: ReleaseInit) {
+  constructor({ manifest, spawn, spawnScheduler, log }: ReleaseInit) {
     this.manifest = manifest
     this.spawn = spawn
+    this.spawnScheduler = spawnScheduler
     this.ended = spawn === undefined ? Promise.resolve() : this.#supervise(spawn, log)
   }
 
@@ -49,7 +55,7 @@ export class AppRelease {
       const sinceMs = performance.now()
       this.#process = pause(delayMs, signal).then(() => spawn(signal))
       const why = await this.#process.then((process) => this.#untilUnusable(process), errorMessage)
-      if (signal.aborted) return
+      if (signal.aborted || this.#finishing) return
       log.add(`debros: the server code failed: ${why}`)
       this.#failedMs = performance.now()
       if (this.#failedMs - sinceMs > STABLE_MS) backoff.reset()
@@ -109,13 +115,21 @@ export class AppRelease {
     const untilMs = performance.now() + DRAIN_MS.max
     const isBusy = (): boolean => this.#inFlight > 0 || performance.now() < this.#respondedMs + DRAIN_MS.idle
     while (isBusy() && performance.now() < untilMs && (await pause(DRAIN_MS.check, this.#lifetime.signal)));
+    await this.finishWork(SHUTDOWN_MS)
     await this.stop()
   }
 
-  /** Waits for the server code's background work. Returns false if some did not finish. */
+  /** Rejects if a new deployment does not work: its health path fails, or its scheduler does not load. */
+  async check(origin: string): Promise<void> {
+    const { health, scheduler } = this.manifest
+    if (health !== undefined) await (await this.process())?.checkHealth(origin + health)
+    if (scheduler !== undefined) await (await this.spawnScheduler?.(this.#lifetime.signal))?.kill()
+  }
+
+  /** Lets the server code shut down, before `stop`. Returns false if some of its work did not finish. */
   async finishWork(timeoutMs: number): Promise<boolean> {
-    const finished = await Promise.all([...this.#started].map((process) => process.finishWork(timeoutMs)))
-    return !finished.includes(false)
+    this.#finishing ??= Promise.all([...this.#started].map((process) => process.finishWork(BACKGROUND_MS)))
+    return (await unlessLate(this.#finishing, timeoutMs))?.every(Boolean) ?? false
   }
 
   async stop(): Promise<void> {

@@ -126,12 +126,13 @@ export async function runSchedule(
     }
     await app.catchUp() // a deployment may have been committed just before the lock was taken
     const { live } = app
-    if (!live?.spawn || !live.manifest.schedules.some((one) => scheduleName(one) === name)) return progress
+    if (!live?.spawnScheduler || !live.manifest.schedules.some((one) => scheduleName(one) === name))
+      return progress
     if (app.state.schedulesAddedMs?.[name] !== addedMs) return progress
     let process: AppProcess | undefined
     try {
       const { revocations } = app
-      process = await live.spawn(signal)
+      process = await live.spawnScheduler(signal)
       const error = await process.tick({ cron: schedule.cron, scheduledTime }, lock)
       if (error !== undefined) await app.sync()
       // It is not the code's fault if its API key was revoked, so that is retried like a crash.

@@ -96,6 +96,8 @@ export interface NodeInit extends Partial<Omit<Settings, 'dataDir' | 'raft' | 'r
   readonly ioWorkers?: { readonly open: OpenIoWorker; readonly threads: number | undefined }
   /** The apps that this node hosts. CLI only, because app code runs in child processes of `debros`. @default none */
   readonly hosting?: Hosting
+  /** The gateway for those apps' server code. It stops after them. */
+  readonly localGateway?: CreateServer | undefined
   /** The version string shown in `/nodes`. @default 'unknown' */
   readonly version?: string
   /** Back up the database while this node leads. @default off */

@@ -83,6 +83,11 @@ export class Servers {
     return this.#first?.url
   }
 
+  /** The URL of the server that was started last. */
+  get lastUrl(): string | undefined {
+    return this.#started.at(-1)?.url
+  }
+
   /** Stops the servers in reverse order, continuing after a failure. */
   async stop(): Promise<void> {
     for (const server of this.#started.splice(0).reverse()) {

@@ -247,8 +247,10 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
       openTunnel,
       own: { ...parts, ...embedded },
     }
+    if (init.localGateway) await this.#servers.start([init.localGateway], () => this.#parts)
     init.hosting?.attach({
       ...parts,
+      localGatewayUrl: init.localGateway && this.#servers.lastUrl,
       secret: () => services.secretWatch.required(),
       stopping: signal,
       dataDirectory: dataDir.kind === 'memory' ? undefined : dataDir.location,

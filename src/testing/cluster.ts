@@ -15,6 +15,7 @@ import { freePorts } from './free-ports.ts'
 /** The options that differ between nodes. */
 type OwnOption =
   | 'hosting'
+  | 'localGateway'
   | 'rereadClusterSecret'
   | 'onClusterSecret'
   | 'clusterSecret'

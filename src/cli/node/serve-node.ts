@@ -84,6 +84,7 @@ export async function serveNode(components: ServeNodeComponents, init: ServeNode
     ioWorkers: { open: ioWorkers, threads },
     servers: redirects ? [api, redirects] : [api],
     gateway: apps,
+    localGateway: front && localGateway(components.logger, counters, gateway),
     gatewayNamespace: gateway?.namespace,
   }
   // Pass the root logger, because each subsystem adds its own `component` field.
@@ -102,6 +103,17 @@ export async function serveNode(components: ServeNodeComponents, init: ServeNode
   await running.stop()
   logger.info({}, 'stopped')
   return failure === undefined ? EXIT_OK : EXIT_FAILURE
+}
+
+/** Server code reaches the database here, so that it depends neither on DNS nor on another machine. */
+function localGateway(
+  logger: Logger,
+  counters: Counters,
+  { namespace, build }: Partial<GatewayInit> = {},
+): CreateServer {
+  const components = { logger: logger.child({ component: 'APP-GATEWAY' }), counters }
+  const init = { host: '127.0.0.1', port: 0, requireAuth: true, allowedOrigins: [], namespace, build }
+  return (node) => createNodeGateway(node, components, init)
 }
 
 /** Starts the node. Returns undefined if it was stopped during startup. */

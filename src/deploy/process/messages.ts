@@ -7,27 +7,34 @@ import type { ScheduledEvent } from '../../client/index.ts'
  */
 export const CALLER_HEADER = 'x-debros-caller'
 /**
- * The files in the process's private directory. `loader` imports the bundle, because in the single executable,
+ * The files in the process's private directory. `loader` imports the code, because in the single executable,
  * `import()` only works when called from a real file.
  */
-export const APP_FILES = { bundle: 'server.mjs', loader: 'load.cjs', socket: 'http' } as const
+export const APP_FILES = { code: 'app', loader: 'load.cjs', socket: 'http' } as const
+export const HEADER_BYTES_MAX = 256 * 1024
 
 export interface StartApp {
   readonly type: 'start'
   readonly directory: string
+  /** The absolute path of the module to load. */
+  readonly entry: string
+  /** If set, the entry runs as the main module, with these arguments. */
+  readonly args: readonly string[] | undefined
   readonly namespace: string
   readonly url: string
   readonly peers: readonly string[]
+  readonly localGatewayUrl: string | undefined
   readonly apiKey: string
   readonly secrets: Readonly<Record<string, string>>
   readonly memoryMiB: number
+  readonly servesRequests: boolean
   readonly hasSchedules: boolean
 }
 
 export type ToApp =
   | StartApp
   | { readonly type: 'tick'; readonly event: ScheduledEvent }
-  /** Asks for a response once no handler or `waitUntil` work is running. */
+  /** Asks for a response once the code's work is done. It gets no more requests. */
   | { readonly type: 'finish' }
   /** A lease: the process kills itself at `untilMs` unless the node renews it. So it stops even if the node hangs. */
   | { readonly type: 'lease'; readonly untilMs: number }

@@ -30,6 +30,8 @@ setInterval(() => {
  */
 export function startWatchdog(memoryMiB: number): Worker {
   const checks = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT))
-  setInterval(() => Atomics.store(checks, 0, 0), 5 * CHECK_MS)
-  return new Worker(PROGRAM, { eval: true, workerData: { checks, parent: process.ppid, memoryMiB } })
+  setInterval(() => Atomics.store(checks, 0, 0), 5 * CHECK_MS).unref()
+  const worker = new Worker(PROGRAM, { eval: true, workerData: { checks, parent: process.ppid, memoryMiB } })
+  worker.unref()
+  return worker
 }
