@@ -105,7 +105,7 @@ export class AppProcess {
     const aborting = addAbortListener(signal, () => void this.kill())
     this.#child = child
     this.#directory = directory
-    this.#mask = maskerOf([start.apiKey, ...Object.values(start.secrets)])
+    this.#mask = maskerOf([start.apiKey, encodeURIComponent(start.apiKey), ...Object.values(start.secrets)])
     this.socketPath = join(directory, APP_FILES.socket)
     this.connections = new Pool('http://app', {
       socketPath: this.socketPath,

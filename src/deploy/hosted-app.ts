@@ -5,7 +5,13 @@ import { AppLog } from './app-log.ts'
 import { APP_START_MS, AppProcess } from './app-process.ts'
 import type { AppCertificates } from './certificates/certificates.ts'
 import { AppContents } from './contents.ts'
-import { type CodeTree, type Content, deployFailed, type Manifest } from './format/index.ts'
+import {
+  type CodeTree,
+  type Content,
+  databaseVariables,
+  deployFailed,
+  type Manifest,
+} from './format/index.ts'
 import { healthOf } from './health.ts'
 import type { StartApp } from './process/index.ts'
 import { RecentResponses, type ResponseCounts } from './recent-responses.ts'
@@ -50,7 +56,7 @@ export class HostedApp {
     this.node = node
     this.site = site
     this.records = new AppRecords(node, site.namespace)
-    this.contents = new AppContents(node.deployments, site.namespace)
+    this.contents = new AppContents(node.deployments, site.namespace, node.dataDirectory)
     this.log = new AppLog(node.selfId)
   }
 
@@ -139,6 +145,7 @@ export class HostedApp {
     if (this.isDeleted) this.#key = undefined
     if (content === undefined) {
       void this.live?.stop()
+      this.contents.dropUnpacked()
       this.#live = undefined
       return
     }
@@ -156,6 +163,7 @@ export class HostedApp {
     for (const old of [...this.#releases].slice(0, -PROCESSES_KEPT))
       if (old !== this.live && old.inFlight === 0) void old.finishWork(BACKGROUND_MS).then(() => old.stop())
     void this.live?.drain()
+    this.contents.dropUnpacked()
     this.#live = prepared ?? { id: idOf(state), release: this.#start(manifest, state) }
     let provider: ResolvedProvider | undefined
     try {
@@ -206,7 +214,7 @@ export class HostedApp {
     const { server, scheduler, memoryMiB, schedules } = manifest
     const { log, site, node, contents } = this
     const peers = node.multiaddrs.filter((address) => !/\/wss?\b/.test(address))
-    const common = { ...site, peers, localGatewayUrl: node.localGatewayUrl, secrets, memoryMiB }
+    const common = { ...site, peers, secrets, memoryMiB }
     const spawnerOf = (
       code: CodeTree | undefined,
       role: Pick<StartApp, 'args' | 'servesRequests' | 'hasSchedules'>,
@@ -216,7 +224,9 @@ export class HostedApp {
         // Its API key needs a quorum.
         while (!node.cluster.ready && (await pause(READY_POLL_MS, signal)));
         signal.throwIfAborted()
-        const start = { ...common, ...role, apiKey: await this.#apiKey() }
+        const [url, apiKey] = [node.localGatewayUrl, await this.#apiKey()]
+        const variables = url ? databaseVariables({ url, apiKey, namespace: site.namespace }, secrets) : {}
+        const start = { ...common, ...role, apiKey, variables }
         return await AppProcess.start({ start, code, contents, log, signal })
       })
     const code = server ? { entry: 'server.mjs', files: { 'server.mjs': server }, links: {} } : manifest.code
@@ -333,6 +343,7 @@ export class HostedApp {
 
   async stop(): Promise<void> {
     this.#isStopped = true
+    this.contents.dropUnpacked()
     await Promise.all([...this.#releases].map((release) => release.stop()))
   }
 }

@@ -1,5 +1,6 @@
 export * from './code-tree.ts'
 export * from './content.ts'
+export * from './database-variables.ts'
 export { deployKeyOf, generationOf, metricsUserOf, operatorOf } from './keys.ts'
 export * from './manifest.ts'
 export type * from './protocol.ts'

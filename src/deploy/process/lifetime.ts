@@ -1,5 +1,5 @@
 /** When an app's process ends. Of debros's own handles, only the channel to the node keeps it alive. */
-import { once } from 'node:events'
+import { type EventEmitter, once } from 'node:events'
 import { inspect } from 'node:util'
 
 /** Resolves with the result of `work`, or with undefined once the app's code has nothing left to wait for. */
@@ -17,7 +17,7 @@ export async function unlessIdle<T>(work: Promise<T>): Promise<T | undefined> {
  * its requests. Returns a function that delivers the signal, and resolves when the code has shut down.
  */
 export function deferSigterm(): () => Promise<void> {
-  const emit: (name: string, ...args: unknown[]) => boolean = process.emit.bind(process)
+  const emit = (process as EventEmitter).emit.bind(process)
   Object.assign(process, {
     emit: (name: string, ...args: unknown[]) => name === 'SIGTERM' || emit(name, ...args),
   })

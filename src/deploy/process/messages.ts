@@ -23,7 +23,8 @@ export interface StartApp {
   readonly namespace: string
   readonly url: string
   readonly peers: readonly string[]
-  readonly localGatewayUrl: string | undefined
+  /** Environment variables, which secrets of the same name override. */
+  readonly variables: Readonly<Record<string, string>>
   readonly apiKey: string
   readonly secrets: Readonly<Record<string, string>>
   readonly memoryMiB: number

@@ -4,13 +4,18 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { inspect } from 'node:util'
 import type { AppServer, ScheduledEvent } from '../../client/index.ts'
-import { environmentOf } from './environment.ts'
 import { deferSigterm, printError, unlessIdle } from './lifetime.ts'
 import { AppServers } from './listen.ts'
 import { APP_FILES, type FromApp, machineMs, type StartApp, type ToApp } from './messages.ts'
 import { NodeServer } from './node-server.ts'
 import { type RequestHandler, serveSocket } from './socket.ts'
 import { startWatchdog } from './watchdog.ts'
+
+const SERVER_VARIABLES = {
+  HOST: '127.0.0.1',
+  HOSTNAME: 'localhost', // with an IP address, Next.js takes its own rewrites for external ones
+  PROTOCOL_HEADER: 'x-forwarded-proto', // SvelteKit assumes HTTPS otherwise
+}
 
 interface RunningApp extends RequestHandler {
   tick?(event: ScheduledEvent): Promise<void>
@@ -47,7 +52,7 @@ export function runAppProcess(): Promise<never> {
 
 async function start(init: StartApp, terminate: () => Promise<void>): Promise<RunningApp> {
   const servers = await AppServers.intercept()
-  Object.assign(process.env, environmentOf(init, servers.port))
+  Object.assign(process.env, SERVER_VARIABLES, { PORT: String(servers.port) }, init.variables, init.secrets)
   describeDecodedBodies()
   const exported = await load(init)
   if (init.hasSchedules && typeof exported?.scheduled !== 'function')
