@@ -2,14 +2,7 @@
 import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs'
 import { join, posix, relative } from 'node:path'
 import { deployFailed } from '../../deploy/format/index.ts'
-import { PROJECT_FILE } from './project.ts'
-
-export interface SiteProject {
-  readonly files?: string | Readonly<Record<string, string | readonly string[]>> | undefined
-  readonly immutable?: readonly string[] | undefined
-  readonly server?: string | undefined
-  readonly scheduler?: string | undefined
-}
+import { PROJECT_FILE, type Project, publicFoldersOf } from './project.ts'
 
 export interface PublicFile {
   /** In the URL. */
@@ -19,14 +12,13 @@ export interface PublicFile {
 }
 
 /** By path. If two folders have the same path, the first wins. */
-export function publicFilesOf({ files = {}, server, scheduler }: SiteProject): Map<string, PublicFile> {
-  const mounts = Object.entries(typeof files === 'string' ? { '/': files } : files).flatMap(
-    ([prefix, roots]) => [roots].flat().map((root) => ({ prefix, root })),
-  )
+export function publicFilesOf(project: Project): Map<string, PublicFile> {
+  const { files, server, scheduler } = project
+  const mounts = publicFoldersOf(project)
   // A framework's build omits the folders that it has no files for.
   const mayLackFiles = server !== undefined && (typeof files !== 'string' || isFolder(server))
   const found = new Map<string, PublicFile>()
-  for (const { prefix, root } of mounts) {
+  for (const { prefix, folder: root } of mounts) {
     if (mayLackFiles && statSync(root, { throwIfNoEntry: false }) === undefined) continue
     if (!isFolder(root)) throw deployFailed(`${root} is not a folder; build the app first`)
     const exposed = [PROJECT_FILE, server, scheduler].find((path) => path && isPublic(root, path))
@@ -35,7 +27,7 @@ export function publicFilesOf({ files = {}, server, scheduler }: SiteProject): M
     for (const one of publicFilesIn(root, root, prefix)) if (!found.has(one.path)) found.set(one.path, one)
   }
   if (mounts[0] && found.size === 0 && !mayLackFiles)
-    throw deployFailed(`${mounts[0].root} is empty; build the app first`)
+    throw deployFailed(`${mounts[0].folder} is empty; build the app first`)
   return found
 }
 

@@ -2,7 +2,8 @@
 import { readFileSync } from 'node:fs'
 import { brotliCompressSync, brotliDecompressSync, constants, gunzipSync, gzipSync } from 'node:zlib'
 import { type Content, DEPLOY_LIMITS, deployFailed, type Manifest } from '../../deploy/format/index.ts'
-import { type PublicFile, publicFilesOf, type SiteProject } from './site-files.ts'
+import type { Project } from './project.ts'
+import { type PublicFile, publicFilesOf } from './site-files.ts'
 import { readHeaderRules, readRedirectRules } from './site-rules.ts'
 
 const COMPRESSIBLE = /^text\/|json|xml|wasm|font\/[ot]tf/
@@ -12,7 +13,7 @@ const BEST_BROTLI_BYTES = 1024 * 1024
 const BLOCKS_RENDERING = /\.(?:m?js|css)$/
 
 export async function packageSite(
-  project: SiteProject,
+  project: Project,
   add: (data: Buffer) => Content,
   { isLevel7 }: { readonly isLevel7: boolean },
 ): Promise<Pick<Manifest, 'files' | 'site'>> {
@@ -28,7 +29,7 @@ export async function packageSite(
   found.delete('/_headers')
   found.delete('/_redirects')
   const site = {
-    immutable: [...(project.immutable ?? [])],
+    immutable: project.immutable ?? [],
     headers: headers && readHeaderRules(headers.file),
     redirects: redirects && readRedirectRules(redirects.file),
   }
