@@ -16,12 +16,14 @@ import {
   CONTENT,
   DEPLOY_LIMITS,
   type DeployCalls,
+  decodeBatch,
   deployFailed,
   generationOf,
   parseAs,
   SECRET_NAME,
 } from './format/index.ts'
 import type { HostedApp } from './hosted-app.ts'
+import { callMembers } from './members.ts'
 import { monitorOf } from './monitor.ts'
 
 const SESSION_MS = 60 * 60_000
@@ -52,6 +54,14 @@ const HANDLERS: Handlers = {
     node.quotas.takeDisk(body.length)
     await node.deployments.putChunk(site.namespace, body)
     return {}
+  },
+  async chunks({ node, site }, body) {
+    node.quotas.takeDisk(body.length)
+    await node.deployments.putChunk(site.namespace, ...decodeBatch(body))
+    return {}
+  },
+  async platforms(app) {
+    return { platforms: (await callMembers(app, 'platform', null)).flatMap(({ result }) => result ?? []) }
   },
   deploy: (app, body) =>
     switchTo(app, (state) => withVersion(app, state, read(z.object({ manifest: CONTENT }), body).manifest)),

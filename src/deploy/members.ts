@@ -1,9 +1,11 @@
 /** Calls between the nodes that host an app. */
+import { readFile } from 'node:fs/promises'
 import { errorMessage } from '../base/index.ts'
 import type { Member } from '../raft/index.ts'
 import { APP_START_MS } from './app-process.ts'
+import type { NodePlatform } from './format/index.ts'
 import type { HostedApp } from './hosted-app.ts'
-import type { AppState, HostingNode } from './types.ts'
+import type { HostingNode } from './types.ts'
 
 const METHOD = 'deployments/call'
 const QUICK_MS = 3_000
@@ -14,7 +16,8 @@ const CALLS = {
   health: (app: HostedApp, _: null) => app.health,
   challenge: (app: HostedApp, { host, token }: { readonly host: string; readonly token: string }) =>
     app.certificates.challengeResponse(app, host, token),
-  prepare: (app: HostedApp, state: AppState) => app.prepare(state),
+  platform: (_app: HostedApp, _: null) => ownPlatform(),
+  prepare: (app: HostedApp, argument: Parameters<HostedApp['prepare']>[0]) => app.prepare(argument),
   sync: (app: HostedApp, _: null) => app.catchUp(),
   logs: (app: HostedApp, cursors: Readonly<Record<string, number>>) =>
     app.log.after(cursors[app.node.selfId] ?? 0),
@@ -25,6 +28,15 @@ interface MemberResponse<Name extends keyof Calls> {
   readonly member: Member
   readonly result?: Awaited<ReturnType<Calls[Name]>>
   readonly error?: string
+}
+
+async function ownPlatform(): Promise<NodePlatform> {
+  const { platform: os, arch: cpu, versions } = process
+  const platform = { os, cpu, version: versions.node, abi: versions.modules }
+  if (os !== 'linux') return platform
+  // `process.report` would tell too, but blocks Raft's thread.
+  const libraries = await readFile('/proc/self/maps', 'utf8')
+  return { ...platform, libc: libraries.includes('/ld-musl-') ? 'musl' : 'glibc' }
 }
 
 async function respond(app: HostedApp, name: keyof Calls, argument: unknown): Promise<object> {
@@ -55,7 +67,7 @@ export async function callMembers<Name extends keyof Calls>(
 ): Promise<readonly MemberResponse<Name>[]> {
   const { rpc, selfId } = app.node
   const request = Buffer.from(JSON.stringify([app.site.namespace, name, argument]))
-  const timeoutMs = name === 'prepare' ? 1.5 * APP_START_MS : QUICK_MS
+  const timeoutMs = name === 'prepare' ? 3 * APP_START_MS : QUICK_MS
   const responses = members.map(async (member) => {
     const response = await (member.id === selfId
       ? respond(app, name, argument)

@@ -220,15 +220,18 @@ export class DeploymentStore extends DeploymentReader {
   }
 
   /**
-   * Stores a chunk under its hash. The hash is computed here, so that nobody can store different content under a known
-   * hash.
+   * Stores each chunk under its hash, in one log entry. The hash is computed here, so that nobody can store different
+   * content under a known hash.
    */
-  async putChunk(app: string, data: Uint8Array): Promise<void> {
-    const named = { app, hash: hash('sha256', data) }
-    await this.#write(
-      { sql: 'INSERT OR IGNORE INTO chunks VALUES (:app, :hash, :data)', named: { ...named, data } },
-      { sql: 'REPLACE INTO uses VALUES (:app, :hash, unixepoch())', named },
-    )
+  async putChunk(app: string, ...chunks: Uint8Array[]): Promise<void> {
+    const statements = chunks.flatMap((data) => {
+      const named = { app, hash: hash('sha256', data) }
+      return [
+        { sql: 'INSERT OR IGNORE INTO chunks VALUES (:app, :hash, :data)', named: { ...named, data } },
+        { sql: 'REPLACE INTO uses VALUES (:app, :hash, unixepoch())', named },
+      ]
+    })
+    await this.#write(...statements)
   }
 
   /** Protects these chunks from {@link collect} for a while. */

@@ -28,6 +28,7 @@ Examples:
   $ debros deploy key board               on a node's machine
   $ DEBROS_DEPLOY_KEY=dk_1_... debros deploy --url example.org
   $ debros deploy secret set SMTP_URL < smtp-url.txt
+  $ debros deploy --namespace staging --url staging.example.org
   $ debros deploy rollback
 `
 
@@ -36,8 +37,14 @@ type Options = DeployTarget & { readonly json?: boolean; readonly follow?: boole
 function withTarget(command: Command): Command {
   return command
     .option('--url <url>', 'URL of the app (env: DEBROS_URL; default: "url" in debros.json)')
+    .option(
+      '--namespace <name>',
+      'another app than that in debros.json, such as staging; needs its URL and key',
+    )
     .option('--key-file <file>', 'file containing the deploy key (env: DEBROS_DEPLOY_KEY)')
-    .addOption(new Option('--dev', "use the project's development cluster").conflicts(['url', 'keyFile']))
+    .addOption(
+      new Option('--dev', "use the project's development cluster").conflicts(['url', 'keyFile', 'namespace']),
+    )
     .addOption(
       durationOption(
         '-t, --timeout <duration>',

@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs'
 import type { LookupFunction } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isLoopback } from '../../api/access/index.ts'
-import { DebrosError, errorMessage } from '../../base/index.ts'
+import { checkNamespace, DebrosError, errorMessage } from '../../base/index.ts'
 import { createTlsFetch, environmentProxy, proxiedFetch } from '../../base/proxy/index.ts'
 import { type DeployCalls, deployFailed, deployKeyOf } from '../../deploy/format/index.ts'
 import type { Io } from '../io.ts'
@@ -15,7 +15,7 @@ import { devPortsOf, type Project, readProject } from './project.ts'
 const DEV_SECRET = 'data/dev/cluster.secret'
 const RETRY_MS = 1_000
 /** Long enough for the slowest call, which starts the new version on all nodes. */
-const CALL_MS = 120_000
+const CALL_MS = 180_000
 const READ_MS = 20_000
 /** Calls that are not idempotent: a retry could roll back twice, or undo somebody else's change. */
 const NOT_RETRIED: ReadonlySet<keyof DeployCalls> = new Set([
@@ -28,6 +28,7 @@ const NOT_RETRIED: ReadonlySet<keyof DeployCalls> = new Set([
 
 export interface DeployTarget {
   readonly url?: string
+  readonly namespace?: string
   readonly keyFile?: string
   readonly dev?: boolean
   readonly timeout: number
@@ -42,7 +43,10 @@ export class DeployClient {
   #fetch = proxiedFetch
   #failures = 0
 
-  constructor({ url, keyFile, dev, timeout }: DeployTarget, io: Io) {
+  constructor({ url, namespace, keyFile, dev, timeout }: DeployTarget, io: Io) {
+    // The URL in debros.json is that of its own app, which may be on another cluster.
+    const isOtherApp = namespace !== undefined && namespace !== this.project.namespace
+    if (isOtherApp) this.project = { ...this.project, namespace: checkNamespace(namespace), url: undefined }
     const { project } = this
     this.#timeoutMs = timeout
     this.#io = io
@@ -59,7 +63,9 @@ export class DeployClient {
     const parsed = given && URL.parse(given.includes('://') ? given : `https://${given}`)
     if (!parsed)
       throw deployFailed(
-        'give the URL of the app with --url, DEBROS_URL or "url" in debros.json, or use --dev',
+        isOtherApp
+          ? `give the URL of ${namespace} with --url or DEBROS_URL`
+          : 'give the URL of the app with --url, DEBROS_URL or "url" in debros.json, or use --dev',
       )
     if (
       parsed.protocol === 'http:' &&
@@ -83,7 +89,7 @@ export class DeployClient {
     if (NOT_RETRIED.has(name)) await this.call('list', {})
     const untilMs = performance.now() + this.#timeoutMs
     for (let attempt = 1; ; attempt++) {
-      const { status, body } = await this.#post(name, request)
+      const { status, body } = await this.#postToHost(name, request)
       if (status === 200) return body
       const message = body.error ?? `${this.url} responded with status ${status}`
       if (status === 404) throw deployFailed(`${this.url} hosts no apps; start its nodes with --app`)
@@ -96,11 +102,29 @@ export class DeployClient {
         )
       if (performance.now() > untilMs) throw deployFailed(message)
       if (attempt === 3) this.#io.error(`Retrying: ${message}`)
-      // A node that is cut off or misconfigured still accepts connections, so Node would not try another by itself.
-      if (!environmentProxy() && !this.#io.env.NODE_USE_ENV_PROXY)
-        this.#fetch = createTlsFetch({ insecure: false, lookup: lookupFrom(++this.#failures) })
+      this.#useNextAddress()
       await sleep(RETRY_MS)
     }
+  }
+
+  /** A node that is cut off or misconfigured still accepts connections, so Node would not try another by itself. */
+  #useNextAddress(): void {
+    if (!environmentProxy() && !this.#io.env.NODE_USE_ENV_PROXY)
+      this.#fetch = createTlsFetch({ insecure: false, lookup: lookupFrom(++this.#failures) })
+  }
+
+  /** Passes over nodes without apps (404) or without this one (401). They have done nothing, so any call may repeat. */
+  async #postToHost(name: string, request: object) {
+    const isRejection = ({ status }: { status: number }): boolean => status === 401 || status === 404
+    let response = await this.#post(name, request)
+    if (!isRejection(response)) return response
+    const addresses = await countAddresses(new URL(this.url).hostname)
+    for (let tried = 0; addresses > 1 && tried < addresses && isRejection(response); tried++) {
+      this.#useNextAddress()
+      const next = await this.#post(name, request)
+      if (next.status !== 404) response = next // a 401 says more
+    }
+    return response
   }
 
   async #post(name: string, request: object) {
@@ -121,6 +145,12 @@ export class DeployClient {
       }
     }
   }
+}
+
+function countAddresses(host: string): Promise<number> {
+  return new Promise((resolve) =>
+    dns.lookup(host, { all: true }, (error, found) => resolve(error ? 0 : found.length)),
+  )
 }
 
 /** Starts with the name's nth address. They are sorted, because resolvers may rotate them too. */

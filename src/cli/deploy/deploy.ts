@@ -1,13 +1,15 @@
+import { DETERMINISM_LEVEL } from '../../base/index.ts'
 import { newClient } from '../../client/index.ts'
-import type { Switched } from '../../deploy/format/index.ts'
+import { batchesOf, encodeBatch, type Switched } from '../../deploy/format/index.ts'
 import { type Io, processStreams } from '../io.ts'
 import { readMigrations } from '../migrate/folder.ts'
 import { type MigrateOptions, migrateDatabase } from '../migrate/migrator.ts'
 import { MigrationReport } from '../migrate/report.ts'
 import { describeProgress, formatBytes } from '../shell/progress.ts'
 import { warnOfUnenforcedKeys } from '../unenforced-keys.ts'
+import { nativeWarnings } from './code/native-modules.ts'
 import type { DeployClient, DeployTarget } from './deploy-client.ts'
-import { type AppPackage, packageOf } from './package.ts'
+import { type AppPackage, codeOf, packageOf } from './package.ts'
 
 const UPLOAD_CONCURRENCY = 8
 const HASHES_PER_CALL = 10_000
@@ -21,31 +23,42 @@ export async function deployProject(
   options: DeployTarget & MigrateOptions,
   io: Io,
 ): Promise<Switched | undefined> {
-  const { project } = client
   // Leave out the static files in development, where the bundler serves them.
-  const { manifest, chunks } = await packageOf(options.dev ? { ...project, files: undefined } : project)
-  await client.call('list', {})
-  await upload(client, chunks, io)
+  const project = options.dev ? { ...client.project, files: undefined } : client.project
+  const code = await codeOf(project)
+  const { featureLevel = 0 } = await client.call('list', {})
+  const isLevel7 = featureLevel >= DETERMINISM_LEVEL
+  const { manifest, chunks, notes, nativeModules } = await packageOf(project, code, { isLevel7 })
+  const platforms = nativeModules.length > 0 ? (await client.call('platforms', {})).platforms : []
+  for (const note of [...notes, ...nativeWarnings(nativeModules, platforms)]) io.error(note)
+  const due = await missingOf(client, chunks)
+  await upload(client, isLevel7 ? batchesOf(due) : due.map((chunk) => [chunk]), io)
   if (project.migrations !== undefined && !(await migrate(client, project.migrations, options, io)))
     return undefined
   return await client.call('deploy', { manifest })
 }
 
-async function upload(client: DeployClient, chunks: AppPackage['chunks'], io: Io): Promise<void> {
+async function missingOf(client: DeployClient, chunks: AppPackage['chunks']): Promise<Buffer[]> {
   const hashes = [...chunks.keys()]
   const due: Buffer[] = []
   while (hashes.length > 0) {
     const missing = await client.call('missing', { hashes: hashes.splice(0, HASHES_PER_CALL) })
     due.push(...missing.hashes.flatMap((hash) => chunks.get(hash) ?? []))
   }
+  return due
+}
+
+async function upload(client: DeployClient, batches: Buffer[][], io: Io): Promise<void> {
+  const sizeOf = (chunks: Buffer[]): number => chunks.reduce((sum, { length }) => sum + length, 0)
   const { error: terminal } = io.streams ?? processStreams()
   const show = (text: string): unknown => terminal.isTTY && terminal.write(`\r\x1b[K${text}`)
-  const [total, sinceMs] = [due.reduce((sum, { length }) => sum + length, 0), performance.now()]
+  const [total, sinceMs] = [sizeOf(batches.flat()), performance.now()]
   let sent = 0
   const work = async (): Promise<void> => {
-    for (let chunk = due.pop(); chunk !== undefined; chunk = due.pop()) {
-      await client.call('chunk', chunk)
-      sent += chunk.length
+    for (let batch = batches.pop(); batch !== undefined; batch = batches.pop()) {
+      if (batch.length > 1) await client.call('chunks', encodeBatch(batch))
+      else await client.call('chunk', Buffer.concat(batch))
+      sent += sizeOf(batch)
       show(describeProgress(sent, total, performance.now() - sinceMs))
     }
   }

@@ -1,8 +1,7 @@
 /** Turns a built project into a manifest and its chunks. */
 import { hash } from 'node:crypto'
-import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
+import { existsSync, realpathSync } from 'node:fs'
 import { join, relative } from 'node:path'
-import { gzipSync } from 'node:zlib'
 import {
   type Content,
   DEPLOY_LIMITS,
@@ -11,23 +10,63 @@ import {
   type Manifest,
   parseAs,
 } from '../../deploy/format/index.ts'
+import { type CodeFiles, collectCode } from './code/collect.ts'
+import { isFile } from './code/trace.ts'
+import { isBundle, readCode, treeOf } from './code/tree.ts'
+import { isInside } from './code/workspace.ts'
 import { PROJECT_FILE, type Project, publicFoldersOf } from './project.ts'
+import { packageSite } from './site.ts'
 
-const COMPRESSIBLE = /^text\/|json|xml|wasm|font\/[ot]tf/
-const COMPRESS_BYTES_MIN = 1_024
+const UPGRADE = 'upgrade all nodes, and run "debros cluster finalize"'
+const LEVEL_6_NOTE = `Note: the cluster is below feature level 7, so there is no health check, and no source maps, Brotli or rules for files. For those, ${UPGRADE}.`
+
+export interface AppCode {
+  readonly server: CodeFiles | undefined
+  readonly scheduler: CodeFiles | undefined
+  readonly isFolder: boolean
+}
 
 export interface AppPackage {
   readonly manifest: Content
   /** The contents of the chunks, keyed by hash. */
   readonly chunks: ReadonlyMap<string, Buffer>
+  readonly nativeModules: readonly string[]
+  readonly notes: readonly string[]
 }
 
-export async function packageOf(project: Project): Promise<AppPackage> {
-  const { routes, schedules, login, generatedSecrets, memoryMiB, server } = project
-  const root = publicFoldersOf(project)[0]?.folder
-  // @ts-expect-error: the package has no types
-  const { default: mime } = await import('mime')
-  checkPaths(root, server)
+/** Finds and checks the project's code, which needs no cluster. */
+export async function codeOf(project: Project): Promise<AppCode> {
+  const server = project.server === undefined ? undefined : built(project.server)
+  const folder = server === undefined || isFile(server) ? undefined : server
+  checkFields(project, folder !== undefined)
+  const entry = folder === undefined ? server : entryOf(folder, project)
+  const scheduler = project.scheduler === undefined ? undefined : built(project.scheduler)
+  if (scheduler !== undefined && !isFile(scheduler)) throw deployFailed('"scheduler" must be a file')
+  const publicFolders = publicFoldersOf(project).flatMap((one) =>
+    existsSync(one.folder) ? built(one.folder) : [],
+  )
+  for (const path of [built(PROJECT_FILE), entry, scheduler])
+    if (path !== undefined && publicFolders.some((one) => publishes(one, path)))
+      throw deployFailed(
+        `"files" would publish ${relative('.', path)}; give the static files a folder of their own`,
+      )
+  const shared = { include: (project.include ?? []).map(built), publicFolders }
+  return {
+    server: entry === undefined ? undefined : await collectCode({ ...shared, entry, folder }),
+    scheduler: scheduler === undefined ? undefined : await collectCode({ ...shared, entry: scheduler }),
+    isFolder: folder !== undefined,
+  }
+}
+
+export async function packageOf(
+  project: Project,
+  code: AppCode,
+  { isLevel7 }: { readonly isLevel7: boolean },
+): Promise<AppPackage> {
+  const { routes = [code.isFolder ? '/' : '/api'], health = routes[0], args } = project
+  const { schedules, login, generatedSecrets, memoryMiB } = project
+  const { server, scheduler } = code
+  if (!isLevel7) checkLevel6(project, code)
   const chunks = new Map<string, Buffer>()
   const add = (data: Buffer): Content => {
     const content: Content = { size: data.length, chunks: [] }
@@ -39,69 +78,52 @@ export async function packageOf(project: Project): Promise<AppPackage> {
     }
     return content
   }
-  const found = root === undefined ? [] : publicFilesIn(root)
-  if (root !== undefined && found.length === 0) throw deployFailed(`${root} is empty; build the app first`)
-  if (found.reduce((sum, { size }) => sum + size, 0) > DEPLOY_LIMITS.bytes)
-    throw deployFailed(`the files in ${root} exceed 1 GiB`)
-  const files: Manifest['files'] = {}
-  for (const { path, file } of found) {
-    const data = readFileSync(file)
-    const known: string =
-      mime.getType(path.replace(/apple-app-site-association$/, '$&.json')) ?? 'application/octet-stream'
-    const type = known
-      .replace('application/javascript', 'text/javascript')
-      .replace(/^text\/.*/, '$&; charset=utf-8')
-    const isCompressed = COMPRESSIBLE.test(type) && data.length >= COMPRESS_BYTES_MIN
-    files[path] = { ...add(data), type, ...(isCompressed && { gzip: add(gzipSync(data)) }) }
+  const site = await packageSite(project, add, { isLevel7 })
+  const manifest: Manifest = { routes, schedules, login, generatedSecrets, memoryMiB, ...site }
+  if (server && isLevel7) {
+    manifest.code = { ...treeOf(server, add), args }
+    manifest.health = health || undefined
+  } else if (server) manifest.server = add(readCode(server.entry))
+  if (scheduler) manifest.scheduler = treeOf(scheduler, add)
+  const trees = isLevel7 ? [server, scheduler].filter((one) => one !== undefined) : []
+  return {
+    manifest: add(Buffer.from(JSON.stringify(parseAs(MANIFEST, 'the deployment', manifest)))),
+    chunks,
+    nativeModules: trees.flatMap(({ files }) => [...files].filter((file) => file.endsWith('.node'))),
+    notes: isLevel7 ? [...new Set(trees.flatMap(({ notes }) => notes))] : [LEVEL_6_NOTE],
   }
-  const manifest = {
-    routes,
-    schedules,
-    login,
-    generatedSecrets,
-    memoryMiB,
-    files,
-    server: server && add(readFileSync(server)),
-  }
-  return { manifest: add(Buffer.from(JSON.stringify(parseAs(MANIFEST, 'the deployment', manifest)))), chunks }
 }
 
-function checkPaths(files?: string, server?: string): void {
-  if (files !== undefined && !statSync(files, { throwIfNoEntry: false })?.isDirectory())
-    throw deployFailed(`${files} is not a folder; build the app first`)
-  if (server !== undefined && !statSync(server, { throwIfNoEntry: false })?.isFile())
-    throw deployFailed(`${server} is not a file; build the app first`)
-  const exposed = [PROJECT_FILE, server].find((path) => files !== undefined && path && isPublic(files, path))
-  if (exposed)
-    throw deployFailed(`"files" would publish ${exposed}; give the static files a folder of their own`)
+function checkFields(project: Project, isFolder: boolean): void {
+  if (project.entry !== undefined && !isFolder) throw deployFailed('"entry" needs a folder as the "server"')
+  for (const field of ['args', 'health'] as const)
+    if (project[field] && project.server === undefined) throw deployFailed(`"${field}" needs a "server"`)
+  if (isFolder && project.schedules.length > 0 && project.scheduler === undefined)
+    throw deployFailed(
+      'the schedules of a server folder need a "scheduler": a module that exports "scheduled"',
+    )
 }
 
-/** Whether the file may be published. False for dotfiles, and for symlinks that point outside the folder. */
-function isPublic(root: string, file: string): boolean {
-  const parts = relative(realpathSync(root), realpathSync(file)).split(/[/\\]/)
-  return !parts.some(isHidden)
+function checkLevel6(project: Project, { server, isFolder }: AppCode): void {
+  const field = (['args', 'include', 'scheduler', 'health'] as const).find((name) => project[name])
+  if (field) throw deployFailed(`"${field}" needs feature level 7; ${UPGRADE}`)
+  if (server && (isFolder || !isBundle(server)))
+    throw deployFailed(`a server other than a single bundle with "fetch" needs feature level 7; ${UPGRADE}`)
 }
 
-function isHidden(name: string): boolean {
-  return name.startsWith('.') && name !== '.well-known'
+function built(path: string): string {
+  if (!existsSync(path)) throw deployFailed(`${path} does not exist; build the app first`)
+  return realpathSync(path)
 }
 
-function publicFilesIn(
-  root: string,
-  folder = '',
-): { readonly path: string; readonly file: string; readonly size: number }[] {
-  return readdirSync(join(root, folder))
-    .sort()
-    .flatMap((name) => {
-      if (isHidden(name)) return []
-      const [path, file] = [`${folder}/${name}`, join(root, folder, name)]
-      if (!existsSync(file) || !isPublic(root, file))
-        throw deployFailed(`${file} is a symlink whose target is missing, hidden or outside ${root}`)
-      const stats = statSync(file)
-      return stats.isDirectory()
-        ? publicFilesIn(root, path)
-        : stats.isFile()
-          ? { path, file, size: stats.size }
-          : []
-    })
+function entryOf(folder: string, { server, entry = 'index.js' }: Project): string {
+  if (isFile(join(folder, entry))) return realpathSync(join(folder, entry))
+  throw deployFailed(
+    `${server} has no file ${entry}; build the app first, or name its "entry" in ${PROJECT_FILE}`,
+  )
+}
+
+/** Static files exclude hidden ones. */
+function publishes(folder: string, file: string): boolean {
+  return isInside(folder, file) && !/(?:^|[/\\])\.(?!well-known)/.test(relative(folder, file))
 }

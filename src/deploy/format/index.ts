@@ -1,3 +1,4 @@
+export * from './chunk-batch.ts'
 export * from './code-tree.ts'
 export * from './content.ts'
 export * from './database-variables.ts'

@@ -12,6 +12,16 @@ export interface Switched {
   readonly skipped: readonly string[]
 }
 
+/** What a native module must be built for, in npm's terms. */
+export interface NodePlatform {
+  readonly os: string
+  readonly cpu: string
+  readonly libc?: 'glibc' | 'musl'
+  /** Node's version, and that of its binary interface. */
+  readonly version: string
+  readonly abi: string
+}
+
 type Nothing = Record<string, never>
 
 /** The request and the response of each call. */
@@ -21,6 +31,9 @@ export interface DeployCalls {
   session: [Nothing, { readonly id: string; readonly text: string }]
   missing: [{ readonly hashes: readonly string[] }, { readonly hashes: readonly string[] }]
   chunk: [Uint8Array, Nothing]
+  /** See `encodeBatch`. Nodes of 0.3.0 lack this call and the next. */
+  chunks: [Uint8Array, Nothing]
+  platforms: [Nothing, { readonly platforms: readonly NodePlatform[] }]
   deploy: [{ readonly manifest: Content }, Switched]
   rollback: [{ readonly to?: number | undefined }, Switched]
   activate: [Nothing, Switched]

@@ -1,0 +1,115 @@
+/** Lists the files of a server or a scheduler: the folders that `debros.json` names, and what their code needs. */
+import { existsSync, lstatSync, readdirSync, readFileSync, realpathSync } from 'node:fs'
+import { basename, dirname, join, relative } from 'node:path'
+import { checkImports, isFile, type Trace, trace } from './trace.ts'
+import { isInside, isInstalled, Workspace } from './workspace.ts'
+
+const SCRIPT = /(?<!\.d)\.[cm]?[jt]s$/
+/** Following their imports would upload the project's development tools. */
+const TOOLING = /^(?:tests?|e2e|scripts)[/\\]|__tests__|\.(?:config|test|spec)\.\w+$/
+const DEPLOY_KEY = /^dk_\d+_[0-9a-f]{64}\s*$/
+
+/** Absolute paths without symlinks. */
+export interface CodeSource {
+  readonly entry: string
+  readonly folder?: string | undefined
+  readonly include: readonly string[]
+  readonly publicFolders: readonly string[]
+}
+
+export interface CodeFiles {
+  readonly entry: string
+  readonly files: ReadonlySet<string>
+  /** The final target of each symlink. */
+  readonly links: ReadonlyMap<string, string>
+  readonly traced: Trace
+  readonly notes: readonly string[]
+}
+
+export async function collectCode({ entry, folder, include, publicFolders }: CodeSource): Promise<CodeFiles> {
+  const named = [entry, ...include, ...(folder === undefined ? [] : [folder])]
+  const workspace = new Workspace(named)
+  const listing = new Listing(workspace)
+  for (const path of named) listing.walk(path)
+  const { files, links, folders } = listing
+  // A build with its own packages, like Next's or Nitro's, was traced by its framework, which knows better.
+  const packages = folder && join(folder, 'node_modules')
+  const complete = packages && folders.has(packages) ? packages : undefined
+  const untraced = complete ? [...publicFolders, dirname(complete)] : publicFolders
+  // A server may load any of its scripts by a computed name.
+  const scripts = [...files].filter(
+    (file) =>
+      SCRIPT.test(file) &&
+      (include.includes(file) ||
+        !(TOOLING.test(relative('.', file)) || untraced.some((one) => isInside(one, file)))),
+  )
+  const traced = await trace([entry, ...scripts], workspace, complete)
+  const notes = checkImports(entry, traced)
+  for (const path of traced.paths) listing.add(path)
+  for (const path of [...files].flatMap(companionsOf)) listing.walk(path)
+  const leftOut = [...workspace.leftOut].map((path) => relative('.', path)).sort()
+  if (leftOut.length > 0)
+    notes.push(
+      `Left out, as private or outside the workspace: ${leftOut.join(', ')}. ` +
+        'Set variables with "debros deploy secret set", and list files that the server needs in "include".',
+    )
+  return { entry, files, links, traced, notes }
+}
+
+class Listing {
+  readonly files = new Set<string>()
+  readonly links = new Map<string, string>()
+  readonly folders = new Set<string>()
+  readonly #workspace: Workspace
+
+  constructor(workspace: Workspace) {
+    this.#workspace = workspace
+  }
+
+  /** Adds a single file or symlink. */
+  add(given: string): void {
+    if (!existsSync(given) && isLink(given)) return // package managers leave dangling ones
+    const path = join(realpathSync(dirname(given)), basename(given))
+    const stats = lstatSync(path)
+    if (stats.isSymbolicLink()) this.links.set(path, realpathSync(path))
+    else if (!stats.isFile()) return
+    else if (stats.size < 100 && DEPLOY_KEY.test(readFileSync(path, 'utf8')))
+      this.#workspace.leftOut.add(path)
+    else this.files.add(path)
+  }
+
+  /** Adds all that the path holds or points to, unless it is private. */
+  walk(path: string): void {
+    const workspace = this.#workspace
+    if (this.folders.has(path) || workspace.withholds(path)) return
+    if (!lstatSync(path).isDirectory()) {
+      this.add(path)
+      const target = this.links.get(path)
+      if (target === undefined) return
+      if (workspace.contains(target)) this.walk(target)
+      else if (!isInstalled(path)) workspace.leftOut.add(path)
+      return
+    }
+    this.folders.add(path)
+    // Unlike a build, the project itself has the tools' settings and packages.
+    const isProject = isInside(path, workspace.project)
+    for (const name of readdirSync(path)) {
+      if (isProject && name.startsWith('.')) workspace.leftOut.add(join(path, name))
+      else if (!isProject || name !== 'node_modules') this.walk(join(path, name))
+    }
+  }
+}
+
+function isLink(path: string): boolean {
+  return lstatSync(path).isSymbolicLink()
+}
+
+/** What tracing misses: the app's source maps, and a package's native modules for machines other than this one. */
+function companionsOf(file: string): string[] {
+  const [, prebuilds] = /^(.*[/\\]prebuilds)[/\\].*\.node$/.exec(file) ?? []
+  if (prebuilds !== undefined)
+    return readdirSync(prebuilds).flatMap((name) => (/^linux.*64/.test(name) ? join(prebuilds, name) : []))
+  if (isInstalled(file) || !SCRIPT.test(file)) return []
+  const [, map] = /\/\/# sourceMappingURL=([^\s:]+\.map)\s*$/m.exec(readFileSync(file, 'utf8')) ?? []
+  return map !== undefined && isFile(join(file, '..', map)) ? [join(file, '..', map)] : []
+}

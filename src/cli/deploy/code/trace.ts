@@ -1,0 +1,121 @@
+/**
+ * Finds what server code imports and reads, with `@vercel/nft`. Imports are followed wherever they lead. Files that the
+ * code only seems to read are the library's guesses, so they must be in the workspace or a package, and not be private.
+ */
+import { existsSync, lstatSync, readFileSync, statSync } from 'node:fs'
+import module from 'node:module'
+import { basename, join, parse, relative } from 'node:path'
+import { nodeFileTrace, resolve as resolveImport } from '@vercel/nft'
+import { errorMessage } from '../../../base/index.ts'
+import { deployFailed } from '../../../deploy/format/index.ts'
+import { isInside, isInstalled, type Workspace } from './workspace.ts'
+
+export interface Import {
+  readonly parent: string
+  readonly specifier: string
+  /** Empty if it cannot be resolved. */
+  readonly targets: readonly string[]
+  readonly isRequire: boolean
+}
+
+export interface Trace {
+  /** Files, and the symlinks that lead to them. */
+  readonly paths: readonly string[]
+  readonly imports: readonly Import[]
+  readonly esModules: ReadonlySet<string>
+  readonly unparsed: readonly string[]
+}
+
+/** `complete` is a folder of packages that is uploaded whole, and so needs no analysis. */
+export async function trace(roots: string[], workspace: Workspace, complete?: string): Promise<Trace> {
+  const base = parse(workspace.project).root
+  const imports: Import[] = []
+  const imported = new Set(roots)
+  const unparsed: string[] = []
+  const { fileList, esmFileList, warnings } = await nodeFileTrace(roots, {
+    base,
+    processCwd: workspace.project,
+    mixedModules: true, // bundlers put `require` into ES modules
+    moduleSyncCatchall: true, // the nodes' version of Node may differ from this one
+    ignore(name) {
+      const path = join(base, name)
+      if (imported.has(path) || basename(path) === 'package.json') return false
+      if (workspace.contains(path) || isInstalled(path)) return workspace.withholds(path)
+      return !(existsSync(path) && lstatSync(path).isSymbolicLink())
+    },
+    async readFile(path) {
+      if (!isFile(path)) return null
+      if (complete !== undefined && isInside(complete, path) && !path.endsWith('.json')) return ''
+      const source = readFileSync(path, 'utf8')
+      try {
+        return /\.[cm]?ts$/.test(path) ? withoutTypes(source) : source
+      } catch (error) {
+        unparsed.push(`Failed to parse ${path}: ${errorMessage(error)}`)
+        return ''
+      }
+    },
+    async resolve(specifier, parent, job, isRequire) {
+      if (module.isBuiltin(specifier) || /^(?:node|data):/.test(specifier)) return []
+      const name = specifier.replace(/\?.*/, '')
+      // Unlike the library, Node adds no extension to an `import`.
+      const isMissing = !isRequire && /^\.\.?\//.test(name) && !isFile(join(parent, '..', name))
+      const found = isMissing ? [] : await resolveImport(name, parent, job, isRequire).catch(unlessUnreadable)
+      const targets = [found].flat()
+      for (const target of targets) imported.add(target)
+      imports.push({ parent, specifier, targets, isRequire })
+      return targets
+    },
+  })
+  for (const { message } of warnings) {
+    if (message.startsWith('Failed to resolve')) throw deployFailed(message)
+    if (/^Failed to (?:analyze|parse .* as module)/.test(message)) unparsed.push(message.replace('\n', ' '))
+  }
+  const absolute = (names: Set<string>): string[] => [...names].map((name) => join(base, name))
+  return { paths: absolute(fileList), imports, esModules: new Set(absolute(esmFileList)), unparsed }
+}
+
+/**
+ * Rejects a broken static import in the app's code that the entry leads to. Returns warnings for imports that may never
+ * run. Packages, also bundled ones, try many optional packages, so those are not reported.
+ */
+export function checkImports(entry: string, { imports, unparsed }: Trace): string[] {
+  const byParent = Map.groupBy(imports, ({ parent }) => parent)
+  const reached = new Set([entry])
+  for (const file of reached)
+    for (const { targets } of byParent.get(file) ?? []) for (const target of targets) reached.add(target)
+  const warnings = unparsed
+    .filter((message) => [...reached].some((file) => !isInstalled(file) && message.includes(file)))
+    .map((message) => `Warning: ${message}. What that file imports may be missing.`)
+  for (const one of imports) {
+    if (one.targets.length > 0 || isInstalled(one.parent)) continue
+    const isRelative = one.specifier.startsWith('.')
+    const advice = isRelative ? 'Give the full file name, or build again' : 'Install it, or bundle the code'
+    const problem = `${relative('.', one.parent)} imports "${one.specifier}", which cannot be found. ${advice}`
+    if (isStatic(one) && reached.has(one.parent)) throw deployFailed(problem)
+    if (isStatic(one) || isRelative) warnings.push(`Warning: ${problem}.`)
+  }
+  return warnings
+}
+
+/** Whether it is a declaration, whose failure the importing module cannot catch. The library does not tell. */
+export function isStatic({ parent, specifier, isRequire }: Import): boolean {
+  if (isRequire) return false
+  const declarations = readFileSync(parent, 'utf8')
+    .replace(/^[ \t]*(?:\*(?!\/)|\/\/).*/gm, '')
+    .matchAll(/\b(?:from|import)\s*["']([^"'\n]+)["']/g)
+  return [...declarations].some(([, name]) => name === specifier)
+}
+
+function withoutTypes(source: string): string {
+  if (!module.stripTypeScriptTypes) throw new Error('TypeScript needs Node 22.18 or later')
+  return module.stripTypeScriptTypes(source)
+}
+
+function unlessUnreadable(error: NodeJS.ErrnoException): string[] {
+  if (error.syscall !== undefined && error.code !== 'ENOTDIR') throw error
+  return []
+}
+
+export function isFile(path: string): boolean {
+  return statSync(path, { throwIfNoEntry: false })?.isFile() === true
+}

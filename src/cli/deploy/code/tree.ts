@@ -1,0 +1,56 @@
+/** Turns collected files into the manifest's forms of server code. */
+import { readFileSync, realpathSync, statSync } from 'node:fs'
+import { join, relative, sep } from 'node:path'
+import { type CodeTree, type Content, DEPLOY_LIMITS, deployFailed } from '../../../deploy/format/index.ts'
+import type { CodeFiles } from './collect.ts'
+import { withOptionalLibsql } from './libsql.ts'
+import { isStatic } from './trace.ts'
+import { ancestorsOf, isInside } from './workspace.ts'
+
+/** The files keep their places relative to the project, so Node resolves imports as it does here. */
+export function treeOf({ entry, files, links, traced }: CodeFiles, add: (data: Buffer) => Content): CodeTree {
+  const paths = [...files].sort()
+  const bytes = paths.reduce((sum, path) => sum + statSync(path).size, 0)
+  if (bytes > DEPLOY_LIMITS.codeBytes)
+    throw deployFailed('the server code exceeds 512 MiB; name smaller folders in "server" and "include"')
+  const project = realpathSync('.')
+  const present = new Set(paths.flatMap(ancestorsOf))
+  const used = [...links].filter(([, target]) => present.has(target)).sort()
+  // The manifest has no name for the root, so that is above the target of every link.
+  const all = [...paths, ...used.flatMap(([link, target]) => [link, join(target, '..')])]
+  const root = ancestorsOf(project).find((folder) => all.every((path) => isInside(folder, path)))
+  if (root === undefined) throw deployFailed("the server code must be on the project's drive")
+  const nameOf = (path: string): string => relative(root, path).replaceAll(sep, '/')
+  const scope = ancestorsOf(entry)
+    .map((folder) => join(folder, 'package.json'))
+    .find((path) => files.has(path))
+  const read = (path: string): Buffer =>
+    path === scope && traced.esModules.has(entry) ? withoutCommonJsType(readCode(path)) : readCode(path)
+  return {
+    entry: nameOf(entry),
+    ...(root !== project && { cwd: nameOf(project) }),
+    files: Object.fromEntries(paths.map((path) => [nameOf(path), add(read(path))])),
+    links: Object.fromEntries(used.map((pair) => pair.map(nameOf))),
+  }
+}
+
+export function readCode(path: string): Buffer {
+  return /\.[cm]?js$/.test(path) ? withOptionalLibsql(readFileSync(path)) : readFileSync(path)
+}
+
+/** An ES module may be the entry whatever `package.json` says. Without a type, Node detects each file's syntax. */
+function withoutCommonJsType(manifest: Buffer): Buffer {
+  const { type, ...others } = JSON.parse(manifest.toString().trim())
+  return type === 'commonjs' ? Buffer.from(JSON.stringify(others)) : manifest
+}
+
+/** Whether the entry can run as a manifest's `server`: one ES module with a default export, and only optional imports. */
+export function isBundle({ entry, traced: { esModules, imports } }: CodeFiles): boolean {
+  const found = imports.filter(({ parent, targets }) => parent === entry && targets.length > 0)
+  return (
+    esModules.has(entry) &&
+    !/\.m?ts$/.test(entry) &&
+    /\b(?:export|as)\s+default\b/.test(readFileSync(entry, 'utf8')) &&
+    !found.some((one) => one.specifier.startsWith('.') || isStatic(one))
+  )
+}
