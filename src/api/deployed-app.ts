@@ -63,7 +63,7 @@ export interface AppOverview {
     readonly last?: ScheduleRun | undefined
   }[]
   readonly certificateExpiresMs: number | undefined
-  /** Of the app and its console. Nodes of 0.3.0 send neither this nor the health. */
+  /** Of the app's host names and its console. Nodes of 0.3.0 send neither this nor the health. */
   readonly certificates?: readonly AppCertificate[]
   readonly health?: AppHealth
   /** The cluster's feature level. Nodes of 0.3.0 do not send it. */

@@ -1,7 +1,8 @@
 /** Serves the calls of `debros deploy`. Every caller needs a deploy key, even one on this machine. */
-import type { IncomingMessage, ServerResponse } from 'node:http'
+
 import { z } from 'zod'
 import { DebrosError, errorMessage } from '../base/index.ts'
+import type { IncomingRequest, OutgoingResponse } from '../server/http/index.ts'
 import {
   activated,
   keepRestoredSecrets,
@@ -74,7 +75,7 @@ const HANDLERS: Handlers = {
     return { generation }
   },
   renew: (app, body) =>
-    app.certificates.renew(app, read(z.object({ which: z.enum(['site', 'console']) }), body).which),
+    app.certificates.renew(app, read(z.object({ which: z.string().max(253) }), body).which),
   async logs(app, body) {
     const { cursors } = read(z.object({ cursors: z.record(z.string(), z.number()) }), body)
     return await monitorOf(app).logs(cursors)
@@ -84,8 +85,8 @@ const HANDLERS: Handlers = {
 export async function serveDeployCall(
   app: HostedApp | undefined,
   name: string,
-  request: IncomingMessage,
-  response: ServerResponse,
+  request: IncomingRequest,
+  response: OutgoingResponse,
 ): Promise<void> {
   const send = (status: number, body: object): void => {
     const headers = { 'content-type': 'application/json', 'cache-control': 'no-store' }
@@ -131,7 +132,7 @@ export async function serveDeployCall(
   }
 }
 
-async function bodyOf(request: IncomingMessage): Promise<Buffer> {
+async function bodyOf(request: IncomingRequest): Promise<Buffer> {
   const chunks: Buffer[] = []
   let bytes = 0
   for await (const chunk of request.iterator({ destroyOnReturn: false })) {

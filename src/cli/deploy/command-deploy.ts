@@ -110,10 +110,14 @@ export function addDeployCommand(context: CommandContext): void {
     .command('renew')
     .description('order a new TLS certificate now, and wait for it')
     .option('--console', "the console's certificate instead of the app's")
+    .addOption(
+      new Option('--host <name>', "the certificate of another of the app's host names").conflicts('console'),
+    )
   onApp(
     renew,
     context,
-    (client) => client.call('renew', { which: renew.opts().console ? 'console' : 'site' }),
+    (client) =>
+      client.call('renew', { which: renew.opts().host ?? (renew.opts().console ? 'console' : 'site') }),
     ({ host, expiresMs }) => `The new certificate for ${host} expires at ${timeOf(expiresMs)}.`,
   )
   addSecretCommands(

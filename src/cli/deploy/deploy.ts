@@ -66,7 +66,7 @@ async function upload(client: DeployClient, batches: Buffer[][], io: Io): Promis
   io.out(`Uploaded ${formatBytes(total)} that the cluster did not have.`)
 }
 
-async function migrate(
+export async function migrate(
   deployer: DeployClient,
   folder: string,
   options: MigrateOptions,

@@ -1,7 +1,7 @@
 /** Turns a built project into a manifest and its chunks. */
 import { hash } from 'node:crypto'
 import { existsSync, realpathSync } from 'node:fs'
-import { join, relative } from 'node:path'
+import { join, resolve } from 'node:path'
 import {
   type Content,
   DEPLOY_LIMITS,
@@ -13,7 +13,6 @@ import {
 import { type CodeFiles, collectCode } from './code/collect.ts'
 import { isFile } from './code/trace.ts'
 import { isBundle, readCode, treeOf } from './code/tree.ts'
-import { isInside } from './code/workspace.ts'
 import { PROJECT_FILE, type Project, publicFoldersOf } from './project.ts'
 import { packageSite } from './site.ts'
 
@@ -45,14 +44,13 @@ export async function codeOf(project: Project): Promise<AppCode> {
   const publicFolders = publicFoldersOf(project).flatMap((one) =>
     existsSync(one.folder) ? built(one.folder) : [],
   )
-  for (const path of [built(PROJECT_FILE), entry, scheduler])
-    if (path !== undefined && publicFolders.some((one) => publishes(one, path)))
-      throw deployFailed(
-        `"files" would publish ${relative('.', path)}; give the static files a folder of their own`,
-      )
-  const shared = { include: (project.include ?? []).map(built), publicFolders }
+  const { include = [] } = project
+  const shared = { include: include.filter((one) => typeof one === 'string').map(built), publicFolders }
+  const copied = include
+    .filter((one) => typeof one !== 'string')
+    .map(({ from, to }) => ({ from: built(from), to: resolve(to) }))
   return {
-    server: entry === undefined ? undefined : await collectCode({ ...shared, entry, folder }),
+    server: entry === undefined ? undefined : await collectCode({ ...shared, entry, folder, copied }),
     scheduler: scheduler === undefined ? undefined : await collectCode({ ...shared, entry: scheduler }),
     isFolder: folder !== undefined,
   }
@@ -89,7 +87,7 @@ export async function packageOf(
   return {
     manifest: add(Buffer.from(JSON.stringify(parseAs(MANIFEST, 'the deployment', manifest)))),
     chunks,
-    nativeModules: trees.flatMap(({ files }) => [...files].filter((file) => file.endsWith('.node'))),
+    nativeModules: trees.flatMap(({ files }) => [...files.values()].filter((file) => file.endsWith('.node'))),
     notes: isLevel7 ? [...new Set(trees.flatMap(({ notes }) => notes))] : [LEVEL_6_NOTE],
   }
 }
@@ -121,9 +119,4 @@ function entryOf(folder: string, { server, entry = 'index.js' }: Project): strin
   throw deployFailed(
     `${server} has no file ${entry}; build the app first, or name its "entry" in ${PROJECT_FILE}`,
   )
-}
-
-/** Static files exclude hidden ones. */
-function publishes(folder: string, file: string): boolean {
-  return isInside(folder, file) && !/(?:^|[/\\])\.(?!well-known)/.test(relative(folder, file))
 }

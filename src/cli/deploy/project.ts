@@ -18,7 +18,7 @@ const PROJECT = z.strictObject({
   server: PATH.optional(),
   entry: PATH.optional(),
   args: z.array(z.string()).optional(),
-  include: z.array(PATH).optional(),
+  include: z.array(z.union([PATH, z.strictObject({ from: PATH, to: PATH })])).optional(),
   scheduler: PATH.optional(),
   health: z.union([HEALTH_PATH, z.literal(false)]).optional(),
   migrations: z.string().optional(),

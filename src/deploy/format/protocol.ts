@@ -42,6 +42,7 @@ export interface DeployCalls {
     Switched,
   ]
   revoke: [Nothing, { readonly generation: number }]
-  renew: [{ readonly which: 'site' | 'console' }, Required<AppCertificate>]
+  /** `which` is a host name, `site` for the primary one, or `console`. */
+  renew: [{ readonly which: string }, Required<AppCertificate>]
   logs: [Pick<AppLogPage, 'cursors'>, AppLogPage]
 }

@@ -14,21 +14,25 @@ export interface CodeSource {
   readonly entry: string
   readonly folder?: string | undefined
   readonly include: readonly string[]
+  /** Files or folders that get another place on the nodes, and are not traced. */
+  readonly copied?: readonly { readonly from: string; readonly to: string }[]
   readonly publicFolders: readonly string[]
 }
 
 export interface CodeFiles {
   readonly entry: string
-  readonly files: ReadonlySet<string>
+  /** The file to read for each path. The two differ only for copies. */
+  readonly files: ReadonlyMap<string, string>
   /** The final target of each symlink. */
   readonly links: ReadonlyMap<string, string>
   readonly traced: Trace
   readonly notes: readonly string[]
 }
 
-export async function collectCode({ entry, folder, include, publicFolders }: CodeSource): Promise<CodeFiles> {
+export async function collectCode(source: CodeSource): Promise<CodeFiles> {
+  const { entry, folder, include, copied = [], publicFolders } = source
   const named = [entry, ...include, ...(folder === undefined ? [] : [folder])]
-  const workspace = new Workspace(named)
+  const workspace = new Workspace([...named, ...copied.map(({ from }) => from)])
   const listing = new Listing(workspace)
   for (const path of named) listing.walk(path)
   const { files, links, folders } = listing
@@ -47,13 +51,21 @@ export async function collectCode({ entry, folder, include, publicFolders }: Cod
   const notes = checkImports(entry, traced)
   for (const path of traced.paths) listing.add(path)
   for (const path of [...files].flatMap(companionsOf)) listing.walk(path)
+  const sources = new Map([...files].map((file) => [file, file]))
+  for (const { from, to } of copied) {
+    const copy = new Listing(workspace)
+    copy.walk(from)
+    const moved = (path: string): string => (isInside(from, path) ? join(to, relative(from, path)) : path)
+    for (const file of copy.files) sources.set(moved(file), file)
+    for (const [link, target] of copy.links) links.set(moved(link), moved(target))
+  }
   const leftOut = [...workspace.leftOut].map((path) => relative('.', path)).sort()
   if (leftOut.length > 0)
     notes.push(
       `Left out, as private or outside the workspace: ${leftOut.join(', ')}. ` +
         'Set variables with "debros deploy secret set", and list files that the server needs in "include".',
     )
-  return { entry, files, links, traced, notes }
+  return { entry, files: sources, links, traced, notes }
 }
 
 class Listing {

@@ -9,8 +9,8 @@ import { ancestorsOf, isInside } from './workspace.ts'
 
 /** The files keep their places relative to the project, so Node resolves imports as it does here. */
 export function treeOf({ entry, files, links, traced }: CodeFiles, add: (data: Buffer) => Content): CodeTree {
-  const paths = [...files].sort()
-  const bytes = paths.reduce((sum, path) => sum + statSync(path).size, 0)
+  const paths = [...files.keys()].sort()
+  const bytes = [...files.values()].reduce((sum, path) => sum + statSync(path).size, 0)
   if (bytes > DEPLOY_LIMITS.codeBytes)
     throw deployFailed('the server code exceeds 512 MiB; name smaller folders in "server" and "include"')
   const project = realpathSync('.')
@@ -29,7 +29,7 @@ export function treeOf({ entry, files, links, traced }: CodeFiles, add: (data: B
   return {
     entry: nameOf(entry),
     ...(root !== project && { cwd: nameOf(project) }),
-    files: Object.fromEntries(paths.map((path) => [nameOf(path), add(read(path))])),
+    files: Object.fromEntries(paths.map((path) => [nameOf(path), add(read(files.get(path) ?? path))])),
     links: Object.fromEntries(used.map((pair) => pair.map(nameOf))),
   }
 }
