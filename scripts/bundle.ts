@@ -87,6 +87,8 @@ async function bundle(init: Bundle): Promise<void> {
     ...(init.isLean && { treeshake: { moduleSideEffects: (id) => id.includes('node_modules') } }),
     // apg-js has a typing error in its 'use strict'. Modules are strict anyway.
     onLog: (level, log, report) => {
+      // The tracer uses `eval` to hide `require.resolve` from bundlers.
+      if (log.code === 'EVAL' && log.id?.includes('@vercel')) return
       if (log.code !== 'MODULE_LEVEL_DIRECTIVE') report(level, log)
     },
   })

@@ -13,6 +13,7 @@ import {
 import { type CodeFiles, collectCode } from './code/collect.ts'
 import { isFile } from './code/trace.ts'
 import { isBundle, readCode, treeOf } from './code/tree.ts'
+import { isInside } from './code/workspace.ts'
 import { PROJECT_FILE, type Project, publicFoldersOf } from './project.ts'
 import { packageSite } from './site.ts'
 
@@ -44,6 +45,10 @@ export async function codeOf(project: Project): Promise<AppCode> {
   const publicFolders = publicFoldersOf(project).flatMap((one) =>
     existsSync(one.folder) ? built(one.folder) : [],
   )
+  if (folder && entry && publicFolders.some((one) => isInside(folder, one) && isInside(one, entry)))
+    throw deployFailed(
+      `"files" would publish the server's entry; give the static files a folder of their own`,
+    )
   const { include = [] } = project
   const shared = { include: include.filter((one) => typeof one === 'string').map(built), publicFolders }
   const copied = include
