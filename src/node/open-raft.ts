@@ -160,6 +160,7 @@ export async function openRaft(
   const logStore = readAhead(log, async (loaded) => {
     const config = loaded?.entries.findLast((entry) => entry.config)?.config ?? loaded?.snapshot?.config
     await admit(config?.members ?? [])
+    if (loaded !== undefined) await snapshots.dropUnrecorded?.(loaded.snapshot)
     const stored = guard.withoutSkipped(loaded)
     if (archive !== undefined) archiveStored(archive, stored, appliedNote.left, guard.suspectFrom)
     return stored

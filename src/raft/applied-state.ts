@@ -9,6 +9,7 @@ import type { Entry, Ready, SnapshotMeta } from './core/types.ts'
 import { leadershipLost, noLeader, type PendingProposals, type ReadRequests } from './requests.ts'
 import { type ReadScope, ScopedReads } from './scoped-reads.ts'
 import type { SnapshotKeeper } from './snapshot-keeper.ts'
+import type { SnapshotRetention } from './snapshot-retention.ts'
 import { StateLoss } from './state-loss.ts'
 import type { AppliedNote, Callback, RaftDriverComponents, RaftDriverInit, StateMachine } from './types.ts'
 
@@ -18,6 +19,7 @@ const NO_STATE = -1
 /** The driver components needed to apply entries. */
 interface DriverParts {
   readonly keeper: SnapshotKeeper
+  readonly retention: SnapshotRetention
   readonly proposals: PendingProposals
   readonly reads: ReadRequests
   readonly isStopped: () => boolean
@@ -74,7 +76,7 @@ export class AppliedState {
     if (snapshot !== undefined) {
       if (lostBy === undefined) this.#init.onSnapshot?.('restored', snapshot)
       // The previous process may have exited before deleting older snapshots.
-      this.#components.snapshots.retain(snapshot, [])
+      this.#driver.retention.retain(snapshot, [])
     }
     this.#index = snapshot?.index ?? 0
     if (lostBy !== undefined) this.applier.fail(lostBy)
@@ -145,7 +147,7 @@ export class AppliedState {
     this.snapshotsInstalled++
     this.loss.end()
     this.#index = snapshot.index
-    this.#components.snapshots.retain(snapshot, [])
+    this.#driver.retention.retain(snapshot, [])
     keeper.installed(snapshot)
     reads.applied(snapshot.index)
     this.#components.logger.info({ index: snapshot.index, term: snapshot.term }, 'snapshot installed')

@@ -40,6 +40,7 @@ import {
 import type { ReadScope } from './scoped-reads.ts'
 import { coreSettings } from './settings.ts'
 import { SnapshotKeeper } from './snapshot-keeper.ts'
+import { SnapshotRetention } from './snapshot-retention.ts'
 import { SnapshotSends } from './snapshot-sends.ts'
 import { StateShares } from './state-loss.ts'
 import type { Callback, RaftDriverComponents, RaftDriverInit, RaftStatus, StoredLog, Timer } from './types.ts'
@@ -55,6 +56,7 @@ export class RaftDriver {
   readonly #init: RaftDriverInit
   readonly #state: AppliedState
   readonly #keeper: SnapshotKeeper
+  readonly #retention: SnapshotRetention
   readonly #log: LogPersister
   readonly #catchUp: CatchUpLog | undefined
   readonly #sends: SnapshotSends
@@ -83,14 +85,19 @@ export class RaftDriver {
     )
     this.#reads = new ReadRequests(components.prng.nextUint32() * 2 ** 20)
     this.#lease = new LeaderLease(init.settings.electionTimeoutMs)
+    this.#retention = new SnapshotRetention(components.snapshots)
     this.#keeper = new SnapshotKeeper(components, {
       id: init.id,
       settings: init.settings,
       onSaved: () => this.#wake(),
-      onTaken: (snapshot) => init.onSnapshot?.('taken', snapshot),
+      onTaken: (snapshot) => {
+        this.#retention.stored(snapshot)
+        init.onSnapshot?.('taken', snapshot)
+      },
     })
     this.#state = new AppliedState(components, init, {
       keeper: this.#keeper,
+      retention: this.#retention,
       proposals: this.#proposals,
       reads: this.#reads,
       isStopped: () => this.#stopped,
@@ -107,6 +114,7 @@ export class RaftDriver {
     }
     this.#log = new LogPersister(components, {
       keeper: this.#keeper,
+      retention: this.#retention,
       onCompacting: (core, through) => this.#catchUp?.spill(core, through),
       onWritten: (write) => {
         if (write.snapshot !== undefined) this.#state.applier.installDurable(write.snapshot)
@@ -236,6 +244,7 @@ export class RaftDriver {
     // node.
     this.#state.proceed(core)
     if (this.#stopped) return
+    this.#retention.release(core)
     this.#catchUp?.release(core)
     this.#catchUp?.serve(core)
   }
@@ -276,7 +285,10 @@ export class RaftDriver {
       core.step(message)
       if (core.leader === message.from) this.#lastContact = this.#components.clock.now()
       if (core.leader !== undefined) this.#membership.called()
-      if (message.type === 'snapshot') this.#state.loss.received(message.snapshot)
+      if (message.type === 'snapshot') {
+        this.#state.loss.received(message.snapshot)
+        this.#retention.stored(message.snapshot)
+      }
       if (message.type === 'heartbeat-response' && message.lacksStateAfter !== undefined) {
         this.#shares.asked(core, message.from, message.lacksStateAfter)
       }

@@ -8,6 +8,7 @@ import type { RaftCore } from './core/core.ts'
 import { withoutConfirmations } from './core/replication.ts'
 import type { Entry, HardState, Member, Message, Ready, SnapshotMeta } from './core/types.ts'
 import type { SnapshotKeeper } from './snapshot-keeper.ts'
+import type { SnapshotRetention } from './snapshot-retention.ts'
 import type { Callback, LogStore, LogWrite, RaftDriverComponents, StoredLog } from './types.ts'
 
 interface PendingWrite extends LogWrite {
@@ -81,6 +82,7 @@ export class GroupCommit {
 
 interface LogPersisterInit {
   readonly keeper: SnapshotKeeper
+  readonly retention: SnapshotRetention
   /** Called just before the core drops the entries up to `through`. */
   readonly onCompacting: (core: RaftCore, through: number) => void
   /** Called when a write is on disk, so that its messages can be sent. */
@@ -128,8 +130,8 @@ export class LogPersister {
   }
 
   #compact(core: RaftCore): void {
-    const { logStore, snapshots } = this.#components
-    const { keeper } = this.#init
+    const { logStore } = this.#components
+    const { keeper, retention } = this.#init
     const compaction = keeper.takeCompaction(core)
     if (compaction === undefined) return
     this.#busy = true
@@ -137,7 +139,7 @@ export class LogPersister {
       this.#ended(error, () => {
         this.#init.onCompacting(core, compaction.through)
         core.compact(compaction.snapshot, compaction.through)
-        snapshots.retain(compaction.snapshot, core.snapshotsInUse)
+        retention.retain(compaction.snapshot, core.snapshotsInUse)
         keeper.compacted(compaction.isNew)
       })
     })

@@ -7,7 +7,7 @@
  * files on this disk.
  */
 import { mkdir, readdir, rename } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import {
   assert,
   DebrosError,
@@ -239,6 +239,22 @@ class SnapshotDirectory implements Snapshots {
     return deleted
   }
 
+  async dropUnrecorded(recorded: SnapshotMeta | undefined): Promise<void> {
+    try {
+      const unrecorded = (await this.list()).filter(({ index }) => index > (recorded?.index ?? 0))
+      // Throws if the recorded one is missing or corrupt. The others then stay: they may be the last copy of the data.
+      if (unrecorded.length > 0 && recorded !== undefined) await this.open(recorded)
+      for (const name of unrecorded.map(nameOf)) {
+        // Deleting a large file is slow. Free its name first, because the same snapshot may soon be stored again.
+        const temporaryPath = this.#temporaryPath(name)
+        await rename(join(this.#dir, name), temporaryPath)
+        this.#inBackground(() => this.#delete(basename(temporaryPath)))
+      }
+    } catch (error) {
+      this.#warnNotDeleted(error)
+    }
+  }
+
   async list(): Promise<readonly SnapshotName[]> {
     const names = await readdir(this.#dir)
     return names.flatMap((name) => parseName(name) ?? []).sort(bySnapshotAge)
@@ -366,13 +382,15 @@ class SnapshotDirectory implements Snapshots {
   }
 
   #inBackground(run: () => Promise<void>): void {
-    this.#track(run()).catch((error: unknown) => {
-      // A failed deletion only costs disk space, and the next `retain` retries it.
-      this.#logger.warn(
-        { dir: this.#dir, error: errorMessage(error) },
-        'could not delete old snapshots; will retry after the next snapshot',
-      )
-    })
+    this.#track(run()).catch((error: unknown) => this.#warnNotDeleted(error))
+  }
+
+  /** A failed deletion only costs disk space, and a later `retain` retries it. */
+  #warnNotDeleted(error: unknown): void {
+    this.#logger.warn(
+      { dir: this.#dir, error: errorMessage(error) },
+      'could not delete old snapshots; will retry after the next snapshot',
+    )
   }
 
   async #track<T>(task: Promise<T>): Promise<T> {
@@ -385,7 +403,7 @@ class SnapshotDirectory implements Snapshots {
   }
 }
 
-function nameOf({ index, term }: SnapshotMeta): string {
+function nameOf({ index, term }: SnapshotName): string {
   return `${index}-${term}.snap`
 }
 

@@ -79,6 +79,11 @@ export interface Snapshots extends SnapshotStore {
   list(): Promise<readonly SnapshotName[]>
   /** Like `retain`, but waits for the deletions. Resolves with their number. */
   reap(snapshot: SnapshotMeta, inUse: readonly SnapshotMeta[]): Promise<number>
+  /**
+   * Frees the disk of snapshots newer than `recorded`, the stored log's. An earlier process ended before it could record
+   * them, so nothing will read them. Await this at startup, before anything is saved or received. Never rejects.
+   */
+  dropUnrecorded?(recorded: SnapshotMeta | undefined): Promise<void>
   /** How many bytes an earlier attempt at this exact transfer has stored, or 0. */
   receivedBytes(transfer: SnapshotTransfer): Promise<number>
   /**

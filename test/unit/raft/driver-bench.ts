@@ -73,6 +73,8 @@ export class Bench {
   readonly saves: { readonly snapshot: SnapshotMeta; readonly done: Callback<number> }[] = []
   /** The snapshots that made older ones superfluous, oldest first. */
   readonly retained: number[] = []
+  /** The indexes of the snapshots on disk. Tests add the received ones. */
+  readonly files = new Set<number>()
   readonly transfers: { readonly message: Message; readonly done: Callback }[] = []
   readonly timers: { readonly delayMs: number; readonly run: () => void }[] = []
   /** All sent messages except snapshots, oldest first. */
@@ -144,9 +146,20 @@ export class Bench {
         scopes,
         appliedNote: { left, write: (position) => this.#note(position) },
         snapshots: {
-          save: (snapshot, _, done) => this.saves.push({ snapshot, done }),
+          save: (snapshot, _, done) =>
+            this.saves.push({
+              snapshot,
+              done: (error, size) => {
+                if (error === undefined) this.files.add(snapshot.index)
+                done(error, size)
+              },
+            }),
           sizeOf: () => storedBytes,
-          retain: ({ index }) => this.retained.push(index),
+          retain: ({ index }, inUse) => {
+            this.retained.push(index)
+            for (const file of this.files)
+              if (file < index && !inUse.some((used) => used.index === file)) this.files.delete(file)
+          },
         },
         transport: {
           send: (message) => this.sent.push(message),
