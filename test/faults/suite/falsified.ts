@@ -170,7 +170,11 @@ export const FALSIFIED: Readonly<Record<CheckName, Falsified>> = {
   progress: compare((until) => judgeProgress({ ...ONE_AWAY, until }), PATIENCE_MS - 1, PATIENCE_MS + 1),
   recovery: compare((unhealed) => judgeRecovery(unhealed, 1), [], ['node2 is not ready']),
   replicas: compare(judgeReplicas, ['a1', 'a1', 'a1'], ['a1', 'b2', 'a1']),
-  snapshots: compare((count) => judgeSnapshots([{ id: 'node1', count }]), 1, 2),
+  snapshots: compare(
+    (files) => judgeSnapshots([{ id: 'node1', files }]),
+    ['9-2.snap'],
+    ['9-2.snap', '12-2.snap'],
+  ),
   answers: compare(judgeAnswers, [], ['an addition gave 3, and then 4']),
   processes: compare((deaths) => judgeProcesses([{ id: 'node1', deaths }]), [], ['exit code 1']),
   usage: compare(

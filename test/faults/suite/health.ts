@@ -195,18 +195,20 @@ export function judgeReplicas(hashes: readonly string[]): Verdict {
 }
 
 /** Replaced snapshots have to be deleted, or disks fill up. */
-export function judgeSnapshots(counts: readonly SnapshotCount[]): Verdict {
-  const messages = counts.flatMap(({ id, count }) =>
-    count > 1 ? [`${id} keeps ${count} snapshots, though one is enough`] : [],
+export function judgeSnapshots(nodes: readonly StoredSnapshots[]): Verdict {
+  const messages = nodes.flatMap(({ id, files }) =>
+    files.length > 1
+      ? [`${id} keeps ${files.length} snapshots, though one is enough: ${files.join(', ')}`]
+      : [],
   )
   const basis = 'at most one a node'
   return { check: 'snapshots', name: 'snapshots', basis, result: problems('left-over', messages) }
 }
 
-export interface SnapshotCount {
+export interface StoredSnapshots {
   /** The node. */
   readonly id: string
-  readonly count: number
+  readonly files: readonly string[]
 }
 
 /** `ms`: how long it took until every node took part again. */

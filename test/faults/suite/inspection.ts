@@ -33,11 +33,11 @@ async function hashOf({ url }: HostNode): Promise<string> {
 export async function countSnapshots(nodes: readonly HostNode[]): Promise<Verdict> {
   const deadline = performance.now() + TIDY_MS
   for (;;) {
-    const counts = nodes.map(async ({ id, dataDir }) => {
+    const stored = nodes.map(async ({ id, dataDir }) => {
       const names = await readdir(join(dataDir, 'snapshots'))
-      return { id, count: names.filter((name) => name.endsWith('.snap')).length }
+      return { id, files: names.filter((name) => name.endsWith('.snap')) }
     })
-    const verdict = judgeSnapshots(await Promise.all(counts))
+    const verdict = judgeSnapshots(await Promise.all(stored))
     if (verdict.result.verdict === 'ok' || performance.now() > deadline) return verdict
     await sleep(200)
   }
