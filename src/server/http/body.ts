@@ -1,6 +1,6 @@
 /** Reads request bodies, within a per-body limit and a shared memory budget. */
 
-import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { IncomingRequest, OutgoingResponse } from './messages.ts'
 import { Linked, LinkedList } from '../../base/index.ts'
 import type { SharedBudget } from './counts.ts'
 import { HttpError, unlessLate } from './reply.ts'
@@ -29,7 +29,7 @@ interface BodyInit {
 
 /** One request's body, and the memory that it has reserved from the shared budget. */
 export class IncomingBody implements RequestBody {
-  readonly #request: IncomingMessage
+  readonly #request: IncomingRequest
   readonly #limits: HttpLimits
   readonly #budget: SharedBudget
   readonly #deadlines: BodyDeadlines
@@ -39,7 +39,7 @@ export class IncomingBody implements RequestBody {
   #takenBytes = 0
   #isReleased = false
 
-  constructor(request: IncomingMessage, { limits, budget, deadlines }: BodyInit) {
+  constructor(request: IncomingRequest, { limits, budget, deadlines }: BodyInit) {
     this.#request = request
     this.#limits = limits
     this.#budget = budget
@@ -60,6 +60,7 @@ export class IncomingBody implements RequestBody {
     checkBodySize(this.#declaredLength ?? 0, bytesMax)
     const length = this.#declaredLength
     if (length === 0) return NOTHING
+    if (this.#request.destroyed) throw endedEarly()
     return new Promise((resolve, reject) => {
       const request = this.#request
       const body = new GatheredBody()
@@ -208,13 +209,13 @@ export class GatheredBody {
 }
 
 /** Requests whose callers wait for permission to send the body (`Expect: 100-continue`). */
-const waiting = new WeakSet<IncomingMessage>()
+const waiting = new WeakSet<IncomingRequest>()
 
 /**
  * Defers `100 Continue` until a handler starts to read the body, so that the client does not upload the body of a
  * rejected request.
  */
-export function continueOnRead(request: IncomingMessage, response: ServerResponse): void {
+export function continueOnRead(request: IncomingRequest, response: OutgoingResponse): void {
   waiting.add(request)
   const onListener = (event: string | symbol): void => {
     if (event !== 'data' && event !== 'readable') return
@@ -229,7 +230,7 @@ export function continueOnRead(request: IncomingMessage, response: ServerRespons
  * Whether the connection must be closed after the response. That is the case if an unread body is too large to drain,
  * or if the client still awaits `100 Continue` and so might never send its body.
  */
-export function endsConnection(request: IncomingMessage): boolean {
+export function endsConnection(request: IncomingRequest): boolean {
   if (waiting.has(request)) return true
   if (request.readableDidRead || request.complete) return false
   const { 'content-length': length, 'transfer-encoding': encoding } = request.headers

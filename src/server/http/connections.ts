@@ -6,6 +6,7 @@
 import type { Socket } from 'node:net'
 import { assert, DebrosError, Linked, LinkedList } from '../../base/index.ts'
 import type { HttpCounts } from './counts.ts'
+import type { OutgoingResponse } from './messages.ts'
 
 /** A request that is being served. */
 export abstract class Served extends Linked {
@@ -19,6 +20,27 @@ export abstract class Served extends Linked {
   onTurn: (() => void) | undefined
   /** Called once, when the response was sent or the client has disconnected. */
   abstract end(): void
+}
+
+/** A request of which the connection only needs to know that it is in progress. */
+class Tracked extends Served {
+  readonly #response: OutgoingResponse
+  readonly route = 'none'
+
+  constructor(response: OutgoingResponse) {
+    super()
+    this.#response = response
+  }
+
+  get isComplete(): boolean {
+    return this.#response.req.complete
+  }
+
+  get isAnswered(): boolean {
+    return this.#response.headersSent
+  }
+
+  end(): void {}
 }
 
 /**
@@ -51,6 +73,10 @@ export class HttpConnection {
   #idleSinceMs = this.sinceMs
   /** Whether the connection was upgraded to a WebSocket. */
   isUpgraded = false
+  /** Whether the connection speaks HTTP/2. */
+  isMultiplexed = false
+  /** Begins to close a connection that neither node:http nor the application would close. */
+  dismiss: (() => void) | undefined
   /**
    * The number of consecutive responses to requests other than database reads. It decides when to close the connection,
    * so that the client may reconnect to a better-suited thread.
@@ -76,6 +102,13 @@ export class HttpConnection {
     this.#requests.add(request)
     this.#begun++
     this.#hasBegun = true
+  }
+
+  /** Counts a front's request, or an HTTP/2 stream, as in progress until its response closes. */
+  track(response: OutgoingResponse): void {
+    const request = new Tracked(response)
+    this.begin(request)
+    response.on('close', () => this.finish(request))
   }
 
   finish(request: Served): void {
@@ -120,6 +153,7 @@ export class HttpConnection {
    * began since the last call, all bytes received so far are attributed to that other request.
    */
   partialHeadBytes(bytesRead: number): number {
+    if (this.isUpgraded || this.isMultiplexed) return 0
     if (this.#hasBegun || this.#requests.last?.isComplete === false) this.#receivedBytes = bytesRead
     this.#hasBegun = false
     return bytesRead - this.#receivedBytes
@@ -182,7 +216,12 @@ export class Connections {
     idle.sort((a, b) => a.idleSinceMs - b.idleSinceMs)
     // Each thread evicts in proportion to the number of connections that it holds.
     const closed = Math.ceil((connectionsMax * EVICT_FRACTION * this.#connections.size) / total)
-    for (const { socket } of idle.slice(0, closed)) socket.destroy()
+    for (const { socket } of idle.slice(0, closed)) {
+      const { dismiss } = this.of(socket)
+      dismiss?.()
+      if (dismiss === undefined) socket.destroy()
+      else setImmediate(() => socket.destroy()) // once the GOAWAY is written
+    }
   }
 
   /** Stops tracking a socket, because it has closed or has been replaced by a wrapper (see raw-url.ts). */
@@ -223,7 +262,7 @@ const FIRST_PROBE_MS = 100
  * constant prefix of the status line, one byte at a time. Those bytes are then omitted from the real response.
  */
 function probeCaller(socket: Socket, connection: HttpConnection): void {
-  if (connection.answer === 'done') return
+  if (connection.answer === 'done' || connection.isMultiplexed) return
   let sentLength = 0
   let delayMs = FIRST_PROBE_MS
 

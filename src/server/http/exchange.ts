@@ -6,14 +6,16 @@
  * would risk request smuggling.
  */
 
-import type { IncomingHttpHeaders, IncomingMessage, RequestListener, ServerResponse } from 'node:http'
+import type { IncomingHttpHeaders } from 'node:http'
+import type { IncomingRequest, OutgoingResponse, RequestHandler } from './messages.ts'
 import type { Readable } from 'node:stream'
 import { errorMessage, type Logger } from '../../base/index.ts'
 import { BodyDeadlines, BodyRefused, endsConnection, IncomingBody } from './body.ts'
-import { type Connections, type HttpConnection, Served } from './connections.ts'
+import { type Connections, HttpConnection, Served } from './connections.ts'
 import type { SharedBudget } from './counts.ts'
 import { LARGE_ANSWER_BYTES, LARGE_HEAD_BYTES } from './defaults.ts'
 import { CALLER_LEFT, type HttpMetrics } from './http-metrics.ts'
+import { Http2Request } from './http2-stream.ts'
 import { HttpError, type HttpReply, type ShortReply, serverErrorReply } from './reply.ts'
 import { awaitAnswer, discard, isShort, Sender } from './send.ts'
 import type { HttpApplication, HttpLimits, HttpRequest, HttpServerInit } from './types.ts'
@@ -43,7 +45,7 @@ interface Shared extends ExchangeInit {
 /** The safe HTTP methods. Pipelined requests may run in parallel only if all use these methods (RFC 9112, 9.3.2). */
 const SAFE_METHODS = new Set(['GET', 'HEAD', 'OPTIONS'])
 
-export function createRequestListener(init: ExchangeInit): RequestListener {
+export function createRequestListener(init: ExchangeInit): RequestHandler {
   const shared = {
     ...init,
     sender: new Sender(init.application.headers),
@@ -59,8 +61,8 @@ export function createRequestListener(init: ExchangeInit): RequestListener {
 /** One request, from its first check to its last byte. */
 class Exchange extends Served implements HttpRequest {
   readonly #shared: Shared
-  readonly #request: IncomingMessage
-  readonly #response: ServerResponse
+  readonly #request: IncomingRequest
+  readonly #response: OutgoingResponse
   readonly #connection: HttpConnection
   readonly body: IncomingBody
   readonly receivedAt = performance.now()
@@ -74,12 +76,14 @@ class Exchange extends Served implements HttpRequest {
   /** The part of the response that is not sent yet. */
   #sending: Readable | undefined
 
-  constructor(shared: Shared, request: IncomingMessage, response: ServerResponse) {
+  constructor(shared: Shared, request: IncomingRequest, response: OutgoingResponse) {
     super()
     this.#shared = shared
     this.#request = request
     this.#response = response
-    this.#connection = shared.connections.of(request.socket)
+    // An HTTP/2 stream is like a connection of its own: it waits for no other request, and is aborted alone.
+    const { socket } = request
+    this.#connection = request instanceof Http2Request ? new HttpConnection(socket) : shared.connections.of(socket)
     this.body = new IncomingBody(request, shared)
   }
 
@@ -144,8 +148,8 @@ class Exchange extends Served implements HttpRequest {
 
   #answer(): HttpReply | Promise<HttpReply> {
     const { application, inFlight, isStopping, limits } = this.#shared
-    const { headers, httpVersionMinor } = this.#request
-    if (headers.host === undefined && httpVersionMinor > 0)
+    const { headers, httpVersion } = this.#request
+    if (headers.host === undefined && httpVersion === '1.1')
       throw new HttpError(400, 'missing required Host header')
     if (isStopping()) throw new HttpError(503, 'server is stopping')
     if (inFlight.total > limits.requestsInFlightMax)

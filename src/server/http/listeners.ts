@@ -27,6 +27,8 @@ interface ListenersComponents {
   readonly onUpgrade: UpgradeListener | undefined
   /** Called when a connection is ready for requests, after any TLS handshake. */
   readonly onConnection: (socket: Socket) => void
+  /** Takes over a TLS connection whose client chose HTTP/2. If undefined, only HTTP/1 is offered. */
+  readonly onHttp2: ((socket: TLSSocket) => void) | undefined
   /** Called when a connection is dropped because of the connection limit. */
   readonly onDropped: (remoteAddress: string | undefined) => void
   /**
@@ -135,7 +137,10 @@ export class Listeners {
     if (onUpgrade !== undefined) server.on('upgrade', onUpgrade)
     const connected = tls === undefined ? 'connection' : 'secureConnection'
     const begin = (socket: Socket): void => void server.emit(connected, socket)
-    server.on(connected, onConnection)
+    server.on(connected, (socket: Socket) => {
+      onConnection(socket)
+      if (choseHttp2(socket) && !socket.destroyed) this.#components.onHttp2?.(socket)
+    })
     server.on('drop', (dropped) => onDropped(dropped?.remoteAddress))
     server.on('clientError', (error, socket: Socket) => onClientError(error, socket, begin))
     server.on('connection', (socket: Socket) => {
@@ -157,16 +162,20 @@ export class Listeners {
         ...options,
         ...material,
         ...(secureContextOf && { SNICallback: callbackify(secureContextOf) }),
+        ...(this.#components.onHttp2 && { ALPNProtocols: ['h2', 'http/1.1'] }),
         handshakeTimeout: this.#init.limits.headersTimeoutMs,
         requestCert: verifies,
         rejectUnauthorized: verifies,
       },
       this.#components.onRequest,
     )
-    // Allow half-open TLS connections only after the handshake, because a client that closes mid-handshake expects no
-    // response.
-    server.prependListener('secureConnection', (socket) => {
+    const http1Listeners = server.listeners('secureConnection')
+    server.removeAllListeners('secureConnection').on('secureConnection', (socket: Socket) => {
+      if (choseHttp2(socket)) return
+      // Allow half-open TLS connections only after the handshake, because a client that closes mid-handshake expects no
+      // response.
       socket.allowHalfOpen = true
+      for (const listener of http1Listeners) Reflect.apply(listener, server, [socket])
     })
     if (verifyCommonName !== undefined) {
       // Prepend the listener, so that the check runs before the HTTP parser receives the connection.
@@ -186,6 +195,10 @@ export class Listeners {
     )
     socket.destroy()
   }
+}
+
+function choseHttp2(socket: Socket): socket is TLSSocket {
+  return socket instanceof TLSSocket && socket.alpnProtocol === 'h2'
 }
 
 /**

@@ -31,3 +31,9 @@ export interface OutgoingResponse extends Writable {
 }
 
 export type RequestHandler = (request: IncomingRequest, response: OutgoingResponse) => void
+
+/** Headers that concern one HTTP/1 connection. Proxies do not pass them on, and HTTP/2 forbids most of them. */
+export const HOP_BY_HOP: ReadonlySet<string> = new Set([
+  ...['connection', 'keep-alive', 'proxy-connection', 'http2-settings', 'upgrade'],
+  ...['te', 'trailer', 'transfer-encoding', 'expect'],
+])

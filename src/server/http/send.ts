@@ -1,7 +1,7 @@
 /** Sends a response: in one write if it is small, otherwise streamed with backpressure. */
 
-import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http'
-import type { Socket } from 'node:net'
+import type { OutgoingHttpHeaders } from 'node:http'
+import type { IncomingRequest, OutgoingResponse } from './messages.ts'
 import { Readable } from 'node:stream'
 import { TLSSocket } from 'node:tls'
 import { OUTCOME_HEADER, REJECTED_OUTCOME } from '../../base/index.ts'
@@ -46,7 +46,7 @@ export class Sender {
    * Sends a response. For a streamed body, returns its source, which the caller must destroy if the response is
    * abandoned.
    */
-  send(response: ServerResponse, answer: HttpReply, options: SendOptions): Readable | undefined {
+  send(response: OutgoingResponse, answer: HttpReply, options: SendOptions): Readable | undefined {
     const { body } = answer
     if (body === undefined || isWhole(body)) return this.#sendText(response, answer, body ?? '', options)
     if (Symbol.asyncIterator in body) return this.#sendStream(response, answer, streamOf(body), options)
@@ -64,13 +64,13 @@ export class Sender {
    * while. Closing immediately would cause a TCP reset before the client has read the response.
    */
   sendAndClose(
-    request: IncomingMessage,
-    response: ServerResponse,
+    request: IncomingRequest,
+    response: OutgoingResponse,
     answer: ShortReply,
     { lingerMs, timeoutMs }: { readonly lingerMs: number } & Pick<SendOptions, 'timeoutMs'>,
   ): void {
     const { body = '' } = answer
-    setSendTimeout(response, timeoutMs)
+    response.setTimeout(timeoutMs)
     response.writeHead(answer.status, this.#headers(response, answer, true, Buffer.byteLength(body)))
     response.flushHeaders()
     if (body !== '') response.write(body)
@@ -91,7 +91,7 @@ export class Sender {
 
   /** Sends a response whose body is in memory, with head and body in a single write. */
   #sendText(
-    response: ServerResponse,
+    response: OutgoingResponse,
     answer: HttpReply,
     body: string | Uint8Array,
     options: SendOptions,
@@ -99,11 +99,11 @@ export class Sender {
     response.writeHead(answer.status, this.#headers(response, answer, options.close, Buffer.byteLength(body)))
     response.end(body)
     // Set a send timeout only if some data is still buffered, rather than already accepted by the kernel.
-    if (response.socket?.writableLength !== 0) setSendTimeout(response, options.timeoutMs)
+    if (response.socket?.writableLength !== 0) response.setTimeout(options.timeoutMs)
   }
 
-  #sendStream(response: ServerResponse, answer: HttpReply, stream: Readable, options: SendOptions): Readable {
-    setSendTimeout(response, options.timeoutMs)
+  #sendStream(response: OutgoingResponse, answer: HttpReply, stream: Readable, options: SendOptions): Readable {
+    response.setTimeout(options.timeoutMs)
     response.writeHead(answer.status, this.#headers(response, answer, options.close))
     stream.on('error', (error) => {
       options.onBroken(error)
@@ -113,7 +113,7 @@ export class Sender {
     return stream
   }
 
-  #headers({ req }: ServerResponse, answer: HttpReply, close: boolean, length?: number): OutgoingHttpHeaders {
+  #headers({ req }: OutgoingResponse, answer: HttpReply, close: boolean, length?: number): OutgoingHttpHeaders {
     const headers: OutgoingHttpHeaders = { ...this.#headersOf.get(answer.type), ...answer.headers }
     if (length !== undefined && answer.status !== 204 && answer.status !== 304)
       headers['content-length'] = length
@@ -130,32 +130,18 @@ export class Sender {
  * Aborts a response so that the client notices the truncation. HTTP/1.0 has no chunked encoding, so a normal close
  * would look like the end of the body. Such a connection is reset instead.
  */
-function cutOff(response: ServerResponse): void {
+function cutOff(response: OutgoingResponse): void {
   const { req, socket } = response
-  if (req.httpVersionMinor > 0 || socket === null || socket instanceof TLSSocket) response.destroy()
+  if (req.httpVersion === '1.1' || !socket || socket instanceof TLSSocket) response.destroy()
   else socket.resetAndDestroy()
-}
-
-/** Calls `act` once the response has a socket. A queued pipelined response has none yet. */
-function onTurn(response: ServerResponse, act: (socket: Socket) => void): void {
-  if (response.socket === null) response.once('socket', act)
-  else act(response.socket)
-}
-
-/**
- * Closes the connection if the client stops reading for too long. Node clears this timeout when the next request
- * arrives.
- */
-function setSendTimeout(response: ServerResponse, timeoutMs: number): void {
-  onTurn(response, (socket) => socket.setTimeout(timeoutMs))
 }
 
 /**
  * Clears the send timeout that a pipelined response would inherit from the previous response. The client has nothing to
  * read until this response is ready, so it must not be treated as stalled.
  */
-export function awaitAnswer(response: ServerResponse): void {
-  if (response.socket === null) onTurn(response, (socket) => socket.setTimeout(0))
+export function awaitAnswer(response: OutgoingResponse): void {
+  if (response.socket === null) response.setTimeout(0)
 }
 
 /** Drops a response that cannot be sent. */

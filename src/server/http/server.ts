@@ -1,4 +1,5 @@
-import type { RequestListener } from 'node:http'
+import { Http2Sessions } from './http2.ts'
+import type { RequestHandler } from './messages.ts'
 import type { Socket } from 'node:net'
 import {
   DebrosError,
@@ -29,7 +30,7 @@ import type {
   HttpWorkers,
   OpenConnection,
 } from './types.ts'
-import { createUpgradeListener, type UpgradeListener } from './upgrade.ts'
+import { createUpgradeListener, offerUpgrade, type UpgradeListener } from './upgrade.ts'
 
 interface Running {
   readonly listeners: Listeners
@@ -215,6 +216,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
     const { listeners, certificate, application, headCheck } = this.#running
     certificate?.stop()
     application.stop?.()
+    for (const [, connection] of this.#connections.all()) connection.dismiss?.()
     const workersEnded = this.#workers?.stop(this.limits.stopGraceMs)
     const grace = setTimeout(() => {
       this.#connections.abort(requestAborted('the server is stopping'))
@@ -262,15 +264,39 @@ export class ApplicationServer implements HttpServer, HttpHost {
       this.#dropped.note({ remoteAddress, connectionsMax })
       this.makeRoom()
     }
+    const { front } = this.#components
+    const toApplication = this.#createRequestListener(application)
+    const sessions =
+      front &&
+      new Http2Sessions({
+        limits: this.limits,
+        hasCertificatePerHost: front.secureContextOf !== undefined,
+        onRequest: (request, response) => front.handle(request, response) || toApplication(request, response),
+      })
     return new Listeners(
       {
         logger: this.#components.logger,
-        onRequest: this.#createRequestListener(application),
+        onRequest: (request, response) => {
+          const { socket } = request
+          if (front !== undefined && this.#stopping) response.shouldKeepAlive = false
+          if (!socket.writableEnded && front?.handle(request, response)) this.#connections.of(socket).track(response)
+          else toApplication(request, response)
+        },
+        onHttp2:
+          sessions &&
+          ((socket) => {
+            const connection = this.#connections.of(socket)
+            sessions.serve(socket, connection)
+            if (this.#stopping) connection.dismiss?.()
+          }),
         onUpgrade:
           onUpgrade &&
           ((request, socket, head) => {
-            this.#connections.of(socket as Socket).isUpgraded = true // a real socket, accepted by this thread
-            onUpgrade(request, socket, head)
+            const connection = this.#connections.of(socket as Socket) // a real socket, accepted by this thread
+            connection.isUpgraded = true
+            if (front !== undefined && !this.#stopping && offerUpgrade(front, request, socket, head))
+              connection.dismiss = () => socket.end()
+            else onUpgrade(request, socket, head)
           }),
         onClientError: (error, socket, begin) => {
           if (this.#rawUrls.isLeftBehind(socket)) return
@@ -288,7 +314,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
         },
         onDropped,
       },
-      { limits: this.limits, secureContextOf: this.#components.front?.secureContextOf, ...init },
+      { limits: this.limits, secureContextOf: front?.secureContextOf, ...init },
     )
   }
 
@@ -317,8 +343,8 @@ export class ApplicationServer implements HttpServer, HttpHost {
     }
   }
 
-  #createRequestListener(application: HttpApplication): RequestListener {
-    const listener = createRequestListener({
+  #createRequestListener(application: HttpApplication): RequestHandler {
+    return createRequestListener({
       application,
       logger: this.#components.logger,
       metrics: this.metrics,
@@ -333,12 +359,6 @@ export class ApplicationServer implements HttpServer, HttpHost {
         sinceRead >= (this.#init.writesMax ?? Infinity),
       errorBody: this.#init.errorBody,
     })
-    const { front } = this.#components
-    if (front === undefined) return listener
-    return (request, response) => {
-      if (this.#stopping) response.shouldKeepAlive = false
-      if (request.socket.writableEnded || !front.handle(request, response)) listener(request, response)
-    }
   }
 }
 

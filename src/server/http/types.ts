@@ -1,10 +1,11 @@
 /** The interface of the HTTP server. It has no routes of its own, but passes requests to an application. */
 
-import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http'
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { SecureContext } from 'node:tls'
 import type { Counters, Logger } from '../../base/index.ts'
 import type { HttpCounts, SharedBudget } from './counts.ts'
+import type { IncomingRequest, OutgoingResponse } from './messages.ts'
 import type { HttpReply, ShortReply } from './reply.ts'
 
 /** The body of a request. Read it once, with `read` or `stream`. */
@@ -82,10 +83,16 @@ export interface HttpPart {
   answer(request: HttpRequest, host: HttpHost, remoteAddress: string): HttpReply | Promise<HttpReply>
 }
 
-/** Intercepts requests before the application. Intercepted requests get none of the application's headers or limits. */
+/**
+ * Intercepts requests before the application. Intercepted requests get none of the application's headers or limits. A
+ * server with a front and TLS also offers HTTP/2.
+ */
 export interface HttpFront {
-  /** Returns true if the request was intercepted, in which case the application never sees it. */
-  handle(request: IncomingMessage, response: ServerResponse): boolean
+  /**
+   * Returns true if the request was intercepted, in which case the application never sees it. To accept a WebSocket
+   * upgrade, send status 101 without ending the response, and then use the request's socket.
+   */
+  handle(request: IncomingRequest, response: OutgoingResponse, isUpgrade?: boolean): boolean
   /** Makes the server use TLS, with a certificate for each host name. */
   readonly secureContextOf: ((host: string) => Promise<SecureContext>) | undefined
   readonly traffic?: FrontTraffic

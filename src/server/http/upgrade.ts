@@ -1,13 +1,13 @@
 /** Upgrades connections to WebSockets, and responds to rejected upgrades. */
 
-import { STATUS_CODES } from 'node:http'
-import type { Socket } from 'node:net'
+import { type IncomingMessage, ServerResponse, STATUS_CODES } from 'node:http'
+import { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { errorMessage, type Logger } from '../../base/index.ts'
 import { HttpError, type ShortReply, serverErrorReply } from './reply.ts'
-import type { HttpApplication, HttpServerInit, HttpUpgrade } from './types.ts'
+import type { HttpApplication, HttpFront, HttpServerInit, HttpUpgrade } from './types.ts'
 
-export type UpgradeListener = (request: HttpUpgrade['request'], socket: Duplex, head: Buffer) => void
+export type UpgradeListener = (request: IncomingMessage, socket: Duplex, head: Buffer) => void
 
 interface UpgradeInit {
   readonly application: HttpApplication
@@ -34,6 +34,26 @@ export function createUpgradeListener(init: UpgradeInit): UpgradeListener {
       else send(socket, refusal, init.application.headers)
     })
   }
+}
+
+/** Offers an upgrade to the front, as a request with a response. Returns true if the front has taken it. */
+export function offerUpgrade(front: HttpFront, request: IncomingMessage, socket: Duplex, head: Buffer): boolean {
+  if (request.method !== 'GET' || !(socket instanceof Socket)) return false
+  const response = new ServerResponse(request)
+  response.shouldKeepAlive = false
+  if (!front.handle(request, response, true)) return false
+  // node:http has let go of the socket, so its part is done here.
+  socket.on('error', () => socket.destroy())
+  socket.on('drain', () => response.emit('drain'))
+  socket.on('timeout', () => response.emit('timeout') || socket.destroy())
+  response.on('finish', () => socket.destroySoon())
+  socket.unshift(head)
+  try {
+    response.assignSocket(socket)
+  } catch {
+    socket.destroy() // the upgrade was pipelined behind an unfinished response
+  }
+  return true
 }
 
 async function answerUpgrade(
