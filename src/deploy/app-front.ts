@@ -1,5 +1,4 @@
 /** Takes the apps' requests from the gateway's port, and serves port 80. */
-import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { SecureContext } from 'node:tls'
 import { ClientAddresses } from '../server/gateway/index.ts'
 import {
@@ -8,9 +7,11 @@ import {
   type HttpFront,
   type HttpReply,
   type HttpRequest,
-  hostOf,
+  type IncomingRequest,
+  type OutgoingResponse,
   unlessLate,
 } from '../server/http/index.ts'
+import { AppHosts } from './app-hosts.ts'
 import { respondPlain, serveApp } from './app-requests.ts'
 import { AppTraffic } from './app-traffic.ts'
 import { serveDeployCall } from './deploy-api.ts'
@@ -28,25 +29,26 @@ const STARTING_MS = 15_000
 const READY_URL = /^\/v1\/ready(?:\/([^/?]+))?\/?(?:\?|$)/
 const DEPLOY_PATH = /^\/v1\/deploy\/([^/]+)\/(\w+)$/
 const CONSOLE_PATH = /^\/console(?:\/|$)/
+const HRANA_PROTOCOL = /(?:^|[ ,])hrana\d/
 const CHALLENGE_PATH = /^\/\.well-known\/acme-challenge\/(.*)/
+
+type Serve = () => void | Promise<void>
 
 export class AppFront implements HttpFront {
   readonly secureContextOf: HttpFront['secureContextOf']
   readonly traffic: AppTraffic
   readonly #apps: ReadonlyMap<string, HostedApp>
-  /** Namespaces by host name. */
-  readonly #hosts: ReadonlyMap<string, string>
+  readonly #hosts: AppHosts
   readonly #addresses: ClientAddresses
   readonly #opened = Promise.withResolvers<true>()
   #isOpen = false
 
   constructor(apps: ReadonlyMap<string, HostedApp>, { sites, acmeDirectory, trustedProxies }: HostingInit) {
     this.#apps = apps
-    this.#hosts = new Map(sites.map(({ url, namespace }) => [hostOf(new URL(url).host), namespace]))
+    this.#hosts = new AppHosts(sites)
     this.#addresses = new ClientAddresses(trustedProxies)
     this.traffic = new AppTraffic(sites, apps)
-    this.secureContextOf =
-      acmeDirectory === undefined ? undefined : (host) => this.#secureContextOf(hostOf(host))
+    this.secureContextOf = acmeDirectory === undefined ? undefined : (host) => this.#secureContextOf(host)
   }
 
   /** Call this once the apps are loaded. */
@@ -60,48 +62,56 @@ export class AppFront implements HttpFront {
       throw new Error('the node is starting')
   }
 
-  handle(request: IncomingMessage, response: ServerResponse): boolean {
+  handle(request: IncomingRequest, response: OutgoingResponse, isUpgrade = false): boolean {
     const readiness = this.#readiness(request.url ?? '')
     if (readiness !== undefined) {
-      respondPlain(response.setHeader('cache-control', 'no-store'), readiness.status, readiness.text)
+      respondPlain(response, readiness.status, readiness.text, { 'cache-control': 'no-store' })
       return true
     }
-    const serve = this.#route(request, response)
-    if (serve === undefined) return false
-    this.#untilTurn(request, response)
-      .then(serve)
-      .catch(() => respondPlain(response, 503, 'the app is unavailable on this node'))
-    return true
+    const serve = this.#route(request, response, isUpgrade)
+    if (serve !== undefined) void this.#serveInTurn(response, serve)
+    return serve !== undefined
   }
 
   /** Returns the request's handler, or undefined if the request is the gateway's. */
-  #route(request: IncomingMessage, response: ServerResponse): (() => Promise<void>) | undefined {
+  #route(request: IncomingRequest, response: OutgoingResponse, isUpgrade: boolean): Serve | undefined {
     const { url = '', headers, socket } = request
     const [path = ''] = url.split('?', 1)
     const [, deployed, call = ''] = DEPLOY_PATH.exec(path) ?? []
     if (deployed !== undefined)
       return () => serveDeployCall(this.#apps.get(deployed), call, request, response)
 
-    const namespace = this.#hosts.get(hostOf(headers.host ?? ''))
+    const host = this.#hosts.find(headers.host)
     // The app's scripts must not share an origin with the console.
     const isHidden = CONSOLE_PATH.test(path) || !path.startsWith('/')
-    if (namespace === undefined || (RESERVED_PATH.test(path) && !isHidden)) return undefined
+    if (host === undefined || host.isConsole || (RESERVED_PATH.test(path) && !isHidden)) return undefined
+    if (isUpgrade && path === '/' && HRANA_PROTOCOL.test(headers['sec-websocket-protocol'] ?? ''))
+      return undefined
+    const { namespace, origin, redirectTo } = host
     const { ip } = this.#addresses.find(socket.remoteAddress ?? '', headers)
-    const exchange = { request, response, path, ip }
+    const exchange = { request, response, path, ip, origin, isUpgrade }
     this.traffic.observe(namespace, exchange)
-    return async () => {
+    return () => {
       const app = this.#apps.get(namespace)
-      if (app === undefined || isHidden) respondPlain(response, 404, 'not found')
-      else await serveApp(app, exchange)
+      if (app === undefined || isHidden) return respondPlain(response, 404, 'not found')
+      if (redirectTo === undefined) return serveApp(app, exchange)
+      return respondPlain(response, 308, 'moved', {
+        location: redirectTo + url,
+        'cache-control': 'max-age=3600',
+      })
     }
   }
 
-  async #untilTurn({ headers }: IncomingMessage, response: ServerResponse): Promise<void> {
-    // A pipelined request waits until earlier responses release the socket. If the connection closes first, it is
-    // never served.
-    if (response.socket === null) await new Promise((resolve) => response.once('socket', resolve))
-    await this.#untilOpen()
-    if (headers.expect !== undefined) response.writeContinue()
+  async #serveInTurn(response: OutgoingResponse, serve: Serve): Promise<void> {
+    try {
+      // A pipelined request waits until earlier responses release the socket. If the connection closes first, it is
+      // never served.
+      if (response.socket === null) await new Promise((resolve) => response.once('socket', resolve))
+      if (!this.#isOpen) await this.#untilOpen()
+      await serve()
+    } catch {
+      respondPlain(response, 503, 'the app is unavailable on this node')
+    }
   }
 
   /** The response to a load balancer's check, if the URL is one. It is public, so it names only the kind of problem. */
@@ -121,26 +131,22 @@ export class AppFront implements HttpFront {
     if (readiness !== undefined)
       return { status: readiness.status, type: 'text', body: `${readiness.text}\n` }
     await this.#untilOpen().catch(() => {}) // if startup failed, the lookup below finds no app
-    const host = hostOf(headers.host ?? '')
-    const app = this.#appAt(host)
-    if (app === undefined || !url.startsWith('/')) return errorReply(404, 'not found')
+    const host = this.#hosts.find(headers.host)
+    const app = host && this.#apps.get(host.namespace)
+    if (host === undefined || app === undefined || !url.startsWith('/')) return errorReply(404, 'not found')
     const [, token] = CHALLENGE_PATH.exec(url) ?? []
-    if (token === undefined) return emptyReply(308, { location: `https://${host}${url}` })
-    const body = await challengeResponse(app, host, token)
+    if (token === undefined) return emptyReply(308, { location: (host.redirectTo ?? host.origin) + url })
+    const body = await challengeResponse(app, host.name, token)
     return body === undefined ? errorReply(404, 'not found') : { status: 200, type: 'text', body }
   }
 
-  async #secureContextOf(host: string): Promise<SecureContext> {
+  async #secureContextOf(name: string): Promise<SecureContext> {
     await this.#untilOpen()
-    const app = this.#appAt(host)
-    const context = app?.hasSecret ? app.certificates.secureContext(app, host) : undefined
-    if (context === undefined) throw new Error(`there is no certificate for ${host}`)
+    const host = this.#hosts.find(name)
+    const app = host && this.#apps.get(host.namespace)
+    const context = host && app?.hasSecret ? app.certificates.secureContext(app, host.name) : undefined
+    if (context === undefined) throw new Error(`there is no certificate for ${name}`)
     return context
-  }
-
-  /** Finds an app by its own host name or its console's. */
-  #appAt(host: string): HostedApp | undefined {
-    return this.#apps.get(this.#hosts.get(host) ?? this.#hosts.get(host.replace(/^console\./, '')) ?? '')
   }
 }
 

@@ -1,13 +1,20 @@
 /** Routes a request for an app's host to its files or its server code. A request is never sent twice. */
 
-import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http'
+import type { IncomingHttpHeaders } from 'node:http'
 import { unescape as decodePath } from 'node:querystring'
 import { PassThrough } from 'node:stream'
 import type { Dispatcher } from 'undici'
 import { proxiedAddress, rowCallerOf } from '../api/access/index.ts'
 import { errorMessage, hasErrorCode } from '../base/index.ts'
-import { CALLER_LEFT, unlessLate } from '../server/http/index.ts'
+import {
+  CALLER_LEFT,
+  HOP_BY_HOP,
+  type IncomingRequest,
+  type OutgoingResponse,
+  unlessLate,
+} from '../server/http/index.ts'
 import type { AppProcess } from './app-process.ts'
+import { openTunnel } from './app-tunnel.ts'
 import { hasServer } from './format/index.ts'
 import type { HostedApp } from './hosted-app.ts'
 import { CALLER_HEADER } from './process/index.ts'
@@ -15,66 +22,74 @@ import type { AppRelease } from './release.ts'
 import { serveFile } from './static-files.ts'
 
 const IN_FLIGHT_MAX = 4_000
+/** WebSockets stay in flight, so they must leave room for pages. */
+const UPGRADES_BELOW = 3_000
 /** The idle timeout for both the server code and the caller. */
 const IDLE_MS = 60_000
 const DYING_MS = 1_000
-const HOP_BY_HOP = new Set([
-  'connection',
-  'keep-alive',
-  'proxy-connection',
-  'te',
-  'trailer',
-  'transfer-encoding',
-  'upgrade',
-  'expect',
-])
+/** The idle timeout once a caller has closed its side in the middle of a stream. Most likely it has left. */
+const HALF_CLOSED_MS = 1_000
 /** Headers that an app's server code may trust, so callers must not be able to set them. */
 const TRUSTED = /^(?:x-forwarded-|x-debros-|forwarded$|x-real-ip$)/
 
 export interface AppExchange {
-  readonly request: IncomingMessage
-  readonly response: ServerResponse
+  readonly request: IncomingRequest
+  readonly response: OutgoingResponse
   readonly path: string
   /** The caller's IP address, even behind a trusted proxy. */
   readonly ip: string
+  /** The configured origin that the request is for. */
+  readonly origin: string
+  /** Whether it asks for a WebSocket. */
+  readonly isUpgrade: boolean
 }
 
 /** Responses that the server code broke off after their headers. */
-const broken = new WeakSet<ServerResponse>()
+const broken = new WeakSet<OutgoingResponse>()
 
 /** The status to report for a closed response. Streams normally end because their caller leaves, which is no failure. */
-export function outcomeOf(response: ServerResponse): number {
+export function outcomeOf(response: OutgoingResponse): number {
   if (broken.has(response)) return 502
   return response.headersSent ? response.statusCode : CALLER_LEFT
 }
 
-export function respondPlain(response: ServerResponse, status: number, message: string): void {
+export function respondPlain(
+  response: OutgoingResponse,
+  status: number,
+  message: string,
+  headers?: Readonly<Record<string, string>>,
+): void {
   if (response.headersSent) return void response.destroy()
   response.writeHead(status, {
     'content-type': 'text/plain; charset=utf-8',
     ...(status === 503 && { 'retry-after': '1' }),
+    ...headers,
   })
   response.end(`${message}\n`)
 }
 
 export async function serveApp(app: HostedApp, exchange: AppExchange): Promise<void> {
-  const { request, response, path } = exchange
+  const { request, response, path, isUpgrade } = exchange
   const { live } = app
   if (!app.hasSecret) return respondPlain(response, 503, 'this node is misconfigured; see "debros doctor"')
   if (live === undefined)
     return respondPlain(response, 503, 'no deployment is active; see "debros deploy list"')
-  if (live.inFlight >= IN_FLIGHT_MAX) return respondPlain(response, 503, 'too many requests are in flight')
-  if (request.socket.destroyed) return
-  response.once('close', live.beginRequest())
-  response.setTimeout(IDLE_MS, () =>
-    respondPlain(response.setTimeout(IDLE_MS), 504, 'the request timed out; its outcome is unknown'),
-  )
+  if (live.inFlight >= (isUpgrade ? UPGRADES_BELOW : IN_FLIGHT_MAX))
+    return respondPlain(response, 503, 'too many requests are in flight')
+  if (response.destroyed || request.socket.destroyed) return
+  response.on('close', live.beginRequest())
+  response
+    .setTimeout(IDLE_MS)
+    .on('timeout', () =>
+      respondPlain(response.setTimeout(IDLE_MS), 504, 'the request timed out; its outcome is unknown'),
+    )
   const { manifest } = live
   const routes = hasServer(manifest) ? manifest.routes : []
   const isRouted = routes.some((route) => route !== '/' && `${path}/`.startsWith(route.replace(/\/?$/, '/')))
   const rendersPages = routes.includes('/')
   if (
     !isRouted &&
+    !isUpgrade &&
     (await serveFile(app, manifest, { path: decodePath(path), isApp: !rendersPages }, request, response))
   )
     return
@@ -85,10 +100,10 @@ export async function serveApp(app: HostedApp, exchange: AppExchange): Promise<v
 async function forward(
   app: HostedApp,
   release: AppRelease,
-  { request, response, ip }: AppExchange,
+  { request, response, ip, origin, isUpgrade }: AppExchange,
 ): Promise<void> {
   if (!app.node.cluster.ready) return respondPlain(response, 503, 'this node has not reached the cluster yet')
-  const { protocol, host, port } = new URL(app.site.url)
+  const { protocol, host, port } = new URL(origin)
   const headers = without(request.headers, (name) => TRUSTED.test(name))
   Object.assign(headers, {
     host,
@@ -102,27 +117,21 @@ async function forward(
   if (caller) headers[CALLER_HEADER] = Buffer.from(JSON.stringify(caller)).toString('base64')
   const process = await release.process()
   if (process === undefined || response.destroyed || response.headersSent) return
-  // Detect a caller that disconnects from an idle stream. The server allows half-closed connections, so the socket's
-  // `end` event is the only sign.
-  const onLeft = (): unknown => response.destroy()
-  const { socket, method = 'GET' } = request
-  socket.once('end', onLeft)
-  response.once('close', () => {
-    socket.off('end', onLeft)
-    request.unpipe().resume()
-  })
+  const { method = 'GET', url: path = '/' } = request
   const hasBody = (headers['content-length'] ?? request.headers['transfer-encoding']) !== undefined
   // undici destroys a request body that the app does not read. The PassThrough keeps that from closing the caller's
   // connection.
-  const body = hasBody ? request.pipe(new PassThrough()) : null
+  const body = hasBody && !isUpgrade ? request.pipe(new PassThrough()) : null
+  if (body !== null) response.on('close', () => request.unpipe().resume())
+  if (isUpgrade) watchForLeaving(response)
   process.connections.dispatch(
-    { method, path: request.url ?? '/', headers, body, idempotent: false },
+    { method, path, headers, body, idempotent: false, upgrade: isUpgrade ? 'websocket' : null },
     relayTo(response, app, process),
   )
 }
 
 function relayTo(
-  response: ServerResponse,
+  response: OutgoingResponse,
   { log }: HostedApp,
   { ended }: AppProcess,
 ): Dispatcher.DispatchHandler {
@@ -136,17 +145,27 @@ function relayTo(
       if (response.destroyed || response.headersSent) abort()
       else response.once('close', abort)
     },
+    onRequestUpgrade(_, __, headers, upstream) {
+      phase = 'done'
+      openTunnel(response, headers, upstream)
+    },
     onResponseStart(upstream, status, given) {
       if (response.headersSent) return upstream.abort(new Error('the request has timed out'))
-      phase = 'responding'
       const length = given['content-length']
       const headers = without(given, (name) => name === 'content-length')
+      // Browsers use early hints only over HTTP/2, and some HTTP/1 clients take any 1xx for the response.
+      if (status === 103 && response.req.httpVersion === '2.0') response.writeEarlyHints(headers)
+      if (status < 200) return
+      phase = 'responding'
       // Set Content-Length last, because Node rejects a non-ASCII Content-Disposition that comes after it.
       if (length !== undefined) headers['content-length'] = String(length)
       response.writeHead(status, headers)
       // End 204 and 304 responses now: they may have a Content-Length but no body, which undici reports as an error.
       if (status === 204 || status === 304) response.end()
-      else if (length === undefined) response.write('', 'latin1') // flushes the headers, as a stream may start idle
+      else if (length === undefined) {
+        response.write('', 'latin1') // flushes the headers, as a stream may start idle
+        watchForLeaving(response)
+      }
     },
     onResponseData(upstream, chunk) {
       if (response.write(chunk)) return
@@ -162,7 +181,7 @@ function relayTo(
       if (phase === 'responding') {
         log.add(`debros: a response is invalid or incomplete: ${errorMessage(error)}`)
         broken.add(response)
-        return void response.destroy()
+        return respondPlain(response, 502, "the app's response is invalid")
       }
       // A dying process's sockets close before its exit is reported. Wait for the exit, so that the caller's next
       // request goes to the new process.
@@ -171,6 +190,18 @@ function relayTo(
       else respondPlain(response, 502, 'the app failed; the outcome of the request is unknown')
     },
   }
+}
+
+/**
+ * In HTTP/1, a caller that has left looks like one that has half-closed and still reads, until a write fails. An idle
+ * stream has nothing to write, so it times out sooner instead.
+ */
+function watchForLeaving(response: OutgoingResponse): void {
+  const { socket } = response
+  if (!socket) return
+  const onEnd = (): unknown => response.setTimeout(HALF_CLOSED_MS)
+  socket.on('end', onEnd)
+  response.on('close', () => socket.off('end', onEnd))
 }
 
 /**

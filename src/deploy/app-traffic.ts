@@ -4,6 +4,7 @@ import { Counter, Gauge, Histogram, Registry } from 'prom-client'
 import { APP_PROBLEM_KINDS, APP_STATES } from '../api/index.ts'
 import { BUCKETS_SECONDS, CALLER_LEFT, type FrontTraffic } from '../server/http/index.ts'
 import { type AppExchange, outcomeOf } from './app-requests.ts'
+import { awaitsFirstDeployment } from './health.ts'
 import type { HostedApp } from './hosted-app.ts'
 import type { AppSite } from './types.ts'
 
@@ -40,11 +41,11 @@ export class AppTraffic implements FrontTraffic {
   /** Reports the request once it has ended. */
   observe(app: string, { request, response, path, ip }: AppExchange): void {
     const sinceMs = performance.now()
-    response.once('close', () => {
+    response.on('close', () => {
       const ms = performance.now() - sinceMs
       const status = outcomeOf(response)
       this.#requests.inc({ app, status })
-      this.#duration.observe({ app }, ms / 1_000)
+      if (status !== 101) this.#duration.observe({ app }, ms / 1_000)
       this.#apps.get(app)?.countResponse(status)
       this.log?.({ method: request.method ?? '', path, status, ip, ms: Math.round(ms), app })
     })
@@ -66,7 +67,14 @@ function healthMetrics(apps: ReadonlyMap<string, HostedApp>): Registry {
     'host',
     'When an automatic certificate expires',
   )
+  const awaiting = new Gauge({
+    name: 'debros_app_awaiting_first_deployment',
+    help: '1 until the app is first deployed',
+    labelNames: ['app'],
+    registers: [registry],
+  })
   for (const [app, hosted] of apps) {
+    awaiting.set({ app }, Number(awaitsFirstDeployment(hosted)))
     const { health, certificates } = hosted
     for (const state of APP_STATES) states.set({ app, state }, Number(state === health.state))
     for (const kind of APP_PROBLEM_KINDS)

@@ -1,8 +1,8 @@
 /** Reads request bodies, within a per-body limit and a shared memory budget. */
 
-import type { IncomingRequest, OutgoingResponse } from './messages.ts'
 import { Linked, LinkedList } from '../../base/index.ts'
 import type { SharedBudget } from './counts.ts'
+import type { IncomingRequest, OutgoingResponse } from './messages.ts'
 import { HttpError, unlessLate } from './reply.ts'
 import type { HttpLimits, RequestBody } from './types.ts'
 

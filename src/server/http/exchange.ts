@@ -7,7 +7,6 @@
  */
 
 import type { IncomingHttpHeaders } from 'node:http'
-import type { IncomingRequest, OutgoingResponse, RequestHandler } from './messages.ts'
 import type { Readable } from 'node:stream'
 import { errorMessage, type Logger } from '../../base/index.ts'
 import { BodyDeadlines, BodyRefused, endsConnection, IncomingBody } from './body.ts'
@@ -16,6 +15,7 @@ import type { SharedBudget } from './counts.ts'
 import { LARGE_ANSWER_BYTES, LARGE_HEAD_BYTES } from './defaults.ts'
 import { CALLER_LEFT, type HttpMetrics } from './http-metrics.ts'
 import { Http2Request } from './http2-stream.ts'
+import type { IncomingRequest, OutgoingResponse, RequestHandler } from './messages.ts'
 import { HttpError, type HttpReply, type ShortReply, serverErrorReply } from './reply.ts'
 import { awaitAnswer, discard, isShort, Sender } from './send.ts'
 import type { HttpApplication, HttpLimits, HttpRequest, HttpServerInit } from './types.ts'
@@ -83,7 +83,8 @@ class Exchange extends Served implements HttpRequest {
     this.#response = response
     // An HTTP/2 stream is like a connection of its own: it waits for no other request, and is aborted alone.
     const { socket } = request
-    this.#connection = request instanceof Http2Request ? new HttpConnection(socket) : shared.connections.of(socket)
+    this.#connection =
+      request instanceof Http2Request ? new HttpConnection(socket) : shared.connections.of(socket)
     this.body = new IncomingBody(request, shared)
   }
 

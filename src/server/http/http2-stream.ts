@@ -7,6 +7,7 @@ import type { ServerHttp2Stream } from 'node:http2'
 import type { Socket } from 'node:net'
 import { Readable, Writable } from 'node:stream'
 import { HOP_BY_HOP, type IncomingRequest, type OutgoingResponse } from './messages.ts'
+import { escapeBytes } from './raw-url.ts'
 
 export class Http2Request extends Readable implements IncomingRequest {
   readonly #stream: ServerHttp2Stream
@@ -25,7 +26,7 @@ export class Http2Request extends Readable implements IncomingRequest {
     this.#stream = stream
     this.socket = socket
     this.method = String(given[':method'])
-    this.url = String(given[':path']).replace(/[\x80-\xff]/g, (byte) => `%${byte.charCodeAt(0).toString(16)}`)
+    this.url = escapeBytes(String(given[':path']))
     for (const name in given) if (!name.startsWith(':')) this.headers[name] = given[name]
     this.headers.host = String(given[':authority'] ?? given.host)
     this.complete = stream.endAfterHeaders
@@ -66,8 +67,8 @@ export class Http2Response extends Writable implements OutgoingResponse {
     stream.on('timeout', () => this.emit('timeout') || this.destroy())
     stream.on('aborted', () => this.destroy())
     stream.on('finish', this.#proceed)
-    // A stream can close before it reports its last write, and one without a body closes right after its headers.
-    stream.on('close', () => (this.headersSent && !stream.rstCode ? this.#proceed() : this.destroy()))
+    // A stream can close before it reports its last write.
+    stream.on('close', () => (this.writableEnded ? this.#proceed() : this.destroy()))
   }
 
   readonly #proceed = (error?: Error | null): void => {

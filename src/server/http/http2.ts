@@ -16,7 +16,11 @@ import type { HttpLimits } from './types.ts'
 /** The unread bytes that an upload may hold. It is also all that a client can send per round trip. */
 const WINDOW_BYTES = 256 * 1024
 const SESSION_OPTIONS = {
-  settings: { maxConcurrentStreams: 128, maxHeaderListSize: LARGE_HEAD_BYTES, initialWindowSize: WINDOW_BYTES },
+  settings: {
+    maxConcurrentStreams: 128,
+    maxHeaderListSize: LARGE_HEAD_BYTES,
+    initialWindowSize: WINDOW_BYTES,
+  },
   maxHeaderListPairs: 1_000, // each cookie is one
   maxSendHeaderBlockLength: 512 * 1024,
   maxSessionMemory: 128, // in MB, with the unsent responses; beyond it, new streams are rejected

@@ -25,7 +25,7 @@ export interface OutgoingResponse extends Writable {
   writeHead(status: number, headers?: OutgoingHttpHeaders): this
   flushHeaders(): void
   writeContinue(): void
-  writeEarlyHints(hints: Record<string, string | string[]>): void
+  writeEarlyHints(hints: OutgoingHttpHeaders): void
   /** Emits `timeout` after this long without traffic. Without a listener, the response is destroyed instead. */
   setTimeout(ms: number): this
 }

@@ -127,6 +127,6 @@ class EscapedConnection extends Duplex {
 }
 
 /** Percent-encodes non-ASCII bytes. `text` is Latin-1, with one character per byte. */
-function escapeBytes(text: string): string {
+export function escapeBytes(text: string): string {
   return text.replace(/[\x80-\xff]/g, (byte) => `%${byte.charCodeAt(0).toString(16).toUpperCase()}`)
 }

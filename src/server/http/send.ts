@@ -1,10 +1,10 @@
 /** Sends a response: in one write if it is small, otherwise streamed with backpressure. */
 
 import type { OutgoingHttpHeaders } from 'node:http'
-import type { IncomingRequest, OutgoingResponse } from './messages.ts'
 import { Readable } from 'node:stream'
 import { TLSSocket } from 'node:tls'
 import { OUTCOME_HEADER, REJECTED_OUTCOME } from '../../base/index.ts'
+import type { IncomingRequest, OutgoingResponse } from './messages.ts'
 import type { HttpReply, ShortReply } from './reply.ts'
 
 const CONTENT_TYPES = {
@@ -102,7 +102,12 @@ export class Sender {
     if (response.socket?.writableLength !== 0) response.setTimeout(options.timeoutMs)
   }
 
-  #sendStream(response: OutgoingResponse, answer: HttpReply, stream: Readable, options: SendOptions): Readable {
+  #sendStream(
+    response: OutgoingResponse,
+    answer: HttpReply,
+    stream: Readable,
+    options: SendOptions,
+  ): Readable {
     response.setTimeout(options.timeoutMs)
     response.writeHead(answer.status, this.#headers(response, answer, options.close))
     stream.on('error', (error) => {
@@ -113,7 +118,12 @@ export class Sender {
     return stream
   }
 
-  #headers({ req }: OutgoingResponse, answer: HttpReply, close: boolean, length?: number): OutgoingHttpHeaders {
+  #headers(
+    { req }: OutgoingResponse,
+    answer: HttpReply,
+    close: boolean,
+    length?: number,
+  ): OutgoingHttpHeaders {
     const headers: OutgoingHttpHeaders = { ...this.#headersOf.get(answer.type), ...answer.headers }
     if (length !== undefined && answer.status !== 204 && answer.status !== 304)
       headers['content-length'] = length

@@ -1,5 +1,3 @@
-import { Http2Sessions } from './http2.ts'
-import type { RequestHandler } from './messages.ts'
 import type { Socket } from 'node:net'
 import {
   DebrosError,
@@ -16,7 +14,9 @@ import { HTTP_COUNTED, type HttpCounts, SharedBudget } from './counts.ts'
 import { DEFAULT_LIMITS } from './defaults.ts'
 import { createRequestListener } from './exchange.ts'
 import { HttpMetrics } from './http-metrics.ts'
+import { Http2Sessions } from './http2.ts'
 import { addressesOf, Listeners, type ListenersInit } from './listeners.ts'
+import type { RequestHandler } from './messages.ts'
 import { RawUrls } from './raw-url.ts'
 import type {
   HttpAddress,
@@ -279,7 +279,8 @@ export class ApplicationServer implements HttpServer, HttpHost {
         onRequest: (request, response) => {
           const { socket } = request
           if (front !== undefined && this.#stopping) response.shouldKeepAlive = false
-          if (!socket.writableEnded && front?.handle(request, response)) this.#connections.of(socket).track(response)
+          if (!socket.writableEnded && front?.handle(request, response))
+            this.#connections.of(socket).track(response)
           else toApplication(request, response)
         },
         onHttp2:
@@ -295,7 +296,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
             const connection = this.#connections.of(socket as Socket) // a real socket, accepted by this thread
             connection.isUpgraded = true
             if (front !== undefined && !this.#stopping && offerUpgrade(front, request, socket, head))
-              connection.dismiss = () => socket.end()
+              connection.dismiss = () => socket.destroy()
             else onUpgrade(request, socket, head)
           }),
         onClientError: (error, socket, begin) => {

@@ -37,7 +37,12 @@ export function createUpgradeListener(init: UpgradeInit): UpgradeListener {
 }
 
 /** Offers an upgrade to the front, as a request with a response. Returns true if the front has taken it. */
-export function offerUpgrade(front: HttpFront, request: IncomingMessage, socket: Duplex, head: Buffer): boolean {
+export function offerUpgrade(
+  front: HttpFront,
+  request: IncomingMessage,
+  socket: Duplex,
+  head: Buffer,
+): boolean {
   if (request.method !== 'GET' || !(socket instanceof Socket)) return false
   const response = new ServerResponse(request)
   response.shouldKeepAlive = false
