@@ -1,0 +1,111 @@
+import { once } from 'node:events'
+import { text } from 'node:stream/consumers'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { expect, test } from 'vitest'
+import { WebSocket, WebSocketServer } from 'ws'
+import { startFront } from './front-harness.ts'
+
+const head = (line: string, ...headers: string[]) =>
+  [`${line} HTTP/1.1`, 'host: localhost', ...headers, '\r\n'].join('\r\n')
+const UPGRADE = head('GET /', 'connection: upgrade', 'upgrade: websocket')
+const SMALL_HEADS = { limits: { partialHeadBytesMax: 100_000 } }
+
+test('front - a caller that half-closes gets its response, without interim ones', async () => {
+  const { dial } = await startFront(async (_, response) => {
+    response.writeEarlyHints({ link: '</a.css>; rel=preload' })
+    await sleep(350)
+    response.setHeader('large', 'x'.repeat(100_000)).end('late')
+  })
+  expect(await text(dial().end(head('GET /')))).toMatch(/^HTTP\/1.1 200 OK\r\nlarge: x{100000}\r.*late$/s)
+})
+
+test.each(['/waiting', '/stream'])(
+  'front - the app learns that the caller of %s has left',
+  { tags: ['ci'] },
+  async (path) => {
+    const { dial, code, live } = await startFront(
+      ({ url }, response) => url === '/stream' && response.flushHeaders(),
+    )
+    const socket = dial().resume()
+    socket.write(head(`GET ${path}`))
+    const [, response] = await once(code, 'request')
+    if (path === '/stream') await once(socket, 'data')
+    socket.destroy()
+    await once(response, 'close')
+    expect(live.inFlight).toBe(0)
+  },
+)
+
+test("front - a steady upload is subject to neither the gateway's timeout nor the limit for heads", {
+  tags: ['ci'],
+}, async () => {
+  const limits = { ...SMALL_HEADS.limits, requestTimeoutMs: 500 }
+  const { dial } = await startFront(
+    async (request, response) => response.end(`${(await text(request)).length}`),
+    { limits },
+  )
+  const socket = dial()
+  socket.write(head('POST /', 'content-length: 1000000', 'connection: close', 'expect: 100-continue'))
+  for (let i = 0; i < 5; i++) socket.write(await sleep(200, Buffer.alloc(200_000)))
+  expect(await text(socket)).toMatch(/^HTTP\/1.1 100 Continue\s+HTTP\/1.1 200.*1000000$/s)
+})
+
+async function withSockets() {
+  const front = await startFront(() => {}, SMALL_HEADS)
+  const sockets = new WebSocketServer({ server: front.code }).on('connection', (socket, { headers }) => {
+    socket.on('message', (data) => socket.send(data)).send(headers['x-forwarded-for']!)
+  })
+  async function open(path: string, protocols: string[] = []) {
+    const socket = new WebSocket(`wss://localhost${path}`, protocols, {
+      createConnection: () => front.dial(),
+    })
+    expect(String((await once(socket, 'message'))[0])).toBe('127.0.0.1')
+    return socket
+  }
+  return { ...front, sockets, open }
+}
+
+test('front - a WebSocket is in flight until either side closes or the node stops', {
+  tags: ['ci'],
+}, async () => {
+  const { open, live, sockets, server } = await withSockets()
+  const [first, second, third] = [await open('/', ['chat']), await open('/b'), await open('/c')]
+  first.send(Buffer.alloc(5e6))
+  expect((await once(first, 'message'))[0].length).toBe(5e6)
+  await sleep(600) // its messages must not count as an unfinished head
+  expect([first.protocol, live.inFlight]).toEqual(['chat', 3])
+  first.terminate()
+  await expect.poll(() => [live.inFlight, sockets.clients.size]).toEqual([2, 2])
+  sockets.clients.values().next().value!.terminate()
+  await once(second, 'close')
+  await Promise.all([server.stop(), once(third, 'close')])
+  await expect.poll(() => [live.inFlight, sockets.clients.size]).toEqual([0, 0])
+})
+
+test("front - leaves the gateway its WebSockets, and limits the app's", async () => {
+  const { open, live } = await withSockets()
+  await expect(open('/v1/ws')).rejects.toThrow('418')
+  await expect(open('/', ['hrana3-protobuf', 'hrana2'])).rejects.toThrow('418')
+  await expect(open('/console')).rejects.toThrow('404')
+  live.inFlight = 3_000
+  await expect(open('/')).rejects.toThrow('503')
+})
+
+test('front - relays a rejected upgrade, and passes nothing else on from that connection', async () => {
+  const seen: unknown[] = []
+  const { dial, live } = await startFront(({ url }, response) => {
+    seen.push(url)
+    response.writeHead(403, { 'content-length': 1e6 }).end('x'.repeat(1e6))
+  })
+  const socket = dial()
+  socket.write(UPGRADE + head('GET /next'))
+  expect(await text(socket)).toMatch(/^HTTP\/1.1 403 [^x]*x{1000000}$/)
+  expect(seen).toEqual(['/'])
+  await once(
+    dial()
+      .end(head('GET /') + UPGRADE)
+      .resume(),
+    'close',
+  )
+  await expect.poll(() => live.inFlight).toBe(0)
+})
