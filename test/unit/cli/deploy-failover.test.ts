@@ -7,13 +7,15 @@ import { freePorts } from '../../../src/testing/free-ports.ts'
 
 vi.mock('../../../src/cli/deploy/project.ts', () => ({ readProject: () => ({ namespace: 'shop' }) }))
 
-test.runIf(process.platform === 'linux')(
-  "deploy - tries the domain's next address if a node is cut off",
-  async () => {
+test.runIf(process.platform === 'linux').each([503, 404, 401])(
+  "deploy - tries the domain's next address if a node is cut off or lacks the app: %i",
+  async (status) => {
     const [port] = await freePorts(1)
     const addresses = ['127.0.0.1', '127.0.0.2'].map((address) => ({ address, family: 4 }))
     for (const [at, { address }] of addresses.entries()) {
-      const server = createServer((_, response) => response.writeHead(at ? 200 : 503).end('{"current": 1}'))
+      const server = createServer((_, response) =>
+        response.writeHead(at ? 200 : status).end('{"current": 1}'),
+      )
       await once(server.listen(port, address), 'listening')
       onTestFinished(() => server.close().closeAllConnections())
     }

@@ -59,7 +59,10 @@ export async function collectCode(source: CodeSource): Promise<CodeFiles> {
     for (const file of copy.files) sources.set(moved(file), file)
     for (const [link, target] of copy.links) links.set(moved(link), moved(target))
   }
-  const leftOut = [...workspace.leftOut].map((path) => relative('.', path)).sort()
+  const leftOut = [...workspace.leftOut]
+    .filter((path) => !files.has(path))
+    .map((path) => relative('.', path))
+    .sort()
   if (leftOut.length > 0)
     notes.push(
       `Left out, as private or outside the workspace: ${leftOut.join(', ')}. ` +
@@ -91,24 +94,22 @@ class Listing {
   }
 
   /** Adds all that the path holds or points to, unless it is private. */
-  walk(path: string): void {
+  walk(path: string, isInProject = false): void {
     const workspace = this.#workspace
     if (this.folders.has(path) || workspace.withholds(path)) return
     if (!lstatSync(path).isDirectory()) {
       this.add(path)
       const target = this.links.get(path)
       if (target === undefined) return
-      if (workspace.contains(target)) this.walk(target)
+      if (workspace.contains(target)) this.walk(target, isInProject)
       else if (!isInstalled(path)) workspace.leftOut.add(path)
       return
     }
     this.folders.add(path)
-    // Unlike a build, the project itself has the tools' settings and packages.
-    const isProject = isInside(path, workspace.project)
-    for (const name of readdirSync(path)) {
-      if (isProject && name.startsWith('.')) workspace.leftOut.add(join(path, name))
-      else if (!isProject || name !== 'node_modules') this.walk(join(path, name))
-    }
+    // Unlike a build's packages, those of the project include its tools. Tracing picks the needed ones.
+    const skipsPackages = isInProject || isInside(path, workspace.project)
+    for (const name of readdirSync(path))
+      if (!skipsPackages || name !== 'node_modules') this.walk(join(path, name), skipsPackages)
   }
 }
 

@@ -1,6 +1,7 @@
 /**
  * Finds what server code imports and reads, with `@vercel/nft`. Imports are followed wherever they lead. Files that the
- * code only seems to read are the library's guesses, so they must be in the workspace or a package, and not be private.
+ * code only seems to read are the library's guesses, so they must be in the workspace or among its packages, and not
+ * be private.
  */
 import { existsSync, lstatSync, readFileSync, statSync } from 'node:fs'
 import module from 'node:module'
@@ -31,6 +32,7 @@ export async function trace(roots: string[], workspace: Workspace, complete?: st
   const base = parse(workspace.project).root
   const imports: Import[] = []
   const imported = new Set(roots)
+  const stores = new Set(roots.map(storeOf))
   const unparsed: string[] = []
   const { fileList, esmFileList, warnings } = await nodeFileTrace(roots, {
     base,
@@ -40,8 +42,9 @@ export async function trace(roots: string[], workspace: Workspace, complete?: st
     ignore(name) {
       const path = join(base, name)
       if (imported.has(path) || basename(path) === 'package.json') return false
-      if (workspace.contains(path) || isInstalled(path)) return workspace.withholds(path)
-      return !(existsSync(path) && lstatSync(path).isSymbolicLink())
+      if (path === process.execPath) return true // detect-libc reads /proc/self/exe
+      if (workspace.contains(path) || stores.has(storeOf(path))) return workspace.withholds(path)
+      return !(isInstalled(path) && existsSync(path) && lstatSync(path).isSymbolicLink())
     },
     async readFile(path) {
       if (!isFile(path)) return null
@@ -61,7 +64,10 @@ export async function trace(roots: string[], workspace: Workspace, complete?: st
       const isMissing = !isRequire && /^\.\.?\//.test(name) && !isFile(join(parent, '..', name))
       const found = isMissing ? [] : await resolveImport(name, parent, job, isRequire).catch(unlessUnreadable)
       const targets = [found].flat()
-      for (const target of targets) imported.add(target)
+      for (const target of targets) {
+        imported.add(target)
+        stores.add(storeOf(target))
+      }
       imports.push({ parent, specifier, targets, isRequire })
       return targets
     },
@@ -104,6 +110,11 @@ export function isStatic({ parent, specifier, isRequire }: Import): boolean {
     .replace(/^[ \t]*(?:\*(?!\/)|\/\/).*/gm, '')
     .matchAll(/\b(?:from|import)\s*["']([^"'\n]+)["']/g)
   return [...declarations].some(([, name]) => name === specifier)
+}
+
+/** The outermost `node_modules` that holds the path, or else the path itself. */
+function storeOf(path: string): string {
+  return path.replace(/(?<=[/\\]node_modules)[/\\].*/, '')
 }
 
 function withoutTypes(source: string): string {

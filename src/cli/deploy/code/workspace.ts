@@ -25,14 +25,24 @@ export class Workspace {
   /** Whether the path may hold secrets, or lies in a folder that may. */
   withholds(path: string): boolean {
     for (const at of ancestorsOf(path)) {
-      if (isInside(at, this.project) || this.#named.includes(at)) return false
-      const isNodeData = at === join(this.project, 'data') || existsSync(join(at, CLUSTER_SECRET_FILE_NAME))
-      if (isNodeData || PRIVATE_NAME.test(basename(at))) {
+      if (isInside(at, this.project)) return false
+      const isNamed = this.#named.includes(at)
+      const isNodeData = existsSync(join(at, CLUSTER_SECRET_FILE_NAME))
+      if (isNodeData || (!isNamed && this.#hasPrivateName(at))) {
         if (existsSync(at)) this.leftOut.add(at)
         return true
       }
+      if (isNamed) return false
     }
     return false
+  }
+
+  #hasPrivateName(path: string): boolean {
+    const name = basename(path)
+    if (PRIVATE_NAME.test(name) || path === join(this.project, 'data')) return true
+    // The project's hidden folders belong to tools, unless the build is in them.
+    const isHidden = /^\.(?!well-known$)/.test(name) && isInside(dirname(path), this.project)
+    return isHidden && !this.#named.some((named) => isInside(path, named))
   }
 }
 
