@@ -1,16 +1,19 @@
 import { relative } from 'node:path'
-import { Option } from 'commander'
-import { isSingleExecutable } from '../../base/index.ts'
+import { type Command, Option } from 'commander'
+import { DebrosError, isSingleExecutable } from '../../base/index.ts'
 import type { CommandContext } from '../commands.ts'
+import { withMigrationOptions } from '../migrate/command-migrate.ts'
+import type { MigrateOptions } from '../migrate/migrator.ts'
 import { wholeNumber } from '../option-values.ts'
 import { watchStopSignals } from '../stop-signals.ts'
 import { DevCluster } from './dev-cluster.ts'
 import { GATEWAY_PORT, usualPort, WS_PORT } from './dev-plan.ts'
 
 const NODES_MAX = 9
+const SET_BY_PROJECT = ['data', 'httpPort', 'raftPort', 'p2pPort', 'gatewayPort', 'wsPort']
 const port = wholeNumber(1, 65_535)
 
-interface DevOptions {
+interface DevOptions extends Pick<MigrateOptions, 'allow' | 'baseline'> {
   readonly nodes: number
   readonly data: string
   readonly httpPort: number
@@ -26,16 +29,17 @@ interface DevOptions {
 const HELP = `
 Examples:
   $ debros dev
+  $ debros dev -- npm run dev
   $ debros dev --public ./dist
   $ debros dev --nodes 5 --data ./data/five \\
       --http-port 5101 --raft-port 8001 --p2p-port 9001
 `
 
 export function addDevCommand({ program, io, finish }: CommandContext): void {
-  program
-    .command('dev')
+  withMigrationOptions(program.command('dev'))
     .summary('run a local development cluster')
     .description('Runs a multi-node cluster in this terminal, and prints example commands to try.')
+    .argument('[command...]', 'after "--": a dev server to run with the migrated database of ./debros.json')
     .option('--nodes <count>', 'number of nodes', wholeNumber(1, NODES_MAX), 3)
     .addOption(
       new Option('--data <dir>', 'directory for the data of all nodes').default('./data/dev', './data/dev'),
@@ -55,18 +59,19 @@ export function addDevCommand({ program, io, finish }: CommandContext): void {
     )
     .option('--public <dir>', 'directory of static files for the gateways to serve, such as a built web app')
     .addOption(
-      new Option('--app', 'host the app of ./debros.json, on the ports after its "devPort"').conflicts([
-        'data',
-        'httpPort',
-        'raftPort',
-        'p2pPort',
-        'gatewayPort',
-        'wsPort',
-      ]),
+      new Option('--app', 'host the app of ./debros.json, on the ports after its "devPort"').conflicts(
+        SET_BY_PROJECT,
+      ),
     )
     .option('--verbose', 'also print routine log lines, not only warnings and errors')
     .addHelpText('after', HELP)
-    .action(async ({ data, public: publicDir, app, ...flags }: DevOptions) => {
+    .action(async (server: string[], all: DevOptions, command: Command) => {
+      const { data, public: publicDir, app = server.length > 0, ...flags } = all
+      if (app && SET_BY_PROJECT.some((name) => command.getOptionValueSource(name) === 'cli'))
+        throw new DebrosError(
+          'INPUT_INVALID',
+          'a command cannot be used with --data or ports; set "devPort" in debros.json',
+        )
       const given = { ...flags, ...(app && (await projectOptions(io.env.APP_URL))) }
       const options = { ...given, dataDir: data, publicDir }
       const gatewayPort =
@@ -89,7 +94,9 @@ export function addDevCommand({ program, io, finish }: CommandContext): void {
         },
         { ...options, gatewayPort, wsPort },
       )
-      finish(await cluster.run())
+      if (server.length === 0) return finish(await cluster.run())
+      const { runDevServer } = await import('./dev-server.ts')
+      finish(await cluster.run((signal) => runDevServer(server, flags, io, signal)))
     })
 }
 

@@ -44,6 +44,7 @@ export class DevCluster {
   readonly #components: DevClusterComponents
   readonly #init: DevClusterInit
   #members: Member[] = []
+  #isStopping = false
 
   constructor(components: DevClusterComponents, init: DevClusterInit) {
     this.#components = components
@@ -51,7 +52,8 @@ export class DevCluster {
     this.#init = init
   }
 
-  async run(): Promise<number> {
+  /** Runs `work` once the cluster is ready. The cluster then stops when that ends, and has its exit code. */
+  async run(work?: (signal: AbortSignal) => Promise<number>): Promise<number> {
     const { signal } = this.#components
     const { dataDir } = this.#init
     const secretFile = join(dataDir, 'cluster.secret')
@@ -62,18 +64,18 @@ export class DevCluster {
     this.#io.out('starting the cluster')
     const width = Math.max(...nodes.map(({ name }) => name.length))
     this.#members = nodes.map((node, i) => this.#start(node, linePrefix(this.#io, node.name, i, width)))
-    const allEnded = Promise.all(this.#members.map(({ ended }) => ended))
-    const over = new AbortController()
-    void this.#announce(AbortSignal.any([signal, over.signal]))
-    await Promise.race([untilAborted(signal), allEnded])
-    over.abort()
-    if (!signal.aborted) {
+    const allEnded = new AbortController()
+    void Promise.all(this.#members.map(({ ended }) => ended)).then(() => allEnded.abort())
+    const over = AbortSignal.any([signal, allEnded.signal])
+    try {
+      await this.#announce(over)
+      const code = await (work === undefined || over.aborted ? untilAborted(over) : work(over))
+      if (signal.aborted || !allEnded.signal.aborted) return code ?? EXIT_OK
       this.#io.error('every node has ended')
       return EXIT_FAILURE
+    } finally {
+      if (!allEnded.signal.aborted) await this.#stop()
     }
-    this.#io.out('stopping the cluster')
-    await this.#stop()
-    return EXIT_OK
   }
 
   /** Kills all nodes without waiting for them to exit. */
@@ -102,7 +104,7 @@ export class DevCluster {
     const end = (how: string) => {
       if (!member.isRunning) return
       member.isRunning = false
-      if (!this.#components.signal.aborted) {
+      if (!this.#isStopping) {
         for (const line of endedText(node, how, this.#components.shownProgram)) this.#io.out(prefix + line)
       }
       ended.resolve()
@@ -138,6 +140,8 @@ export class DevCluster {
   }
 
   async #stop(): Promise<void> {
+    this.#isStopping = true
+    this.#io.out('stopping the cluster')
     for (const { child, isRunning } of this.#members) if (isRunning) child.kill('SIGTERM')
     const late = setTimeout(() => this.kill(), STOP_TIMEOUT_MS)
     await Promise.all(this.#members.map(({ ended }) => ended))

@@ -92,7 +92,7 @@ function findServer(dir: string, manifest: Package): { name: string; layout: Lay
   }
   // The file of the start script need not exist yet: it may be the output of a build.
   const started = /\bnode(?:mon)? +(?:(?:-r|--require|--import|--env-file) +\S+ +|-\S+ +)*([\w./][\w./-]*\w)/
-  const named = started.exec(manifest.scripts.start ?? '')?.[1]
+  const named = started.exec(manifest.scripts.start?.split('&&').at(-1) ?? '')?.[1]
   const candidates = named ? [`${named}.js`, named] : [manifest.main || 'index.js', 'server.js', 'app.js']
   const server = candidates.find(has) ?? named
   if (server === undefined) {

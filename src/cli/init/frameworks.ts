@@ -17,6 +17,12 @@ export interface Framework {
   readonly needs: readonly { readonly files: string; readonly pattern: RegExp; readonly advice: string }[]
 }
 
+/** `next/image` reads its sources from inside the server's folder, where the build does not put them. */
+const inStandalone = (from: string): { from: string; to: string } => ({
+  from,
+  to: `.next/standalone/${from}`,
+})
+
 export const FRAMEWORKS: readonly Framework[] = [
   {
     name: 'SvelteKit',
@@ -36,10 +42,14 @@ export const FRAMEWORKS: readonly Framework[] = [
     layout: {
       server: '.next/standalone',
       entry: 'server.js',
+      include: [inStandalone('.next/static')],
       files: { '/_next/static': '.next/static' },
       immutable: ['/_next/static/'],
     },
-    withPublic: { files: { '/': 'public', '/_next/static': '.next/static' } },
+    withPublic: {
+      include: ['.next/static', 'public'].map(inStandalone),
+      files: { '/': 'public', '/_next/static': '.next/static' },
+    },
     needs: [
       { files: 'next.config.*', pattern: /standalone/, advice: "Set output: 'standalone' in next.config" },
     ],
@@ -60,18 +70,13 @@ export const FRAMEWORKS: readonly Framework[] = [
         pattern: /standalone/,
         advice: "Use the Node adapter with mode: 'standalone': npx astro add node",
       },
-      {
-        files: 'astro.config.*',
-        pattern: /allowedDomains/,
-        advice: "Set security: { allowedDomains: [{ hostname: 'YOUR DOMAIN' }] } in astro.config",
-      },
     ],
   },
   {
     name: 'React Router',
     dependency: '@react-router/dev',
     layout: {
-      server: 'node_modules/.bin/react-router-serve',
+      server: 'node_modules/@react-router/serve/dist/cli.js',
       args: ['build/server/index.js'],
       include: ['build/server'],
       routes: ['/'],

@@ -1,0 +1,90 @@
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { expect, test } from 'vitest'
+import { initExistingProject } from '../../../src/cli/init/existing-project.ts'
+import { temporaryDirectory } from './temporary-directory.ts'
+
+function projectWith(files) {
+  const dir = join(temporaryDirectory(), 'shop')
+  for (const [path, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(dir, path)), { recursive: true })
+    writeFileSync(join(dir, path), text)
+  }
+  return dir
+}
+
+async function init(manifest, files = {}) {
+  const dir = projectWith({ 'package.json': JSON.stringify(manifest), ...files })
+  const out = await initExistingProject(dir)
+  const read = (path) => readFileSync(join(dir, path), 'utf8')
+  return { out, project: JSON.parse(read('debros.json')), ignored: read('.gitignore') }
+}
+
+const using = (name) => ({ devDependencies: { [name]: '1' } })
+
+test.each([
+  ['@sveltejs/kit', 'svelte.config.js', "import adapter from '@sveltejs/adapter-node'"],
+  ['next', 'next.config.ts', "output: 'standalone'"],
+  ['astro', 'astro.config.mjs', "adapter: node({ mode: 'standalone' })"],
+])('init - names the setting that %s needs, unless %s has it', async (name, file, setting) => {
+  expect((await init(using(name), { [file]: `// ${setting}` })).out).toContain('To do')
+  expect((await init(using(name), { [file]: setting })).out).not.toContain('To do')
+})
+
+test("init - names Next's public folder only if there is one", async () => {
+  expect((await init(using('next'))).project.files['/']).toBeUndefined()
+  expect((await init(using('next'), { 'public/a': '' })).project.files['/']).toBe('public')
+})
+
+test.each([
+  ['node ./bin/www', 'bin/www'],
+  ['NODE_ENV=production node -r dotenv/config --enable-source-maps dist/main.js', 'dist/main.js'],
+  ['node migrate.js && node app', 'app.js'],
+  ['node .', 'app.js'],
+  [undefined, 'app.js'],
+])('init - the start script %s names the server %s', async (start, server) => {
+  const { project } = await init({ scripts: { start } }, { 'app.js': '', 'public/a': '' })
+  expect(project).toEqual({
+    namespace: 'shop',
+    server,
+    routes: ['/'],
+    include: ['public'],
+    devPort: expect.any(Number),
+  })
+})
+
+test.each([
+  [{ 'drizzle.config.ts': "dialect: 'sqlite'" }, 'drizzle', 'drizzle-kit generate'],
+  [{ 'drizzle.config.json': '{"dialect": "turso", "out": "./db"}', 'db/0.sql': '' }, 'db', 'in db.\n\n'],
+  [{ 'drizzle.config.ts': "dialect: 'postgresql'" }, undefined, 'secret set DATABASE_URL'],
+  [{ 'prisma/schema.prisma': 'provider = "sqlite"' }, 'prisma/migrations', 'prisma migrate'],
+  [
+    { 'prisma/a/b.prisma': 'provider = "sqlite"', 'prisma.config.ts': "migrations: { path: 'db' }" },
+    'db',
+    'in db',
+  ],
+])('init - %j has the migrations %s', async (files, migrations, text) => {
+  const { project, out } = await init(using('nuxt'), files)
+  expect(project.migrations).toBe(migrations)
+  expect(out).toContain(text)
+})
+
+test('init - keeps the development cluster out of Git', async () => {
+  expect((await init(using('nuxt'), { '.gitignore': '.env' })).ignored).toMatch(
+    /^\.env\n.*\n\/data\/dev\/\n$/,
+  )
+  expect((await init(using('nuxt'), { '.gitignore': '/data/\r\n' })).ignored).toBe('/data/\r\n')
+})
+
+test.each([
+  [{ 'debros.json': 'mine', 'package.json': JSON.stringify(using('nuxt')) }, 'already exists'],
+  [{ mine: '' }, 'debros init DIR'],
+  [{ 'package.json': '{' }, 'cannot read package.json'],
+  [{ 'package.json': JSON.stringify(using('react-router')) }, 'Name its server'],
+])('init - leaves %j alone', async (files, message) => {
+  const dir = projectWith(files)
+  await expect(initExistingProject(dir)).rejects.toThrow(message)
+  expect(readdirSync(dir).map((name) => [name, readFileSync(join(dir, name), 'utf8')])).toEqual(
+    Object.entries(files),
+  )
+})
