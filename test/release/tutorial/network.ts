@@ -9,6 +9,8 @@ import { endProcess, spawnTracked } from '../../processes/children.ts'
 export const DOMAIN = 'example.org'
 export const DEV_HOST = 'shop.localhost'
 const LAPTOP = '10.0.0.100'
+/** Under npm, the plain name is @vercel/nft's command. */
+const NFT = '/usr/sbin/nft'
 
 export interface Machine {
   readonly address: string
@@ -104,9 +106,9 @@ export async function startNetwork(directory: string) {
 
 /** Returns how to undo it. ARP still works, so senders get no error, as behind a router. */
 export function cutOff(host: Machine): () => void {
-  host.run(`nft 'table inet cut {
+  host.run(`${NFT} 'table inet cut {
     chain in { type filter hook input priority 0; iifname eth0 drop; }
     chain out { type filter hook output priority 0; oifname eth0 drop; }
   }'`)
-  return () => host.run('nft delete table inet cut')
+  return () => host.run(`${NFT} delete table inet cut`)
 }
