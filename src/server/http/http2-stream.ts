@@ -22,7 +22,7 @@ export class Http2Request extends Readable implements IncomingRequest {
 
   /** Node has already joined the cookies in `given`. */
   constructor(stream: ServerHttp2Stream, given: IncomingHttpHeaders, socket: Socket) {
-    super()
+    super({ highWaterMark: 16 * 1024 })
     this.#stream = stream
     this.socket = socket
     this.method = String(given[':method'])
@@ -30,6 +30,8 @@ export class Http2Request extends Readable implements IncomingRequest {
     for (const name in given) if (!name.startsWith(':')) this.headers[name] = given[name]
     this.headers.host = String(given[':authority'] ?? given.host)
     this.complete = stream.endAfterHeaders
+    // Node resets an unread stream after the response, which can overtake a last frame that waits for flow control.
+    stream.resume()
     if (this.complete) return
     // This is how handlers recognize a body of unknown length.
     if (given['content-length'] === undefined) this.headers['transfer-encoding'] = 'chunked'
@@ -64,7 +66,10 @@ export class Http2Response extends Writable implements OutgoingResponse {
     this.#sendTimeoutMs = sendTimeoutMs
     this.req = request
     this.on('error', () => {}) // handlers watch for `close`
-    stream.on('timeout', () => this.emit('timeout') || this.destroy())
+    stream.on('timeout', () => {
+      if (this.destroyed) stream.destroy(new Error('the end of the response was not read'))
+      else if (!this.emit('timeout')) this.destroy()
+    })
     stream.on('aborted', () => this.destroy())
     stream.on('finish', this.#proceed)
     // A stream can close before it reports its last write.
@@ -128,7 +133,7 @@ export class Http2Response extends Writable implements OutgoingResponse {
     this.req.destroy()
     // Only an error tells the client that the response is incomplete. A plain reset asks it to stop uploading.
     if (!this.writableFinished) setImmediate(() => stream.destroy(new Error('the response was cut off')))
-    else if (!stream.endAfterHeaders) setImmediate(() => stream.resume().close())
+    else if (!this.req.complete) setImmediate(() => stream.resume().close())
     done(error)
   }
 }

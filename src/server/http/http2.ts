@@ -3,7 +3,7 @@
  * CONNECT stays off, so browsers open WebSockets over HTTP/1.
  */
 import { METHODS } from 'node:http'
-import { constants, performServerHandshake } from 'node:http2'
+import { constants, performServerHandshake, type ServerHttp2Stream } from 'node:http2'
 import type { TLSSocket } from 'node:tls'
 import { continueOnRead } from './body.ts'
 import type { HttpConnection } from './connections.ts'
@@ -15,6 +15,8 @@ import type { HttpLimits } from './types.ts'
 
 /** The unread bytes that an upload may hold. It is also all that a client can send per round trip. */
 const WINDOW_BYTES = 256 * 1024
+/** How many uploads may wait for their handlers to read on. This bounds the memory of all windows. */
+const PAUSED_UPLOADS_MAX = 512
 const SESSION_OPTIONS = {
   settings: {
     maxConcurrentStreams: 128,
@@ -40,6 +42,8 @@ export class Http2Sessions {
   readonly #init: Http2Init
   /** The open streams of all sessions. Each would be a connection in HTTP/1, so they have the same limit. */
   #streams = 0
+  /** In the order in which they were paused. */
+  readonly #pausedUploads = new Set<ServerHttp2Stream>()
 
   constructor(init: Http2Init) {
     this.#init = init
@@ -76,10 +80,24 @@ export class Http2Sessions {
       streams++
       stream.on('close', onStreamClosed).on('error', () => {}) // `close` follows
       if (++this.#streams > limits.connectionsMax) return stream.close(constants.NGHTTP2_REFUSED_STREAM)
+      if (!stream.endAfterHeaders) this.#watchUpload(stream)
       const request = new Http2Request(stream, headers, socket)
       const response = new Http2Response(stream, request, limits.sendTimeoutMs)
       connection.track(response)
       this.#handle(request, response, socket)
+    })
+  }
+
+  /** Resets the upload that has waited longest, so that stalled ones cannot keep others out. */
+  #watchUpload(stream: ServerHttp2Stream): void {
+    const paused = this.#pausedUploads
+    stream.on('resume', () => stream.isPaused() || paused.delete(stream))
+    stream.on('close', () => paused.delete(stream))
+    stream.on('pause', () => {
+      if (stream.destroyed || paused.add(stream).size <= PAUSED_UPLOADS_MAX) return
+      const [oldest = stream] = paused
+      paused.delete(oldest)
+      setImmediate(() => oldest.destroy(new Error('too many uploads are waiting')))
     })
   }
 

@@ -181,3 +181,32 @@ test('HTTP/2 - ends a connection that keeps cancelling its requests', { tags: ['
   expect(session.destroyed).toBe(true)
   expect(await responseOf(http2().request())).toMatchObject({ body: 'hello' })
 })
+
+test('HTTP/2 - resets the oldest of too many unread uploads', { tags: ['ci'] }, async () => {
+  const { http2 } = await startFront(hello, { answer: () => new Promise(() => {}) })
+  const sessions = Array.from({ length: 5 }, () => http2())
+  let resets = 0
+  for (let i = 0; i < 520; i++)
+    sessions[i % 5]
+      .request({ ...POST, ':path': '/v1/x' })
+      .on('error', () => resets++)
+      .write(Buffer.alloc(40_000))
+  await expect.poll(() => resets).toBe(8)
+  expect(await responseOf(sessions[0].request())).toMatchObject({ body: 'hello' })
+})
+
+test('HTTP/2 - survives connections that close in the middle of downloads', { tags: ['ci'] }, async () => {
+  const body = Buffer.alloc(2e6)
+  const { http2, live, server } = await startFront((_, response) => response.end(body), {
+    answer: async () => ({ status: 200, body }),
+  })
+  for (let i = 0; i < 12; i++) {
+    const session = http2()
+    const streams = ['/', '/v1/x'].map((path) => session.request({ ':path': path }).on('error', () => {}))
+    await Promise.all(streams.map((stream) => once(stream, 'readable')))
+    if (i % 3 === 0) session.destroy()
+    else if (i % 3 === 1) for (const stream of streams) stream.destroy()
+    else for (const { id } of Object(server).openConnections) Object(server).closeConnection(id)
+    await expect.poll(() => [live.inFlight, Object(server).metrics.totals.requests]).toEqual([0, i + 1])
+  }
+})
