@@ -53,7 +53,7 @@ const tried = new Map<string, readonly string[] | undefined>()
 /** The flags for new namespaces in which this command succeeds. */
 function flagsFor(script: string): readonly string[] | undefined {
   if (!tried.has(script)) {
-    const env = { ...process.env, PATH: `${process.env.PATH ?? ''}:/usr/sbin:/sbin` }
+    const env = { ...process.env, PATH: `/usr/sbin:/sbin:${process.env.PATH ?? ''}` }
     const flags = [NAMESPACES, [...AS_ROOT_WITHIN, ...NAMESPACES]].find((some) => {
       const args = [...some, 'sh', '-c', script]
       return spawnSync(pathOf(UNSHARE), args, { env, timeout: 20_000 }).status === 0
