@@ -211,6 +211,12 @@ test.each(['require', 'stub'])(
   },
 )
 
+test("package - takes a package's native modules for other platforms", async () => {
+  const addon = 'node_modules/a/prebuilds/linux-arm64/a.node'
+  const files = { 'a.js': 'require("a")', 'node_modules/a/index.js': '', 'node_modules/a/package.json': '{}' }
+  expect((await pack({ server: 'a.js' }, { ...files, [addon]: '' })).paths).toContain(addon)
+})
+
 test('native modules - warns unless one build of a package fits', () => {
   const folder = 'node_modules/classic-level/prebuilds'
   const all = readdirSync(folder, { recursive: true }).flatMap((name) =>

@@ -50,7 +50,8 @@ export async function collectCode(source: CodeSource): Promise<CodeFiles> {
   const traced = await trace([entry, ...scripts], workspace, complete)
   const notes = checkImports(entry, traced)
   for (const path of traced.paths) listing.add(path)
-  for (const path of [...files].flatMap(companionsOf)) listing.walk(path)
+  for (const file of [...files])
+    for (const path of [...nativeModulesOf(file), ...sourceMapsOf(file)]) listing.walk(path)
   const sources = new Map([...files].map((file) => [file, file]))
   for (const { from, to } of copied) {
     const copy = new Listing(workspace)
@@ -117,11 +118,17 @@ function isLink(path: string): boolean {
   return lstatSync(path).isSymbolicLink()
 }
 
-/** What tracing misses: the app's source maps, and a package's native modules for machines other than this one. */
-function companionsOf(file: string): string[] {
-  const [, prebuilds] = /^(.*[/\\]prebuilds)[/\\].*\.node$/.exec(file) ?? []
-  if (prebuilds !== undefined)
-    return readdirSync(prebuilds).flatMap((name) => (/^linux.*64/.test(name) ? join(prebuilds, name) : []))
+/** All builds in a package. Tracing finds only this machine's, and none in the single executable. */
+function nativeModulesOf(file: string): string[] {
+  const folder = dirname(file)
+  if (basename(file) !== 'package.json' || !isInstalled(file)) return []
+  if (!['binding.gyp', 'prebuilds'].some((name) => existsSync(join(folder, name)))) return []
+  return readdirSync(folder, { recursive: true, encoding: 'utf8' })
+    .filter((name) => name.endsWith('.node') && !/node_modules|obj\.target|android|win32/.test(name))
+    .map((name) => join(folder, name))
+}
+
+function sourceMapsOf(file: string): string[] {
   if (isInstalled(file) || !SCRIPT.test(file)) return []
   const [, map] = /\/\/# sourceMappingURL=([^\s:]+\.map)\s*$/m.exec(readFileSync(file, 'utf8')) ?? []
   return map !== undefined && isFile(join(file, '..', map)) ? [join(file, '..', map)] : []

@@ -119,7 +119,14 @@ function storeOf(path: string): string {
 
 function withoutTypes(source: string): string {
   if (!module.stripTypeScriptTypes) throw new Error('TypeScript needs Node 22.18 or later')
-  return module.stripTypeScriptTypes(source)
+  // Node warns that the function is experimental, which users can do nothing about.
+  const { emitWarning } = process
+  process.emitWarning = () => {}
+  try {
+    return module.stripTypeScriptTypes(source)
+  } finally {
+    process.emitWarning = emitWarning
+  }
 }
 
 function unlessUnreadable(error: NodeJS.ErrnoException): string[] {
