@@ -8,7 +8,7 @@ import { deferSigterm, printError, unlessIdle } from './lifetime.ts'
 import { AppServers } from './listen.ts'
 import { APP_FILES, type FromApp, machineMs, type StartApp, type ToApp } from './messages.ts'
 import { NodeServer } from './node-server.ts'
-import { type RequestHandler, serveSocket } from './socket.ts'
+import { type SocketHandler, serveSocket } from './socket.ts'
 import { startWatchdog } from './watchdog.ts'
 
 const SERVER_VARIABLES = {
@@ -17,7 +17,7 @@ const SERVER_VARIABLES = {
   PROTOCOL_HEADER: 'x-forwarded-proto', // SvelteKit assumes HTTPS otherwise
 }
 
-interface RunningApp extends RequestHandler {
+interface RunningApp extends SocketHandler {
   tick?(event: ScheduledEvent): Promise<void>
   finish(): Promise<void>
 }

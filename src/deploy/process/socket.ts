@@ -6,13 +6,13 @@ import type { Duplex } from 'node:stream'
 import { HEADER_BYTES_MAX } from './messages.ts'
 import { compress } from './responses.ts'
 
-export interface RequestHandler {
+export interface SocketHandler {
   readonly onRequest: RequestListener
   readonly acceptsUpgrades?: boolean
   onUpgrade?(request: IncomingMessage, socket: Duplex, head: Buffer): void
 }
 
-export async function serveSocket(path: string, handler: RequestHandler): Promise<void> {
+export async function serveSocket(path: string, handler: SocketHandler): Promise<void> {
   const server = createServer({
     keepAliveTimeout: 0, // so that the node never sends a request on a connection that is closing
     requestTimeout: 0, // the node has its own
