@@ -17,7 +17,7 @@ import {
   CONTENT,
   DEPLOY_LIMITS,
   type DeployCalls,
-  decodeBatch,
+  decodeChunks,
   deployFailed,
   generationOf,
   parseAs,
@@ -58,7 +58,7 @@ const HANDLERS: Handlers = {
   },
   async chunks({ node, site }, body) {
     node.quotas.takeDisk(body.length)
-    await node.deployments.putChunk(site.namespace, ...decodeBatch(body))
+    await node.deployments.putChunk(site.namespace, ...decodeChunks(body))
     return {}
   },
   async platforms(app) {

@@ -1,6 +1,6 @@
 import { DETERMINISM_LEVEL } from '../../base/index.ts'
 import { newClient } from '../../client/index.ts'
-import { batchesOf, encodeBatch, type Switched } from '../../deploy/format/index.ts'
+import { batchesOf, encodeChunks, type Switched } from '../../deploy/format/index.ts'
 import { type Io, processStreams } from '../io.ts'
 import { readMigrations } from '../migrate/folder.ts'
 import { type MigrateOptions, migrateDatabase } from '../migrate/migrator.ts'
@@ -56,7 +56,7 @@ async function upload(client: DeployClient, batches: Buffer[][], io: Io): Promis
   let sent = 0
   const work = async (): Promise<void> => {
     for (let batch = batches.pop(); batch !== undefined; batch = batches.pop()) {
-      if (batch.length > 1) await client.call('chunks', encodeBatch(batch))
+      if (batch.length > 1) await client.call('chunks', encodeChunks(batch))
       else await client.call('chunk', Buffer.concat(batch))
       sent += sizeOf(batch)
       show(describeProgress(sent, total, performance.now() - sinceMs))

@@ -21,7 +21,7 @@ export function batchesOf(chunks: readonly Buffer[]): Buffer[][] {
   return batches
 }
 
-export function encodeBatch(chunks: readonly Buffer[]): Buffer {
+export function encodeChunks(chunks: readonly Buffer[]): Buffer {
   return Buffer.concat(
     chunks.flatMap((chunk) => {
       const length = Buffer.alloc(LENGTH_BYTES)
@@ -31,7 +31,7 @@ export function encodeBatch(chunks: readonly Buffer[]): Buffer {
   )
 }
 
-export function decodeBatch(body: Buffer): Buffer[] {
+export function decodeChunks(body: Buffer): Buffer[] {
   const chunks: Buffer[] = []
   for (let rest = body; rest.length > 0; ) {
     const end = rest.length < LENGTH_BYTES ? Infinity : LENGTH_BYTES + rest.readUInt32BE()

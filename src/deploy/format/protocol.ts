@@ -31,7 +31,7 @@ export interface DeployCalls {
   session: [Nothing, { readonly id: string; readonly text: string }]
   missing: [{ readonly hashes: readonly string[] }, { readonly hashes: readonly string[] }]
   chunk: [Uint8Array, Nothing]
-  /** See `encodeBatch`. Nodes of 0.3.0 lack this call and the next. */
+  /** See `encodeChunks`. Nodes of 0.3.0 lack this call and the next. */
   chunks: [Uint8Array, Nothing]
   platforms: [Nothing, { readonly platforms: readonly NodePlatform[] }]
   deploy: [{ readonly manifest: Content }, Switched]

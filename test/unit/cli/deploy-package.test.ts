@@ -8,9 +8,9 @@ import { codeOf, packageOf } from '../../../src/cli/deploy/package.ts'
 import { readProject } from '../../../src/cli/deploy/project.ts'
 import {
   batchesOf,
-  decodeBatch,
+  decodeChunks,
   deployKeyOf,
-  encodeBatch,
+  encodeChunks,
   needsLevel7,
 } from '../../../src/deploy/format/index.ts'
 
@@ -241,7 +241,7 @@ test('chunk batches - fit a request, and a cut one is rejected', () => {
   const sizes = [...Array(201).fill(3), 2 ** 19, 2 ** 19, 2 ** 20]
   const batches = batchesOf(sizes.map((size, i) => Buffer.alloc(size, i)))
   expect(batches.map(({ length }) => length)).toEqual([200, 2, 1, 1])
-  const body = encodeBatch(batches[0])
-  expect(decodeBatch(body)).toEqual(batches[0])
-  for (const cut of [-1, -5]) expect(() => decodeBatch(body.subarray(0, cut))).toThrow('malformed')
+  const body = encodeChunks(batches[0])
+  expect(decodeChunks(body)).toEqual(batches[0])
+  for (const cut of [-1, -5]) expect(() => decodeChunks(body.subarray(0, cut))).toThrow('malformed')
 })

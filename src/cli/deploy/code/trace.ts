@@ -106,10 +106,11 @@ export function checkImports(entry: string, { imports, unparsed }: Trace): strin
 /** Whether it is a declaration, whose failure the importing module cannot catch. The library does not tell. */
 export function isStatic({ parent, specifier, isRequire }: Import): boolean {
   if (isRequire) return false
-  const declarations = readFileSync(parent, 'utf8')
-    .replace(/^[ \t]*(?:\*(?!\/)|\/\/).*/gm, '')
-    .matchAll(/\b(?:from|import)\s*["']([^"'\n]+)["']/g)
-  return [...declarations].some(([, name]) => name === specifier)
+  const source = readFileSync(parent, 'utf8')
+  const has = (pattern: RegExp): boolean =>
+    [...source.matchAll(pattern)].some(([, name]) => name === specifier)
+  // Beside a dynamic import, what looks like a declaration may be a comment or an error message.
+  return has(/\b(?:from|import)\s*["']([^"'\n]+)/g) && !has(/\bimport\s*\([^"'`)]*["'`]([^"'`\n]+)/g)
 }
 
 /** The outermost `node_modules` that holds the path, or else the path itself. */
