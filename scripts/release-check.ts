@@ -32,7 +32,7 @@ const STEPS: Readonly<Record<string, Step>> = {
   deb: { what: 'the Debian package is made', check: command('make deb') },
   build: { what: 'the library is built', check: command('npm run --silent build') },
   release: {
-    what: 'executable, Debian package, compose file, library and tutorial do what the manual says',
+    what: 'executable, Debian package, compose file, library, tutorial and frameworks do what the manual says',
     check: command(
       'npx vitest run test/release --exclude test/release/{kubernetes,memory}/** --maxWorkers=1',
     ),
