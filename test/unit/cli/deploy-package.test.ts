@@ -217,6 +217,13 @@ test("package - takes a package's native modules for other platforms", async () 
   expect((await pack({ server: 'a.js' }, { ...files, [addon]: '' })).paths).toContain(addon)
 })
 
+test('package - a computed package name does not bring all packages', async () => {
+  const source =
+    'require("fs").readFileSync(require("path").join(process.cwd(), "node_modules", name, "package.json"))'
+  const { paths } = await pack({ server: 'a.js' }, { 'a.js': source, 'node_modules/b/package.json': '{}' })
+  expect(paths).toEqual(['a.js'])
+})
+
 test('native modules - warns unless one build of a package fits', () => {
   const folder = 'node_modules/classic-level/prebuilds'
   const all = readdirSync(folder, { recursive: true }).flatMap((name) =>

@@ -41,7 +41,8 @@ export async function trace(roots: string[], workspace: Workspace, complete?: st
     moduleSyncCatchall: true, // the nodes' version of Node may differ from this one
     ignore(name) {
       const path = join(base, name)
-      if (imported.has(path) || basename(path) === 'package.json') return false
+      if (/node_modules[/\\]\*/.test(path)) return true // a guess that matches all packages, as in Better Auth
+      if (imported.has(path) || (basename(path) === 'package.json' && isFile(path))) return false
       if (path === process.execPath) return true // detect-libc reads /proc/self/exe
       if (workspace.contains(path) || stores.has(storeOf(path))) return workspace.withholds(path)
       return !(isInstalled(path) && existsSync(path) && lstatSync(path).isSymbolicLink())
