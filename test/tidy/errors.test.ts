@@ -147,6 +147,8 @@ const EXPLAINED_BY_MESSAGE = [
 const FOREIGN = /^(?:SQLITE|AWS|WHEN|LEVEL|HPE|ERR|CERT|DEPTH_ZERO|SELF_SIGNED|UNABLE_TO)_|^INVALID_PURPOSE$/
 /** The codes that libSQL's protocol has for statements. They are results, and never thrown. */
 const OF_LIBSQL = ['SQL_PARSE_ERROR', 'SQL_NO_STATEMENT', 'SQL_MANY_STATEMENTS', 'ARGS_INVALID']
+/** The environment variables of server code. */
+const OF_APPS = /^(?:DEBROS_APP|DATABASE|TURSO)_(?:URL|KEY|DATABASE_URL|AUTH_TOKEN)$|^PROTOCOL_HEADER$/
 
 describe('this tree', () => {
   test('errors - the codes in the source are those in the document, and those that need no place there', () => {
@@ -198,7 +200,7 @@ describe('this tree', () => {
     )
     expect(named.length).toBeGreaterThan(made.size)
     const strange = named.filter(({ code }) => !made.has(code) && !variables.has(code) && !FOREIGN.test(code))
-    expect(strange.filter(({ code }) => !OF_LIBSQL.includes(code))).toEqual([])
+    expect(strange.filter(({ code }) => !OF_LIBSQL.includes(code) && !OF_APPS.test(code))).toEqual([])
   })
 })
 
