@@ -43,7 +43,7 @@ export function offerUpgrade(
   socket: Duplex,
   head: Buffer,
 ): boolean {
-  if (request.method !== 'GET' || !(socket instanceof Socket)) return false
+  if (request.method !== 'GET' || !asksForWebSocket(request) || !(socket instanceof Socket)) return false
   const response = new ServerResponse(request)
   response.shouldKeepAlive = false
   if (!front.handle(request, response, true)) return false
