@@ -52,7 +52,13 @@ export async function createApp(parent: string, name: string) {
     writeFileSync(join(folder, '.env'), 'DATABASE_URL=file:local.db\n')
     await npm(folder, 'install drizzle-orm@0.45.4 drizzle-kit@0.31.11 @libsql/client@0.18.0')
   }
-  if (name === 'next') edit(join(folder, 'next.config.mjs'), '= {', "= { output: 'standalone',")
+  if (name === 'next') {
+    edit(join(folder, 'next.config.mjs'), '= {', "= { output: 'standalone',")
+    writeFileSync(
+      join(folder, '.env.production.local'),
+      `NEXT_SERVER_ACTIONS_ENCRYPTION_KEY=${btoa('k'.repeat(32))}`,
+    )
+  }
   await npm(folder, 'exec --no -- drizzle-kit generate')
   return folder
 }

@@ -52,6 +52,13 @@ export const FRAMEWORKS: readonly Framework[] = [
     },
     needs: [
       { files: 'next.config.*', pattern: /standalone/, advice: "Set output: 'standalone' in next.config" },
+      {
+        files: '.env{,.local,.production,.production.local}',
+        pattern: /NEXT_SERVER_ACTIONS_ENCRYPTION_KEY/,
+        advice:
+          'So that server actions in open tabs survive a deployment, build with a fixed key:\n' +
+          '  echo NEXT_SERVER_ACTIONS_ENCRYPTION_KEY=$(openssl rand -base64 32) >> .env.production.local',
+      },
     ],
   },
   {

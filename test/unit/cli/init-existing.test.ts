@@ -25,10 +25,11 @@ const using = (name) => ({ devDependencies: { [name]: '1' } })
 test.each([
   ['@sveltejs/kit', 'svelte.config.js', "import adapter from '@sveltejs/adapter-node'"],
   ['next', 'next.config.ts', "output: 'standalone'"],
+  ['next', '.env', 'NEXT_SERVER_ACTIONS_ENCRYPTION_KEY=x'],
   ['astro', 'astro.config.mjs', "adapter: node({ mode: 'standalone' })"],
 ])('init - names the setting that %s needs, unless %s has it', async (name, file, setting) => {
-  expect((await init(using(name), { [file]: `// ${setting}` })).out).toContain('To do')
-  expect((await init(using(name), { [file]: setting })).out).not.toContain('To do')
+  const steps = async (text) => (await init(using(name), { [file]: text })).out.split('To do').length
+  expect(await steps(`// ${setting}`)).toBe((await steps(setting)) + 1)
 })
 
 test("init - names Next's public folder only if there is one", async () => {
