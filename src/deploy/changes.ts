@@ -34,6 +34,7 @@ export async function switchTo(
   const state = await change(before)
   if (Buffer.byteLength(JSON.stringify(state.secrets)) > DEPLOY_LIMITS.secretsBytes)
     throw deployFailed('the secrets exceed 256 KiB')
+  await checkFeatureLevel(app, state)
   const reachable = (await callMembers(app, 'ping', null)).flatMap(({ member, result }) =>
     result ? member : [],
   )
@@ -65,6 +66,19 @@ export async function switchTo(
   const switched = new Set(synced.flatMap(({ member, error }) => (error === undefined ? member.id : [])))
   const skipped = node.consensus.config.members.flatMap(({ id }) => (switched.has(id) ? [] : id))
   return { url: site.url, current: state.current, skipped }
+}
+
+/** A restore, too, can bring in a version that older nodes would misread. */
+async function checkFeatureLevel({ node, contents }: HostedApp, state: AppState): Promise<void> {
+  const content = currentManifestOf(state)
+  if (
+    content &&
+    node.featureLevel.inForce < DETERMINISM_LEVEL &&
+    needsLevel7(await contents.manifest(content))
+  )
+    throw deployFailed(
+      'this deployment needs feature level 7; upgrade all nodes, and run "debros cluster finalize"',
+    )
 }
 
 /** Notes the time for each schedule that a change adds, so that none runs a tick from the time of its absence. */
@@ -121,10 +135,6 @@ export async function withVersion(app: HostedApp, state: AppState, content: Cont
   const manifest = await app.contents.manifest(content)
   if (!isDeepStrictEqual(parseAs(MANIFEST, 'the deployment', manifest), manifest))
     throw deployFailed('the manifest lacks settings')
-  if (needsLevel7(manifest) && app.node.featureLevel.inForce < DETERMINISM_LEVEL)
-    throw deployFailed(
-      'this deployment needs feature level 7; upgrade all nodes, and run "debros cluster finalize"',
-    )
   const sizes = await app.node.deployments.chunkSizes(app.site.namespace)
   const isWhole = ({ chunks, size }: Content): boolean =>
     chunks.reduce((sum, hash) => sum + (sizes.get(hash) ?? Number.NaN), 0) === size

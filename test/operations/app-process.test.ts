@@ -109,3 +109,23 @@ test("a secret's database URL wins, and does not get the node's key", async () =
   expect([env.TURSO_DATABASE_URL, env.TURSO_AUTH_TOKEN]).toEqual(['libsql://other.test', undefined])
   expect(env.DATABASE_URL).toBe('http://127.0.0.1:1?authToken=the-key')
 })
+
+test('an internal server is not published while the public one starts', async () => {
+  const { visit } = await start({
+    'index.js': `${saying('"internal"')}.listen(9464).address().port
+    setTimeout(() => ${saying('"public"')}.listen(process.env.PORT), 2500)`,
+  })
+  expect(await visit()).toBe('public')
+})
+
+test.each([100, 300_000, 5_000_000])(
+  'a rejected upload of %i bytes does not affect the next request',
+  async (size) => {
+    const handler = `if (request.method === 'POST') { for await (const _ of request) break; response.setTimeout(100) }
+    else await new Promise((resolve) => setTimeout(resolve, 300))
+    response.end('done')`
+    const { app, visit } = await start({ 'index.js': `${server(handler)}.listen(process.env.PORT)` })
+    const { body } = await app.connections.request({ method: 'POST', path: '/', body: Buffer.alloc(size) })
+    expect([await body.text(), await visit(), await visit()]).toEqual(['done', 'done', 'done'])
+  },
+)

@@ -1,5 +1,5 @@
 /** `debros dev -- COMMAND`: runs a framework's own dev server with a migrated database, as a deployment would have. */
-import { spawn } from 'node:child_process'
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { DebrosError, errorMessage } from '../../base/index.ts'
 import { newClient } from '../../client/index.ts'
@@ -34,13 +34,28 @@ export async function runDevServer(
     stdio: 'inherit',
     env: { PORT: `${devPort}`, ...io.env, ...database },
   })
-  signal.addEventListener('abort', () => child.kill())
-  process.once('exit', () => child.kill('SIGKILL'))
+  signal.addEventListener('abort', () => killTree(child, 'SIGTERM'))
+  process.once('exit', () => killTree(child, 'SIGKILL'))
   try {
     const [code] = await once(child, 'exit')
     return signal.aborted ? EXIT_OK : (code ?? EXIT_FAILURE)
   } catch (cause) {
     throw new DebrosError('INPUT_INVALID', `cannot run ${program}: ${errorMessage(cause)}`, { cause })
+  }
+}
+
+/** npm's shell does not pass signals on, and a process group of its own would cost the command its terminal. */
+function killTree({ pid, exitCode, signalCode }: ChildProcess, signal: NodeJS.Signals): void {
+  if (pid === undefined || exitCode !== null || signalCode !== null) return
+  const pids = [pid]
+  for (const parent of pids) {
+    const { stdout } = spawnSync('pgrep', ['-P', `${parent}`], { encoding: 'utf8' })
+    pids.push(...(stdout?.match(/\d+/g) ?? []).map(Number))
+    try {
+      process.kill(parent, signal)
+    } catch {
+      // It has already exited.
+    }
   }
 }
 

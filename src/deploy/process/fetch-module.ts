@@ -82,7 +82,11 @@ function lazyBodyOf(request: Request): ReadableStream<Uint8Array> {
     if (chunk === undefined) controller.close()
     else controller.enqueue(chunk)
   }
-  return new ReadableStream({ pull, cancel: (reason) => reader?.cancel(reason) }, { highWaterMark: 0 })
+  const drain = async (): Promise<void> => {
+    while (reader && !(await reader.read()).done);
+  }
+  const cancel = (): void => void drain().catch(() => {}) // the visitor has left
+  return new ReadableStream({ pull, cancel }, { highWaterMark: 0 })
 }
 
 async function runTick(server: AppServer, event: ScheduledEvent, env: AppEnv): Promise<void> {

@@ -2,34 +2,43 @@
  * Finds an app's Node server by intercepting `listen()`, as Phusion Passenger does. Whatever TCP address the code names,
  * it gets a free loopback port, so that two versions can run side by side. The port is real because Next.js fetches it.
  */
+
 import { once } from 'node:events'
 import { Server as HttpServer } from 'node:http'
 import { Server as HttpsServer } from 'node:https'
 import { type AddressInfo, createServer, Server } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { unlessIdle } from './lifetime.ts'
 
 const LOOPBACK = { host: '127.0.0.1', port: 0 }
-/** A server that ignores PORT may be a side server, for metrics say, so the main one gets this long to appear. */
-const SETTLE_MS = 500
+/**
+ * A server that ignores PORT may be an internal one, for metrics say. So unless the code goes idle, the public one gets
+ * this long to appear. Node's customary port needs less caution.
+ */
+const SETTLE_MS = { customary: 2_000, other: 20_000 }
+const CUSTOMARY_PORT = 3_000
 
 export class AppServers {
   /** The value for the variable PORT. */
   readonly port: number
   /** Holds that port until the app asks for it. */
   readonly #reserved: Server
+  /** Ports that are bound in advance, because code may call `address()` right after `listen()`. */
+  readonly #spares: Server[]
+  readonly #public = Promise.withResolvers<void>()
   readonly #first = Promise.withResolvers<void>()
   /** The servers that ignore PORT, with the ports that they named. */
   readonly #others = new Map<Server, number>()
   #onPort: Server | undefined
+  #isSettled = false
 
   static async intercept(): Promise<AppServers> {
-    const reserved = createServer((socket) => socket.destroy()).unref()
-    await once(reserved.listen(LOOPBACK), 'listening')
-    return new AppServers(reserved)
+    return new AppServers(await reservePort(), [await reservePort(), await reservePort()])
   }
 
-  private constructor(reserved: Server) {
+  private constructor(reserved: Server, spares: Server[]) {
     this.#reserved = reserved
+    this.#spares = spares
     this.port = portOf(reserved)
     const { listen } = Server.prototype
     const addressFor = this.#addressFor.bind(this)
@@ -45,17 +54,17 @@ export class AppServers {
 
   #addressFor(server: Server, port: number): object {
     if (!(server instanceof HttpServer || server instanceof HttpsServer)) return LOOPBACK
-    server.once('listening', () => this.#first.resolve())
+    server.unref().once('listening', () => this.#first.resolve())
     if (port === Number(process.env.PORT) && !this.#onPort?.listening) {
       const isFirst = this.#onPort === undefined
-      this.#onPort = server
+      this.#onPort = server.once('listening', () => this.#public.resolve())
       return isFirst ? this.#reserved : { ...LOOPBACK, port: this.port }
     }
     // Fastify repeats its first server's port for each address of `localhost`.
     const isRepeated = [...this.#others.keys()].some((other) => other.listening && portOf(other) === port)
     if (!isRepeated) this.#others.set(server, port)
     server.once('close', () => this.#others.delete(server))
-    return LOOPBACK
+    return this.#spares.pop() ?? LOOPBACK
   }
 
   get usesPort(): boolean {
@@ -72,16 +81,25 @@ export class AppServers {
     throw new Error(`the code listens on several ports (${ports}); use process.env.PORT for the public one`)
   }
 
-  async untilListening(): Promise<Server> {
-    await this.#first.promise
-    if (!this.#onPort?.listening) await sleep(SETTLE_MS)
-    return this.main
+  /** Resolves with undefined if the code starts no server. */
+  async untilListening(): Promise<Server | undefined> {
+    await unlessIdle(Promise.race([this.#public.promise, this.#first.promise.then(() => this.#settle())]))
+    this.#isSettled = true
+    return this.usesPort || this.#others.size > 0 ? this.main : undefined
   }
 
-  /** Keeps open ports from delaying the end of a process that has nothing else to do. */
-  unref(): void {
-    for (const server of [this.#onPort, ...this.#others.keys()]) server?.unref()
+  async #settle(): Promise<void> {
+    await sleep(SETTLE_MS.customary, undefined, { ref: false })
+    if (this.#isSettled || [...this.#others.values()].includes(CUSTOMARY_PORT)) return
+    process.stderr.write('debros: waiting for other servers; to start faster, listen on process.env.PORT\n')
+    await sleep(SETTLE_MS.other - SETTLE_MS.customary, undefined, { ref: false })
   }
+}
+
+async function reservePort(): Promise<Server> {
+  const server = createServer((socket) => socket.destroy()).unref()
+  await once(server.listen(LOOPBACK), 'listening')
+  return server
 }
 
 export function portOf(server: Server): number {

@@ -10,11 +10,11 @@ const LOOPBACK_ORIGIN = /^https?:\/\/(?:localhost|127\.0\.0\.1):(\d+)(?=[/?#]|$)
 /** Its methods throw if the app has no server any more. That ends the process, which the node then restarts. */
 export class NodeServer {
   readonly #servers: AppServers
-  readonly #terminate: () => Promise<void>
+  readonly finish: () => Promise<void>
 
   constructor(servers: AppServers, terminate: () => Promise<void>) {
     this.#servers = servers
-    this.#terminate = terminate
+    this.finish = terminate
   }
 
   onRequest(request: IncomingMessage, response: ServerResponse): void {
@@ -37,11 +37,6 @@ export class NodeServer {
 
   onUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     this.#servers.main.emit('upgrade', withoutCaller(request), socket, head)
-  }
-
-  finish(): Promise<void> {
-    this.#servers.unref()
-    return this.#terminate()
   }
 }
 

@@ -48,6 +48,7 @@ export function compress({ method, headers }: IncomingMessage, response: ServerR
     const expected = Number(response.getHeader('content-length'))
     if (expected < BODY_BYTES_MIN || !isCompressible(response)) return
     gzip = new GzipBlocks(expected)
+    // The ETag stays, as in Express: the code compares it with `If-Match`, which a weak one never satisfies.
     for (const name of ['content-length', 'accept-ranges']) response.removeHeader(name)
     const vary = [response.getHeader('vary') ?? [], 'accept-encoding'].flat().join(', ')
     response.setHeader('content-encoding', 'gzip').setHeader('vary', vary)

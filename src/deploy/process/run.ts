@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { inspect } from 'node:util'
 import type { AppServer, ScheduledEvent } from '../../client/index.ts'
-import { deferSigterm, printError, unlessIdle } from './lifetime.ts'
+import { deferSigterm, printError } from './lifetime.ts'
 import { AppServers } from './listen.ts'
 import { APP_FILES, type FromApp, machineMs, type StartApp, type ToApp } from './messages.ts'
 import { NodeServer } from './node-server.ts'
@@ -62,7 +62,7 @@ async function start(init: StartApp, terminate: () => Promise<void>): Promise<Ru
   let app: RunningApp
   if (exported && (!init.servesRequests || (typeof exported.fetch === 'function' && !servers.usesPort)))
     app = await (await import('./fetch-module.ts')).startModule(exported, init)
-  else if (await unlessIdle(servers.untilListening())) app = new NodeServer(servers, terminate)
+  else if (await servers.untilListening()) app = new NodeServer(servers, terminate)
   else throw new Error('the server does not call listen(), and its default export has no function "fetch"')
   await serveSocket(join(init.directory, APP_FILES.socket), app)
   return app

@@ -21,6 +21,12 @@ export async function serveSocket(path: string, handler: SocketHandler): Promise
   })
   server.on('connection', (socket) => socket.unref())
   server.on('request', (request, response) => {
+    const { socket } = request
+    // The connection serves other visitors next, so it must not keep this request's timeout or unread body.
+    response.once('finish', () => {
+      socket.setTimeout(0)
+      if (request.destroyed && !request.complete) discardBody(request, socket)
+    })
     compress(request, response)
     handler.onRequest(fromVisitor(request), response)
   })
@@ -33,6 +39,11 @@ export async function serveSocket(path: string, handler: SocketHandler): Promise
   await once(server.listen({ path, backlog: 4_096 }).unref(), 'listening')
 }
 
+function discardBody(request: IncomingMessage, socket: Socket): void {
+  request.push = () => true
+  socket.resume()
+}
+
 const latest = new WeakMap<Socket, IncomingMessage>()
 
 /** Makes the socket look like the visitor's, so that frameworks need no setting to trust a proxy. */
@@ -42,9 +53,10 @@ function fromVisitor(request: IncomingMessage): IncomingMessage {
   const previous = latest.get(socket)
   latest.set(socket, request)
   // Visitors take turns on a connection, but work after a response must still see its own visitor.
-  if (previous) detach(previous)
+  if (previous?.socket) detach(previous) // Node unsets the socket of a request that the code has cancelled
   Object.defineProperty(socket, 'remoteAddress', { value: address, configurable: true })
   if (scheme === 'https') Object.assign(socket, { encrypted: true })
+  else Reflect.deleteProperty(socket, 'encrypted')
   return request
 }
 

@@ -141,14 +141,14 @@ test('package - a build with its own packages is taken whole, with copies and wi
     {
       '.out/index.js': 'require("a")',
       '.out/.env': '',
-      '.out/.next/ID': '',
+      '.out/.next/required-server-files.json': '',
       '.out/node_modules/a/index.js': 'if (global.dev) require("tool")',
       'node_modules/tool/index.js': '',
       'public/a.png': '',
     },
   )
   expect(paths).toEqual([
-    '.out/.next/ID',
+    '.out/.next/required-server-files.json',
     '.out/index.js',
     '.out/node_modules/a/index.js',
     '.out/public/a.png',
@@ -181,10 +181,10 @@ test.each([
   ).rejects.toThrow(message)
 })
 
-test('package - an optional import is no error, and a missing chunk is a warning', async () => {
-  const source = `// import x from "optional"\nimport("optional"); import("./gone.js"); ${FETCH}`
+test('package - an optional import is no error, and a missing `require` is a warning', async () => {
+  const source = `// import x from "optional"\nimport("optional"); require("./gone.js"); ${FETCH}`
   expect((await pack({ server: 'a.js' }, { 'a.js': source })).notes).toMatch(
-    /^Warning: a.js imports ".\/gone.js".*$/,
+    /^Warning: a.js imports ".\/gone.js".*$/m,
   )
 })
 
@@ -251,4 +251,32 @@ test('chunk batches - fit a request, and a cut one is rejected', () => {
   const body = encodeChunks(batches[0])
   expect(decodeChunks(body)).toEqual(batches[0])
   for (const cut of [-1, -5]) expect(() => decodeChunks(body.subarray(0, cut))).toThrow('malformed')
+})
+
+test('package - a folder with packages of its own also brings hoisted ones', async () => {
+  const { run } = await pack(
+    { server: 'api' },
+    {
+      'api/index.js': 'console.log(require("a"))',
+      'api/node_modules/a/index.js': 'module.exports = require("b")',
+      'node_modules/b/index.js': 'module.exports = "hoisted"',
+    },
+  )
+  expect(run()).toBe('hoisted')
+})
+
+test("package - the project's keys and databases are left out", async () => {
+  const script = `DEBROS_DEPLOY_KEY=${deployKeyOf('secret', 'shop', 1)} debros deploy`
+  const { notes, paths } = await pack(
+    { server: '.' },
+    { 'index.js': '', 'a.pem': '', 'dev.db': '', 'prod.env': '', 'ship.sh': script },
+  )
+  expect(notes).toContain('a.pem, dev.db, prod.env, ship.sh')
+  expect(paths.join()).not.toMatch(/pem|db|env|ship/)
+})
+
+test('package - a missing lazy chunk is an error, and a missing lazy package a warning', async () => {
+  const lazy = (name) => pack({ server: 'a.mjs' }, { 'a.mjs': `export const load = () => import('${name}')` })
+  await expect(lazy('./chunk.js')).rejects.toThrow('cannot be found')
+  expect((await lazy('pg')).notes).toContain('"pg"')
 })

@@ -7,7 +7,8 @@ import { isInside, isInstalled, Workspace } from './workspace.ts'
 const SCRIPT = /(?<!\.d)\.[cm]?[jt]s$/
 /** Following their imports would upload the project's development tools. */
 const TOOLING = /^(?:tests?|e2e|scripts)[/\\]|__tests__|\.(?:config|test|spec)\.\w+$/
-const DEPLOY_KEY = /^dk_\d+_[0-9a-f]{64}\s*$/
+const DEPLOY_KEY = /\bdk_\d+_[0-9a-f]{64}\b/
+const KEY_FILE_BYTES_MAX = 16 * 1024
 
 /** Absolute paths without symlinks. */
 export interface CodeSource {
@@ -35,10 +36,8 @@ export async function collectCode(source: CodeSource): Promise<CodeFiles> {
   const workspace = new Workspace([...named, ...copied.map(({ from }) => from)])
   const listing = new Listing(workspace)
   for (const path of named) listing.walk(path)
-  const { files, links, folders } = listing
-  // A build with its own packages, like Next's or Nitro's, was traced by its framework, which knows better.
-  const packages = folder && join(folder, 'node_modules')
-  const complete = packages && folders.has(packages) ? packages : undefined
+  const { files, links } = listing
+  const complete = folder && isTracedBuild(folder, entry) ? join(folder, 'node_modules') : undefined
   const untraced = complete ? [...publicFolders, dirname(complete)] : publicFolders
   // A server may load any of its scripts by a computed name.
   const scripts = [...files].filter(
@@ -72,6 +71,12 @@ export async function collectCode(source: CodeSource): Promise<CodeFiles> {
   return { entry, files: sources, links, traced, notes }
 }
 
+/** Next and Nitro trace their own builds, and know better. Other folders with packages may need hoisted ones too. */
+function isTracedBuild(folder: string, entry: string): boolean {
+  const markers = ['../.next/required-server-files.json', '../../nitro.json']
+  return !isInside(folder, realpathSync('.')) && markers.some((marker) => existsSync(join(entry, marker)))
+}
+
 class Listing {
   readonly files = new Set<string>()
   readonly links = new Map<string, string>()
@@ -89,7 +94,11 @@ class Listing {
     const stats = lstatSync(path)
     if (stats.isSymbolicLink()) this.links.set(path, realpathSync(path))
     else if (!stats.isFile()) return
-    else if (stats.size < 100 && DEPLOY_KEY.test(readFileSync(path, 'utf8')))
+    else if (
+      stats.size < KEY_FILE_BYTES_MAX &&
+      !isInstalled(path) &&
+      DEPLOY_KEY.test(readFileSync(path, 'utf8'))
+    )
       this.#workspace.leftOut.add(path)
     else this.files.add(path)
   }

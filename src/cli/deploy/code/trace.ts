@@ -82,8 +82,8 @@ export async function trace(roots: string[], workspace: Workspace, complete?: st
 }
 
 /**
- * Rejects a broken static import in the app's code that the entry leads to. Returns warnings for imports that may never
- * run. Packages, also bundled ones, try many optional packages, so those are not reported.
+ * Rejects a broken static import, or a missing chunk, in the app's code that the entry leads to. Returns warnings for imports that may never
+ * run. Packages, also bundled ones, `require` many optional packages, so those are not reported.
  */
 export function checkImports(entry: string, { imports, unparsed }: Trace): string[] {
   const byParent = Map.groupBy(imports, ({ parent }) => parent)
@@ -98,8 +98,9 @@ export function checkImports(entry: string, { imports, unparsed }: Trace): strin
     const isRelative = one.specifier.startsWith('.')
     const advice = isRelative ? 'Give the full file name, or build again' : 'Install it, or bundle the code'
     const problem = `${relative('.', one.parent)} imports "${one.specifier}", which cannot be found. ${advice}`
-    if (isStatic(one) && reached.has(one.parent)) throw deployFailed(problem)
-    if (isStatic(one) || isRelative) warnings.push(`Warning: ${problem}.`)
+    const isChunk = isRelative && !one.isRequire
+    if ((isChunk || isStatic(one)) && reached.has(one.parent)) throw deployFailed(problem)
+    if (isRelative || !one.isRequire) warnings.push(`Warning: ${problem}.`)
   }
   return warnings
 }

@@ -4,6 +4,8 @@ import { basename, dirname, isAbsolute, join, relative, sep } from 'node:path'
 import { CLUSTER_SECRET_FILE_NAME } from '../../../api/access/index.ts'
 
 const PRIVATE_NAME = /^(?:\.env(?:rc|[._-].*)?|\.dev\.vars|\.git|\.npmrc|\.ssh|cluster\.secret)$/
+/** Only in the project's own folder: packages and builds may need such files. */
+const PRIVATE_EXTENSION = /\.(?:env|key|pem|p12|pfx|(?:db|sqlite3?)(?:-wal|-shm)?)$/
 
 export class Workspace {
   readonly project = realpathSync('.')
@@ -40,6 +42,7 @@ export class Workspace {
   #hasPrivateName(path: string): boolean {
     const name = basename(path)
     if (PRIVATE_NAME.test(name) || path === join(this.project, 'data')) return true
+    if (dirname(path) === this.project && PRIVATE_EXTENSION.test(name)) return true
     // The project's hidden folders belong to tools, unless the build is in them.
     const isHidden = /^\.(?!well-known$)/.test(name) && isInside(dirname(path), this.project)
     return isHidden && !this.#named.some((named) => isInside(path, named))
