@@ -16,15 +16,24 @@ const DEPLOY_KEY = deployKeyOf(SECRET, 'shop', 1)
 const FILES = {
   secret: SECRET,
   'site.pem': PEM,
-  'debros.json': JSON.stringify({ namespace: 'shop', files: 'public', server: 'server.js' }),
+  'debros.json': JSON.stringify({
+    namespace: 'shop',
+    files: 'public',
+    server: 'server.mjs',
+    health: '/api/echo',
+  }),
   'public/index.html': 'page',
   'public/large.png': 'abcde'.repeat(1e6),
-  'server.js': `export default {
-    fetch: ({ url, body }) => url.endsWith('/events')
-      ? new Response(new ReadableStream({ start: (stream) => stream.enqueue(Buffer.from('data: 1\\n\\n')) }),
-          { headers: { 'content-type': 'text/event-stream' } })
-      : new Response(body, { headers: { large: 'x'.repeat(body ? 40000 : 1) } }),
-  }`,
+  'server.mjs': `import { hash } from 'node:crypto'
+    import { createServer } from 'node:http'
+    createServer((request, response) => {
+      if (request.url === '/api/events') response.writeHead(200, { 'content-type': 'text/event-stream' }).write('data: 1\\n\\n')
+      else request.pipe(response.setHeader('large', 'x'.repeat(40000)))
+    }).on('upgrade', ({ headers }, socket) => {
+      const accept = hash('sha1', headers['sec-websocket-key'] + '258EAFA5-E914-47DA-95CA-C5AB0DC85B11', 'base64')
+      const head = ['HTTP/1.1 101 OK', 'upgrade: websocket', 'connection: upgrade', 'sec-websocket-accept: ' + accept]
+      socket.on('data', () => process.exit()).write([...head, '', '\\x81\\x02hi'].join('\\r\\n'), 'latin1')
+    }).listen(process.env.PORT)`,
 }
 
 async function deployedSite() {
@@ -83,4 +92,10 @@ test('HTTP/2 - the app and the gateway respond beside twenty event streams', {
   const socket = `new Promise((resolve) => { new WebSocket('/', 'hrana2').onopen = ({ target }) => resolve(target.protocol) })`
   expect(await page.evaluate(socket)).toBe('hrana2')
   expect(await request('/api/echo', 'hello')).toBe('200 hello')
+
+  // The app's WebSocket greets, and closes with its process.
+  const greeting = `new Promise((resolve) => {
+      new WebSocket('/api/chat').onmessage = ({ target, data }) => { target.onclose = () => resolve(data); target.send('exit') }
+    })`
+  expect(await page.evaluate(greeting)).toBe('hi')
 })

@@ -25,7 +25,7 @@ const MODULES: Readonly<Record<string, object>> = {
   Topics: topics,
   'Change feeds': { ...following, ...liveQueries, ...sql.ROW_HISTORY_LIMITS },
   'HTTP API': { ...http, ...rqlite, DEFAULT_LOGIN_LIMITS },
-  Gateway: gateway,
+  Gateway: { ...gateway, ...http.HTTP2_LIMITS },
   Clients: clients,
   'Local replicas': { ...QUEUE_LIMITS, ...FILE_CACHE_LIMITS },
   'API keys and logins': identity,

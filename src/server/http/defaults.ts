@@ -28,3 +28,14 @@ export const LARGE_ANSWER_BYTES = 64 * 1024
  * overhead of a request.
  */
 export const LARGE_HEAD_BYTES = 64 * 1024
+
+export const HTTP2_LIMITS = {
+  streamsPerSession: 128,
+  headBytesMax: LARGE_HEAD_BYTES,
+  resetsBurst: 1_000,
+  resetsPerSecond: 33,
+  /** The unread bytes that an upload may hold. It is also all that a client can send per round trip. */
+  windowBytes: 256 * 1024,
+  /** How many uploads may wait for their handlers to read on. This bounds the memory of all windows. */
+  pausedUploadsMax: 512,
+}

@@ -7,27 +7,23 @@ import { constants, performServerHandshake, type ServerHttp2Stream } from 'node:
 import type { TLSSocket } from 'node:tls'
 import { continueOnRead } from './body.ts'
 import type { HttpConnection } from './connections.ts'
-import { LARGE_HEAD_BYTES } from './defaults.ts'
+import { HTTP2_LIMITS } from './defaults.ts'
 import { Http2Request, Http2Response } from './http2-stream.ts'
 import type { RequestHandler } from './messages.ts'
 import { hostOf } from './origin.ts'
 import type { HttpLimits } from './types.ts'
 
-/** The unread bytes that an upload may hold. It is also all that a client can send per round trip. */
-const WINDOW_BYTES = 256 * 1024
-/** How many uploads may wait for their handlers to read on. This bounds the memory of all windows. */
-const PAUSED_UPLOADS_MAX = 512
 const SESSION_OPTIONS = {
   settings: {
-    maxConcurrentStreams: 128,
-    maxHeaderListSize: LARGE_HEAD_BYTES,
-    initialWindowSize: WINDOW_BYTES,
+    maxConcurrentStreams: HTTP2_LIMITS.streamsPerSession,
+    maxHeaderListSize: HTTP2_LIMITS.headBytesMax,
+    initialWindowSize: HTTP2_LIMITS.windowBytes,
   },
   maxHeaderListPairs: 1_000, // each cookie is one
   maxSendHeaderBlockLength: 512 * 1024,
   maxSessionMemory: 128, // in MB, with the unsent responses; beyond it, new streams are rejected
-  streamResetBurst: 1_000,
-  streamResetRate: 33,
+  streamResetBurst: HTTP2_LIMITS.resetsBurst,
+  streamResetRate: HTTP2_LIMITS.resetsPerSecond,
 }
 const SERVED_METHODS = new Set(METHODS.filter((method) => method !== 'CONNECT'))
 
@@ -74,7 +70,7 @@ export class Http2Sessions {
     whenIdle(limits.headersTimeoutMs, goAway)
     socket.once('close', () => clearTimeout(timer))
     session.on('error', goAway)
-    session.setLocalWindowSize(4 * WINDOW_BYTES)
+    session.setLocalWindowSize(4 * HTTP2_LIMITS.windowBytes)
     session.once('stream', () => session.closed || whenIdle(limits.keepAliveTimeoutMs, goAway))
     session.on('stream', (stream, headers) => {
       streams++
@@ -94,7 +90,7 @@ export class Http2Sessions {
     stream.on('resume', () => stream.isPaused() || paused.delete(stream))
     stream.on('close', () => paused.delete(stream))
     stream.on('pause', () => {
-      if (stream.destroyed || paused.add(stream).size <= PAUSED_UPLOADS_MAX) return
+      if (stream.destroyed || paused.add(stream).size <= HTTP2_LIMITS.pausedUploadsMax) return
       const [oldest = stream] = paused
       paused.delete(oldest)
       setImmediate(() => oldest.destroy(new Error('too many uploads are waiting')))
