@@ -17,7 +17,7 @@ export function cpuSeconds({ nodes }: Cluster): number | undefined {
   }
 }
 
-function cpuSecondsOf(pid: number): number {
+export function cpuSecondsOf(pid: number): number {
   return ticksIn(readFileSync(`/proc/${pid}/stat`, 'utf8')) / TICKS_PER_SECOND
 }
 

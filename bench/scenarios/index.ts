@@ -32,6 +32,7 @@ import { liveRules, teamRules } from './team-rules.ts'
 import { tenants } from './tenants.ts'
 import { threads } from './threads.ts'
 import { wakeUps } from './wake-ups.ts'
+import { webServer } from './web-server.ts'
 import { writes } from './writes.ts'
 
 export const SCENARIOS: readonly Scenario[] = [
@@ -53,6 +54,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ruleGrowth,
   offlineSync,
   deployedApp,
+  webServer,
   archive,
   threads,
   mixed,

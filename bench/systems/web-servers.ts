@@ -1,0 +1,117 @@
+/** Three nodes that host an app, and Caddy beside them. All serve plain HTTP on loopback. */
+import { type ChildProcess, execFile } from 'node:child_process'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { promisify } from 'node:util'
+import { deployKeyOf, operatorOf } from '../../src/deploy/format/keys.ts'
+import { freePorts } from '../../src/testing/free-ports.ts'
+import { endProcess, spawnTracked } from '../../test/processes/children.ts'
+import type { StatusDocument } from '../../test/processes/status.ts'
+import { LIBRARY } from '../scenarios/clients.ts'
+
+const PROGRAM = join(import.meta.dirname, '../../dist/cli/main.js')
+const SECRET = 'the secret of this benchmark'
+
+export interface WebServer {
+  readonly pid: number
+  readonly port: number
+}
+
+export class WebServers {
+  readonly #directory: string
+  readonly #nodes: Record<'http' | 'raft' | 'p2p', number>[] = []
+  readonly #children: ChildProcess[] = []
+
+  constructor(directory: string) {
+    this.#directory = directory
+  }
+
+  async startCluster(): Promise<Record<'leader' | 'follower', WebServer>> {
+    writeFileSync(join(this.#directory, 'secret'), SECRET, { mode: 0o600 })
+    const leader = await this.#startNode()
+    await this.#startNode()
+    return { leader, follower: await this.#startNode() }
+  }
+
+  async #startNode(): Promise<WebServer> {
+    const [http = 0, raft = 0, p2p = 0, port = 0] = await freePorts(4)
+    const id = `node${this.#nodes.length + 1}`
+    const [first] = this.#nodes
+    this.#nodes.push({ http, raft, p2p })
+    const args = [
+      ...[PROGRAM, 'node', '--id', id, '--data', id, '--cluster-secret-file', 'secret'],
+      ...['--app', 'bench=http://localhost', '--gateway-addr', `127.0.0.1:${port}`],
+      ...['--rqlite-http-port', `${http}`, '--rqlite-raft-port', `${raft}`],
+      ...['--listen-address', `/ip4/127.0.0.1/tcp/${p2p}`, '--raft-host', '127.0.0.1'],
+      ...(first ? ['--rqlite-join-address', `127.0.0.1:${first.raft}`] : []),
+    ]
+    return await this.#start({ port, path: '/v1/ready' }, process.execPath, args)
+  }
+
+  async restart({ pid, port }: WebServer): Promise<WebServer> {
+    const child = this.#children.find((one) => one.pid === pid) as ChildProcess
+    await endProcess(child, 'SIGTERM')
+    return await this.#start({ port, path: '/v1/ready' }, child.spawnfile, child.spawnargs.slice(1))
+  }
+
+  async deploy({ port }: WebServer, cwd: string, project: object): Promise<void> {
+    writeFileSync(join(cwd, 'debros.json'), JSON.stringify({ namespace: 'bench', ...project }))
+    const env = { DEBROS_URL: `http://localhost:${port}`, DEBROS_DEPLOY_KEY: deployKeyOf(SECRET, 'bench', 1) }
+    await promisify(execFile)(process.execPath, [PROGRAM, 'deploy'], { cwd, env })
+  }
+
+  async raftStatus(): Promise<StatusDocument['store']['raft']> {
+    const { username, password } = operatorOf(SECRET)
+    const headers = { authorization: `Basic ${btoa(`${username}:${password}`)}` }
+    const response = await fetch(`http://127.0.0.1:${this.#nodes[0]?.http}/status`, { headers })
+    return ((await response.json()) as StatusDocument).store.raft
+  }
+
+  async startCaddy(directive: string): Promise<WebServer> {
+    const [port = 0] = await freePorts(1)
+    const config = join(this.#directory, `Caddyfile.${port}`)
+    writeFileSync(config, `{\nadmin off\nauto_https off\n}\n:${port} {\nbind 127.0.0.1\n${directive}\n}\n`)
+    return await this.#start({ port }, 'caddy', ['run', '--adapter', 'caddyfile', '--config', config])
+  }
+
+  /** Runs a Node server outside the cluster, with its database at the node's gateway. */
+  async startOwnServer(node: WebServer, entry: string): Promise<WebServer> {
+    const [port = 0] = await freePorts(1)
+    const { newClient }: typeof import('../../src/client/index.ts') = await import(LIBRARY)
+    const bootstrapPeers = this.#nodes.map(({ p2p }) => `127.0.0.1:${p2p}`)
+    const admin = newClient({ appName: 'bench', bootstrapPeers, credentials: operatorOf(SECRET) })
+    const key = await admin.keys().issue()
+    await admin[Symbol.asyncDispose]()
+    return await this.#start({ port }, process.execPath, [entry], {
+      NODE_ENV: 'production',
+      HOST: '127.0.0.1',
+      PORT: `${port}`,
+      DATABASE_URL: `http://127.0.0.1:${node.port}?authToken=${encodeURIComponent(key.text)}`,
+    })
+  }
+
+  /** Waits until the path responds without a 5xx. */
+  async #start(
+    { port, path = '/' }: { port: number; path?: string },
+    program: string,
+    args: string[],
+    variables: NodeJS.ProcessEnv = {},
+  ): Promise<WebServer> {
+    const env = { PATH: process.env.PATH, HOME: this.#directory, TMPDIR: this.#directory, ...variables }
+    const child = spawnTracked(program, args, { cwd: this.#directory, env, stdio: 'ignore' })
+    this.#children.push(child)
+    for (let attempt = 0; attempt < 300 && child.exitCode === null; attempt++) {
+      const response = await fetch(`http://127.0.0.1:${port}${path}`, { method: 'HEAD' }).catch(
+        () => undefined,
+      )
+      if (response && response.status < 500) return { pid: child.pid as number, port }
+      await sleep(300)
+    }
+    throw new Error(`"${program} ${args.join(' ')}" did not become ready`)
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all(this.#children.map((child) => endProcess(child, 'SIGKILL')))
+  }
+}
