@@ -8,6 +8,7 @@ import { proxiedAddress, rowCallerOf } from '../api/access/index.ts'
 import { errorMessage, hasErrorCode } from '../base/index.ts'
 import {
   CALLER_LEFT,
+  cutOff,
   HOP_BY_HOP,
   type IncomingRequest,
   type OutgoingResponse,
@@ -27,8 +28,8 @@ const UPGRADES_BELOW = 3_000
 /** The idle timeout for both the server code and the caller. */
 const IDLE_MS = 60_000
 const DYING_MS = 1_000
-/** The idle timeout once a caller has closed its side in the middle of a stream. Most likely it has left. */
-const HALF_CLOSED_MS = 1_000
+/** The idle timeout of a stream whose caller has closed its side. Most likely it has left. */
+const HALF_CLOSED_MS = 5_000
 /** Headers that an app's server code may trust, so callers must not be able to set them. */
 const TRUSTED = /^(?:x-forwarded-|x-debros-|forwarded$|x-real-ip$)/
 
@@ -59,7 +60,7 @@ export function respondPlain(
   message: string,
   headers?: Readonly<Record<string, string>>,
 ): void {
-  if (response.headersSent) return void response.destroy()
+  if (response.headersSent) return void cutOff(response)
   response.writeHead(status, {
     'content-type': 'text/plain; charset=utf-8',
     ...(status === 503 && { 'retry-after': '1' }),
@@ -200,6 +201,7 @@ function watchForLeaving(response: OutgoingResponse): void {
   const { socket } = response
   if (!socket) return
   const onEnd = (): unknown => response.setTimeout(HALF_CLOSED_MS)
+  if (socket.readableEnded) onEnd()
   socket.on('end', onEnd)
   response.on('close', () => socket.off('end', onEnd))
 }

@@ -8,6 +8,11 @@ import type { Socket } from 'node:net'
 import { Readable, Writable } from 'node:stream'
 import { HOP_BY_HOP, type IncomingRequest, type OutgoingResponse } from './messages.ts'
 import { escapeBytes } from './raw-url.ts'
+import { unlessLate } from './reply.ts'
+import type { HttpLimits } from './types.ts'
+
+/** Larger writes are split, so that a slow reader shows progress. */
+const SLICE_BYTES = 128 * 1024
 
 export class Http2Request extends Readable implements IncomingRequest {
   readonly #stream: ServerHttp2Stream
@@ -52,28 +57,32 @@ export class Http2Request extends Readable implements IncomingRequest {
 
 export class Http2Response extends Writable implements OutgoingResponse {
   readonly #stream: ServerHttp2Stream
-  readonly #sendTimeoutMs: number
+  readonly #limits: HttpLimits
   readonly req: Http2Request
   statusCode = 200
   headersSent = false
-  #hasTimeout = false
+  /** The idle timer. The stream's own would be renewed by any traffic of the session, even pings. */
+  #timer: NodeJS.Timeout | undefined
+  /** Set if the headers wait for the upload. Writes wait behind them. */
+  #held: Promise<void> | undefined
   /** The callback of the write or the end in progress. */
   #pending: (() => void) | undefined
 
-  constructor(stream: ServerHttp2Stream, request: Http2Request, sendTimeoutMs: number) {
+  constructor(stream: ServerHttp2Stream, request: Http2Request, limits: HttpLimits) {
     super()
     this.#stream = stream
-    this.#sendTimeoutMs = sendTimeoutMs
+    this.#limits = limits
     this.req = request
     this.on('error', () => {}) // handlers watch for `close`
-    stream.on('timeout', () => {
-      if (this.destroyed) stream.destroy(new Error('the end of the response was not read'))
-      else if (!this.emit('timeout')) this.destroy()
-    })
+    if (!request.complete) stream.on('data', () => this.#timer?.refresh())
     stream.on('aborted', () => this.destroy())
     stream.on('finish', this.#proceed)
-    // A stream can close before it reports its last write.
-    stream.on('close', () => (this.writableEnded ? this.#proceed() : this.destroy()))
+    stream.on('close', () => {
+      this.setTimeout(0)
+      // A stream can close before it reports its last write.
+      if (this.writableEnded) this.#proceed()
+      else this.destroy()
+    })
   }
 
   readonly #proceed = (error?: Error | null): void => {
@@ -85,13 +94,26 @@ export class Http2Response extends Writable implements OutgoingResponse {
 
   writeHead(status: number, headers: OutgoingHttpHeaders = {}): this {
     if (this.destroyed || this.#stream.closed) return this.destroy()
-    this.#stream.respond(headerBlock(status, headers))
+    const block = headerBlock(status, headers)
+    const mayBeDuplex = status === 200 && block['content-length'] === undefined
+    if (this.req.complete || mayBeDuplex) this.#stream.respond(block)
+    else this.#held = this.#afterUpload(() => this.#stream.respond(block))
     this.statusCode = status
     this.headersSent = true
-    return this.#hasTimeout ? this : this.setTimeout(this.#sendTimeoutMs)
+    return this.#timer?.refresh() ? this : this.setTimeout(this.#limits.sendTimeoutMs)
   }
 
-  /** `writeHead` has sent them. */
+  /** Gives the upload a moment to end. curl hangs or fails if a response overtakes it. */
+  async #afterUpload(act: () => void): Promise<void> {
+    await unlessLate(new Promise((resolve) => this.#stream.once('end', resolve)), this.#limits.lingerMs)
+    try {
+      if (!this.destroyed) act()
+    } catch {
+      this.destroy() // the stream has closed, or the status is invalid
+    }
+  }
+
+  /** `writeHead` sends them. */
   flushHeaders(): void {}
 
   writeContinue(): void {
@@ -103,29 +125,50 @@ export class Http2Response extends Writable implements OutgoingResponse {
   }
 
   setTimeout(ms: number): this {
-    this.#hasTimeout = true
-    this.#stream.setTimeout(ms)
+    clearTimeout(this.#timer)
+    this.#timer = ms > 0 && !this.#stream.destroyed ? setTimeout(() => this.#onIdle(), ms).unref() : undefined
     return this
+  }
+
+  #onIdle(): void {
+    if (this.destroyed) this.#stream.destroy(new Error('the end of the response was not read'))
+    else if (!this.emit('timeout')) this.destroy()
   }
 
   override end(...args: unknown[]): this {
     Reflect.apply(super.end, this, args)
+    if (!this.req.complete) this.req.unpipe().resume()
     // If the stream has all the data, its last frame can carry the end, which saves a packet.
-    if (!this.destroyed && this.writableLength === this.#stream.writableLength) this.#stream.end()
+    else if (!this.destroyed && !this.#held && this.writableLength === this.#stream.writableLength)
+      this.#stream.end()
     return this
   }
 
   override _writev(chunks: { chunk: Buffer }[], done: () => void): void {
     const data = chunks.length === 1 ? chunks[0]?.chunk : Buffer.concat(chunks.map(({ chunk }) => chunk))
     this.#pending = done
-    if (!data?.length || this.#stream.writableEnded) this.#proceed()
-    else this.#stream.write(data, this.#proceed)
+    if (this.#held) void this.#held.then(() => this.#send(data))
+    else this.#send(data)
+  }
+
+  #send(data: Buffer | undefined): void {
+    this.#timer?.refresh()
+    if (!data?.length || this.destroyed || this.#stream.writableEnded) this.#proceed()
+    else
+      this.#stream.write(data.subarray(0, SLICE_BYTES), (error) =>
+        error ? this.#proceed(error) : this.#send(data.subarray(SLICE_BYTES)),
+      )
   }
 
   override _final(done: () => void): void {
     this.#pending = done
-    if (this.#stream.writableFinished || this.#stream.destroyed) this.#proceed()
-    else this.#stream.end()
+    const finish = (): void => {
+      if (this.destroyed || this.#stream.writableFinished || this.#stream.destroyed) this.#proceed()
+      else this.#stream.end()
+    }
+    if (this.#held) void this.#held.then(finish)
+    else if (this.req.complete) finish()
+    else void this.#afterUpload(finish)
   }
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {

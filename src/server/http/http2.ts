@@ -78,7 +78,7 @@ export class Http2Sessions {
       if (++this.#streams > limits.connectionsMax) return stream.close(constants.NGHTTP2_REFUSED_STREAM)
       if (!stream.endAfterHeaders) this.#watchUpload(stream)
       const request = new Http2Request(stream, headers, socket)
-      const response = new Http2Response(stream, request, limits.sendTimeoutMs)
+      const response = new Http2Response(stream, request, limits)
       connection.track(response)
       this.#handle(request, response, socket)
     })

@@ -18,6 +18,7 @@ export {
   STREAM_HEADERS,
   unlessLate,
 } from './reply.ts'
+export { cutOff } from './send.ts'
 export { ApplicationServer, createHttpServer } from './server.ts'
 export type {
   FrontRequest,

@@ -5,6 +5,7 @@
  */
 import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
+import { TLSSocket } from 'node:tls'
 
 /** Node's error for a request that it cannot parse. */
 export interface ParseError extends Error {
@@ -104,8 +105,14 @@ class EscapedConnection extends Duplex {
     return this
   }
 
+  setKeepAlive(isOn: boolean, delayMs: number): void {
+    this.#socket.setKeepAlive(isOn, delayMs)
+  }
+
   resetAndDestroy(): void {
-    this.#socket.resetAndDestroy()
+    if (this.#socket instanceof TLSSocket)
+      this.#socket.destroy() // it cannot be reset
+    else this.#socket.resetAndDestroy()
   }
 
   override _read(): void {

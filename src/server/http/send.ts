@@ -140,7 +140,7 @@ export class Sender {
  * Aborts a response so that the client notices the truncation. HTTP/1.0 has no chunked encoding, so a normal close
  * would look like the end of the body. Such a connection is reset instead.
  */
-function cutOff(response: OutgoingResponse): void {
+export function cutOff(response: OutgoingResponse): void {
   const { req, socket } = response
   if (req.httpVersion === '1.1' || !socket || socket instanceof TLSSocket) response.destroy()
   else socket.resetAndDestroy()

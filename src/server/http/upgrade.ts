@@ -1,7 +1,7 @@
 /** Upgrades connections to WebSockets, and responds to rejected upgrades. */
 
 import { type IncomingMessage, ServerResponse, STATUS_CODES } from 'node:http'
-import { Socket } from 'node:net'
+import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { errorMessage, type Logger } from '../../base/index.ts'
 import { HttpError, type ShortReply, serverErrorReply } from './reply.ts'
@@ -43,7 +43,7 @@ export function offerUpgrade(
   socket: Duplex,
   head: Buffer,
 ): boolean {
-  if (request.method !== 'GET' || !asksForWebSocket(request) || !(socket instanceof Socket)) return false
+  if (request.method !== 'GET' || !asksForWebSocket(request) || socket !== request.socket) return false
   const response = new ServerResponse(request)
   response.shouldKeepAlive = false
   if (!front.handle(request, response, true)) return false
@@ -51,10 +51,10 @@ export function offerUpgrade(
   socket.on('error', () => socket.destroy())
   socket.on('drain', () => response.emit('drain'))
   socket.on('timeout', () => response.emit('timeout') || socket.destroy())
-  response.on('finish', () => socket.destroySoon())
+  response.on('finish', () => socket.end(() => socket.destroy()))
   socket.unshift(head)
   try {
-    response.assignSocket(socket)
+    response.assignSocket(request.socket)
   } catch {
     socket.destroy() // the upgrade was pipelined behind an unfinished response
   }

@@ -22,7 +22,7 @@ export const PEM = execFileSync(
 
 export async function startFront(
   listener: RequestListener,
-  { limits = {}, answer = async (_): Promise<object> => ({ status: 404 }) } = {},
+  { limits = {}, isPlain = false, answer = async (_): Promise<object> => ({ status: 404 }) } = {},
 ) {
   const code = createServer(listener).listen(0, '127.0.0.1')
   await once(code, 'listening')
@@ -49,7 +49,7 @@ export async function startFront(
   const sites = [{ namespace: 'shop', url: 'https://localhost' }]
   const front = new AppFront(
     new Map([['shop', app]]),
-    Object({ sites, acmeDirectory: '', trustedProxies: [] }),
+    Object({ sites, acmeDirectory: isPlain ? undefined : '', trustedProxies: [] }),
   )
   front.open()
   const gateway = Object({ headers: {}, answer, upgrade: async () => ({ status: 418 }) })

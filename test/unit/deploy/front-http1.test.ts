@@ -1,4 +1,5 @@
 import { once } from 'node:events'
+import { connect } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
@@ -108,4 +109,30 @@ test('front - relays a rejected upgrade, and passes nothing else on from that co
     'close',
   )
   await expect.poll(() => live.inFlight).toBe(0)
+})
+
+test('front - resets an HTTP/1.0 connection whose stream breaks', async () => {
+  const { server, code } = await startFront((_, response) => response.flushHeaders(), { isPlain: true })
+  const socket = connect(server.address!.port, '127.0.0.1').on('data', () => code.closeAllConnections())
+  socket.write(head('GET /').replace('1.1', '1.0'))
+  await expect(once(socket, 'end')).rejects.toThrow('ECONNRESET')
+})
+
+test('front - a silent stream ends if its caller half-closed before it began', { tags: ['ci'] }, async () => {
+  const { dial } = await startFront(async (_, response) => {
+    response.write(await sleep(200, 'first'))
+    response.write(await sleep(1_500, 'second'))
+    response.end(await sleep(30_000, 'too late', { ref: false }))
+  })
+  expect(await text(dial().end(head('GET /')))).toMatch(/second\r\n$/)
+})
+
+test('front - an upgrade with a raw non-ASCII URL reaches the app', async () => {
+  const { dial, code } = await startFront(() => {})
+  code.on('upgrade', ({ url }, socket) =>
+    socket.end(`HTTP/1.1 101 OK\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n${url}`),
+  )
+  const socket = dial()
+  socket.write(UPGRADE.replace('/', '/ä'))
+  expect(await text(socket)).toMatch(/^HTTP\/1.1 101.*%C3%A4$/s)
 })

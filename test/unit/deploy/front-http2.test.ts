@@ -106,7 +106,9 @@ test('HTTP/2 - relays hints and odd responses, and reports broken ones', async (
     '/early': (response) => response.writeHead(413).end('too large'),
     '/broken': (response) => response.write('half', () => response.destroy()),
   }
-  const { http2, live } = await startFront(({ url = '' }, response) => responses[url](response))
+  const { http2, live } = await startFront(({ url = '' }, response) => responses[url](response), {
+    limits: { lingerMs: 50 },
+  })
   const session = http2()
   const get = (path, more = {}) => responseOf(session.request({ ':path': path, ...more }))
   const odd = session.request({ ':path': '/odd' })
@@ -150,6 +152,7 @@ test('HTTP/2 - closes silent and idle connections, and responses that nobody rea
   })
   const stalled = http2()
   const stream = stalled.request({ ':path': '/v1/x' })
+  using _pings = setInterval(() => stalled.destroyed || stalled.ping(() => {}), 50)
   await Promise.all([stream, stalled, dial({ ALPNProtocols: ['h2'] }).resume()].map(closed))
   expect(stream.rstCode).toBe(constants.NGHTTP2_INTERNAL_ERROR)
 })
@@ -209,4 +212,14 @@ test('HTTP/2 - survives connections that close in the middle of downloads', { ta
     else for (const { id } of Object(server).openConnections) Object(server).closeConnection(id)
     await expect.poll(() => [live.inFlight, Object(server).metrics.totals.requests]).toEqual([0, i + 1])
   }
+})
+
+test.each([200, 403])('HTTP/2 - an early %i lets the upload end first', async (status) => {
+  const { http2 } = await startFront((_, response) => response.writeHead(status).end('early'), {
+    limits: { lingerMs: 60_000 },
+  })
+  const stream = http2().request(POST).end(Buffer.alloc(3e6))
+  const unsent = new Promise((resolve) => stream.on('end', () => resolve(stream.writableLength)))
+  expect(await responseOf(stream)).toMatchObject({ status, body: 'early' })
+  expect(await unsent).toBe(0)
 })
