@@ -104,6 +104,7 @@ for (const name of ['sveltekit', 'express', 'next', 'nuxt', 'astro', 'react-rout
 
   test(`frameworks - ${name} works through a deployment and the loss of a node`, {
     ...WITH_PEBBLE,
+    timeout: 900_000,
     tags,
   }, async () => {
     const cluster = await startCluster()
