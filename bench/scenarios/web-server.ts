@@ -2,14 +2,14 @@
 import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { get, type IncomingMessage } from 'node:http'
 import { join } from 'node:path'
 import { finished } from 'node:stream/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { removeDirectory, temporaryDirectory } from '../../test/processes/children.ts'
 import { residentMb } from '../../test/processes/linux.ts'
-import { buildApp, createApp, edit } from '../../test/release/framework-apps.ts'
+import { buildApp, createApp } from '../../test/release/framework-apps.ts'
 import { cpuSecondsOf } from '../cpu.ts'
 import { HttpConnection } from '../load/http-connection.ts'
 import { isSelected } from '../options.ts'
@@ -97,9 +97,9 @@ async function fileRows({ servers, node, follower, directory, turns }: Setup): P
 async function pageRows({ servers, node, directory, turns }: Setup): Promise<Row[]> {
   const folder = await createApp(directory, 'sveltekit')
   // As generated, the build cannot load libSQL's native module, and so runs only as a deployment.
-  for (const name of ['drizzle-orm/libsql', '@libsql/client'])
-    edit(join(folder, 'src/lib/server/db/index.ts'), name, `${name}/web`)
-  await buildApp(folder)
+  const database = join(folder, 'src/lib/server/db/index.ts')
+  writeFileSync(database, readFileSync(database, 'utf8').replace(/orm\/libsql|@libsql\/client/g, '$&/web'))
+  await buildApp(folder, 1)
   await servers.deploy(node, folder, { server: 'build', files: 'build/client', migrations: 'drizzle' })
   const own = await servers.startOwnServer(node, join(folder, 'build/index.js'))
   const caddy = await servers.startCaddy(`reverse_proxy 127.0.0.1:${own.port}`)
