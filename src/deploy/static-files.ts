@@ -56,15 +56,26 @@ export async function serveFile(
     'cache-control': resolved.isImmutable ? 'public, max-age=31536000, immutable' : 'no-cache',
     'x-content-type-options': 'nosniff',
   }
-  if (manifest.site) applyHeaderRules(manifest.site, path, headers)
+  if (manifest.site?.headers) applyHeaderRules(manifest.site, [path, ...aliasesOf(manifest, path)], headers)
   // The rules for these two were meant for the missing file.
-  if (status !== 200) Object.assign(headers, { 'content-type': file.type, 'cache-control': 'no-cache' })
+  if (status !== 200) headers['content-type'] = file.type
+  if (resolved !== existing && !/no-store/i.test(headers['cache-control']))
+    headers['cache-control'] = 'no-cache'
   await sendFile(app.contents, { file, status, headers }, request, response)
   return true
 }
 
 function fileAt({ files }: Manifest, path: string): StaticFile | undefined {
   return files[path.endsWith('/') ? `${path}index.html` : path] ?? files[`${path}.html`]
+}
+
+/** The other paths of the same page, which must not get around its rules. */
+function aliasesOf(manifest: Manifest, path: string): string[] {
+  const file = fileAt(manifest, path)
+  if (file === undefined) return []
+  const stem = path.endsWith('/') ? `${path}index` : path.replace(/\.html$/, '')
+  const paths = new Set([stem, `${stem}.html`, stem.replace(/\/index$/, '/')])
+  return [...paths].filter((other) => other !== path && fileAt(manifest, other) === file)
 }
 
 function inVersion(manifest: Manifest, path: string): Resolved | undefined {
@@ -94,12 +105,19 @@ function byRule(
   path: string,
   options: { readonly hasFile: boolean },
 ): Resolved | undefined {
-  const rule = manifest.site && redirectOf(manifest.site, path, options)
+  const { site } = manifest
+  if (site?.redirects === undefined) return undefined
+  const rule =
+    redirectOf(site, path, options) ??
+    aliasesOf(manifest, path)
+      .map((alias) => redirectOf(site, alias, options))
+      .find((one) => one && one.status >= 400)
   if (rule === undefined) return undefined
   const { status, to } = rule
   if (isRedirect(rule)) return { status, location: to }
   const file = fileAt(manifest, pathOf(to)) ?? fileAt(manifest, `${pathOf(to)}/`)
-  if (file) return { status, file }
+  const isMissingAsset = status === 200 && !rule.force && isImmutable(site, path)
+  if (file && !isMissingAsset) return { status, file }
   return { status: status === 200 ? 404 : status, file: notFoundPage(manifest, path) }
 }
 

@@ -22,6 +22,8 @@ export async function packageSite(
     throw deployFailed('the static files exceed 1 GiB')
   const [headers, redirects] = [found.get('/_headers'), found.get('/_redirects')]
   if (!isLevel7) {
+    if (redirects && /^[^#\n]*\s4\d\d!/m.test(readFileSync(redirects.file, 'utf8')))
+      throw deployFailed(`${redirects.file} hides files, which needs feature level 7; upgrade the cluster`)
     if (headers || redirects)
       process.stderr.write('warning: _headers and _redirects need feature level 7; upgrade the cluster\n')
     return { files: await packageFiles(found, add, { hasBrotli: false }) }

@@ -16,17 +16,17 @@ export function isImmutable(site: SiteRules | undefined, path: string): boolean 
   )
 }
 
-/** Rules replace the defaults in `headers`. The values of several rules add up. */
+/** Rules that match any of the paths replace the defaults in `headers`. The values of several rules add up. */
 export function applyHeaderRules(
   { headers: rules = [] }: SiteRules,
-  path: string,
+  paths: readonly string[],
   headers: Record<string, string | string[]>,
 ): void {
   if (rules.length === 0) return
-  const segments = segmentsOf(path)
+  const spellings = paths.map(segmentsOf)
   const values = new Map<string, string[]>()
   for (const rule of rules) {
-    const captures = match(patternOf(rule, rule.path), segments)
+    const captures = spellings.map((segments) => match(patternOf(rule, rule.path), segments)).find(Boolean)
     if (captures === undefined) continue
     for (const { name, value } of rule.headers)
       values.set(name, value === undefined ? [] : [...(values.get(name) ?? []), fill(value, captures)])

@@ -155,3 +155,30 @@ test("several folders - the first wins, and only a server's build may lack one",
   await expect(siteWith({}, { project: { files } })).rejects.toThrow('absent is not a folder')
   await expect(siteWith({}, { project: { files: root, server } })).rejects.toThrow('would publish')
 })
+
+test('rules - cover all paths of a page', async () => {
+  const _redirects = '/draft.html /none 404!\n/old/ /none 410!\n/index.html / 301!'
+  const _headers = '/admin\n X-A: 1\n/*.html\n X-B: 1'
+  const pages = { 'draft.html': '', 'old/index.html': '', 'admin.html': '', 'index.html': 'app' }
+  const site = await siteWith({ _redirects, _headers, ...pages })
+  await expectVisits(site, { '/draft': '404 not found', '/old/index': '410 not found', '/': '200 app' })
+  expect((await site.load('/admin.html')).headers['x-a']).toBe('1')
+  expect((await site.load('/')).headers['x-b']).toBe('1')
+})
+
+test('a catch-all rewrite - is never cached in place of a missing asset', async () => {
+  const files = {
+    _redirects: '/* /index.html 200',
+    _headers: '/*\n Cache-Control: max-age=99',
+    'index.html': '',
+  }
+  const site = await siteWith(files, { project: { immutable: ['/assets'] } })
+  expect(await site.visit('/assets/a.js')).toBe('404 not found')
+  expect((await site.load('/a.js')).headers['cache-control']).toBe('no-cache')
+})
+
+test('below level 7 - a rule that hides files stops the deployment', async () => {
+  await expect(siteWith({ _redirects: '/drafts/* /none 404!' }, { isLevel7: false })).rejects.toThrow(
+    'level 7',
+  )
+})
