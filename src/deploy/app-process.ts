@@ -174,7 +174,9 @@ export class AppProcess {
     )
     if (!problem) return
     await pause(OUTPUT_MS, this.#lifetime.signal)
-    throw deployFailed(`the health check, GET ${url}, got ${problem}${this.#lastOutput}`)
+    throw deployFailed(
+      `the health check ("health" in debros.json), GET ${url}, got ${problem}${this.#lastOutput}`,
+    )
   }
 
   /** Waits for running handlers and their `waitUntil` work. Returns false if time runs out, or the process exits. */

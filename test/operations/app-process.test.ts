@@ -1,5 +1,7 @@
 /** Server code in its real process, without a node. */
+
 import { resolve } from 'node:path'
+import { Readable } from 'node:stream'
 import { expect, onTestFinished, test } from 'vitest'
 import { AppLog } from '../../src/deploy/app-log.ts'
 import { AppProcess } from '../../src/deploy/app-process.ts'
@@ -129,3 +131,22 @@ test.each([100, 300_000, 5_000_000])(
     expect([await body.text(), await visit(), await visit()]).toEqual(['done', 'done', 'done'])
   },
 )
+
+test('a 413 that closes the connection still arrives', async () => {
+  const code = server(`response.writeHead(413, { connection: 'close' }).end('too large')`)
+  const { app } = await start({ 'index.js': `${code}.listen(process.env.PORT)` })
+  for (let i = 0; i < 30; i++) {
+    const upload = Readable.from(Array(100).fill(Buffer.alloc(65_536)))
+    const { body } = await app.connections.request({ method: 'POST', path: '/', body: upload })
+    expect(await body.text()).toBe('too large')
+  }
+})
+
+test('code may sync files, probe for others, and fetch a PORT that it has ignored', async () => {
+  const own = `request.url === '/own' ? existsSync('/etc/shop.conf') : await (await fetch('http://localhost:' + process.env.PORT + '/own')).text()`
+  const { visit } = await start({
+    'index.mjs': `import { existsSync, fsyncSync, openSync } from 'node:fs'
+    fsyncSync(openSync('cache', 'w')); ${saying(own)}.listen(8080)`,
+  })
+  expect(await visit()).toBe('false')
+})

@@ -85,7 +85,13 @@ export class AppServers {
   async untilListening(): Promise<Server | undefined> {
     await unlessIdle(Promise.race([this.#public.promise, this.#first.promise.then(() => this.#settle())]))
     this.#isSettled = true
-    return this.usesPort || this.#others.size > 0 ? this.main : undefined
+    if (!this.usesPort && this.#others.size === 0) return undefined
+    const { main } = this
+    // Code that has ignored PORT may still fetch itself there.
+    this.#reserved
+      .removeAllListeners('connection')
+      .on('connection', (socket) => main.emit('connection', socket))
+    return main
   }
 
   async #settle(): Promise<void> {

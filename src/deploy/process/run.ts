@@ -1,9 +1,11 @@
 /** The process that runs an app's server code. Its node starts it as `debros app-process`. */
+
 import { createRequire, Module } from 'node:module'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { inspect } from 'node:util'
 import type { AppServer, ScheduledEvent } from '../../client/index.ts'
+import { patchBuiltins } from './builtins.ts'
 import { deferSigterm, printError } from './lifetime.ts'
 import { AppServers } from './listen.ts'
 import { APP_FILES, type FromApp, machineMs, type StartApp, type ToApp } from './messages.ts'
@@ -53,7 +55,7 @@ export function runAppProcess(): Promise<never> {
 async function start(init: StartApp, terminate: () => Promise<void>): Promise<RunningApp> {
   const servers = await AppServers.intercept()
   Object.assign(process.env, SERVER_VARIABLES, { PORT: String(servers.port) }, init.variables, init.secrets)
-  describeDecodedBodies()
+  patchBuiltins()
   const exported = await load(init)
   if (init.hasSchedules && typeof exported?.scheduled !== 'function')
     throw new Error(
@@ -78,19 +80,4 @@ async function load({ directory, entry, args }: StartApp): Promise<AppServer | u
   }
   const loader = join(directory, APP_FILES.loader)
   return (await createRequire(loader)(loader)(pathToFileURL(entry).href)).default
-}
-
-/**
- * Patches `fetch` so that response headers match the decoded body. Node decompresses a body but keeps its original
- * headers, so clients could not read the response of `return fetch(url)`.
- */
-function describeDecodedBodies(): void {
-  const { fetch } = globalThis
-  globalThis.fetch = async (...call) => {
-    const response = await fetch(...call)
-    if (!/^(?:gzip|deflate|br)$/i.test(response.headers.get('content-encoding') ?? '')) return response
-    const value = new Headers(response.headers)
-    for (const name of ['content-encoding', 'content-length']) value.delete(name)
-    return Object.defineProperty(response, 'headers', { value })
-  }
 }

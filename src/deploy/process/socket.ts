@@ -4,7 +4,7 @@ import { createServer, type IncomingMessage, type RequestListener } from 'node:h
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { HEADER_BYTES_MAX } from './messages.ts'
-import { compress } from './responses.ts'
+import { beforeHeaders, compress } from './responses.ts'
 
 export interface SocketHandler {
   readonly onRequest: RequestListener
@@ -27,6 +27,9 @@ export async function serveSocket(path: string, handler: SocketHandler): Promise
       socket.setTimeout(0)
       if (request.destroyed && !request.complete) discardBody(request, socket)
     })
+    // Closing during an upload would fail the node's write, before it has read a response such as 413.
+    if (request.method !== 'GET')
+      beforeHeaders(response, () => response.setHeader('connection', 'keep-alive'))
     compress(request, response)
     handler.onRequest(fromVisitor(request), response)
   })

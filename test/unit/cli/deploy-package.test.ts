@@ -280,3 +280,8 @@ test('package - a missing lazy chunk is an error, and a missing lazy package a w
   await expect(lazy('./chunk.js')).rejects.toThrow('cannot be found')
   expect((await lazy('pg')).notes).toContain('"pg"')
 })
+
+test('package - a database file of its own gets a warning', async () => {
+  const { notes } = await pack({ server: 'a.mjs' }, { 'a.mjs': 'import { DatabaseSync } from "node:sqlite"' })
+  expect(notes).toContain('node:sqlite is lost at every restart')
+})

@@ -48,6 +48,10 @@ export async function collectCode(source: CodeSource): Promise<CodeFiles> {
   )
   const traced = await trace([entry, ...scripts], workspace, complete)
   const notes = checkImports(entry, traced)
+  for (const driver of traced.localDatabases)
+    notes.push(
+      `Warning: what the code writes with ${driver} is lost at every restart. Use @libsql/client with DATABASE_URL.`,
+    )
   for (const path of traced.paths) listing.add(path)
   for (const file of [...files])
     for (const path of [...nativeModulesOf(file), ...sourceMapsOf(file)]) listing.walk(path)

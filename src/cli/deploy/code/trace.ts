@@ -11,6 +11,8 @@ import { errorMessage } from '../../../base/index.ts'
 import { deployFailed } from '../../../deploy/format/index.ts'
 import { isInside, isInstalled, type Workspace } from './workspace.ts'
 
+const LOCAL_DATABASE = /^(?:node:sqlite|sqlite3|.*better-sqlite3)$/
+
 export interface Import {
   readonly parent: string
   readonly specifier: string
@@ -25,6 +27,8 @@ export interface Trace {
   readonly imports: readonly Import[]
   readonly esModules: ReadonlySet<string>
   readonly unparsed: readonly string[]
+  /** The drivers for database files that the app's own code imports. */
+  readonly localDatabases: ReadonlySet<string>
 }
 
 /** `complete` is a folder of packages that is uploaded whole, and so needs no analysis. */
@@ -34,6 +38,7 @@ export async function trace(roots: string[], workspace: Workspace, complete?: st
   const imported = new Set(roots)
   const stores = new Set(roots.map(storeOf))
   const unparsed: string[] = []
+  const localDatabases = new Set<string>()
   const { fileList, esmFileList, warnings } = await nodeFileTrace(roots, {
     base,
     processCwd: workspace.project,
@@ -59,6 +64,12 @@ export async function trace(roots: string[], workspace: Workspace, complete?: st
       }
     },
     async resolve(specifier, parent, job, isRequire) {
+      if (
+        LOCAL_DATABASE.test(specifier) &&
+        !isInstalled(parent) &&
+        (isRequire || isStatic({ parent, specifier, isRequire }))
+      )
+        localDatabases.add(specifier)
       if (module.isBuiltin(specifier) || /^(?:node|data):/.test(specifier)) return []
       const name = specifier.replace(/\?.*/, '')
       // Unlike the library, Node adds no extension to an `import`.
@@ -78,7 +89,13 @@ export async function trace(roots: string[], workspace: Workspace, complete?: st
     if (/^Failed to (?:analyze|parse .* as module)/.test(message)) unparsed.push(message.replace('\n', ' '))
   }
   const absolute = (names: Set<string>): string[] => [...names].map((name) => join(base, name))
-  return { paths: absolute(fileList), imports, esModules: new Set(absolute(esmFileList)), unparsed }
+  return {
+    paths: absolute(fileList),
+    imports,
+    esModules: new Set(absolute(esmFileList)),
+    unparsed,
+    localDatabases,
+  }
 }
 
 /**
@@ -106,7 +123,7 @@ export function checkImports(entry: string, { imports, unparsed }: Trace): strin
 }
 
 /** Whether it is a declaration, whose failure the importing module cannot catch. The library does not tell. */
-export function isStatic({ parent, specifier, isRequire }: Import): boolean {
+export function isStatic({ parent, specifier, isRequire }: Omit<Import, 'targets'>): boolean {
   if (isRequire) return false
   const source = readFileSync(parent, 'utf8')
   const has = (pattern: RegExp): boolean =>
