@@ -99,6 +99,7 @@ async function pageRows({ servers, node, directory, turns }: Setup): Promise<Row
   // As generated, the build cannot load libSQL's native module, and so runs only as a deployment.
   const database = join(folder, 'src/lib/server/db/index.ts')
   writeFileSync(database, readFileSync(database, 'utf8').replace(/orm\/libsql|@libsql\/client/g, '$&/web'))
+  writeFileSync(join(folder, '.env'), `DATABASE_URL=http://127.0.0.1:${node.port}`)
   await buildApp(folder, 1)
   await servers.deploy(node, folder, { server: 'build', files: 'build/client', migrations: 'drizzle' })
   const own = await servers.startOwnServer(node, join(folder, 'build/index.js'))
