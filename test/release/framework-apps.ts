@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 
 const FIXTURES = join(import.meta.dirname, '../fixtures/frameworks')
-const GENERATORS = {
+const GENERATORS: Record<string, string> = {
   sveltekit:
     'sv@0.17.1 create sveltekit --template minimal --types ts --no-install --add sveltekit-adapter=adapter:node drizzle=database:sqlite+sqlite:libsql',
   next: 'create-next-app@16.4.3 next --empty --js --app --no-tailwind --no-linter --skip-install --disable-git --yes',
@@ -42,7 +42,7 @@ function edit(file: string, from: string | RegExp, to: string) {
 /** Creates the project in `parent`, with its dependencies and migrations, and returns its folder. */
 export async function createApp(parent: string, name: string) {
   const folder = join(parent, name)
-  const copy = (fixture) => cpSync(join(FIXTURES, fixture), folder, { recursive: true })
+  const copy = (fixture: string) => cpSync(join(FIXTURES, fixture), folder, { recursive: true })
   if (name in GENERATORS) await npm(parent, `exec --yes -- ${GENERATORS[name]}`)
   copy('common')
   copy(name)

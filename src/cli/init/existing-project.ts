@@ -7,6 +7,7 @@ import { PROJECT_FILE, type ProjectFile } from '../deploy/project.ts'
 import { readGivenText } from '../option-values.ts'
 import { FRAMEWORKS, type Layout, PLAIN_SERVER } from './frameworks.ts'
 import { devPortOf, namespaceOf } from './project-files.ts'
+import { readStartScript } from './start-script.ts'
 
 const STRINGS = z.record(z.string(), z.string()).catch({})
 const PACKAGE = z.object({
@@ -61,6 +62,7 @@ export async function initExistingProject(dir: string): Promise<string> {
     `  debros dev -- ${dev ? 'npm run dev' : 'npm start'}`,
     `Deploy to nodes that run with --app ${namespace}=DOMAIN:`,
     `  ${build ? 'npm run build && ' : ''}debros deploy --url DOMAIN`,
+    'The server is uploaded with its imports. List other files that it reads in "include".',
   ].join('\n')
 }
 
@@ -80,32 +82,40 @@ function readPackage(dir: string): Package {
 function findServer(dir: string, manifest: Package): { name: string; layout: Layout; advice: string[] } {
   const has = (path: string): boolean => existsSync(join(dir, path))
   const uses = (name: string): boolean => name in manifest.dependencies || name in manifest.devDependencies
+  const start = readStartScript(manifest.scripts)
   const framework = FRAMEWORKS.find(({ dependency }) => uses(dependency))
   if (framework !== undefined) {
     const { name, layout, withPublic, needs } = framework
     const unmet = needs.filter(({ files, pattern }) => !pattern.test(textOf(dir, files)))
-    return {
-      name,
-      layout: { ...layout, ...(has('public') && withPublic) },
-      advice: unmet.map(({ advice }) => advice),
-    }
+    const advice = [...unmet.map((need) => need.advice), ...start.advice]
+    const own = [layout.server, posix.join(layout.server ?? '', layout.entry ?? 'index.js')]
+    if (start.file !== undefined && !own.includes(posix.normalize(start.file)))
+      advice.push(
+        `This deploys ${name}'s own server, not ${start.file}. To keep yours, set "server" in ${PROJECT_FILE}`,
+      )
+    return { name, layout: { ...layout, ...(has('public') && withPublic) }, advice }
   }
   // The file of the start script need not exist yet: it may be the output of a build.
-  const started = /\bnode(?:mon)? +(?:(?:-r|--require|--import|--env-file) +\S+ +|-\S+ +)*([\w./][\w./-]*\w)/
-  const named = started.exec(manifest.scripts.start?.split('&&').at(-1) ?? '')?.[1]
+  const named = start.file?.replace(/^\.\/?$/, '') || undefined
   const candidates = named ? [`${named}.js`, named] : [manifest.main || 'index.js', 'server.js', 'app.js']
   const server = candidates.find(has) ?? named
   if (server === undefined) {
     const names = FRAMEWORKS.map(({ name }) => name).join(', ')
     throw invalid(`this project uses none of ${names}. Name its server in package.json: "start": "node FILE"`)
   }
+  const folders = [...PLAIN_SERVER.folders, ...(uses('config') ? ['config'] : [])]
   const engines = PLAIN_SERVER.viewEngines.filter(uses).map((name) => `node_modules/${name}`)
   // `public` is not served as `files`, because only the server knows where it is mounted, and for whom.
-  const include = [...PLAIN_SERVER.folders.filter(has), ...engines]
+  const include = [...folders.filter(has), ...engines]
   return {
     name: 'a Node server',
-    layout: { server: posix.normalize(server), include, routes: ['/'] },
-    advice: [],
+    layout: {
+      server: posix.normalize(server),
+      ...(start.args.length > 0 && { args: start.args }),
+      include,
+      routes: ['/'],
+    },
+    advice: start.advice,
   }
 }
 

@@ -89,3 +89,38 @@ test.each([
     Object.entries(files),
   )
 })
+
+test("init - keeps the start script's arguments, and names all that it drops", async () => {
+  const start =
+    'node seed.js && PORT=1 LOGIN="a b" dotenv -- node -r ./pre.js --env-file=.env server.js --private "c; d"'
+  const { project, out } = await init({ scripts: { prestart: 'tsc', start } })
+  expect(project).toMatchObject({ server: 'server.js', args: ['--private', 'c; d'] })
+  const named = [
+    '"tsc"',
+    '"node seed.js"',
+    'secret set LOGIN',
+    '"dotenv --"',
+    '"-r ./pre.js"',
+    '"--env-file=.env"',
+  ]
+  expect(out.match(/To do.*/g)).toEqual(named.map((text) => expect.stringContaining(text)))
+})
+
+test('init - does not guess arguments that need a shell', async () => {
+  const { project, out } = await init({ scripts: { start: 'node server.js --mode $MODE' } })
+  expect(project.args).toBeUndefined()
+  expect(out).toContain('in place of: --mode $MODE')
+})
+
+test("init - names a framework's custom server and variables", async () => {
+  const outOf = async (start) => (await init({ ...using('nuxt'), scripts: { start } })).out
+  expect(await outOf('node server.js')).toContain('not server.js')
+  expect(await outOf('LOGIN=1 nuxt start')).toContain('secret set LOGIN')
+  expect(await outOf('node ./.output/server/index.mjs')).not.toContain('To do')
+})
+
+test('init - includes the folder of the package config', async () => {
+  const files = { 'index.js': '', 'config/default.json': '{}' }
+  expect((await init(using('config'), files)).project.include).toEqual(['config'])
+  expect((await init({}, files)).project.include).toEqual([])
+})
