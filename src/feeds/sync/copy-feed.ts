@@ -203,9 +203,9 @@ export class CopyFeed extends LocalStream<CopyMessage> {
     const { caller, namespace, request, sql } = this.#init
     const { acceptsClosed, acceptsVectors, device } = request
     const { isIndirect: tellsDigests, signal } = this.#visible
-    const tables = request.tables.map(({ name, where = [], columns }) => {
+    const tables = request.tables.map(({ name, where = [], columns, omit }) => {
       const have = onlyDescribes ? undefined : this.#digests?.get(name.toLowerCase())
-      return { name, where, columns, have, schema: this.#schemas.get(name.toLowerCase()) }
+      return { name, where, columns, omit, have, schema: this.#schemas.get(name.toLowerCase()) }
     })
     const read = { acceptsClosed, acceptsVectors, caller, device, onlyDescribes, tables, tellsDigests }
     return sql.copy(namespace, read, { signal })
@@ -214,7 +214,9 @@ export class CopyFeed extends LocalStream<CopyMessage> {
   /** Returns the definitions that the client needs before it gets rows. */
   #describe({ tables, closed, rules }: Extract<CopyPiece, { readonly type: 'schema' }>): CopiedSchema[] {
     const { caller, request, schema: cache } = this.#init
-    const wanted = request.tables.map(({ name, where = [], columns }) => [name.toLowerCase(), where, columns])
+    const wanted = request.tables.map(({ name, where = [], columns, omit = [] }) => {
+      return [name.toLowerCase(), where, columns, ...omit]
+    })
     const scope = JSON.stringify([caller, rules, wanted, closed], (_, value: unknown) =>
       typeof value === 'bigint' ? [`${value}`] : value,
     )
