@@ -94,9 +94,14 @@ const read = new Map<BuildName, SqliteCode>()
  * upgraded. Throws `SQL_BUILD_UNKNOWN` if replicas with this build could store different bytes from other replicas.
  */
 export function sqliteCode(build: BuildName = NEWEST_BUILD): SqliteCode {
-  const code = read.get(build) ?? readSqliteCode(build, new URL('../sql/builds/', import.meta.url))
+  const code = read.get(build) ?? readSqliteCode(build, buildsFolder(import.meta.url))
   read.set(build, code)
   return code
+}
+
+/** Takes the base as a parameter, because webpack fails on a folder in `new URL(…, import.meta.url)`. */
+function buildsFolder(base: string): URL {
+  return new URL('../sql/builds/', base)
 }
 
 export function readSqliteCode(build: BuildName, folder: URL): SqliteCode {
