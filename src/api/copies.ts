@@ -72,6 +72,8 @@ export interface CopiedTable {
   readonly where?: readonly (Exclude<RowCondition, Alternatives> | (Alternatives & ColumnFields))[]
   /** Sync only these columns and the primary key. The others can be written, but not read. @default all */
   readonly columns?: readonly string[]
+  /** Instead of `columns`: sync all columns except these, including ones that are added later. @default none */
+  readonly omit?: readonly string[]
   /** Load this table after the others: `replica()` and `setTables()` do not wait for it. @default false */
   readonly background?: boolean
   /** The table definition that the local replica has, as received in {@link CopiedSchema}. @default none */
@@ -251,8 +253,9 @@ export function copyRequestToWire({
     acceptsVectors,
     acceptsGzip,
     cursors,
-    tables: tables.map(({ name, where = [], columns, schema }) => ({
+    tables: tables.map(({ name, where = [], columns, omit = [], schema }) => ({
       name,
+      omit,
       where: conditionsToWire(where),
       ...(columns !== undefined && { columns: { names: columns } }),
       ...(schema !== undefined && { schema }),
@@ -271,10 +274,11 @@ export function copyRequestFromWire(bytes: Uint8Array): CopyRequest {
     ...(acceptsVectors && { acceptsVectors }),
     ...(acceptsGzip && { acceptsGzip }),
     ...(cursors.length > 0 && { cursors }),
-    tables: tables.map(({ name, where, columns, schema }) => ({
+    tables: tables.map(({ name, where, columns, omit, schema }) => ({
       name,
       where: conditionsFromWire(where),
       ...(columns !== undefined && { columns: columns.names }),
+      ...(omit.length > 0 && { omit }),
       ...(schema !== undefined && { schema }),
     })),
     ...(from !== undefined && { from }),

@@ -22,6 +22,7 @@ export interface CopyReadTable {
   readonly where?: readonly RowCondition[]
   /** The columns to sync, see `CopiedTable.columns`. @default all */
   readonly columns?: readonly string[] | undefined
+  readonly omit?: readonly string[] | undefined
   /** The schema digest ({@link CopyTable.digest}) of the client's version of the table. @default none */
   readonly schema?: Uint8Array | undefined
   /** The digests of the rows that the client has. @default none */

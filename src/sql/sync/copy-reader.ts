@@ -347,8 +347,8 @@ const SCHEMA_DIGEST_BYTES = 16
  */
 function describeCopied(
   { connection, foreignKeys }: SqliteSession,
-  { name, where = [], columns: wanted }: CopyReadTable,
-  { acceptsVectors }: CopyRead,
+  { name, where = [], columns: wanted, omit = [] }: CopyReadTable,
+  { acceptsVectors, acceptsClosed }: CopyRead,
 ): CopyTable {
   const listed = connection
     .texts(`PRAGMA main.table_list(${quoteString(name)})`)
@@ -379,7 +379,9 @@ function describeCopied(
     `SELECT sql FROM main.sqlite_schema WHERE tbl_name = ${quoteString(table)} AND type IN ('table', 'index')
       AND sql IS NOT NULL ORDER BY type DESC, rowid`,
   )
-  const unsynced = columns.filter((column) => !isIn([...key, ...(wanted ?? all)])(column))
+  const unwanted = new Set(omit.map(foldCase))
+  const synced = [...key, ...(wanted ?? all).filter((column) => !unwanted.has(foldCase(column)))]
+  const unsynced = columns.filter((column) => !isIn(synced)(column))
   const usable = statements
     .flat()
     .filter((sql, at) => acceptsVectors || at === 0 || !namesIn(sql).has('libsql_vector_idx'))
@@ -387,6 +389,11 @@ function describeCopied(
   const missing = wanted?.find((column) => !isIn(all)(column) || isIn(omitted)(column))
   if (missing !== undefined)
     throw invalidFilter(`${table} has no column ${missing}, or generates it from omitted columns`)
+  // An unknown name is a typo at the first sync. Later it is a dropped column, which the replica does not miss.
+  const [known, left] = [new Set(all.map(foldCase)), new Set(omitted.map(foldCase))]
+  const kept = [...unwanted].find((column) => (known.has(column) ? !left.has(column) : !acceptsClosed))
+  if (kept !== undefined)
+    throw invalidFilter(`\`omit\` needs a column ${kept} in ${table} that is neither a key nor generated`)
   const enforcesForeignKeys =
     foreignKeys && connection.texts(`PRAGMA main.foreign_key_list(${quoteString(table)})`).length > 0
   const form = digestOf([table, sentColumns({ columns, omitted }), key, sql.slice(0, 1)])

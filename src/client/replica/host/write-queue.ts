@@ -36,6 +36,8 @@ export interface ReplicaWrite extends Omit<DeviceWrite, 'after'> {
   readonly outcome?: WriteOutcome
   /** Whether the app has dismissed this rejected write. */
   readonly isDismissed?: boolean
+  /** If the write is a retry, the tags of its earlier attempts. See `write-retry.ts`. */
+  readonly attempts?: readonly string[]
 }
 
 type QueueRecord =
@@ -53,7 +55,8 @@ type QueueRecord =
        */
       readonly caller?: string
     }
-  | { readonly type: 'write'; readonly write: ReplicaWrite }
+  /** `replaces` dismisses a rejected write in the same record, so that a crash leaves exactly one of the two. */
+  | { readonly type: 'write'; readonly write: ReplicaWrite; readonly replaces?: string | undefined }
   | { readonly type: 'sent'; readonly through: number }
   /**
    * Records that all writes up to `through` have an outcome. Only exceptions are listed: any other write was applied,
@@ -164,8 +167,13 @@ export class ReplicaWriteQueue {
     return this.#decided.filter(isListed)
   }
 
+  /** All retained writes. A retry comes after its earlier attempts. */
+  get all(): readonly ReplicaWrite[] {
+    return [...this.#decided, ...this.#waiting]
+  }
+
   find(id: string): ReplicaWrite | undefined {
-    this.#byId ??= new Map([...this.#decided, ...this.#waiting].map((write) => [write.id, write]))
+    this.#byId ??= new Map(this.all.map((write) => [write.id, write]))
     return this.#byId.get(id)
   }
 
@@ -197,20 +205,28 @@ export class ReplicaWriteQueue {
    * Adds a pending write. `stored` rejects if the write cannot be persisted; the caller must then call {@link
    * takeBack}.
    */
-  add(write: Pick<ReplicaWrite, 'id' | 'timeMs' | 'seed' | 'statements' | 'effects'>): {
+  add(
+    write: Pick<ReplicaWrite, 'id' | 'timeMs' | 'seed' | 'statements' | 'effects' | 'attempts'>,
+    replaces?: string,
+  ): {
     readonly write: ReplicaWrite
     readonly stored: Promise<void>
   } {
     this.#doneAfterMs ??= write.timeMs - 1
     const bytes = encodeRecord([write.statements, write.effects]).length
     const queued = { ...write, number: this.#next, bytes }
-    return { write: queued, stored: this.#change({ type: 'write', write: queued }) }
+    return { write: queued, stored: this.#change({ type: 'write', write: queued, replaces }) }
   }
 
-  /** Removes a write that could not be stored. */
-  takeBack(id: string): void {
+  /** Removes a write that could not be stored, and lists the write that it replaced again. */
+  takeBack(id: string, replaced?: ReplicaWrite): void {
     this.#waiting = this.#waiting.filter((write) => write.id !== id)
-    this.#byId?.delete(id)
+    if (replaced !== undefined) {
+      const at = this.#decided.findIndex((write) => write.id === replaced.id)
+      if (at < 0) this.#decided.unshift(replaced)
+      else this.#decided[at] = replaced
+    }
+    this.#byId = undefined
     this.#needsRewrite = true
   }
 
@@ -373,7 +389,8 @@ export class ReplicaWriteQueue {
         this.#forgotten = record.forgotten ?? 0
         return
       case 'write': {
-        const { write } = record
+        const { write, replaces } = record
+        if (replaces !== undefined) this.#apply({ type: 'seen', ids: [replaces] })
         if (this.find(write.id) !== undefined) return // already in the compacted records
         this.#byId?.set(write.id, write)
         if (write.outcome === undefined) this.#waiting.push(write)
