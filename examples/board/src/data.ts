@@ -12,7 +12,7 @@ export type Data = ReturnType<typeof useData>
 export type Task = typeof tasks.$inferInsert
 const client = newClient({ appName: namespace, url: location.origin, getAccessToken })
 const { photo, ...synced } = getTableColumns(tasks) // photos are fetched when shown, and then cached
-const tables = ['teams', 'members', { name: 'tasks', columns: Object.values(synced).map(({ name }) => name) }]
+const tables = ['teams', 'members', { name: 'tasks', omit: [photo.name] }]
 
 export const useLocal = (user: User) => useReplica(client, { tables, owner: user.id })
 export const usePhoto = ({ replica }: Data, key: string) =>
@@ -22,7 +22,7 @@ export function useData(replica: LocalReplica, { id: person, email }: User) {
   const db = drizzle(replica)
   const status = useSyncStatus(replica)
   const [refused, setRefused] = useState<readonly RefusedWrite[]>([])
-  useEffect(() => void replica.refused().then(setRefused, console.error), [replica, status.refused])
+  useEffect(() => void replica.refused().then(setRefused, console.error), [replica, status])
   const member = (team: string, email: string) => and(eq(members.team, team), eq(members.email, email))
   return {
     replica,

@@ -26,6 +26,7 @@ import { type ChannelCallOptions, ChannelCalls, plainError } from './channel-cal
 import { clusterHandlers } from './cluster-relay.ts'
 import type { LiveUpdate } from './host/live-queries.ts'
 import type { HostHandlers, ReplicaIdentity } from './host/replica-host.ts'
+import type { NewWrite } from './host/replica-state.ts'
 import type { WriteOutcome } from './host/write-queue.ts'
 import { type LocalLive, LocalLiveRows } from './local-live.ts'
 import { type FetchFile, replicaFile } from './replica-file.ts'
@@ -109,7 +110,7 @@ export interface LocalReplica extends AsyncDisposable {
     statement: StatementInput,
     parameters?: StatementParameters,
   ): Promise<QueryResult<Row, Values>>
-  /** Subscribes to the result of a query on the local replica. */
+  /** Subscribes to the result of a query on the local replica. Waits for tables that are still loading. */
   live<Row = RowValues>(statement: StatementInput, parameters?: StatementParameters): LocalLive<Row>
   /**
    * Applies statements as one transaction, which is visible locally right away and sent when possible. Resolves once
@@ -130,6 +131,11 @@ export interface LocalReplica extends AsyncDisposable {
   refused(): Promise<readonly RefusedWrite[]>
   /** Removes rejected writes from `refused()`, typically after the user has seen them. */
   dismiss(ids: readonly string[]): Promise<void>
+  /**
+   * Atomically replaces a rejected write with a new write of the same statements. Rejects as `write` does, or with
+   * `WRITE_NOT_RETRYABLE`, for example if its outcome is `unknown` or it depends on a write that is still rejected.
+   */
+  retry(id: string): Promise<LocalWrite>
   /**
    * Withdraws a pending write, whose outcome becomes `refused` with `WRITE_CANCELLED`. Resolves with false, and changes
    * nothing, if the cluster may have received it.
@@ -305,9 +311,17 @@ export class ChannelReplica implements LocalReplica {
     const statements = toStatements(inputs).map((one) => owned(statementOf(one, given)))
     if (statements.length === 0)
       throw new DebrosError('REQUEST_INVALID', 'a write has at least one statement')
+    return await this.#write({ statements })
+  }
+
+  async retry(id: string): Promise<LocalWrite> {
+    return await this.#write({ statements: await this.ask('retryable', id), replaces: id })
+  }
+
+  async #write(write: Omit<NewWrite, 'id'>): Promise<LocalWrite> {
     const id = crypto.randomUUID()
     this.#lifetime.signal.throwIfAborted()
-    const { results, timeMs } = await this.ask('write', { id, statements }).catch((error: unknown) =>
+    const { results, timeMs } = await this.ask('write', { id, ...write }).catch((error: unknown) =>
       error === this.#lifetime.signal.reason ? undecided(error) : Promise.reject(error),
     )
     const ask = (): Promise<WriteOutcome> => {
@@ -318,7 +332,7 @@ export class ChannelReplica implements LocalReplica {
     }
     return {
       id,
-      results: queryResultsOf(results, undefined, statements),
+      results: queryResultsOf(results, undefined, write.statements),
       get outcome() {
         return ask()
       },
@@ -406,7 +420,7 @@ export class ChannelReplica implements LocalReplica {
   /**
    * Resolves when all tables have been downloaded. With a stored replica, also resolves if the missing tables cannot be
    * fetched now. Without one, rejects with `REPLICA_NOT_COMPLETE` after `timeoutMs` without progress, or earlier on a
-   * non-retryable error.
+   * non-retryable error or an unknown table.
    */
   async ready({
     timeoutMs = this.#init.timeoutMs ?? 10_000,
@@ -428,6 +442,8 @@ export class ChannelReplica implements LocalReplica {
         )
         if (isReady && (!isMissing || isOffline || problem?.retryable === false)) return known
         if (problem?.retryable === false) throw new DebrosError(problem.code, problem.message)
+        // An unknown table is retryable, because a migration may create it. A typo is more likely, so do not wait.
+        if (!isReady && problem?.code === 'FEED_FILTER_INVALID') throw noReplica(problem)
         if (progress?.receivedMs === before?.progress?.receivedMs) continue
         clearTimeout(timer)
         timer = setTimeout(() => late.abort(), timeoutMs)
@@ -435,8 +451,7 @@ export class ChannelReplica implements LocalReplica {
     } catch (error) {
       if (error !== late.signal.reason) throw error
       if (known?.isReady) return known
-      const message = `there is no local replica yet: ${known?.problem?.message ?? 'it did not arrive in time'}`
-      throw new DebrosError('REPLICA_NOT_COMPLETE', message, { retryable: true })
+      throw noReplica(known?.problem)
     } finally {
       clearTimeout(timer)
     }
@@ -469,6 +484,11 @@ export class ChannelReplica implements LocalReplica {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close()
   }
+}
+
+function noReplica(problem: ReplicaProblem | undefined): DebrosError {
+  const message = `there is no local replica yet: ${problem?.message ?? 'it did not arrive in time'}`
+  return new DebrosError('REPLICA_NOT_COMPLETE', message, { retryable: true })
 }
 
 /** Validates the parameters and copies blobs, so that the caller may reuse its buffers. */

@@ -35,10 +35,7 @@ export async function openTab(init: ReplicaThreadInit): Promise<ReplicaThread> {
     const message = 'this browser is too old for a local replica, or the page was not served over https'
     throw new DebrosError('REPLICA_UNSUPPORTED', message)
   }
-  // Preload the dialer: the site may be unreachable when it is first needed, and some browsers never retry a failed
-  // import.
-  const connecting = Promise.allSettled([import('../link/dialer.ts'), import('../link/web-peer.ts')])
-  const [url] = await Promise.all([worker ?? codeUrl(), connecting])
+  const url = worker ?? (await codeUrl())
   const opened = Promise.withResolvers<void>()
   const closing = new AbortController()
   const removal = new web.BroadcastChannel(removalName(copy))

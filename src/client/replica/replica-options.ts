@@ -10,11 +10,14 @@ export function tablesOf(tables: readonly (string | CopiedTable)[]): readonly Co
     throw new DebrosError('REQUEST_INVALID', '`tables` is a list of names, or of objects with a `name`')
   }
   for (const table of copied) {
-    const { name, where = [], columns = [] } = table as CopiedTable
-    warnOfUnknown(table, ['name', 'where', 'columns', 'background'], `the table ${name}`)
+    const { name, where = [], columns, omit } = table as CopiedTable
+    warnOfUnknown(table, ['name', 'where', 'columns', 'omit', 'background'], `the table ${name}`)
     checkConditions(where)
-    if (!Array.isArray(columns) || columns.some((column) => typeof column !== 'string'))
-      throw invalidFilter(`the \`columns\` of ${name} must be a list of names`)
+    for (const [option, names = []] of Object.entries({ columns, omit })) {
+      if (!Array.isArray(names) || names.some((column) => typeof column !== 'string'))
+        throw invalidFilter(`the \`${option}\` of ${name} must be a list of names`)
+    }
+    if (columns && omit) throw invalidFilter(`give ${name} either \`columns\` or \`omit\`, not both`)
   }
   return copied
 }

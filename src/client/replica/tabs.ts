@@ -20,7 +20,7 @@ import { type Port, web } from './web.ts'
  * The version of the protocol between tabs and the worker, including messages defined in other files of this directory.
  * Open tabs may be running different releases of the app.
  */
-export const PROTOCOL = 5
+export const PROTOCOL = 6
 
 /** A broadcast to all tabs and workers of a replica. */
 export type BusMessage =

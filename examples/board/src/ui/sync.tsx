@@ -1,5 +1,6 @@
 import type { RefusedWrite } from 'debros/client'
 import { Check, CloudOff, RefreshCw } from 'lucide-react'
+import { useState } from 'react'
 import type { Data } from '../data.ts'
 
 export function Status({ data }: { data: Data }) {
@@ -35,18 +36,30 @@ export function Problems({ data }: { data: Data }) {
         </p>
       )}
       {data.refused.map((write) => (
-        <div className="notice error" role="alert" key={write.id}>
-          <p>
-            <b>{write.outcome.kind === 'refused' ? 'Not saved' : 'May not have been saved'}:</b>{' '}
-            {describe(write)}
-            <small>{write.outcome.message}</small>
-          </p>
-          <button type="button" onClick={() => data.replica.dismiss([write.id])}>
-            Dismiss
-          </button>
-        </div>
+        <Rejected key={write.id} data={data} write={write} />
       ))}
     </>
+  )
+}
+
+function Rejected({ data, write }: { data: Data; write: RefusedWrite }) {
+  const [error, setError] = useState<Error>()
+  const isRejected = write.outcome.kind === 'refused' // otherwise, a retry could apply it twice
+  return (
+    <div className="notice error" role="alert">
+      <p>
+        <b>{isRejected ? 'Not saved' : 'May not have been saved'}:</b> {describe(write)}
+        <small>{(error ?? write.outcome).message}</small>
+      </p>
+      {isRejected && (
+        <button type="button" onClick={() => data.replica.retry(write.id).catch(setError)}>
+          Retry
+        </button>
+      )}
+      <button type="button" onClick={() => data.replica.dismiss([write.id]).catch(setError)}>
+        Dismiss
+      </button>
+    </div>
   )
 }
 

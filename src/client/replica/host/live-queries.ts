@@ -7,7 +7,7 @@ import {
   type RowValues,
   rowListOf,
 } from '../../../api/index.ts'
-import { DebrosError, Waker } from '../../../base/index.ts'
+import { DebrosError, hasErrorCode, Waker } from '../../../base/index.ts'
 import { TABLES_QUESTIONS, tablesRead } from '../../../sql/embedded.ts'
 import type { SqlResult, SqlStatement } from '../../../sql/index.ts'
 import { statement } from './local-tables.ts'
@@ -74,7 +74,8 @@ export class LocalQuery {
         if (this.#seen !== undefined)
           await this.#init.sleep(Math.max(0, this.#nextRunMs - performance.now()), this.#signal)
         this.#isDue = false
-        const list = this.#run()
+        const list = this.#runIfLoaded()
+        if (list === undefined) continue
         const seen = this.#seen
         this.#seen = list
         if (seen === undefined) return { rows: list.rows }
@@ -82,6 +83,17 @@ export class LocalQuery {
         continue
       }
       await this.#waker.next()
+    }
+  }
+
+  /** Undefined while the query's tables are being downloaded. Their arrival touches all queries. */
+  #runIfLoaded(): RowList | undefined {
+    try {
+      return this.#run()
+    } catch (error) {
+      if (hasErrorCode(error, 'REPLICA_NOT_COMPLETE') || hasErrorCode(error, 'REPLICA_DAMAGED'))
+        return undefined
+      throw error
     }
   }
 

@@ -20,6 +20,7 @@ import {
 } from './replica-state.ts'
 import { ReplicaSync } from './replica-sync.ts'
 import type { ReplicaWrite, WriteOutcome } from './write-queue.ts'
+import { retryableWrite } from './write-retry.ts'
 
 interface ReplicaHostInit extends Omit<ReplicaStateInit, 'owner' | 'tables'> {
   /** Sleeps for `ms`, and rejects if the signal aborts. @default uses the system's timers */
@@ -56,6 +57,8 @@ export interface HostHandlers {
   'file/keep'(file: FetchedFile): Promise<void>
   write(write: NewWrite): Promise<WriteResult>
   outcome(write: Pick<ReplicaWrite, 'id' | 'timeMs'>, signal: AbortSignal): Promise<WriteOutcome>
+  /** Stores a write's rejection, and returns its statements for a retry. */
+  retryable(id: string): Promise<readonly SqlStatement[]>
   cancel(id: string, signal: AbortSignal): Promise<boolean>
   synced(nothing: undefined, signal: AbortSignal): Promise<ReplicaStatus>
   tables(tables: readonly CopiedTable[]): void
@@ -138,6 +141,7 @@ export class ReplicaHost {
     if (!areEqual(what.tables, opened.what.tables)) {
       opened.copy.want(what.tables)
       opened.sync.resubscribe()
+      this.#touch('all') // a query may be waiting for a table that is no longer wanted
       this.#notifyWatchers()
     }
     opened.what = what
@@ -229,6 +233,11 @@ export class ReplicaHost {
       },
       write: (write) => this.#write(write),
       outcome: (write, signal) => this.#waitFor(signal, () => this.#parts.copy.queue.outcomeOf(write)),
+      retryable: async (id) => {
+        this.#lifetime.signal.throwIfAborted()
+        await this.#parts.copy.save()
+        return retryableWrite(this.#parts.copy.queue, id).statements
+      },
       cancel: (id, signal) => this.#cancel(id, signal),
       synced: (_, signal) => this.#synced(signal),
       tables: (tables) => {

@@ -48,6 +48,7 @@ import {
   ReplicaWriteQueue,
   type WriteOutcome,
 } from './write-queue.ts'
+import { attemptsOf, checkRetry, notRetryable, retryableWrite } from './write-retry.ts'
 
 /** How long the cluster retains an idle sync client's row. */
 const DEVICE_MS = DEVICE_DAYS_MAX * 24 * 60 * 60_000
@@ -82,6 +83,8 @@ interface Copied {
 export interface NewWrite {
   readonly id: string
   readonly statements: readonly SqlStatement[]
+  /** The id of the rejected write that this one retries. */
+  readonly replaces?: string
 }
 
 const NOTHING_DECIDED: DeviceState = { last: 0, mark: '', refused: [] }
@@ -293,8 +296,12 @@ export class ReplicaState {
     }
   }
 
-  /** If SQLite reports a missing table that the replica should have, throws an error that explains why it is missing. */
+  /** If SQLite reports a missing table or column that the replica should have, throws an error that explains why. */
   #checkTable({ message, details }: SqlFailure): void {
+    // A table keeps its earlier columns until it has been downloaded again. The message is from device-writes.c.
+    const column = /^(.*) is not synced, /s.exec(message.toLowerCase())?.[1]
+    if (this.#missing.some((table) => column?.startsWith(`${table.toLowerCase()}.`)))
+      throw notComplete(`the values of ${column}`)
     if (details?.reason !== 'no-such-table') return
     // The table name is only available in the error message.
     const name = /: (?:main\.)?(.*)/s.exec(message.toLowerCase())?.[1]
@@ -331,7 +338,7 @@ export class ReplicaState {
    * is rolled back. A retried call with the same id does nothing. If a statement fails, throws `SQL_FAILED` and changes
    * nothing.
    */
-  write({ id, statements }: NewWrite): {
+  write({ id, statements, replaces }: NewWrite): {
     /** The queued write. Undefined for local-only tables, whose writes are never sent. */
     readonly write?: ReplicaWrite
     readonly results: readonly SqlResult[]
@@ -340,9 +347,12 @@ export class ReplicaState {
     const known = this.queue.find(id)
     if (known !== undefined) return { write: known, results: [], stored: this.queue.save() }
     if (!this.isComplete) throw notComplete()
-    if (this.#local.isLocal(statements, this.#confirmed.tables.schema))
+    const original = replaces === undefined ? undefined : retryableWrite(this.queue, replaces)
+    if (this.#local.isLocal(statements, this.#confirmed.tables.schema)) {
+      if (original) throw notRetryable('its tables are no longer synced')
       return this.#writeLocally({ id, statements })
-    this.queue.checkRoom()
+    }
+    if (!original) this.queue.checkRoom() // a retry takes its original's room
     const timeMs = this.#now
     const seed = this.queue.seedFor(timeMs, this.#randomSeed())
     const pending = { statements, timeMs, seed }
@@ -354,9 +364,16 @@ export class ReplicaState {
       this.#checkTable(failed)
       throw sqlFailed(failed)
     }
+    try {
+      if (original) checkRetry(this.queue, original, effects)
+    } catch (error) {
+      this.#view.invalidate()
+      throw error
+    }
     for (const name of touchedBy(statements)) this.#pendingNames?.add(name)
-    const { write, stored } = this.queue.add({ id, ...pending, effects })
-    return { write, results, stored: this.#keep(id, stored) }
+    const attempts = original && { attempts: attemptsOf(original) }
+    const { write, stored } = this.queue.add({ id, ...pending, effects, ...attempts }, replaces)
+    return { write, results, stored: this.#keep(id, stored, original) }
   }
 
   #writeLocally({ id, statements }: NewWrite): ReturnType<ReplicaState['write']> {
@@ -377,11 +394,11 @@ export class ReplicaState {
     return { results, stored }
   }
 
-  async #keep(id: string, stored: Promise<void>): Promise<void> {
+  async #keep(id: string, stored: Promise<void>, replaced: ReplicaWrite | undefined): Promise<void> {
     try {
       await stored
     } catch (error) {
-      this.queue.takeBack(id)
+      this.queue.takeBack(id, replaced)
       this.#view.invalidate()
       throw error
     }
@@ -689,6 +706,6 @@ export function touchedBy(statements: readonly SqlStatement[]): Set<string> {
 }
 
 function notComplete(tables = 'the tables'): DebrosError {
-  const message = `${tables} have not arrived on this device yet; connect it once`
+  const message = `${tables} have not arrived on this device yet; wait for \`synced()\`, which needs a connection`
   return new DebrosError('REPLICA_NOT_COMPLETE', message, { retryable: true })
 }

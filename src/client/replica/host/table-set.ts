@@ -61,7 +61,6 @@ export function named<Table extends { readonly name: string }>(
 
 function includes(tables: Tables, table: CopiedTable): boolean {
   const found = named(tables, table.name)
-  return (
-    found !== undefined && areEqual([found.where ?? [], found.columns], [table.where ?? [], table.columns])
-  )
+  const partOf = ({ where = [], columns, omit = [] }: CopiedTable): object => [where, columns, omit]
+  return found !== undefined && areEqual(partOf(found), partOf(table))
 }

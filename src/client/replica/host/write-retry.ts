@@ -1,0 +1,67 @@
+/**
+ * Decides whether a rejected write may be retried. A retry is a new write with the same statements, so the cluster only
+ * compares it with its own local run. These checks compare it with the original, which is what the user saw.
+ */
+import { DebrosError } from '../../../base/index.ts'
+import { tagOf } from '../../../sql/embedded.ts'
+import type { WriteEffects } from '../../../sql/index.ts'
+import { areEqual } from './record-file.ts'
+import type { ReplicaWrite, ReplicaWriteQueue } from './write-queue.ts'
+
+/** How many earlier attempts a retry remembers, so that the writes which depend on one of them can find it. */
+const ATTEMPTS_MAX = 100
+
+/** The rejected write with this id. Throws `WRITE_NOT_RETRYABLE` if it must not run again. */
+export function retryableWrite(queue: ReplicaWriteQueue, id: string): ReplicaWrite {
+  const write = queue.refused.find((one) => one.id === id)
+  if (write === undefined) throw notRetryable('it is not rejected, or was already retried or dismissed')
+  if (write.outcome?.kind === 'unknown')
+    throw notRetryable('it may have been applied. Check the current rows')
+  if (write.statements.length === 0) throw notRetryable('this device no longer has its statements')
+  // Otherwise a crash would make the original pending again, beside its retry.
+  if (write.number > queue.known) throw notRetryable('its rejection is not stored yet. Try again')
+  const needed = new Set(segmentsOf(write.effects).flatMap(({ needs = [] }) => needs))
+  const attempts = new Map<string, { readonly first: ReplicaWrite; readonly last: ReplicaWrite }>()
+  for (const last of queue.all) {
+    for (const tag of attemptsOf(last).filter((one) => needed.has(one)))
+      attempts.set(tag, { first: attempts.get(tag)?.first ?? last, last })
+  }
+  for (const { first, last } of attempts.values()) {
+    if (last.outcome !== undefined && last.outcome.kind !== 'done')
+      throw notRetryable(
+        'it needs a row of an earlier write that is not saved. Retry that one first, or redo both',
+      )
+    if (!areEqual(keysOf(first), keysOf(last)))
+      throw notRetryable(
+        'it needs a row that got another key when it was retried. Write it again with that key',
+      )
+  }
+  return write
+}
+
+/** Throws `WRITE_NOT_RETRYABLE` if the retry, whose local run had these effects, would lose the user's work. */
+export function checkRetry(queue: ReplicaWriteQueue, original: ReplicaWrite, effects: WriteEffects): void {
+  const now = segmentsOf(effects)
+  for (const [i, { count, keys, sum, probe }] of segmentsOf(original.effects).entries()) {
+    const isDelete = keys === undefined && sum === undefined && probe !== undefined
+    if (count && !now[i]?.count && !isDelete)
+      throw notRetryable('it no longer changes any rows. Check the current rows, and write again')
+  }
+}
+
+/** The tags of a write's attempts, ending with its own. */
+export function attemptsOf({ attempts = [], seed }: ReplicaWrite): readonly string[] {
+  return [...attempts.slice(0, ATTEMPTS_MAX), tagOf(seed)]
+}
+
+function segmentsOf(effects: WriteEffects | undefined): NonNullable<WriteEffects['segments']>[number] {
+  return effects?.segments?.flat() ?? []
+}
+
+function keysOf({ effects }: ReplicaWrite): readonly unknown[] {
+  return segmentsOf(effects).map(({ keys, sum }) => keys ?? sum)
+}
+
+export function notRetryable(reason: string): DebrosError {
+  return new DebrosError('WRITE_NOT_RETRYABLE', `cannot retry the write: ${reason}`)
+}
