@@ -30,6 +30,7 @@ import type { ChangeKeeping, TransactionChanges } from '../session/change-keepin
 import type { Connection } from '../sqlite/connection.ts'
 import type { ExecutionGuard } from '../sqlite/execution-guard.ts'
 import type { Statement } from '../sqlite/statement.ts'
+import { recordingColumns } from '../sync/column-history.ts'
 import type { BoundScope } from '../sync/device-scope.ts'
 import type { Texts } from '../text/analysis-cache.ts'
 import type { SqlSegment, SqlText } from '../text/sql-filter.ts'
@@ -288,7 +289,8 @@ export class StatementRunner {
   }
 
   #runOnce(place: Place, parameters: Parameters): Outcome {
-    return this.#isRecorded ? this.#runRecorded(place, parameters) : this.#runSeeded(place, parameters)
+    const isRecorded = this.#isRecorded || place.segment.reshapes
+    return isRecorded ? this.#runRecorded(place, parameters) : this.#runSeeded(place, parameters)
   }
 
   #runUnderRules(place: Place, parameters: Parameters): Outcome {
@@ -322,10 +324,14 @@ export class StatementRunner {
   }
 
   #runRecorded(place: Place, parameters: Parameters): Outcome {
-    const { changes, transactionChanges } = this.#init
+    const { changes, mode, transactionChanges } = this.#init
     const run = (): Outcome => this.#runSeeded(place, parameters)
-    const runRecorded = (): Outcome =>
+    const runCaptured = (): Outcome =>
       changes === undefined ? run() : this.#record(changes, place.segment, run)
+    const runRecorded = (): Outcome =>
+      mode === 'query'
+        ? runCaptured()
+        : recordingColumns(this.#connection, place.segment, this.#init, runCaptured)
     return transactionChanges?.around(place.segment, runRecorded) ?? runRecorded()
   }
 

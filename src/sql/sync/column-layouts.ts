@@ -2,7 +2,7 @@
  * Prevents an offline write's values from landing in the wrong columns after a migration. Each write records the
  * columns that its tables had on the client. SQLite's columns have no stable ids, so swapping two names is
  * indistinguishable from reordering the columns, and both count as conflicts. Replicas run this check when they apply a
- * log entry, so its results must not change within a feature level.
+ * log entry, so its results must not change within a feature level. For later writes, see `column-conflicts.ts`.
  */
 import { foldCase, type SqlStatement, type SqlWord, wordsOf } from '../portable/index.ts'
 
@@ -36,7 +36,7 @@ export function layoutConflict(
 }
 
 /** Returns the column names that may now refer to a different column, or to none. */
-function movedColumns(before: readonly string[], now: readonly string[]): ReadonlySet<string> {
+export function movedColumns(before: readonly string[], now: readonly string[]): ReadonlySet<string> {
   const [old, present] = [new Set(before), new Set(now)]
   const [wasKept, isKept] = [before.filter((name) => present.has(name)), now.filter((name) => old.has(name))]
   const reordered = new Set(wasKept.filter((name, i) => name !== isKept[i]))
@@ -57,7 +57,7 @@ interface ColumnUse {
   readonly byPosition: ReadonlySet<string>
 }
 
-function useIn(words: readonly SqlWord[]): ColumnUse {
+export function useIn(words: readonly SqlWord[]): ColumnUse {
   const token = (i: number): string => words[i]?.word || words[i]?.symbol || ''
   const byPosition = new Set<string>()
   let expandsAll = false
@@ -75,7 +75,7 @@ function useIn(words: readonly SqlWord[]): ColumnUse {
 }
 
 /** Strips RETURNING clauses, which do not affect what is stored. */
-function withoutReturning(words: readonly SqlWord[]): readonly SqlWord[] {
+export function withoutReturning(words: readonly SqlWord[]): readonly SqlWord[] {
   let isInside = false
   return words.filter(({ word, symbol }) => {
     isInside = word === 'returning' || (isInside && symbol !== ';')
