@@ -356,8 +356,8 @@ export class ChannelReplica implements LocalReplica {
   }
 
   async refused(): Promise<readonly RefusedWrite[]> {
-    const refused = await this.ask('refused', undefined)
-    return refused.map(({ id, statements, timeMs, outcome }) => {
+    const rejected = await this.ask('rejected', undefined)
+    return rejected.map(({ id, statements, timeMs, outcome }) => {
       return { id, statements, timeMs, outcome: withSqlCode(outcome as RefusedWrite['outcome']) } // a listed write is never `done`
     })
   }

@@ -5,11 +5,11 @@ import { checkConditions, invalidFilter } from '../../sql/portable/index.ts'
 
 export function tablesOf(tables: readonly (string | CopiedTable)[]): readonly CopiedTable[] {
   const isList = Array.isArray(tables) && tables.length > 0
-  const copied = isList ? tables.map((table) => (typeof table === 'string' ? { name: table } : table)) : []
-  if (!isList || copied.some((table) => typeof table?.name !== 'string')) {
+  const synced = isList ? tables.map((table) => (typeof table === 'string' ? { name: table } : table)) : []
+  if (!isList || synced.some((table) => typeof table?.name !== 'string')) {
     throw new DebrosError('REQUEST_INVALID', '`tables` is a list of names, or of objects with a `name`')
   }
-  for (const table of copied) {
+  for (const table of synced) {
     const { name, where = [], columns, omit } = table as CopiedTable
     warnOfUnknown(table, ['name', 'where', 'columns', 'omit', 'background'], `the table ${name}`)
     checkConditions(where)
@@ -19,7 +19,7 @@ export function tablesOf(tables: readonly (string | CopiedTable)[]): readonly Co
     }
     if (columns && omit) throw invalidFilter(`give ${name} either \`columns\` or \`omit\`, not both`)
   }
-  return copied
+  return synced
 }
 
 /** Warns about unknown options. Does not throw, because applications that already pass them must keep working. */

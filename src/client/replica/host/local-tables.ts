@@ -19,7 +19,7 @@ const ROWS_PER_STATEMENT = 32
 /** The most parameters per statement, with a margin below SQLite's limit of 32,766. */
 const PARAMETERS_MAX = 30_000
 
-interface CopiedTable {
+interface LocalTable {
   readonly name: string
   readonly key: readonly string[]
   readonly columns: readonly string[]
@@ -35,7 +35,7 @@ interface CopiedTable {
 export class LocalTables {
   readonly schema: readonly CopiedSchema[]
   readonly #database: LocalDatabase
-  readonly #tables: ReadonlyMap<string, CopiedTable>
+  readonly #tables: ReadonlyMap<string, LocalTable>
 
   /** `schema` describes tables that already exist in the database. */
   constructor(database: LocalDatabase, schema: readonly CopiedSchema[]) {
@@ -75,7 +75,7 @@ export class LocalTables {
     return selectAll(this.#database, statement(query, [table])).map(([name]) => String(name))
   }
 
-  #describe({ name, key, omitted = [] }: CopiedSchema): CopiedTable {
+  #describe({ name, key, omitted = [] }: CopiedSchema): LocalTable {
     const stored = selectAll(
       this.#database,
       statement('SELECT name FROM pragma_table_xinfo(?) WHERE hidden = 0 ORDER BY cid', [name]),
@@ -99,7 +99,7 @@ export class LocalTables {
     }
   }
 
-  #table(name: string): CopiedTable {
+  #table(name: string): LocalTable {
     const table = this.#tables.get(name.toLowerCase())
     if (table === undefined) throw differs(`it sent rows of ${name}, which is not synced`)
     return table

@@ -63,7 +63,7 @@ export interface HostHandlers {
   synced(nothing: undefined, signal: AbortSignal): Promise<ReplicaStatus>
   tables(tables: readonly CopiedTable[]): void
   waiting: ReplicaState['waiting']
-  refused(): readonly ReplicaWrite[]
+  rejected(): readonly ReplicaWrite[]
   seen(ids: readonly string[]): Promise<void>
   /** Long poll: resolves when the status differs from `known`. */
   status(known: ReplicaStatus | undefined, signal: AbortSignal): Promise<ReplicaStatus>
@@ -76,7 +76,7 @@ export interface HostHandlers {
 
 interface Opened {
   what: ReplicaIdentity
-  readonly copy: ReplicaState
+  readonly state: ReplicaState
   readonly sync: ReplicaSync
 }
 
@@ -119,27 +119,27 @@ export class ReplicaHost {
       return
     }
     this.#lifetime.signal.throwIfAborted()
-    const copy = new ReplicaState({
+    const state = new ReplicaState({
       ...this.#init,
       ...what,
       onDamaged: () => this.#opened?.sync.resubscribe(),
     })
     const sync = new ReplicaSync({
-      copy,
+      state,
       cluster: this.#cluster,
       sleep: this.#sleep,
       onUpdate: (touched) => this.#onUpdate(touched),
       onStatus: () => this.#notifyWatchers(),
       ...(this.#init.random && { random: this.#init.random }),
     })
-    this.#opened = { what, copy, sync }
+    this.#opened = { what, state, sync }
     sync.start()
   }
 
   #change(what: ReplicaIdentity): void {
     const opened = this.#parts
     if (!areEqual(what.tables, opened.what.tables)) {
-      opened.copy.want(what.tables)
+      opened.state.want(what.tables)
       opened.sync.resubscribe()
       this.#touch('all') // a query may be waiting for a table that is no longer wanted
       this.#notifyWatchers()
@@ -165,7 +165,7 @@ export class ReplicaHost {
   /** Stores everything, and releases the files. Idempotent. */
   async close(): Promise<void> {
     this.#closing ??= this.#close(threadEnded(), async () => {
-      await this.#opened?.copy.save()
+      await this.#opened?.state.save()
     })
     await this.#closing
   }
@@ -197,13 +197,13 @@ export class ReplicaHost {
 
   /** Creates the call handlers for one tab. */
   #handlers(closed: AbortSignal): CallHandlers {
-    let refusal: unknown = new DebrosError('REPLICA_CLOSED', 'this tab has not opened the local replica')
+    let openError: unknown = new DebrosError('REPLICA_CLOSED', 'this tab has not opened the local replica')
     const open = (what: ReplicaIdentity): void => {
       try {
         this.#open(what)
-        refusal = undefined
+        openError = undefined
       } catch (error) {
-        refusal = error
+        openError = error
         throw error
       }
     }
@@ -211,7 +211,7 @@ export class ReplicaHost {
       ([method, handle]) => [
         method,
         (argument: never, signal: AbortSignal) => {
-          if (refusal !== undefined) throw refusal
+          if (openError !== undefined) throw openError
           return handle(argument, signal)
         },
       ],
@@ -223,20 +223,20 @@ export class ReplicaHost {
     const queries = new Map<number, { readonly query: LocalQuery; readonly end: AbortController }>()
     let lastQuery = 0
     return {
-      read: (statements) => this.#parts.copy.read(statements),
-      bind: (binding) => this.#parts.copy.bind(binding),
-      file: (ref) => this.#parts.copy.file(ref),
+      read: (statements) => this.#parts.state.read(statements),
+      bind: (binding) => this.#parts.state.bind(binding),
+      file: (ref) => this.#parts.state.file(ref),
       'file/keep': async (file) => {
         this.#lifetime.signal.throwIfAborted()
-        this.#parts.copy.keepFile(file)
-        await this.#parts.copy.save().catch(() => this.#onUpdate(new Set())) // schedules a retry, which reports errors
+        this.#parts.state.keepFile(file)
+        await this.#parts.state.save().catch(() => this.#onUpdate(new Set())) // schedules a retry, which reports errors
       },
       write: (write) => this.#write(write),
-      outcome: (write, signal) => this.#waitFor(signal, () => this.#parts.copy.queue.outcomeOf(write)),
+      outcome: (write, signal) => this.#waitFor(signal, () => this.#parts.state.queue.outcomeOf(write)),
       retryable: async (id) => {
         this.#lifetime.signal.throwIfAborted()
-        await this.#parts.copy.save()
-        return retryableWrite(this.#parts.copy.queue, id).statements
+        await this.#parts.state.save()
+        return retryableWrite(this.#parts.state.queue, id).statements
       },
       cancel: (id, signal) => this.#cancel(id, signal),
       synced: (_, signal) => this.#synced(signal),
@@ -244,10 +244,10 @@ export class ReplicaHost {
         const { revision = 0, ...what } = this.#parts.what
         this.#change({ first: what.tables, ...what, tables, revision: revision + 1 })
       },
-      waiting: () => this.#parts.copy.waiting(),
-      refused: () => this.#parts.copy.queue.refused,
+      waiting: () => this.#parts.state.waiting(),
+      rejected: () => this.#parts.state.queue.refused,
       seen: async (ids) => {
-        await this.#parts.copy.queue.seen(ids)
+        await this.#parts.state.queue.seen(ids)
         this.#notifyWatchers()
       },
       status: (known, signal) => this.#nextStatus(known, signal),
@@ -256,8 +256,12 @@ export class ReplicaHost {
       'live/open': (statement) => {
         const end = new AbortController()
         const signal = AbortSignal.any([end.signal, closed, this.#lifetime.signal])
-        const { copy } = this.#parts
-        const query = new LocalQuery(statement, { read: (all) => copy.read(all), sleep: this.#sleep }, signal)
+        const { state } = this.#parts
+        const query = new LocalQuery(
+          statement,
+          { read: (all) => state.read(all), sleep: this.#sleep },
+          signal,
+        )
         this.#queries.add(query)
         signal.addEventListener('abort', () => this.#queries.delete(query), { once: true })
         queries.set(++lastQuery, { query, end })
@@ -278,7 +282,7 @@ export class ReplicaHost {
   async #write(write: NewWrite): Promise<WriteResult> {
     checkSqlSize(write.statements)
     for (const { sql } of write.statements) checkText(sql, this.#texts)
-    const { write: added, results, stored } = this.#parts.copy.write(write)
+    const { write: added, results, stored } = this.#parts.state.write(write)
     this.#touch(touchedBy(write.statements))
     this.#notifyWatchers()
     try {
@@ -292,29 +296,29 @@ export class ReplicaHost {
   }
 
   async #cancel(id: string, signal: AbortSignal): Promise<boolean> {
-    const { copy, sync } = this.#parts
+    const { state, sync } = this.#parts
     const isCancelled = await this.#waitFor(signal, () => {
-      const write = copy.queue.find(id)
+      const write = state.queue.find(id)
       if (write === undefined) return false
       const { number, outcome } = write
       if (outcome !== undefined) return outcome.kind === 'refused' && outcome.code === CANCELLED.code
       // A write cannot be cancelled once sent. If the send is still in flight, wait for it: should it fail without
       // effect, the write can be cancelled after all.
-      if (number <= copy.queue.sentThrough) return sync.isSending ? undefined : false
-      this.#touch(copy.refuse(number, CANCELLED))
+      if (number <= state.queue.sentThrough) return sync.isSending ? undefined : false
+      this.#touch(state.reject(number, CANCELLED))
       return true
     })
-    await copy.queue.save().finally(() => this.#notifyWatchers())
+    await state.queue.save().finally(() => this.#notifyWatchers())
     return isCancelled
   }
 
   async #synced(signal: AbortSignal): Promise<ReplicaStatus> {
-    const { copy, sync } = this.#parts
-    const ids = new Set(copy.queue.waiting.map(({ id }) => id))
+    const { state, sync } = this.#parts
+    const ids = new Set(state.queue.waiting.map(({ id }) => id))
     const isCurrent = sync.refresh()
     const earlier = sync.problem
     const end = await this.#waitFor(signal, () => {
-      if (isCurrent() && !copy.queue.waiting.some(({ id }) => ids.has(id))) return this.#status
+      if (isCurrent() && !state.queue.waiting.some(({ id }) => ids.has(id))) return this.#status
       const { problem } = sync
       return problem !== earlier && problem instanceof DebrosError && !problem.retryable ? problem : undefined
     })
@@ -328,19 +332,19 @@ export class ReplicaHost {
       const status = this.#status
       return JSON.stringify(status) === text ? undefined : status
     })
-    await this.#parts.copy.saveNew()
+    await this.#parts.state.saveNew()
     return next
   }
 
   get #status(): ReplicaStatus {
-    const { queue, isComplete, syncedMs } = this.#parts.copy
+    const { queue, isComplete, syncedMs } = this.#parts.state
     const problem = this.#saveProblem ?? this.#parts.sync.problem
     return {
       isReady: isComplete,
       isConnected: this.#parts.sync.isLive,
       waiting: queue.waiting.length,
       refused: queue.refused.length,
-      ...this.#parts.copy.status,
+      ...this.#parts.state.status,
       ...(syncedMs > 0 && { syncedMs }),
       ...(problem !== undefined && { problem: plainError(problem) }),
     }
@@ -372,7 +376,7 @@ export class ReplicaHost {
   #onUpdate(touched: Touched): void {
     this.#touch(touched)
     this.#notifyWatchers()
-    if (this.#parts.copy.isChanged) this.#saving ??= this.#saveSoon()
+    if (this.#parts.state.isChanged) this.#saving ??= this.#saveSoon()
   }
 
   #touch(tables: Touched): void {
@@ -387,7 +391,7 @@ export class ReplicaHost {
     const { signal } = this.#lifetime
     try {
       await this.#sleep(SAVE_MS, signal)
-      await this.#parts.copy.save()
+      await this.#parts.state.save()
       this.#saveProblem = undefined
     } catch (error) {
       if (signal.aborted) return
@@ -396,7 +400,7 @@ export class ReplicaHost {
       await this.#sleep(SAVE_AGAIN_MS, signal).catch(() => {})
     } finally {
       this.#saving = undefined
-      if (this.#parts.copy.isChanged && !signal.aborted) this.#saving = this.#saveSoon()
+      if (this.#parts.state.isChanged && !signal.aborted) this.#saving = this.#saveSoon()
     }
   }
 }

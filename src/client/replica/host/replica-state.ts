@@ -75,7 +75,7 @@ export interface ReplicaStateInit {
 export type Touched = ReadonlySet<string> | 'all'
 
 /** A database with the description of its tables. */
-interface Copied {
+interface Branch {
   readonly database: LocalDatabase
   readonly tables: LocalTables
 }
@@ -94,12 +94,12 @@ export class ReplicaState {
   readonly #store: ReplicaStore
   readonly #local: LocalSchema
   readonly queue: ReplicaWriteQueue
-  #confirmed: Copied
+  #confirmed: Branch
   #cursor: Cursor | undefined
   #cursorMs = 0
   #device = NOTHING_DECIDED
   /** A database branch that collects incoming rows while the replica catches up, until the catch-up is complete. */
-  #staged: Copied | undefined
+  #staged: Branch | undefined
   /** Lower-case names of the staged tables that are being downloaded from scratch. */
   readonly #filling = new Set<string>()
   /** Whether the subscription has yet to reach the cluster's present state. */
@@ -138,7 +138,7 @@ export class ReplicaState {
     this.#subscribed = this.#tables.loaded
     this.want(init.tables)
     const restored = stored && this.#restored(stored)
-    this.#confirmed = restored ?? copied(this.#store.create())
+    this.#confirmed = restored ?? branchOf(this.#store.create())
     if (stored === undefined) return
     const { cursor, cursorMs, device, deviceId = this.queue.device, caller, closed = [] } = stored.state
     if (restored !== undefined) {
@@ -183,7 +183,7 @@ export class ReplicaState {
   }
 
   /** Restores the confirmed state from storage. Returns undefined if the stored database is corrupt. */
-  #restored({ database, state }: StoredReplica): Copied | undefined {
+  #restored({ database, state }: StoredReplica): Branch | undefined {
     try {
       if (database === undefined) return undefined
       // Drop synced tables that the app now declares local-only, so that writes to them are not sent.
@@ -274,8 +274,8 @@ export class ReplicaState {
       QUEUE_LIMITS.waitingBytesMax,
     )
     const hasRoom = this.#init.storage.files.pages.hasRoom?.(needed) !== false
-    for (const copy of [this.#confirmed, this.#staged])
-      if (copy) filesIn(copy)[hasRoom ? 'put' : 'forget'](files)
+    for (const branch of [this.#confirmed, this.#staged])
+      if (branch) filesIn(branch)[hasRoom ? 'put' : 'forget'](files)
     this.#isChanged = true
   }
 
@@ -322,7 +322,7 @@ export class ReplicaState {
       if (!this.#store.isDamaged) throw error
     }
     this.#store.startOver()
-    this.#confirmed = copied(this.#store.create())
+    this.#confirmed = branchOf(this.#store.create())
     this.#staged = undefined
     this.#side = undefined
     this.#view.invalidate({ isLost: true })
@@ -449,7 +449,7 @@ export class ReplicaState {
     return { ...request, from: from.slice(0, from.indexOf(SCOPE_MARK)), cursors }
   }
 
-  #requestFor(wanted: readonly CopiedTable[], { tables: { schema } }: Copied): CopyRequest {
+  #requestFor(wanted: readonly CopiedTable[], { tables: { schema } }: Branch): CopyRequest {
     const tables = wanted.map((table) => {
       const known = named(schema, table.name)
       return { ...table, ...(known && { schema: known.digest }) }
@@ -461,13 +461,13 @@ export class ReplicaState {
 
   /** A request with digests, so that the cluster sends only the rows that differ. */
   #digestRequest(wanted: readonly CopiedTable[]): CopyRequest {
-    const copy = this.#staged ?? this.#confirmed
-    const present = copy.tables.schema.filter(({ name }) => named(wanted, name))
-    const tables = this.#checked(() => copy.tables.digests(present, this.#init.createHash)).map((table) => {
+    const branch = this.#staged ?? this.#confirmed
+    const present = branch.tables.schema.filter(({ name }) => named(wanted, name))
+    const tables = this.#checked(() => branch.tables.digests(present, this.#init.createHash)).map((table) => {
       const isPrefix = !this.isComplete || this.#filling.has(table.name.toLowerCase())
       return isPrefix ? table : { ...table, rows: 0 }
     })
-    return { ...this.#requestFor(wanted, copy), ...(tables.length > 0 && { have: { tables } }) }
+    return { ...this.#requestFor(wanted, branch), ...(tables.length > 0 && { have: { tables } }) }
   }
 
   /**
@@ -543,8 +543,8 @@ export class ReplicaState {
     this.#staged = { database, tables: change(tables) }
   }
 
-  #staging(): Copied {
-    this.#staged ??= copied(this.#confirmed.database.branch(), this.#confirmed.tables.schema)
+  #staging(): Branch {
+    this.#staged ??= branchOf(this.#confirmed.database.branch(), this.#confirmed.tables.schema)
     return this.#staged
   }
 
@@ -636,7 +636,7 @@ export class ReplicaState {
   }
 
   /** Rejects a pending write that the cluster has not applied. */
-  refuse(number: number, outcome: WriteOutcome): Touched {
+  reject(number: number, outcome: WriteOutcome): Touched {
     this.#view.invalidate()
     this.queue.refuse(number, outcome)
     return 'all'
@@ -692,11 +692,11 @@ export class ReplicaState {
 
 const NOTHING: Touched = new Set<string>()
 
-function copied(database: LocalDatabase, schema: readonly CopiedSchema[] = []): Copied {
+function branchOf(database: LocalDatabase, schema: readonly CopiedSchema[] = []): Branch {
   return { database, tables: new LocalTables(database, schema) }
 }
 
-function filesIn({ database, tables }: Copied): FileCache {
+function filesIn({ database, tables }: Branch): FileCache {
   return new FileCache(database, tables.schema)
 }
 

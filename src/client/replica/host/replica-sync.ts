@@ -17,7 +17,7 @@ import type { ReplicaState, Touched } from './replica-state.ts'
 import { REGISTRATION, type ReplicaWrite } from './write-queue.ts'
 
 interface ReplicaSyncInit {
-  readonly copy: ReplicaState
+  readonly state: ReplicaState
   readonly cluster: ClusterSide
   readonly onUpdate: (touched: Touched) => void
   readonly onStatus: () => void
@@ -85,7 +85,7 @@ export class ReplicaSync {
 
   /** Why the replica is not live, or why writes do not get through. */
   get problem(): Error | undefined {
-    const isDue = this.#isLive && this.#init.copy.queue.waiting.length > 0
+    const isDue = this.#isLive && this.#init.state.queue.waiting.length > 0
     return this.#problem ?? this.#sideProblem ?? (isDue ? this.#sendProblem : undefined)
   }
 
@@ -129,7 +129,7 @@ export class ReplicaSync {
   }
 
   async #subscribe(): Promise<void> {
-    const { copy, onStatus } = this.#init
+    const { state, onStatus } = this.#init
     const backoff = new Backoff({ ...BACKOFF, random: this.#init.random })
     let how: Parameters<ReplicaState['request']>[0] = {}
     while (!this.#lifetime.signal.aborted) {
@@ -137,19 +137,19 @@ export class ReplicaSync {
       this.#rounds.current++
       let next: typeof how = {}
       let isExpected = false
-      const rows = copy.status.progress?.rows ?? 0
+      const rows = state.status.progress?.rows ?? 0
       try {
-        const isReset = await this.#subscribeOnce(copy.request(how))
+        const isReset = await this.#subscribeOnce(state.request(how))
         if (isReset) next = { isCompared: true }
         isExpected = isReset && how.isCompared !== true
       } catch (error) {
         if (hasErrorCode(error, 'REPLICA_DIFFERS'))
           next = how.isCompared ? { isNew: true } : { isCompared: true }
-        else if ((copy.status.progress?.rows ?? 0) > rows) backoff.reset() // the download made progress
+        else if ((state.status.progress?.rows ?? 0) > rows) backoff.reset() // the download made progress
         if (hasErrorCode(error, 'DEVICE_TAKEN')) this.#renew(error)
         if (!this.#subscription.signal.aborted) this.#problem = toError(error)
       }
-      if (this.#isLive && copy.hasAllTables) backoff.reset()
+      if (this.#isLive && state.hasAllTables) backoff.reset()
       this.#isLive &&= this.#subscription.signal.reason === REFRESH
       how = next
       onStatus()
@@ -194,11 +194,11 @@ export class ReplicaSync {
   }
 
   async #loadSideOnce(signal: AbortSignal): Promise<void> {
-    const { copy, cluster, onStatus } = this.#init
-    const request = copy.sideRequest()
+    const { state, cluster, onStatus } = this.#init
+    const request = state.sideRequest()
     for await (const event of request === undefined ? [] : cluster.follow(request, { signal })) {
       if (signal.aborted || event.type === 'reset' || event.type === 'changes') break
-      copy.receiveSide(event)
+      state.receiveSide(event)
       this.#sideProblem = undefined
       if (event.type === 'live') break
       onStatus()
@@ -207,24 +207,24 @@ export class ReplicaSync {
   }
 
   async #follow(request: CopyRequest, signal: AbortSignal, fail: (error: unknown) => void): Promise<boolean> {
-    const { copy, cluster, onUpdate } = this.#init
+    const { state, cluster, onUpdate } = this.#init
     let isLoading = false
-    const { device } = copy.queue
+    const { device } = state.queue
     const rounds = this.#rounds
     for await (const event of cluster.follow(request, { signal })) {
       if (signal.aborted) return false
-      if (event.type === 'reset' || copy.isBlocked(event)) return true
-      const touched = copy.receive(event)
+      if (event.type === 'reset' || state.isBlocked(event)) return true
+      const touched = state.receive(event)
       this.#problem = undefined
-      if (copy.queue.device !== device) this.resubscribe()
+      if (state.queue.device !== device) this.resubscribe()
       else if (event.type === 'live') {
         if (!this.#isLive) this.retryNow() // pending writes need not wait out their backoff
         this.#isLive = true
         // Take the number of the last applied or rejected write from the `live` event, which is accurate even after a
         // restore. Replayed `changes` events carry outdated numbers.
-        this.#decidedThrough = copy.device.last
+        this.#decidedThrough = state.device.last
         if (touched === 'all') this.#reloads++
-        if (copy.hasAllTables) {
+        if (state.hasAllTables) {
           rounds.caughtUp = rounds.current
           if (rounds.wanted > rounds.current) this.#subscription.abort(REFRESH)
         } else if (!isLoading) {
@@ -240,9 +240,9 @@ export class ReplicaSync {
   }
 
   async #send(): Promise<void> {
-    const { copy, onStatus, onUpdate } = this.#init
+    const { state, onStatus, onUpdate } = this.#init
     const { signal } = this.#lifetime
-    const { queue } = copy
+    const { queue } = state
     const backoff = new Backoff({ ...BACKOFF, random: this.#init.random })
     /** After the cluster rejects a batch, its writes are resent one at a time. This counts how many are left. */
     let alone = 0
@@ -278,7 +278,7 @@ export class ReplicaSync {
         else if (isUnapplied(error) && !error.retryable && isWriteError(error.code) && last > REGISTRATION) {
           const { code, message, details } = error
           const codes = sqlCodesFor(code, message, details)
-          if (batch.length === 1) onUpdate(copy.refuse(last, { kind: 'refused', code, message, ...codes }))
+          if (batch.length === 1) onUpdate(state.reject(last, { kind: 'refused', code, message, ...codes }))
           else alone = batch.length
           continue
         }
@@ -291,16 +291,16 @@ export class ReplicaSync {
   }
 
   async #write(writes: readonly DeviceWrite[], last: number): Promise<void> {
-    const { copy, cluster, onStatus } = this.#init
-    const { device, known, sentThrough } = copy.queue
+    const { state, cluster, onStatus } = this.#init
+    const { device, known, sentThrough } = state.queue
     this.#isSending = true
     try {
-      await copy.queue.sending(last)
+      await state.queue.sending(last)
       await cluster.write({ device, known, writes }, { signal: this.#lifetime.signal })
       this.#sendProblem = undefined
     } catch (error) {
-      const isUnsent = isUnapplied(error) && copy.queue.device === device && sentThrough < last
-      if (isUnsent) copy.queue.notSent(sentThrough)
+      const isUnsent = isUnapplied(error) && state.queue.device === device && sentThrough < last
+      if (isUnsent) state.queue.notSent(sentThrough)
       throw error
     } finally {
       this.#isSending = false
@@ -310,12 +310,12 @@ export class ReplicaSync {
 
   /** The next writes to send. An unregistered sync client sends only its registration. */
   #batch(writesMax: number): readonly DeviceWrite[] {
-    const { copy } = this.#init
-    const { waiting, sentThrough } = copy.queue
+    const { state } = this.#init
+    const { waiting, sentThrough } = state.queue
     // If any ordinary write has been sent, this client must be registered, because writes wait until the registration
     // is confirmed.
     const registered = sentThrough > REGISTRATION ? REGISTRATION : 0
-    let before = Math.max(copy.device.last, this.#decidedThrough, registered)
+    let before = Math.max(state.device.last, this.#decidedThrough, registered)
     const due = waiting.filter(({ number }) => number > before)
     if (due.length === 0) return []
     if (before < REGISTRATION) {
@@ -333,8 +333,8 @@ export class ReplicaSync {
   }
 
   #renew(error: unknown): void {
-    const { copy, onUpdate } = this.#init
-    onUpdate(copy.renew(errorMessage(error), { mayBeRestored: hasErrorCode(error, 'DEVICE_UNKNOWN') }))
+    const { state, onUpdate } = this.#init
+    onUpdate(state.renew(errorMessage(error), { mayBeRestored: hasErrorCode(error, 'DEVICE_UNKNOWN') }))
     this.resubscribe()
   }
 
