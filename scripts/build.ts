@@ -9,7 +9,17 @@
  */
 import { spawnSync } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
-import { cpSync, existsSync, readdirSync, renameSync, rmSync, statSync, utimesSync } from 'node:fs'
+import {
+  cpSync,
+  existsSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { writeBuildInfo } from './build-info.ts'
@@ -62,6 +72,8 @@ async function make(name: string): Promise<boolean> {
     if (error !== undefined) throw error
     if (status !== 0) return false
     cpSync(join(root, 'src/sql/builds'), join(unfinished, 'sql/builds'), { recursive: true })
+    const manifest = readFileSync(join(root, 'src/package.json'), 'utf8')
+    writeFileSync(join(unfinished, 'package.json'), manifest.replaceAll('.ts"', '.js"'))
     await bundlePrograms(unfinished)
     importNodeLate(unfinished)
     documentOptions(unfinished)

@@ -11,6 +11,7 @@ import { fileURLToPath } from 'node:url'
 
 const sourceDir = fileURLToPath(new URL('../proto', import.meta.url))
 const dist = fileURLToPath(new URL('../dist', import.meta.url))
+const RUNTIME = 'runtime.ts'
 const outputDir = fileURLToPath(new URL('../src/wire/generated', import.meta.url))
 
 /**
@@ -76,7 +77,7 @@ function withOwnRuntime(code: string): string {
     throw new Error(`our writer has no ${method}; 64-bit integers take [jstype = JS_NUMBER] or are sint64`)
   }
   const replaced = code
-    .replace('import { decodeMessage, encodeMessage, ', 'import { ')
+    .replace(/import \{ decodeMessage, encodeMessage, (.*) from .*/, `import { $1 from './${RUNTIME}'`)
     .replace("import { alloc as uint8ArrayAlloc } from 'uint8arrays/alloc'\n", '')
     .replaceAll('uint8ArrayAlloc(0)', 'NO_BYTES')
     .replace('import type { Codec, DecodeOptions }', 'import type { Codec }')
@@ -88,12 +89,37 @@ function withOwnRuntime(code: string): string {
   return `${imports.join('\n')}\n${replaced}`
 }
 
-/** The SQL threads run from the sources with nothing but Node's type stripping, which has no namespaces or enums. */
+/**
+ * Bundlers cannot drop an unused namespace. And the SQL threads run from the sources with nothing but Node's type
+ * stripping, which has no namespaces or enums.
+ */
 function withoutNamespaces(code: string): string {
-  return code.replaceAll(/^export namespace (\w+) \{\n([\s\S]*?)\n\}$/gm, (_, name: string, body: string) => {
-    const locals = body.replaceAll(/^ {2}export /gm, '  ')
-    return `export const ${name} = (() => {\n${locals}\n  return { codec, encode, decode }\n})()`
+  return code.replaceAll(
+    /^export namespace (\w+) \{\n([\s\S]*?)\n\}$/gm,
+    (whole, name: string, body: string) => {
+      if (code.includes(`export enum ${name} `)) return whole
+      const locals = body.replaceAll(/^ {2}export /gm, '  ')
+      return `export const ${name} = /* @__PURE__ */ (() => {\n${locals}\n  return { codec, encode, decode }\n})()`
+    },
+  )
+}
+
+/**
+ * The part of `protons-runtime` that the codecs use. Given the package, bundlers would keep its writer and twenty text
+ * encodings, which are 8 KB in every page.
+ */
+async function runtimeCode(): Promise<string> {
+  const { build } = await import('rolldown')
+  const entry = "export { enumeration, MaxLengthError, message, reader } from 'protons-runtime'"
+  const input = fileURLToPath(import.meta.url)
+  const { output } = await build({
+    input,
+    plugins: [{ name: 'entry', load: (id) => (id === input ? entry : undefined) }],
+    platform: 'browser',
+    treeshake: { moduleSideEffects: false },
+    write: false,
   })
+  return `// @ts-nocheck\n// Extracted from protons-runtime by scripts/generate-proto.ts; see licenses.txt.\n${output[0].code}`
 }
 
 /** Writes the codecs unless they are up to date. */
@@ -123,8 +149,10 @@ export async function generateCodecs(): Promise<void> {
 async function hashSources(): Promise<string> {
   const hash = createHash('sha256')
   const sources = (await protoFiles()).map((name) => join(sourceDir, name))
-  const compiler = fileURLToPath(new URL('../node_modules/protons/package.json', import.meta.url))
-  for (const path of [...sources, fileURLToPath(import.meta.url), compiler]) {
+  const packages = ['protons', 'protons-runtime'].map((name) =>
+    fileURLToPath(new URL(`../node_modules/${name}/package.json`, import.meta.url)),
+  )
+  for (const path of [...sources, fileURLToPath(import.meta.url), ...packages]) {
     hash.update(`${basename(path)}\0`).update(await readFile(path))
   }
   return hash.digest('hex')
@@ -139,16 +167,14 @@ async function protoFiles(): Promise<string[]> {
 /** Returns the names of the files it wrote. */
 async function compile(directory: string): Promise<string[]> {
   const { generate } = await import('protons')
-  const names: string[] = []
+  await writeFile(join(directory, RUNTIME), await runtimeCode())
+  const names = [RUNTIME]
   for (const source of await protoFiles()) {
     await generate(join(sourceDir, source), { output: directory, strict: true, path: [sourceDir] })
     const name = codecOf(source)
     const code = await readFile(join(directory, name), 'utf8')
     const ours = withOwnRuntime(withoutStreams(withoutCopies(withCheapChoices(anyList(anyBuffer(code))))))
-    await writeFile(
-      join(directory, name),
-      header(source) + (source === 'steps.proto' ? withoutNamespaces(ours) : ours),
-    )
+    await writeFile(join(directory, name), header(source) + withoutNamespaces(ours))
     names.push(name)
   }
   return names

@@ -20,6 +20,7 @@ export async function writeReplicaWorker(build: string): Promise<void> {
   const code = await buildReplicaWorker()
   writeFileSync(join(build, 'replica-worker.js'), code)
   writeFileSync(join(build, 'client/replica/worker-code.js'), workerCode(code))
+  writeFileSync(join(build, 'client/replica/worker/sqlite-text.js'), sqliteText()) // for replicas in Node
 }
 
 /** The module that takes the place of `src/client/replica/worker-code.ts`. */
@@ -43,8 +44,10 @@ function nodeForPages(): Plugin {
 }
 
 /** SQLite as a text. Compressed, because a server may not do it, and no browser could do it better. */
+function sqliteText(): string {
+  return `export default ${JSON.stringify(gzipSync(readFileSync(SQLITE), { level: 9 }).toString('base64'))}`
+}
+
 function sqlite(): Plugin {
-  const handler = (): string =>
-    `export default ${JSON.stringify(gzipSync(readFileSync(SQLITE), { level: 9 }).toString('base64'))}`
-  return { name: 'sqlite', load: { filter: { id: /worker\/sqlite-text\.ts$/ }, handler } }
+  return { name: 'sqlite', load: { filter: { id: /worker\/sqlite-text\.ts$/ }, handler: sqliteText } }
 }

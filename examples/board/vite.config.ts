@@ -23,7 +23,11 @@ const browser: UserConfig = {
     VitePWA({
       registerType: 'autoUpdate',
       manifest: { name: 'Board', theme_color: '#17162b', icons: [{ src: 'icon.svg', sizes: 'any' }] },
-      workbox: { navigateFallbackAllowlist: [/^\/(\?|$)/], maximumFileSizeToCacheInBytes: 5_000_000 },
+      workbox: {
+        navigateFallbackAllowlist: [/^\/(\?|$)/],
+        maximumFileSizeToCacheInBytes: 5_000_000,
+        globIgnores: ['**/{web-peer,peer-dialer}-*.js'], // libp2p, which a client with `url` never loads
+      },
     }),
   ],
   build: { outDir: 'dist/public', chunkSizeWarningLimit: 3_000 }, // one chunk contains SQLite

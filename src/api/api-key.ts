@@ -34,7 +34,11 @@ export interface PresentedKey {
 export async function makeApiKey(namespace: string): Promise<NewKey> {
   const id = `ak_${randomText(ID_LENGTH)}`
   const secret = randomText(SECRET_LENGTH)
-  const hash = new Uint8Array(await crypto.subtle.digest('SHA-256', new TextEncoder().encode(secret)))
+  const bytes = new TextEncoder().encode(secret)
+  // Browsers have no `crypto.subtle` without HTTPS.
+  const hash = crypto.subtle
+    ? new Uint8Array(await crypto.subtle.digest('SHA-256', bytes))
+    : (await import('@noble/hashes/sha2.js')).sha256(bytes)
   return { id, text: `${id}_${secret}:${namespace}`, hash }
 }
 

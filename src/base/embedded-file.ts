@@ -1,6 +1,6 @@
 /** Whether this is the single executable (scripts/binary.ts), rather than Node running the program from files. */
 export function isSingleExecutable(): boolean {
-  return process.getBuiltinModule('node:sea').isSea()
+  return process.getBuiltinModule('node:sea')?.isSea() === true // Bun and Deno lack the module
 }
 
 /**

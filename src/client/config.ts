@@ -1,4 +1,5 @@
 /** How a client finds and authenticates to the cluster. */
+import { platform } from '#platform'
 import { checkNamespace, DebrosError, tcpMultiaddr } from '../base/index.ts'
 import { visitedNamespace } from '../sql/portable/index.ts'
 import { ClientHello } from '../wire/index.ts'
@@ -194,7 +195,7 @@ const LOCAL_PAGE_PEERS: readonly string[] = Object.freeze(
  * RQLITE_NODES; otherwise nodes on this machine.
  */
 export function defaultBootstrapPeers(): readonly string[] {
-  if (isBrowser()) return LOCAL_PAGE_PEERS
+  if (platform.createTcpPeer === undefined) return LOCAL_PAGE_PEERS
   const peers = givenPeers()
   if (peers.length > 0) return peers
   const derived = listOf(environment().RQLITE_NODES).flatMap((url) => peerOf(url) ?? [])
@@ -242,14 +243,6 @@ function givenPeers(): readonly string[] {
 
 function listOf(text = ''): readonly string[] {
   return text.split(',').flatMap((item) => item.trim() || [])
-}
-
-/**
- * Whether this code runs in a browser. It checks for Node's version, not just for `process`, which bundlers may
- * polyfill.
- */
-export function isBrowser(): boolean {
-  return globalThis.process?.versions?.node === undefined
 }
 
 /** The environment variables, or an empty object in browsers. */

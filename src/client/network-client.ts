@@ -1,5 +1,6 @@
 /** The client library: SQL, keys and values, and the state of the cluster, over one connection to any node. */
 
+import { platform } from '#platform'
 import type {
   AppService,
   BatchService,
@@ -29,12 +30,14 @@ import {
   greetingOf,
   hasCredential,
   hostedConfig,
+  isUrl,
   loginGreetingOf,
   personOf,
   type ResolvedClientConfig,
   resolveClientConfig,
 } from './config.ts'
 import { ClusterLink } from './link/cluster-link.ts'
+import { createDialer } from './link/dialer.ts'
 import { TokenSource } from './link/token-source.ts'
 import type { KnownCaller } from './replica/bound-cluster.ts'
 import type { LocalReplica } from './replica/local-replica.ts'
@@ -285,7 +288,7 @@ class StreamClient implements NetworkClient {
       connectMsMin: this.#connectMsMin,
       onStatus: this.#onStatus,
       ready: () => tokens?.ready(),
-      openDialer: async () => await (await import('./link/dialer.ts')).createDialer(),
+      openDialer: createDialer,
     })
   }
 
@@ -325,8 +328,10 @@ class StreamClient implements NetworkClient {
     const checkLogin = this.#loginGuard()
     // Refetch the token, because the app may be reopening the replica for a different user.
     this.#tokens?.doubt()
-    const { openReplica, ownerOf, openPlatformThread } = await import('./replica/open-replica.ts')
-    const { appName, namespace, timeoutMs } = this.#config
+    const { appName, namespace, timeoutMs, bootstrapPeers } = this.#config
+    const preloaded = bootstrapPeers.every(isUrl) ? undefined : platform.preloadPeer?.()
+    const { openReplica, ownerOf } = await import('./replica/open-replica.ts')
+    await preloaded
     checkLogin()
     const init = {
       cluster: new RemoteCopies({ ...this.#context, backsOff: true }),
@@ -344,7 +349,7 @@ class StreamClient implements NetworkClient {
       program: [appName, namespace],
       owner: ownerOf(this.#credential),
       timeoutMs,
-      openThread: openPlatformThread,
+      openThread: platform.openReplicaThread,
     }
     return await openReplica(init, options)
   }

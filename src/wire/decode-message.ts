@@ -4,8 +4,9 @@
  *
  * Remove this once `protons-runtime` has fast paths for strings and small integers.
  */
-import { type Codec, type DecodeOptions as Options, type Reader, reader } from 'protons-runtime'
+import type { Codec, DecodeOptions as Options, Reader } from 'protons-runtime'
 import type { Uint8ArrayList } from 'uint8arraylist'
+import { reader } from './generated/runtime.ts'
 
 /** Strips `readonly` from arrays, because the runtime's type for limits only supports mutable ones. */
 type Mutable<T> = T extends Uint8Array
@@ -53,18 +54,6 @@ class QuickReader extends RuntimeReader {
   }
 }
 
-/** False if the runtime's reader has changed incompatibly, in which case the fast paths are skipped. */
-const isCompatible = canRead()
-
-function canRead(): boolean {
-  try {
-    const probe = new QuickReader(Uint8Array.of(2, 0x61, 0x62, 2, 0xc3, 0xa4, 3, 0x80, 1))
-    return [probe.string(), probe.string(), probe.sint64(), probe.sint64()].join() === 'ab,ä,-2,64'
-  } catch {
-    return false
-  }
-}
-
 function shortAscii(bytes: Uint8Array, from: number, to: number): string | undefined {
   let text = ''
   for (let at = from; at < to; at++) {
@@ -88,5 +77,5 @@ export function decodeMessage<T>(
   options?: DecodeOptions<T>,
 ): T {
   const whole = bytes instanceof Uint8Array ? bytes : bytes.subarray()
-  return codec.decode(isCompatible ? new QuickReader(whole) : reader(whole), undefined, options as Options<T>)
+  return codec.decode(new QuickReader(whole), undefined, options as Options<T>)
 }

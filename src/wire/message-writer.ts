@@ -5,11 +5,9 @@
  * Remove this once the writer of `protons-runtime` writes into one buffer.
  */
 
-import { type Codec, encodeMessage as encodeByRuntime, enumeration, type Writer } from 'protons-runtime'
+import type { Codec, Writer } from 'protons-runtime'
 import { allocUnsafe } from 'uint8arrays/alloc'
-import { concat } from 'uint8arrays/concat'
 import { varintBytes } from '../base/index.ts'
-import { framePrefix } from './framing.ts'
 
 const SCRATCH_BYTES = 4 * 1024
 /** A scratch buffer that grows beyond this size is not reused. */
@@ -173,39 +171,17 @@ class MessageWriter {
 
 const writer = new MessageWriter()
 
-/**
- * Whether `MessageWriter` works with the installed `protons-runtime`. A later version may call other methods for enums,
- * in which case the runtime's own writer is used.
- */
-const isKnown = canWrite()
-
-function canWrite(): boolean {
-  try {
-    writer.begin()
-    enumeration<string | number>({ 5: 'five', five: 5 }).encode('five', writer as unknown as Writer)
-    return writer.finish().join() === '5'
-  } catch {
-    return false
-  }
-}
-
 /** Encodes messages one after the other, each preceded by its length as a varint. */
 export function encodeFrames<T>(
   messages: readonly Partial<T>[],
   codec: Pick<Codec<T>, 'encode'>,
 ): Uint8Array {
-  if (!isKnown) return concat(messages.flatMap((message) => framed(encodeByRuntime(message, codec))))
   writer.begin()
   for (const message of messages) codec.encode(message, writer as unknown as Writer)
   return writer.finish()
 }
 
-function framed(message: Uint8Array): readonly Uint8Array[] {
-  return [framePrefix(message.length), message]
-}
-
 export function encodeMessage<T>(message: Partial<T>, codec: Pick<Codec<T>, 'encode'>): Uint8Array {
-  if (!isKnown) return encodeByRuntime(message, codec)
   writer.begin()
   codec.encode(message, writer as unknown as Writer, { lengthDelimited: false })
   return writer.finish()

@@ -1,7 +1,7 @@
 /** The transport of the HTTP clients: `fetch` with credentials. Runs in browsers as well. */
 
+import { platform } from '#platform'
 import { AttemptFailure, hasErrorCode, toError } from '../../base/index.ts'
-import { loadProxy } from '../node-proxy.ts'
 
 export interface ClientCredentials {
   readonly username: string
@@ -29,7 +29,8 @@ export interface ConnectionInit {
   readonly fetch?: Fetch
 }
 
-const defaultFetch: Fetch = async (url, init) => await ((await loadProxy())?.proxiedFetch ?? fetch)(url, init)
+const defaultFetch: Fetch = async (url, init) =>
+  await ((await platform.loadProxy?.())?.proxiedFetch ?? fetch)(url, init)
 
 /** A `fetch` that adds the credentials. */
 export function connectionOf({ credentials, fetch: send = defaultFetch }: ConnectionInit): Fetch {

@@ -127,8 +127,7 @@ export class ClusterLink {
   #newNode(address: string): NodeLink {
     const caller = new RpcCaller({
       open: async (frames, signal) => {
-        // Retry a failed import of the dialer: the network may be back.
-        this.#dialer = this.#dialer?.catch(() => this.#init.openDialer()) ?? this.#init.openDialer()
+        this.#dialer ??= this.#init.openDialer()
         return await (await this.#dialer).open(address, frames, signal)
       },
       greeting: () => ({ method: GREETING, request: this.#init.greeting() }),

@@ -1,14 +1,8 @@
-/** Opens connections to nodes. Imported when the first one is needed. */
-
-import type { Connection, PeerId, Stream } from '@libp2p/interface'
-import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import { DebrosError, errorMessage } from '../../base/index.ts'
+/** Opens connections to gateways and to nodes. Only the latter need libp2p, which is imported on first use. */
 import { FrameStream, type FrameStreamInit } from '../../wire/rpc/index.ts'
-import { isBrowser, isUrl } from '../config.ts'
-import { loadProxy } from '../node-proxy.ts'
+import { isUrl } from '../config.ts'
+import { insecure } from './address-errors.ts'
 import { dialGateway } from './gateway-socket.ts'
-
-const PROTOCOL = '/debros/client/1.0.0'
 
 export interface Dialer {
   /**
@@ -19,109 +13,20 @@ export interface Dialer {
   stop(): Promise<void>
 }
 
-export interface DialedConnection extends Pick<Connection, 'abort'> {
-  readonly remotePeer: PeerId
-  newStream(protocol: string, options: { readonly signal: AbortSignal }): Promise<Stream>
-  close(): Promise<void>
-}
-
-/** This process as a libp2p peer, with one transport. */
-export interface DialingPeer {
-  dial(place: Multiaddr, signal: AbortSignal): Promise<DialedConnection>
-  stop(): Promise<void>
-}
-
-/**
- * A libp2p peer factory for each transport. Each is imported only when an address needs it, so that browsers never load
- * the TCP transport.
- */
-const PEERS = {
-  tcp: async () => await (await import('./tcp-peer.ts')).createTcpPeer(),
-  ws: async () => await (await import('./web-peer.ts')).createWebPeer(),
-}
-
 export async function createDialer(): Promise<Dialer> {
-  const peers = new Map<keyof typeof PEERS, Promise<DialingPeer>>()
-  const peerFor = (address: string, place: Multiaddr): Promise<DialingPeer> => {
-    const kind = place.getComponents().some(({ name }) => /^wss?$/.test(name)) ? 'ws' : 'tcp'
-    if (kind === 'tcp' && isBrowser()) throw undialable(address)
-    const peer = peers.get(kind)?.catch(PEERS[kind]) ?? PEERS[kind]() // retries a failed import
-    peers.set(kind, peer)
-    return peer
-  }
+  const load = async (): Promise<Dialer> => (await import('./peer-dialer.ts')).createPeerDialer()
+  let peers: Promise<Dialer> | undefined
   return {
     async open(address, init, signal) {
-      if (isUrl(address)) {
-        const stream = await dialGateway(address, signal).catch((error: Error) => {
-          throw error.name === 'SecurityError' ? insecure(address) : error
-        })
-        return new FrameStream({ stream, allows: () => true }, init)
+      if (!isUrl(address)) {
+        peers = peers?.catch(load) ?? load() // retries a failed import: the network may be back
+        return await (await peers).open(address, init, signal)
       }
-      const { place, peerId } = parse(address)
-      await checkProxy(address, place)
-      const peer = await peerFor(address, place)
-      const connection = await peer.dial(place, signal).catch((error: unknown) => {
-        const name = error instanceof Error ? error.name : undefined
-        if (name === 'NoValidAddressesError' || name === 'InvalidMultiaddrError') throw undialable(address)
-        if (name === 'SecurityError') throw insecure(address)
-        // A failed WebSocket yields an event rather than an Error, and the event gives no reason.
-        if (name === undefined) throw new Error('the WebSocket did not open; for a gateway, use url instead')
-        throw error
+      const stream = await dialGateway(address, signal).catch((error: Error) => {
+        throw error.name === 'SecurityError' ? insecure(address) : error
       })
-      try {
-        checkPeer(connection, { address, peerId })
-        const stream = await connection.newStream(PROTOCOL, { signal })
-        stream.addEventListener('close', () => void connection.close().catch(() => {}))
-        return new FrameStream({ stream, allows: () => true }, init)
-      } catch (error) {
-        connection.abort(new Error('no stream for calls'))
-        throw error
-      }
+      return new FrameStream({ stream, allows: () => true }, init)
     },
-    async stop() {
-      await Promise.allSettled([...peers.values()].map(async (peer) => await (await peer).stop()))
-    },
+    stop: async () => await (await peers?.catch(() => undefined))?.stop(),
   }
-}
-
-function parse(address: string): { readonly place: Multiaddr; readonly peerId: string | undefined } {
-  try {
-    const whole = multiaddr(address)
-    const peerId = whole.getComponents().find(({ name }) => name === 'p2p')?.value
-    return { place: peerId === undefined ? whole : whole.decapsulate('/p2p'), peerId }
-  } catch (error) {
-    throw noAddress(address, error)
-  }
-}
-
-/** libp2p's WebSockets and its lookup of /dnsaddr would bypass the proxy. */
-async function checkProxy(address: string, place: Multiaddr): Promise<void> {
-  const [host, ...rest] = place.getComponents()
-  const isProxied = (await loadProxy())?.environmentProxy()?.takes(host?.value ?? '')
-  if (isProxied && (host?.name === 'dnsaddr' || rest.some(({ name }) => name !== 'tcp')))
-    throw noAddress(address, new Error("through a SOCKS5 proxy, use a TCP address or a gateway's url"))
-}
-
-function undialable(address: string): DebrosError {
-  const how = isBrowser() ? 'browsers connect to addresses that end with /ws' : 'clients connect over TCP'
-  return noAddress(address, new Error(how))
-}
-
-function insecure(address: string): DebrosError {
-  return noAddress(address, new Error('from a secure page, browsers connect only to /tls/ws or https://'))
-}
-
-function noAddress(address: string, cause: unknown): DebrosError {
-  const message = `${JSON.stringify(address)} is not the address of a node: ${errorMessage(cause)}`
-  return new DebrosError('CLIENT_CONFIG_INVALID', message, { cause })
-}
-
-/** Verifies the node's peer id against the address, before the client presents its credential. */
-function checkPeer(
-  { remotePeer }: DialedConnection,
-  { address, peerId }: { readonly address: string; readonly peerId: string | undefined },
-): void {
-  if (peerId === undefined || remotePeer.toString() === peerId) return
-  const message = `the node at ${address} is another one: its peer id is ${remotePeer.toString()}`
-  throw new DebrosError('PEER_ID_WRONG', message)
 }

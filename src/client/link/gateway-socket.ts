@@ -1,31 +1,12 @@
 /** Connects to a gateway's `/v1/client`. Frames travel in a plain WebSocket, so it is TLS that encrypts them. */
 
-import { ByteStream } from '../../wire/rpc/index.ts'
-import { isBrowser } from '../config.ts'
-import { loadProxy } from '../node-proxy.ts'
+import { platform } from '#platform'
+import { SocketStream } from './socket-stream.ts'
 
-const UNSENT_BYTES_MAX = 256 * 1024
-/** How often to poll the send buffer, because WebSockets have no drain event. */
-const DRAIN_POLL_MS = 10
-
-export async function dialGateway(base: string, signal: AbortSignal): Promise<ByteStream> {
+export async function dialGateway(base: string, signal: AbortSignal): Promise<SocketStream> {
   const url = `${base}/v1/client`
-  const socket = await newSocket(url.replace(/^http/, 'ws'), signal)
-  socket.binaryType = 'arraybuffer'
-  const hasRoom = (): boolean => {
-    if (socket.bufferedAmount < UNSENT_BYTES_MAX) return true
-    if (socket.readyState === socket.OPEN) setTimeout(() => hasRoom() && stream.onMuxerDrain(), DRAIN_POLL_MS)
-    return false
-  }
-  const stream = new ByteStream({
-    write: (bytes) => {
-      socket.send(bytes as Uint8Array<ArrayBuffer>)
-      return hasRoom()
-    },
-    close: () => socket.close(),
-  })
-  socket.onmessage = ({ data }) => stream.onData(new Uint8Array(data))
-  socket.onclose = ({ reason }) => stream.onTransportClosed(new Error(reason || 'the WebSocket was closed'))
+  const socket = await platform.newSocket(url.replace(/^http/, 'ws'), signal)
+  const stream = new SocketStream(socket)
   await new Promise((resolve, reject) => {
     socket.onopen = resolve
     socket.onerror = reject
@@ -42,23 +23,13 @@ export async function dialGateway(base: string, signal: AbortSignal): Promise<By
   return stream
 }
 
-async function newSocket(url: string, signal: AbortSignal): Promise<WebSocket> {
-  if (isBrowser()) return new WebSocket(url)
-  // Use the `ws` package, because Node's built-in WebSocket would keep an idle process alive.
-  const socket = new (await import('ws')).WebSocket(url, {
-    agent: (await loadProxy())?.agentFor(url, signal),
-  })
-  socket.once('upgrade', (response) => response.socket.unref())
-  return socket as unknown as WebSocket // it implements the standard's interface
-}
-
 /**
  * Finds out why a WebSocket handshake failed. Browsers hide the reason, but an HTTP request to the same URL usually
  * reveals it.
  */
 async function diagnose(url: string, signal: AbortSignal): Promise<string> {
   // Use POST, because browsers always send the Origin header with it, but not with GET.
-  const send = (await loadProxy())?.proxiedFetch ?? fetch
+  const send = (await platform.loadProxy?.())?.proxiedFetch ?? fetch
   const response = await send(url, { method: 'POST', signal, redirect: 'manual' }).catch(() => undefined)
   if (response === undefined)
     return 'the connection failed; check the URL, its certificate, and gateway.allowed_origins'

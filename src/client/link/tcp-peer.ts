@@ -4,13 +4,13 @@ import { yamux } from '@chainsafe/libp2p-yamux'
 import type { ConnectionEncrypter, Transport } from '@libp2p/interface'
 import { type TCPComponents, tcp } from '@libp2p/tcp'
 import { createLibp2p } from 'libp2p'
+import { platform } from '#platform'
 import { CONNECTING } from '../../base/index.ts'
 import { encryption } from '../../wire/rpc/index.ts'
-import { loadProxy } from '../node-proxy.ts'
-import type { DialingPeer } from './dialer.ts'
+import type { DialingPeer } from './peer-dialer.ts'
 
 export async function createTcpPeer(): Promise<DialingPeer> {
-  const socks = await loadProxy()
+  const socks = await platform.loadProxy?.()
   const proxy = socks?.environmentProxy()
   const newTransport = (components: TCPComponents): Transport => {
     const transport = tcp({ dialOpts: { ...CONNECTING, noDelay: true } })(components)

@@ -16,7 +16,7 @@ import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { webSockets } from '@libp2p/websockets'
 import { toError } from '../../base/index.ts'
 import { encryption, NO_LOGS } from '../../wire/rpc/index.ts'
-import type { DialedConnection, DialingPeer } from './dialer.ts'
+import type { DialedConnection, DialingPeer } from './peer-dialer.ts'
 
 export async function createWebPeer(): Promise<DialingPeer> {
   const privateKey = await generateKeyPair('Ed25519')

@@ -3,7 +3,7 @@ import { sha256 } from '@noble/hashes/sha2.js'
 import { bytesToHex } from '@noble/hashes/utils.js'
 import type { CopiedTable, FileService } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
-import { type ClientCredential, isBrowser, jwtClaimsOf } from '../config.ts'
+import { type ClientCredential, jwtClaimsOf } from '../config.ts'
 import { type BoundClusterInit, bindCluster, offline } from './bound-cluster.ts'
 import type { Channel } from './channel.ts'
 import { ChannelReplica, type LocalReplica, type ReplicaInit, type ReplicaStatus } from './local-replica.ts'
@@ -171,19 +171,4 @@ export function ownerOf({ apiKey, accessToken, credentials }: ClientCredential):
   if (apiKey !== undefined) return `key ${hashOf(apiKey)}`
   const { iss = '', sub } = (accessToken !== undefined && jwtClaimsOf(accessToken)) || {}
   return typeof sub === 'string' && sub !== '' ? `subject ${JSON.stringify([iss, sub])}` : undefined
-}
-
-/**
- * The module that hosts a replica in Node. Its path is in a variable so that browser bundlers do not follow the import.
- * The magic comments in `import()` silence their warnings.
- */
-const FOR_NODE: string = './host/node-thread.ts'
-
-/** In browsers, the replica is in a worker that all tabs share. In Node, it is in this thread. */
-export async function openPlatformThread(init: ReplicaThreadInit): Promise<ReplicaThread> {
-  if (isBrowser()) return await (await import('./open-tab.ts')).openTab(init)
-  const { openNodeThread } = (await import(
-    /* webpackIgnore: true */ /* @vite-ignore */ FOR_NODE
-  )) as typeof import('./host/node-thread.ts')
-  return await openNodeThread(init)
 }

@@ -6,7 +6,7 @@
  * A ticket's revision is its fencing token. Tickets are served in revision order, so each holder's token is larger than
  * those of all earlier holders.
  */
-import { DebrosError, hasErrorCode } from '../../base/index.ts'
+import { DebrosError, hasErrorCode, randomRequestId } from '../../base/index.ts'
 import { type NetworkEntry, StreamStorage } from './network-storage.ts'
 import type { NetworkCallOptions, ServiceContext } from './service-call.ts'
 
@@ -106,7 +106,7 @@ export class StreamLocks implements NetworkLocks {
     const deadlineMs = performance.now() + waitMs
     for (;;) {
       const ticket = new Ticket(
-        { storage, keeper, name, key: `${prefix}${crypto.randomUUID()}`, ttlMs },
+        { storage, keeper, name, key: `${prefix}${randomRequestId()}`, ttlMs },
         this.#tickets,
       )
       try {

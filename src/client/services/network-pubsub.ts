@@ -20,7 +20,7 @@ import {
   topicMemberFromWire,
   topicMessageFromWire,
 } from '../../api/index.ts'
-import { DebrosError, toError } from '../../base/index.ts'
+import { DebrosError, randomRequestId, toError } from '../../base/index.ts'
 import {
   ClientHistory,
   ClientHistoryPage,
@@ -324,7 +324,7 @@ class StreamSubscription
   protected nextCall(): { readonly method: string; readonly request: Uint8Array } {
     const { member, presence = false } = this.#options
     this.#isResumed = this.#id !== ''
-    this.#id = crypto.randomUUID()
+    this.#id = randomRequestId()
     const request = ClientSubscribe.encode({
       topic: this.topic,
       presence,

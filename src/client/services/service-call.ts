@@ -1,7 +1,7 @@
 /** Shared by the client's services: the link to the cluster, per-call options, and value conversions. */
 
 import type { ReadLevel } from '../../api/index.ts'
-import { checkNamespace, DebrosError, type Events, withChosenId } from '../../base/index.ts'
+import { checkNamespace, DebrosError, type Events, randomRequestId, withChosenId } from '../../base/index.ts'
 import { ClientReadLevel } from '../../wire/index.ts'
 import type { ClusterLink, LinkCall } from '../link/cluster-link.ts'
 
@@ -69,7 +69,7 @@ export function writeCall(
   call: Pick<LinkCall, 'method' | 'request'>,
   options: NetworkWriteOptions = {},
 ): LinkCall {
-  const { requestId = crypto.randomUUID() } = options
+  const { requestId = randomRequestId() } = options
   const read = readCall(context, call, options)
   return { ...read, isRead: false, head: { namespace: read.head?.namespace, requestId } }
 }

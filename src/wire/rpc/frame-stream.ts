@@ -29,8 +29,18 @@ const CLOSE_TIMEOUT_MS = 1_000
 /** Runs a callback after the event loop has polled for I/O. Falls back to `setTimeout` in browsers. */
 const afterReads: (callback: () => void) => void = globalThis.setImmediate ?? setTimeout
 
+/** The part of a libp2p stream that frames need. */
+export interface FrameTransport
+  extends Pick<
+    Stream,
+    'status' | 'remoteWriteStatus' | 'writableNeedsDrain' | 'writeBufferLength' | 'send' | 'close' | 'abort'
+  > {
+  addEventListener(type: string, listener: unknown): void
+  removeEventListener(type: string, listener: unknown): void
+}
+
 export interface FrameStreamComponents {
-  readonly stream: Stream
+  readonly stream: FrameTransport
   /** A fault injection hook. Returns whether frames may pass to or from this peer. */
   readonly allows: (direction: 'inbound' | 'outbound') => boolean
 }
@@ -59,7 +69,7 @@ export class FrameStream {
   /** What to do when fault injection blocks a frame: drop the frame, or abort the stream if gaps are not allowed. */
   onBlocked: 'abort' | 'drop' = 'abort'
 
-  readonly #stream: Stream
+  readonly #stream: FrameTransport
   readonly #allows: FrameStreamComponents['allows']
   readonly #closeListeners: FrameStreamInit['onClosed'][]
   readonly #onDrained: FrameStreamInit['onDrained']

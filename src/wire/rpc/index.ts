@@ -9,7 +9,7 @@ export {
 export { ByteStream } from './byte-stream.ts'
 export { type CallHead, RpcCaller, unreachable } from './caller.ts'
 export { ChunkQueue } from './chunk-queue.ts'
-export { FrameStream, type FrameStreamInit } from './frame-stream.ts'
+export { FrameStream, type FrameStreamInit, type FrameTransport } from './frame-stream.ts'
 export { encryption } from './libp2p/encryption.ts'
 export { NO_LOGS } from './libp2p/no-logs.ts'
 export { pauseReading, resumeReading } from './libp2p/pausing.ts'

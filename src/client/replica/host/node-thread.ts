@@ -18,12 +18,14 @@ import {
 } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { Level } from 'level'
+import { gunzipSync } from 'node:zlib'
 import { DebrosError, errorMessage, hasErrorCode } from '../../../base/index.ts'
-import { compileSqlite } from '../../../sql/embedded.ts'
+import { compileSqlite, type SqliteBinary } from '../../../sql/embedded.ts'
 import { localChannel } from '../channel.ts'
 import { type DeviceFile, type DeviceStorage, deviceFiles, memoryStorage } from '../device-storage.ts'
 import type { ReplicaThread, ReplicaThreadInit } from '../open-replica.ts'
+import compressed from '../worker/sqlite-text.ts'
+import { tryLock, type Unlock } from './node-lock.ts'
 import { ReplicaHost } from './replica-host.ts'
 
 const DIRECTORY = 'debros-copies'
@@ -31,11 +33,20 @@ const DIRECTORY = 'debros-copies'
 export async function openNodeThread(init: ReplicaThreadInit): Promise<ReplicaThread> {
   const { copy, directory = DIRECTORY, inMemory = false, onChannel } = init
   const storage = inMemory ? memoryStorage() : await openNodeStorage(join(directory, copy))
-  const host = new ReplicaHost({ storage, sqlite: compileSqlite(), createHash: () => createHash('sha256') })
+  const host = new ReplicaHost({ storage, sqlite: loadSqlite(), createHash: () => createHash('sha256') })
   const [page, thread] = localChannel()
   host.attach(thread)
   onChannel(page)
   return { close: async () => await host.close() }
+}
+
+let sqlite: SqliteBinary | undefined
+
+/** The built library has SQLite in a module, because a bundler would leave a file behind. */
+function loadSqlite(): SqliteBinary {
+  if (compressed === '') return compileSqlite()
+  sqlite ??= compileSqlite({ build: 'rules-7', wasm: gunzipSync(Buffer.from(compressed, 'base64')) })
+  return sqlite
 }
 
 /** Opens a replica's directory exclusively. Rejects with `REPLICA_IN_USE` or `REPLICA_STORAGE_FAILED`. */
@@ -60,36 +71,13 @@ export async function openNodeStorage(directory: string): Promise<DeviceStorage>
   }
 }
 
-/**
- * Locks the directory with two locks. One would not be enough: POSIX drops a process's file lock when any descriptor of
- * the file is closed, so a failed second open in this process would release the first opener's lock.
- *
- * `gate` is taken first. It excludes other openers in this process, through LevelDB's list of locked paths, which all
- * threads share. Only the holder of `gate` takes `lock`, which excludes other processes.
- */
-async function lockDirectory(directory: string): Promise<() => Promise<void>> {
+async function lockDirectory(directory: string): Promise<Unlock> {
   attempt(() => mkdirSync(directory, { recursive: true, mode: 0o700 }))
   const path = attempt(() => realpathSync.native(directory))
-  const gate = await openLock(path, 'gate')
-  const lock = await openLock(path, 'lock').catch(async (error: unknown) => {
-    await gate.close()
-    throw error
-  })
-  return () => lock.close().finally(() => gate.close())
-}
-
-/** Opens an empty LevelDB just for its file lock, which the OS releases however the process exits. */
-async function openLock(directory: string, name: string): Promise<Level> {
-  const lock = new Level(join(directory, name))
-  try {
-    await lock.open()
-    return lock
-  } catch (error) {
-    const reason = error instanceof Error && error.cause instanceof Error ? error.cause : error
-    if (!hasErrorCode(reason, 'LEVEL_LOCKED')) throw failed(reason)
-    const message = `the replica in ${directory} is already open; close it, or use another directory`
-    throw new DebrosError('REPLICA_IN_USE', message, { retryable: true })
-  }
+  const unlock = await tryLock(path).catch((error: unknown) => Promise.reject(failed(error)))
+  if (unlock !== undefined) return unlock
+  const message = `the replica in ${path} is already open; close it, or use another directory`
+  throw new DebrosError('REPLICA_IN_USE', message, { retryable: true })
 }
 
 class NodeFile implements DeviceFile {

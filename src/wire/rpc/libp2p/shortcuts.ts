@@ -41,7 +41,7 @@ interface Internals extends Pick<AbstractMessageStream, Public> {
 }
 
 /** Installs the fast paths on a stream. Does nothing if libp2p's internals change, which only costs speed. */
-export function takeShortcuts(stream: MessageStream): void {
+export function takeShortcuts(stream: Pick<MessageStream, 'send'>): void {
   const inside = stream as unknown as Internals
   if (!isKnown(inside)) return
   grantRarely(stream)
@@ -64,7 +64,7 @@ function isKnown(stream: Internals): boolean {
  * Batches window updates, which yamux would send for each piece of data. The withheld credit stays well below the
  * smallest window (64 KiB), so no sender stalls.
  */
-export function grantRarely(ofYamux: MessageStream): void {
+export function grantRarely(ofYamux: Pick<MessageStream, 'send'>): void {
   const stream = ofYamux as unknown as Internals
   const grant = stream.sendWindowUpdate?.bind(stream)
   const numbers = [stream.state, stream.recvWindow, stream.recvWindowCapacity]

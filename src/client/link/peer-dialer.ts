@@ -1,0 +1,102 @@
+/** Opens libp2p connections to nodes. */
+
+import type { Connection, PeerId, Stream } from '@libp2p/interface'
+import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
+import { platform } from '#platform'
+import { DebrosError } from '../../base/index.ts'
+import { FrameStream } from '../../wire/rpc/index.ts'
+import { insecure, noAddress } from './address-errors.ts'
+import type { Dialer } from './dialer.ts'
+
+const PROTOCOL = '/debros/client/1.0.0'
+
+export interface DialedConnection extends Pick<Connection, 'abort'> {
+  readonly remotePeer: PeerId
+  newStream(protocol: string, options: { readonly signal: AbortSignal }): Promise<Stream>
+  close(): Promise<void>
+}
+
+/** This process as a libp2p peer, with one transport. */
+export interface DialingPeer {
+  dial(place: Multiaddr, signal: AbortSignal): Promise<DialedConnection>
+  stop(): Promise<void>
+}
+
+/** A libp2p peer factory for each transport. Each is imported only when an address needs it. */
+const PEERS = {
+  tcp: platform.createTcpPeer,
+  ws: async () => await (await import('./web-peer.ts')).createWebPeer(),
+}
+
+export function createPeerDialer(): Dialer {
+  const peers = new Map<keyof typeof PEERS, Promise<DialingPeer>>()
+  const peerFor = (address: string, place: Multiaddr): Promise<DialingPeer> => {
+    const kind = place.getComponents().some(({ name }) => /^wss?$/.test(name)) ? 'ws' : 'tcp'
+    const create = PEERS[kind]
+    if (create === undefined) throw undialable(address)
+    const peer = peers.get(kind)?.catch(create) ?? create() // retries a failed import
+    peers.set(kind, peer)
+    return peer
+  }
+  return {
+    async open(address, init, signal) {
+      const { place, peerId } = parse(address)
+      await checkProxy(address, place)
+      const peer = await peerFor(address, place)
+      const connection = await peer.dial(place, signal).catch((error: unknown) => {
+        const name = error instanceof Error ? error.name : undefined
+        if (name === 'NoValidAddressesError' || name === 'InvalidMultiaddrError') throw undialable(address)
+        if (name === 'SecurityError') throw insecure(address)
+        // A failed WebSocket yields an event rather than an Error, and the event gives no reason.
+        if (name === undefined) throw new Error('the WebSocket did not open; for a gateway, use url instead')
+        throw error
+      })
+      try {
+        checkPeer(connection, { address, peerId })
+        const stream = await connection.newStream(PROTOCOL, { signal })
+        stream.addEventListener('close', () => void connection.close().catch(() => {}))
+        return new FrameStream({ stream, allows: () => true }, init)
+      } catch (error) {
+        connection.abort(new Error('no stream for calls'))
+        throw error
+      }
+    },
+    async stop() {
+      await Promise.allSettled([...peers.values()].map(async (peer) => await (await peer).stop()))
+    },
+  }
+}
+
+function parse(address: string): { readonly place: Multiaddr; readonly peerId: string | undefined } {
+  try {
+    const whole = multiaddr(address)
+    const peerId = whole.getComponents().find(({ name }) => name === 'p2p')?.value
+    return { place: peerId === undefined ? whole : whole.decapsulate('/p2p'), peerId }
+  } catch (error) {
+    throw noAddress(address, error)
+  }
+}
+
+/** libp2p's WebSockets and its lookup of /dnsaddr would bypass the proxy. */
+async function checkProxy(address: string, place: Multiaddr): Promise<void> {
+  const [host, ...rest] = place.getComponents()
+  const isProxied = (await platform.loadProxy?.())?.environmentProxy()?.takes(host?.value ?? '')
+  if (isProxied && (host?.name === 'dnsaddr' || rest.some(({ name }) => name !== 'tcp')))
+    throw noAddress(address, new Error("through a SOCKS5 proxy, use a TCP address or a gateway's url"))
+}
+
+function undialable(address: string): DebrosError {
+  const how =
+    PEERS.tcp === undefined ? 'browsers connect to addresses that end with /ws' : 'clients connect over TCP'
+  return noAddress(address, new Error(how))
+}
+
+/** Verifies the node's peer id against the address, before the client presents its credential. */
+function checkPeer(
+  { remotePeer }: DialedConnection,
+  { address, peerId }: { readonly address: string; readonly peerId: string | undefined },
+): void {
+  if (peerId === undefined || remotePeer.toString() === peerId) return
+  const message = `the node at ${address} is another one: its peer id is ${remotePeer.toString()}`
+  throw new DebrosError('PEER_ID_WRONG', message)
+}
