@@ -12,7 +12,7 @@ export const PROCESSES = [
   'test/unit/backup/stores/surroundings.test.ts',
   'test/samples/run.test.ts',
   'anchat/test/page.test.ts',
-  'test/conformance/libsql/*.test.ts',
+  'test/conformance/{libsql,runtimes}/*.test.ts',
   // Each of these tests starts several I/O workers.
   'test/cluster/front-*.test.ts',
   'test/unit/server/workers/peers/front-threads.test.ts',

@@ -5,6 +5,6 @@ import type { Platform } from './types.ts'
 export const platform: Platform = {
   newSocket: async (url) => new WebSocket(url),
   async openReplicaThread() {
-    throw new DebrosError('CLIENT_CONFIG_INVALID', 'this runtime has no local replicas; use database()')
+    throw new DebrosError('REPLICA_UNSUPPORTED', 'this runtime has no local replicas; use database()')
   },
 }
