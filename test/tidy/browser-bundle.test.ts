@@ -45,7 +45,6 @@ describe("a page with `url`, built with Vite's defaults", () => {
 
   test('stays small', () => {
     console.log(
-      'SIZE',
       loaded.map(({ code }) => gzipSync(code).length),
     )
     expect(loaded.reduce((sum, { code }) => sum + gzipSync(code).length, 0) / 1000).toBeLessThan(KB_MAX)
