@@ -6,16 +6,17 @@
 ** - They cannot read the columns that the client omits, nor rowids that differ between copies of a table.
 ** - The keys of the rows that they change are reported, so that both runs can be compared.
 **
-** All of that is about the statement itself. Triggers, rules and foreign keys see everything.
+** All of that is about the statement itself. Triggers, rules and foreign keys see everything. Only the rows that they
+** remove are reported.
 */
 
 enum { DEV_OFF, DEV_QUERY, DEV_WRITE, DEV_FIRST_WRITE };
 
 /*
 ** A row has got its key; UPDATE or DELETE has found it; REPLACE has removed it, and with it its omitted columns; a foreign
-** key now refers to it.
+** key now refers to it. For the others, see devTellRemoved() and devTellNullKey().
 */
-enum { ROW_KEYED, ROW_FOUND, ROW_RESET, ROW_PARENT };
+enum { ROW_KEYED, ROW_FOUND, ROW_RESET, ROW_PARENT, ROW_REMOVED, ROW_REMOVED_KEY, ROW_NULL_KEY };
 
 #define DEV_CONFLICT "write conflict: "
 
@@ -298,9 +299,25 @@ static void devTellParents(sqlite3 *db, int op, Table *pTab){
   }
 }
 
+#ifdef DEBROS_DETERMINISM
+/* quote() ends a text at its first NUL, and JavaScript would replace invalid UTF-8. */
+static void devQuote(sqlite3 *db, StrAccum *pOut, sqlite3_value *pValue, int isExact){
+  if( isExact && ENC(db)==SQLITE_UTF8 && sqlite3_value_type(pValue)==SQLITE_TEXT ){
+    const u8 *bytes = sqlite3_value_text(pValue);
+    sqlite3_str_appendall(pOut, "''||x'");
+    for(int i=0; bytes && i<pValue->n; i++) sqlite3_str_appendf(pOut, "%02x", bytes[i]);
+    sqlite3_str_appendall(pOut, "'");
+  }else{
+    sqlite3QuoteValue(pOut, pValue, 0);
+  }
+}
+#else
+#define devQuote(db, pOut, pValue, isExact) sqlite3QuoteValue(pOut, pValue, 0)
+#endif
+
 /*
 ** Reports a row by two hashes: of its key, and of what identifies it. The texts are its key as a row of VALUES, and the
-** FROM and WHERE clauses that find it if that row is named debros_key.
+** FROM and WHERE clauses that find it if that row is named debros_key. ROW_REMOVED_KEY leaves its first column for the hash.
 */
 static void devTell(sqlite3 *db, int event, Table *pTab, u64 key, u64 row){
   Index *pPk = pTab->iPKey<0 ? sqlite3PrimaryKeyIndex(pTab) : 0;
@@ -313,21 +330,70 @@ static void devTell(sqlite3 *db, int event, Table *pTab, u64 key, u64 row){
     sqlite3_value *pValue;
     StrAccum literal;
     sqlite3StrAccumInit(&literal, 0, 0, 0, SQLITE_MAX_LENGTH);
-    if( xRead(db, aiKey[i], &pValue)==SQLITE_OK ) sqlite3QuoteValue(&literal, pValue, 0);
+    if( xRead(db, aiKey[i], &pValue)==SQLITE_OK ) devQuote(db, &literal, pValue, event==ROW_REMOVED_KEY);
     zKey = sqlite3_mprintf("%z%s%z", zKey, i ? "," : "", sqlite3StrAccumFinish(&literal));
     zFrom = sqlite3_mprintf("%z%s \"%w\" IS debros_key.column%d COLLATE \"%w\"", zFrom, i ? " AND" : "",
-                            pTab->aCol[aiKey[i]].zCnName, i+1, pPk ? pPk->azColl[i] : "BINARY");
+                            pTab->aCol[aiKey[i]].zCnName, i+1 SINCE_7( +(event==ROW_REMOVED_KEY) ),
+                            pPk ? pPk->azColl[i] : "BINARY");
   }
   dev.wantsTexts &= dev.xTell(event, devFold(key), devFold(row), zFrom ? zKey : 0, zFrom);
   sqlite3_free(zKey);
   sqlite3_free(zFrom);
 }
 
+#ifdef DEBROS_DETERMINISM
+/*
+** The program of a trigger begins with its name, and that of a foreign key action has none. Devices emulate those actions
+** with triggers, see actionsOf() in local-schema.ts. A frame holds the program of its caller.
+*/
+static int devIsInTrigger(const Vdbe *v){
+  const Op *aOp = v->aOp;
+  for(const VdbeFrame *p=v->pFrame; p; aOp=p->aOp, p=p->pParent){
+    assert( aOp[0].opcode==OP_Init );
+    if( aOp[0].p4.z && sqlite3_strglob("-- TRIGGER debros *", aOp[0].p4.z)!=0 ) return 1;
+  }
+  return 0;
+}
+
+/*
+** Reports a row that is deleted, overwritten by REPLACE or an upsert, or detached from a deleted parent, and whether the
+** statement itself does that. Devices run no triggers, so those only count where they act like a cascade. The row may be
+** hidden from the caller: see removed-rows.ts, which then asks for its key.
+*/
+static void devTellRemoved(Vdbe *v, int op, Table *pTab){
+  int isRemoved;
+  u64 key;
+  if( v->ownOp==0 || dev.mode<DEV_WRITE || op==SQLITE_INSERT || !(pTab->tabFlags & TF_HasPrimaryKey) ) return;
+  if( devIsInTrigger(v) ) isRemoved = op==SQLITE_DELETE && v->ownOp==TK_DELETE;
+  else isRemoved = op==SQLITE_DELETE || v->ownOp!=TK_UPDATE;
+  if( !isRemoved ) return;
+  key = devHashKey(v->db, pTab, sqlite3_preupdate_old);
+  if( dev.xTell(ROW_REMOVED, devFold(key), v->nFrame==0, 0, pTab->zName) ){
+    assert( dev.mode==DEV_WRITE );
+    dev.wantsTexts = 1;
+    devTell(v->db, ROW_REMOVED_KEY, pTab, key, 0);
+    dev.wantsTexts = 0;
+  }
+}
+
+/* A row with NULL in its primary key cannot be synced. */
+static void devTellNullKey(sqlite3 *db, Table *pTab){
+  const i16 *aiKey;
+  sqlite3_value *pValue;
+  for(int i=devKeyOf(pTab, &aiKey)-1; i>=0; i--){
+    if( sqlite3_preupdate_new(db, aiKey[i], &pValue)==SQLITE_OK && sqlite3_value_type(pValue)==SQLITE_NULL ){
+      dev.xTell(ROW_NULL_KEY, 0, 0, 0, pTab->zName);
+    }
+  }
+}
+#endif
+
 /* Called after the preupdate hook. */
 static void devChanged(Vdbe *v, int op, Table *pTab){
   sqlite3 *db = v->db;
   u64 old, key, row;
   int i;
+  SINCE_7( devTellRemoved(v, op, pTab); )
   if( v->ownOp==0 || v->nFrame>0 || dev.mode<DEV_WRITE ) return;
   assert( dev.xTell!=0 && db->pPreUpdate!=0 );
   assert( v->ownOp==TK_INSERT || op!=SQLITE_INSERT );
@@ -346,6 +412,7 @@ static void devChanged(Vdbe *v, int op, Table *pTab){
     if( op==SQLITE_UPDATE ) dev.wantsTexts = wantsTexts;
   }
   if( op==SQLITE_DELETE ) return;
+  SINCE_7( if( dev.mode==DEV_FIRST_WRITE ) devTellNullKey(db, pTab); )
   if( dev.mode==DEV_FIRST_WRITE ) devTellParents(db, op, pTab);
   row = key = devHashKey(db, pTab, sqlite3_preupdate_new);
   if( key==old ) return;

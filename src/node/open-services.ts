@@ -264,7 +264,13 @@ function createData(
   const failureLog = new FailureLog(selfId)
   const database = new SqlService(
     { ...core, followed: rowFeeds, shedders: openShedders(counters, 'db'), messages, failureLog },
-    { selfId, servedBy, entryBytesMax: init.raft.entryBytesMax, timeLimits },
+    {
+      selfId,
+      servedBy,
+      entryBytesMax: init.raft.entryBytesMax,
+      timeLimits,
+      ignoredClaims: init.syncIgnoredClaims,
+    },
   )
   const batches = new Batches({ ...core, database, timeLimits }, selfId)
   const lookups = new Lookups(core, servedBy)

@@ -47,7 +47,7 @@ const BUILDS = {
     areDrawsAlike: true,
   },
   'rules-7': {
-    sha256: 'beaf86f69476d3cf2b1ad7c355394d3d5555b71b9b225b93bc8b8a3c9ac09739',
+    sha256: '66a5a226dd786ba9c7310855493cb96f8f5662c900030ee03aa292d1b4a72106',
     areDrawsAlike: true,
   },
 } as const satisfies Readonly<Record<string, BuildFacts>>

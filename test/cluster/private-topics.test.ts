@@ -21,7 +21,10 @@ beforeAll(async () => {
   provider = await startSignedProvider()
   cluster = await startCluster({
     nodes: 3,
-    loginProviders: [{ ...provider.settings('acme', namespace), claims: ['shop', 'name'], rights: [] }],
+    loginProviders: [
+      { ...provider.settings('acme', namespace), claims: ['shop', 'name', 'sid'], rights: [] },
+    ],
+    syncIgnoredClaims: ['sid'],
   })
   admin = cluster.client({ namespace })
   await admin.logins().grant('acme:*', ['rows'])
@@ -169,6 +172,16 @@ test.each([
   const { outcome } = await replica.write("INSERT INTO items VALUES ('offline', claim('shop'))")
   await Promise.all([client.connect(), renew(claims)])
   expect(await outcome).toMatchObject(expected)
+})
+
+test('a new token - an offline write is applied if the operator ignores the claim', async () => {
+  const { client, replica, renew } = await shopper(7)
+  await renew({ shop: 7, sid: 'first' })
+  await replica.synced()
+  await client.disconnect()
+  const { outcome } = await replica.write("INSERT INTO items VALUES ('by ' || typeof(claim('sid')), 7)")
+  await Promise.all([client.connect(), renew({ shop: 7, sid: 'second' })])
+  expect(await outcome).toMatchObject({ kind: 'done' })
 })
 
 test.each(['returns a token', 'throws'])(

@@ -44,8 +44,10 @@ const ADDED: readonly string[] = [
   'debros/DebrosNode.login.rotateSigningKeys',
   'debros/NodeOptions.openToWallets',
   'debros/NodeOptions.slowStatementMs',
+  'debros/NodeOptions.syncIgnoredClaims',
   'testing/ClusterInit.openToWallets',
   'testing/ClusterInit.slowStatementMs',
+  'testing/ClusterInit.syncIgnoredClaims',
 ]
 
 let current: PublicTypes

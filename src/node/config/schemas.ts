@@ -71,7 +71,8 @@ export const size = (from: number) =>
     return z.NEVER
   })
 
-const list = () => z.array(z.string({ error: 'must be a list of strings' }), { error: 'must be a list' })
+export const list = () =>
+  z.array(z.string({ error: 'must be a list of strings' }), { error: 'must be a list' })
 
 const addresses = (problemOf: (address: string) => string | undefined) =>
   list().superRefine((items, context) => {

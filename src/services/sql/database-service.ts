@@ -84,7 +84,7 @@ import { Loads } from '../imports/loads.ts'
 import { Scratches } from '../imports/scratches.ts'
 import type { FailureLog } from '../inspection/failure-log.ts'
 import { Backups } from './backups.ts'
-import { decidedBy, prepareDeviceWrites, rejectionsIn } from './device-writes.ts'
+import { decidedBy, ignoringClaims, prepareDeviceWrites, rejectionsIn } from './device-writes.ts'
 import { readFile } from './files.ts'
 import { LocalReads } from './local-reads.ts'
 import type { LeftOutComponents } from './namespace-contents.ts'
@@ -117,6 +117,8 @@ interface SqlServiceInit {
   /** The largest possible log entry. */
   readonly entryBytesMax: number
   readonly timeLimits: TimeLimits
+  /** The claims whose changes never reject an offline write. */
+  readonly ignoredClaims?: readonly string[]
 }
 
 /** A write that can be retried until its outcome is known. It is applied once. */
@@ -307,7 +309,8 @@ export class SqlService implements GuardedDatabase {
     return this.#reads.untilRead(namespace, {}, limits)
   }
 
-  writeFromDevice: GuardedDatabase['writeFromDevice'] = async (writes, given) => {
+  writeFromDevice: GuardedDatabase['writeFromDevice'] = async (sent, given) => {
+    const writes = ignoringClaims(sent, this.#init.ignoredClaims)
     const options = { ...given, caller: callerFor(this.#authorize('execute', given), given) }
     const remaining = countdown(limitsOf(options))
     const { featureLevel, failureLog } = this.#components

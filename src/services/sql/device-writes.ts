@@ -59,6 +59,17 @@ export function prepareDeviceWrites(
   }
 }
 
+/** Adds the node's list of ignored claims to the writes, so that replicas apply them alike whatever their own setting. */
+export function ignoringClaims(all: DeviceWrites, ignoredClaims: readonly string[] = []): DeviceWrites {
+  if (ignoredClaims.length === 0) return all
+  const writes = all.writes.map((write) =>
+    write.effects?.claims && write.effects.removed
+      ? { ...write, effects: { ...write.effects, ignoredClaims } }
+      : write,
+  )
+  return { ...all, writes }
+}
+
 function problemOf({ id, known, writes }: DeviceBatch): string | undefined {
   if (!DEVICE_ID.test(id)) return 'its id must be 32 hexadecimal digits'
   if (writes.length === 0 || writes.length > DEVICE_BATCH_MAX) {

@@ -22,11 +22,13 @@ interface Definition {
 
 /**
  * The claims named in the statements, or in any view, rule, trigger or table that they can reach. The set contains
- * undefined if a claim's name is computed, and so could be any claim.
+ * undefined if a claim's name is computed, and so could be any claim. `skipsTargets` leaves out the rules of tables that
+ * are only written to: those decide which rows change, but not how.
  */
 export function claimsReached(
   texts: readonly string[],
   all: readonly Definition[],
+  { skipsTargets = false } = {},
 ): ReadonlySet<string | undefined> {
   const byTable = Map.groupBy(all, ({ table }) => table)
   const children = all.filter(({ type, names }) => type === 'table' && names.has('references'))
@@ -43,13 +45,29 @@ export function claimsReached(
   // over a copy, because rules apply to tables reached through views, but not to tables reached through other rules or
   // triggers.
   for (const table of tables) visit(table, ['view'])
-  for (const table of [...tables]) visit(table, ['rule'])
+  const isView = (table: string) => byTable.get(table)?.some(({ type }) => type === 'view')
+  const read = skipsTargets ? new Set([...reached].flatMap(tablesReadBy)) : tables
+  for (const table of [...tables]) if (read.has(table) || isView(table)) visit(table, ['rule'])
   for (const table of tables) {
     visit(table, ['view', 'trigger', 'table'])
     for (const child of byTable.has(table) ? children : [])
       if (child.names.has(table)) tables.add(child.table)
   }
   return claimsNamedIn([...reached])
+}
+
+/** The names that may be tables that the SQL reads: all from a statement's first FROM or `IN table` on, except its target. */
+function tablesReadBy(sql: string): readonly string[] {
+  const words = wordsOf(sql)
+  const token = (i: number): string => words[i]?.word || words[i]?.symbol || ''
+  let isReading = false
+  return words.flatMap(({ name }, i) => {
+    const before = token(i - 1)
+    const isFrom = before === 'from' && token(i - 2) !== 'delete' && token(i - 2) !== 'distinct'
+    isReading = isFrom || (before === 'in' && token(i) !== '(') || (isReading && before !== ';')
+    const isTarget = before === 'into' || before === 'update' || token(i - 2) === 'delete'
+    return isReading && !isTarget && token(i + 1) !== '.' ? name : []
+  })
 }
 
 function claimsNamedIn(texts: readonly string[]): ReadonlySet<string | undefined> {
@@ -72,4 +90,27 @@ export function changedClaims(before: readonly ClaimEntry[], caller: RowCaller):
     new Map(entries.map(([name = '', value]) => [name, value]))
   const [then, now] = [byName(before), byName(claimEntries(caller))]
   return [...then.keys(), ...now.keys()].filter((name) => then.get(name) !== now.get(name))
+}
+
+/** The claims that the device knew, and that differ by more than the order of a list. */
+export function replacedClaims(before: readonly ClaimEntry[], caller: RowCaller): ReadonlySet<string> {
+  const now = new Map(claimEntries(caller).map(([name, value]) => [name, value]))
+  const isSame = (old = '', value = ''): boolean =>
+    old.length === value.length && sorted(old) === sorted(value)
+  return new Set(before.flatMap(([name = '', old]) => (isSame(old, now.get(name)) ? [] : name)))
+}
+
+/** Sorts a list of plain values, which a claim holds as JSON text. Nested ones stay, because their depth is unbounded. */
+function sorted(json: string): string {
+  try {
+    const text: unknown = JSON.parse(json)
+    const list: unknown = typeof text === 'string' && JSON.parse(text)
+    if (!Array.isArray(list) || list.some((item) => typeof item === 'object')) return json
+    return list
+      .map((item) => JSON.stringify(item))
+      .sort()
+      .join()
+  } catch {
+    return json
+  }
 }

@@ -15,7 +15,7 @@ export interface Reliance {
   readonly time: boolean
   readonly random: boolean
   /** The claims that these statements can depend on, see `claimsReached`. */
-  readonly claimsOf?: (texts: readonly string[]) => ReadonlySet<string | undefined>
+  readonly claimsOf?: (texts: readonly string[], skipsTargets?: boolean) => ReadonlySet<string | undefined>
   /**
    * The tables and views whose use can lead to random values being generated. Undefined means that any statement can
    * lead to that.
@@ -43,7 +43,8 @@ export function relianceOf(rules: Rules, schema: readonly (readonly string[])[])
   const reliance = {
     time: using([...TIME, ...CURRENT]).length > 0,
     random: random.length > 0,
-    claimsOf: (texts: readonly string[]) => claimsReached(texts, objects),
+    claimsOf: (texts: readonly string[], skipsTargets = false) =>
+      claimsReached(texts, objects, { skipsTargets }),
   }
   if (random.some(({ type }) => type === 'rule' || type === 'view')) return reliance
   const triggers = objects.filter(({ type }) => type === 'trigger')

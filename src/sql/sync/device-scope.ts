@@ -8,7 +8,12 @@ import type { SqliteApi, SqliteInstance } from '../sqlite/sqlite-binary.ts'
 import type { DeviceScope, TablePart, WriteRun } from './write-run.ts'
 
 /** A sync client's `DeviceScope`, bound to one SQLite session. */
-export interface BoundScope extends Pick<DeviceScope, 'write'> {
+export interface BoundScope {
+  /** See `WriteRun`. `countRows` runs a query as the caller. */
+  readonly write?: {
+    begin(): void
+    end(at: number, i: number, count: number, countRows: (sql: string) => number): void
+  }
   within<T>(run: () => T): T
 }
 
@@ -51,7 +56,15 @@ export class DeviceHooks {
         this.#api._debros_device_mode(connection.handle, MODE.off, 0)
       }
     }
-    return { write, within }
+    if (write === undefined) return { within }
+    return {
+      within,
+      write: {
+        begin: () => write.begin(),
+        end: (at, i, count, readable) =>
+          write.end(at, i, count, { readable, synced: (sql) => within(() => readable(sql)) }),
+      },
+    }
   }
 
   #install(connection: Connection, parts: readonly TablePart[]): void {

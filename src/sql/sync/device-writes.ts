@@ -10,14 +10,19 @@
  * A client registers by sending an empty write, and waits for its outcome. Only that idempotent write is accepted from
  * an unregistered client, so a client that was evicted from the table cannot apply anything twice.
  */
-import { FAILURES_LEVEL, type SqlErrorDetails, WRITE_EFFECTS_LEVEL } from '../../base/index.ts'
+import {
+  DETERMINISM_LEVEL,
+  FAILURES_LEVEL,
+  type SqlErrorDetails,
+  WRITE_EFFECTS_LEVEL,
+} from '../../base/index.ts'
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
 import { crashedIn, replicatedDetails, resultOfError, SKIPPED, StatementError } from '../errors.ts'
 import { inspectLevel4Request } from '../legacy/caller-statement.ts'
 import { stepsOfTexts } from '../limits.ts'
 import { namesIn, quoteString, type RowCaller } from '../portable/index.ts'
 import { forbiddenVerb, inspectCallerRequest } from '../row-security/caller-request.ts'
-import { changedClaims } from '../row-security/changed-claims.ts'
+import { changedClaims, replacedClaims } from '../row-security/changed-claims.ts'
 import type { SqliteSession } from '../session/session.ts'
 import type { AnalysisCache } from '../text/analysis-cache.ts'
 import { RULES_TABLE } from '../text/sql-filter.ts'
@@ -33,6 +38,7 @@ import {
   saving,
   shortened,
 } from './devices-table.ts'
+import { REMOVES_OTHERS, type RemovedRows, removesOthers, withoutLost } from './removed-rows.ts'
 import { undoneRefusal } from './restored-devices.ts'
 import { parseEffects, tagOf, type WriteEffects, WriteRun } from './write-run.ts'
 
@@ -76,6 +82,7 @@ type RejectedWrite = RefusalRecord & Pick<SqlErrorDetails, 'reason'> & { readonl
 const REPORTED_MAX = 5
 
 const INVALID = { code: 'SQL_REFUSED', message: 'the effects of this write are invalid' }
+const REHEARSED = 'this was only a rehearsal'
 const MARK_BYTES = 8
 /** The maximum number of rejected writes that `StoredDevice.lost` remembers per client. */
 const LOST_MAX = 200
@@ -242,8 +249,16 @@ class DeviceWrites {
     const effects = parseEffects(json ?? '{}', this.#command.featureLevel ?? 0)
     const lost = effects?.followsPending === true ? (before.lost ?? []) : []
     const done = { ...before, last: number, mark: markOf(write), lost }
+    const checksRemovals = (this.#command.featureLevel ?? 0) >= DETERMINISM_LEVEL
+    const followsRejected = checksRemovals && (lost.length > 0 || effects?.followsRejected === true)
+    const removable = followsRejected
+      ? effects?.removed && withoutLost(effects.removed, new Set(lost))
+      : undefined
+    const claims = isTooLong || isSkipped ? {} : this.#changeOfClaims(effects ?? {}, statements)
     const run = new WriteRun({
       expected: effects,
+      widenedBy: claims.widenedBy,
+      rehearsed: removable && new Set(removable.tables),
       lost,
       conflict: isTooLong || isSkipped ? undefined : this.#layoutConflict(effects ?? {}, statements),
     })
@@ -257,15 +272,19 @@ class DeviceWrites {
       (this.#isChecked && statements.length > 0 ? undoneRefusal(before, number) : undefined) ??
       (effects === undefined ? INVALID : undefined) ??
       (isTooLong ? TOO_SLOW : this.#refusalOf(statements)) ??
-      this.#claimConflict(effects ?? {}, statements) ??
-      this.#run({
-        ...this.#command,
-        ...this.#timeAndSeedOf(write, statements),
-        statements,
-        stepsMax,
-        scope: this.#isChecked ? { parts: effects?.parts ?? [], write: run } : undefined,
-        closing: () => saving(applied(), timeMs),
-      })
+      claims.problem ??
+      this.#runWrite(
+        {
+          ...this.#command,
+          ...this.#timeAndSeedOf(write, statements),
+          statements,
+          stepsMax,
+          scope: this.#isChecked ? { parts: effects?.parts ?? [], write: run } : undefined,
+          closing: () => saving(applied(), timeMs),
+        },
+        run,
+        removable,
+      )
     if (problem === undefined) return applied()
     // Compare the message too: before feature level 6, a longer message raised by a trigger can also be classified as
     // `timeout`.
@@ -281,10 +300,12 @@ class DeviceWrites {
     const why = hasDetails && { extendedCode: details.extendedCode ?? 0, reason: details.reason }
     const refusal = { number, code, message: shortened(problem.message + limit), ...why }
     const hadKeys = effects?.segments?.flat().some(({ keys, sum }) => (keys ?? sum) !== undefined)
+    // One entry is enough to tell later writes that they follow a rejection.
+    const isLost = hadKeys || (checksRemovals && lost.length === 0)
     const refused = {
       ...done,
       refused: [...done.refused, refusal],
-      lost: hadKeys ? [...lost, tagOf(write.seed)].slice(-LOST_MAX) : lost,
+      lost: isLost ? [...lost, tagOf(write.seed)].slice(-LOST_MAX) : lost,
     }
     this.#runOrThrow({ ...this.#command, statements: [], closing: () => saving(refused, timeMs) })
     if (this.rejected.length < REPORTED_MAX) this.rejected.push({ ...refusal, at: problem.at ?? 0 })
@@ -342,18 +363,59 @@ class DeviceWrites {
     }
   }
 
-  #claimConflict(
-    { claims }: Partial<WriteEffects>,
+  /**
+   * What the claims that differ from the device's mean for a write: a conflict, or a check of its rows. The device's
+   * claims are only compared. Running SQL under them would reveal other users' rows.
+   */
+  #changeOfClaims(
+    { claims, removed, ignoredClaims }: Partial<WriteEffects>,
     statements: readonly SqlStatement[],
-  ): Problem | undefined {
+  ): { readonly problem?: Problem; readonly widenedBy?: string | undefined } {
     const { caller, featureLevel = 0 } = this.#command
-    const changed = caller && claims && featureLevel >= FAILURES_LEVEL ? changedClaims(claims, caller) : []
-    if (changed.length === 0) return undefined
-    const used = this.#session.reliesOn.claimsOf?.(statements.map(({ sql }) => sql)) ?? new Set([undefined])
-    const name = changed.find((one) => used.has(one) || used.has(undefined))
-    if (name === undefined) return undefined
+    if (!caller || !claims || featureLevel < FAILURES_LEVEL) return {}
+    const firstUsed = (names: readonly string[], skipsTargets: boolean): string | undefined => {
+      if (names.length === 0) return undefined
+      const used = this.#session.reliesOn.claimsOf?.(
+        statements.map(({ sql }) => sql),
+        skipsTargets,
+      )
+      return names.find((one) => used === undefined || used.has(one) || used.has(undefined))
+    }
+    const hasRows = featureLevel >= DETERMINISM_LEVEL && removed !== undefined
+    const ignored = new Set(hasRows ? ignoredClaims : [])
+    const changed = changedClaims(claims, caller).filter((one) => !ignored.has(one))
+    const replaced = hasRows && changed.length > 0 ? replacedClaims(claims, caller) : new Set(changed)
+    const name = firstUsed(
+      changed.filter((one) => replaced.has(one)),
+      hasRows,
+    )
+    // A new claim counts here too: with a first role, `DELETE FROM notes` could reach everybody's notes.
+    if (name === undefined) return hasRows ? { widenedBy: firstUsed(changed, false) } : {}
     const message = `the claim ${JSON.stringify(name)} has changed since this write was made. Redo it if it still applies`
-    return { code: 'WRITE_CONFLICT', message }
+    return { problem: { code: 'WRITE_CONFLICT', message } }
+  }
+
+  /** Runs a write. If it may only remove certain rows, and removes any, this first run is a rehearsal: see `removed-rows.ts`. */
+  #runWrite(command: SqlCommand, run: WriteRun, removable: RemovedRows | undefined): Problem | undefined {
+    const { closing, scope } = command
+    if (!removable || !closing || !scope) return this.#run(command)
+    let isRehearsal = false
+    const problem = this.#run({
+      ...command,
+      closing: () => {
+        isRehearsal = run.removedKeys.length > 0
+        if (isRehearsal) throw new StatementError(REHEARSED)
+        return closing()
+      },
+    })
+    if (!isRehearsal || problem?.message !== REHEARSED) return problem
+    this.#sharesLeft -= 2 // for the two runs below
+    const write = new WriteRun({
+      check: (counter) => (removesOthers(run.removedKeys, removable, counter) ? REMOVES_OTHERS : undefined),
+    })
+    const statements = [{ sql: 'SELECT 1', positional: [], named: {} }]
+    const { closing: _, ...lookup } = { ...command, statements, scope: { ...scope, write } }
+    return this.#run(lookup) ?? this.#run(command)
   }
 
   #run(command: SqlCommand): Problem | undefined {

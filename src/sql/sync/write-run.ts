@@ -4,11 +4,13 @@
  * rows get different primary keys.
  */
 
-import { FAILURES_LEVEL } from '../../base/index.ts'
+import { DETERMINISM_LEVEL, FAILURES_LEVEL } from '../../base/index.ts'
 import { StatementError } from '../errors.ts'
 import type { RowCaller } from '../portable/index.ts'
 import type { ClaimEntry } from '../row-security/changed-claims.ts'
 import type { ColumnLayout } from './column-layouts.ts'
+import { REMOVES_OTHERS, type RemovedKey, type RemovedRows, type RowCounter } from './removed-rows.ts'
+import { isWithin, type RowSet, RowTally, unionOf } from './row-set.ts'
 
 /**
  * The effects of a sync client's write when it first ran on the client. Plain data, which the client stores with the
@@ -27,6 +29,12 @@ export interface WriteEffects {
   readonly claims?: readonly ClaimEntry[]
   /** The column layouts of the tables that the write names. Checked from feature level 6. */
   readonly layouts?: readonly ColumnLayout[]
+  /** Checked from feature level 7, like the fields below. Writes of 0.3.0 lack it, and keep the checks of level 6. */
+  readonly removed?: RemovedRows
+  /** Whether the client knows that an earlier write was rejected or cancelled while this one was pending. */
+  readonly followsRejected?: boolean
+  /** The claims whose changes do not count. Added by the node that receives the write. */
+  readonly ignoredClaims?: readonly string[]
 }
 
 interface SegmentEffects {
@@ -39,6 +47,8 @@ interface SegmentEffects {
   readonly sum?: number
   /** Hashes of the keys of updated or deleted rows. Absent if there are too many. */
   readonly found?: readonly number[]
+  /** The rows that the statement itself updated, deleted or overwrote. Absent if `found` lists them all. */
+  readonly changed?: RowSet
   /** A FROM clause for checking which of the inserted or deleted rows currently exist. */
   readonly probe?: string
   /**
@@ -67,7 +77,7 @@ export interface DeviceScope {
 const CONFLICT_PREFIX = 'write conflict: '
 
 /** Row event codes. Must match device-writes.c. */
-const EVENT = { keyed: 0, found: 1, reset: 2, parent: 3 } as const
+const EVENT = { keyed: 0, found: 1, reset: 2, parent: 3, removed: 4, removedKey: 5, nullKey: 6 } as const
 /**
  * The maximum number of keys recorded per statement. Beyond it, new keys are compared by checksum, and deleted keys are
  * sampled.
@@ -80,6 +90,8 @@ const KEY_ROOM = 256 * 1024
  * pick the wrong rows, such as those with LIMIT, usually affect few.
  */
 const FOUND_MAX = 32
+/** The limit on the total size of the keys that a rehearsal collects, in characters. */
+const REHEARSAL_ROOM = 16 * 1024 * 1024
 const HASH_LENGTH = 12
 /**
  * The maximum number of tables plus omitted columns that a write may list. With many more names, SQLite's hash tables
@@ -102,6 +114,14 @@ interface WriteRunInit {
   readonly conflict?: string | undefined
   /** Recently rejected writes, see {@link tagOf}. */
   readonly lost?: readonly string[] | undefined
+  /** A changed claim that may let the write reach more rows. If set, it may only change those that it did at first. */
+  readonly widenedBy?: string | undefined
+  /** The only rows that the write may remove. For rebases, where no row is hidden. */
+  readonly removable?: RowSet | undefined
+  /** The lower-case tables for which {@link WriteRun.removedKeys} are collected. */
+  readonly rehearsed?: ReadonlySet<string> | undefined
+  /** Runs after each statement, and returns a conflict message if there is one. */
+  readonly check?: (count: RowCounter) => string | undefined
 }
 
 /** What the running statement has done so far. */
@@ -110,6 +130,14 @@ class Rows {
   readonly found: number[] = []
   readonly values: string[] = []
   readonly needs = new Set<string>()
+  readonly changed = new RowTally()
+  readonly removed = new RowTally()
+  readonly removedKeys: RemovedKey[] = []
+  /** Shares one copy of each table's FROM clause among `removedKeys`. */
+  readonly clauses = new Map<string, string>()
+  /** DELETE reports a row as removed, and then as found. */
+  lastRemoved: number | undefined
+  nullKey: string | undefined
   keyed = 0
   sum = 0
   length = 0
@@ -122,7 +150,10 @@ export class WriteRun {
   readonly keys: number[] = []
   readonly #init: WriteRunInit
   readonly #segments: SegmentEffects[][] = []
+  /** What each statement removed, by its position. */
+  readonly #removals = new Map<string, Pick<Rows, 'removed' | 'removedKeys'>>()
   #rows = new Rows()
+  #rehearsedLength = 0
   #room = KEY_ROOM
 
   constructor(init: WriteRunInit) {
@@ -138,6 +169,16 @@ export class WriteRun {
     return { segments, counts: segments.map((all) => all.reduce((sum, { count = 0 }) => sum + count, 0)) }
   }
 
+  get removed(): RemovedRows {
+    const rows = unionOf([...this.#removals.values()].map(({ removed }) => removed.set))
+    const origins = rows.keys?.map((key) => this.#init.origins?.get(key) ?? '')
+    return origins?.some(Boolean) ? { ...rows, origins } : rows
+  }
+
+  get removedKeys(): readonly RemovedKey[] {
+    return [...this.#removals.values()].flatMap(({ removedKeys }) => removedKeys)
+  }
+
   /** Resets the recorded rows. Call this before each attempt to run a statement. */
   begin(): void {
     this.#rows = new Rows()
@@ -146,7 +187,16 @@ export class WriteRun {
   /** Records a row event from `devTell` in device-writes.c. Returns whether there is room for more key values. */
   add(event: number, key: number, row: number, [values = '', from = '']: readonly string[]): boolean {
     const rows = this.#rows
+    if (event === EVENT.removed) return this.#addRemoved(key, from, { isOwn: row !== 0 })
+    if (event === EVENT.removedKey) {
+      if (!rows.clauses.has(from)) rows.clauses.set(from, from)
+      rows.removedKeys.push({ values: `(${key},${values})`, from: rows.clauses.get(from) ?? from })
+      rows.length += values.length + HASH_LENGTH
+      return true
+    }
+    if (event === EVENT.found && key !== rows.lastRemoved) rows.changed.add(key)
     if (event === EVENT.reset) rows.reset = from
+    else if (event === EVENT.nullKey) rows.nullKey = from
     else if (event !== EVENT.keyed) {
       if (event === EVENT.found && rows.found.length < FOUND_MAX) rows.found.push(key)
       const origin = this.#init.origins?.get(key)
@@ -165,17 +215,48 @@ export class WriteRun {
     return rows.values.push(`(${values})`) < KEYS_MAX
   }
 
-  /** Call this after statement `i` of SQL string `at` has changed `count` rows. `countRows` runs a query as the caller. */
-  end(at: number, i: number, count: number, countRows: (sql: string) => number): void {
-    const { conflict } = this.#init
+  /** Returns whether the row's key is wanted. */
+  #addRemoved(key: number, table: string, { isOwn }: { readonly isOwn: boolean }): boolean {
+    const rows = this.#rows
+    rows.removed.add(key)
+    if (isOwn) {
+      rows.changed.add(key)
+      rows.lastRemoved = key
+    }
+    return this.#init.rehearsed?.has(table.toLowerCase()) === true && rows.length <= REHEARSAL_ROOM
+  }
+
+  /** Stores what the statement has removed, and returns a conflict message if that is too much. */
+  #endRemoval(position: string): string | undefined {
+    const { removed, removedKeys, length } = this.#rows
+    const { removable, rehearsed } = this.#init
+    if (this.#removals.has(position)) {
+      // The whole write is being rerun.
+      this.#removals.clear()
+      this.#rehearsedLength = 0
+    }
+    this.#removals.set(position, { removed, removedKeys })
+    if (rehearsed !== undefined) this.#rehearsedLength += length
+    if (this.#rehearsedLength > REHEARSAL_ROOM)
+      return 'an earlier write was rejected or cancelled, and this one deletes too many rows to check. Check them, and write again'
+    return removable?.keys && !isWithin(removed.set, removable) ? REMOVES_OTHERS : undefined
+  }
+
+  /** Call this after statement `i` of SQL string `at` has changed `count` rows. */
+  end(at: number, i: number, count: number, counter: RowCounter): void {
+    const conflict = this.#init.conflict ?? this.#endRemoval(`${at} ${i}`) ?? this.#init.check?.(counter)
     if (conflict !== undefined)
       throw new StatementError(CONFLICT_PREFIX + conflict, { reason: 'write-conflict' })
-    const { reset } = this.#rows
+    const { reset, nullKey } = this.#rows
+    if (nullKey !== undefined)
+      throw new StatementError(
+        `statement ${at + 1} leaves the primary key of ${nullKey} NULL, so the row cannot be synced. Give it a key`,
+      )
     const expected = this.#init.expected?.segments?.[at]?.[i] ?? {}
     const { probe } = expected
     const problem =
       reset === undefined
-        ? this.#conflictWith(expected, count, () => (probe ? countRows(`SELECT 1 FROM ${probe}`) : 0))
+        ? this.#conflictWith(expected, count, () => (probe ? counter.readable(`SELECT 1 FROM ${probe}`) : 0))
         : `replaces a row of ${reset}, which would reset its columns that are not synced. Use ON CONFLICT DO UPDATE`
     if (problem !== undefined) {
       const message = `statement ${at + 1} ${problem}`
@@ -192,8 +273,11 @@ export class WriteRun {
     // A single-row insert cannot be partly applied, so it needs no existence check (`probe`).
     const isProbed = values.length > 0 && (keyed === 0 || (keyed > 1 && isListed))
     if (isProbed) this.#room -= length
+    const changed = this.#rows.changed.set
+    const isFound = isWithin(changed, { keys: found.length === count ? found : [] })
     return {
       count,
+      ...(!isFound && { changed }),
       ...(keyed > 0 && (isListed ? { keys: hashes } : { sum })),
       ...(found.length === count && { found }),
       ...(isProbed && { probe: `(VALUES ${values.join()}) debros_key WHERE EXISTS (SELECT 1 FROM ${from})` }),
@@ -203,6 +287,12 @@ export class WriteRun {
 
   #conflictWith(expected: SegmentEffects, count: number, existing: () => number): string | undefined {
     const { keys, sum, probe, needs = [], found } = expected
+    const { widenedBy } = this.#init
+    if (
+      widenedBy !== undefined &&
+      !isWithin(this.#rows.changed.set, expected.changed ?? { keys: found ?? [] })
+    )
+      return `changes rows that it did not on the device, and the claim ${JSON.stringify(widenedBy)} has changed. Redo it if it still applies`
     if (!expected.count) return undefined
     const isDelete = keys === undefined && sum === undefined && probe !== undefined
     if (count === 0) {
@@ -229,13 +319,22 @@ export function tagOf(seed: Uint8Array): string {
   return Buffer.from(seed.subarray(-4)).toString('hex') // skip the timestamp at the start of the seed
 }
 
+const SEGMENT_AT_5 = { count: 0, keys: [0], sum: 0, found: [0], probe: '', needs: [''] }
 const SHAPE_AT_5 = {
   counts: [0],
-  segments: [[{ count: 0, keys: [0], sum: 0, found: [0], probe: '', needs: [''] }]],
+  segments: [[SEGMENT_AT_5]],
   parts: [{ table: '', where: '', omitted: [''] }],
   followsPending: true,
 }
-const SHAPE: Required<WriteEffects> = { ...SHAPE_AT_5, claims: [['']], layouts: [['']] }
+const SHAPE_AT_6 = { ...SHAPE_AT_5, claims: [['']], layouts: [['']] }
+const ROW_SET = { keys: [0], sum: 0 }
+const SHAPE: Required<WriteEffects> = {
+  ...SHAPE_AT_6,
+  segments: [[{ ...SEGMENT_AT_5, changed: ROW_SET }]],
+  removed: { ...ROW_SET, tables: [''], origins: [''] },
+  followsRejected: true,
+  ignoredClaims: [''],
+}
 
 /**
  * Parses the effects that a client sent. Returns undefined if the JSON is invalid or has the wrong shape. Any field may
@@ -245,7 +344,8 @@ export function parseEffects(json: string, featureLevel: number): Partial<WriteE
   try {
     const effects: Partial<WriteEffects> = JSON.parse(json)
     const names = effects.parts?.reduce((sum, { omitted = [] }) => sum + 1 + omitted.length, 0) ?? 0
-    return fits(effects, featureLevel >= FAILURES_LEVEL ? SHAPE : SHAPE_AT_5) && names <= NAMES_MAX
+    const released = featureLevel >= FAILURES_LEVEL ? SHAPE_AT_6 : SHAPE_AT_5
+    return fits(effects, featureLevel >= DETERMINISM_LEVEL ? SHAPE : released) && names <= NAMES_MAX
       ? effects
       : undefined
   } catch {

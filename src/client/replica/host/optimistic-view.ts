@@ -53,8 +53,12 @@ export class OptimisticView {
       )
       // A write that fails locally may still succeed in the cluster, which is authoritative. So it stays pending, but
       // is hidden from reads.
-      const results = this.#apply(branch, write, new WriteRun({ expected: write.effects, conflict }))
+      const expected = write.effects
+      const removable = expected?.followsRejected || this.#hidden.size > 0 ? expected?.removed : undefined
+      const run = new WriteRun({ expected, conflict, removable })
+      const results = this.#apply(branch, write, run)
       if (results.at(-1)?.kind === 'error') this.#hidden.add(write.id)
+      else this.#addOrigins(write, run)
     }
     this.#database = branch
     return branch
@@ -82,10 +86,12 @@ export class OptimisticView {
     const layouts = (write.schema ?? [])
       .filter(({ name }) => names.some((some) => some.has(name.toLowerCase())))
       .map(({ name }) => [name, ...this.#columnsOf(view, name)])
+    const removed = { ...run.removed, tables: tablesAtRisk(write.schema ?? [], names) }
+    if (results.at(-1)?.kind !== 'error') this.#addOrigins(write, run)
     const claims = write.caller?.claims && { claims: claimEntries(write.caller) }
     return {
       results,
-      effects: { ...run.effects, ...claims, layouts, parts, followsPending: pending.length > 0 },
+      effects: { ...run.effects, ...claims, removed, layouts, parts, followsPending: pending.length > 0 },
     }
   }
 
@@ -136,10 +142,12 @@ export class OptimisticView {
     traps: readonly TablePart[] = [],
   ): readonly SqlResult[] {
     const scope = { ...this.#scope, parts: [...traps, ...this.#scope.parts], write: run }
-    const results = view.apply({ statements, timeMs, seed: 0, deviceSeed: { bytes: seed }, scope })
+    return view.apply({ statements, timeMs, seed: 0, deviceSeed: { bytes: seed }, scope })
+  }
+
+  #addOrigins({ seed }: PendingWrite, run: WriteRun): void {
     const tag = tagOf(seed)
-    if (results.at(-1)?.kind !== 'error') for (const key of run.keys) this.#origins.set(key, tag)
-    return results
+    for (const key of run.keys) this.#origins.set(key, tag)
   }
 
   /** Whether reads show this pending write. */
@@ -155,4 +163,13 @@ export class OptimisticView {
     if (!isLost) this.#database?.discard()
     this.#database = undefined
   }
+}
+
+/** The synced tables from which statements with these names could remove rows. Without a cascade, only those they name. */
+function tablesAtRisk(schema: readonly CopiedSchema[], names: readonly ReadonlySet<string>[]): string[] {
+  const isNamed = (name: string): boolean => names.some((some) => some.has(name.toLowerCase()))
+  const named = schema.filter(({ name }) => isNamed(name))
+  const mayCascade =
+    isNamed('delete') || isNamed('replace') || named.some(({ sql }) => /replace/i.test(String(sql)))
+  return (mayCascade ? schema : named).map(({ name }) => name.toLowerCase())
 }

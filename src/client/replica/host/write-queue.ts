@@ -13,7 +13,7 @@
 import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js'
 import type { DeviceState, DeviceWrite } from '../../../api/index.ts'
 import { DebrosError, type SqlCodes, type SqlReason, sqlCodesFor } from '../../../base/index.ts'
-import { tagOf } from '../../../sql/embedded.ts'
+import { tagOf, withoutLost } from '../../../sql/embedded.ts'
 import { decodeRecord, encodeRecord, type RecordFile } from './record-file.ts'
 
 export type WriteOutcome =
@@ -220,6 +220,7 @@ export class ReplicaWriteQueue {
 
   /** Removes a write that could not be stored, and lists the write that it replaced again. */
   takeBack(id: string, replaced?: ReplicaWrite): void {
+    this.#markFollowers(this.#waiting.filter((write) => write.id === id))
     this.#waiting = this.#waiting.filter((write) => write.id !== id)
     if (replaced !== undefined) {
       const at = this.#decided.findIndex((write) => write.id === replaced.id)
@@ -260,11 +261,28 @@ export class ReplicaWriteQueue {
         .some(({ needs }) => needs?.some((tag) => lost.has(tag)))
       if (write.number !== number && !needsLost) return true
       lost.add(tagOf(write.seed))
-      refused.push({ ...write, number: 0, outcome: write.number === number ? outcome : DEPENDENT })
+      refused.push({ ...write, outcome: write.number === number ? outcome : DEPENDENT })
       return false
     })
-    this.#remember(refused)
+    this.#markFollowers(refused)
+    this.#remember(refused.map((write) => ({ ...write, number: 0 })))
     this.#needsRewrite = true
+  }
+
+  /** Marks the pending writes that were made on top of these unapplied ones. See `removed-rows.ts`. */
+  #markFollowers(unapplied: readonly ReplicaWrite[]): void {
+    const [first] = unapplied
+    if (first === undefined) return
+    const lost = new Set(unapplied.map(({ seed }) => tagOf(seed)))
+    this.#waiting = this.#waiting.map((write) => {
+      const { number, effects } = write
+      if (number <= first.number || effects?.removed === undefined) return write
+      const removed = withoutLost(effects.removed, lost)
+      if (effects.followsRejected && removed === effects.removed) return write
+      this.#needsRewrite = true
+      return { ...write, effects: { ...effects, removed, followsRejected: true } }
+    })
+    this.#byId = undefined
   }
 
   /**
@@ -306,6 +324,8 @@ export class ReplicaWriteQueue {
       this.#needsRewrite = true
       return { ...write, outcome }
     })
+    if (refused.length > 0)
+      this.#markFollowers(this.#waiting.filter(({ number }) => outcomes.get(number)?.kind === 'refused'))
     const decided = this.#take(last)
     this.#remember(decided.map((write) => ({ ...write, outcome: outcomes.get(write.number) ?? done(write) })))
   }
@@ -359,6 +379,7 @@ export class ReplicaWriteQueue {
   renew(message: string, { through = 0, doubtsAfterMs = Number.POSITIVE_INFINITY } = {}): void {
     const outcome = { kind: 'unknown', message } as const
     const unknown = this.#take(Math.max(through, this.#sentThrough))
+    this.#markFollowers(unknown)
     this.#device = newDevice()
     this.#known = 0
     this.#sentThrough = 0

@@ -27,6 +27,17 @@ export const DATABASE_SETTINGS = {
     flag: 'write-timeout',
     env: ['DEBROS_WRITE_TIMEOUT'],
   },
+  'database.sync_ignored_claims': {
+    schema: s.list(),
+    kind: 'list',
+    fallback: [],
+    fills: 'node.syncIgnoredClaims',
+    group: 'Database',
+    help: 'Claims, such as sid, whose changes never reject a pending offline write',
+    value: 'claims',
+    flag: 'sync-ignored-claims',
+    env: ['DEBROS_SYNC_IGNORED_CLAIMS'],
+  },
   'database.auto_backup_file': {
     schema: s.textOrNone(),
     kind: 'path',
