@@ -53,7 +53,7 @@ export interface CopyTable {
   readonly enforcesForeignKeys: boolean
   /** The columns of the primary key. */
   readonly key: readonly string[]
-  /** A digest of the schema. The first half covers the table definition, the second its indexes and foreign keys. */
+  /** A hash of the table definition, one of its indexes and foreign keys, and any column ids (`digestSuffix`). */
   readonly digest: Uint8Array
 }
 

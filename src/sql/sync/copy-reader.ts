@@ -28,6 +28,8 @@ import type { SqliteSession } from '../session/session.ts'
 import { type Connection, NOTHING_STICKY } from '../sqlite/connection.ts'
 import type { DatabaseFile } from '../sqlite/memory-vfs.ts'
 import { freshSeed } from '../sqlite/random.ts'
+import { columnHistoryOf } from './column-history.ts'
+import { digestSuffix } from './column-ids.ts'
 import type { CopyPiece, CopyRead, CopyReadTable, CopyTable } from './copy-read.ts'
 import { findDevice } from './devices-table.ts'
 import { withoutColumns } from './omitted-columns.ts'
@@ -338,7 +340,7 @@ function isSameTable(have: Uint8Array | undefined, digest: Uint8Array): boolean 
   )
 }
 
-/** The size of each half of a table's schema digest. */
+/** The size of each of the two hashes in a table's schema digest. */
 const SCHEMA_DIGEST_BYTES = 16
 
 /**
@@ -396,8 +398,13 @@ function describeCopied(
     throw invalidFilter(`\`omit\` needs a column ${kept} in ${table} that is neither a key nor generated`)
   const enforcesForeignKeys =
     foreignKeys && connection.texts(`PRAGMA main.foreign_key_list(${quoteString(table)})`).length > 0
-  const form = digestOf([table, sentColumns({ columns, omitted }), key, sql.slice(0, 1)])
-  const digest = new Uint8Array([...form, ...digestOf(enforcesForeignKeys ? [true, ...sql] : sql.slice(1))])
+  const ids = digestSuffix(all, columnHistoryOf(connection, table))
+  const form = digestOf([table, sentColumns({ columns, omitted }), key, sql.slice(0, 1), ...ids])
+  const digest = new Uint8Array([
+    ...form,
+    ...digestOf(enforcesForeignKeys ? [true, ...sql] : sql.slice(1)),
+    ...ids,
+  ])
   return { name: table, sql, columns, omitted, enforcesForeignKeys, key, digest }
 }
 

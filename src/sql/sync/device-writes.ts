@@ -27,7 +27,8 @@ import type { SqliteSession } from '../session/session.ts'
 import type { AnalysisCache } from '../text/analysis-cache.ts'
 import { RULES_TABLE } from '../text/sql-filter.ts'
 import type { DeviceBatch, SqlCommand, SqlResult, SqlStatement } from '../types.ts'
-import { layoutConflict } from './column-layouts.ts'
+import { type CurrentColumns, columnConflict } from './column-conflicts.ts'
+import { columnHistoryOf } from './column-history.ts'
 import type { DeviceRow, RefusalRecord } from './copy-read.ts'
 import {
   DEVICES_TABLE,
@@ -155,7 +156,7 @@ class DeviceWrites {
   readonly #isChecked: boolean
   #sharesLeft: number
   readonly rejected: RejectedWrite[] = []
-  readonly #columns = new Map<string, readonly string[]>()
+  readonly #columns = new Map<string, CurrentColumns>()
 
   constructor(
     target: DeviceTarget,
@@ -338,15 +339,19 @@ class DeviceWrites {
   }
 
   #layoutConflict(
-    { layouts = [] }: Partial<WriteEffects>,
+    { layouts = [], columnIds }: Partial<WriteEffects>,
     statements: readonly SqlStatement[],
   ): string | undefined {
     if ((this.#command.featureLevel ?? 0) < FAILURES_LEVEL) return undefined
     if (layouts.length > LAYOUTS_MAX) return INVALID.message
-    return layoutConflict(layouts, statements, (table) => {
+    const hasIds = (this.#command.featureLevel ?? 0) >= DETERMINISM_LEVEL
+    return columnConflict({ layouts, columnIds: hasIds ? columnIds : undefined }, statements, (table) => {
       const known = this.#columns.get(table)
-      if (known !== undefined || this.#columns.size >= LAYOUTS_MAX) return known ?? []
-      const columns = this.#columnsOf(table)
+      if (known !== undefined || this.#columns.size >= LAYOUTS_MAX) return known ?? { columns: [] }
+      const columns = {
+        columns: this.#columnsOf(table),
+        recorded: hasIds ? columnHistoryOf(this.#session.connection, table) : undefined,
+      }
       this.#columns.set(table, columns)
       return columns
     })

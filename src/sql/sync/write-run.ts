@@ -35,6 +35,8 @@ export interface WriteEffects {
   readonly followsRejected?: boolean
   /** The claims whose changes do not count. Added by the node that receives the write. */
   readonly ignoredClaims?: readonly string[]
+  /** The ids of each layout's columns, see `WrittenColumns`. Checked from feature level 7. */
+  readonly columnIds?: readonly (readonly string[])[]
 }
 
 interface SegmentEffects {
@@ -333,6 +335,7 @@ const SHAPE: Required<WriteEffects> = {
   segments: [[{ ...SEGMENT_AT_5, changed: ROW_SET }]],
   removed: { ...ROW_SET, tables: [''], origins: [''] },
   followsRejected: true,
+  columnIds: [['']],
   ignoredClaims: [''],
 }
 

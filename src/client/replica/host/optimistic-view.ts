@@ -2,9 +2,12 @@
 
 import type { CopiedSchema, CopiedTable } from '../../../api/index.ts'
 import {
+  type CurrentColumns,
   claimEntries,
+  columnConflict,
+  idsInDigest,
+  idsOf,
   type LocalDatabase,
-  layoutConflict,
   namesIn,
   tagOf,
   WriteRun,
@@ -30,7 +33,8 @@ export class OptimisticView {
   readonly #hidden = new Set<string>()
   /** Maps the hash of a row's key to the pending write that assigned the key. See `WriteRun`. */
   readonly #origins = new Map<number, string>()
-  readonly #columns = new Map<string, readonly string[]>()
+  readonly #columns = new Map<string, CurrentColumns>()
+  #schema: readonly CopiedSchema[] = []
   /**
    * The caller and table restrictions of the last call, reused for rebases. They include no row filters, because local
    * statements see all rows on the device.
@@ -48,7 +52,7 @@ export class OptimisticView {
     this.#origins.clear()
     this.#columns.clear()
     for (const write of pending) {
-      const conflict = layoutConflict(write.effects?.layouts ?? [], write.statements, (table) =>
+      const conflict = columnConflict(write.effects ?? {}, write.statements, (table) =>
         this.#columnsOf(branch, table),
       )
       // A write that fails locally may still succeed in the cluster, which is authoritative. So it stays pending, but
@@ -85,22 +89,37 @@ export class OptimisticView {
     const names = write.statements.map(({ sql }) => namesIn(sql))
     const layouts = (write.schema ?? [])
       .filter(({ name }) => names.some((some) => some.has(name.toLowerCase())))
-      .map(({ name }) => [name, ...this.#columnsOf(view, name)])
+      .map(({ name }) => [name, ...this.#columnsOf(view, name).columns])
+    const columnIds = layouts.map(([name = '']) => {
+      const { columns, recorded } = this.#columnsOf(view, name)
+      return recorded === undefined ? [] : idsOf(columns, recorded)
+    })
     const removed = { ...run.removed, tables: tablesAtRisk(write.schema ?? [], names) }
     if (results.at(-1)?.kind !== 'error') this.#addOrigins(write, run)
     const claims = write.caller?.claims && { claims: claimEntries(write.caller) }
     return {
       results,
-      effects: { ...run.effects, ...claims, removed, layouts, parts, followsPending: pending.length > 0 },
+      effects: {
+        ...run.effects,
+        ...claims,
+        removed,
+        layouts,
+        columnIds,
+        parts,
+        followsPending: pending.length > 0,
+      },
     }
   }
 
-  #columnsOf(view: LocalDatabase, table: string): readonly string[] {
-    const columns =
-      this.#columns.get(table) ??
-      selectAll(view, statement('SELECT name FROM pragma_table_xinfo(?)', [table]))
+  #columnsOf(view: LocalDatabase, table: string): CurrentColumns {
+    const columns = this.#columns.get(table) ?? {
+      recorded: idsInDigest(
+        this.#schema.find(({ name }) => name.toLowerCase() === table.toLowerCase())?.digest,
+      ),
+      columns: selectAll(view, statement('SELECT name FROM pragma_table_xinfo(?)', [table]))
         .flat()
-        .map(String)
+        .map(String),
+    }
     this.#columns.set(table, columns)
     return columns
   }
@@ -132,6 +151,7 @@ export class OptimisticView {
       omitted.length > 0 ? { table: name, omitted } : [],
     )
     this.#scope = { caller, parts }
+    this.#schema = schema
   }
 
   /** Applies a write with the same time and random values that the cluster will use. */
