@@ -3,7 +3,7 @@
  * compares it with its own local run. These checks compare it with the original, which is what the user saw.
  */
 import { DebrosError } from '../../../base/index.ts'
-import { tagOf } from '../../../sql/embedded.ts'
+import { isWithin, tagOf } from '../../../sql/embedded.ts'
 import type { WriteEffects } from '../../../sql/index.ts'
 import { areEqual } from './record-file.ts'
 import type { ReplicaWrite, ReplicaWriteQueue } from './write-queue.ts'
@@ -41,6 +41,12 @@ export function retryableWrite(queue: ReplicaWriteQueue, id: string): ReplicaWri
 
 /** Throws `WRITE_NOT_RETRYABLE` if the retry, whose local run had these effects, would lose the user's work. */
 export function checkRetry(queue: ReplicaWriteQueue, original: ReplicaWrite, effects: WriteEffects): void {
+  // Writes of 0.3.0 have no record of the rows that they removed, so only the oldest rejected one may remove any.
+  const removed = original.effects?.removed
+  if ((removed !== undefined || queue.refused[0] !== original) && !isWithin(effects.removed, removed))
+    throw notRetryable(
+      'it may delete other rows than it did at first. Retry the earlier writes, or write it again',
+    )
   const now = segmentsOf(effects)
   for (const [i, { count, keys, sum, probe }] of segmentsOf(original.effects).entries()) {
     const isDelete = keys === undefined && sum === undefined && probe !== undefined

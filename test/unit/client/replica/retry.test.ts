@@ -122,3 +122,16 @@ test('retry - not for an applied write, nor for an unknown outcome', () =>
     await world.until(replica, ({ refused }) => refused === 1)
     await expect(replica.retry(id)).rejects.toMatchObject(because('may have been applied'))
   }))
+
+test('retry - does not delete the rows that a rejected write had moved away', () =>
+  run(async ({ cluster }) => {
+    cluster.execute("INSERT INTO notes VALUES (1, 'old tea'), (2, 'old milk')")
+    const replica = await offline()
+    const move = await replica.write("UPDATE notes SET text = 'tea' WHERE id = 1")
+    const purge = await replica.write("DELETE FROM notes WHERE text LIKE 'old%'")
+    await Promise.all([replica.cancel(purge.id), replica.cancel(move.id)])
+    await expect(replica.retry(purge.id)).rejects.toMatchObject(because('other rows'))
+    await replica.retry(move.id)
+    await replica.retry(purge.id)
+    expect(await texts(replica)).toEqual(['tea'])
+  }))
