@@ -37,17 +37,17 @@ test('dev - a command gets the migrated database, and ends together with the clu
   write('drizzle.config.js', "export default { dialect: 'turso' }")
   write('package.json', '{"type": "module"}')
   write('server.js', SERVER)
+  write('stay.sh', 'node server.js --stay; exit') // like npm, it passes no signal on
   expect(await debros('init').ended).toMatch(/^exit 0/)
   expect(await debros('dev --data other -- node server.js').ended).toContain('cannot be used with --data')
   expect(await debros('dev --nodes 1 -- node server.js').ended).toMatch(
     /^exit 7.*run 1.*stopping the cluster\n$/s,
   )
 
-  const { child, output, ended } = debros('dev --nodes 1 -- node server.js --stay')
+  const { child, output, ended } = debros('dev --nodes 1 -- sh stay.sh')
   await expect.poll(output).toContain('run 2')
   child.kill()
-  expect(await ended).toMatch(/^exit 0/)
-  expect(() => process.kill(Number(/pid (\d+)/.exec(output())[1]), 0)).toThrow('ESRCH')
+  expect(await ended).toMatch(/^exit 0/) // a surviving server would keep the output open
 
   write('drizzle/2.sql', 'DROP TABLE runs')
   const stopped = await debros('dev --nodes 1 -- ./missing').ended

@@ -93,16 +93,17 @@ export class UnpackedChunks {
   }
 }
 
+/** Not a chain of promises, with which paused downloads took more memory. */
 function serialQueue(): <Result>(task: () => Promise<Result>) => Promise<Result> {
-  let last: Promise<unknown> = Promise.resolve()
-  let waiting = 0
-  const leave = (): number => waiting--
-  return (task) => {
-    if (waiting >= WAITING_MAX)
-      return Promise.reject(new Error('too many downloads are waiting for the disk'))
-    waiting++
-    const result = last.then(task)
-    last = result.then(leave, leave)
-    return result
+  const waiting: (() => void)[] = []
+  const next = (): void => {
+    waiting.shift()
+    waiting[0]?.()
   }
+  return (task) =>
+    new Promise((resolve, reject) => {
+      if (waiting.length >= WAITING_MAX) throw new Error('too many downloads are waiting for the disk')
+      const run = (): void => void task().then(resolve, reject).then(next)
+      if (waiting.push(run) === 1) run()
+    })
 }
