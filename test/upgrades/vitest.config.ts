@@ -5,7 +5,10 @@ import { PREVIOUS } from './released-program.ts'
 /** `.ci/run` only upgrades from the last release, and so builds no other. */
 const selection =
   process.env.UPGRADES === 'previous'
-    ? { include: ['test/upgrades/{there-and-back,stuck-cluster}.test.ts'], testNamePattern: PREVIOUS }
+    ? {
+        include: ['test/upgrades/{there-and-back,stuck-cluster,local-replicas}.test.ts'],
+        testNamePattern: PREVIOUS,
+      }
     : { include: ['test/upgrades/*.test.ts'], globalSetup: ['test/upgrades/released-program.ts'] }
 
 export default defineConfig({
