@@ -92,9 +92,6 @@ test('live - waits for a column that the updated app has added to its tables', a
   await (await open(TASKS)).close()
   link.blocked = 'tasks'
   const replica = await open('tasks')
-    await replica.query('select "id", "due" from "tasks"').catch((e) => e),
-    await replica.query('select photo from tasks').catch((e) => e),
-  )
   const list = first(replica.live('SELECT photo FROM tasks').lists())
   await replica.query('SELECT 1')
   link.blocked = ''

@@ -422,10 +422,8 @@ export class ChannelReplica implements LocalReplica {
    * fetched now. Without one, rejects with `REPLICA_NOT_COMPLETE` after `timeoutMs` without progress, or earlier on a
    * non-retryable error or an unknown table.
    */
-  async ready({
-    timeoutMs = this.#init.timeoutMs ?? 10_000,
-    signal,
-  }: ReplicaWaitOptions): Promise<ReplicaStatus> {
+  async ready(options: ReplicaWaitOptions): Promise<ReplicaStatus> {
+    const { timeoutMs = this.#init.timeoutMs ?? 10_000, signal } = options
     const late = new AbortController()
     let timer = setTimeout(() => late.abort(), timeoutMs)
     const any = AbortSignal.any([late.signal, this.#lifetime.signal, ...(signal ? [signal] : [])])
@@ -442,8 +440,9 @@ export class ChannelReplica implements LocalReplica {
         )
         if (isReady && (!isMissing || isOffline || problem?.retryable === false)) return known
         if (problem?.retryable === false) throw new DebrosError(problem.code, problem.message)
-        // An unknown table is retryable, because a migration may create it. A typo is more likely, so do not wait.
-        if (!isReady && problem?.code === 'FEED_FILTER_INVALID') throw noReplica(problem)
+        // A migration may still create an unknown table. A typo is more likely, so wait only if the app says how long.
+        const isUnknown = !isReady && problem?.code === 'FEED_FILTER_INVALID'
+        if (isUnknown && options.timeoutMs === undefined) throw noReplica(problem)
         if (progress?.receivedMs === before?.progress?.receivedMs) continue
         clearTimeout(timer)
         timer = setTimeout(() => late.abort(), timeoutMs)
