@@ -1,4 +1,5 @@
 /** A cluster as devices see it: applies their writes once and in order, and tells what has changed. Connections fail. */
+import { sha256 } from '@noble/hashes/sha2.js'
 import {
   type ClusterSide,
   type CopiedSchema,
@@ -311,7 +312,7 @@ export class SimulatedCluster {
 }
 
 function digestOf({ sql }: Pick<CopiedSchema, 'sql'>): Uint8Array {
-  return new TextEncoder().encode(sql.join())
+  return sha256(new TextEncoder().encode(sql.join()))
 }
 
 function markOf({ seed }: DeviceWrite): string {
