@@ -54,7 +54,7 @@ function debros(line: string, { input = '', generation = 1 } = {}) {
 
 function deploy(version: number, { prelude = '', ...settings } = {}) {
   const login = { jwks_uri: '/api/jwks', rights: ['rows'] }
-  const paths = { files: 'public', server: 'server.js', migrations: 'migrations', health: '/api/version' }
+  const paths = { files: 'public', server: 'server.js', migrations: 'migrations' }
   write(
     'debros.json',
     JSON.stringify({ namespace: 'shop', ...paths, login, generatedSecrets: ['AUTH'], ...settings }),

@@ -66,7 +66,9 @@ export async function packageOf(
   code: AppCode,
   { isLevel7 }: { readonly isLevel7: boolean },
 ): Promise<AppPackage> {
-  const { routes = [code.isFolder ? '/' : '/api'], health = routes[0], args } = project
+  const { routes = [code.isFolder ? '/' : '/api'], args } = project
+  // A bare prefix such as /api is no URL of the app, and modules written for 0.3.0 may well fail there.
+  const { health = routes.includes('/') ? '/' : code.isFolder && routes[0] } = project
   const { schedules, login, generatedSecrets, memoryMiB } = project
   const { server, scheduler } = code
   if (!isLevel7) checkLevel6(project, code)

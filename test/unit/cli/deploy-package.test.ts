@@ -72,7 +72,7 @@ test('package - a file brings its chunks and source maps, whatever type package.
     },
   )
   expect(paths).toEqual(['dist/a.js', 'dist/a.js.map', 'dist/b.js', 'package.json'])
-  expect([manifest.routes, manifest.health, manifest.files, run()]).toEqual([['/api'], '/api', {}, 'b'])
+  expect([manifest.routes, manifest.health, manifest.files, run()]).toEqual([['/api'], undefined, {}, 'b'])
 })
 
 test("package - a folder brings pnpm's links and the monorepo's packages, also for computed imports", async () => {
