@@ -5,11 +5,10 @@
  */
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { hasErrorCode } from '../../../base/index.ts'
+import { errorMessage, hasErrorCode } from '../../../base/index.ts'
 
 export type Unlock = () => Promise<void>
 
-const SQLITE_BUSY = 5
 /** In a variable, so that bundlers do not follow the import to native code. */
 const LEVEL: string = 'level'
 
@@ -24,7 +23,7 @@ export async function tryLock(directory: string): Promise<Unlock | undefined> {
     return async () => database.close()
   } catch (error) {
     database.close()
-    if ((error as { readonly errcode?: number }).errcode === SQLITE_BUSY) return undefined
+    if (errorMessage(error).includes('database is locked')) return undefined // Deno reports no error number
     throw error
   }
 }

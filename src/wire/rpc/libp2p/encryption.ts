@@ -1,7 +1,7 @@
 /** Speeds up Noise connections by removing library overhead that costs more than the encryption itself. */
 
 import type * as NodeCrypto from 'node:crypto'
-import { type ICryptoInterface, noise } from '@chainsafe/libp2p-noise'
+import { type ICryptoInterface, noise, pureJsCrypto } from '@chainsafe/libp2p-noise'
 import type { ConnectionEncrypter, MessageStream } from '@libp2p/interface'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { allocUnsafe } from 'uint8arrays/alloc'
@@ -10,7 +10,12 @@ import { gatheringWrites } from './gathered-writes.ts'
 type NoiseComponents = Parameters<ReturnType<typeof noise>>[0]
 
 export function encryption(components: NoiseComponents): ConnectionEncrypter {
-  return gatheringWrites(readingCheaply(withNativeCipher(noise()(components))))
+  // Noise takes for granted that `node:crypto` has the cipher, but Bun's lacks it.
+  const ciphers = globalThis.process?.getBuiltinModule?.('node:crypto')?.getCiphers()
+  const encrypter = ciphers?.includes('chacha20-poly1305')
+    ? withNativeCipher(noise()(components))
+    : noise({ crypto: pureJsCrypto })(components)
+  return gatheringWrites(readingCheaply(encrypter))
 }
 
 export interface Cipher {
