@@ -43,11 +43,11 @@ const ADDED: readonly string[] = [
   'debros/DebrosNode.login.reserve',
   'debros/DebrosNode.login.rotateSigningKeys',
   'debros/NodeOptions.openToWallets',
-  'debros/NodeOptions.slowStatementMs',
   'debros/NodeOptions.syncIgnoredClaims',
+  'debros/NodeOptions.slowStatementMs',
   'testing/ClusterInit.openToWallets',
-  'testing/ClusterInit.slowStatementMs',
   'testing/ClusterInit.syncIgnoredClaims',
+  'testing/ClusterInit.slowStatementMs',
 ]
 
 let current: PublicTypes
