@@ -44,9 +44,6 @@ describe("a page with `url`, built with Vite's defaults", () => {
   })
 
   test('stays small', () => {
-    console.log(
-      loaded.map(({ code }) => gzipSync(code).length),
-    )
     expect(loaded.reduce((sum, { code }) => sum + gzipSync(code).length, 0) / 1000).toBeLessThan(KB_MAX)
     expect(matching(loaded, /node_modules.*(libp2p|curves|multiformats)|generated\/raft/)).toEqual([])
   })

@@ -85,6 +85,7 @@ function unitOf(path: string): string {
 
 /** A subfolder, or a file that lies directly in its folder. */
 export function roomOf(path: string): string {
+  if (path === 'src/wire/generated/runtime.ts') return 'protons-runtime' // an extract of that package
   return path.split('/').slice(1, 3).join('/')
 }
 

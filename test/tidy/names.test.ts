@@ -20,6 +20,8 @@ test('names - no exported name means two things', () => {
   expect(exportedTwice(sourceFiles().filter(({ path }) => !EXEMPT.test(path)))).toEqual([
     // Both are released, by `debros` and by `debros/client`.
     'StatementInput: src/api/database.ts, src/client/http/database-client.ts',
+    // The alternatives behind `#platform`.
+    'platform: src/client/platform/browser.ts, src/client/platform/edge.ts, src/client/platform/node.ts',
   ])
 })
 

@@ -148,7 +148,7 @@ export async function openReplica(init: OpenReplicaInit, options: ReplicaOptions
     // replica. A failure closes the replica, or is reported in its status.
     const checked = cluster.check(closed.signal).catch(() => {})
     if (init.isOnline) await Promise.race([checked, once(AbortSignal.timeout(CHECK_MS))])
-    await replica.ready({ signal })
+    await replica.ready({ signal, timeoutMs: options.timeoutMs })
     return replica
   } catch (error) {
     await replica.close()
