@@ -81,6 +81,12 @@ function keyOf(columns: readonly Column[], hasNoRowid: boolean): readonly string
   return [['rowid', '_rowid_', 'oid'].find((name) => !taken.includes(name)) ?? 'rowid']
 }
 
+/** Whether the column is an INTEGER PRIMARY KEY, which SQLite fills automatically. */
+export function isRowid({ columns, key }: Table, { name, type, keyPlace }: Column): boolean {
+  const isOnlyKey = keyPlace === 1 && columns.every((column) => column.keyPlace < 2)
+  return isOnlyKey && type === 'integer' && key[0] !== quoteIdentifier(name)
+}
+
 export const PAGE_ROWS = 100
 
 export interface Place {

@@ -76,6 +76,10 @@ export function isNumeric(cell: Cell): boolean {
   )
 }
 
+export function isCut(cell: Cell): cell is Extract<Cell, { start: string }> {
+  return typeof cell === 'object' && cell !== null && 'start' in cell
+}
+
 /** The text for editing the value in a field. */
 export function textOfCell(cell: Cell): string {
   if (cell === null) return ''

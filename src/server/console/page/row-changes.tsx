@@ -1,0 +1,74 @@
+/** Writes rows, for both the grid and the row dialog, and explains why nothing was written. */
+import type { JSX } from 'preact'
+import type { Result } from '../contract.ts'
+import { DenyingRules, StatementError, useActing, useRunSql } from './acting.tsx'
+import {
+  assertUnchanged,
+  type Change,
+  deleteAllOf,
+  insertOf,
+  type ShownRow,
+  SKIPPED,
+  STALE,
+  updateOf,
+} from './row-sql.ts'
+import { textOf } from './state.tsx'
+import type { Statement, Table } from './table-sql.ts'
+
+/** Only `done` means that the write was applied. `allowed` and `skipped` come from acting as a user. */
+export type Outcome =
+  | { readonly kind: 'done' | 'allowed' }
+  | { readonly kind: 'skipped'; readonly table: string; readonly action: string }
+  | Extract<Result, { kind: 'error' }>
+
+/** The promises never reject. */
+interface RowChanges {
+  readonly insert: (values: readonly Change[]) => Promise<Outcome>
+  readonly save: (row: ShownRow, changes: readonly Change[]) => Promise<Outcome>
+  /** Deletes exactly these rows, or none. */
+  readonly remove: (rows: readonly ShownRow[]) => Promise<Outcome>
+}
+
+export function useRowChanges(table: Table): RowChanges {
+  const runSql = useRunSql()
+  const { user } = useActing()
+  async function run(action: string, statements: readonly Statement[]): Promise<Outcome> {
+    try {
+      const { results } = await runSql({ statements, transaction: true })
+      const error = results.find((result) => result.kind === 'error')
+      if (error?.message.includes(STALE))
+        throw new Error(
+          'Nothing was changed: a row was modified or deleted concurrently. Reload it and try again.',
+        )
+      if (error && !error.message.includes(SKIPPED)) return error
+      if (!error && results.some((result) => result.kind === 'write' && result.rowsAffected > 0))
+        return { kind: user ? 'allowed' : 'done' }
+      if (user) return { kind: 'skipped', table: table.name, action }
+      throw new Error(`A trigger, rule or ON CONFLICT clause of this table prevented the ${action}.`)
+    } catch (error) {
+      return { kind: 'error', message: textOf(error) }
+    }
+  }
+  // The assertions tell a stale row from one that a rule or trigger skips.
+  return {
+    insert: (values) => run('insert', [insertOf(table, values)]),
+    save: (row, changes) =>
+      run('update', [assertUnchanged(table, row, changes), updateOf(table, row, changes)]),
+    remove: (rows) => run('delete', deleteAllOf(table, rows)),
+  }
+}
+
+export function OutcomeNotice({ outcome }: { readonly outcome: Outcome | undefined }): JSX.Element | null {
+  if (outcome === undefined || outcome.kind === 'done') return null
+  if (outcome.kind === 'error') return <StatementError result={outcome} />
+  return (
+    <>
+      <p class="notice" role="status">
+        {outcome.kind === 'allowed'
+          ? 'Allowed, and rolled back.'
+          : 'No row would change: the rule skips a row for this user.'}
+      </p>
+      {outcome.kind === 'skipped' && <DenyingRules table={outcome.table} actions={[outcome.action]} />}
+    </>
+  )
+}
