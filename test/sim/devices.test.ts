@@ -21,6 +21,11 @@ const EVENTS = [
   ...['note deleted', 'note locked', 'note unshared', 'team changed', 'rule changed', 'template changed'],
   ...['column added', 'column dropped', 'table added', 'table dropped', 'table closed'],
   ...['restore by file', 'restore by branch', 'restore forward', 'applied again in a new cluster'],
+  ...['columns reordered', 'name reused', 'claims changed'],
+  ...['add task', 'delete board', 'add entry with a claim', 'edit all entries'].flatMap((action) => [
+    `applied: ${action}`,
+    `conflict: ${action}`,
+  ]),
   ...['devices forgotten', 'device restored'],
   ...[
     'conflict: edit note',

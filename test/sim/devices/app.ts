@@ -1,6 +1,7 @@
 /** The simulated app: its tables and rules, and its writes, each with what its user meant by it. */
 import type { Prng } from '../../../src/base/index.ts'
-import type { Change, Row } from './node.ts'
+import type { Change, Row, User } from './node.ts'
+import { REASONED_ACTIONS } from './reasons.ts'
 
 export const TEAMS = ['red', 'blue']
 export const LISTS = ['home', 'work', 'shop']
@@ -17,8 +18,8 @@ export function rule(table: string, action: string, allow: string): string {
   return `REPLACE INTO debros_rules (on_table, action, allow) VALUES ('${table}', '${action}', '${allow}')`
 }
 
-const open = (table: string) =>
-  ['read', 'insert', 'update', 'delete'].map((action) => rule(table, action, '1'))
+const open = (table: string, allow = '1') =>
+  ['read', 'insert', 'update', 'delete'].map((action) => rule(table, action, allow))
 
 /** Migrations drop and create this table. */
 export const EXTRA = ['CREATE TABLE extra (id TEXT PRIMARY KEY)', ...open('extra')]
@@ -35,16 +36,39 @@ export const SCHEMA = [
     done INTEGER DEFAULT 0, locked INTEGER DEFAULT 0, photo TEXT)`,
   'CREATE TABLE people (id TEXT PRIMARY KEY, phone, mail)',
   'CREATE TABLE tags (id TEXT PRIMARY KEY, note TEXT REFERENCES notes ON DELETE CASCADE)',
-  ...['log', 'counters', 'seats', 'template', 'items', 'notes', 'tags', 'people'].flatMap(open),
+  ...['log', 'counters', 'seats', 'template', 'items', 'notes', 'tags', 'people'].flatMap((table) =>
+    open(table),
+  ),
   rule('notes', 'update', 'locked = 0'),
   rule('notes', 'delete', 'locked = 0'),
   ...EXTRA,
+  'CREATE TABLE tasks (id TEXT PRIMARY KEY, a T1, b T2, c T3)',
+  'CREATE TABLE boards (id INTEGER PRIMARY KEY)',
+  'CREATE TABLE cards (id INTEGER PRIMARY KEY, board INTEGER REFERENCES boards ON DELETE CASCADE)',
+  'CREATE TABLE diary (id TEXT PRIMARY KEY, owner TEXT, text TEXT)',
+  ...['tasks', 'boards', 'cards'].flatMap((table) => open(table)),
+  ...open('diary', "owner = caller() OR claim(''role'') = ''admin''"),
+  "INSERT INTO diary (id, owner) VALUES ('first', 'ann'), ('second', 'bob')",
   "INSERT INTO counters VALUES ('c0', 0), ('c1', 0), ('c2', 0)",
   "INSERT INTO template VALUES ('milk'), ('tea')",
   "INSERT INTO members VALUES ('red', 'ann'), ('red', 'bob'), ('blue', 'ann')",
 ]
 
-export const SYNCED = ['log', 'counters', 'seats', 'template', 'items', 'notes', 'tags', 'extra', 'people']
+export const SYNCED = [
+  'log',
+  'counters',
+  'seats',
+  'template',
+  'items',
+  'notes',
+  'tags',
+  'extra',
+  'people',
+  'tasks',
+  'boards',
+  'cards',
+  'diary',
+]
 
 /** Which notes a device syncs. */
 export interface Part {
@@ -82,9 +106,21 @@ export interface Screen {
   /** Names the write. It is the first parameter of its first statement. */
   readonly label: string
   readonly isRestricted: boolean
+  /** The labels of the device's pending writes. */
+  readonly pending: readonly string[]
   /** Whether a note is in the device's part of the table. */
   readonly inPart: (note: Row) => boolean
   readonly query: (sql: string) => Promise<readonly Row[]>
+}
+
+/** The truth when the cluster decides on a write. */
+export interface Facts {
+  readonly user: User
+  /** As they were just before the write. */
+  readonly rows: Record<string, readonly Row[]>
+  /** For the schema. Rows already include the whole batch. */
+  readonly select: (sql: string) => readonly Row[]
+  readonly wasApplied: (label: string) => boolean
 }
 
 export interface Intent {
@@ -96,11 +132,13 @@ export interface Intent {
    * Whether the cluster did what the user meant, if it calls the write done. `notes`: those that the user may read
    * afterwards.
    */
-  readonly isMet: (changes: readonly Change[], notes: ReadonlyMap<unknown, Row>) => boolean
+  readonly isMet: (changes: readonly Change[], notes: ReadonlyMap<unknown, Row>, facts: Facts) => boolean
+  /** Whether the cluster may reject the write. @default not checked */
+  readonly hasReason?: (facts: Facts) => boolean
 }
 
 /** Undefined if there is no row to use. */
-type Action = (screen: Screen) => Promise<Intent | undefined>
+export type Action = (screen: Screen) => Promise<Intent | undefined>
 
 async function one({ prng, query }: Screen, sql: string): Promise<Row | undefined> {
   const rows = await query(sql)
@@ -161,11 +199,14 @@ function deleting(whereOf: (note: Row) => string, columns: string): Action {
 function sweeping(sql: string, isDeletion: boolean): Action {
   return async ({ query, inPart }) => {
     const seen = (await query('SELECT id FROM notes WHERE done')).map(({ id }) => id)
+    // As the manual says, the part includes notes that pending writes have moved out of it.
+    const local = (await query('SELECT id, list, team FROM notes')).filter((note) => !inPart(note))
+    const meant = [...seen, ...local.map(({ id }) => id)]
     return {
       statements: [sql],
       isMet: (changes, notes) =>
         direct(changes).every(
-          ({ before }) => before.done === 1 && (inPart(before) || seen.includes(before.id)),
+          ({ before }) => before.done === 1 && (inPart(before) || meant.includes(before.id)),
         ) &&
         (changes.length > 0 ||
           (isDeletion
@@ -176,6 +217,7 @@ function sweeping(sql: string, isDeletion: boolean): Action {
 }
 
 export const ACTIONS: Readonly<Record<string, readonly [weight: number, Action]>> = {
+  ...REASONED_ACTIONS,
   log: [
     3,
     async ({ prng, label, query }) => {
@@ -195,6 +237,7 @@ export const ACTIONS: Readonly<Record<string, readonly [weight: number, Action]>
           counted?.before.id === counter &&
           sets(counted, { n: counted.before.n + 1 }) &&
           rest.length === 0,
+        hasReason: () => false,
       }
     },
   ],
@@ -234,6 +277,7 @@ export const ACTIONS: Readonly<Record<string, readonly [weight: number, Action]>
           '${prng.pick(TEAMS)}', '${prng.pick(LISTS)}', ?1, ${prng.between(0, 2)}, 'photo')`,
       ],
       isMet: (changes) => only(changes, ({ after }) => after?.id === label && after.photo === 'photo'),
+      hasReason: () => false,
     }),
   ],
   'edit note': [4, updating('done', ({ prng }) => prng.between(0, 2))],

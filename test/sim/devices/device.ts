@@ -6,7 +6,7 @@ import { ChannelReplica } from '../../../src/client/replica/local-replica.ts'
 import { ACTIONS, PARTS, type Part, SYNCED } from './app.ts'
 import { CrashingStorage } from './crashing-storage.ts'
 import { FAST, SimulatedLink } from './link.ts'
-import type { Row, User } from './node.ts'
+import type { Row } from './node.ts'
 import type { MadeWrite, World } from './world.ts'
 
 /** A write that the device has acknowledged. */
@@ -34,7 +34,6 @@ export class SimulatedDevice {
   readonly link: SimulatedLink
   replica!: ChannelReplica
   readonly #world: World
-  readonly #user: User
   #storage = new CrashingStorage()
   #host: ReplicaHost | undefined
   #thread: Channel | undefined
@@ -46,12 +45,11 @@ export class SimulatedDevice {
   /** It went back to a backup, and has not been in sync since. */
   #isClone = false
 
-  constructor(world: World, name: string, user: User) {
+  constructor(world: World, name: string, user: string | undefined) {
     this.#world = world
     this.name = name
-    this.#user = user
     this.#parts = [world.prng.pick(PARTS)]
-    this.link = new SimulatedLink(world, user)
+    this.link = new SimulatedLink(world, user === undefined ? undefined : { id: user, claims: { org: 'x' } })
     this.#start()
   }
 
@@ -142,6 +140,15 @@ export class SimulatedDevice {
     this.#world.note('part changed by an update')
   }
 
+  /** The app restarts with another token. The replica learns its claims when it next syncs. */
+  async renewToken(claims: Record<string, string>): Promise<void> {
+    if (this.link.user === undefined) return
+    await this.stop()
+    this.link.user = { ...this.link.user, claims }
+    this.#start()
+    this.#world.note('claims changed')
+  }
+
   async #query(sql: string): Promise<readonly Row[]> {
     return (await this.replica.query(sql)).rows
   }
@@ -154,7 +161,8 @@ export class SimulatedDevice {
       const intent = await ACTIONS[action][1]({
         prng,
         label,
-        isRestricted: this.#user !== undefined,
+        pending: (await this.replica.waiting()).map(({ statements }) => statements[0].positional[0]),
+        isRestricted: this.link.user !== undefined,
         inPart: (row) => parts.some(({ has }) => has(row)),
         query: (sql) => this.#query(sql),
       })
@@ -232,7 +240,9 @@ export class SimulatedDevice {
       // The device cannot resend what it wrote under an id that it has given up.
       else if (isSettled && !isThere && appliedAs.at(-1) === this.link.device)
         fail('is done, but a restore undid it')
-      const counted = made.changes?.filter(({ table }) => table !== 'tags' || action === 'tag note').length
+      const counted = made.changes?.filter(
+        ({ table, after }) => after || !['tags', 'cards'].includes(table),
+      ).length
       const told = outcome.counts?.reduce((sum, count) => sum + count, 0)
       if (told !== undefined && told !== counted && appliedAs.length === 1 && !isCloned) {
         fail(`is done with ${told} rows, but changed ${counted}`)
@@ -255,7 +265,7 @@ export class SimulatedDevice {
       const columns = name === 'notes' && table.columns ? ['id', ...table.columns].join() : '*'
       const select = `SELECT ${columns} FROM ${name}`
       const copy = await this.#query(`${select} ORDER BY 1`)
-      const original = node.select(`${select} WHERE ${name === 'notes' ? sql : 1} ORDER BY 1`, this.#user)
+      const original = node.select(`${select} WHERE ${name === 'notes' ? sql : 1} ORDER BY 1`, this.link.user)
       const [got, wanted] = [copy, original].map((rows) => rows.map((row) => JSON.stringify(row)).join('\n'))
       if (got !== wanted) throw new Error(`${name} on ${this.name} differs:\n${got}\n\nfrom:\n${wanted}`)
     }

@@ -15,7 +15,7 @@ export const SLOW = 0.2
 
 export class SimulatedLink implements ClusterSide {
   readonly #world: World
-  readonly #user: User
+  user: User
   isUp = true
   /** The probability that a message is lost. */
   faults = 0.02
@@ -26,7 +26,7 @@ export class SimulatedLink implements ClusterSide {
 
   constructor(world: World, user: User) {
     this.#world = world
-    this.#user = user
+    this.user = user
   }
 
   get isIdle(): boolean {
@@ -58,7 +58,7 @@ export class SimulatedLink implements ClusterSide {
     }
     let failure: unknown
     try {
-      world.receive(writes, this.#user)
+      world.receive(writes, this.user)
     } catch (error) {
       failure = error
     }
@@ -73,7 +73,7 @@ export class SimulatedLink implements ClusterSide {
     if (node !== world.node) return
     world.note('late request')
     try {
-      world.receive(writes, this.#user)
+      world.receive(writes, this.user)
     } catch {
       // Nobody waits for the response.
     }
@@ -87,7 +87,7 @@ export class SimulatedLink implements ClusterSide {
     await this.#travel(copyRequestToWire(request).length, signal)
     this.device = request.device
     let isWhole = false
-    for await (const [event, bytes] of this.#world.node.follow(request, this.#user, signal)) {
+    for await (const [event, bytes] of this.#world.node.follow(request, this.user, signal)) {
       await this.#travel(bytes, signal)
       if (event.type === 'parts') this.#world.note('digests compared')
       isWhole ||= event.type === 'rows' || request.have !== undefined

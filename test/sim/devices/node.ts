@@ -38,8 +38,8 @@ export interface Change {
   readonly after: Row | undefined
 }
 
-/** The id of a restricted caller, or undefined for a caller that may do everything. */
-export type User = string | undefined
+/** A restricted caller, or undefined for a caller that may do everything. */
+export type User = { readonly id: string; readonly claims: Readonly<Record<string, string>> } | undefined
 
 export class SimulatedNode {
   readonly #engine: SqlEngine
@@ -78,8 +78,8 @@ export class SimulatedNode {
       rpc: { handle: () => {} },
       featureLevel: { require: async () => {}, inForce: NEWEST_LEVEL },
       identity: {
-        decide: (principal, right) => ({ allowed: principal.kind !== 'key' || right === 'rows' }),
-        holderOf: (principal) => ({ share: clusterId, caller: principal.id }),
+        decide: (principal, right) => ({ allowed: principal.kind !== 'person' || right === 'rows' }),
+        holderOf: (principal) => ({ share: clusterId, caller: principal.name }),
         logins: { publicCaller: () => undefined },
         tenants: { admit: () => {} },
         watch: () => () => {},
@@ -121,8 +121,7 @@ export class SimulatedNode {
   }
 
   select(sql: string, user?: User): Row[] {
-    const caller = user === undefined ? undefined : { id: user }
-    const [result] = succeeded(this.#engine.query(NAMESPACE, [plain(sql)], { caller }))
+    const [result] = succeeded(this.#engine.query(NAMESPACE, [plain(sql)], { caller: user }))
     return result.values.map((values) => byColumn(result.columns, values))
   }
 
@@ -145,8 +144,7 @@ export class SimulatedNode {
 
   /** Applies one entry, as `writeFromDevice` does. `observe` gets all rows that it changed, in order. */
   write(writes: DeviceWrites, user: User, observe: (changes: readonly Change[]) => void): number {
-    const caller = user === undefined ? undefined : { id: user }
-    const { request } = prepareDeviceWrites(writes, { principal: principalOf(user), caller })
+    const { request } = prepareDeviceWrites(writes, { principal: principalOf(user), caller: user })
     this.#lease()
     const before = this.#index
     const results = this.#apply(sqlRequestFromWire(sqlRequestToWire(request)))
@@ -183,7 +181,13 @@ export class SimulatedNode {
 
 function principalOf(user: User): Principal {
   if (user === undefined) return { kind: 'anonymous' }
-  return { kind: 'key', id: user, namespace: NAMESPACE, rights: ['rows'] }
+  return {
+    kind: 'person',
+    name: user.id,
+    namespace: NAMESPACE,
+    claims: user.claims,
+    expiresMs: Number.MAX_SAFE_INTEGER,
+  }
 }
 
 function plain(sql: string) {

@@ -8,6 +8,7 @@ import type { SqliteBinary } from '../../../src/sql/embedded.ts'
 import { EXTRA, LISTS, READ_RULES, rule, SCHEMA, TEAMS, USERS } from './app.ts'
 import { SimulatedDevice } from './device.ts'
 import { FAST, SLOW } from './link.ts'
+import { reasonSteps } from './reasons.ts'
 import { VirtualTime } from './virtual-time.ts'
 import { World } from './world.ts'
 
@@ -30,7 +31,7 @@ export interface RunOptions {
 }
 
 /** A run takes each step this many times, in a random order. */
-type Step = readonly [times: number, run: (device: SimulatedDevice) => unknown]
+export type Step = readonly [times: number, run: (device: SimulatedDevice) => unknown]
 
 export async function runDevices(sqlite: SqliteBinary, options: RunOptions): Promise<void> {
   const { seed, setbacks, note = () => {} } = options
@@ -45,7 +46,7 @@ export async function runDevices(sqlite: SqliteBinary, options: RunOptions): Pro
   const devices = ['a', 'b', 'c']
     .slice(0, prng.between(1, 4))
     .map((name) => new SimulatedDevice(world, name, prng.pick([...USERS, undefined])))
-  const all = [...deviceSteps(world), ...others, ...setbackSteps(world, setbacks)]
+  const all = [...deviceSteps(world), ...others, ...reasonSteps(world), ...setbackSteps(world, setbacks)]
   const steps = all.flatMap(([times, step]) => Array(times).fill(step))
   const checkWorld = (): void => {
     if (world.violations.length > 0) throw new Error(world.violations.join('\n'))

@@ -1,12 +1,12 @@
 /**
  * The cluster, its operator, and the record of what really happened. Each write that the cluster applies is checked
- * here against its user's intent, from the rows that it changed.
+ * here against its user's intent, from the rows that it changed. Rejections are checked for a reason.
  */
 import type { DeviceWrites } from '../../../src/api/index.ts'
 import { DebrosError, type Prng } from '../../../src/base/index.ts'
 import type { SqliteBinary } from '../../../src/sql/embedded.ts'
 import { DEVICES_TABLE, deviceRowOf } from '../../../src/sql/index.ts'
-import type { Intent } from './app.ts'
+import type { Facts, Intent } from './app.ts'
 import { type Change, SimulatedNode, type User } from './node.ts'
 import type { VirtualTime } from './virtual-time.ts'
 
@@ -41,6 +41,8 @@ export class World {
   readonly violations: string[] = []
   #backups: (Timeline & { readonly file: Uint8Array })[] = []
   #clusters = 0
+  /** After a restore, writes are rejected for reasons that their intents do not know. */
+  #wasRestored = false
   /** Writes whose device's row was deleted afterwards. As the manual says, no restore can tell how far it was then. */
   readonly #forgotten = new Set<string>()
 
@@ -62,6 +64,7 @@ export class World {
     const { applied, undone } = this.timeline
     if (backup.applied.some((label) => undone.has(label))) this.note('restore forward')
     const content = this.prng.pick(['file', 'branch'] as const)
+    this.#wasRestored = true
     this.node.restore(backup.file, content)
     this.note(`restore by ${content}`)
     const gone = [...undone, ...applied, ...backup.undone].filter((label) => !backup.applied.includes(label))
@@ -74,6 +77,7 @@ export class World {
     const [{ file, applied, undone }] = this.#backups
     this.node.stop()
     this.node = new SimulatedNode(this.sqlite, `cluster ${++this.#clusters}`)
+    this.#wasRestored = true
     this.node.restore(file, 'file')
     this.timeline = { applied: [...applied], undone }
     this.note('new cluster')
@@ -81,7 +85,7 @@ export class World {
 
   forgetDevices(): void {
     if (this.node.select(`SELECT 1 FROM sqlite_schema WHERE name = '${DEVICES_TABLE}'`).length === 0) return
-    this.node.execute(`DELETE FROM ${DEVICES_TABLE}`)
+    this.node.execute(`DELETE FROM ${DEVICES_TABLE} WHERE last > 0`)
     for (const label of [...this.timeline.applied, ...this.timeline.undone]) this.#forgotten.add(label)
     this.note('devices forgotten')
   }
@@ -90,7 +94,8 @@ export class World {
     try {
       for (let rest = writes; rest.writes.length > 0; ) {
         const notes = new Map(this.node.select('SELECT * FROM notes', user).map((note) => [note.id, note]))
-        const decided = this.node.write(rest, user, (changes) => this.#observe(writes, changes, notes))
+        const facts = this.#facts(user)
+        const decided = this.node.write(rest, user, (changes) => this.#observe(writes, changes, notes, facts))
         rest = { ...rest, writes: rest.writes.filter(({ number }) => number > decided) }
       }
     } catch (error) {
@@ -101,8 +106,20 @@ export class World {
     }
   }
 
+  #facts(user: User): Facts {
+    const select = (sql: string) => this.node.select(sql)
+    const rows = ['boards', 'cards', 'diary'].map((table) => [table, select(`SELECT * FROM ${table}`)])
+    const wasApplied = (label: string) => this.writes.get(label).appliedAs.length > 0
+    return { user, select, wasApplied, rows: Object.fromEntries(rows) }
+  }
+
   /** Each write ends with the change of its device's row. */
-  #observe({ device, writes }: DeviceWrites, all: readonly Change[], notes: Map<unknown, object>): void {
+  #observe(
+    { device, writes }: DeviceWrites,
+    all: readonly Change[],
+    notes: Map<unknown, object>,
+    facts: Facts,
+  ): void {
     let changes: Change[] = []
     for (const change of all) {
       const { table, before, after } = change
@@ -113,15 +130,24 @@ export class World {
       const { last, refused } = deviceRowOf(after)
       const label = writes.find(({ number }) => number === last)?.statements[0]?.positional[0]
       const isApplied = label !== undefined && !refused.some(({ number }) => number === last)
-      if (isApplied) this.#applied(this.writes.get(label), { device, changes, notes })
+      if (isApplied) this.#applied(this.writes.get(label), { device, changes, notes, facts })
       else if (changes.length > 0)
         this.violations.push(`${label} was rejected, but did ${JSON.stringify(changes)}`)
+      const { intent } = this.writes.get(label) ?? {}
+      if (!isApplied && !this.#wasRestored && intent?.hasReason?.(facts) === false)
+        this.violations.push(
+          `${label} (${intent.statements}) was rejected without a reason: ${refused.at(-1).message}`,
+        )
+      for (const one of changes)
+        facts.rows[one.table] &&= facts.rows[one.table]
+          .filter(({ id }) => id !== one.before?.id)
+          .concat(one.after ?? [])
       changes = []
     }
     if (changes.length > 0) this.violations.push(`no write was recorded for ${JSON.stringify(changes)}`)
   }
 
-  #applied(write: MadeWrite, { device, changes, notes }): void {
+  #applied(write: MadeWrite, { device, changes, notes, facts }): void {
     const { label, action, intent } = write
     const { applied, undone } = this.timeline
     const fail = (what: string) => this.violations.push(`${label} (${intent.statements}) ${what}`)
@@ -131,7 +157,7 @@ export class World {
     else if (undone.has(label) && !this.#forgotten.has(label))
       fail('was applied again after a restore had undone it')
     else if (Number(previous?.split('-')[1]) > Number(count)) fail(`was applied after ${previous}`)
-    if (!intent.isMet(changes, notes)) fail(`is not what its user meant: ${JSON.stringify(changes)}`)
+    if (!intent.isMet(changes, notes, facts)) fail(`is not what its user meant: ${JSON.stringify(changes)}`)
     if (write.appliedAs.length > 0) this.note('applied again in a new cluster')
     this.note(`applied: ${action}`)
     applied.push(label)

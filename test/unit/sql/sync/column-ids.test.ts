@@ -154,6 +154,17 @@ describe('column ids - the record', () => {
     },
   )
 
+  it.each(['', 'DEFERRABLE INITIALLY DEFERRED', 'ON DELETE CASCADE'])(
+    'drops a parent as without devices: %s',
+    (action) => {
+      const [plain, synced] = [new TestEngine(), new Cluster()]
+      plain.execute(CREATE, ADD)
+      const child = `CREATE TABLE c (task REFERENCES tasks ${action}); INSERT INTO c VALUES ('a')`
+      const script = [ALL, 'PRAGMA foreign_keys = ON', child, 'DROP TABLE tasks', 'SELECT * FROM c, tasks']
+      expect(synced.request(...script)).toEqual(plain.request(...script))
+    },
+  )
+
   it('an overwritten record does not stop migrations', () => {
     const cluster = new Cluster()
     for (const json of ['null', '{', '{"first":[],"columns":[],"ids":[1]}'])
