@@ -15,6 +15,8 @@ async function main(config) {
   check('stored replica', (await stored.query('SELECT id FROM notes')).rows.length === 2)
   await stored.close()
   console.log('ok')
+  // libp2p opens a BroadcastChannel, which Deno cannot unref. docs/client.md says so.
+  if (config.bootstrapPeers) globalThis.Deno?.exit()
 }
 
 void main(JSON.parse(process.env.CONFIG))
