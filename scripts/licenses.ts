@@ -14,7 +14,7 @@ interface LockedPackage {
 const RULE = '-'.repeat(78)
 
 /** Packages that are only installed for development, but are in the console. */
-const BUNDLED = ['preact', 'uplot'].map((name) => `node_modules/${name}`)
+const BUNDLED = ['highlight.js', 'preact', 'uplot'].map((name) => `node_modules/${name}`)
 
 /** Compiled into the native code of classic-level. */
 const IN_NATIVE_CODE = {

@@ -107,12 +107,20 @@ function countOf(result: SqlResult | undefined): number {
   return Number(valuesOf(result)[0]?.[0] ?? 0)
 }
 
-/** Parses `name=value`. Numbers, true and false keep their type, unless they are in double quotes. */
+/** Parses `name=value`. Numbers, true and false keep their type, unless they are in quotes. */
 export function readClaim(text: string): Claims {
   const [name = '', ...rest] = text.split('=')
-  const value = rest.join('=')
-  const isPlain = /^("?)(?:-?(?:0|[1-9]\d*)(?:\.\d+)?|true|false)\1$/.test(value)
-  return { [name]: isPlain ? JSON.parse(value) : value }
+  return { [name.trim()]: claimValueOf(rest.join('=').trim()) }
+}
+
+function claimValueOf(text: string): Claims[string] {
+  const isQuoted = /^(?:".*"|'.*'|“.*”)$/s.test(text) // phones type curly quotes
+  if (!isQuoted && !/^(?:-?(?:0|[1-9]\d*)(?:\.\d+)?|true|false)$/.test(text)) return text
+  try {
+    return JSON.parse(text)
+  } catch {
+    return text.slice(1, -1)
+  }
 }
 
 /** Normalizes a caller as a login would: a wallet address gets its canonical form, and a visitor has no id. */

@@ -1,15 +1,18 @@
-/** The console's web page and its security headers. The build bundles the page into one file (scripts/console.ts). */
+/** The console's files, which scripts/console.ts bundles, and their hashes for the Content Security Policy. */
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { gzipSync } from 'node:zlib'
 import { embeddedFile } from '../base/index.ts'
 
-const FILE = 'console.html'
+export interface ConsoleFile {
+  readonly plain: Uint8Array
+  readonly packed: Uint8Array
+}
 
 interface ConsolePage {
-  readonly html: Uint8Array
-  readonly packed: Uint8Array
-  /** The Content-Security-Policy source expression that allows only the page's own script. */
+  readonly html: ConsoleFile
+  readonly highlighter: ConsoleFile
+  /** The Content-Security-Policy source expressions that allow only the page's own script and the highlighter. */
   readonly scriptSource: string
   readonly styleSource: string
 }
@@ -23,28 +26,34 @@ export function readConsolePage(): ConsolePage | undefined {
 }
 
 function load(): ConsolePage | undefined {
-  const html = readOwn()
-  if (html === undefined) return undefined
+  const html = readOwn('console.html')
+  const highlighter = readOwn('console-highlighter.js')
+  if (html === undefined || highlighter === undefined) return undefined
   const text = html.toString('utf8')
+  const [, script = ''] = /<script type="module">([\s\S]*?)<\/script>/.exec(text) ?? []
+  const [, style = ''] = /<style>([\s\S]*?)<\/style>/.exec(text) ?? []
   return {
-    html,
-    packed: gzipSync(html, { level: 9 }),
-    scriptSource: sourceOf(text, /<script type="module">([\s\S]*?)<\/script>/),
-    styleSource: sourceOf(text, /<style>([\s\S]*?)<\/style>/),
+    html: fileOf(html),
+    highlighter: fileOf(highlighter),
+    scriptSource: `${sourceOf(script)} ${sourceOf(highlighter)}`,
+    styleSource: sourceOf(style),
   }
 }
 
-function readOwn(): Buffer | undefined {
-  const inside = embeddedFile(FILE)
+function fileOf(plain: Buffer): ConsoleFile {
+  return { plain, packed: gzipSync(plain, { level: 9 }) }
+}
+
+function readOwn(name: string): Buffer | undefined {
+  const inside = embeddedFile(name)
   if (inside !== undefined) return inside
   try {
-    return readFileSync(new URL(`../${FILE}`, import.meta.url))
+    return readFileSync(new URL(`../${name}`, import.meta.url))
   } catch {
     return undefined
   }
 }
 
-function sourceOf(html: string, part: RegExp): string {
-  const [, content = ''] = part.exec(html) ?? []
+function sourceOf(content: string | Buffer): string {
   return `'sha256-${createHash('sha256').update(content).digest('base64')}'`
 }

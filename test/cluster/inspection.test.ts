@@ -134,7 +134,7 @@ test('request log - shows all statements of a rejected request, and no topic', a
 })
 
 test('inspection - a claim in quotes stays a string', () => {
-  expect(['a=42', 'a="42"', 'a="x"'].map(readClaim)).toEqual([{ a: 42 }, { a: '42' }, { a: '"x"' }])
+  expect(['a=42', 'a="42"', 'a="x"'].map(readClaim)).toEqual([{ a: 42 }, { a: '42' }, { a: 'x' }])
 })
 
 test('request log - is deleted with its namespace', async () => {

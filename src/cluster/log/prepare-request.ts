@@ -88,7 +88,11 @@ export function prepare(mode: SqlMode, inputs: readonly StatementInput[], option
 const CALLER_BYTES_MAX = 4096
 
 /** Throws unless a restricted caller may send these statements. Row-level security later checks each row. */
-export function checkRestricted(caller: RowCaller, statements: readonly SqlStatement[]): void {
+export function checkRestricted(
+  caller: RowCaller,
+  statements: readonly SqlStatement[],
+  { mayExplain = false } = {},
+): void {
   const { id, claims } = rowCallerToWire(caller)
   if (id.length + claims.length > CALLER_BYTES_MAX) {
     throw new DebrosError(
@@ -96,7 +100,7 @@ export function checkRestricted(caller: RowCaller, statements: readonly SqlState
       `the caller's name and claims are longer than ${CALLER_BYTES_MAX}`,
     )
   }
-  const { refusal } = inspectCallerRequest(statements)
+  const { refusal } = inspectCallerRequest(statements, mayExplain)
   if (refusal !== undefined) throw refused(refusal, 'denied')
 }
 

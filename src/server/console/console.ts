@@ -7,7 +7,7 @@ import type { IncomingHttpHeaders } from 'node:http'
 import { ALLOW_ALL, type Authorizer, isProxiedAddress } from '../../api/access/index.ts'
 import type { AppMonitor } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
-import { readConsolePage } from '../console-page.ts'
+import { type ConsoleFile, readConsolePage } from '../console-page.ts'
 import { callerOptionsOf, json, rightsOf } from '../gateway/index.ts'
 import {
   BodyRefused,
@@ -31,6 +31,14 @@ import { ACCESS_CALLS, SESSION_CALLS } from './session.ts'
 
 const PATH = '/console'
 const API = `${PATH}/api/`
+const HIGHLIGHTER = `${PATH}/highlighter.js`
+const HIGHLIGHTER_HEADERS = {
+  'content-type': 'text/javascript; charset=utf-8',
+  // The file is public. After a failover, another member's page needs CORS to check its hash.
+  'access-control-allow-origin': '*',
+  'x-content-type-options': 'nosniff',
+  'cache-control': 'no-store',
+}
 
 export const CALLS: ReadonlyMap<string, ConsoleRoute> = new Map(
   Object.entries({
@@ -98,7 +106,7 @@ class Console implements HttpPart {
     request.route = PATH
     const [path = ''] = request.url.split('?', 1)
     if (path === PATH) return emptyReply(308, { location: 'console/' }) // relative: a proxy may add a path prefix
-    if (path === `${PATH}/`) return await this.#page(request)
+    if (path === `${PATH}/` || path === HIGHLIGHTER) return await this.#file(path, request)
     const handler = path.startsWith(API) ? CALLS.get(path.slice(API.length)) : undefined
     if (handler === undefined) return errorReply(404, 'the console has no such page')
     const permitted = await this.#corsHeaders(request.headers, host, remoteAddress)
@@ -111,13 +119,13 @@ class Console implements HttpPart {
     return { ...reply, headers: { ...permitted, ...reply.headers } }
   }
 
-  async #page({ method, headers }: HttpRequest): Promise<HttpReply> {
+  async #file(path: string, { method, headers }: HttpRequest): Promise<HttpReply> {
     if (method !== 'GET' && method !== 'HEAD')
       return errorReply(405, 'this page accepts only GET and HEAD', { allow: 'GET, HEAD' })
     const page = readConsolePage()
     if (page === undefined) return errorReply(404, 'the console has not been built: run npm run build')
+    if (path === HIGHLIGHTER) return fileReply(page.highlighter, headers, HIGHLIGHTER_HEADERS)
     await this.#refreshMembers()
-    const acceptsGzip = /\bgzip\b/.test(String(headers['accept-encoding'] ?? ''))
     const members = this.#state.members.for({ host: headers.host, isGateway: this.#state.isGateway })
     const secured = pageHeaders([
       `script-src ${page.scriptSource}`,
@@ -126,9 +134,7 @@ class Console implements HttpPart {
       `connect-src 'self' ${members.map(({ url }) => url).join(' ')}`,
       "form-action 'none'",
     ])
-    const packed = { ...(acceptsGzip && { 'content-encoding': 'gzip' }), vary: 'Accept-Encoding' }
-    const body = acceptsGzip ? page.packed : page.html
-    return { status: 200, type: 'html', body, headers: { ...packed, ...secured } }
+    return { ...fileReply(page.html, headers, secured), type: 'html' }
   }
 
   async #refreshMembers(): Promise<void> {
@@ -195,6 +201,12 @@ class Console implements HttpPart {
       return failureReply(error)
     }
   }
+}
+
+function fileReply(file: ConsoleFile, asked: IncomingHttpHeaders, headers: HttpReply['headers']): HttpReply {
+  const acceptsGzip = /\bgzip\b/.test(String(asked['accept-encoding'] ?? ''))
+  const encoding = { ...(acceptsGzip && { 'content-encoding': 'gzip' }), vary: 'Accept-Encoding' }
+  return { status: 200, body: acceptsGzip ? file.packed : file.plain, headers: { ...encoding, ...headers } }
 }
 
 const STATUS: Readonly<Record<string, number>> = {

@@ -33,8 +33,10 @@ export const INSPECTION_CALLS: ConsoleRoutes = {
     const { statements, setup, level } = body
     const [began, caller] = [performance.now(), callerOf(body.user)]
     const options = { ...given, timeoutMs: SQL_TIMEOUT_MS }
+    // An ordinary read would refuse EXPLAIN.
+    const { writes, refusal } = inspectCallerRequest(toStatements(statements))
     const results =
-      setup === undefined && !inspectCallerRequest(toStatements(statements)).writes
+      setup === undefined && !writes && refusal === undefined
         ? (await inspection.unlogged.query(statements, { ...options, caller, level })).results
         : await inspection.dryRun(
             [...(setup ? [{ statements: setup }] : []), { statements, caller }],

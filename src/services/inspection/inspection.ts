@@ -85,7 +85,7 @@ export class Inspection implements InspectionService {
     const commands = transactions.map(({ caller, statements: inputs }) => {
       database.authorizeBatch(inputs, { ...options, caller, allRows: true, mustWrite: true })
       const statements = toStatements(inputs)
-      if (caller !== undefined) checkRestricted(caller, statements)
+      if (caller !== undefined) checkRestricted(caller, statements, { mayExplain: true })
       return {
         namespace,
         statements,

@@ -6,22 +6,24 @@ import { DRAFT_WRITTEN_BYTES_MAX } from '../limits.ts'
 import type { BlockFile, UndoableFile } from '../pages/block-file.ts'
 import type { DatabaseFile } from '../sqlite/memory-vfs.ts'
 import { RowKeeper } from '../statements/row-keeper.ts'
+import { AnalysisCache } from '../text/analysis-cache.ts'
 import type { DryRunCommand, SqlResult } from '../types.ts'
 import { type DraftComponents, tooLarge } from './draft-session.ts'
 import { type OverlayBase, OverlayFile } from './overlay-file.ts'
 
 /** See `DryRunner`. */
 export function dryRun(
-  { sessions, analyses, now }: DraftComponents,
+  { sessions, analyses: { featureLevel }, now }: DraftComponents,
   base: OverlayBase,
   commands: readonly DryRunCommand[],
 ): SqlResult[] {
   using file = new LayeredFile(base)
+  // A cache of its own, because the thread's is shared with real transactions.
+  const analyses = Object.assign(new AnalysisCache(), { featureLevel, mayExplain: true })
   const database = new Database(
     databaseComponents(() => sessions, { analyses, now }),
     file,
   )
-  const { featureLevel } = analyses
   let results: SqlResult[] = []
   for (const command of commands) {
     const entry = { featureLevel, timeMs: now(), seed: randomInt(2 ** 32), salt: randomUUID() }

@@ -19,10 +19,13 @@ const WRITE_KEYWORDS = new Set(['into', 'update', 'delete'])
 
 const analyses = new AnalysisCache()
 
-export function inspectCallerRequest(statements: readonly SqlStatement[]): CallerInspection {
+export function inspectCallerRequest(
+  statements: readonly SqlStatement[],
+  mayExplain = false,
+): CallerInspection {
   const texts = statements.map(({ sql }) => analyses.get(sql))
   return {
-    refusal: texts.map(callerRefusal).find((refusal) => refusal !== undefined),
+    refusal: texts.map((text) => callerRefusal(text, mayExplain)).find((refusal) => refusal !== undefined),
     writes: texts.some(({ segments }) => segments.some(writes)),
   }
 }
@@ -33,10 +36,13 @@ export function forbiddenVerb({ verb, explain }: Pick<SqlSegment, 'verb' | 'expl
   return ALLOWED.has(verb) ? undefined : verb.toUpperCase()
 }
 
-export function callerRefusal({ refusal, segments }: SqlText): string | undefined {
-  const other = segments.find((segment) => forbiddenVerb(segment) !== undefined)
+export function callerRefusal({ refusal, segments }: SqlText, mayExplain = false): string | undefined {
+  const other = segments.find((segment) =>
+    mayExplain ? !ALLOWED.has(segment.verb) : forbiddenVerb(segment) !== undefined,
+  )
   if (refusal !== undefined || other === undefined) return refusal
-  return `${forbiddenVerb(other)} is not allowed for restricted callers: they can SELECT, INSERT, UPDATE and DELETE`
+  const verb = mayExplain ? other.verb.toUpperCase() : forbiddenVerb(other)
+  return `${verb} is not allowed for restricted callers: they can SELECT, INSERT, UPDATE and DELETE`
 }
 
 function writes({ verb, sql }: SqlSegment): boolean {

@@ -73,7 +73,7 @@ export class RowSecurity implements StatementJudge, Texts {
 
   get(sql: string): SqlText {
     const text = (this.#analyses as Texts).get(sql) // set by `begin`
-    const refusal = callerRefusal(text)
+    const refusal = callerRefusal(text, this.#analyses?.mayExplain)
     return refusal === text.refusal
       ? text
       : { ...text, refusal, refusalAtFirstLevel: refusal, isDenied: true }

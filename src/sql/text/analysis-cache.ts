@@ -6,7 +6,10 @@ const TEXTS = 512
 const TEXT_LENGTH_MAX = 4096
 
 /** Provides the analysis of SQL texts. */
-export type Texts = Pick<AnalysisCache, 'get'>
+export type Texts = Pick<AnalysisCache, 'get'> & {
+  /** Whether restricted callers may use EXPLAIN. Only an administrator's dry run sets it: plans reveal the rules. */
+  readonly mayExplain?: boolean
+}
 
 /** Caches the analysis of frequently used texts. */
 export class AnalysisCache {

@@ -2,6 +2,7 @@
 import type { JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { quoteIdentifier } from '../../../sql/portable/index.ts'
+import { CodeArea } from './code-area.tsx'
 import type { Table } from './table-sql.ts'
 
 const KEYWORDS =
@@ -52,14 +53,12 @@ export function Editor({ text, change, run, tables }: EditorInit): JSX.Element {
   }
   return (
     <>
-      <textarea
+      <CodeArea
         ref={area}
         aria-label="SQL"
         aria-describedby="keys"
         rows={Math.min(16, Math.max(5, text.split('\n').length + 1))}
         value={text}
-        spellcheck={false}
-        autocapitalize="none"
         onInput={({ currentTarget }) => {
           change(currentTarget.value)
           look()

@@ -7,6 +7,7 @@ import { useEffect, useState } from 'preact/hooks'
 import { quoteIdentifier, quoteString, VISITOR } from '../../../sql/portable/index.ts'
 import type { Result, SqlAnswer } from '../contract.ts'
 import { ActAs, useActing } from './acting.tsx'
+import { CodeArea } from './code-area.tsx'
 import { copyText } from './copy-as.tsx'
 import { Grid } from './grid.tsx'
 import { countText, Dialog, Field, Form, Input, Problem } from './parts.tsx'
@@ -62,14 +63,9 @@ export function RuleEditor({ rule, schema, close }: RuleEditorInit): JSX.Element
     <Dialog title={`Rule for ${rule.action} on ${rule.table}`} close={() => close(false)} isWide>
       <Field
         label="Rule"
-        hint={`A SQL condition on the row, such as owner = caller(). Leave it empty to deny the action. Columns: ${schema?.columns.map(({ name }) => name).join(', ') ?? 'unknown'}`}
+        hint={`A SQL condition on the row, such as owner = caller(). Leave it empty to deny the action. Columns: ${schema?.columns.map(({ name }) => name).join(', ') || 'unknown'}`}
       >
-        <textarea
-          rows={5}
-          spellcheck={false}
-          value={text}
-          onInput={({ currentTarget }) => setText(currentTarget.value)}
-        />
+        <CodeArea rows={5} value={text} onInput={({ currentTarget }) => setText(currentTarget.value)} />
       </Field>
       <Problem
         text={
@@ -166,7 +162,8 @@ function testOf({ table, action }: EditedRule, schema: Table | undefined): strin
   const columns = (schema?.columns ?? []).flatMap((one) => (one.isGenerated ? [] : quoteIdentifier(one.name)))
   if (table === 'debros_topics') return `SELECT 1 FROM debros_topics('TOPIC', '${action}')`
   if (action === 'read') return `SELECT * FROM ${name} LIMIT ${PREVIEW_ROWS}`
-  if (action === 'update') return `UPDATE ${name} SET ${columns[0]} = ${columns[0]}`
+  const [first = 'rowid'] = columns
+  if (action === 'update') return `UPDATE ${name} SET ${first} = ${first}`
   if (action === 'delete') return `DELETE FROM ${name}`
   return `INSERT INTO ${name} (${columns.join(', ')}) VALUES (${columns.map(() => '0').join(', ')})`
 }

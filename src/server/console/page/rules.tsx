@@ -42,10 +42,10 @@ export function Rules(): JSX.Element {
       <Problem text={problem ?? schemaProblem} />
       {found?.user !== user && problem === undefined && <p role="status">Checking…</p>}
       {found?.user === user && <Found {...found} edit={setEdited} />}
-      {edited && schema && (
+      {edited && (schema || schemaProblem) && (
         <RuleEditor
           rule={edited}
-          schema={schema.find(({ name }) => name === edited.table)}
+          schema={schema?.find(({ name }) => name === edited.table)}
           close={(isChanged) => {
             setEdited(undefined)
             if (isChanged) setSaves(saves + 1)

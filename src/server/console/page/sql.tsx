@@ -8,7 +8,8 @@ import { CopyAs } from './copy-as.tsx'
 import { Editor } from './editor.tsx'
 import { save, toCsv, toJson } from './export.ts'
 import { Grid } from './grid.tsx'
-import { msText, Problem, Title } from './parts.tsx'
+import { Dialog, msText, Problem, Title } from './parts.tsx'
+import { type Risk, RiskyWrites } from './risky-writes.ts'
 import { textOf, useSchema, useShared } from './state.tsx'
 import { batchOf, splitStatements } from './statements.ts'
 import type { Table } from './table-sql.ts'
@@ -26,6 +27,8 @@ const LEVELS: Readonly<Record<Level, string>> = {
 const KEEP_ALIVE_MS = 10_000
 const NO_TABLES: readonly Table[] = []
 const EXAMPLE = 'SELECT name, sql FROM sqlite_schema'
+/** Outlives the page, so that a tried write is recognized when it is pasted later. */
+const riskyWrites = new RiskyWrites()
 
 export function Sql(): JSX.Element {
   const { connection, session, say } = useShared()
@@ -42,6 +45,7 @@ export function Sql(): JSX.Element {
   }>()
   const [problem, setProblem] = useState<string>()
   const [running, setRunning] = useState<AbortController>()
+  const [risks, setRisks] = useState<readonly Risk[]>([])
   useEffect(() => setAnswer(undefined), [user])
 
   /** The handle of the open transaction. It is kept after a failure, so that later statements do not autocommit. */
@@ -59,17 +63,23 @@ export function Sql(): JSX.Element {
     }
   }, [])
 
-  const run = async (prefix = '', source = text): Promise<void> => {
+  const run = async ({ prefix = '', source = text, isConfirmed = false } = {}): Promise<void> => {
     const batch = batchOf(source)
     const isInteractive = open.current !== undefined || (batch.hasControl && prefix === '' && !user)
     const statements = isInteractive ? splitStatements(source) : batch.statements
     if (source.length > STATEMENT_CHARS_MAX) return setProblem('Nothing was run: the text is too long.')
     if (statements.length === 0 || running !== undefined) return
+    if (user) riskyWrites.tried(statements)
+    else if (isConfirmed) riskyWrites.confirmed(statements)
+    else if (prefix === '') {
+      const found = riskyWrites.find(statements)
+      if (found.length > 0) return setRisks(found)
+    }
     const ended = new AbortController()
     setRunning(ended)
     setProblem(undefined)
-    // The history prefills the editor in other tabs and logins, where a dry run's write would run for real.
-    if (!user || statements.every(isRead)) setHistory(addToHistory(text))
+    // The history prefills the editor in other tabs and logins, where a tried or explained write would run for real.
+    if ((!user && prefix === '') || statements.every(isRead)) setHistory(addToHistory(text))
     try {
       const sent = statements.map((sql) => prefix + sql)
       const isWhole = batch.transaction && prefix === '' && !isInteractive
@@ -83,7 +93,7 @@ export function Sql(): JSX.Element {
       const answer = await connection.call<TransactionAnswer>(name, body, options)
       open.current = answer.transaction
       const uncommitted = isInteractive && !answer.transaction ? 'Uncommitted changes' : undefined
-      setAnswer({ statements, undone: isWhole ? 'All statements' : uncommitted, answer })
+      setAnswer({ statements: sent, undone: isWhole ? 'All statements' : uncommitted, answer })
       if (statements.some((sql) => /^(?:CREATE|ALTER|DROP)$/.test(headOf(sql, 1)[0] ?? ''))) void reload()
     } catch (error) {
       setAnswer(undefined)
@@ -117,8 +127,8 @@ export function Sql(): JSX.Element {
         )}
         <button
           type="button"
-          disabled={running !== undefined || user !== undefined}
-          onClick={() => void run('EXPLAIN QUERY PLAN ')}
+          disabled={running !== undefined}
+          onClick={() => void run({ prefix: 'EXPLAIN QUERY PLAN ' })}
         >
           Explain
         </button>
@@ -166,12 +176,15 @@ export function Sql(): JSX.Element {
               type="button"
               key={end}
               disabled={running !== undefined}
-              onClick={() => void run('', end)}
+              onClick={() => void run({ source: end })}
             >
               {end}
             </button>
           ))}
         </div>
+      )}
+      {risks.length > 0 && (
+        <Confirmation risks={risks} close={() => setRisks([])} run={() => void run({ isConfirmed: true })} />
       )}
       <Problem text={problem} />
       {running !== undefined && <p role="status">Running…</p>}
@@ -195,6 +208,40 @@ export function Sql(): JSX.Element {
         </p>
       )}
     </>
+  )
+}
+
+interface ConfirmationInit {
+  readonly risks: readonly Risk[]
+  readonly close: () => void
+  readonly run: () => void
+}
+
+function Confirmation({ risks, close, run }: ConfirmationInit): JSX.Element {
+  const confirm = (): void => {
+    close()
+    run()
+  }
+  return (
+    <Dialog title="Run this write?" close={close}>
+      {risks.map(({ sql, warning }, i) => (
+        <div class="outcome" key={i}>
+          <p>{warning}</p>
+          <pre class="notice warning">
+            <Text text={sql.trim()} isBlock />
+          </pre>
+        </div>
+      ))}
+      {/* Cancel comes first and gets the focus, so that a second Enter does no harm. */}
+      <div class="tools">
+        <button type="button" onClick={close}>
+          Cancel
+        </button>
+        <button type="button" class="danger" onClick={confirm}>
+          Run anyway
+        </button>
+      </div>
+    </Dialog>
   )
 }
 
@@ -260,6 +307,7 @@ function ResultOf({ result }: { readonly result: Result }): JSX.Element {
 
 /** The query plan, with each step indented under its parent. */
 function Plan({ rows }: { readonly rows: Extract<Result, { kind: 'rows' }>['rows'] }): JSX.Element {
+  if (rows.length === 0) return <p>This statement has no query plan.</p>
   const depths = new Map<unknown, number>()
   for (const [id, parent] of rows) depths.set(id, (depths.get(parent) ?? -1) + 1)
   return (

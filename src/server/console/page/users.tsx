@@ -130,8 +130,8 @@ function UserList({
   )
 }
 
-/** Formats a cell as a claim value, quoting any string that would otherwise be parsed as a number or a boolean. */
+/** Formats a cell as a claim value. Only a plain word or address is sure to be read back exactly without quotes. */
 function claimText(cell: Cell): string {
-  const isAmbiguous = typeof cell === 'string' && /^(?:-?(?:0|[1-9]\d*)(?:\.\d+)?|true|false)$/.test(cell)
-  return isAmbiguous ? `"${cell}"` : textOfCell(cell)
+  const isPlain = typeof cell !== 'string' || /^(?!true$|false$)[a-z][\w@.+-]*$/i.test(cell)
+  return isPlain ? textOfCell(cell) : JSON.stringify(cell)
 }
