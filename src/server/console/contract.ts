@@ -216,3 +216,9 @@ export type TopicLine =
   | { readonly type: 'live' }
   | { readonly type: 'message'; readonly data: string; readonly publishedMs: number }
   | Exclude<TopicEvent, { type: 'message' }>
+
+/** A line of an export. A stream that ends without `isComplete` was cut off. */
+export type ExportLine =
+  | { readonly rows: readonly (readonly Cell[])[] }
+  | { readonly error: string }
+  | { readonly isComplete: true }

@@ -5,15 +5,17 @@ import { asLoggedIn, checkRules, readClaim } from '../../auth/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import { inspectCallerRequest } from '../../sql/index.ts'
 import type { RowCaller } from '../../sql/portable/index.ts'
-import { json } from '../gateway/index.ts'
+import { json, toCell } from '../gateway/index.ts'
+import { STREAM_HEADERS } from '../http/index.ts'
 import { resultBytes } from '../sql-values.ts'
 import { type ConsoleRoutes, call, check, rawCall } from './call.ts'
-import type { ActingUser, RulesAnswer, SqlAnswer } from './contract.ts'
+import type { ActingUser, ExportLine, RulesAnswer, SqlAnswer } from './contract.ts'
 import { SQL, SQL_TIMEOUT_MS, STATEMENTS, toResult } from './data.ts'
 
 const USER = z.object({ caller: z.string().default(''), claims: z.array(z.string()).default([]) })
 /** A dry-run request. The `setup` statements run first, without row-level security, and their changes are discarded too. */
 const DRY_RUN = SQL.extend({ user: USER.prefault({}), setup: STATEMENTS.optional() })
+const EXPORT = z.object({ sql: z.string(), user: USER.optional() })
 const CURSORS = z.object({ cursors: z.record(z.string(), z.number()).default({}) })
 
 export const INSPECTION_CALLS: ConsoleRoutes = {
@@ -45,6 +47,23 @@ export const INSPECTION_CALLS: ConsoleRoutes = {
     const shown = results.map((result) => toResult(result, body))
     const answer: SqlAnswer = { results: shown, servedBy: node.id, ms: performance.now() - began }
     return { ...json(answer), heldBytes: resultBytes(results) }
+  }),
+  /** Streams the rows of one query from one snapshot, as the end user sees them if there is one. */
+  export: rawCall(EXPORT, async ({ node, body: { sql, user }, options, check }) => {
+    check('read', { kind: 'database' })
+    const asked = { ...options, ...(user ? { caller: callerOf(user) } : { allRows: true }) }
+    const line = (content: ExportLine): Uint8Array => Buffer.from(`${JSON.stringify(content)}\n`)
+    async function* lines(): AsyncGenerator<Uint8Array> {
+      try {
+        for await (const { values } of node.database.parts(sql, undefined, asked))
+          yield line({ rows: values.map((row) => row.map((value) => toCell(value))) })
+        yield line({ isComplete: true })
+      } catch (error) {
+        if (!(error instanceof DebrosError)) throw error // aborts the response
+        yield line({ error: error.message })
+      }
+    }
+    return { status: 200, type: 'ndjson', body: lines(), headers: STREAM_HEADERS }
   }),
   requests: call(undefined, ({ node, options }) => node.activity.inspection.requests(options)),
   app: call(undefined, async ({ caller, state }) => {

@@ -13,6 +13,7 @@ import { Grid } from './grid.tsx'
 import { countText, Dialog, Field, Form, Input, Problem } from './parts.tsx'
 import { textOf, useAction, useShared } from './state.tsx'
 import type { Statement, Table } from './table-sql.ts'
+import { withLineEndsOf } from './typed-values.ts'
 import { Text } from './values.tsx'
 
 const DEBOUNCE_MS = 300
@@ -38,7 +39,7 @@ export function RuleEditor({ rule, schema, close }: RuleEditorInit): JSX.Element
   const [test, setTest] = useState(() => testOf(rule, schema))
   const [problem, setProblem] = useState<string>()
   const [isBusy, act] = useAction(setProblem)
-  const allow = text.trim()
+  const allow = withLineEndsOf(rule.saved ?? '', text).trim()
   const isChanged = allow !== (rule.saved?.trim() ?? '')
   const migration = migrationOf(rule, allow)
   const setup = isChanged ? [{ sql: migration }] : []

@@ -130,8 +130,8 @@ function UserList({
   )
 }
 
-/** Formats a cell as a claim value. Only a plain word or address is sure to be read back exactly without quotes. */
+/** Formats a cell as a claim value, quoting any string that would otherwise lose its type, quotes or spaces. */
 function claimText(cell: Cell): string {
-  const isPlain = typeof cell !== 'string' || /^(?!true$|false$)[a-z][\w@.+-]*$/i.test(cell)
-  return isPlain ? textOfCell(cell) : JSON.stringify(cell)
+  const ambiguous = /^(?:-?(?:0|[1-9]\d*)(?:\.\d+)?|true|false)$|^["'“\s]|[\r\n]|\s$/
+  return typeof cell === 'string' && ambiguous.test(cell) ? JSON.stringify(cell) : textOfCell(cell)
 }

@@ -64,7 +64,13 @@ export type Cell =
   /** A BLOB, in base64. */
   | { readonly bytes: string }
   /** The beginning of a text or BLOB that is too long to show, and its full length. */
-  | { readonly start: string; readonly isText: boolean; readonly length: number }
+  | {
+      readonly start: string
+      readonly isText: boolean
+      readonly length: number
+      /** A text's length in bytes. Unknown if the text may be invalid UTF-8. */
+      readonly size?: number
+    }
 
 /** Converts a SQL value to a `Cell`. Strings and BLOBs longer than `cutAt` are truncated. */
 export function toCell(value: SqlValue, cutAt = Number.POSITIVE_INFINITY): Cell {
@@ -74,7 +80,12 @@ export function toCell(value: SqlValue, cutAt = Number.POSITIVE_INFINITY): Cell 
   if (typeof value === 'string') {
     return value.length <= cutAt
       ? value
-      : { start: value.slice(0, cutAt), isText: true, length: value.length }
+      : {
+          start: value.slice(0, cutAt),
+          isText: true,
+          length: value.length,
+          ...(!value.includes('\ufffd') && { size: Buffer.byteLength(value) }),
+        }
   }
   const isWhole = value.length <= cutAt
   const bytes = Buffer.from(isWhole ? value : value.subarray(0, cutAt)).toString('base64')
