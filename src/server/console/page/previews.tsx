@@ -1,8 +1,9 @@
 /** Readable forms of timestamps, JSON and images. The stored value is always available beside them. */
 import type { JSX } from 'preact'
 import type { Cell } from '../contract.ts'
+import { isoOf, unitsOf } from './dates.ts'
 import { bytesText } from './parts.tsx'
-import { Text, Value } from './values.tsx'
+import { sizeOf, Text, Value } from './values.tsx'
 
 interface PreviewInit {
   readonly cell: Cell
@@ -10,8 +11,6 @@ interface PreviewInit {
   readonly column: string
 }
 
-const TIME_WORD =
-  /\b(?:at|date|time|datetime|timestamp|ts|created|updated|modified|deleted|expires|expiry|sent|seen|due|since|until)\b/i
 /** Magic bytes of the image formats to preview. SVG is excluded, because it can contain scripts. */
 const IMAGES = { png: /^.PNG/s, jpeg: /^ÿØÿ/, gif: /^GIF8/, webp: /^RIFF.{4}WEBP/s, avif: /^.{4}ftypavif/s }
 const JSON_CHARS_MAX = 100_000
@@ -41,29 +40,23 @@ export function Preview({ cell, column }: PreviewInit): JSX.Element | null {
       />
     )
   const text = timestampOf(cell, column) ?? indentedJson(cell)
-  return text === undefined ? null : (
+  return text === undefined || text === cell ? null : (
     <pre class="preview">
       <Text text={text} isBlock />
     </pre>
   )
 }
 
-/**
- * Formats a number as a timestamp if the column's name or type suggests a time. Accepts epoch seconds, milliseconds or
- * microseconds between the years 2001 and 2096.
- */
 export function timestampOf(cell: Cell, column: string): string | undefined {
-  if (typeof cell !== 'number' || !TIME_WORD.test(column.replace(/_|(?<=[a-z])(?=[A-Z])/g, ' ')))
-    return undefined
-  const ms = [cell, cell * 1_000, cell / 1_000].find((one) => one >= 1e12 && one < 4e12)
-  return ms === undefined ? undefined : `${new Date(ms).toISOString().slice(0, 19).replace('T', ' ')} UTC`
+  const units = unitsOf(cell, column)
+  return units ? `${isoOf((Number(cell) / units) * 1_000).replace('T', ' ')} UTC` : undefined
 }
 
-function imageOf(cell: Cell) {
+export function imageOf(cell: Cell): { format: string; base64: string; bytes: number } | undefined {
   if (typeof cell !== 'object' || cell === null) return undefined
   const base64 = 'bytes' in cell ? cell.bytes : 'start' in cell && !cell.isText ? cell.start : ''
   const [format] = Object.entries(IMAGES).find(([, magic]) => magic.test(atob(base64.slice(0, 16)))) ?? []
-  return format && { format, base64, bytes: 'length' in cell ? cell.length : atob(base64).length }
+  return format ? { format, base64, bytes: 'length' in cell ? cell.length : sizeOf(base64) } : undefined
 }
 
 /** Pretty-prints a JSON cell. Changes only whitespace, because parsing and re-serializing would round large numbers. */

@@ -5,7 +5,7 @@
 import { quoteIdentifier } from '../../../sql/portable/index.ts'
 import type { Cell } from '../contract.ts'
 import { isRowid, type Statement, type Table } from './table-sql.ts'
-import { hex, isCut, toBytes } from './values.tsx'
+import { hex, isCut, sizeOf, toBytes } from './values.tsx'
 
 export interface ShownRow {
   /** The values of `Table.key`. */
@@ -24,6 +24,8 @@ export const STALE = 'row changed concurrently'
 export const SKIPPED = 'row was not deleted'
 /** Keeps a pattern below the limit of 16 KiB. */
 const PREFIX_MAX = 1_000
+/** Longer values are compared by length and prefix, so that a request stays within its limit. */
+const COMPARED_MAX = 200_000
 
 /** Builds a row's INSERT. Omitted columns get their defaults. */
 export function insertOf(table: Table, values: readonly Change[]): Statement {
@@ -38,8 +40,15 @@ export function insertOf(table: Table, values: readonly Change[]): Statement {
 
 /** Reads a row's current values. */
 export function rowOf(table: Table, row: ShownRow): Statement {
-  const columns = table.columns.map(({ name }) => quoteIdentifier(name)).join(', ')
-  return from(`SELECT ${columns}`, table, sameKey(table, row))
+  return from(selectAll(table), table, sameKey(table, row))
+}
+
+export function sampleOf(table: Table): Statement {
+  return { sql: `${selectAll(table)} FROM ${quoteIdentifier(table.name)} LIMIT 20`, args: [] }
+}
+
+function selectAll({ columns }: Table): string {
+  return `SELECT ${columns.map(({ name }) => quoteIdentifier(name)).join(', ')}`
 }
 
 /** Builds a row's UPDATE, which also has no effect if someone else has changed the edited columns. */
@@ -80,7 +89,7 @@ function sameRow(table: Table, row: ShownRow, changes: readonly Change[] = []): 
   const isIdentified = key.length > 0 && key.every((cell) => cell !== null && isExact(cell))
   const values = table.columns.flatMap(({ name, keyPlace }, i) => {
     const isCompared = !keyPlace && (!isIdentified || changes.some(({ column }) => column === name))
-    return isCompared ? sameValue(name, row.cells[i] ?? null) : []
+    return isCompared ? sameValue(name, truncated(row.cells[i] ?? null)) : []
   })
   return join([sameKey(table, row), ...values], 'AND')
 }
@@ -109,6 +118,20 @@ function sameValue(column: string, cell: Cell): Statement {
     sql: `${sql} AND length(${bytes}) ${size ? '=' : '>='} ?`,
     args: [`${start}*`, size ?? cell.length],
   }
+}
+
+function truncated(cell: Cell): Cell {
+  if (typeof cell === 'string' && cell.length > COMPARED_MAX) {
+    return {
+      start: cell,
+      isText: true,
+      length: cell.length,
+      ...(isExact(cell) && { size: new Blob([cell]).size }),
+    }
+  }
+  if (typeof cell === 'object' && cell && 'bytes' in cell && cell.bytes.length > COMPARED_MAX)
+    return { start: cell.bytes.slice(0, PREFIX_MAX), isText: false, length: sizeOf(cell.bytes) }
+  return cell
 }
 
 /** Invalid UTF-8 arrives as U+FFFD, so the stored bytes are unknown there. */

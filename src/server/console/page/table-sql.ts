@@ -2,7 +2,7 @@
 import { quoteIdentifier, quoteString } from '../../../sql/portable/index.ts'
 import type { Cell, SqlAnswer } from '../contract.ts'
 import type { Connection } from './connection.ts'
-import { hex, isNumeric, textOfCell } from './values.tsx'
+import { hex, isCut, isNumeric, textOfCell } from './values.tsx'
 
 export interface Column {
   readonly name: string
@@ -167,62 +167,11 @@ export function referencedBy(
     .filter(({ id }) => id === found?.id)
     .map(({ from, to }) => {
       const cell = row[columns.findIndex(({ name }) => name === from)] ?? null
-      return cell === null || (typeof cell === 'object' && 'start' in cell)
-        ? ''
-        : `${quoteIdentifier(to)} = ${literal(cell)}`
+      return cell === null || isCut(cell) ? '' : `${quoteIdentifier(to)} = ${literal(cell)}`
     })
   return found && !conditions.includes('')
     ? { table: found.table, filter: conditions.join(' AND ') }
     : undefined
-}
-
-interface Change {
-  readonly column: string
-  readonly from: Cell
-  readonly to: Cell
-}
-
-/** Builds a row's UPDATE, which has no effect if someone else has changed the edited columns in the meantime. */
-export function updateOf(table: Table, key: readonly Cell[], changes: readonly Change[]): Statement {
-  const set = changes.map(({ column }) => `${quoteIdentifier(column)} = ?`)
-  const same = changes.map(({ column }) => `${quoteIdentifier(column)} IS ?`)
-  return {
-    sql: `UPDATE ${quoteIdentifier(table.name)} SET ${set.join(', ')} WHERE ${[...sameKey(table), ...same].join(' AND ')}`,
-    args: [...changes.map(({ to }) => to), ...key, ...changes.map(({ from }) => from)],
-  }
-}
-
-export function deleteOf(table: Table, key: readonly Cell[]): Statement {
-  return {
-    sql: `DELETE FROM ${quoteIdentifier(table.name)} WHERE ${sameKey(table).join(' AND ')}`,
-    args: key,
-  }
-}
-
-/** Builds a row's INSERT. Omitted columns get their defaults. */
-export function insertOf(
-  table: Table,
-  values: readonly { readonly column: string; readonly to: Cell }[],
-): Statement {
-  const into = `INSERT INTO ${quoteIdentifier(table.name)}`
-  if (values.length === 0) return { sql: `${into} DEFAULT VALUES`, args: [] }
-  const names = values.map(({ column }) => quoteIdentifier(column)).join(', ')
-  return {
-    sql: `${into} (${names}) VALUES (${values.map(() => '?').join(', ')})`,
-    args: values.map(({ to }) => to),
-  }
-}
-
-export function rowOf(table: Table, key: readonly Cell[]): Statement {
-  const columns = table.columns.map(({ name }) => quoteIdentifier(name)).join(', ')
-  return {
-    sql: `SELECT ${columns} FROM ${quoteIdentifier(table.name)} WHERE ${sameKey(table).join(' AND ')}`,
-    args: key,
-  }
-}
-
-function sameKey({ key }: Table): string[] {
-  return key.map((name) => `${name} = ?`)
 }
 
 export function literal(cell: Cell): string {

@@ -7,7 +7,7 @@ export type StorageClass = 'text' | 'number' | 'bytes' | 'null'
 
 const NUMBER = /^[+-]?(?:(?:\d+\.?\d*|\.\d+)(?:[eE][+-]?\d+)?|Infinity)$/
 const NUMBER_TYPE = /int(?:eger|\d|\b)|real|floa|doub|num|dec|bool/
-export const TEXT_TYPE = /char|clob|text/
+const TEXT_TYPE = /char|clob|text/
 
 /** Returns `stored` itself if the text is unchanged. Throws if the text does not fit the column. */
 export function cellOfText(text: string, column: Column, stored: Cell): Cell {

@@ -89,7 +89,11 @@ export function textOfCell(cell: Cell): string {
   return 'bytes' in cell ? hex(toBytes(cell.bytes)) : cell.start
 }
 
-export function toBytes(base64: string): Uint8Array {
+export function sizeOf(base64: string): number {
+  return (base64.length / 4) * 3 - (base64.endsWith('==') ? 2 : Number(base64.endsWith('=')))
+}
+
+export function toBytes(base64: string): Uint8Array<ArrayBuffer> {
   return Uint8Array.from(atob(base64), (character) => character.charCodeAt(0))
 }
 

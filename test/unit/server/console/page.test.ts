@@ -7,7 +7,7 @@ import { toCsv, toJson } from '../../../../src/server/console/page/export.ts'
 import { mergeEvents } from '../../../../src/server/console/page/recent-metrics.tsx'
 import { snippetsOf } from '../../../../src/server/console/page/snippets.ts'
 import { batchOf, splitStatements } from '../../../../src/server/console/page/statements.ts'
-import { type Place, pageOf, type Table, updateOf } from '../../../../src/server/console/page/table-sql.ts'
+import { type Place, pageOf, type Table } from '../../../../src/server/console/page/table-sql.ts'
 
 const TRIGGER = `CREATE TRIGGER cheap AFTER UPDATE ON orders BEGIN
   UPDATE totals SET kind = CASE WHEN new.v > 1 THEN 'dear' ELSE 'cheap' END;
@@ -78,9 +78,6 @@ test('console - pages of a table continue after a key', () => {
     `SELECT "x", "y", "x", "y", "z" FROM "a""b" WHERE (z > 1 -- comment\n) AND ("x", "y") < (?, ?) ORDER BY "x" DESC, "y" DESC LIMIT 101`,
   )
   expect(args).toEqual([1, 'b'])
-  const update = updateOf(table, [1, 'b'], [{ column: 'z', from: null, to: 2 }])
-  expect(update.sql).toBe('UPDATE "a""b" SET "z" = ? WHERE "x" = ? AND "y" = ? AND "z" IS ?')
-  expect(update.args).toEqual([2, 1, 'b', null])
 })
 
 test.each([
