@@ -13,6 +13,9 @@ import { textOf, useAction, useShared } from './state.tsx'
 import { fillIn } from './statements.ts'
 import { literal, type Statement, type Table } from './table-sql.ts'
 
+/** Longer values fit no command line, and quoting them would slow down typing. */
+const COPIED_CHARS_MAX = 100_000
+
 interface RowDialogInit {
   readonly table: Table
   /** The row to show, or undefined to insert a new row. */
@@ -138,15 +141,9 @@ export function RowDialog({ table, row: opened, focus, canWrite, close }: RowDia
               {isSure ? 'Confirm delete' : 'Delete'}
             </button>
           )}
-          <CopyAs
-            what={{
-              kind: 'sql',
-              // Lazily, because a file in hexadecimal is too slow for every keystroke.
-              get sql() {
-                return fillIn(sql, args.map(literal))
-              },
-            }}
-          />
+          {JSON.stringify(args).length < COPIED_CHARS_MAX && (
+            <CopyAs what={{ kind: 'sql', sql: fillIn(sql, args.map(literal)) }} />
+          )}
         </div>
       </Form>
     </Dialog>
