@@ -1,17 +1,22 @@
 /** Exports results as files. */
 import { consoleField } from '../../../sql/portable/index.ts'
-import type { Cell, Result } from '../contract.ts'
+import type { Cell, ExportLine, Result } from '../contract.ts'
 import { hex, isNumeric, textOfCell, toBytes } from './values.tsx'
 
 type Rows = Pick<Extract<Result, { kind: 'rows' }>, 'columns' | 'rows'>
+export type Batches = AsyncIterable<Rows['rows']>
+export type Format = 'CSV' | 'JSON'
 
 /**
  * Formats rows as CSV, with a byte-order mark to identify the encoding. Escapes strings that a spreadsheet would run as
  * formulas.
  */
 export function toCsv({ columns, rows }: Rows): string {
-  const lines = [columns.map((name) => consoleField(name, true)), ...rows.map((row) => row.map(csvCell))]
-  return `\ufeff${lines.map((cells) => cells.join(',')).join('\r\n')}\r\n`
+  return `\ufeff${columns.map((name) => consoleField(name, true)).join(',')}\r\n${csvLines(rows)}`
+}
+
+function csvLines(rows: Rows['rows']): string {
+  return rows.map((row) => `${row.map(csvCell).join(',')}\r\n`).join('')
 }
 
 function csvCell(cell: Cell): string {
@@ -24,7 +29,11 @@ function csvCell(cell: Cell): string {
  * Formats rows as a JSON array of objects. Duplicate column names are numbered, so that no column is lost. BLOBs become
  * `{base64}`, as in the CLI.
  */
-export function toJson({ columns, rows }: Rows): string {
+export function toJson(result: Rows): string {
+  return `[\n${jsonObjects(result)}\n]\n`
+}
+
+function jsonObjects({ columns, rows }: Rows): string {
   const names: string[] = []
   for (const column of columns) {
     let name = column
@@ -33,7 +42,7 @@ export function toJson({ columns, rows }: Rows): string {
   }
   const key = names.map((name) => JSON.stringify(name))
   const objects = rows.map((row) => `  {${row.map((cell, i) => `${key[i]}: ${jsonCell(cell)}`).join(', ')}}`)
-  return `[\n${objects.join(',\n')}\n]\n`
+  return objects.join(',\n')
 }
 
 function jsonCell(cell: Cell): string {
@@ -41,6 +50,51 @@ function jsonCell(cell: Cell): string {
   if ('integer' in cell) return cell.integer
   if ('bytes' in cell) return JSON.stringify({ base64: cell.bytes })
   return JSON.stringify(textOfCell(cell))
+}
+
+/** Reads the response of the `export` call. Throws unless the node confirms that it has sent all rows. */
+export async function* batchesOf({ body }: Response): Batches {
+  const reader = body?.pipeThrough(new TextDecoderStream()).getReader()
+  let rest = ''
+  try {
+    for (let next = await reader?.read(); next?.done === false; next = await reader?.read()) {
+      // Split only the new text, because a large value arrives in thousands of chunks.
+      const lines = next.value.split('\n')
+      lines[0] = rest + lines[0]
+      rest = lines.pop() ?? ''
+      for (const text of lines) {
+        const line: ExportLine = JSON.parse(text)
+        if ('error' in line) throw new Error(line.error)
+        if ('isComplete' in line) return
+        yield line.rows
+      }
+    }
+    throw new Error('the connection was lost. Try again.')
+  } finally {
+    reader?.cancel().catch(() => {})
+  }
+}
+
+/** Builds a file from one Blob per batch, which the browser can move to disk. */
+export async function fileOf(
+  format: Format,
+  columns: Rows['columns'],
+  batches: Batches,
+  progress: (rows: number) => void,
+): Promise<{ readonly file: Blob; readonly total: number }> {
+  const isCsv = format === 'CSV'
+  const parts: BlobPart[] = [isCsv ? toCsv({ columns, rows: [] }) : '[\n']
+  let total = 0
+  for await (const rows of batches) {
+    if (rows.length === 0) continue
+    parts.push(new Blob(isCsv ? [csvLines(rows)] : [total > 0 ? ',\n' : '', jsonObjects({ columns, rows })]))
+    total += rows.length
+    progress(total)
+  }
+  const file = new Blob([...parts, isCsv ? '' : '\n]\n'], { type: isCsv ? 'text/csv' : 'application/json' })
+  // A browser that is out of space reports it only when the Blob is read.
+  await file.slice(-1).arrayBuffer()
+  return { file, total }
 }
 
 export function save(name: string, content: string | Blob, type = 'text/plain'): void {

@@ -22,20 +22,24 @@ export function Structure({ table: { name } }: { readonly table: Table }): JSX.E
   return (
     <>
       <Problem text={problem} />
-      <h2>Columns</h2>
-      <Grid
-        label="Columns"
-        result={{
-          columns: ['Name', 'Type', 'Primary key', 'Not null', 'Default', 'References'],
-          types: [],
-          rows: columns,
-        }}
-      />
-      <h2>Indexes</h2>
-      <Grid
-        label="Indexes"
-        result={{ columns: ['Name', 'Columns', 'Unique', 'Partial'], types: [], rows: indexes }}
-      />
+      {problem === undefined && (
+        <>
+          <h2>Columns</h2>
+          <Grid
+            label="Columns"
+            result={{
+              columns: ['Name', 'Type', 'Primary key', 'Not null', 'Default', 'References'],
+              types: [],
+              rows: columns,
+            }}
+          />
+          <h2>Indexes</h2>
+          <Grid
+            label="Indexes"
+            result={{ columns: ['Name', 'Columns', 'Unique', 'Partial'], types: [], rows: indexes }}
+          />
+        </>
+      )}
       <h2>Definition</h2>
       <pre class="plan">
         <Text text={definition.join('\n')} isBlock />

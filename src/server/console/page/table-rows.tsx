@@ -1,24 +1,20 @@
 /** The rows of a table, a page at a time. */
 import type { JSX } from 'preact'
 import { useCallback, useEffect, useState } from 'preact/hooks'
+import { quoteIdentifier } from '../../../sql/portable/index.ts'
 import type { Cell, Result } from '../contract.ts'
 import { StatementError, useRunSql } from './acting.tsx'
+import { DeleteRows, ExportRows } from './bulk-actions.tsx'
+import { type SheetRow, useCellEdits } from './cell-edits.ts'
 import { CopyAs } from './copy-as.tsx'
-import { Grid, type Rows } from './grid.tsx'
 import { countText, Line } from './parts.tsx'
-import { ReadableValue } from './previews.tsx'
+import { OutcomeNotice } from './row-changes.tsx'
 import { RowDialog } from './row-dialog.tsx'
-import { textOf, useShared } from './state.tsx'
+import { Sheet } from './sheet.tsx'
+import { repeat, textOf, useShared } from './state.tsx'
 import { MissingIndex } from './structure.tsx'
-import {
-  PAGE_ROWS,
-  type Place,
-  pageOf,
-  referencedBy,
-  type Selection,
-  type Sort,
-  type Table,
-} from './table-sql.ts'
+import { PAGE_ROWS, type Place, pageOf, type Selection, type Sort, type Table } from './table-sql.ts'
+import { Text } from './values.tsx'
 
 const FIRST: Place = { direction: 'next' }
 /** The longest value that the grid shows in full. Opening a row reads all of it. */
@@ -27,7 +23,8 @@ const CUT_AT = 400
 interface Page {
   readonly place: Place
   readonly sort: Sort | undefined
-  readonly rows: Rows
+  readonly filter: string
+  readonly rows: readonly SheetRow[]
   readonly keys: readonly (readonly Cell[])[]
   readonly hasMore: boolean
 }
@@ -47,7 +44,16 @@ export function TableRows({ table, initialFilter, open }: TableRowsInit): JSX.El
   const [place, setPlace] = useState<Place>(FIRST)
   const [page, setPage] = useState<Page>()
   const [failure, setFailure] = useState<Result>()
-  const [opened, setOpened] = useState<readonly Cell[] | 'new'>()
+  const [opened, setOpened] = useState<{ readonly row?: SheetRow; readonly focus?: string | undefined }>()
+  const [selected, select] = useState<readonly string[]>([])
+  const [deleting, setDeleting] = useState<readonly SheetRow[]>()
+  const [version, setVersion] = useState(0)
+  const refresh = (): void => setVersion((count) => count + 1)
+  // An edited row stays in its place, even if it no longer fits the order or the filter.
+  const edits = useCellEdits(table, (saved) => {
+    if (saved === undefined) refresh()
+    else setPage((old) => old && { ...old, rows: old.rows.map((row) => (row.id === saved.id ? saved : row)) })
+  })
   const load = useCallback(
     async (signal?: AbortSignal) => {
       try {
@@ -58,16 +64,17 @@ export function TableRows({ table, initialFilter, open }: TableRowsInit): JSX.El
         const all = results.flatMap((result) => (result.kind === 'rows' ? result.rows : []))
         const found = all.slice(0, PAGE_ROWS)
         const inOrder = place.direction === 'next' ? found : found.reverse()
+        select([])
         setPage({
+          filter: used,
           place,
           sort,
           hasMore: all.length > PAGE_ROWS,
           keys: inOrder.map((row) => row.slice(0, width)),
-          rows: {
-            columns: table.columns.map(({ name }) => name),
-            types: table.columns.map(({ type }) => type),
-            rows: inOrder.map((row) => row.slice(width)),
-          },
+          rows: inOrder.map((row, i) => {
+            const key = row.slice(width - table.key.length, width)
+            return { id: JSON.stringify(key.length > 0 ? key : i), key, cells: row.slice(width) }
+          }),
         })
       } catch (error) {
         if (signal?.aborted !== true) setFailure({ kind: 'error', message: textOf(error) })
@@ -75,11 +82,7 @@ export function TableRows({ table, initialFilter, open }: TableRowsInit): JSX.El
     },
     [runSql, table, used, place, sort],
   )
-  useEffect(() => {
-    const ended = new AbortController()
-    void load(ended.signal)
-    return () => ended.abort()
-  }, [load])
+  useEffect(() => repeat(undefined, load), [load, version])
 
   const canWrite = session.may.write === true && table.key.length > 0
   const turn = (direction: Place['direction']): void => {
@@ -105,18 +108,14 @@ export function TableRows({ table, initialFilter, open }: TableRowsInit): JSX.El
     )
     setPlace(FIRST)
   }
-  const renderCell = (row: readonly Cell[], at: number): JSX.Element => {
-    const { name, type } = table.columns[at] ?? {}
-    const value = <ReadableValue cell={row[at] ?? null} column={`${name} ${type}`} />
-    const parent = referencedBy(table, row, at)
-    return parent ? (
-      <button type="button" class="plain" title={`Open in ${parent.table}`} onClick={() => open(parent)}>
-        {value} →
-      </button>
-    ) : (
-      value
-    )
+  const selectedRows = page?.rows.filter(({ id }) => selected.includes(id)) ?? []
+  const deleteSelected = (): void => setDeleting(canWrite ? selectedRows : undefined)
+  const close = (isChanged: boolean): void => {
+    setOpened(undefined)
+    setDeleting(undefined)
+    if (isChanged) refresh()
   }
+  const failed = edits.unsaved.findLast(({ outcome }) => outcome)
   return (
     <>
       <Line
@@ -127,16 +126,20 @@ export function TableRows({ table, initialFilter, open }: TableRowsInit): JSX.El
         enter={() => {
           setPlace(FIRST)
           setUsed(filter)
+          refresh()
         }}
       >
         <button type="submit">Filter</button>
+        <button type="button" aria-label="Refresh" title="Refresh" onClick={refresh}>
+          ↻
+        </button>
         {sort && failure && (
           <button type="button" onClick={() => sortBy(undefined)}>
             Stop sorting
           </button>
         )}
         {canWrite && (
-          <button type="button" onClick={() => setOpened('new')}>
+          <button type="button" class="main" onClick={() => setOpened({})}>
             Insert row
           </button>
         )}
@@ -145,47 +148,101 @@ export function TableRows({ table, initialFilter, open }: TableRowsInit): JSX.El
       {sort && (failure || !isFirst || !isLast) && <MissingIndex table={table} column={sort.column} />}
       {page && !failure && (
         <>
-          <Grid
-            result={page.rows}
-            label={`Rows of ${table.name}`}
-            edit={
-              table.key.length > 0 ? (row) => setOpened(page.keys[row]?.slice(-table.key.length)) : undefined
-            }
+          <Sheet
+            key={JSON.stringify([page.place, page.filter])}
+            table={table}
+            rows={page.rows}
+            edits={canWrite ? edits : undefined}
+            selected={selected}
+            select={select}
+            deleteSelected={deleteSelected}
+            openRow={(row, focus) => setOpened({ row, focus })}
+            follow={open}
             sort={page.sort}
             sortBy={sortBy}
-            renderCell={renderCell}
           />
-          <div class="tools">
-            <button type="button" disabled={isFirst} onClick={() => setPlace(FIRST)}>
-              First
-            </button>
-            <button type="button" disabled={isFirst} onClick={() => turn('previous')}>
-              Previous
-            </button>
-            <button type="button" disabled={isLast} onClick={() => turn('next')}>
-              Next
-            </button>
-            {table.key.length > 0 && (
-              <button type="button" disabled={isLast} onClick={() => setPlace({ direction: 'previous' })}>
-                Last
+          <div class="tools footer">
+            <span aria-live="polite">
+              {selected.length > 0 && <b>{selected.length} of </b>}
+              <RowCount key={version} from={fromOf(table, page.filter)} />
+            </span>
+            {canWrite && selected.length > 0 && (
+              <button type="button" class="danger" onClick={deleteSelected}>
+                Delete selected
               </button>
             )}
-            <small>{countText(page.rows.rows.length, 'row')} on this page</small>
+            <span class="pages" hidden={isFirst && isLast}>
+              <button type="button" disabled={isFirst} onClick={() => setPlace(FIRST)}>
+                First
+              </button>
+              <button type="button" disabled={isFirst} onClick={() => turn('previous')}>
+                Previous
+              </button>
+              <button type="button" disabled={isLast} onClick={() => turn('next')}>
+                Next
+              </button>
+              {table.key.length > 0 && (
+                <button type="button" disabled={isLast} onClick={() => setPlace({ direction: 'previous' })}>
+                  Last
+                </button>
+              )}
+            </span>
+            <ExportRows table={table} rows={selectedRows} sql={allRowsOf(table, page)} />
             <CopyAs what={{ kind: 'sql', sql: pageOf(table, used, FIRST, sort)[0]?.sql ?? '' }} />
           </div>
         </>
       )}
-      {opened && (
-        <RowDialog
-          table={table}
-          rowKey={opened === 'new' ? undefined : opened}
-          canWrite={canWrite}
-          close={(isChanged) => {
-            setOpened(undefined)
-            if (isChanged) setPlace({ ...place })
-          }}
-        />
+      {failed && (
+        <div class="unsaved">
+          <div class="title">
+            <span>
+              Your edit of{' '}
+              <b>
+                <Text text={failed.column.name} />
+              </b>
+              : <Text text={failed.text} limit={60} />
+            </span>
+            <button type="button" onClick={() => edits.discard(failed)}>
+              Discard
+            </button>
+          </div>
+          <OutcomeNotice outcome={failed.outcome} />
+        </div>
       )}
+      {opened && (
+        <RowDialog table={table} row={opened.row} focus={opened.focus} canWrite={canWrite} close={close} />
+      )}
+      {deleting && <DeleteRows table={table} rows={deleting} close={close} />}
     </>
   )
+}
+
+/** Counts in a request of its own, so that the rows of a large table need not wait for it. */
+function RowCount({ from }: { readonly from: string }): JSX.Element {
+  const runSql = useRunSql()
+  const [text, setText] = useState('… rows')
+  useEffect(() => {
+    return repeat(undefined, async (signal) => {
+      setText('… rows')
+      const statements = [{ sql: `SELECT count(*) ${from}` }]
+      const result = (await runSql({ statements }, signal).catch(() => undefined))?.results[0]
+      if (signal.aborted) return
+      setText(
+        result?.kind === 'rows' ? countText(Number(result.rows[0]?.[0]), 'row') : '? rows (counting failed)',
+      )
+    })
+  }, [runSql, from])
+  return <>{text}</>
+}
+
+function allRowsOf(table: Table, { filter, sort }: Page): string {
+  const columns = table.columns.map(({ name }) => quoteIdentifier(name))
+  const order = sort ? [quoteIdentifier(sort.column), ...table.key] : table.key
+  const terms = order.map((name) => (sort?.isDescending ? `${name} DESC` : name)).join()
+  return `SELECT ${columns.join()} ${fromOf(table, filter)}${terms && ` ORDER BY ${terms}`}`
+}
+
+function fromOf({ name }: Table, filter: string): string {
+  // The newline terminates any trailing `--` comment in the filter.
+  return `FROM ${quoteIdentifier(name)}${filter.trim() && ` WHERE (${filter}\n)`}`
 }

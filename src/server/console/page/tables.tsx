@@ -3,7 +3,7 @@ import type { JSX } from 'preact'
 import { useCallback, useEffect, useState } from 'preact/hooks'
 import { ActAs, useActing } from './acting.tsx'
 import { ImportButton } from './import.tsx'
-import { Problem, Title } from './parts.tsx'
+import { Problem } from './parts.tsx'
 import { isInternal } from './sign-in-tables.ts'
 import { useSchema } from './state.tsx'
 import { Structure } from './structure.tsx'
@@ -24,6 +24,7 @@ export function Tables(): JSX.Element {
   const { user } = useActing()
   const [selection, setSelection] = useState(currentSelection)
   const [tab, setTab] = useState('Rows')
+  const [isListed, setListed] = useState(true)
   const [visit, setVisit] = useState(0)
   const { own = [], internal = [] } = Object.groupBy(tables ?? [], (one) =>
     isInternal(one) ? 'internal' : 'own',
@@ -57,45 +58,67 @@ export function Tables(): JSX.Element {
       ))}
     </ul>
   )
+  const isBroken = table?.columns.length === 0
   return (
-    <>
-      {table === undefined && <Title text="Tables" />}
-      <Problem text={problem} />
-      {tables === undefined && problem === undefined && <p class="quiet">Loading the schema…</p>}
-      {tables?.length === 0 && (
-        <p class="notice">
-          There are no tables yet. <a href="#/sql">Create a table</a>.
-        </p>
-      )}
-      <div class="toolbar">
-        <ActAs />
-        {tables && !user && (
-          <ImportButton
-            tables={tables}
-            done={(name) => void reload().then(() => open({ table: name, filter: '' }))}
-          />
+    <div class="tables">
+      <div class="sidebar" hidden={!isListed || !table}>
+        {list('Tables', own)}
+        {internal.length > 0 && (
+          <details open={table && isInternal(table)}>
+            <summary>Internal and sign-in ({internal.length})</summary>
+            {list('Internal tables', internal)}
+          </details>
         )}
       </div>
-      <div class="split">
-        <div>
-          {list('Tables', own)}
-          {internal.length > 0 && (
-            <details open={table && isInternal(table)}>
-              <summary>Internal and sign-in ({internal.length})</summary>
-              {list('Internal tables', internal)}
-            </details>
+      <div class="pane">
+        <header class="title">
+          {table && (
+            <button
+              type="button"
+              class="plain"
+              aria-label="Table list"
+              title="Table list"
+              aria-expanded={isListed}
+              onClick={() => setListed(!isListed)}
+            >
+              {isListed ? '«' : '»'}
+            </button>
           )}
-        </div>
-        {table && (
-          <section aria-label={table.name} key={JSON.stringify([table.name, visit, user])}>
-            <Title text={table.name}>
-              {['Rows', 'Structure'].map((name) => (
+          <h1>
+            <Text text={table?.name ?? 'Tables'} />
+          </h1>
+          <span class="grow tabs">
+            {table &&
+              !isBroken &&
+              ['Rows', 'Structure'].map((name) => (
                 <button type="button" key={name} aria-pressed={name === tab} onClick={() => setTab(name)}>
                   {name}
                 </button>
               ))}
-            </Title>
-            {tab === 'Rows' ? (
+          </span>
+          <ActAs />
+          {tables && !user && (
+            <ImportButton
+              tables={tables}
+              done={(name) => void reload().then(() => open({ table: name, filter: '' }))}
+            />
+          )}
+        </header>
+        <Problem text={problem} />
+        {tables === undefined && problem === undefined && <p class="quiet">Loading the schema…</p>}
+        {tables?.length === 0 && (
+          <p class="notice">
+            There are no tables yet. <a href="#/sql">Create a table</a>.
+          </p>
+        )}
+        {isBroken && (
+          <p>
+            Its columns cannot be read. <a href="#/sql">Repair or drop it in SQL</a>.
+          </p>
+        )}
+        {table && (
+          <section class="pane" aria-label={table.name} key={JSON.stringify([table.name, visit, user])}>
+            {tab === 'Rows' && !isBroken ? (
               <TableRows table={table} initialFilter={selection.filter} open={open} />
             ) : (
               <Structure table={table} />
@@ -103,6 +126,6 @@ export function Tables(): JSX.Element {
           </section>
         )}
       </div>
-    </>
+    </div>
   )
 }

@@ -1,0 +1,107 @@
+/** Exports or deletes many rows of a table. */
+import type { JSX } from 'preact'
+import { useEffect, useRef, useState } from 'preact/hooks'
+import { useActing, useRunSql } from './acting.tsx'
+import { type Batches, batchesOf, type Format, fileOf, save } from './export.ts'
+import { countText, Dialog } from './parts.tsx'
+import { type Outcome, OutcomeNotice, useRowChanges } from './row-changes.tsx'
+import { assertUnchanged, rowOf, type ShownRow, STALE } from './row-sql.ts'
+import { useAction, useShared } from './state.tsx'
+import type { Table } from './table-sql.ts'
+
+interface Selected {
+  readonly table: Table
+  readonly rows: readonly ShownRow[]
+}
+
+/** Exports the selected rows or, if there are none, the result of `sql`. */
+export function ExportRows({ table, rows, sql }: Selected & { readonly sql: string }): JSX.Element {
+  const { connection, say } = useShared()
+  const { user } = useActing()
+  const runSql = useRunSql()
+  const [count, setCount] = useState(0)
+  const [isBusy, act] = useAction((problem) => say(`Nothing was exported: ${problem}`, true))
+  const running = useRef<AbortController>(undefined)
+  const cancel = (): void => running.current?.abort(new Error('the export was cancelled'))
+  useEffect(() => cancel, [])
+
+  /** Reads the rows again, because the grid has only the start of long values. */
+  async function* selectedRows(signal: AbortSignal): Batches {
+    const statements = [assertUnchanged, rowOf].flatMap((build) => rows.map((row) => build(table, row)))
+    const { results } = await runSql({ statements, transaction: true }, signal)
+    const message = results.find((result) => result.kind === 'error')?.message
+    if (message && !message.includes(STALE)) throw new Error(message)
+    const found = results.slice(rows.length).flatMap((result) => (result.kind === 'rows' ? result.rows : []))
+    if (message || found.length !== rows.length) throw new Error('a row has changed. Refresh, and try again.')
+    yield found
+  }
+  async function run(format: Format): Promise<void> {
+    running.current = new AbortController()
+    const { signal } = running.current
+    setCount(0)
+    const batches =
+      rows.length > 0
+        ? selectedRows(signal)
+        : batchesOf(await connection.open('export', { sql, user }, signal))
+    const columns = table.columns.map(({ name }) => name)
+    const { file, total } = await fileOf(format, columns, batches, setCount)
+    signal.throwIfAborted()
+    save(`${table.name}.${format.toLowerCase()}`, file)
+    say(`Exported ${countText(total, 'row')}`)
+  }
+  const label = rows.length > 0 ? 'Export selected' : 'Export all'
+  return (
+    <span class="copy-as">
+      {isBusy ? `Exporting, ${countText(count, 'row')} so far` : label}
+      {(['CSV', 'JSON'] as const).map((format) => (
+        <button
+          type="button"
+          class="plain"
+          key={format}
+          aria-label={`${label} as ${format}`}
+          aria-disabled={isBusy}
+          onClick={() => act(() => run(format))}
+        >
+          {format}
+        </button>
+      ))}
+      {isBusy && (
+        <button type="button" class="plain" onClick={cancel}>
+          Cancel
+        </button>
+      )}
+    </span>
+  )
+}
+
+export function DeleteRows({
+  table,
+  rows,
+  close,
+}: Selected & { readonly close: (isChanged: boolean) => void }): JSX.Element {
+  const { say } = useShared()
+  const { remove } = useRowChanges(table)
+  const [outcome, setOutcome] = useState<Outcome>()
+  const [isBusy, act] = useAction()
+  const count = countText(rows.length, 'row')
+  async function run(): Promise<void> {
+    const result = await remove(rows)
+    if (result.kind !== 'done') return setOutcome(result)
+    say(`Deleted ${count}`)
+    close(true)
+  }
+  return (
+    <Dialog title={`Delete ${count} from ${table.name}?`} close={() => close(false)}>
+      <p>{useActing().user ? "This user's writes are rolled back." : 'This cannot be undone.'}</p>
+      <OutcomeNotice outcome={outcome} />
+      <div class="tools">
+        <button type="button" onClick={() => close(false)}>
+          Close
+        </button>
+        <button type="button" class="danger" disabled={isBusy} onClick={() => act(run)}>
+          Confirm delete
+        </button>
+      </div>
+    </Dialog>
+  )
+}
