@@ -1,12 +1,13 @@
 /** Writes rows, for both the grid and the row dialog, and explains why nothing was written. */
 import type { JSX } from 'preact'
-import type { Result } from '../contract.ts'
+import type { Cell, Result } from '../contract.ts'
 import { DenyingRules, StatementError, useActing, useRunSql } from './acting.tsx'
 import {
   assertUnchanged,
   type Change,
   deleteAllOf,
   insertOf,
+  rowOf,
   type ShownRow,
   SKIPPED,
   STALE,
@@ -17,7 +18,11 @@ import type { Statement, Table } from './table-sql.ts'
 
 /** Only `done` means that the write was applied. `allowed` and `skipped` come from acting as a user. */
 export type Outcome =
-  | { readonly kind: 'done' | 'allowed' }
+  | {
+      readonly kind: 'done' | 'allowed'
+      /** The saved row, unless its key changed. */
+      readonly cells?: readonly Cell[] | undefined
+    }
   | { readonly kind: 'skipped'; readonly table: string; readonly action: string }
   | Extract<Result, { kind: 'error' }>
 
@@ -34,15 +39,17 @@ export function useRowChanges(table: Table): RowChanges {
   const { user } = useActing()
   async function run(action: string, statements: readonly Statement[]): Promise<Outcome> {
     try {
-      const { results } = await runSql({ statements, transaction: true })
+      const { results } = await runSql({ statements, transaction: true, cutAt: 400 })
       const error = results.find((result) => result.kind === 'error')
       if (error?.message.includes(STALE))
         throw new Error(
           'Nothing was changed: a row was modified or deleted concurrently. Reload it and try again.',
         )
       if (error && !error.message.includes(SKIPPED)) return error
+      const last = results.at(-1)
+      const cells = action === 'update' && last?.kind === 'rows' ? last.rows[0] : undefined
       if (!error && results.some((result) => result.kind === 'write' && result.rowsAffected > 0))
-        return { kind: user ? 'allowed' : 'done' }
+        return { kind: user ? 'allowed' : 'done', cells }
       if (user) return { kind: 'skipped', table: table.name, action }
       throw new Error(`A trigger, rule or ON CONFLICT clause of this table prevented the ${action}.`)
     } catch (error) {
@@ -53,7 +60,7 @@ export function useRowChanges(table: Table): RowChanges {
   return {
     insert: (values) => run('insert', [insertOf(table, values)]),
     save: (row, changes) =>
-      run('update', [assertUnchanged(table, row, changes), updateOf(table, row, changes)]),
+      run('update', [assertUnchanged(table, row, changes), updateOf(table, row, changes), rowOf(table, row)]),
     remove: (rows) => run('delete', deleteAllOf(table, rows)),
   }
 }

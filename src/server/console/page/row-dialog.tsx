@@ -98,6 +98,7 @@ export function RowDialog({ table, row: opened, focus, canWrite, close }: RowDia
     else if (row && made.length > 0) await finish(save(row, made), 'Saved')
     else close(false)
   }
+  // After a failure, the grid's rows may be out of date.
   const leave = (): void => close(outcome?.kind === 'error')
   const { sql, args } = pending()
   return (
@@ -116,6 +117,7 @@ export function RowDialog({ table, row: opened, focus, canWrite, close }: RowDia
                 isFixed={!canWrite || column.isGenerated}
                 change={(draft, name = column.name) => {
                   setSure(false)
+                  setOutcome(undefined)
                   setDrafts((before) => new Map(before).set(name, draft))
                 }}
               />

@@ -29,7 +29,7 @@ const COMPARED_MAX = 200_000
 
 /** Builds a row's INSERT. Omitted columns get their defaults. */
 export function insertOf(table: Table, values: readonly Change[]): Statement {
-  const into = `INSERT INTO ${quoteIdentifier(table.name)}`
+  const into = `INSERT${conflictClause(table)} INTO ${quoteIdentifier(table.name)}`
   if (values.length === 0) return { sql: `${into} DEFAULT VALUES`, args: [] }
   const names = values.map(({ column }) => quoteIdentifier(column)).join(', ')
   return {
@@ -56,7 +56,7 @@ export function updateOf(table: Table, row: ShownRow, changes: readonly Change[]
   const set = changes.map(({ column }) => `${quoteIdentifier(column)} = ?`).join(', ')
   const { sql, args } = sameRow(table, row, changes)
   return {
-    sql: `UPDATE ${quoteIdentifier(table.name)} SET ${set} WHERE ${sql}`,
+    sql: `UPDATE${conflictClause(table)} ${quoteIdentifier(table.name)} SET ${set} WHERE ${sql}`,
     args: [...changes.map(({ to }) => to), ...args],
   }
 }
@@ -77,6 +77,11 @@ export function deleteAllOf(table: Table, rows: readonly ShownRow[]): Statement[
 
 export function assertUnchanged(table: Table, row: ShownRow, changes?: readonly Change[]): Statement {
   return from(assertCount(1, STALE), table, sameRow(table, row, changes))
+}
+
+/** REPLACE would delete another row. Other tables get no clause, because it overrides those in their triggers. */
+function conflictClause({ mayReplace }: Table): string {
+  return mayReplace ? ' OR ABORT' : ''
 }
 
 /** RAISE works only in triggers, but an invalid JSON path also fails with a text of our choice. */
@@ -113,7 +118,7 @@ function sameValue(column: string, cell: Cell): Statement {
   if (!isCut(cell)) return { sql, args: [patternOf(String(cell))] }
   const start = cell.isText ? patternOf(cell.start) : hex(toBytes(cell.start).subarray(0, PREFIX_MAX))
   // Without the size of a text, its number of UTF-16 units is a lower bound.
-  const size = cell.isText ? (cell as { size?: number }).size : cell.length
+  const size = cell.isText ? cell.size : cell.length
   return {
     sql: `${sql} AND length(${bytes}) ${size ? '=' : '>='} ?`,
     args: [`${start}*`, size ?? cell.length],

@@ -20,6 +20,8 @@ export interface Table {
   readonly columns: readonly Column[]
   /** The SQL expressions that identify a row. Empty for views. */
   readonly key: readonly string[]
+  /** Whether a constraint may have ON CONFLICT REPLACE. */
+  readonly mayReplace?: boolean
   /** The table's foreign keys, with one entry per column. */
   readonly references: readonly Reference[]
 }
@@ -32,9 +34,11 @@ interface Reference {
   readonly to: string
 }
 
-const SQL = `SELECT l.name, l.type, l.wr, c.name, c.type, c."notnull", c.hidden, c.pk
-  FROM pragma_table_list l JOIN pragma_table_xinfo(l.name) c
-  WHERE l.schema = 'main' AND l.type IN ('table', 'view', 'virtual') AND l.name NOT LIKE 'sqlite~_%' ESCAPE '~' AND c.hidden <> 1
+/** SQLite lists a broken view with no columns, and asking for them would fail the whole query. */
+const SQL = `SELECT l.name, l.type, l.wr, c.name, c.type, c."notnull", c.hidden, c.pk,
+    l.name IN (SELECT name FROM sqlite_schema WHERE sql LIKE '%CONFLICT%REPLACE%')
+  FROM pragma_table_list l LEFT JOIN pragma_table_xinfo(iif(l.ncol > 0, l.name, '')) c
+  WHERE l.schema = 'main' AND l.type IN ('table', 'view', 'virtual') AND l.name NOT LIKE 'sqlite~_%' ESCAPE '~' AND c.hidden IS NOT 1
   ORDER BY l.name, c.cid`
 
 const REFERENCES = `SELECT s.name, k.id, k."from", p.name, ifnull(k."to", (SELECT name FROM pragma_table_info(p.name) WHERE pk = k.seq + 1))
@@ -52,7 +56,8 @@ export async function readSchema(connection: Connection, signal?: AbortSignal): 
   if (result?.kind !== 'rows') return []
   const byName = Map.groupBy(result.rows, ([name = '']) => textOfCell(name))
   return [...byName].map(([name, rows]) => {
-    const columns = rows.map(([, , , column = '', type = '', required, hidden, place]) => ({
+    const named = rows.filter(([, , , column]) => column !== null)
+    const columns = named.map(([, , , column = '', type = '', required, hidden, place]) => ({
       name: textOfCell(column),
       type: textOfCell(type).toLowerCase(),
       isRequired: required === 1,
@@ -68,7 +73,14 @@ export async function readSchema(connection: Connection, signal?: AbortSignal): 
         table: String(table),
         to: String(to),
       }))
-    return { name, isView, columns, references, key: isView ? [] : keyOf(columns, rows[0]?.[2] === 1) }
+    return {
+      name,
+      isView,
+      columns,
+      references,
+      mayReplace: rows[0]?.[8] === 1,
+      key: isView ? [] : keyOf(columns, rows[0]?.[2] === 1),
+    }
   })
 }
 
