@@ -1,0 +1,279 @@
+/** The row dialog changes the row that it shows, through fields that fit. SCREENSHOTS=DIR saves pictures. */
+import { readFileSync, writeFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import chromium from '@sparticuz/chromium'
+import { type Page, chromium as playwright } from 'playwright-core'
+import { beforeAll, describe, expect, test } from 'vitest'
+import { deleteAllOf } from '../../src/server/console/page/row-sql.ts'
+import { pageOf, readSchema } from '../../src/server/console/page/table-sql.ts'
+import { freePorts } from '../../src/testing/free-ports.ts'
+import { removeDirectory, temporaryDirectory } from '../processes/children.ts'
+import { ProcessNode } from '../processes/node.ts'
+import { waitFor } from '../processes/wait.ts'
+
+const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8')
+const MARKUP = '<img src=x onerror=alert(1)>'
+let node: ProcessNode
+let page: Page
+let byKeyboard = true
+const errors = []
+
+beforeAll(async () => {
+  const dataDir = await temporaryDirectory('rows')
+  const [http, raft, p2p] = await freePorts(3)
+  const [secretFile, secret] = [`${dataDir}/secret`, 'the secret of this test cluster']
+  writeFileSync(secretFile, secret, { mode: 0o600 })
+  node = new ProcessNode({
+    id: 'node1',
+    dataDir: `${dataDir}/node1`,
+    secretFile,
+    secret,
+    ports: { http, raft, p2p, ws: 0 },
+  })
+  node.start()
+  await waitFor('the node is ready', () => node.ready(), { servers: [node] })
+  const browser = await playwright.launch({ executablePath: await chromium.executablePath() })
+  page = await browser.newPage({ timezoneId: 'Asia/Tokyo', locale: 'en-US' })
+  page.setDefaultTimeout(15_000)
+  page.on('pageerror', (error) => errors.push(error.message))
+  return async () => {
+    await browser.close()
+    await node.kill()
+    await removeDirectory(dataDir)
+  }
+}, 120_000)
+
+async function call(name: string, body: object) {
+  const headers = { 'content-type': 'application/json' }
+  return (
+    await fetch(`${node.url}/console/api/${name}`, { method: 'POST', headers, body: JSON.stringify(body) })
+  ).json()
+}
+async function sql(sql: string) {
+  const answer = await call('sql', { statements: [{ sql }] })
+  expect(JSON.stringify(answer)).not.toContain('"error"')
+  return answer.results[0].rows
+}
+const create = (definition: string, values: string) =>
+  sql(`DROP TABLE IF EXISTS t; CREATE TABLE t ${definition}; INSERT INTO t VALUES ${values}`)
+const dialog = () => page.getByRole('dialog')
+const field = (name: string) => dialog().getByLabel(name, { exact: true })
+const button = (name: string) => page.getByRole('button', { name, exact: true, disabled: false })
+const press = (name: string) => (byKeyboard ? button(name).press('Enter') : button(name).click())
+const shows = (text: string) => dialog().getByText(text).first().waitFor()
+async function open(action?: string) {
+  await page.goto('about:blank')
+  await page.goto(`${node.url}/console/#/tables/t`)
+  await button('Edit row 1').waitFor()
+  if (!action) return
+  await button(action).click()
+  await page.locator('.row-field :focus').waitFor()
+}
+async function finish(name = 'Save') {
+  await press(name)
+  await dialog().waitFor({ state: 'detached' })
+}
+/** Reads the rows as the grid does, and returns a function that deletes them. */
+async function selectAll() {
+  const table = (await readSchema({ call })).find(({ name }) => name === 't')
+  const keyColumns = table.key.length
+  const { results } = await call('sql', {
+    statements: pageOf(table, '', { direction: 'next' }),
+    cutAt: 400,
+    keyColumns,
+  })
+  const rows = results[0].rows.map((row) => ({ key: row.slice(0, keyColumns), cells: row.slice(keyColumns) }))
+  return () => call('sql', { statements: deleteAllOf(table, rows), transaction: true })
+}
+
+describe('console rows', { tags: ['ci'] }, () => {
+  const long = `'a${'😀'.repeat(300)}'`
+  test.each([
+    ['a composite key', '(a, b, role, PRIMARY KEY (a, b))', "'ann', 1", "'eve', 2"],
+    ['a key that ignores case', '(a TEXT COLLATE NOCASE PRIMARY KEY, role)', "'ann'", "'ANN'"],
+    ['a NULL key', '(a TEXT PRIMARY KEY, b, role)', 'NULL, 1', 'NULL, 2'],
+    ['a long key', '(a TEXT PRIMARY KEY, role)', long, `${long} || 'x'`],
+    ['the rowid as key', '(a INTEGER PRIMARY KEY, b COLLATE RTRIM, role)', "1, 'x'", "1, 'x '"],
+    ['no rowid', '(a, b, role, PRIMARY KEY (b, a)) WITHOUT ROWID', "x'00', 1", "x'00', 2"],
+    [
+      'no key',
+      '(rowid, b, c, role)',
+      '9007199254740993, 1e999, 1.2345678901234567e18',
+      '9007199254740992, 1e999, 1.2345678901234567e18',
+    ],
+    ['no key, and a large BLOB', '(a, role)', 'zeroblob(300001)', 'zeroblob(300002)'],
+    ['no key, and invalid UTF-8', '(a, role)', "CAST(x'61ff0062' AS TEXT)", "CAST(x'61ff0063' AS TEXT)"],
+  ])(
+    'with %s, a row that took the place of the open one stays as it is',
+    async (_, definition, own, other) => {
+      const replace = (values) => sql(`DELETE FROM t; INSERT INTO t VALUES (${values}, 'guest')`)
+      await create(definition, `(${own}, 'guest')`)
+      const deleteSelected = await selectAll()
+      await open('Edit row 1')
+      await field('role').fill('admin')
+      await replace(other)
+      await press('Save')
+      await shows('Nothing was changed')
+      await press('Delete')
+      await press('Confirm delete')
+      await button('Delete').waitFor()
+      await shows('Nothing was changed')
+      await deleteSelected()
+      expect(await sql('SELECT role FROM t')).toEqual([['guest']])
+      await replace(own)
+      await finish()
+      expect(await sql('SELECT role FROM t')).toEqual([['admin']])
+      await (await selectAll())()
+      expect(await sql('SELECT role FROM t')).toEqual([])
+    },
+  )
+
+  test('a row that was replaced does not open', async () => {
+    await create('(a PRIMARY KEY)', "('ann')")
+    await open()
+    await sql("UPDATE t SET a = 'eve'")
+    await button('Edit row 1').click()
+    await shows('no longer exists')
+  })
+
+  test('deletes all selected rows or none, despite cascades and triggers', async () => {
+    await create(
+      '(id INTEGER PRIMARY KEY, up REFERENCES t ON DELETE CASCADE)',
+      '(1, NULL), (2, 1), (3, NULL)',
+    )
+    const deleteSelected = await selectAll()
+    for (const [change, left] of [
+      ['UPDATE t SET up = 3 WHERE id = 2', 3],
+      [
+        'UPDATE t SET up = 1 WHERE id = 2; CREATE TRIGGER keep BEFORE DELETE ON t WHEN old.id = 3 BEGIN SELECT RAISE(IGNORE); END',
+        3,
+      ],
+      ['DROP TRIGGER keep', 0],
+    ]) {
+      await sql(change)
+      await deleteSelected()
+      expect(await sql('SELECT count(*) FROM t')).toEqual([[left]])
+    }
+  })
+
+  test('saving does not replace another row', async () => {
+    await create('(a UNIQUE ON CONFLICT REPLACE)', '(1), (2)')
+    await open('Edit row 1')
+    await field('a').fill('2')
+    await press('Save')
+    await shows('UNIQUE constraint failed')
+  })
+
+  test('a cleared id is automatic again, and the largest upload fits', async () => {
+    await create("(id INTEGER PRIMARY KEY, a TEXT DEFAULT 'x', file BLOB)", "(1, '', NULL)")
+    await open('Insert row')
+    await field('id').fill('7')
+    await field('id').fill('')
+    const upload = (size) =>
+      dialog()
+        .locator('[type=file]')
+        .setInputFiles({ name: 'a', mimeType: 'a/b', buffer: Buffer.alloc(size) })
+    await upload(10_000_001)
+    await shows('at most 10 MB')
+    await upload(10_000_000)
+    await button('Download file').waitFor()
+    await finish('Insert')
+    expect(await sql('SELECT id, a, length(file) FROM t WHERE id > 1')).toEqual([[2, 'x', 10_000_000]])
+  })
+
+  test('a date is typed in parts, and an incomplete one is not saved', async () => {
+    await create('(due DATE)', '(NULL)')
+    await open('Edit row 1')
+    await page.keyboard.type('0304')
+    await press('Save')
+    await page.keyboard.type('03042027')
+    await finish()
+    expect(await sql('SELECT due FROM t')).toEqual([['2027-03-04']])
+  })
+
+  test('acting as a user writes nothing', async () => {
+    await create('(id INTEGER PRIMARY KEY, a)', '(1, 1)')
+    await sql(`CREATE TABLE debros_rules (on_table TEXT, action TEXT, allow TEXT);
+      INSERT INTO debros_rules VALUES ('t', 'read', '1'), ('t', 'update', '1'), ('t', 'delete', 'a = 2')`)
+    await open()
+    await press('Act as a user')
+    await field('Caller').fill('acme:ann')
+    await finish('Act as this user')
+    await button('Edit row 1').click()
+    await field('a').fill('2')
+    await press('Save')
+    await shows('Allowed, and rolled back')
+    await press('Delete')
+    await press('Confirm delete')
+    await shows('the rule skips')
+    await sql("UPDATE debros_rules SET allow = '1'")
+    await press('Delete')
+    await press('Confirm delete')
+    await shows('Allowed, and rolled back')
+    await finish('Close')
+    await press('Stop acting')
+    await sql('DROP TABLE debros_rules')
+    expect(await sql('SELECT a FROM t')).toEqual([[1]])
+  })
+
+  test.each([
+    [1280, 'light', false],
+    [1280, 'dark', true],
+    [390, 'light', true],
+    [390, 'dark', false],
+  ])('fields fit their columns at %i pixels, %s', async (width, colorScheme, keyboard) => {
+    byKeyboard = keyboard
+    await page.setViewportSize({ width, height: 800 })
+    await page.emulateMedia({ colorScheme })
+    await sql(`CREATE TABLE IF NOT EXISTS teams (org, id, name TEXT, PRIMARY KEY (org, id));
+      INSERT OR IGNORE INTO teams VALUES ('acme', 1, 'Launch'), ('zeta', 9007199254740993, '${MARKUP}')`)
+    await create(
+      `(id INTEGER PRIMARY KEY, notes TEXT, done BOOLEAN, due INTEGER, created TEXT, org TEXT, team INTEGER, meta JSON,
+        file BLOB, weight, tag TEXT, FOREIGN KEY (org, team) REFERENCES teams)`,
+      `(1, 'one\r\ntwo', 0, 1790000000, '2026-01-02T03:04:05.678Z', 'acme', 1, '{"n":1}', x'00ff', 2.0, 'new')`,
+    )
+    await open('Edit row 1')
+    await field('notes').fill('one\ntwo\nthree')
+    await field('done').press('Space')
+    await field('due').fill('2027-01-01T00:00')
+    await press('Raw value of created')
+    expect(await field('created').inputValue()).toBe('2026-01-02T03:04:05.678Z')
+    await field('weight').fill('3')
+    await press('Undo weight')
+    await press('Set tag to null')
+    const [download] = await Promise.all([page.waitForEvent('download'), press('Download file')])
+    expect(readFileSync(await download.path(), 'hex')).toBe('00ff')
+    const chooser = page.waitForEvent('filechooser')
+    await field('meta').fill('{"n":')
+    await press('Upload file')
+    await (await chooser).setFiles({ name: 'a', mimeType: 'a/b', buffer: Buffer.from([1, 254]) })
+    await press('Save')
+    await dialog().getByRole('alert').getByText('not valid JSON').waitFor()
+    await field('meta').fill('{"n": 9007199254740993}')
+    await press('Find team')
+    await shows('Launch')
+
+    const { SCREENSHOTS } = process.env
+    if (SCREENSHOTS) await page.screenshot({ path: `${SCREENSHOTS}/${width}-${colorScheme}-fields.png` })
+    await page.evaluate(AXE)
+    expect(
+      await page.evaluate(
+        'axe.run().then((all) => all.violations.map(({ id, nodes }) => id + nodes[0].html))',
+      ),
+    ).toEqual([])
+    expect((await button('Save').boundingBox()).y).toBeLessThan(760)
+
+    await page.keyboard.type('IMG')
+    await dialog().getByText('Launch').waitFor({ state: 'detached' })
+    await page.keyboard.press('ArrowDown')
+    await page.keyboard.press('Enter')
+    await finish()
+    expect(await sql('SELECT notes, done, due, created, tag FROM t')).toEqual([
+      ['one\r\ntwo\r\nthree', 1, 1798761600, '2026-01-02T03:04:05.678Z', null],
+    ])
+    expect(await sql('SELECT org, team, meta, hex(file), typeof(weight) FROM t')).toEqual([
+      ['zeta', { integer: '9007199254740993' }, '{"n": 9007199254740993}', '01FE', 'real'],
+    ])
+    expect(errors).toEqual([])
+  })
+})
