@@ -5,10 +5,10 @@
  *   node --experimental-transform-types --disable-warning=ExperimentalWarning bench/copies.ts
  */
 import { createHash } from 'node:crypto'
-import { copyMessageToWire, copyRequestToWire } from '../src/api/index.ts'
-import { type CopyPiece, compileSqlite, SqlEngine, type TableDigests } from '../src/sql/index.ts'
+import { replicaMessageToWire, replicaRequestToWire } from '../src/api/index.ts'
+import { compileSqlite, type ReplicaPiece, SqlEngine, type TableDigests } from '../src/sql/index.ts'
 import { partsFor, RowParts } from '../src/sql/portable/index.ts'
-import { rowsInOrder } from '../src/sql/sync/copy-reader.ts'
+import { rowsInOrder } from '../src/sql/sync/replica-reader.ts'
 
 const ROWS = 100_000
 const RUNS = 5
@@ -30,20 +30,20 @@ function write(...texts: readonly string[]): void {
 }
 
 interface Read {
-  readonly pieces: readonly CopyPiece[]
+  readonly pieces: readonly ReplicaPiece[]
   readonly cpuMs: number
   readonly bytes: number
 }
 
 function read(schema?: Uint8Array, have?: TableDigests): Read {
-  const pieces: CopyPiece[] = []
+  const pieces: ReplicaPiece[] = []
   const before = process.cpuUsage()
   const tables = [{ name: 'notes', where: [], schema, have }]
-  engine.copy('n', { device, tables }, (piece) => void pieces.push(piece))
+  engine.readForReplica('n', { device, tables }, (piece) => void pieces.push(piece))
   const { user, system } = process.cpuUsage(before)
   let bytes = 0
   for (const piece of pieces)
-    if (piece.type === 'rows' || piece.type === 'parts') bytes += copyMessageToWire(piece).length
+    if (piece.type === 'rows' || piece.type === 'parts') bytes += replicaMessageToWire(piece).length
   return { pieces, cpuMs: (user + system) / 1000, bytes }
 }
 
@@ -79,7 +79,7 @@ const request = {
   tables: [{ name: 'notes', ...(schema && { schema }) }],
   have: { tables: [{ name: 'notes', ...have }] },
 }
-const { length } = copyRequestToWire(request)
+const { length } = replicaRequestToWire(request)
 report('nothing has changed', () => read(schema, have), length)
 write("UPDATE notes SET text = 'changed ' || id WHERE abs(id * 2654435761) % 100 = 7")
 report('1 % has changed', () => read(schema, have), length)

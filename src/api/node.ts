@@ -5,7 +5,6 @@ import type { SqlValue } from '../sql/index.ts'
 import type { Guarded } from './access/index.ts'
 import type { BatchService, GuardedBatches } from './batches.ts'
 import type { ClusterService } from './cluster.ts'
-import type { CopyService } from './copies.ts'
 import type {
   CountOptions,
   DatabaseResponse,
@@ -32,6 +31,7 @@ import type { NamespaceService } from './namespaces/index.ts'
 import type { OpenTunnel, PeerService } from './network.ts'
 import type { CallOptions } from './options.ts'
 import type { GuardedPubSub, NodePubSub } from './pubsub.ts'
+import type { ReplicaService } from './replicas.ts'
 import type { QueryResult } from './sql-calls.ts'
 import type { ActivityService } from './status.ts'
 import type { GuardedStorage, StorageService } from './storage.ts'
@@ -46,7 +46,7 @@ export interface NodeServices {
   readonly lookups: LookupService
   readonly queuedWrites: GuardedWriteQueue
   /** Offline sync. */
-  readonly copies: Guarded<CopyService>
+  readonly copies: Guarded<ReplicaService>
   readonly storage: GuardedStorage
   readonly cluster: ClusterService
   readonly identity: IdentityService
@@ -75,7 +75,7 @@ export interface DebrosNode extends NodeServices, AsyncDisposable {
   readonly batches: BatchService
   readonly queuedWrites: WriteQueue
   readonly storage: StorageService
-  readonly copies: CopyService
+  readonly copies: ReplicaService
   readonly apps: AppService
   readonly namespaces: NamespaceService
   readonly pubsub: NodePubSub

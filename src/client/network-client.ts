@@ -56,7 +56,7 @@ import { type NetworkLocks, releaseAll, StreamLocks, type Ticket } from './servi
 import { RemoteNamespaces } from './services/network-namespaces.ts'
 import { type NetworkPubSub, RemotePubSub } from './services/network-pubsub.ts'
 import { type NetworkStorage, RemoteStorage, StreamStorage } from './services/network-storage.ts'
-import { copyError, RemoteCopies } from './services/remote-sync.ts'
+import { RemoteReplicas, replicaError } from './services/remote-sync.ts'
 import type { NetworkCallOptions, ServiceContext } from './services/service-call.ts'
 
 export interface HealthStatus {
@@ -310,7 +310,7 @@ class StreamClient implements NetworkClient {
       apps: this.apps(),
       pubsub: this.pubsub(),
       identity: this.keys(),
-      copies: new RemoteCopies(this.#context),
+      copies: new RemoteReplicas(this.#context),
       peers: new RemoteNetwork(this.#context),
     }
     return this.#services
@@ -334,7 +334,7 @@ class StreamClient implements NetworkClient {
     await preloaded
     checkLogin()
     const init = {
-      cluster: new RemoteCopies({ ...this.#context, backsOff: true }),
+      cluster: new RemoteReplicas({ ...this.#context, backsOff: true }),
       files: this.services().database,
       identify: (signal: AbortSignal) => this.#identify(signal),
       isRemoving,
@@ -361,7 +361,7 @@ class StreamClient implements NetworkClient {
       const greeting = this.#greeting
       const caller = await new RemoteKeys({ ...this.#context, backsOff: true })
         .whoAmI({ signal })
-        .catch((error: unknown) => Promise.reject(copyError(error)))
+        .catch((error: unknown) => Promise.reject(replicaError(error)))
       this.#caller = { ...caller, isCurrent: () => greeting === this.#greeting }
       if (this.#caller.isCurrent()) return this.#caller
     }

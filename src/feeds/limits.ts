@@ -87,8 +87,8 @@ export const LIVE_QUERY_LIMITS = Object.freeze({
 export const feedMemory = new FairSlots(2 * LIVE_QUERY_LIMITS.feedMemoryBytesMax)
 
 /** Limits for offline sync. */
-export const COPY_LIMITS = Object.freeze({
-  copiedTablesMax: 100,
+export const REPLICA_LIMITS = Object.freeze({
+  syncedTablesMax: 100,
   /** The most partitions into which a table is split for comparing digests. */
   partsMax: PARTS_MAX,
   /** The most local replicas whose digests are compared concurrently. The others wait. */

@@ -41,7 +41,7 @@ import {
   systemClock,
   WriteLeases,
 } from '../cluster/index.ts'
-import { Copies, Feeds, KeyFeeds, RowFeeds, TableHistories } from '../feeds/index.ts'
+import { Feeds, KeyFeeds, ReplicaFeeds, RowFeeds, TableHistories } from '../feeds/index.ts'
 import { Discovery, PeerBook } from '../p2p/index.ts'
 import { DurableTopics, PubSub, TopicAccess, Topics, TransactionMessages } from '../pubsub/index.ts'
 import {
@@ -256,7 +256,7 @@ function createData(
     return sql.queryAt(namespace, statements, { ...options, ...limits, runMs })
   }
   const rowFeeds = new RowFeeds({ feeds, sql, tables: tableHistories }, queryAt)
-  const copies = new Copies({ feeds, sql, tables: tableHistories })
+  const copies = new ReplicaFeeds({ feeds, sql, tables: tableHistories })
   const keyFeeds = new KeyFeeds({ ...core, feeds })
   const durable = new DurableTopics({ ...core, log: feeds.log, shedders: openShedders(counters, 'topics') })
   const access = new TopicAccess({ ...core, queryAt, catchUp: (options) => durable.catchUp(options) })

@@ -3,10 +3,10 @@ export { batchRequest, checkedPlan, describeRequest, markRequest } from './batch
 export { beginningOf, onlyReads, readsForeignKeys, setsPragma } from './batches/step-text.ts'
 export {
   byColumn,
-  type CopiedEvent,
-  copiedEvents,
   type RowEvents,
   rowEvents,
+  type SyncedEvent,
+  syncedEvents,
 } from './changes/change-events.ts'
 export { checkTableFilter } from './changes/change-log.ts'
 export type { ChangeMessage, ChangePage, ChangeSettings, RowHistoryPage } from './changes/types.ts'
@@ -41,7 +41,6 @@ export { inspectCallerRequest } from './row-security/caller-request.ts'
 export { monotonicMs } from './sqlite/execution-guard.ts'
 export { DEVICE_SEED_BYTES } from './sqlite/random.ts'
 export { compileSqlite } from './sqlite/sqlite-binary.ts'
-export type { CopyDevice, CopyPiece, RefusalRecord, TableDigests } from './sync/copy-read.ts'
 export {
   type DeviceProblem,
   deviceAnswerOf,
@@ -50,6 +49,7 @@ export {
   SHARE_WORK_MIN,
 } from './sync/device-writes.ts'
 export { DEVICES_TABLE, deviceRowOf } from './sync/devices-table.ts'
+export type { RejectionRecord, ReplicaDevice, ReplicaPiece, TableDigests } from './sync/replica-read.ts'
 export type { TablePart, WriteEffects } from './sync/write-run.ts'
 export {
   beginsAsWrite,

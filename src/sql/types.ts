@@ -14,7 +14,7 @@ import type { Draft, DraftInit } from './drafts/types.ts'
 import type { SqlErrorResult } from './errors.ts'
 import type { ScrubStep } from './pages/scrub.ts'
 import type { EncodedPlan, RowCaller, SqlStatement, SqlValue, StoredSetting } from './portable/index.ts'
-import type { CopyPiece, CopyRead } from './sync/copy-read.ts'
+import type { ReplicaPiece, ReplicaRead } from './sync/replica-read.ts'
 import type { DeviceScope } from './sync/write-run.ts'
 
 export type { EncodedPlan, SqlParameter, SqlStatement, SqlValue } from './portable/index.ts'
@@ -439,7 +439,11 @@ export interface SqlMachine extends Promised<SqlOperations> {
    * Reads tables for a local replica, at one version of the database. Ends and rejects like {@link stream}, and with
    * `FEED_FILTER_INVALID` if a table cannot be copied.
    */
-  copy(namespace: string, read: CopyRead, options?: Pick<SqlQueryOptions, 'signal'>): AsyncIterable<CopyPiece>
+  readForReplica(
+    namespace: string,
+    read: ReplicaRead,
+    options?: Pick<SqlQueryOptions, 'signal'>,
+  ): AsyncIterable<ReplicaPiece>
   /**
    * Opens an interactive transaction, pinned to the state after the last completed `apply`. Needs BATCH_LEVEL. Rejects
    * with the same errors as the methods of `Draft`.

@@ -17,7 +17,7 @@ const cluster: ClusterSide = {
 
 Object.assign(globalThis, {
   /** Returns what is in the copy, or the code and the message of the error. */
-  async readCopy(worker?: string): Promise<readonly unknown[]> {
+  async readForReplica(worker?: string): Promise<readonly unknown[]> {
     const identify = async () => ({
       kind: 'person' as const,
       name: 'acme:ann',

@@ -32,8 +32,8 @@ async function read(policy: string, worker?: string): Promise<readonly unknown[]
   site.files.set('/', { type: 'text/html', text, headers: { 'content-security-policy': policy } })
   const page = await browser.newPage()
   await page.goto(site.origin)
-  await page.waitForFunction(() => Reflect.has(globalThis, 'readCopy'))
-  const result = await page.evaluate((url) => Reflect.get(globalThis, 'readCopy')(url), worker)
+  await page.waitForFunction(() => Reflect.has(globalThis, 'readForReplica'))
+  const result = await page.evaluate((url) => Reflect.get(globalThis, 'readForReplica')(url), worker)
   await page.close()
   return result
 }

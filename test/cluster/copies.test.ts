@@ -1,8 +1,8 @@
 /** Copies of tables on devices, over the client protocol, while nodes fail. */
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
-import type { CopyEvent, CopyRequest } from '../../src/api/index.ts'
+import type { ReplicaEvent, ReplicaRequest } from '../../src/api/index.ts'
 import type { NetworkClient } from '../../src/client/index.ts'
-import { ahead } from '../../src/feeds/sync/copy-turns.ts'
+import { ahead } from '../../src/feeds/sync/replica-turns.ts'
 import { compileSqlite } from '../../src/sql/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { DeviceCopy } from '../property/device-copy.ts'
@@ -22,7 +22,7 @@ function clientOf(appName: string, config = {}): NetworkClient {
 }
 
 /** Follows until it is stopped, as devices do: it asks again whenever the feed ends. Notes what came in each attempt. */
-function follow(client: NetworkClient, copy: DeviceCopy, tables: CopyRequest['tables']) {
+function follow(client: NetworkClient, copy: DeviceCopy, tables: ReplicaRequest['tables']) {
   const closing = new AbortController()
   const attempts: string[][] = []
   const run = async () => {
@@ -137,7 +137,7 @@ test('copies - the outcome of a write comes together with what it has changed', 
   const { copies } = client.services()
   const { device } = new DeviceCopy(binary)
   const closing = new AbortController()
-  const events: CopyEvent[] = []
+  const events: ReplicaEvent[] = []
   const following = (async () => {
     for await (const event of copies.follow({ device, tables: NOTES }, { signal: closing.signal }))
       events.push(event)
@@ -162,7 +162,7 @@ test('copies - the outcome of a write comes together with what it has changed', 
   await following
 })
 
-test('copies - what cannot be copied is refused with the reason', { tags: 'ci' }, async () => {
+test('copies - what cannot be synced is refused with the reason', { tags: 'ci' }, async () => {
   const client = clientOf('refusals', { timeoutMs: 10_000 })
   await client
     .database()
@@ -172,17 +172,17 @@ test('copies - what cannot be copied is refused with the reason', { tags: 'ci' }
       'CREATE VIEW v AS SELECT 1 AS id',
     ])
   const device = '0'.repeat(32)
-  const firstOf = async (request: CopyRequest, asking = client): Promise<CopyEvent | undefined> => {
+  const firstOf = async (request: ReplicaRequest, asking = client): Promise<ReplicaEvent | undefined> => {
     for await (const event of asking
       .services()
       .copies.follow(request, { signal: AbortSignal.timeout(100_000) }))
       return event
     return undefined
   }
-  const refused = (request: CopyRequest) => expect(firstOf(request)).rejects
+  const refused = (request: ReplicaRequest) => expect(firstOf(request)).rejects
   await refused({ device, tables: [{ name: 'loose' }] }).toMatchObject({
     code: 'FEED_FILTER_INVALID',
-    message: 'loose has no PRIMARY KEY, by which copies know its rows',
+    message: 'loose has no PRIMARY KEY, by which replicas identify its rows',
   })
   await refused({ device, tables: [{ name: 'v' }] }).toMatchObject({
     code: 'FEED_FILTER_INVALID',

@@ -2,10 +2,10 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { gzipSync } from 'node:zlib'
 import { beforeAll, expect, onTestFinished, test, vi } from 'vitest'
-import { COPY_INFLATED_BYTES_MAX } from '../../src/api/index.ts'
+import { REPLICA_INFLATED_BYTES_MAX } from '../../src/api/index.ts'
 import { newClient } from '../../src/client/index.ts'
-import { RemoteCopies, syncEventsIn } from '../../src/client/services/remote-sync.ts'
-import { Copies } from '../../src/feeds/index.ts'
+import { RemoteReplicas, syncEventsIn } from '../../src/client/services/remote-sync.ts'
+import { ReplicaFeeds } from '../../src/feeds/index.ts'
 import { createNode, type DebrosNode, MemoryDataDir } from '../../src/index.ts'
 import { readTooLong } from '../../src/sql/errors.ts'
 import { ClientCopyEvent, encodeFrames, framePrefix } from '../../src/wire/index.ts'
@@ -37,7 +37,7 @@ async function device(tables) {
 }
 
 test('a first sync - is compressed, and retried after a read timeout', { tags: 'ci' }, async () => {
-  vi.spyOn(Copies.prototype, 'follow').mockRejectedValueOnce(readTooLong(1))
+  vi.spyOn(ReplicaFeeds.prototype, 'follow').mockRejectedValueOnce(readTooLong(1))
   const { local, network } = await device(['big'])
   expect((await local.query('SELECT sum(length(text)) FROM big')).values).toEqual([[500_000]])
   expect(network.traffic.down).toBeLessThan(100_000)
@@ -45,7 +45,7 @@ test('a first sync - is compressed, and retried after a read timeout', { tags: '
 
 test('a compressed event - may not inflate beyond its limit', async () => {
   const gzip = gzipSync(
-    Buffer.concat([framePrefix(COPY_INFLATED_BYTES_MAX), Buffer.alloc(COPY_INFLATED_BYTES_MAX)]),
+    Buffer.concat([framePrefix(REPLICA_INFLATED_BYTES_MAX), Buffer.alloc(REPLICA_INFLATED_BYTES_MAX)]),
   )
   await expect(
     Array.fromAsync(syncEventsIn([encodeFrames([{ gzip }], ClientCopyEvent.codec())])),
@@ -54,8 +54,8 @@ test('a compressed event - may not inflate beyond its limit', async () => {
 
 test('a write - takes parameters, and gets its outcome while another table is still loading', async () => {
   const stalled = Promise.withResolvers<void>()
-  const { follow } = RemoteCopies.prototype
-  vi.spyOn(RemoteCopies.prototype, 'follow').mockImplementation(async function* (...args) {
+  const { follow } = RemoteReplicas.prototype
+  vi.spyOn(RemoteReplicas.prototype, 'follow').mockImplementation(async function* (...args) {
     for await (const event of follow.apply(this, args)) {
       yield event
       if (event.type === 'rows' && event.table === 'big') await stalled.promise
@@ -103,8 +103,8 @@ test("offline - the replica backs off, and an end user's queued writes later sha
 })
 
 test('replica - a background table that cannot be loaded is reported, and delays no write', async () => {
-  const { follow } = Copies.prototype
-  vi.spyOn(Copies.prototype, 'follow').mockImplementation(function (...args) {
+  const { follow } = ReplicaFeeds.prototype
+  vi.spyOn(ReplicaFeeds.prototype, 'follow').mockImplementation(function (...args) {
     return args[0].tables[0].name === 'big' ? Promise.reject(readTooLong(1)) : follow.apply(this, args)
   })
   const { local } = await device(['notes', { name: 'big', background: true }])

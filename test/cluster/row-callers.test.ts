@@ -5,10 +5,10 @@
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import type { Principal } from '../../src/api/access/index.ts'
 import {
-  copyRequestToWire,
   encodeBatchCall,
   fileRequestToWire,
   liveQueryToWire,
+  replicaRequestToWire,
   rowFilterToWire,
   sqlRequestToWire,
   toStatement,
@@ -214,7 +214,7 @@ const REQUESTS: Readonly<Record<string, () => Uint8Array>> = {
   },
   'feed/query': () => ClientFeedRequest.encode({ what: liveQueryToWire({ sql: SQL }), state: true }),
   'feed/rows': () => ClientFeedRequest.encode({ what: rowFilterToWire({}), state: true }),
-  'copy/follow': () => copyRequestToWire({ device: '0'.repeat(32), tables: [{ name: 'letters' }] }),
+  'copy/follow': () => replicaRequestToWire({ device: '0'.repeat(32), tables: [{ name: 'letters' }] }),
   'kv/write': () =>
     KvRequest.encode({
       namespace: '',

@@ -21,7 +21,7 @@ export const FOLLOWING: readonly Bug[] = [
     mutants: [
       {
         what: 'a copy continues with the changes alone, although its caller may read other rows now',
-        edits: [edit('src/feeds/sync/copy-feed.ts', 'scope === this.#scope', "scope !== ''")],
+        edits: [edit('src/feeds/sync/replica-feed.ts', 'scope === this.#scope', "scope !== ''")],
         caughtBy: [
           unit(
             'property/copies',

@@ -11,7 +11,7 @@ import { AllowedFeed } from '../../src/feeds/rows/allowed-feed.ts'
 import { selectionOf } from '../../src/feeds/rows/row-filter.ts'
 import { RowSource } from '../../src/feeds/rows/row-source.ts'
 import { SchemaCache } from '../../src/feeds/rows/schema-cache.ts'
-import { compileSqlite, copiedEvents, SqlEngine } from '../../src/sql/index.ts'
+import { compileSqlite, SqlEngine, syncedEvents } from '../../src/sql/index.ts'
 import { runs } from '../runs.ts'
 import { stmt } from './random-changes.ts'
 import { CREATE_MEMBERS, membership, TEAM_RULES } from './team-rules.ts'
@@ -84,7 +84,7 @@ function start(allow = 'owner = caller()') {
   }
   const schema = new SchemaCache({ sql, applied }, 'n')
   const onSchema = async () => void (await schema.refresh())
-  const source = new RowSource({ sql, applied, onEnded: () => {}, onSchema }, 'n', copiedEvents)
+  const source = new RowSource({ sql, applied, onEnded: () => {}, onSchema }, 'n', syncedEvents)
   const history = new FeedHistory({ source })
   const all = (table, id) => {
     const [{ columns, values = [] }] = engine.queryAt('n', [stmt(`SELECT * FROM ${table}`)], {

@@ -5,12 +5,12 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import fc from 'fast-check'
 import { expect, onTestFinished, test } from 'vitest'
-import { copyEventFromWire, copyMessageToWire } from '../../src/api/index.ts'
+import { replicaEventFromWire, replicaMessageToWire } from '../../src/api/index.ts'
 import { FeedHistory } from '../../src/feeds/core/history.ts'
 import { RowSource } from '../../src/feeds/rows/row-source.ts'
 import { SchemaCache } from '../../src/feeds/rows/schema-cache.ts'
-import { CopyFeed } from '../../src/feeds/sync/copy-feed.ts'
-import { compileSqlite, copiedEvents, SqlEngine } from '../../src/sql/index.ts'
+import { ReplicaFeed } from '../../src/feeds/sync/replica-feed.ts'
+import { compileSqlite, SqlEngine, syncedEvents } from '../../src/sql/index.ts'
 import { runs } from '../runs.ts'
 import { DeviceCopy } from './device-copy.ts'
 import { stmt } from './random-changes.ts'
@@ -118,17 +118,17 @@ function start(allow = 'owner = caller()', { isSlow = false } = {}) {
       return engine.queryAt(...args)
     },
     rowHistory: async (...args) => engine.rowHistory(...args),
-    async *copy(namespace, read) {
+    async *readForReplica(namespace, read) {
       if (isSlow) await turn()
       if (!read.onlyDescribes) work.reads++
       work.beforeRead()
       const pieces = []
-      engine.copy(namespace, read, (piece) => void pieces.push(piece))
+      engine.readForReplica(namespace, read, (piece) => void pieces.push(piece))
       yield* pieces
     },
   }
   const schema = new SchemaCache({ sql, applied }, 'n')
-  const source = new RowSource({ sql, applied, onEnded: () => {} }, 'n', copiedEvents)
+  const source = new RowSource({ sql, applied, onEnded: () => {} }, 'n', syncedEvents)
   const history = new FeedHistory({ source, log: LOG })
   return {
     apply,
@@ -144,7 +144,7 @@ function start(allow = 'owner = caller()', { isSlow = false } = {}) {
     async follow(request, me) {
       if (request.tables.some(({ where }) => where !== undefined)) await schema.refresh()
       const caller = me === undefined ? undefined : { id: me }
-      return new CopyFeed({
+      return new ReplicaFeed({
         ...{ request, namespace: 'n', caller, sql, schema, applied, log: LOG },
         ...{ owner: '', check: () => {} },
         takeQuery() {
@@ -200,7 +200,7 @@ function device(database, me, { seed, where = false }) {
         })
         if (next.done === true) break
         const message = next.value
-        const event = copyEventFromWire(copyMessageToWire(message))
+        const event = replicaEventFromWire(replicaMessageToWire(message))
         if (event.type === 'reset') mustHave = true
         if (!copy.apply(event)) continue
         const index = Number.parseInt(copy.cursor, 10)
@@ -263,7 +263,7 @@ test('copies - equal the cluster at every cursor, however they come back', {
           for (let i = 0; i < (isSlow ? 3 : 1); i++) await turn()
           if (then === 'disconnect') for (const { disconnect } of devices) await disconnect()
         }
-        // A table that was never open cannot be copied.
+        // A table that was never open cannot be synced.
         database.apply(
           NAMES.map((table) => ruleFor(table, 'owner = caller()').replace('REPLACE', 'INSERT OR IGNORE')),
         )
@@ -293,7 +293,7 @@ test('copies - a cursor is only enough for the same caller, conditions and table
   const copy = new DeviceCopy(binary)
   const tables = [{ name: 'notes' }]
   for await (const message of await database.follow(copy.request(tables, {}), 'anna')) {
-    if (copy.apply(copyEventFromWire(copyMessageToWire(message)))) break
+    if (copy.apply(replicaEventFromWire(replicaMessageToWire(message)))) break
   }
   const continued = async (where, me) => {
     const feed = await database.follow(copy.request([{ ...tables[0], ...where }], { withFrom: true }), me)
@@ -326,7 +326,7 @@ async function subscribe(database, me, copy = new DeviceCopy(binary), more = {})
   const told = []
   void (async () => {
     for await (const message of feed) {
-      copy.apply(copyEventFromWire(copyMessageToWire(message)))
+      copy.apply(replicaEventFromWire(replicaMessageToWire(message)))
       told.push(message.changes?.flatMap(({ rows }) => rows.map(([id]) => id)) ?? message.type)
     }
   })()
@@ -420,7 +420,7 @@ test('copies - only the parts that differ are sent again', async () => {
   const rowsOf = async (request) => {
     let rows = 0
     for await (const message of await database.follow(request)) {
-      const event = copyEventFromWire(copyMessageToWire(message))
+      const event = replicaEventFromWire(replicaMessageToWire(message))
       if (event.type === 'rows') rows += event.rows.length
       if (copy.apply(event)) break
     }

@@ -1,5 +1,5 @@
 /** A copy of tables that is only made from what a node sends, by the plainest means. */
-import type { CopiedSchema, CopyEvent, CopyRequest, DeviceState } from '../../src/api/index.ts'
+import type { DeviceState, ReplicaEvent, ReplicaRequest, ReplicaSchema } from '../../src/api/index.ts'
 import { SqlEngine, type SqlParameter } from '../../src/sql/index.ts'
 import { PART_DIGEST_BYTES, RowParts, type RowValue } from '../../src/sql/portable/index.ts'
 import type { SqliteBinary } from '../../src/sql/sqlite/sqlite-binary.ts'
@@ -10,20 +10,20 @@ export class DeviceCopy {
   readonly device = '0123456789abcdef'.repeat(2)
   readonly #engine: SqlEngine
   #index = 0
-  readonly #tables = new Map<string, CopiedSchema>()
+  readonly #tables = new Map<string, ReplicaSchema>()
   cursor: string | undefined
   state: DeviceState | undefined
   /** What came since the last complete moment. */
-  #waiting: CopyEvent[] = []
+  #waiting: ReplicaEvent[] = []
 
   constructor(binary: SqliteBinary) {
     this.#engine = new SqlEngine({ binary })
   }
 
   request(
-    tables: CopyRequest['tables'],
+    tables: ReplicaRequest['tables'],
     { withFrom = false, withHave = false }: { readonly withFrom?: boolean; readonly withHave?: boolean },
-  ): CopyRequest {
+  ): ReplicaRequest {
     const named = tables.map((table) => {
       const digest = this.#tables.get(table.name)?.digest
       return { ...table, ...(digest !== undefined && { schema: digest }) }
@@ -39,7 +39,7 @@ export class DeviceCopy {
   }
 
   /** Returns true if the copy is complete now. */
-  apply(event: CopyEvent): boolean {
+  apply(event: ReplicaEvent): boolean {
     if (event.type === 'reset') return false
     this.#waiting.push(event)
     if (event.type !== 'live' && event.type !== 'changes') return false
@@ -52,11 +52,11 @@ export class DeviceCopy {
     this.#waiting = []
   }
 
-  #apply(event: CopyEvent): void {
+  #apply(event: ReplicaEvent): void {
     if (event.type === 'schema') {
       for (const table of event.tables) this.#define(table)
     } else if (event.type === 'parts') {
-      const { key } = this.#tables.get(event.table) as CopiedSchema
+      const { key } = this.#tables.get(event.table) as ReplicaSchema
       const parts = new RowParts({ parts: event.parts, key: this.#places(event.table) })
       for (const row of this.rows(event.table)) {
         if (!event.differing.includes(parts.partOf(row))) continue
@@ -81,7 +81,7 @@ export class DeviceCopy {
     }
   }
 
-  #define(table: CopiedSchema): void {
+  #define(table: ReplicaSchema): void {
     const { name, sql, keepsRows } = table
     const known = this.#tables.get(name)
     if (!keepsRows) {

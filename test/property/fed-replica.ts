@@ -1,19 +1,19 @@
 /** The state of a local replica that is fed by a real engine and feed, one step at a time. */
 import { setImmediate as turn } from 'node:timers/promises'
 import {
-  type CopyEvent,
-  copyEventFromWire,
-  copyMessageToWire,
-  copyRequestFromWire,
-  copyRequestToWire,
+  type ReplicaEvent,
+  replicaEventFromWire,
+  replicaMessageToWire,
+  replicaRequestFromWire,
+  replicaRequestToWire,
 } from '../../src/api/index.ts'
 import { NEWEST_LEVEL } from '../../src/base/index.ts'
 import { ReplicaState } from '../../src/client/replica/host/replica-state.ts'
 import { FeedHistory } from '../../src/feeds/core/history.ts'
 import { RowSource } from '../../src/feeds/rows/row-source.ts'
 import { SchemaCache } from '../../src/feeds/rows/schema-cache.ts'
-import { CopyFeed } from '../../src/feeds/sync/copy-feed.ts'
-import { compileSqlite, copiedEvents, SqlEngine } from '../../src/sql/index.ts'
+import { ReplicaFeed } from '../../src/feeds/sync/replica-feed.ts'
+import { compileSqlite, SqlEngine, syncedEvents } from '../../src/sql/index.ts'
 import { CrashingStorage } from '../sim/devices/crashing-storage.ts'
 import { stmt } from './random-changes.ts'
 
@@ -44,14 +44,14 @@ export function startSource(definitions: readonly string[], { foreignKeys = fals
   const sql = {
     queryAt: async (...args) => engine.queryAt(...args),
     rowHistory: async (...args) => engine.rowHistory(...args),
-    async *copy(namespace, read) {
+    async *readForReplica(namespace, read) {
       const pieces = []
-      engine.copy(namespace, read, (piece) => void pieces.push(piece))
+      engine.readForReplica(namespace, read, (piece) => void pieces.push(piece))
       yield* pieces
     },
   }
   const schema = new SchemaCache({ sql, applied }, 'n')
-  const source = new RowSource({ sql, applied, onEnded: () => {} }, 'n', copiedEvents)
+  const source = new RowSource({ sql, applied, onEnded: () => {} }, 'n', syncedEvents)
   const history = new FeedHistory({ source, log: LOG })
   return {
     apply,
@@ -60,7 +60,7 @@ export function startSource(definitions: readonly string[], { foreignKeys = fals
       history.applyThrough(index)
       await turn()
       await schema.refresh()
-      return new CopyFeed({
+      return new ReplicaFeed({
         ...{ request, namespace: 'n', caller, sql, schema, applied, log: LOG },
         ...{ owner: '', check: () => {} },
         changes: async (watch) => history.subscribe({ since: index, ...watch }),
@@ -84,11 +84,11 @@ export function startReplica(source, { tables, schema = [], caller = undefined }
       replica.state = open({ tables, schema, ...what })
     },
     /** Subscribes until the replica is current, or `isLast`. Returns the events. */
-    async subscribe(how = {}, isLast = ({ type }: CopyEvent) => type === 'live'): Promise<CopyEvent[]> {
-      const events: CopyEvent[] = []
-      const request = copyRequestFromWire(copyRequestToWire(replica.state.request(how)))
+    async subscribe(how = {}, isLast = ({ type }: ReplicaEvent) => type === 'live'): Promise<ReplicaEvent[]> {
+      const events: ReplicaEvent[] = []
+      const request = replicaRequestFromWire(replicaRequestToWire(replica.state.request(how)))
       for await (const message of await source.follow(request, caller)) {
-        const event = copyEventFromWire(copyMessageToWire(message))
+        const event = replicaEventFromWire(replicaMessageToWire(message))
         if (event.type === 'reset') return [...events, ...(await replica.subscribe({ isCompared: true }))]
         events.push(event)
         replica.state.receive(event)
@@ -97,18 +97,18 @@ export function startReplica(source, { tables, schema = [], caller = undefined }
       return events
     },
     /** Also loads missing tables. */
-    async sync(how = {}, isLast = undefined): Promise<CopyEvent[]> {
+    async sync(how = {}, isLast = undefined): Promise<ReplicaEvent[]> {
       const events = await replica.subscribe(how, isLast)
       if (replica.state.hasAllTables || events.at(-1)?.type !== 'live') return events
       const side = await replica.loadSide(isLast)
       const isCut = side.length > 0 && side.at(-1)?.type !== 'live'
       return [...events, ...side, ...(isCut ? [] : await replica.sync())]
     },
-    async loadSide(isLast = (_: CopyEvent) => false): Promise<CopyEvent[]> {
-      const events: CopyEvent[] = []
+    async loadSide(isLast = (_: ReplicaEvent) => false): Promise<ReplicaEvent[]> {
+      const events: ReplicaEvent[] = []
       const request = replica.state.sideRequest()
       for await (const message of request ? await source.follow(request, caller) : []) {
-        const event = copyEventFromWire(copyMessageToWire(message))
+        const event = replicaEventFromWire(replicaMessageToWire(message))
         events.push(event)
         replica.state.receiveSide(event)
         if (event.type === 'live' || isLast(event)) break
@@ -120,7 +120,7 @@ export function startReplica(source, { tables, schema = [], caller = undefined }
 }
 
 /** All rows in these events. */
-export function rowsIn(events: readonly CopyEvent[]) {
+export function rowsIn(events: readonly ReplicaEvent[]) {
   return events
     .flatMap((event) => (event.type === 'changes' ? event.changes : event.type === 'rows' ? [event] : []))
     .flatMap(({ rows }) => rows)

@@ -6,7 +6,7 @@ import { liveEvent } from '../../src/api/index.ts'
 import { FeedHistory } from '../../src/feeds/core/history.ts'
 import { LiveQueries } from '../../src/feeds/queries/live-queries.ts'
 import { RowSource } from '../../src/feeds/rows/row-source.ts'
-import { compileSqlite, copiedEvents, SqlEngine } from '../../src/sql/index.ts'
+import { compileSqlite, SqlEngine, syncedEvents } from '../../src/sql/index.ts'
 import { runs } from '../runs.ts'
 import { command, setUp, stmt } from './random-changes.ts'
 
@@ -91,7 +91,7 @@ function start(first = setUp) {
   }
   const onEnded = () => {}
   const history = new FeedHistory({
-    source: new RowSource({ sql, applied, onEnded }, 'n', copiedEvents),
+    source: new RowSource({ sql, applied, onEnded }, 'n', syncedEvents),
   })
   const queries = new LiveQueries({ sql, log: LOG, applied })
   return {

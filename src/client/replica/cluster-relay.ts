@@ -2,7 +2,7 @@
  * A local replica's thread has no connection to the cluster, so it relays its calls through the app's tabs. This module
  * implements both ends of that relay.
  */
-import type { ClusterSide, CopyEvent, CopyRequest, DeviceWrites } from '../../api/index.ts'
+import type { ClusterSide, DeviceWrites, ReplicaEvent, ReplicaRequest } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import type { ChannelCalls } from './channel-calls.ts'
 import { running, watchdog } from './watchdog.ts'
@@ -24,9 +24,9 @@ export class PageCluster implements ClusterSide {
   }
 
   async *follow(
-    request: CopyRequest,
+    request: ReplicaRequest,
     { signal }: { readonly signal: AbortSignal },
-  ): AsyncGenerator<CopyEvent> {
+  ): AsyncGenerator<ReplicaEvent> {
     const page = this.#page()
     const { options, stop } = this.#watch(page, signal)
     const id = ++this.#lastFeed
@@ -93,7 +93,7 @@ export function clusterHandlers(cluster: ClusterSide, closed: AbortSignal) {
   const feeds = new Map<number, RelayedFeed>()
   return {
     'cluster/ping': (_: undefined) => running(),
-    'cluster/follow': ({ id, request }: { readonly id: number; readonly request: CopyRequest }) => {
+    'cluster/follow': ({ id, request }: { readonly id: number; readonly request: ReplicaRequest }) => {
       feeds.set(id, new RelayedFeed(cluster, request, closed))
     },
     'cluster/next': async (id: number) => (await feeds.get(id)?.next()) ?? [],
@@ -108,19 +108,19 @@ export function clusterHandlers(cluster: ClusterSide, closed: AbortSignal) {
 /** Buffers incoming events, so that the thread gets them in batches. */
 class RelayedFeed {
   readonly #end = new AbortController()
-  #events: CopyEvent[] = []
+  #events: ReplicaEvent[] = []
   #isOver = false
   #failure: unknown
   #arrived = Promise.withResolvers<void>()
   #taken = Promise.withResolvers<void>()
 
-  constructor(cluster: ClusterSide, request: CopyRequest, closed: AbortSignal) {
+  constructor(cluster: ClusterSide, request: ReplicaRequest, closed: AbortSignal) {
     const signal = AbortSignal.any([this.#end.signal, closed])
     void this.#read(cluster.follow(request, { signal }))
     signal.addEventListener('abort', () => this.#taken.resolve(), { once: true })
   }
 
-  async #read(events: AsyncIterable<CopyEvent>): Promise<void> {
+  async #read(events: AsyncIterable<ReplicaEvent>): Promise<void> {
     try {
       for await (const event of events) {
         this.#events.push(event)
@@ -137,7 +137,7 @@ class RelayedFeed {
   }
 
   /** Waits for events and returns all that are buffered. An empty array means that the feed has ended. */
-  async next(): Promise<readonly CopyEvent[]> {
+  async next(): Promise<readonly ReplicaEvent[]> {
     if (this.#events.length === 0 && !this.#isOver) await this.#arrived.promise
     const events = this.#events
     this.#events = []

@@ -44,7 +44,7 @@ export interface ReplicaThread {
 
 export interface ReplicaThreadInit extends Pick<ReplicaOptions, 'directory' | 'inMemory' | 'worker'> {
   /** Names the replica. Only letters and digits. */
-  readonly copy: string
+  readonly replicaId: string
   /** Receives the channel to the host thread. Called again whenever another thread takes over. */
   readonly onChannel: (channel: Channel) => void
   readonly onFailure: (error: unknown) => void
@@ -137,7 +137,7 @@ export async function openReplica(init: OpenReplicaInit, options: ReplicaOptions
   try {
     thread = init.openThread({
       ...options,
-      copy: hashOf(JSON.stringify([...init.program, owner])).slice(0, 32),
+      replicaId: hashOf(JSON.stringify([...init.program, owner])).slice(0, 32),
       onChannel: (channel) => replica.reconnect(channel),
       onFailure: (error) => replica.fail(error),
       onNetwork: () => void replica.hurry().catch(() => {}), // fails only if the replica is closed

@@ -30,7 +30,7 @@ type OwnWorker = ReplicaWorker & { kill(): void }
  * instead of calling `onFailure`.
  */
 export async function openTab(init: ReplicaThreadInit): Promise<ReplicaThread> {
-  const { copy, worker, onChannel, onFailure, onNetwork } = init
+  const { replicaId, worker, onChannel, onFailure, onNetwork } = init
   if (web.navigator.locks === undefined || web.BroadcastChannel === undefined) {
     const message = 'this browser is too old for a local replica, or the page was not served over https'
     throw new DebrosError('REPLICA_UNSUPPORTED', message)
@@ -38,7 +38,7 @@ export async function openTab(init: ReplicaThreadInit): Promise<ReplicaThread> {
   const url = worker ?? (await codeUrl())
   const opened = Promise.withResolvers<void>()
   const closing = new AbortController()
-  const removal = new web.BroadcastChannel(removalName(copy))
+  const removal = new web.BroadcastChannel(removalName(replicaId))
   let isOpen = false
   /** This tab's connection to the shared replica. Undefined while the page is suspended. */
   let tab: Tab | undefined
@@ -61,15 +61,15 @@ export async function openTab(init: ReplicaThreadInit): Promise<ReplicaThread> {
   const resume = (): void => {
     if (tab !== undefined) return
     if (hasStaleLocks) {
-      lockWorker = openWorker(copy, url)
+      lockWorker = openWorker(replicaId, url)
       lockWorker.onerror = ({ message }) => fail(notStarted(message))
     }
     const locks = lockWorker && locksOf(lockWorker)
     tab = new Tab({
-      copy,
+      replicaId,
       locks,
       startThread(id) {
-        own = startWorker(copy, url, id, locks)
+        own = startWorker(replicaId, url, id, locks)
         return own
       },
       onChannel(channel) {
@@ -132,9 +132,9 @@ function codeUrl(): Promise<string> {
 }
 
 /** Starts the replica's worker from its script. */
-function startWorker(copy: string, url: string | URL, tab: string, locks: Locks | undefined): OwnWorker {
+function startWorker(replicaId: string, url: string | URL, tab: string, locks: Locks | undefined): OwnWorker {
   const id = crypto.randomUUID()
-  const worker = openWorker(copy, url)
+  const worker = openWorker(replicaId, url)
   const { port1, port2 } = new web.MessageChannel()
   const over = new AbortController()
   const ready = Promise.withResolvers<Channel>()
@@ -163,14 +163,14 @@ function startWorker(copy: string, url: string | URL, tab: string, locks: Locks 
     finish('crashed', notStarted(event.message))
   }
   ready.promise.catch(ignore) // avoids an unhandled rejection if nobody is waiting
-  tell({ type: 'start', protocol: PROTOCOL, copy, tab, worker: id, port: port2 }, port2)
+  tell({ type: 'start', protocol: PROTOCOL, replicaId, tab, worker: id, port: port2 }, port2)
   const kill = (): void => finish('ended', replicaClosed())
   return { id, ready: ready.promise, ended: end.promise, stop: () => tell({ type: 'stop' }), kill }
 }
 
-function openWorker(copy: string, url: string | URL): WebWorker {
+function openWorker(replicaId: string, url: string | URL): WebWorker {
   try {
-    return new web.Worker(url, { name: `debros: ${copy}` })
+    return new web.Worker(url, { name: `debros: ${replicaId}` })
   } catch (error) {
     throw notStarted(errorMessage(error))
   }

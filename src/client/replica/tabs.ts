@@ -43,7 +43,7 @@ export interface StartWorker {
   readonly type: 'start'
   readonly protocol: number
   /** Names the replica in this browser. */
-  readonly copy: string
+  readonly replicaId: string
   /** The id of the tab that started the worker. Earlier releases do not send it. */
   readonly tab?: string
   readonly worker: string
@@ -62,14 +62,14 @@ export type FromWorker =
   /** The files are closed. */
   | { readonly type: 'ended' }
 
-export const leaderLock = (copy: string): string => `debros/${copy}`
+export const leaderLock = (replicaId: string): string => `debros/${replicaId}`
 export const lifeLock = (id: string): string => `debros/life/${id}`
-export const busName = (copy: string): string => `debros/${copy}`
+export const busName = (replicaId: string): string => `debros/${replicaId}`
 /**
  * The name of the channel that announces the replica's removal, as on logout. Suspended tabs close all channels but
  * this one, because receiving any message evicts a page from the back/forward cache.
  */
-export const removalName = (copy: string): string => `debros/removal/${copy}`
+export const removalName = (replicaId: string): string => `debros/removal/${replicaId}`
 export const connectionName = (connection: string): string => `debros/connection/${connection}`
 
 /** Holds a lock until the returned function is called, or this tab or worker ends. */
@@ -97,7 +97,7 @@ export interface ReplicaWorker {
 
 interface TabInit {
   /** Names the replica in this browser. */
-  readonly copy: string
+  readonly replicaId: string
   /** The lock manager. @default this page's `navigator.locks` */
   readonly locks?: Locks | undefined
   readonly startThread: (tab: string) => ReplicaWorker
@@ -132,7 +132,7 @@ export class Tab {
 
   constructor(init: TabInit) {
     this.#init = init
-    this.#bus = new web.BroadcastChannel(busName(init.copy))
+    this.#bus = new web.BroadcastChannel(busName(init.replicaId))
   }
 
   get worker(): string | undefined {
@@ -186,7 +186,7 @@ export class Tab {
     const { signal } = this.#closing
     const locks: Locks = this.#init.locks ?? navigator.locks
     while (!signal.aborted) {
-      const how = await locks.request(leaderLock(this.#init.copy), { signal }, () => this.#serve())
+      const how = await locks.request(leaderLock(this.#init.replicaId), { signal }, () => this.#serve())
       if (how === 'crashed') this.#noteCrash()
     }
   }
@@ -258,7 +258,7 @@ function outdated(): DebrosError {
 
 interface ServeTabsInit {
   /** Names the replica in this browser. */
-  readonly copy: string
+  readonly replicaId: string
   /** This worker's id. */
   readonly worker: string
   /** Whether to respond to a tab that asks to join. @default always */
@@ -282,8 +282,8 @@ interface TabServer {
 const GIVE_UP_MS = 2_000
 
 /** Runs in the worker, and accepts connections from tabs. Call this once the replica is open. */
-export function serveTabs({ copy, worker, admits, attach, onNewer }: ServeTabsInit): TabServer {
-  const bus = new web.BroadcastChannel(busName(copy))
+export function serveTabs({ replicaId, worker, admits, attach, onNewer }: ServeTabsInit): TabServer {
+  const bus = new web.BroadcastChannel(busName(replicaId))
   const tabs = new Map<string, PortChannel>()
   const closing = new AbortController()
 
@@ -328,7 +328,7 @@ export function serveTabs({ copy, worker, admits, attach, onNewer }: ServeTabsIn
   return {
     end,
     async remove() {
-      announceRemoval(copy)
+      announceRemoval(replicaId)
       await new Promise<void>((resolve) => {
         onEmpty = resolve
         if (tabs.size === 0) resolve()
@@ -343,8 +343,8 @@ export function serveTabs({ copy, worker, admits, attach, onNewer }: ServeTabsIn
  * Tells the tabs that the replica was removed. Pass `worker` to affect only that worker's tabs: after site data was
  * cleared, other tabs may already have created a new replica.
  */
-export function announceRemoval(copy: string, worker: string | null = null): void {
-  const removal = new web.BroadcastChannel(removalName(copy))
+export function announceRemoval(replicaId: string, worker: string | null = null): void {
+  const removal = new web.BroadcastChannel(removalName(replicaId))
   removal.postMessage(worker)
   removal.close()
 }

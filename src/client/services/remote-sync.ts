@@ -2,13 +2,13 @@
 
 import {
   type ClusterSide,
-  COPY_INFLATED_BYTES_MAX,
-  type CopyEvent,
-  type CopyRequest,
-  copyEventFromWire,
-  copyRequestToWire,
   type DeviceWrites,
   deviceRequestOf,
+  REPLICA_INFLATED_BYTES_MAX,
+  type ReplicaEvent,
+  type ReplicaRequest,
+  replicaEventFromWire,
+  replicaRequestToWire,
   sqlRequestToWire,
 } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
@@ -72,28 +72,28 @@ function sizeOf({ statements }: DeviceWrites['writes'][number]): number {
   return size
 }
 
-export class RemoteCopies extends RemoteService implements ClusterSide {
+export class RemoteReplicas extends RemoteService implements ClusterSide {
   write(writes: DeviceWrites, options: { readonly signal?: AbortSignal } = {}): Promise<void> {
     return sendDeviceWrites(this.context, writes, options, upload)
   }
 
   async *follow(
-    request: CopyRequest,
+    request: ReplicaRequest,
     { signal }: { readonly signal?: AbortSignal } = {},
-  ): AsyncGenerator<CopyEvent, void> {
-    const what = { method: 'copy/follow', request: copyRequestToWire({ ...request, acceptsGzip: true }) }
+  ): AsyncGenerator<ReplicaEvent, void> {
+    const what = { method: 'copy/follow', request: replicaRequestToWire({ ...request, acceptsGzip: true }) }
     try {
       const call = await upload(this.context, readCall(this.context, what, { signal }))
       const chunks = await this.context.link().stream({ ...call, isSubscription: true })
       yield* syncEventsIn(chunks)
     } catch (error) {
-      throw copyError(error)
+      throw replicaError(error)
     }
   }
 }
 
-export async function* syncEventsIn(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<CopyEvent, void> {
-  const decode = (message: Uint8Array) => decodeFrame('sync event', () => copyEventFromWire(message))
+export async function* syncEventsIn(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<ReplicaEvent, void> {
+  const decode = (message: Uint8Array) => decodeFrame('sync event', () => replicaEventFromWire(message))
   const decodeOuter = (message: Uint8Array) =>
     decode(message) ?? ClientCopyEvent.decode(message).gzip?.slice()
   for await (const events of decodeStream(chunks, decodeOuter, { type: 'progress' })) {
@@ -108,7 +108,7 @@ async function* inflated(gzip: Uint8Array<ArrayBuffer>): AsyncGenerator<Uint8Arr
   const { readable, writable } = new DecompressionStream('gzip')
   const [reader, writer] = [readable.getReader(), writable.getWriter()]
   Promise.all([writer.write(gzip), writer.close()]).catch(() => {}) // the reader gets the error
-  let left = COPY_INFLATED_BYTES_MAX
+  let left = REPLICA_INFLATED_BYTES_MAX
   try {
     for (let next = await reader.read(); !next.done; next = await reader.read()) {
       left -= next.value.length
@@ -122,7 +122,7 @@ async function* inflated(gzip: Uint8Array<ArrayBuffer>): AsyncGenerator<Uint8Arr
 }
 
 /** Marks an error as retryable if the local replica should reconnect after it. */
-export function copyError(error: unknown): unknown {
+export function replicaError(error: unknown): unknown {
   if (!(error instanceof DebrosError)) return error
   // These read errors are transient: under load, a read can time out, or the thread that runs it can exit.
   return mayWorkLater(error) || error.code === 'SQL_READ_TIMEOUT' || error.code === 'SQL_READ_FAILED'

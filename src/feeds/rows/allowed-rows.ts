@@ -5,7 +5,7 @@
  */
 import { type RowChange, rowKeyOf, type TableRow } from '../../api/index.ts'
 import { DebrosError, detailsOf } from '../../base/index.ts'
-import { byColumn, type CopiedEvent, monotonicMs, type SqlResult, type SqlValue } from '../../sql/index.ts'
+import { byColumn, monotonicMs, type SqlResult, type SqlValue, type SyncedEvent } from '../../sql/index.ts'
 import { invalidFilter, quoteIdentifier } from '../../sql/portable/index.ts'
 import { LIVE_QUERY_LIMITS } from '../limits.ts'
 import { type RowSelection, selectedTables } from './row-filter.ts'
@@ -208,7 +208,7 @@ const valuesOf = valuesOrThrow(
 
 /** The changed rows that the caller may read, before and after these events. Undefined if they must be read again. */
 export function changedRows(
-  events: readonly CopiedEvent[],
+  events: readonly SyncedEvent[],
   own: AllowedRows['own'],
 ): Record<'before' | 'after', AllowedRows['rows']> | undefined {
   for (const event of events) {

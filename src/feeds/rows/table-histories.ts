@@ -1,7 +1,7 @@
 /** The schema and the row history of each namespace, shared by its subscribers. */
 import type { CallOptions, RowChange } from '../../api/index.ts'
 import { encodeCommand, limitsOf } from '../../cluster/index.ts'
-import { copiedEvents, ROW_HISTORY_LIMITS, rowEvents, type SqlMachine } from '../../sql/index.ts'
+import { ROW_HISTORY_LIMITS, rowEvents, type SqlMachine, syncedEvents } from '../../sql/index.ts'
 import type { FeedSpec, RowFeedAccess } from '../core/feeds.ts'
 import { type LeaseComponents, Leases } from '../core/leases.ts'
 import type { HistoryReader, Watch } from '../core/subscriber.ts'
@@ -71,7 +71,7 @@ export class TableHistories {
     const { feeds, sql } = this.#components
     const { namespace } = access.resource
     const holder = feeds.holderOf(access, options)
-    const spec = { ...this.#spec(historyNames(namespace)[1], namespace, copiedEvents), holder }
+    const spec = { ...this.#spec(historyNames(namespace)[1], namespace, syncedEvents), holder }
     return {
       sql,
       namespace,

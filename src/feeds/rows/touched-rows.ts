@@ -1,6 +1,6 @@
 /** Computes a log entry's net effect on each row. One transaction can change a row, and even its key, several times. */
 
-import type { CopiedEvent, SqlValue } from '../../sql/index.ts'
+import type { SqlValue, SyncedEvent } from '../../sql/index.ts'
 import { RowEncoder, type RowValue, shownText } from '../../sql/portable/index.ts'
 
 type Row = readonly RowValue[]
@@ -27,7 +27,7 @@ export interface TouchedRow {
 
 /** The changed rows of each table, in the order of their first change. */
 export function touchedRows<Table extends KeyedTable>(
-  events: readonly CopiedEvent[],
+  events: readonly SyncedEvent[],
   tableOf: (name: string) => Table | undefined,
 ): Map<Table, TouchedRow[]> {
   const touched = new Map<Table, Map<string, TouchedRow>>()

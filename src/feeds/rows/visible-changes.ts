@@ -11,12 +11,12 @@
 import type { Cursor } from '../../api/index.ts'
 import type { Holder } from '../../base/index.ts'
 import {
-  type CopiedEvent,
   DEVICES_TABLE,
   RULED_QUESTIONS,
   RULES_TABLE,
   type SqlMachine,
   type SqlResult,
+  type SyncedEvent,
   TABLES_QUESTIONS,
   tablesRead,
 } from '../../sql/index.ts'
@@ -56,7 +56,7 @@ export interface VisibleChangesInit {
   /** Returns this node's applied index. */
   readonly applied: () => number
   /** Subscribes to the namespace's changes of rows. */
-  readonly changes: (watch: Watch<CopiedEvent>) => Promise<HistoryReader<CopiedEvent>>
+  readonly changes: (watch: Watch<SyncedEvent>) => Promise<HistoryReader<SyncedEvent>>
   /**
    * Takes one of the limited slots for feeds that reread their tables after changes. Returns a function that releases
    * the slot, or throws `RPC_BUSY`.
@@ -75,10 +75,10 @@ export type FeedStep =
       readonly type: 'changes'
       readonly index: number
       readonly timeMs: number
-      readonly changes: readonly CopiedEvent[]
+      readonly changes: readonly SyncedEvent[]
     }
 
-export class VisibleChanges extends Rerun<CopiedEvent> {
+export class VisibleChanges extends Rerun<SyncedEvent> {
   /** The read rule of each table whose changes can be filtered, by lower-case table name. */
   rules: ReadonlyMap<string, RowMatch> = new Map()
   /** Whether any table has to be reread after each change, because its changes cannot be filtered. */
@@ -92,7 +92,7 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
   #members: readonly RowMatch[] = []
   /** Matchers for all rows whose changes this feed selects from the history, by lower-case table name. */
   #matches = new Map<string, RowMatch[]>()
-  #interests: readonly Interest<CopiedEvent>[] = []
+  #interests: readonly Interest<SyncedEvent>[] = []
   /**
    * The applied index just before `prepare` read the rules and their subquery results. Entries between it and `index`
    * may have invalidated them. Undefined once those entries have been checked.
@@ -117,7 +117,7 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
   }
 
   async subscribe(from?: Cursor): Promise<void> {
-    const select: Watch<CopiedEvent>['select'] = ({ changes }) => changes.filter((one) => this.#selects(one))
+    const select: Watch<SyncedEvent>['select'] = ({ changes }) => changes.filter((one) => this.#selects(one))
     await this.open(this.#init.changes({ select, from, interests: () => this.#interests }))
   }
 
@@ -188,7 +188,7 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
     this.reads = tablesRead(text, results)
   }
 
-  outdatesFilter(change: CopiedEvent): boolean {
+  outdatesFilter(change: SyncedEvent): boolean {
     return isDefinition(change) || this.#isMember(change)
   }
 
@@ -229,7 +229,7 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
     const through = this.index
     const { isSilent, usesClock } = this.reads
     if (isSilent || usesClock) return false
-    const holds = (change: CopiedEvent): boolean => !this.#isStale(change) && !this.#isMember(change)
+    const holds = (change: SyncedEvent): boolean => !this.#isStale(change) && !this.#isMember(change)
     if (this.#preparedAt !== undefined && !(await this.#scan(from, through, holds))) return false
     this.#preparedAt = undefined
     this.index = from
@@ -243,7 +243,7 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
     const changed = 'the tables have changed, or what you may read of them'
     if (this.#preparedAt !== undefined) {
       // Entries applied between `prepare` and the read of the rows may have invalidated the filter, so check them.
-      const holds = (change: CopiedEvent): boolean => !this.outdatesFilter(change)
+      const holds = (change: SyncedEvent): boolean => !this.outdatesFilter(change)
       if (!(await this.#scan(this.#preparedAt, this.index, holds))) return [stale(changed)]
       this.#preparedAt = undefined
       return [{ type: 'live', index: this.index }]
@@ -274,8 +274,8 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
   async #merged(after: number, timeMs: number): Promise<FeedStep | undefined> {
     const { index, found } = await this.#compute(this.#sets)
     if (!this.#sets.every(({ keys }, i) => found[i]?.symmetricDifference(keys).size === 0)) return undefined
-    const changes: CopiedEvent[] = []
-    const add = (change: CopiedEvent): boolean => !this.#isStale(change) && changes.push(change) <= rowsMax
+    const changes: SyncedEvent[] = []
+    const add = (change: SyncedEvent): boolean => !this.#isStale(change) && changes.push(change) <= rowsMax
     if (!(await this.#scan(after, index, add))) return undefined
     this.index = index
     return { type: 'changes', index, timeMs, changes }
@@ -285,7 +285,7 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
    * Returns whether the history still covers this index range, and every selected change in it satisfies `passes`. The
    * next read continues after the range.
    */
-  async #scan(after: number, through: number, passes: (change: CopiedEvent) => boolean): Promise<boolean> {
+  async #scan(after: number, through: number, passes: (change: SyncedEvent) => boolean): Promise<boolean> {
     this.changes?.seek(through, after)
     for (let index = after; index < through; ) {
       for (const event of await this.read()) {
@@ -299,7 +299,7 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
     return true
   }
 
-  #selects(change: CopiedEvent): boolean {
+  #selects(change: SyncedEvent): boolean {
     if (change.kind === 'row') return matches(change, this.#matches.get(change.table.toLowerCase()))
     // A feed that rereads its tables reacts to every schema change. It has rules that only SQLite evaluates, and those
     // may depend on any view.
@@ -308,11 +308,11 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
     return this.isRereading || change.tables.some(concerns)
   }
 
-  #isStale(change: CopiedEvent): boolean {
+  #isStale(change: SyncedEvent): boolean {
     return change.kind === 'schema' || this.reads.names.has(change.table.toLowerCase())
   }
 
-  #isMember(change: CopiedEvent): boolean {
+  #isMember(change: SyncedEvent): boolean {
     return change.kind === 'row' && matches(change, this.#members)
   }
 
@@ -326,11 +326,11 @@ export class VisibleChanges extends Rerun<CopiedEvent> {
   }
 }
 
-function isDefinition(change: CopiedEvent): boolean {
+function isDefinition(change: SyncedEvent): boolean {
   return change.kind === 'schema' || change.table.toLowerCase() === RULES_TABLE
 }
 
-function matches(change: Extract<CopiedEvent, { kind: 'row' }>, among: readonly RowMatch[] = []): boolean {
+function matches(change: Extract<SyncedEvent, { kind: 'row' }>, among: readonly RowMatch[] = []): boolean {
   const { before, after } = change
   const name = change.table.toLowerCase()
   return among.some(({ table, has }) => table === name && ((before && has(before)) || (after && has(after))))
@@ -348,10 +348,10 @@ function keysIn(
   return keys.some((key) => key.includes('\uFFFD') || key.includes('\0')) ? undefined : new Set(keys)
 }
 
-const SCHEMA: Interest<CopiedEvent> = { name: '', keysOf: ({ kind }) => [kind], keys: ['schema'] }
+const SCHEMA: Interest<SyncedEvent> = { name: '', keysOf: ({ kind }) => [kind], keys: ['schema'] }
 
-function interestIn(table: string, { column, collation, keys }: Lookup): Interest<CopiedEvent> {
-  const keysOf = (change: CopiedEvent): string[] => {
+function interestIn(table: string, { column, collation, keys }: Lookup): Interest<SyncedEvent> {
+  const keysOf = (change: SyncedEvent): string[] => {
     if (change.kind !== 'row' || change.table.toLowerCase() !== table) return []
     const rows = [change.before, change.after].filter((row) => row !== undefined)
     return rows.map((row) => keyOf(column === undefined ? 1 : plain(row[column] ?? null), collation))

@@ -2,8 +2,6 @@
 
 import type { Authenticated } from '../../api/access/index.ts'
 import {
-  copyMessageToWire,
-  copyRequestFromWire,
   type Feed,
   type FeedCodec,
   type FeedEvent,
@@ -14,6 +12,8 @@ import {
   type NodeServices,
   QUERY_FEED,
   ROW_FEED,
+  replicaMessageToWire,
+  replicaRequestFromWire,
   rowFilterFromWire,
 } from '../../api/index.ts'
 import type { Events } from '../../base/index.ts'
@@ -22,7 +22,7 @@ import { type ClientMethod, type ClientMethods, optionsOf } from './client-call.
 import { DELIVERY_PACER, type DeliveryPacer } from './delivery-pacer.ts'
 import { compressFrame } from './sync-frames.ts'
 
-const syncFrame = sharedEncoder(copyMessageToWire, ({ type }) => type === 'changes')
+const syncFrame = sharedEncoder(replicaMessageToWire, ({ type }) => type === 'changes')
 
 export const FEED_METHODS: ClientMethods = {
   'feed/keys': feedMethod(KEY_FEED, ({ storage }, prefix, options) => storage.watch(prefix, options)),
@@ -35,7 +35,7 @@ export const FEED_METHODS: ClientMethods = {
     return database.live(query, options)
   }),
   'copy/follow': async ({ services }, bytes, call) => {
-    const request = decodeFrame('request for a copy', () => copyRequestFromWire(bytes))
+    const request = decodeFrame('request for a copy', () => replicaRequestFromWire(bytes))
     const feed = await services.copies.follow(request, optionsOf(call))
     return framesOf(feed, request.acceptsGzip ? (event) => compressFrame(syncFrame(event)) : syncFrame)
   },

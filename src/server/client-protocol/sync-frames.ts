@@ -1,7 +1,7 @@
 /** Compresses the large events of offline sync. */
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
-import { COPY_INFLATED_BYTES_MAX } from '../../api/index.ts'
+import { REPLICA_INFLATED_BYTES_MAX } from '../../api/index.ts'
 import { ClientCopyEvent, framePrefix } from '../../wire/index.ts'
 
 const BYTES_MIN = 4 * 1024
@@ -23,7 +23,7 @@ let queuedBytes = 0
  * subscribers is compressed only once.
  */
 export function compressFrame(frame: Uint8Array): Uint8Array | Promise<Uint8Array> {
-  if (frame.length < BYTES_MIN || frame.length > COPY_INFLATED_BYTES_MAX) return frame
+  if (frame.length < BYTES_MIN || frame.length > REPLICA_INFLATED_BYTES_MAX) return frame
   const known = compressed.get(frame)
   if (known !== undefined || queuedBytes > QUEUED_BYTES_MAX) return known ?? frame
   queuedBytes += frame.length

@@ -104,7 +104,7 @@ export function byColumn<T>(columns: readonly string[], values: readonly T[]): R
   return Object.fromEntries(columns.map((column, i) => [column, values[i] as T])) // one value for each column
 }
 
-export type CopiedEvent =
+export type SyncedEvent =
   | {
       readonly kind: 'row'
       readonly table: string
@@ -119,14 +119,14 @@ export type CopiedEvent =
     }
   | { readonly kind: 'schema'; readonly tables: readonly string[] }
 
-export function copiedEvents(changes: CapturedChanges): RowEvents<CopiedEvent> {
-  return formatEvents<CopiedEvent>(changes, copiedRow, ({ tables }) => ({
+export function syncedEvents(changes: CapturedChanges): RowEvents<SyncedEvent> {
+  return formatEvents<SyncedEvent>(changes, syncedRow, ({ tables }) => ({
     kind: 'schema',
     tables: tables.map(({ name }) => name),
   }))
 }
 
-function copiedRow({ table, oldId, newId, before, after }: CapturedRow): CopiedEvent {
+function syncedRow({ table, oldId, newId, before, after }: CapturedRow): SyncedEvent {
   return { kind: 'row', table: table.name, columns: table.columns, ids: [oldId, newId], before, after }
 }
 

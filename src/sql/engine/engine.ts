@@ -22,8 +22,8 @@ import type { ReaderVersions } from '../pages/versions.ts'
 import { SessionFactory } from '../session/session.ts'
 import { monotonicMs } from '../sqlite/execution-guard.ts'
 import type { SqliteBinary } from '../sqlite/sqlite-binary.ts'
-import type { CopyRead } from '../sync/copy-read.ts'
-import { type CopyReading, readCopy } from '../sync/copy-reader.ts'
+import type { ReplicaRead } from '../sync/replica-read.ts'
+import { type ReplicaReading, readForReplica } from '../sync/replica-reader.ts'
 import { AnalysisCache } from '../text/analysis-cache.ts'
 import type { SqlBuild, SqlOperations, SqlResult, SqlStatement, SqlStats } from '../types.ts'
 import { type EngineItem, SqlApplier, type SqlOutcome } from './applier.ts'
@@ -149,8 +149,8 @@ export class SqlEngine implements SqlOperations {
     return { index: this.#state.index, results: this.query(namespace, statements, options) }
   }
 
-  copy(namespace: string, read: CopyRead, emit: CopyReading['emit']): void {
-    readCopy(this.#database(namespace), read, { emit, index: this.#state.index })
+  readForReplica(namespace: string, read: ReplicaRead, emit: ReplicaReading['emit']): void {
+    readForReplica(this.#database(namespace), read, { emit, index: this.#state.index })
   }
 
   /** The changes since the last call, for readers in other threads. Undefined if there are none. */

@@ -29,7 +29,6 @@ import { RULES_TABLE } from '../text/sql-filter.ts'
 import type { DeviceBatch, SqlCommand, SqlResult, SqlStatement } from '../types.ts'
 import { type CurrentColumns, columnConflict } from './column-conflicts.ts'
 import { columnHistoryOf } from './column-history.ts'
-import type { DeviceRow, RefusalRecord } from './copy-read.ts'
 import {
   DEVICES_TABLE,
   findDevice,
@@ -40,7 +39,8 @@ import {
   shortened,
 } from './devices-table.ts'
 import { REMOVES_OTHERS, type RemovedRows, removesOthers, withoutLost } from './removed-rows.ts'
-import { undoneRefusal } from './restored-devices.ts'
+import type { DeviceRow, RejectionRecord } from './replica-read.ts'
+import { undoneRejection } from './restored-devices.ts'
 import { parseEffects, tagOf, type WriteEffects, WriteRun } from './write-run.ts'
 
 /** The database that the writes are for. */
@@ -72,14 +72,14 @@ interface DeviceAnswer {
 type Write = DeviceBatch['writes'][number]
 
 /** Why a write is rejected. */
-interface Problem extends Omit<RefusalRecord, 'number'> {
+interface Problem extends Omit<RejectionRecord, 'number'> {
   readonly details?: SqlErrorDetails
   /** The position of the statement that failed. */
   readonly at?: number
 }
 
 /** A rejection as reported in the request log. The client itself learns of rejections from its row in `debros_devices`. */
-type RejectedWrite = RefusalRecord & Pick<SqlErrorDetails, 'reason'> & { readonly at: number }
+type RejectedWrite = RejectionRecord & Pick<SqlErrorDetails, 'reason'> & { readonly at: number }
 const REPORTED_MAX = 5
 
 const INVALID = { code: 'SQL_REFUSED', message: 'the effects of this write are invalid' }
@@ -192,8 +192,8 @@ class DeviceWrites {
         continue
       }
       const { last } = row
-      const isCopy = write.number === last && markOf(write) !== row.mark
-      if (row.owner !== owner || isCopy) return { problem: 'taken', last }
+      const isClone = write.number === last && markOf(write) !== row.mark
+      if (row.owner !== owner || isClone) return { problem: 'taken', last }
       if (write.number <= last) continue
       if (write.after !== last) return { problem: 'gap', last }
       // Drop the outcomes that the client has acknowledged. But keep a rejection whose number is above `last`, because
@@ -270,9 +270,9 @@ class DeviceWrites {
     }
     const problem: Problem | undefined =
       (isSkipped ? { code: 'SQL_REFUSED', message: SKIPPED } : undefined) ??
-      (this.#isChecked && statements.length > 0 ? undoneRefusal(before, number) : undefined) ??
+      (this.#isChecked && statements.length > 0 ? undoneRejection(before, number) : undefined) ??
       (effects === undefined ? INVALID : undefined) ??
-      (isTooLong ? TOO_SLOW : this.#refusalOf(statements)) ??
+      (isTooLong ? TOO_SLOW : this.#rejectionOf(statements)) ??
       claims.problem ??
       this.#runWrite(
         {
@@ -299,18 +299,18 @@ class DeviceWrites {
     const { code, details } = problem
     const hasDetails = details && code === 'SQL_FAILED' && (this.#command.featureLevel ?? 0) >= FAILURES_LEVEL
     const why = hasDetails && { extendedCode: details.extendedCode ?? 0, reason: details.reason }
-    const refusal = { number, code, message: shortened(problem.message + limit), ...why }
+    const rejection = { number, code, message: shortened(problem.message + limit), ...why }
     const hadKeys = effects?.segments?.flat().some(({ keys, sum }) => (keys ?? sum) !== undefined)
     // One entry is enough to tell later writes that they follow a rejection.
     const isLost = hadKeys || (checksRemovals && lost.length === 0)
-    const refused = {
+    const rejected = {
       ...done,
-      refused: [...done.refused, refusal],
+      refused: [...done.refused, rejection],
       lost: isLost ? [...lost, tagOf(write.seed)].slice(-LOST_MAX) : lost,
     }
-    this.#runOrThrow({ ...this.#command, statements: [], closing: () => saving(refused, timeMs) })
-    if (this.rejected.length < REPORTED_MAX) this.rejected.push({ ...refusal, at: problem.at ?? 0 })
-    return refused
+    this.#runOrThrow({ ...this.#command, statements: [], closing: () => saving(rejected, timeMs) })
+    if (this.rejected.length < REPORTED_MAX) this.rejected.push({ ...rejection, at: problem.at ?? 0 })
+    return rejected
   }
 
   #limitHint(isSlow: boolean, isTooBig: boolean): string {
@@ -321,21 +321,21 @@ class DeviceWrites {
     return `: a write may take ${stepsMax} of SQLite's instructions (${limit})`
   }
 
-  #refusalOf(statements: readonly SqlStatement[]): Problem | undefined {
+  #rejectionOf(statements: readonly SqlStatement[]): Problem | undefined {
     const { caller } = this.#command
-    const refused = (message: string) => ({ code: 'SQL_REFUSED', message })
+    const rejected = (message: string) => ({ code: 'SQL_REFUSED', message })
     for (const { sql } of statements) {
       const { refusal, segments } = this.#target.analyses.get(sql)
-      if (refusal !== undefined) return refused(refusal)
+      if (refusal !== undefined) return rejected(refusal)
       const what = segments.map(forbiddenVerb).find((verb) => verb !== undefined)
       if (what !== undefined)
-        return refused(`devices can only SELECT, INSERT, UPDATE and DELETE, not ${what}`)
+        return rejected(`devices can only SELECT, INSERT, UPDATE and DELETE, not ${what}`)
       const own = [...namesIn(sql)].find((name) => name === DEVICES_TABLE || name === RULES_TABLE)
-      if (own !== undefined) return refused(`devices cannot use the table ${own}`)
+      if (own !== undefined) return rejected(`devices cannot use the table ${own}`)
     }
     const inspect = this.#session.connection.hasRowSecurity ? inspectCallerRequest : inspectLevel4Request
     const refusal = caller && inspect(statements).refusal
-    return refusal === undefined ? undefined : refused(refusal)
+    return refusal === undefined ? undefined : rejected(refusal)
   }
 
   #layoutConflict(

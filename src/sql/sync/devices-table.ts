@@ -6,12 +6,12 @@ import { DEVICE_DAYS_MAX, DEVICES_MAX } from '../limits.ts'
 import { quoteString } from '../portable/index.ts'
 import type { Connection } from '../sqlite/connection.ts'
 import type { SqlValue } from '../types.ts'
-import type { DeviceRow, RefusalRecord } from './copy-read.ts'
+import type { DeviceRow, RejectionRecord } from './replica-read.ts'
 
 export const DEVICES_TABLE = 'debros_devices'
 
 /** The size limit for a client's unacknowledged outcomes. Above it, the client cannot write, see {@link isFull}. */
-const REFUSED_BYTES_MAX = 32 * 1024
+const REJECTED_BYTES_MAX = 32 * 1024
 const MESSAGE_LENGTH_MAX = 500
 /** The maximum number of clients that one statement evicts. */
 const REMOVED_MAX = 1_000
@@ -97,7 +97,7 @@ export function shortened(message: string): string {
  * write again.
  */
 export function isFull({ refused, counts = [] }: DeviceRow): boolean {
-  return JSON.stringify([...refused, ...counts]).length > REFUSED_BYTES_MAX
+  return JSON.stringify([...refused, ...counts]).length > REJECTED_BYTES_MAX
 }
 
 /** Parses the `refused` column. Tolerates any content, because the owner of the database can write to the table. */
@@ -106,7 +106,7 @@ function outcomesIn(text: string): Pick<StoredDevice, 'refused' | 'counts' | 'lo
     const list: unknown = JSON.parse(text)
     if (!Array.isArray(list)) return { refused: [] }
     const [counts, lost] = [list.filter(isCounts), list.filter((item) => typeof item === 'string')]
-    return { refused: list.filter(isRefusal), ...(counts[0] && { counts }), ...(lost[0] && { lost }) }
+    return { refused: list.filter(isRejection), ...(counts[0] && { counts }), ...(lost[0] && { lost }) }
   } catch {
     return { refused: [] }
   }
@@ -114,12 +114,12 @@ function outcomesIn(text: string): Pick<StoredDevice, 'refused' | 'counts' | 'lo
 
 function isCounts(value: unknown): value is NonNullable<DeviceRow['counts']>[number] {
   const { number, counts } = Object(value) as Record<string, unknown>
-  return !isRefusal(value) && Array.isArray(counts) && [number, ...counts].every(Number.isSafeInteger)
+  return !isRejection(value) && Array.isArray(counts) && [number, ...counts].every(Number.isSafeInteger)
 }
 
-function isRefusal(value: unknown): value is RefusalRecord {
+function isRejection(value: unknown): value is RejectionRecord {
   if (typeof value !== 'object' || value === null) return false
-  const { number, code, message, extendedCode = 0, reason = '' } = value as Partial<RefusalRecord>
+  const { number, code, message, extendedCode = 0, reason = '' } = value as Partial<RejectionRecord>
   const hasTexts = [code, message, reason].every((text) => typeof text === 'string')
   return typeof number === 'number' && hasTexts && extendedCode >>> 0 === extendedCode
 }

@@ -10,8 +10,8 @@
 import { StatementError } from '../errors.ts'
 import type { Connection } from '../sqlite/connection.ts'
 import type { SqlCommand } from '../types.ts'
-import type { DeviceRow, RefusalRecord } from './copy-read.ts'
 import { DEVICES_TABLE, deviceRowOf, registration, saving } from './devices-table.ts'
+import type { DeviceRow, RejectionRecord } from './replica-read.ts'
 
 const UNDONE = { code: 'WRITE_UNDONE', message: 'a restore of the database undid this write' }
 /** A newly registered client's row. Registration is write number 1, with an all-zero seed. */
@@ -23,7 +23,7 @@ const STEPS_PER_ROW = 100_000
  * Returns a `WRITE_UNDONE` rejection if a database restore undid the write with this number. Only call it for numbers
  * above the row's `last`.
  */
-export function undoneRefusal({ refused }: DeviceRow, number: number): RefusalRecord | undefined {
+export function undoneRejection({ refused }: DeviceRow, number: number): RejectionRecord | undefined {
   return refused.find((one) => one.code === UNDONE.code && one.number >= number)
 }
 
@@ -61,7 +61,7 @@ export function recordingUndone(
     // Carry over the high-water mark of an earlier restore, since the client may not have reconnected yet.
     const number = refused.reduce((most, one) => Math.max(most, one.number), last)
     const row = present.get(device) ?? { ...REGISTERED, device, owner }
-    if (number <= row.last || undoneRefusal(row, number) || !(registers || present.has(device))) continue
+    if (number <= row.last || undoneRejection(row, number) || !(registers || present.has(device))) continue
     const decided = row.refused.filter((one) => one.number <= row.last)
     const next = { ...row, refused: [...decided, { number, ...UNDONE }] }
     const mayLackTable = present.size === 0 && texts.length === 0

@@ -13,8 +13,8 @@ import { NOTHING_STICKY, type Sticky } from '../sqlite/connection.ts'
 import { monotonicMs } from '../sqlite/execution-guard.ts'
 import type { SqliteBinary } from '../sqlite/sqlite-binary.ts'
 import type { Columns } from '../statements/statement-runner.ts'
-import type { CopyPiece, CopyRead } from '../sync/copy-read.ts'
-import { type CopyReading, readCopy } from '../sync/copy-reader.ts'
+import type { ReplicaPiece, ReplicaRead } from '../sync/replica-read.ts'
+import { type ReplicaReading, readForReplica } from '../sync/replica-reader.ts'
 import type { SqlResult, SqlStatement, SqlStreamOptions, SqlValue } from '../types.ts'
 import { transferable } from './protocol.ts'
 import {
@@ -198,11 +198,15 @@ export class ReadEngine {
     return results
   }
 
-  /** Reads tables for a local replica, see `copy-reader.ts`. */
-  copy(namespace: string, read: CopyRead, handing: Pick<CopyReading, 'emit' | 'isAbandoned'>): void {
+  /** Reads tables for a local replica, see `replica-reader.ts`. */
+  readForReplica(
+    namespace: string,
+    read: ReplicaRead,
+    handing: Pick<ReplicaReading, 'emit' | 'isAbandoned'>,
+  ): void {
     if (handing.isAbandoned?.() === true) throw readAbandoned()
     const reading = { ...handing, index: this.#index, timeBudgetMs: this.#timeBudgetMs }
-    readCopy(this.#database(namespace, read), read, reading)
+    readForReplica(this.#database(namespace, read), read, reading)
   }
 
   #checkPages(namespace: string, results: readonly SqlResult[]): void {
@@ -346,12 +350,12 @@ export class ReaderHost {
       this.#restIfThrottled() // the only chance to pause while a statement runs
       return --this.#checksLeft < 0 || (flag !== undefined && this.#isRaised(flag))
     }
-    if (kind === 'copy') {
-      const emit = (copied: CopyPiece) => {
-        const piece = { id, result: 0, values: [], columns: NO_COLUMNS, copied }
-        this.#sendPiece(piece, isAbandoned, copied.type === 'rows' ? [copied.bytes.buffer] : [])
+    if (kind === 'readForReplica') {
+      const emit = (synced: ReplicaPiece) => {
+        const piece = { id, result: 0, values: [], columns: NO_COLUMNS, synced }
+        this.#sendPiece(piece, isAbandoned, synced.type === 'rows' ? [synced.bytes.buffer] : [])
       }
-      this.#engine.copy(namespace, request.read, { isAbandoned, emit })
+      this.#engine.readForReplica(namespace, request.read, { isAbandoned, emit })
       return []
     }
     const handOver = (result: number, values: SqlValue[][], columns: Columns) => {

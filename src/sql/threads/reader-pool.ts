@@ -25,7 +25,7 @@ import type { PageDisk } from '../pages/page-disk.ts'
 import type { ReaderVersions } from '../pages/versions.ts'
 import { SlowStatements, textOf } from '../slow-statements.ts'
 import { monotonicMs } from '../sqlite/execution-guard.ts'
-import type { CopyPiece } from '../sync/copy-read.ts'
+import type { ReplicaPiece } from '../sync/replica-read.ts'
 import type { RunningRead, SqlActivity, SqlMachine, SqlQueryOptions, SqlResult, SqlRows } from '../types.ts'
 import { isUntrusted, LONG_MS, ReadShares, TRIAL_MS } from './read-shares.ts'
 import type { ReaderHostInit } from './reader-host.ts'
@@ -230,15 +230,15 @@ export class ReaderPool implements SqlActivity {
   }
 
   /** See `SqlMachine.copy`. */
-  async *copy(
-    request: Extract<ReadRequest, { kind: 'copy' }>,
+  async *readForReplica(
+    request: Extract<ReadRequest, { kind: 'readForReplica' }>,
     signal?: AbortSignal,
-  ): AsyncGenerator<CopyPiece> {
-    for await (const { copied } of this.#pieces<'copy'>(request, signal)) if (copied) yield copied
+  ): AsyncGenerator<ReplicaPiece> {
+    for await (const { synced } of this.#pieces<'readForReplica'>(request, signal)) if (synced) yield synced
   }
 
   /** Runs a streaming read, and yields the chunks that the thread sends before its final response. */
-  async *#pieces<K extends 'stream' | 'copy'>(
+  async *#pieces<K extends 'stream' | 'readForReplica'>(
     request: Extract<ReadRequest, { kind: K }>,
     signal: AbortSignal | undefined,
     onResult: (result: ReadResults[K]) => void = () => {},

@@ -7,7 +7,7 @@ import { assert, type CallError } from '../../base/index.ts'
 import type { Publication } from '../engine/publication.ts'
 import type { SharedPageFile } from '../pages/page-disk.ts'
 import type { Columns } from '../statements/statement-runner.ts'
-import type { CopyPiece, CopyRead } from '../sync/copy-read.ts'
+import type { ReplicaPiece, ReplicaRead } from '../sync/replica-read.ts'
 import type { SqlQueryOptions, SqlResult, SqlStatement, SqlStreamOptions, SqlValue } from '../types.ts'
 
 export interface ReaderWorkerInit {
@@ -51,7 +51,7 @@ export type ReadRequest = {
   /** Like `query`, but rows are streamed, so their number is unlimited. */
   | { readonly kind: 'stream'; readonly options: SqlStreamOptions }
   /** A read for offline sync. Its `statements` are only a description for operators. */
-  | { readonly kind: 'copy'; readonly read: CopyRead }
+  | { readonly kind: 'readForReplica'; readonly read: ReplicaRead }
   | { readonly kind: 'classify' }
   | { readonly kind: 'parse' }
 )
@@ -62,7 +62,7 @@ export interface ReadResults {
   /** The final rows, which were not sent in earlier chunks. */
   stream: readonly SqlResult[]
   /** A sync read's result is empty, because all its data is streamed in chunks. */
-  copy: readonly []
+  readForReplica: readonly []
   classify: readonly boolean[]
   parse: readonly (string | undefined)[]
 }
@@ -90,7 +90,7 @@ export interface ResultPiece {
   readonly values: readonly (readonly SqlValue[])[]
   readonly columns: Columns
   /** The payload of an offline sync read, sent instead of `values`. */
-  readonly copied?: CopyPiece
+  readonly synced?: ReplicaPiece
 }
 
 export type ReaderMessage = { readonly piece: ResultPiece } | ReaderProgress

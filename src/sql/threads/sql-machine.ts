@@ -323,10 +323,13 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
     )
   }
 
-  async *copy(...[namespace, read, { signal } = {}]: Parameters<SqlMachine['copy']>) {
+  async *readForReplica(...[namespace, read, { signal } = {}]: Parameters<SqlMachine['readForReplica']>) {
     const sql = `copies ${read.tables.map(({ name }) => name).join(', ')} to a device`
     const statements = [{ sql, positional: [], named: {} }]
-    yield* (await this.#reading()).copy({ kind: 'copy', namespace, statements, read }, signal)
+    yield* (await this.#reading()).readForReplica(
+      { kind: 'readForReplica', namespace, statements, read },
+      signal,
+    )
   }
 
   readonly draft: SqlMachine['draft'] = async (namespace, init) => {

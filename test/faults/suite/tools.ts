@@ -22,7 +22,11 @@ export const UNSHARE: Tool = { name: 'unshare', from: 'util-linux', files: ['uns
 export const NSENTER: Tool = { name: 'nsenter', from: 'util-linux', files: ['nsenter'] }
 export const IP: Tool = { name: 'ip', from: 'iproute2', files: ['ip'] }
 /** By its path, because under npm the plain name is @vercel/nft's command. */
-export const NFT: Tool = { name: 'nft', from: 'nftables', files: ['/usr/sbin/nft', '/sbin/nft', '/usr/bin/nft'] }
+export const NFT: Tool = {
+  name: 'nft',
+  from: 'nftables',
+  files: ['/usr/sbin/nft', '/sbin/nft', '/usr/bin/nft'],
+}
 export const VDE_SWITCH: Tool = { name: 'vde_switch', from: 'vde-switch', files: ['vde_switch'] }
 export const WIREFILTER: Tool = { name: 'wirefilter', from: 'vde-wirefilter', files: ['wirefilter'] }
 export const TUN: Tool = { name: '/dev/net/tun', from: 'the kernel module tun', files: ['/dev/net/tun'] }

@@ -146,7 +146,7 @@ export function clientRequests(namespace: string, keyId: string) {
     ],
     [/^feed\/query/, feed(api.liveQueryToWire(READ))],
     [/^feed\//, feed(new Uint8Array())],
-    [/^copy\//, api.copyRequestToWire({ device: 'a'.repeat(32), tables: [{ name: 'secrets' }] })],
+    [/^copy\//, api.replicaRequestToWire({ device: 'a'.repeat(32), tables: [{ name: 'secrets' }] })],
     [/^pubsub\/(publish|repeat)/, wire.ClientPublish.encode({ topic, data: key })],
     [/^pubsub\/(keep|history|subscribe|presence)/, wire.ClientPresence.encode({ topic })],
     [/^grants\/set/, wire.ClientGrant.encode({ wallet: '*', rights: ['read'] })],

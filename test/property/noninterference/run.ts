@@ -6,7 +6,7 @@ import { AllowedFeed } from '../../../src/feeds/rows/allowed-feed.ts'
 import { selectionOf } from '../../../src/feeds/rows/row-filter.ts'
 import { RowSource } from '../../../src/feeds/rows/row-source.ts'
 import { SchemaCache } from '../../../src/feeds/rows/schema-cache.ts'
-import { copiedEvents, monotonicMs, SqlEngine, type SqlResult } from '../../../src/sql/index.ts'
+import { monotonicMs, SqlEngine, type SqlResult, syncedEvents } from '../../../src/sql/index.ts'
 import { compileByLevel } from '../../../src/sql/sqlite/sqlite-binary.ts'
 import { resultsOf, stmt, TIME_MS, timeless } from '../../unit/sql/support.ts'
 import { Dice } from './dice.ts'
@@ -114,7 +114,7 @@ class Side {
       rowHistory: async (...args) => engine.rowHistory(...args),
     }
     const schema = new SchemaCache({ sql, applied }, 'n')
-    const source = new RowSource({ sql, applied, onEnded: () => {} }, 'n', copiedEvents)
+    const source = new RowSource({ sql, applied, onEnded: () => {} }, 'n', syncedEvents)
     const history = new FeedHistory({ source })
     const feed = new AllowedFeed({
       ...{ sql, applied, namespace: 'n', schema, caller: CALLER, log: '0123abcd', named: OPEN_TABLES },

@@ -7,7 +7,7 @@ import { createPrng, FIRST_LEVEL } from '../../../src/base/index.ts'
 import { PragmaMarks } from '../../../src/sql/batches/pragma-marks.ts'
 import type { EngineCheckpoint, EngineSnapshot } from '../../../src/sql/engine/replicated-state.ts'
 import {
-  type CopyPiece,
+  type ReplicaPiece,
   SqlEngine,
   SqlEntryDecoder,
   type SqlMachine,
@@ -132,9 +132,9 @@ export function createSimSqlMachine(
       return results
     },
     stream: notSimulated,
-    async *copy(namespace, read) {
-      const pieces: CopyPiece[] = []
-      running().copy(namespace, read, (piece) => pieces.push(piece))
+    async *readForReplica(namespace, read) {
+      const pieces: ReplicaPiece[] = []
+      running().readForReplica(namespace, read, (piece) => pieces.push(piece))
       yield* pieces
     },
     share: notSimulated,
@@ -233,7 +233,7 @@ export function createNoSqlMachine(): SimSqlMachine {
     apply: none,
     query: none,
     stream: none,
-    copy: none,
+    readForReplica: none,
     share: none,
     draft: none,
     hasReaders: true,

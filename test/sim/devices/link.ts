@@ -1,10 +1,10 @@
 /** A device's connection: slow, cut at any point, and with requests that arrive after the device has given up. */
 import {
   type ClusterSide,
-  type CopyEvent,
-  type CopyRequest,
-  copyRequestToWire,
   type DeviceWrites,
+  type ReplicaEvent,
+  type ReplicaRequest,
+  replicaRequestToWire,
 } from '../../../src/api/index.ts'
 import { DebrosError } from '../../../src/base/index.ts'
 import type { User } from './node.ts'
@@ -80,11 +80,11 @@ export class SimulatedLink implements ClusterSide {
   }
 
   async *follow(
-    request: CopyRequest,
+    request: ReplicaRequest,
     { signal }: { readonly signal: AbortSignal },
-  ): AsyncGenerator<CopyEvent> {
+  ): AsyncGenerator<ReplicaEvent> {
     this.#checkUp()
-    await this.#travel(copyRequestToWire(request).length, signal)
+    await this.#travel(replicaRequestToWire(request).length, signal)
     this.device = request.device
     let isWhole = false
     for await (const [event, bytes] of this.#world.node.follow(request, this.user, signal)) {

@@ -4,27 +4,27 @@
  */
 import type { Principal } from '../../../src/api/access/index.ts'
 import {
-  type CopyEvent,
-  type CopyRequest,
-  copyEventFromWire,
-  copyMessageToWire,
-  copyRequestFromWire,
-  copyRequestToWire,
   type DeviceWrites,
+  type ReplicaEvent,
+  type ReplicaRequest,
+  replicaEventFromWire,
+  replicaMessageToWire,
+  replicaRequestFromWire,
+  replicaRequestToWire,
   sqlRequestFromWire,
   sqlRequestToWire,
 } from '../../../src/api/index.ts'
 import { NEWEST_LEVEL, silentLogger } from '../../../src/base/index.ts'
-import { Copies, Feeds, TableHistories } from '../../../src/feeds/index.ts'
+import { Feeds, ReplicaFeeds, TableHistories } from '../../../src/feeds/index.ts'
 import { decidedBy, prepareDeviceWrites } from '../../../src/services/sql/device-writes.ts'
 import type { SqliteBinary } from '../../../src/sql/embedded.ts'
 import {
   byColumn,
-  copiedEvents,
   encodeBranch,
   SqlEngine,
   type SqlResult,
   type SqlValue,
+  syncedEvents,
 } from '../../../src/sql/index.ts'
 
 const NAMESPACE = 'default'
@@ -56,9 +56,9 @@ export class SimulatedNode {
       query: async (...args) => engine.query(...args),
       queryAt: async (...args) => engine.queryAt(...args),
       rowHistory: async (...args) => engine.rowHistory(...args),
-      async *copy(namespace, read) {
+      async *readForReplica(namespace, read) {
         const pieces = []
-        engine.copy(namespace, read, (piece) => pieces.push(piece))
+        engine.readForReplica(namespace, read, (piece) => pieces.push(piece))
         yield* pieces
       },
     }
@@ -88,7 +88,7 @@ export class SimulatedNode {
     }
     this.#feeds = new Feeds(components, { clusterId })
     this.#histories = new TableHistories({ ...components, feeds: this.#feeds })
-    this.#copies = new Copies({ feeds: this.#feeds, sql, tables: this.#histories })
+    this.#copies = new ReplicaFeeds({ feeds: this.#feeds, sql, tables: this.#histories })
   }
 
   stop(): void {
@@ -149,7 +149,7 @@ export class SimulatedNode {
     const before = this.#index
     const results = this.#apply(sqlRequestFromWire(sqlRequestToWire(request)))
     const { entries } = this.#engine.rowHistory(NAMESPACE, before, EVERYTHING)
-    const events = entries.flatMap(({ changes }) => copiedEvents(changes).events)
+    const events = entries.flatMap(({ changes }) => syncedEvents(changes).events)
     observe(
       events
         .filter(({ kind }) => kind === 'row')
@@ -165,13 +165,17 @@ export class SimulatedNode {
   }
 
   /** Yields each event with its size on the wire. */
-  async *follow(request: CopyRequest, user: User, signal: AbortSignal): AsyncGenerator<[CopyEvent, number]> {
+  async *follow(
+    request: ReplicaRequest,
+    user: User,
+    signal: AbortSignal,
+  ): AsyncGenerator<[ReplicaEvent, number]> {
     const options = { principal: principalOf(user), signal }
-    const feed = await this.#copies.follow(copyRequestFromWire(copyRequestToWire(request)), options)
+    const feed = await this.#copies.follow(replicaRequestFromWire(replicaRequestToWire(request)), options)
     try {
       for await (const message of feed) {
-        const bytes = copyMessageToWire(message)
-        yield [copyEventFromWire(bytes), bytes.length]
+        const bytes = replicaMessageToWire(message)
+        yield [replicaEventFromWire(bytes), bytes.length]
       }
     } finally {
       await feed.close()

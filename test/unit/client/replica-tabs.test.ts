@@ -46,7 +46,7 @@ class Copy {
     const ready = markAlive(id).then((release) => {
       expect(++this.open, 'only one thread has the copy').toBe(1)
       attach(theirs)
-      const server = serveTabs({ copy: this.name, worker: id, attach, onNewer: () => stop('ended') })
+      const server = serveTabs({ replicaId: this.name, worker: id, attach, onNewer: () => stop('ended') })
       void removed.promise.then(() => server.remove()).then(() => stop('ended'))
       void end.promise.then(() => {
         this.open--
@@ -71,7 +71,7 @@ class Copy {
     const failures: unknown[] = []
     let channel: Channel | undefined
     const tab = new Tab({
-      ...{ copy: this.name, startThread: this.startThread },
+      ...{ replicaId: this.name, startThread: this.startThread },
       onChannel(next) {
         channel = next
         next.listen(

@@ -7,11 +7,11 @@
  * the optimistic view.
  */
 import {
-  type CopiedSchema,
-  type CopyChange,
   type FileRef,
   fileRowOf,
   queryResultsOf,
+  type ReplicaChange,
+  type ReplicaSchema,
   selectFile,
   selectPrimaryKey,
 } from '../../../api/index.ts'
@@ -61,7 +61,7 @@ const keyText = (terms: readonly string[]): string =>
 const bytesOf = (value: SqlValue | undefined): Uint8Array | undefined =>
   value instanceof Uint8Array ? value : undefined
 
-export function isPartial({ omitted = [] }: CopiedSchema): boolean {
+export function isPartial({ omitted = [] }: ReplicaSchema): boolean {
   return omitted.length > 0
 }
 
@@ -70,7 +70,7 @@ export function isPartial({ omitted = [] }: CopiedSchema): boolean {
  * for rows from the cluster. Those rows are applied with SQLite's clock set to 0, so the triggers test `unixepoch() >
  * 0`.
  */
-export function fileSchema(synced: readonly CopiedSchema[]): string[] {
+export function fileSchema(synced: readonly ReplicaSchema[]): string[] {
   const triggers = synced.flatMap(({ name, key, omitted = [] }) =>
     omitted.flatMap((column) => {
       const place = [quoteString(name), keyText(key.map((one) => `new.${quote(one)}`)), quoteString(column)]
@@ -88,9 +88,9 @@ export function fileSchema(synced: readonly CopiedSchema[]): string[] {
 
 export class FileCache {
   readonly #database: LocalDatabase
-  readonly #tables: readonly CopiedSchema[]
+  readonly #tables: readonly ReplicaSchema[]
 
-  constructor(database: LocalDatabase, synced: readonly CopiedSchema[]) {
+  constructor(database: LocalDatabase, synced: readonly ReplicaSchema[]) {
     this.#database = database
     this.#tables = synced.filter(isPartial)
   }
@@ -161,7 +161,7 @@ export class FileCache {
   }
 
   /** Evicts the cached files of rows that these changes delete. */
-  follow(changes: readonly CopyChange[]): void {
+  follow(changes: readonly ReplicaChange[]): void {
     const statements = changes.flatMap(({ table, removed }) => {
       const key = this.#tables.find(({ name }) => name === table)?.key.map((_, i) => `?${i + 2}`)
       const sql = key && `DELETE FROM debros_local_files WHERE tbl = ?1 AND key = ${keyText(key)}`

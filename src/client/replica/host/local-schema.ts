@@ -5,7 +5,7 @@
  * Local-only tables keep their rows. Everything else is derived, and rebuilt after any change of the schema: the app's
  * views and indexes, and the triggers that maintain full-text indexes and foreign-key actions.
  */
-import type { CopiedSchema, CopiedTable } from '../../../api/index.ts'
+import type { CopiedTable, ReplicaSchema } from '../../../api/index.ts'
 import { DebrosError, sqlFailed } from '../../../base/index.ts'
 import { AnalysisCache, type LocalDatabase, type LocalTransaction } from '../../../sql/embedded.ts'
 import type { SqlResult, SqlStatement } from '../../../sql/index.ts'
@@ -68,7 +68,7 @@ export class LocalSchema {
    * Drops all derived objects: the app's views and indexes, and generated triggers. Call this before synced tables
    * change.
    */
-  remove(database: LocalDatabase, synced: readonly CopiedSchema[]): void {
+  remove(database: LocalDatabase, synced: readonly ReplicaSchema[]): void {
     const kept = new Set(synced.flatMap(({ sql }) => sql))
     const derived = textsOf(database, OBJECTS).filter(
       ([, , sql = '']) => kindOf(sql) !== 'table' && !kept.has(sql),
@@ -83,7 +83,7 @@ export class LocalSchema {
    * Creates or updates the local schema objects, unless they are up to date. Throws `REQUEST_INVALID` if a local-only
    * table cannot keep its rows.
    */
-  install(database: LocalDatabase, synced: readonly CopiedSchema[]): void {
+  install(database: LocalDatabase, synced: readonly ReplicaSchema[]): void {
     const linked = synced.filter(({ enforcesForeignKeys }) => enforcesForeignKeys)
     const files = fileSchema(synced)
     const version = JSON.stringify([this.#statements, synced.map(({ sql }) => sql), linked.length, ...files])
@@ -114,7 +114,7 @@ export class LocalSchema {
    * Whether a write targets local-only tables. Throws `SQL_FAILED` unless it compiles against either just the
    * local-only tables or just the synced tables.
    */
-  isLocal(statements: readonly SqlStatement[], synced: readonly CopiedSchema[]): boolean {
+  isLocal(statements: readonly SqlStatement[], synced: readonly ReplicaSchema[]): boolean {
     if (statements.every(({ sql }) => namesIn(sql).isDisjointFrom(this.#names))) return false
     const parts = statements.flatMap(({ sql }) => this.#texts.get(sql).segments)
     // A matching name could also be a column or a string. To be sure, compile the write against the local-only tables
@@ -203,8 +203,8 @@ const FOREIGN_KEYS = `SELECT id, "table", on_delete, on_update, "from",
  */
 function actionsOf(
   database: LocalDatabase,
-  { name }: CopiedSchema,
-  synced: readonly CopiedSchema[],
+  { name }: ReplicaSchema,
+  synced: readonly ReplicaSchema[],
 ): string[] {
   const keys = Map.groupBy(textsOf(database, FOREIGN_KEYS, name), ([id]) => id)
   return [...keys.values()].flatMap((rows) => {

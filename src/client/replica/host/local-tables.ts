@@ -1,5 +1,5 @@
 /** Applies the cluster's schemas, rows and changes to a local database. */
-import type { CopiedSchema, CopyChange, CopyDigests } from '../../../api/index.ts'
+import type { ReplicaChange, ReplicaDigests, ReplicaSchema } from '../../../api/index.ts'
 import { DebrosError } from '../../../base/index.ts'
 import type { LocalDatabase } from '../../../sql/embedded.ts'
 import type { SqlParameter, SqlStatement, SqlValue } from '../../../sql/index.ts'
@@ -33,19 +33,19 @@ interface LocalTable {
 }
 
 export class LocalTables {
-  readonly schema: readonly CopiedSchema[]
+  readonly schema: readonly ReplicaSchema[]
   readonly #database: LocalDatabase
   readonly #tables: ReadonlyMap<string, LocalTable>
 
   /** `schema` describes tables that already exist in the database. */
-  constructor(database: LocalDatabase, schema: readonly CopiedSchema[]) {
+  constructor(database: LocalDatabase, schema: readonly ReplicaSchema[]) {
     this.#database = database
     this.schema = schema
     this.#tables = new Map(schema.map((table) => [table.name.toLowerCase(), this.#describe(table)]))
   }
 
   /** Creates these tables, replacing any with the same names. Returns a `LocalTables` that covers all tables. */
-  define(tables: readonly CopiedSchema[]): LocalTables {
+  define(tables: readonly ReplicaSchema[]): LocalTables {
     for (const { name, sql, keepsRows } of tables) {
       const [table = '', ...indexes] = sql
       const dropped = keepsRows
@@ -75,7 +75,7 @@ export class LocalTables {
     return selectAll(this.#database, statement(query, [table])).map(([name]) => String(name))
   }
 
-  #describe({ name, key, omitted = [] }: CopiedSchema): LocalTable {
+  #describe({ name, key, omitted = [] }: ReplicaSchema): LocalTable {
     const stored = selectAll(
       this.#database,
       statement('SELECT name FROM pragma_table_xinfo(?) WHERE hidden = 0 ORDER BY cid', [name]),
@@ -140,7 +140,7 @@ export class LocalTables {
    * Applies the changes of one transaction. All changed rows are deleted before any is inserted, so that a value that
    * moved between rows does not violate a UNIQUE constraint.
    */
-  apply(changes: readonly CopyChange[]): void {
+  apply(changes: readonly ReplicaChange[]): void {
     const statements: SqlStatement[] = []
     for (const { table: name, removed, rows } of changes) {
       const table = this.#table(name)
@@ -159,7 +159,7 @@ export class LocalTables {
   }
 
   /** Digests of the local rows, so that the cluster sends only the differences. */
-  digests(tables: readonly CopiedSchema[], createHash?: Hash): CopyDigests['tables'] {
+  digests(tables: readonly ReplicaSchema[], createHash?: Hash): ReplicaDigests['tables'] {
     return tables.map(({ name, key }) => {
       const table = this.#table(name)
       const [[count = 0] = []] = selectAll(

@@ -31,8 +31,8 @@ import { ReplicaHost } from './replica-host.ts'
 const DIRECTORY = 'debros-copies'
 
 export async function openNodeThread(init: ReplicaThreadInit): Promise<ReplicaThread> {
-  const { copy, directory = DIRECTORY, inMemory = false, onChannel } = init
-  const storage = inMemory ? memoryStorage() : await openNodeStorage(join(directory, copy))
+  const { replicaId, directory = DIRECTORY, inMemory = false, onChannel } = init
+  const storage = inMemory ? memoryStorage() : await openNodeStorage(join(directory, replicaId))
   const host = new ReplicaHost({ storage, sqlite: loadSqlite(), createHash: () => createHash('sha256') })
   const [page, thread] = localChannel()
   host.attach(thread)

@@ -1,6 +1,6 @@
 /** The database that apps read: a branch of the confirmed state, with the pending writes applied optimistically. */
 
-import type { CopiedSchema, CopiedTable } from '../../../api/index.ts'
+import type { CopiedTable, ReplicaSchema } from '../../../api/index.ts'
 import {
   type CurrentColumns,
   claimEntries,
@@ -22,7 +22,7 @@ import type { ReplicaWrite } from './write-queue.ts'
 export interface ViewContext {
   readonly caller?: RowCaller | undefined
   readonly tables?: readonly CopiedTable[]
-  readonly schema?: readonly CopiedSchema[]
+  readonly schema?: readonly ReplicaSchema[]
 }
 
 export type PendingWrite = Pick<ReplicaWrite, 'statements' | 'timeMs' | 'seed'> & ViewContext
@@ -34,7 +34,7 @@ export class OptimisticView {
   /** Maps the hash of a row's key to the pending write that assigned the key. See `WriteRun`. */
   readonly #origins = new Map<number, string>()
   readonly #columns = new Map<string, CurrentColumns>()
-  #schema: readonly CopiedSchema[] = []
+  #schema: readonly ReplicaSchema[] = []
   /**
    * The caller and table restrictions of the last call, reused for rebases. They include no row filters, because local
    * statements see all rows on the device.
@@ -186,7 +186,7 @@ export class OptimisticView {
 }
 
 /** The synced tables from which statements with these names could remove rows. Without a cascade, only those they name. */
-function tablesAtRisk(schema: readonly CopiedSchema[], names: readonly ReadonlySet<string>[]): string[] {
+function tablesAtRisk(schema: readonly ReplicaSchema[], names: readonly ReadonlySet<string>[]): string[] {
   const isNamed = (name: string): boolean => names.some((some) => some.has(name.toLowerCase()))
   const named = schema.filter(({ name }) => isNamed(name))
   const mayCascade =

@@ -245,7 +245,7 @@ export class ReplicaHost {
         this.#change({ first: what.tables, ...what, tables, revision: revision + 1 })
       },
       waiting: () => this.#parts.state.waiting(),
-      rejected: () => this.#parts.state.queue.refused,
+      rejected: () => this.#parts.state.queue.rejected,
       seen: async (ids) => {
         await this.#parts.state.queue.seen(ids)
         this.#notifyWatchers()
@@ -343,7 +343,7 @@ export class ReplicaHost {
       isReady: isComplete,
       isConnected: this.#parts.sync.isLive,
       waiting: queue.waiting.length,
-      refused: queue.refused.length,
+      refused: queue.rejected.length,
       ...this.#parts.state.status,
       ...(syncedMs > 0 && { syncedMs }),
       ...(problem !== undefined && { problem: plainError(problem) }),

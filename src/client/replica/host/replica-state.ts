@@ -18,13 +18,13 @@
  */
 import type {
   ClosedTable,
-  CopiedSchema,
   CopiedTable,
-  CopyEvent,
-  CopyRequest,
   Cursor,
   DeviceState,
   FileRef,
+  ReplicaEvent,
+  ReplicaRequest,
+  ReplicaSchema,
 } from '../../../api/index.ts'
 import { isJoinable, SCOPE_MARK } from '../../../api/index.ts'
 import { DebrosError, errorMessage, hasErrorCode, type SqlFailure, sqlFailed } from '../../../base/index.ts'
@@ -425,7 +425,7 @@ export class ReplicaState {
    * Builds the request for the next subscription. Set `isCompared` to sync by comparing digests, as when the cluster no
    * longer has the changes since the cursor. Set `isNew` to fetch the replica from scratch.
    */
-  request({ isCompared = false, isNew = false } = {}): CopyRequest {
+  request({ isCompared = false, isNew = false } = {}): ReplicaRequest {
     const { loaded, missing, wanted } = this.#tables
     const from = this.#cursor
     this.#isBehind = true
@@ -449,7 +449,7 @@ export class ReplicaState {
     return { ...request, from: from.slice(0, from.indexOf(SCOPE_MARK)), cursors }
   }
 
-  #requestFor(wanted: readonly CopiedTable[], { tables: { schema } }: Branch): CopyRequest {
+  #requestFor(wanted: readonly CopiedTable[], { tables: { schema } }: Branch): ReplicaRequest {
     const tables = wanted.map((table) => {
       const known = named(schema, table.name)
       return { ...table, ...(known && { schema: known.digest }) }
@@ -460,7 +460,7 @@ export class ReplicaState {
   }
 
   /** A request with digests, so that the cluster sends only the rows that differ. */
-  #digestRequest(wanted: readonly CopiedTable[]): CopyRequest {
+  #digestRequest(wanted: readonly CopiedTable[]): ReplicaRequest {
     const branch = this.#staged ?? this.#confirmed
     const present = branch.tables.schema.filter(({ name }) => named(wanted, name))
     const tables = this.#checked(() => branch.tables.digests(present, this.#init.createHash)).map((table) => {
@@ -474,7 +474,7 @@ export class ReplicaState {
    * Builds the request for a side load: a second subscription that fetches missing tables. Call this when the main
    * subscription is live but lacks tables. If this returns undefined, resubscribe instead.
    */
-  sideRequest(): CopyRequest | undefined {
+  sideRequest(): ReplicaRequest | undefined {
     if (!isJoinable(this.#cursor) || this.#missing.length === 0) return undefined
     this.#side ??= { tables: this.#tables.next }
     this.#staging()
@@ -485,7 +485,7 @@ export class ReplicaState {
    * Applies an event of the side load, the second subscription that fetches missing tables. Its first `live` event
    * completes the load, and the caller must then resubscribe.
    */
-  receiveSide(event: Exclude<CopyEvent, { readonly type: 'reset' | 'changes' }>): void {
+  receiveSide(event: Exclude<ReplicaEvent, { readonly type: 'reset' | 'changes' }>): void {
     if (event.type !== 'live') this.#checked(() => this.#receive(event))
     else if (this.#side !== undefined) this.#side.cursor = event.cursor
   }
@@ -494,7 +494,7 @@ export class ReplicaState {
    * Whether this event cannot be applied, because it needs the staged state, which a side load (a download of missing
    * tables) is using. If so, resubscribe with `isCompared`.
    */
-  isBlocked({ type }: CopyEvent): boolean {
+  isBlocked({ type }: ReplicaEvent): boolean {
     return this.#side !== undefined && !this.#isJoining && !['live', 'changes', 'progress'].includes(type)
   }
 
@@ -509,11 +509,11 @@ export class ReplicaState {
    * Applies an event from the cluster. If that changes the sync client id (`queue.device`), resubscribe. Throws
    * `REPLICA_DIFFERS` if the event conflicts with the local rows; then resubscribe with `isCompared`.
    */
-  receive(event: Exclude<CopyEvent, { readonly type: 'reset' }>): Touched {
+  receive(event: Exclude<ReplicaEvent, { readonly type: 'reset' }>): Touched {
     return this.#checked(() => this.#receive(event))
   }
 
-  #receive(event: Exclude<CopyEvent, { readonly type: 'reset' }>): Touched {
+  #receive(event: Exclude<ReplicaEvent, { readonly type: 'reset' }>): Touched {
     if (event.type === 'changes' && this.#isJoining) {
       this.#side = undefined // these changes make the side load's cursor stale
       this.#staging().tables.apply(event.changes)
@@ -549,7 +549,7 @@ export class ReplicaState {
   }
 
   /** Advances the confirmed state to the event's cursor. */
-  #advance(event: Extract<CopyEvent, { readonly type: 'live' | 'changes' }>): Touched {
+  #advance(event: Extract<ReplicaEvent, { readonly type: 'live' | 'changes' }>): Touched {
     const { cursor, device } = event
     const changes = event.type === 'changes' ? event.changes : []
     const uploaded = device && this.queue.isOwn(device) ? this.#uploadedFiles(device) : []
@@ -638,7 +638,7 @@ export class ReplicaState {
   /** Rejects a pending write that the cluster has not applied. */
   reject(number: number, outcome: WriteOutcome): Touched {
     this.#view.invalidate()
-    this.queue.refuse(number, outcome)
+    this.queue.reject(number, outcome)
     return 'all'
   }
 
@@ -692,7 +692,7 @@ export class ReplicaState {
 
 const NOTHING: Touched = new Set<string>()
 
-function branchOf(database: LocalDatabase, schema: readonly CopiedSchema[] = []): Branch {
+function branchOf(database: LocalDatabase, schema: readonly ReplicaSchema[] = []): Branch {
   return { database, tables: new LocalTables(database, schema) }
 }
 

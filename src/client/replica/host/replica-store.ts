@@ -1,5 +1,5 @@
 /** The databases of a local replica, and how its confirmed state is stored on the device. */
-import type { ClosedTable, CopiedSchema, CopiedTable, Cursor, DeviceState } from '../../../api/index.ts'
+import type { ClosedTable, CopiedTable, Cursor, DeviceState, ReplicaSchema } from '../../../api/index.ts'
 import { assert, DebrosError } from '../../../base/index.ts'
 import {
   type DurableDisk,
@@ -18,7 +18,7 @@ const CACHE_BYTES = 64 * 1024 * 1024
 interface StoredState {
   readonly owner: string
   readonly tables: readonly CopiedTable[]
-  readonly schema: readonly CopiedSchema[]
+  readonly schema: readonly ReplicaSchema[]
   /** The change feed position that the stored rows reflect. Undefined during the first download. */
   readonly cursor: Cursor | undefined
   /** The time at which the replica reached `cursor`. */

@@ -2,7 +2,7 @@
  * Keeps a replica in sync with the cluster: one loop subscribes to the tables, and another sends the pending writes in
  * order. Both retry after any failure, until the replica is closed.
  */
-import type { ClusterSide, CopyRequest, DeviceWrite } from '../../../api/index.ts'
+import type { ClusterSide, DeviceWrite, ReplicaRequest } from '../../../api/index.ts'
 import {
   Backoff,
   DebrosError,
@@ -158,7 +158,7 @@ export class ReplicaSync {
   }
 
   /** Runs one subscription until it ends. Returns true if the next one must sync by comparing digests. */
-  async #subscribeOnce(request: CopyRequest): Promise<boolean> {
+  async #subscribeOnce(request: ReplicaRequest): Promise<boolean> {
     const over = new AbortController()
     const signal = AbortSignal.any([this.#subscription.signal, over.signal])
     try {
@@ -206,7 +206,11 @@ export class ReplicaSync {
     if (!signal.aborted) this.#subscription.abort(REFRESH)
   }
 
-  async #follow(request: CopyRequest, signal: AbortSignal, fail: (error: unknown) => void): Promise<boolean> {
+  async #follow(
+    request: ReplicaRequest,
+    signal: AbortSignal,
+    fail: (error: unknown) => void,
+  ): Promise<boolean> {
     const { state, cluster, onUpdate } = this.#init
     let isLoading = false
     const { device } = state.queue

@@ -163,7 +163,7 @@ export class ReplicaWriteQueue {
   }
 
   /** Writes that were rejected or have an unknown outcome, and that the app has not dismissed. */
-  get refused(): readonly ReplicaWrite[] {
+  get rejected(): readonly ReplicaWrite[] {
     return this.#decided.filter(isListed)
   }
 
@@ -187,10 +187,10 @@ export class ReplicaWriteQueue {
 
   /** Throws `REPLICA_QUEUE_FULL` if there is no room for another write. */
   checkRoom(): void {
-    const kept = [...this.#waiting, ...this.refused]
+    const kept = [...this.#waiting, ...this.rejected]
     const bytes = kept.reduce((sum, write) => sum + write.bytes, 0)
     if (kept.length < QUEUE_LIMITS.writesMax && bytes < QUEUE_LIMITS.waitingBytesMax) return
-    const message = `${kept.length} writes are pending or refused; reconnect, or dismiss the refused ones`
+    const message = `${kept.length} writes are pending or rejected; reconnect, or dismiss the rejected ones`
     throw new DebrosError('REPLICA_QUEUE_FULL', message, { retryable: true })
   }
 
@@ -252,20 +252,20 @@ export class ReplicaWriteQueue {
    * inserted, because the cluster may have different rows under those keys. The next write that is sent skips the
    * rejected numbers.
    */
-  refuse(number: number, outcome: WriteOutcome): void {
+  reject(number: number, outcome: WriteOutcome): void {
     const lost = new Set<string>()
-    const refused: ReplicaWrite[] = []
+    const rejected: ReplicaWrite[] = []
     this.#waiting = this.#waiting.filter((write) => {
       const needsLost = write.effects?.segments
         ?.flat()
         .some(({ needs }) => needs?.some((tag) => lost.has(tag)))
       if (write.number !== number && !needsLost) return true
       lost.add(tagOf(write.seed))
-      refused.push({ ...write, outcome: write.number === number ? outcome : DEPENDENT })
+      rejected.push({ ...write, outcome: write.number === number ? outcome : DEPENDENT })
       return false
     })
-    this.#markFollowers(refused)
-    this.#remember(refused.map((write) => ({ ...write, number: 0 })))
+    this.#markFollowers(rejected)
+    this.#remember(rejected.map((write) => ({ ...write, number: 0 })))
     this.#needsRewrite = true
   }
 

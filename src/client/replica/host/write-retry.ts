@@ -13,7 +13,7 @@ const ATTEMPTS_MAX = 100
 
 /** The rejected write with this id. Throws `WRITE_NOT_RETRYABLE` if it must not run again. */
 export function retryableWrite(queue: ReplicaWriteQueue, id: string): ReplicaWrite {
-  const write = queue.refused.find((one) => one.id === id)
+  const write = queue.rejected.find((one) => one.id === id)
   if (write === undefined) throw notRetryable('it is not rejected, or was already retried or dismissed')
   if (write.outcome?.kind === 'unknown')
     throw notRetryable('it may have been applied. Check the current rows')
@@ -43,7 +43,7 @@ export function retryableWrite(queue: ReplicaWriteQueue, id: string): ReplicaWri
 export function checkRetry(queue: ReplicaWriteQueue, original: ReplicaWrite, effects: WriteEffects): void {
   // Writes of 0.3.0 have no record of the rows that they removed, so only the oldest rejected one may remove any.
   const removed = original.effects?.removed
-  if ((removed !== undefined || queue.refused[0] !== original) && !isWithin(effects.removed, removed))
+  if ((removed !== undefined || queue.rejected[0] !== original) && !isWithin(effects.removed, removed))
     throw notRetryable(
       'it may delete other rows than it did at first. Retry the earlier writes, or write it again',
     )

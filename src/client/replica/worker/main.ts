@@ -36,7 +36,7 @@ globalThis.onmessage = ({ data }: MessageEvent<ToWorker>) => {
   }
 }
 
-async function start({ protocol, copy, tab, worker, port }: StartWorker): Promise<void> {
+async function start({ protocol, replicaId, tab, worker, port }: StartWorker): Promise<void> {
   if (protocol !== PROTOCOL) throw wrongVersion()
   const wasm = sqliteWasm() // loads in parallel with opening the files
   if (tab !== undefined && !(await isHeld(lifeLock(tab)))) throw replicaRemoved() // the tab's locks are stale
@@ -46,11 +46,11 @@ async function start({ protocol, copy, tab, worker, port }: StartWorker): Promis
   let isCleared = false
   // Site data may have been cleared by a logout, so remove the replica in all tabs instead of storing it again.
   const onCleared = (): void => {
-    if (!isCleared) announceRemoval(copy, worker) // first, because the browser may stall storage calls now
+    if (!isCleared) announceRemoval(replicaId, worker) // first, because the browser may stall storage calls now
     isCleared = true
     opened?.then((host) => host.remove()).catch(() => {}) // fails if the host is already closing
   }
-  const opening = openStorage(copy, onCleared)
+  const opening = openStorage(replicaId, onCleared)
   opened = opening.then(async (storage) => {
     const remove = async (): Promise<void> => {
       await storage.remove()
@@ -63,7 +63,7 @@ async function start({ protocol, copy, tab, worker, port }: StartWorker): Promis
   const channel = new PortChannel(port)
   host.attach(channel)
   const server = serveTabs({
-    copy,
+    replicaId,
     worker,
     async admits(other) {
       await (await opening).verify?.().catch(() => {}) // calls `onCleared` if the files are gone

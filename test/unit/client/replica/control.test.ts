@@ -1,6 +1,6 @@
 /** How an app waits for a local replica, cancels writes and changes tables, and what backups of a device do. */
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import type { ClusterSide, CopyRequest } from '../../../../src/api/index.ts'
+import type { ClusterSide, ReplicaRequest } from '../../../../src/api/index.ts'
 import { DebrosError } from '../../../../src/base/index.ts'
 import { add, inStep, run, texts, world } from './world.ts'
 
@@ -308,7 +308,7 @@ describe('a device', () => {
       await world.restart()
       time.nowMs += 24 * 3_600_000
       const side = cluster.side()
-      const requests: CopyRequest[] = []
+      const requests: ReplicaRequest[] = []
       await opened({
         cluster: {
           ...side,

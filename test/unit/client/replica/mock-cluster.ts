@@ -2,13 +2,13 @@
 import { sha256 } from '@noble/hashes/sha2.js'
 import {
   type ClusterSide,
-  type CopiedSchema,
-  type CopyChange,
-  type CopyEvent,
-  type CopyRequest,
   type DeviceState,
   type DeviceWrite,
   type DeviceWrites,
+  type ReplicaChange,
+  type ReplicaEvent,
+  type ReplicaRequest,
+  type ReplicaSchema,
   rowKeyOf,
 } from '../../../../src/api/index.ts'
 import { DebrosError, type Prng } from '../../../../src/base/index.ts'
@@ -19,12 +19,12 @@ import type { SqlValue } from '../../../../src/sql/index.ts'
 import { differingParts, partsFor, RowParts, type RowValue } from '../../../../src/sql/portable/index.ts'
 import type { VirtualTime } from '../../../sim/devices/virtual-time.ts'
 
-type Definition = Pick<CopiedSchema, 'name' | 'sql' | 'key'>
+type Definition = Pick<ReplicaSchema, 'name' | 'sql' | 'key'>
 
 type Device = DeviceState
 
 interface Entry {
-  readonly changes: readonly CopyChange[]
+  readonly changes: readonly ReplicaChange[]
   /** The device whose state has changed. */
   readonly device: string | undefined
   readonly devices: ReadonlyMap<string, Device>
@@ -159,7 +159,7 @@ export class SimulatedCluster {
   #commit(device: string | undefined): void {
     const before = this.#rows
     this.#rows = this.#read()
-    const changes = this.#schema.flatMap(({ name, key }): CopyChange[] => {
+    const changes = this.#schema.flatMap(({ name, key }): ReplicaChange[] => {
       const [old, now] = [before.get(name) ?? new Map(), this.#rows.get(name) ?? new Map()]
       const places = key.map((column) => this.#columns(name).indexOf(column))
       const gone = [...old].filter(([id]) => !now.has(id)).map(([, row]) => places.map((i) => row[i]))
@@ -228,7 +228,7 @@ export class SimulatedCluster {
     await this.#travel(signal)
   }
 
-  async *#follow(request: CopyRequest, signal: AbortSignal): AsyncGenerator<CopyEvent> {
+  async *#follow(request: ReplicaRequest, signal: AbortSignal): AsyncGenerator<ReplicaEvent> {
     await this.#travel(signal)
     const { device, from, have } = request
     const state = (devices: ReadonlyMap<string, Device>): DeviceState =>
@@ -278,9 +278,9 @@ export class SimulatedCluster {
   }
 
   /** Everything, or what differs from what the device has. */
-  *#state({ tables, have }: CopyRequest): Generator<CopyEvent> {
+  *#state({ tables, have }: ReplicaRequest): Generator<ReplicaEvent> {
     const defined = this.#schema.map((table) => ({ ...table, digest: digestOf(table), keepsRows: false }))
-    const isNew = ({ name, digest }: CopiedSchema): boolean => {
+    const isNew = ({ name, digest }: ReplicaSchema): boolean => {
       const known = tables.find((table) => table.name === name)?.schema
       return (
         known === undefined || known.length !== digest.length || digest.some((byte, i) => known[i] !== byte)
@@ -311,7 +311,7 @@ export class SimulatedCluster {
   }
 }
 
-function digestOf({ sql }: Pick<CopiedSchema, 'sql'>): Uint8Array {
+function digestOf({ sql }: Pick<ReplicaSchema, 'sql'>): Uint8Array {
   return sha256(new TextEncoder().encode(sql.join()))
 }
 

@@ -24,7 +24,7 @@ test('write queue - a decided write is kept until the copy that shows it is stor
   await queue.settle(last)
   const settled = new ReplicaWriteQueue(new RecordFile(files))
   expect(settled.waiting).toEqual([])
-  expect(settled.refused).toMatchObject([{ id: '0', outcome: { code: 'A' } }])
+  expect(settled.rejected).toMatchObject([{ id: '0', outcome: { code: 'A' } }])
   expect(settled.find(`${count - 1}`)?.outcome).toEqual({ kind: 'done' })
   expect(settled.find('1')).toBeUndefined()
 })
@@ -55,10 +55,10 @@ test('write queue - no refusal is dropped before it is dismissed, and they count
   const last = add(1_001)
   queue.decide({ last, mark: '', refused: queue.waiting.map(({ number }) => refusal(number)) })
   await queue.settle(last)
-  expect(reopen().refused).toHaveLength(1_001)
+  expect(reopen().rejected).toHaveLength(1_001)
   expect(queue.outcomeOf(named(2))).toMatchObject({ kind: 'refused' })
   queue.add({ ...named(5_000), seed: new Uint8Array(16), statements: [blob(QUEUE_LIMITS.waitingBytesMax)] })
-  queue.refuse(last + 1, { kind: 'refused', code: 'A', message: 'b' })
+  queue.reject(last + 1, { kind: 'refused', code: 'A', message: 'b' })
   expect(() => queue.checkRoom()).toThrow('dismiss')
 })
 
@@ -70,7 +70,7 @@ test('write queue - a dismissed refusal never becomes done', async () => {
   await queue.seen(['2']) // before the decision is recorded
   await queue.settle(3)
   for (const one of [queue, reopen()]) {
-    expect(one.refused).toEqual([])
+    expect(one.rejected).toEqual([])
     expect(one.outcomeOf(named(2))).toMatchObject({ kind: 'refused' })
   }
   const last = add(QUEUE_LIMITS.doneMax)
@@ -99,7 +99,7 @@ test('write queue - a restore lists the writes that are too old to be resent, an
   queue.rewind(4, 0)
   await queue.save()
   expect(reopen().waiting).toHaveLength(QUEUE_LIMITS.doneMax)
-  expect(reopen().refused).toMatchObject([
+  expect(reopen().rejected).toMatchObject([
     { id: '500' },
     { statements: [], outcome: { code: 'WRITE_UNDONE', message: expect.stringContaining('up to 7 older') } },
   ])
@@ -111,7 +111,7 @@ test('write queue - a refusal replaces done, which a crash after a restore can l
   await queue.settle(2)
   queue.decide({ last: 2, mark: '', refused: [refusal(2)] })
   await queue.save()
-  expect(reopen().refused).toMatchObject([{ id: '2' }])
+  expect(reopen().rejected).toMatchObject([{ id: '2' }])
 })
 
 test("write queue - a rewound write keeps the cluster's counts, if it turns out to be done after all", () => {

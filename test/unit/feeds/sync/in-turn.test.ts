@@ -1,7 +1,7 @@
 /** Few copies are compared at a time, and the others follow in their order. */
 import { setImmediate as turn } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { inTurn, turnsFor } from '../../../../src/feeds/sync/copy-turns.ts'
+import { inTurn, turnsFor } from '../../../../src/feeds/sync/replica-turns.ts'
 
 const ROWS = { type: 'rows', table: 't', columns: ['a'], bytes: new Uint8Array(1) } as const
 const SIGN = { ...ROWS, bytes: new Uint8Array(0) }

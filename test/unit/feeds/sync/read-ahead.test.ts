@@ -1,7 +1,7 @@
 /** Pieces of a copy are read ahead of its device, within a limit. */
 import { setImmediate as turn } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { readAhead } from '../../../../src/feeds/sync/copy-turns.ts'
+import { readAhead } from '../../../../src/feeds/sync/replica-turns.ts'
 
 function source(count, error?: Error) {
   const state = { read: 0, ended: false }

@@ -48,7 +48,9 @@ class Cluster extends TestEngine {
   /** The write of a device that is in sync now. */
   pending(sql) {
     const pieces = []
-    this.engine.copy(NAMESPACE, { device, tables: [{ name: 'tasks' }] }, (piece) => pieces.push(piece))
+    this.engine.readForReplica(NAMESPACE, { device, tables: [{ name: 'tasks' }] }, (piece) =>
+      pieces.push(piece),
+    )
     const [{ columns, digest }] = pieces[0].tables
     const recorded = idsInDigest(digest)
     const effects = {

@@ -165,7 +165,7 @@ test('removed rows - a cancelled write counts, on the device too, and after a re
   const files = [new MemoryFile(), new MemoryFile()] as const
   const queue = new ReplicaWriteQueue(new RecordFile(files))
   for (const write of pair.pending) await queue.add(write).stored
-  queue.refuse(2, { kind: 'refused', code: 'WRITE_CANCELLED', message: '' })
+  queue.reject(2, { kind: 'refused', code: 'WRITE_CANCELLED', message: '' })
   await queue.save()
   pair.pending = new ReplicaWriteQueue(new RecordFile(files)).waiting.map((write) => ({ ...write, after: 1 }))
   pair.view.invalidate()

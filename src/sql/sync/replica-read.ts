@@ -1,29 +1,29 @@
-/** The request and streamed response with which a reader thread reads tables for a local replica, see `copy-reader.ts`. */
+/** The request and streamed response with which a reader thread reads tables for a local replica, see `replica-reader.ts`. */
 import type { RowCaller, RowCondition } from '../portable/index.ts'
 
-export interface CopyRead {
+export interface ReplicaRead {
   /** The sync client whose row of `debros_devices` to read. */
   readonly device: string
   /** The caller, if row-level security applies. */
   readonly caller?: RowCaller | undefined
-  readonly tables: readonly CopyReadTable[]
+  readonly tables: readonly ReplicaReadTable[]
   /** Also return the digests of the rows, for the next comparison. @default false */
   readonly tellsDigests?: boolean
   /** Only describe the tables, without reading rows. @default false */
   readonly onlyDescribes?: boolean
   /** Report tables that cannot be synced and continue with the others, instead of failing. @default false */
   readonly acceptsClosed?: boolean | undefined
-  /** Whether to include vector indexes, see `CopyRequest.acceptsVectors`. @default false */
+  /** Whether to include vector indexes, see `ReplicaRequest.acceptsVectors`. @default false */
   readonly acceptsVectors?: boolean | undefined
 }
 
-export interface CopyReadTable {
+export interface ReplicaReadTable {
   readonly name: string
   readonly where?: readonly RowCondition[]
   /** The columns to sync, see `CopiedTable.columns`. @default all */
   readonly columns?: readonly string[] | undefined
   readonly omit?: readonly string[] | undefined
-  /** The schema digest ({@link CopyTable.digest}) of the client's version of the table. @default none */
+  /** The schema digest ({@link ReplicaTable.digest}) of the client's version of the table. @default none */
   readonly schema?: Uint8Array | undefined
   /** The digests of the rows that the client has. @default none */
   readonly have?: TableDigests | undefined
@@ -42,7 +42,7 @@ export interface TableDigests {
 }
 
 /** A table that can be synced to a local replica. */
-export interface CopyTable {
+export interface ReplicaTable {
   readonly name: string
   /** The CREATE TABLE statement, and then those of its indexes. */
   readonly sql: readonly string[]
@@ -61,11 +61,11 @@ export interface CopyTable {
  * One message of a streamed sync read. `schema` comes first and `end` last. In between, each table's messages come in
  * the order listed here.
  */
-export type CopyPiece =
+export type ReplicaPiece =
   | {
       readonly type: 'schema'
       /** The readable tables. `isNew` means that the client has no rows under the table's current definition. */
-      readonly tables: readonly (CopyTable & { readonly isNew: boolean })[]
+      readonly tables: readonly (ReplicaTable & { readonly isNew: boolean })[]
       /** The requested tables that cannot be read. Later messages tell the client to empty them. */
       readonly closed: readonly { readonly table: string; readonly reason: string }[]
       /** The table and the text of each read rule. Undefined for unrestricted callers. */
@@ -91,15 +91,15 @@ export type CopyPiece =
       readonly type: 'end'
       /** The index of the last log entry in the version that was read. */
       readonly index: number
-      readonly device: CopyDevice | undefined
+      readonly device: ReplicaDevice | undefined
       /** The time spent reading, excluding waits for the consumer. */
       readonly costMs: number
     }
 
 /** The fields that a sync client needs from its row in `debros_devices`. */
-export type CopyDevice = Omit<DeviceRow, 'device'>
+export type ReplicaDevice = Omit<DeviceRow, 'device'>
 
-export interface RefusalRecord {
+export interface RejectionRecord {
   readonly number: number
   readonly code: string
   readonly message: string
@@ -124,7 +124,7 @@ export interface DeviceRow {
    */
   readonly mark: string
   /** Rejected writes that the client may not know about yet. */
-  readonly refused: readonly RefusalRecord[]
+  readonly refused: readonly RejectionRecord[]
   /** Recent writes whose affected-row counts in the cluster differ from those on the client. */
   readonly counts?: readonly { readonly number: number; readonly counts: readonly number[] }[]
 }

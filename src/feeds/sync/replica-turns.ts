@@ -1,13 +1,13 @@
 /** Shares the reader threads among the local replicas whose tables are being read. */
 import { DebrosError, FairScheduler, type Sharer, Waker } from '../../base/index.ts'
-import type { CopyPiece } from '../../sql/index.ts'
-import { COPY_LIMITS } from '../limits.ts'
+import type { ReplicaPiece } from '../../sql/index.ts'
+import { REPLICA_LIMITS } from '../limits.ts'
 
 const WAITING_MAX = 10_000
 const WAIT_MS = 600_000
 
 /** Schedules the table comparisons of all sync feeds in this process. */
-const turns = turnsFor(COPY_LIMITS.comparingMax)
+const turns = turnsFor(REPLICA_LIMITS.comparingMax)
 
 export function turnsFor(count: number): FairScheduler {
   const message = `${WAITING_MAX} sync clients are already waiting for this node; use another node`
@@ -28,11 +28,11 @@ export function turnsFor(count: number): FairScheduler {
  * cannot hold it.
  */
 export async function* inTurn(
-  begin: () => Promise<AsyncIterable<CopyPiece>>,
+  begin: () => Promise<AsyncIterable<ReplicaPiece>>,
   sharer: Sharer,
   signal: AbortSignal,
   scheduler = turns,
-): AsyncGenerator<CopyPiece, void> {
+): AsyncGenerator<ReplicaPiece, void> {
   let endTurn: ((usedMs: number) => void) | undefined = await scheduler.take(sharer, {
     timeoutMs: WAIT_MS,
     signal,
@@ -60,10 +60,10 @@ export const ahead = { bytes: 0 }
  * are read.
  */
 export async function* readAhead(
-  pieces: AsyncIterable<CopyPiece>,
-  { aheadBytesMax } = COPY_LIMITS,
-): AsyncGenerator<CopyPiece, void> {
-  const waiting: CopyPiece[] = []
+  pieces: AsyncIterable<ReplicaPiece>,
+  { aheadBytesMax } = REPLICA_LIMITS,
+): AsyncGenerator<ReplicaPiece, void> {
+  const waiting: ReplicaPiece[] = []
   let end: { readonly error?: unknown } | undefined
   const hasRoom = new Waker()
   const hasData = new Waker()
@@ -102,6 +102,6 @@ export async function* readAhead(
   }
 }
 
-function sizeOf(piece: CopyPiece): number {
+function sizeOf(piece: ReplicaPiece): number {
   return piece.type === 'rows' ? piece.bytes.length : 0
 }

@@ -1,27 +1,27 @@
 /** Offline sync: validates a client's request, and opens the feed for its local replica. */
 
 import { deviceOwner } from '../../api/access/index.ts'
-import type { CallOptions, CopyMessage, CopyRequest, CopyService } from '../../api/index.ts'
+import type { CallOptions, ReplicaMessage, ReplicaRequest, ReplicaService } from '../../api/index.ts'
 import { checkNamespace, DEFAULT_NAMESPACE, DebrosError, type Events } from '../../base/index.ts'
 import { principalIn } from '../../cluster/index.ts'
 import { checkConditions, invalidFilter, PART_DIGEST_BYTES } from '../../sql/portable/index.ts'
 import { parseCursor } from '../core/cursor.ts'
-import { COPY_LIMITS } from '../limits.ts'
+import { REPLICA_LIMITS } from '../limits.ts'
 import type { RowFeedsComponents } from '../row-feeds.ts'
-import { CopyFeed, plainCursor } from './copy-feed.ts'
+import { plainCursor, ReplicaFeed } from './replica-feed.ts'
 
-const { copiedTablesMax, partsMax } = COPY_LIMITS
+const { syncedTablesMax, partsMax } = REPLICA_LIMITS
 /** The format of a sync client's id: 128 random bits in hex. */
 const DEVICE = /^[0-9a-f]{32}$/
 
-export class Copies implements CopyService {
+export class ReplicaFeeds implements ReplicaService {
   readonly #components: RowFeedsComponents
 
   constructor(components: RowFeedsComponents) {
     this.#components = components
   }
 
-  async follow(request: CopyRequest, options: CallOptions = {}): Promise<Events<CopyMessage>> {
+  async follow(request: ReplicaRequest, options: CallOptions = {}): Promise<Events<ReplicaMessage>> {
     const { feeds, sql, tables } = this.#components
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
     checkRequest(request)
@@ -30,17 +30,17 @@ export class Copies implements CopyService {
     await feeds.catchUp(options)
     const visible = tables.visibleTo(access, options)
     if (request.tables.some(({ where = [] }) => where.length > 0)) await visible.schema.refresh()
-    const feed = new CopyFeed({ ...visible, sql, request, owner: deviceOwner(principalIn(options)) })
+    const feed = new ReplicaFeed({ ...visible, sql, request, owner: deviceOwner(principalIn(options)) })
     feeds.watchCaller(feed, access, options)
     return feed
   }
 }
 
 /** Validates a sync request. Throws `REQUEST_INVALID`, `FEED_FILTER_INVALID` or `FEED_CURSOR_INVALID`. */
-function checkRequest({ device, from, have, tables, cursors }: CopyRequest): void {
+function checkRequest({ device, from, have, tables, cursors }: ReplicaRequest): void {
   if (!DEVICE.test(device)) throw invalid('a sync client id must be 32 hexadecimal digits')
-  if (tables.length === 0 || tables.length > copiedTablesMax)
-    throw invalidFilter(`a local replica needs 1 to ${copiedTablesMax} tables`)
+  if (tables.length === 0 || tables.length > syncedTablesMax)
+    throw invalidFilter(`a local replica needs 1 to ${syncedTablesMax} tables`)
   const names = new Set(tables.map(({ name }) => name.toLowerCase()))
   if (names.size < tables.length) throw invalidFilter('a table is named twice')
   for (const { where = [] } of tables) checkConditions(where)

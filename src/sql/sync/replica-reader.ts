@@ -30,13 +30,13 @@ import type { DatabaseFile } from '../sqlite/memory-vfs.ts'
 import { freshSeed } from '../sqlite/random.ts'
 import { columnHistoryOf } from './column-history.ts'
 import { digestSuffix } from './column-ids.ts'
-import type { CopyPiece, CopyRead, CopyReadTable, CopyTable } from './copy-read.ts'
 import { findDevice } from './devices-table.ts'
 import { withoutColumns } from './omitted-columns.ts'
+import type { ReplicaPiece, ReplicaRead, ReplicaReadTable, ReplicaTable } from './replica-read.ts'
 
-export interface CopyReading {
+export interface ReplicaReading {
   /** Receives each response message. May block for backpressure. */
-  readonly emit: (piece: CopyPiece) => void
+  readonly emit: (piece: ReplicaPiece) => void
   /** Index of the last log entry in the database. */
   readonly index: number
   /** Whether the caller has cancelled. */
@@ -56,17 +56,17 @@ const HEARTBEAT_MS = 1_000
  * Streams the requested tables for a local replica. Throws `FEED_FILTER_INVALID`, and the same errors as
  * `SqlMachine.stream`.
  */
-export function readCopy(
+export function readForReplica(
   database: OpenDatabase<DatabaseFile>,
-  read: CopyRead,
-  { timeBudgetMs = Number.POSITIVE_INFINITY, ...reading }: CopyReading,
+  read: ReplicaRead,
+  { timeBudgetMs = Number.POSITIVE_INFINITY, ...reading }: ReplicaReading,
 ): void {
   const { now } = database.components
   let failure: unknown
   const crash = database.guarded(
     now(),
     (session) => {
-      const reader = new CopyReader(database, session, read, { ...reading, timeBudgetMs })
+      const reader = new ReplicaReader(database, session, read, { ...reading, timeBudgetMs })
       try {
         reader.run()
       } catch (error) {
@@ -94,11 +94,11 @@ interface TablePlan {
   readonly send: () => void
 }
 
-class CopyReader {
+class ReplicaReader {
   readonly #database: OpenDatabase<DatabaseFile>
   readonly #session: SqliteSession
-  readonly #read: CopyRead
-  readonly #reading: Required<Pick<CopyReading, 'emit' | 'index' | 'timeBudgetMs'>>
+  readonly #read: ReplicaRead
+  readonly #reading: Required<Pick<ReplicaReading, 'emit' | 'index' | 'timeBudgetMs'>>
   readonly #encoder = new RowEncoder()
   readonly #elapsedMs: () => number
   readonly #beganMs: number
@@ -114,8 +114,8 @@ class CopyReader {
   constructor(
     database: OpenDatabase<DatabaseFile>,
     session: SqliteSession,
-    read: CopyRead,
-    reading: CopyReading & { readonly timeBudgetMs: number },
+    read: ReplicaRead,
+    reading: ReplicaReading & { readonly timeBudgetMs: number },
   ) {
     this.#database = database
     this.#session = session
@@ -137,12 +137,12 @@ class CopyReader {
     const { caller, device, onlyDescribes = false, acceptsClosed = false } = this.#read
     if (caller !== undefined) this.#session.connection.sticky = NOTHING_STICKY // hide other callers' counters
     this.#limit()
-    const tables: (CopyTable & { readonly isNew: boolean })[] = []
+    const tables: (ReplicaTable & { readonly isNew: boolean })[] = []
     const closed: { readonly table: string; readonly reason: string }[] = []
     const planners: (() => TablePlan)[] = []
     for (const wanted of this.#read.tables) {
       try {
-        const described = describeCopied(this.#session, wanted, this.#read)
+        const described = describeSynced(this.#session, wanted, this.#read)
         const table = { ...described, isNew: !isSameTable(wanted.schema, described.digest) }
         const order = keyTermsOf(table, (sql) => this.#session.connection.texts(sql)).map(({ sql }) => sql)
         const rows = rowsInOrder({ ...table, columns: sentColumns(table) }, wanted.where, order)
@@ -179,7 +179,7 @@ class CopyReader {
     return caller && this.#session.limit(caller, [], this.#database.components.analyses)
   }
 
-  #emit(piece: CopyPiece): void {
+  #emit(piece: ReplicaPiece): void {
     const readyMs = this.#elapsedMs()
     this.#reading.emit(piece)
     this.#progressMs = this.#elapsedMs()
@@ -188,7 +188,7 @@ class CopyReader {
   }
 
   /** Tells the local replica to empty a table that can no longer be synced, unless it is known to be empty already. */
-  #empty({ name: table, schema, have }: CopyReadTable): void {
+  #empty({ name: table, schema, have }: ReplicaReadTable): void {
     if (schema === undefined || have?.digests.every((byte) => byte === 0) === true) return
     this.#emit({ type: 'parts', table, parts: 1, differing: [0] })
     const digests = new Uint8Array(PART_DIGEST_BYTES)
@@ -200,9 +200,9 @@ class CopyReader {
    * always sent.
    */
   #plan(
-    table: CopyTable & { readonly isNew: boolean },
+    table: ReplicaTable & { readonly isNew: boolean },
     rows: string | undefined,
-    wanted: CopyReadTable,
+    wanted: ReplicaReadTable,
   ): TablePlan {
     const have = table.isNew ? undefined : wanted.have
     const { tellsDigests = false } = this.#read
@@ -245,7 +245,7 @@ class CopyReader {
 
   /** Sends the rows for which `picks` returns true. */
   #send(
-    { name: table, columns }: Pick<CopyTable, 'name' | 'columns'>,
+    { name: table, columns }: Pick<ReplicaTable, 'name' | 'columns'>,
     rows: string | undefined,
     picks: (row: RowValue[]) => boolean,
   ): void {
@@ -270,7 +270,7 @@ class CopyReader {
    * Returns the SQL query `rows` unchanged if the caller may read the table. Returns undefined if the caller has lost
    * access, so that the table is emptied in its local replica. Throws if the caller never had access.
    */
-  #allowed({ name }: CopyTable, rows: string, hadAccess: boolean): string | undefined {
+  #allowed({ name }: ReplicaTable, rows: string, hadAccess: boolean): string | undefined {
     if (this.#read.caller === undefined) return rows
     try {
       this.#session.connection.use(this.#textOf(rows), () => {})
@@ -278,7 +278,7 @@ class CopyReader {
     } catch (error) {
       if (!(error instanceof StatementError)) throw error
       if (hadAccess) return undefined
-      throw invalidFilter(`${name} cannot be copied: ${error.message}`)
+      throw invalidFilter(`${name} cannot be synced: ${error.message}`)
     }
   }
 
@@ -325,10 +325,10 @@ class CopyReader {
   }
 }
 
-function readRules(connection: Connection, tables: readonly CopyTable[]): string[][] {
-  const copied = new Set(tables.map(({ name }) => name.toLowerCase()))
+function readRules(connection: Connection, tables: readonly ReplicaTable[]): string[][] {
+  const synced = new Set(tables.map(({ name }) => name.toLowerCase()))
   return rulesIn(connection)
-    .filter(({ table, action }) => action === 'read' && copied.has(table.toLowerCase()))
+    .filter(({ table, action }) => action === 'read' && synced.has(table.toLowerCase()))
     .map(({ table, allow }) => [table, allow])
 }
 
@@ -347,11 +347,11 @@ const SCHEMA_DIGEST_BYTES = 16
  * Describes a table for local replicas, which identify rows by primary key. Throws `FEED_FILTER_INVALID`, retryable if
  * there is no such table yet.
  */
-function describeCopied(
+function describeSynced(
   { connection, foreignKeys }: SqliteSession,
-  { name, where = [], columns: wanted, omit = [] }: CopyReadTable,
-  { acceptsVectors, acceptsClosed }: CopyRead,
-): CopyTable {
+  { name, where = [], columns: wanted, omit = [] }: ReplicaReadTable,
+  { acceptsVectors, acceptsClosed }: ReplicaRead,
+): ReplicaTable {
   const listed = connection
     .texts(`PRAGMA main.table_list(${quoteString(name)})`)
     .find(([schema]) => schema === 'main')
@@ -361,12 +361,13 @@ function describeCopied(
   const [, table = '', type, , isWithoutRowId] = listed
   if (type !== 'table' || !isWatchable(table)) {
     const what = type === 'table' ? 'an internal table' : `a ${type}${type === 'view' ? '' : ' table'}`
-    throw invalidFilter(`${table} is ${what}, and only ordinary tables can be copied`)
+    throw invalidFilter(`${table} is ${what}, and only ordinary tables can be synced`)
   }
   const info = connection.texts(`PRAGMA main.table_xinfo(${quoteString(table)})`)
   const columns = info.filter(([, , , , , , hidden]) => hidden === '0').map(([, column = '']) => column)
   const key = primaryKeyOf(info)
-  if (key.length === 0) throw invalidFilter(`${table} has no PRIMARY KEY, by which copies know its rows`)
+  if (key.length === 0)
+    throw invalidFilter(`${table} has no PRIMARY KEY, by which replicas identify its rows`)
   const all = info.map(([, column = '']) => column)
   const isIn = (list: readonly string[]) => (column: string) =>
     list.some((other) => foldCase(other) === foldCase(column))
@@ -408,7 +409,7 @@ function describeCopied(
   return { name: table, sql, columns, omitted, enforcesForeignKeys, key, digest }
 }
 
-function sentColumns({ columns, omitted }: Pick<CopyTable, 'columns' | 'omitted'>): string[] {
+function sentColumns({ columns, omitted }: Pick<ReplicaTable, 'columns' | 'omitted'>): string[] {
   return columns.filter((column) => !omitted.includes(column))
 }
 
@@ -418,8 +419,8 @@ function digestOf(what: unknown): Buffer {
 
 /** Builds the query that returns rows in the order in which client and cluster both compute their digests. */
 export function rowsInOrder(
-  { name, columns, key }: Pick<CopyTable, 'name' | 'columns' | 'key'>,
-  where: CopyReadTable['where'] = [],
+  { name, columns, key }: Pick<ReplicaTable, 'name' | 'columns' | 'key'>,
+  where: ReplicaReadTable['where'] = [],
   order = key.map(quoteIdentifier),
 ): string {
   // Qualified, because SQLite would take the quoted name of a dropped column for a string.

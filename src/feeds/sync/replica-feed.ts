@@ -7,23 +7,23 @@
 import { hash } from 'node:crypto'
 import type {
   ClosedTable,
-  CopiedSchema,
-  CopyChange,
-  CopyMessage,
-  CopyRequest,
   Cursor,
   DeviceState,
+  ReplicaChange,
+  ReplicaMessage,
+  ReplicaRequest,
+  ReplicaSchema,
 } from '../../api/index.ts'
 import { SCOPE_MARK } from '../../api/index.ts'
 import {
   byColumn,
-  type CopiedEvent,
-  type CopyDevice,
-  type CopyPiece,
   DEVICES_TABLE,
   deviceRowOf,
+  type ReplicaDevice,
+  type ReplicaPiece,
   type SqlMachine,
   type SqlValue,
+  type SyncedEvent,
   type TableDigests,
 } from '../../sql/index.ts'
 import { cursorOf, parseCursor } from '../core/cursor.ts'
@@ -31,16 +31,16 @@ import { LocalStream } from '../core/local-feed.ts'
 import { selectionOf } from '../rows/row-filter.ts'
 import { type KeyedTable, plain, type TouchedRow, touchedRows } from '../rows/touched-rows.ts'
 import { type FeedStep, VisibleChanges, type VisibleChangesInit } from '../rows/visible-changes.ts'
-import { inTurn, readAhead } from './copy-turns.ts'
+import { inTurn, readAhead } from './replica-turns.ts'
 
-export interface CopyFeedInit extends VisibleChangesInit {
-  readonly request: CopyRequest
-  readonly sql: Pick<SqlMachine, 'copy' | 'queryAt'>
+export interface ReplicaFeedInit extends VisibleChangesInit {
+  readonly request: ReplicaRequest
+  readonly sql: Pick<SqlMachine, 'readForReplica' | 'queryAt'>
   /** The owner that the client's `DeviceRow` must have. */
   readonly owner: string
 }
 
-type Messages = AsyncGenerator<readonly CopyMessage[], void>
+type Messages = AsyncGenerator<readonly ReplicaMessage[], void>
 type Changes = Extract<FeedStep, { readonly type: 'changes' }>
 
 const UNKNOWN: DeviceState = { last: 0, mark: '', refused: [] }
@@ -50,10 +50,10 @@ const SCOPE_LENGTH = 32
  * Caches messages, so that feeds that select the same rows can share them. The outer key is the first change selected
  * from a log entry. The inner key is the hash of caller, rules and conditions (see `#scope`).
  */
-const SHARED = new WeakMap<CopiedEvent, Map<string, CopyMessage | undefined>>()
+const SHARED = new WeakMap<SyncedEvent, Map<string, ReplicaMessage | undefined>>()
 
-export class CopyFeed extends LocalStream<CopyMessage> {
-  readonly #init: CopyFeedInit
+export class ReplicaFeed extends LocalStream<ReplicaMessage> {
+  readonly #init: ReplicaFeedInit
   readonly #visible: VisibleChanges
   readonly #messages = this.#run()
   /** The tables that the caller may read, by lower-case name. */
@@ -81,7 +81,7 @@ export class CopyFeed extends LocalStream<CopyMessage> {
   /** The last index reported to the client. No `live` message is sent for an index at or below it. */
   #reportedIndex = -1
 
-  constructor(init: CopyFeedInit) {
+  constructor(init: ReplicaFeedInit) {
     super()
     const { device, from, have, tables } = init.request
     this.#init = init
@@ -92,7 +92,7 @@ export class CopyFeed extends LocalStream<CopyMessage> {
     this.#digests = new Map(have?.tables.map(({ name, ...digests }) => [name.toLowerCase(), digests]))
   }
 
-  protected async next(): Promise<readonly CopyMessage[]> {
+  protected async next(): Promise<readonly ReplicaMessage[]> {
     const { done, value } = await this.#messages.next()
     if (done === true) {
       await this.close()
@@ -109,7 +109,7 @@ export class CopyFeed extends LocalStream<CopyMessage> {
     while (stale === undefined || this.#digests !== undefined) {
       if (stale !== undefined) yield* this.#compare()
       stale = undefined
-      const messages: CopyMessage[] = []
+      const messages: ReplicaMessage[] = []
       for (const step of await this.#visible.next()) {
         if (step.type === 'stale') stale = step.reason
         const message = step.type === 'stale' ? undefined : this.#messageOf(step)
@@ -124,7 +124,7 @@ export class CopyFeed extends LocalStream<CopyMessage> {
    * Subscribes to the history, and tries to resume from the client's cursor. Returns undefined if that is impossible.
    * Otherwise returns the schema messages to send first; these only change SQL indexes, so the client keeps its rows.
    */
-  async #resume(): Promise<readonly CopyMessage[] | undefined> {
+  async #resume(): Promise<readonly ReplicaMessage[] | undefined> {
     const { applied, log, request } = this.#init
     const cursors = (request.cursors ?? [request.from ?? '0']).map((cursor) => {
       const [, scope, callerScope] = cursor.split(SCOPE_MARK)
@@ -132,7 +132,7 @@ export class CopyFeed extends LocalStream<CopyMessage> {
     })
     const index = Math.min(...cursors.map((cursor) => cursor.index))
     const schemas = new Map(this.#schemas)
-    const news: CopyMessage[] = []
+    const news: ReplicaMessage[] = []
     if (cursors.every((one) => one.scope !== undefined && one.log === log && one.index <= applied())) {
       for await (const messages of this.#read({ onlyDescribes: true })) news.push(...messages)
     }
@@ -178,7 +178,7 @@ export class CopyFeed extends LocalStream<CopyMessage> {
     const sharer = { share: holder?.share ?? '', caller: holder?.caller ?? request.device }
     const digests = new Map<string, TableDigests>()
     let before = 0
-    const begin = async (): Promise<AsyncIterable<CopyPiece>> => {
+    const begin = async (): Promise<AsyncIterable<ReplicaPiece>> => {
       const names = [...this.#schemas.keys()]
       // If any table must be reread, reread all of them, because only a full read keeps the digests up to date.
       await visible.prepare(names, (others) => (others.length > 0 ? names : []))
@@ -199,7 +199,7 @@ export class CopyFeed extends LocalStream<CopyMessage> {
     }
   }
 
-  #pieces(onlyDescribes: boolean): AsyncIterable<CopyPiece> {
+  #pieces(onlyDescribes: boolean): AsyncIterable<ReplicaPiece> {
     const { caller, namespace, request, sql } = this.#init
     const { acceptsClosed, acceptsVectors, device } = request
     const { isIndirect: tellsDigests, signal } = this.#visible
@@ -208,11 +208,11 @@ export class CopyFeed extends LocalStream<CopyMessage> {
       return { name, where, columns, omit, have, schema: this.#schemas.get(name.toLowerCase()) }
     })
     const read = { acceptsClosed, acceptsVectors, caller, device, onlyDescribes, tables, tellsDigests }
-    return sql.copy(namespace, read, { signal })
+    return sql.readForReplica(namespace, read, { signal })
   }
 
   /** Returns the definitions that the client needs before it gets rows. */
-  #describe({ tables, closed, rules }: Extract<CopyPiece, { readonly type: 'schema' }>): CopiedSchema[] {
+  #describe({ tables, closed, rules }: Extract<ReplicaPiece, { readonly type: 'schema' }>): ReplicaSchema[] {
     const { caller, request, schema: cache } = this.#init
     const wanted = request.tables.map(({ name, where = [], columns, omit = [] }) => {
       return [name.toLowerCase(), where, columns, ...omit]
@@ -243,7 +243,7 @@ export class CopyFeed extends LocalStream<CopyMessage> {
     })
   }
 
-  #messageOf(step: Exclude<FeedStep, { readonly type: 'stale' }>): CopyMessage | undefined {
+  #messageOf(step: Exclude<FeedStep, { readonly type: 'stale' }>): ReplicaMessage | undefined {
     if (!this.#visible.isRereading) this.#digests = undefined
     if (step.type === 'live') {
       if (step.index <= this.#reportedIndex || step.index < Math.max(...this.#ahead.values()))
@@ -263,7 +263,7 @@ export class CopyFeed extends LocalStream<CopyMessage> {
     )
       return this.#changed(step, device)
     // Local replicas of the same rows get the same message, which is made and encoded once for all of them.
-    const messages = SHARED.get(first) ?? new Map<string, CopyMessage | undefined>()
+    const messages = SHARED.get(first) ?? new Map<string, ReplicaMessage | undefined>()
     SHARED.set(first, messages)
     if (!messages.has(this.#scope)) messages.set(this.#scope, this.#changed(step, undefined))
     return messages.get(this.#scope)
@@ -272,7 +272,7 @@ export class CopyFeed extends LocalStream<CopyMessage> {
   #changed(
     { changes: events, index, timeMs }: Changes,
     device: DeviceState | undefined,
-  ): CopyMessage | undefined {
+  ): ReplicaMessage | undefined {
     const touched = touchedRows(events, (name) =>
       index > (this.#ahead.get(name.toLowerCase()) ?? 0) ? this.#tables.get(name.toLowerCase()) : undefined,
     )
@@ -281,7 +281,7 @@ export class CopyFeed extends LocalStream<CopyMessage> {
     return { type: 'changes', cursor: this.#cursorAt(index), timeMs, changes, ...(device && { device }) }
   }
 
-  #live(): CopyMessage {
+  #live(): ReplicaMessage {
     const cursor = this.#cursorAt(this.#reportedIndex)
     return { type: 'live', cursor, device: this.#device, caller: this.#init.caller, closed: this.#closed }
   }
@@ -294,7 +294,7 @@ export class CopyFeed extends LocalStream<CopyMessage> {
    * Returns the sync client's new state from its row of `debros_devices`, or undefined if the events do not touch that
    * row.
    */
-  #deviceIn(events: readonly CopiedEvent[]): DeviceState | undefined {
+  #deviceIn(events: readonly SyncedEvent[]): DeviceState | undefined {
     const rows = events.filter((event) => event.kind === 'row').filter(({ table }) => table === DEVICES_TABLE)
     const { device } = this.#init.request
     const last = rows.findLast(({ before, after }) => before?.[0] === device || after?.[0] === device)
@@ -302,7 +302,7 @@ export class CopyFeed extends LocalStream<CopyMessage> {
     return last && this.#stateOf(after && deviceRowOf(byColumn(last.columns, after)))
   }
 
-  #stateOf(device: CopyDevice | undefined): DeviceState {
+  #stateOf(device: ReplicaDevice | undefined): DeviceState {
     if (device === undefined || device.owner !== this.#init.owner) return UNKNOWN
     const { last, mark, refused, counts } = device
     return { last, mark, refused, ...(counts && { counts }) }
@@ -315,7 +315,7 @@ export class CopyFeed extends LocalStream<CopyMessage> {
   }
 }
 
-function changeOf(table: string, rows: readonly TouchedRow[]): CopyChange | undefined {
+function changeOf(table: string, rows: readonly TouchedRow[]): ReplicaChange | undefined {
   const removed = rows.filter(({ before, after }) => before !== undefined && after === undefined)
   const written = rows.flatMap(({ after }) => (after === undefined ? [] : [after]))
   if (removed.length + written.length === 0) return undefined
