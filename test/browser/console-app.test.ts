@@ -157,7 +157,7 @@ for (const one of SCREENS)
       await shows(`{\n  "n": 9007199254740993,\n  "text": "${MARKUP}"\n}`)
       await press('Close')
       expect(await page.getByText('auth_user').isVisible()).toBe(false)
-      await press('t0 →')
+      await press('Open in tasks')
       await shows(/Draft the launch post.*2026-09-21 14:13:20 UTC.*PNG image/s, firstRow())
       await press('Edit row 1')
       await expect

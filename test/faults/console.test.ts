@@ -234,12 +234,12 @@ test('console - SQL: what runs at once is applied as a whole, with all triggers 
 
 test('console - tables: the last page is as quick as the first, and rows can be edited', async () => {
   const page = await open('tables')
-  await page.getByRole('cell', { name: MARKUP }).waitFor()
+  await page.getByRole('gridcell', { name: MARKUP }).waitFor()
   expect(await obstacles(page)).toEqual([])
   await page.getByRole('button', { name: 'Last' }).click()
-  await page.getByRole('cell', { name: '100000' }).first().waitFor()
+  await page.getByRole('gridcell', { name: '100000' }).first().waitFor()
   await page.getByRole('button', { name: 'First' }).click()
-  await page.getByRole('cell', { name: MARKUP }).waitFor() // until then, row 2 is that of the last page
+  await page.getByRole('gridcell', { name: MARKUP }).waitFor() // until then, row 2 is that of the last page
   await page.getByRole('button', { name: 'Edit row 2', exact: true }).click()
   const field = page.getByRole('textbox', { name: '<b>name</b>' })
   await expect.poll(() => field.inputValue()).toBe('=1+1')
@@ -248,7 +248,7 @@ test('console - tables: the last page is as quick as the first, and rows can be 
   await loseNode()
   await field.fill('=2+2')
   await page.getByRole('button', { name: 'Save' }).click()
-  await page.getByRole('cell', { name: '=2+2' }).waitFor()
+  await page.getByRole('gridcell', { name: '=2+2' }).waitFor()
   await execute(`UPDATE items SET "<b>name</b>" = '=1+1' WHERE id = 2`)
 })
 
