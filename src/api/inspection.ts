@@ -7,7 +7,7 @@ import type { CallOptions } from './options.ts'
 
 /** A denied, failed or slow request. Identical requests share one record, with the time and duration of the latest. */
 export interface FailedRequest {
-  readonly kind: 'denied' | 'failed' | 'slow'
+  readonly kind: 'denied' | 'failed' | 'slow' | 'sign-in'
   readonly timeMs: number
   readonly tookMs: number
   readonly count: number
@@ -18,6 +18,17 @@ export interface FailedRequest {
   /** The request's SQL, stripped of literals and comments. Empty if the operation has no SQL. */
   readonly sql: string
   readonly reason: string
+}
+
+/** A request that was turned away before it reached the data. */
+export interface RefusedRequest {
+  readonly operation: string
+  /** @default "default" */
+  readonly namespace: string | undefined
+  /** The authenticated caller's name. Without one, the request counts as a failed sign-in. */
+  readonly caller?: string | undefined
+  readonly code: string
+  readonly message: string
 }
 
 export interface RecentRequests {
@@ -35,6 +46,8 @@ export interface DryRunTransaction {
 export interface InspectionService {
   /** The denied, failed and slow requests on all members. Needs the right `admin`. */
   requests(options: CallOptions & Authenticated): Promise<RecentRequests>
+  /** Adds a server's own refusal to `requests`. */
+  refused(request: RefusedRequest): void
   /**
    * Runs transactions in order on a private copy of the database, and discards it. Returns the results of the last one,
    * or of the first that fails. Needs the right `admin`.

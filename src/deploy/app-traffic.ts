@@ -10,6 +10,9 @@ import type { AppSite } from './types.ts'
 
 /** These series start at 0, because Prometheus's `rate` misses whatever a series has counted before its first scrape. */
 const DECLARED_STATUSES = [200, 500, 502, 503, 504]
+/** Apps check passwords themselves, as Better Auth does at /api/auth/sign-in/email. */
+const SIGN_IN_PATH = /\/(?:sign|log)-?in(?:\/|$)/
+const SIGN_IN_REFUSALS = new Set([400, 401, 403, 429])
 
 export class AppTraffic implements FrontTraffic {
   log: FrontTraffic['log']
@@ -47,6 +50,11 @@ export class AppTraffic implements FrontTraffic {
       this.#requests.inc({ app, status })
       if (status !== 101) this.#duration.observe({ app }, ms / 1_000)
       this.#apps.get(app)?.countResponse(status)
+      if (request.method === 'POST' && SIGN_IN_REFUSALS.has(status) && SIGN_IN_PATH.test(path)) {
+        const message = `the app refused a sign-in with status ${status}`
+        const refusal = { operation: 'server code', namespace: app, code: 'AUTH_INVALID', message }
+        this.#apps.get(app)?.node.failureLog.addRefusal(refusal)
+      }
       this.log?.({ method: request.method ?? '', path, status, ip, ms: Math.round(ms), app })
     })
   }

@@ -1,4 +1,4 @@
-import type { ClusterService } from '../api/index.ts'
+import type { ClusterService, RefusedRequest } from '../api/index.ts'
 import type { CatchUp, EndUsers, Identity, NamespaceChanges, Quotas } from '../auth/index.ts'
 import type { Logger } from '../base/index.ts'
 import type { Consensus, Router } from '../cluster/index.ts'
@@ -35,6 +35,7 @@ export interface HostingNode {
   readonly identity: Identity
   readonly namespaceChanges: Pick<NamespaceChanges, 'deletedMs'>
   readonly endUsers: EndUsers
+  readonly failureLog: { addRefusal(request: RefusedRequest): void }
   readonly quotas: Pick<Quotas, 'takeDisk'>
   readonly logger: Logger
 }

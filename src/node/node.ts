@@ -24,7 +24,7 @@ import {
 import type { Member, NodeIdentity } from '../raft/index.ts'
 import { ClientServer, clientsMax, StorageProtocol } from '../server/client-protocol/index.ts'
 import { clientsCallable } from '../server/workers/bridge/index.ts'
-import { loggedServices } from '../services/index.ts'
+import { loggedServices, loggedSignIns } from '../services/index.ts'
 import { askToJoin, enterCluster } from './enter-cluster.ts'
 import { type NodeInit, type ResolvedNodeInit, resolveNodeInit } from './init.ts'
 import { Cleanup, type CreateServer, Servers } from './lifecycle.ts'
@@ -244,6 +244,7 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     this.#parts = {
       ...parts,
       ...loggedServices(parts, parts.failureLog),
+      ...loggedSignIns(parts, parts.failureLog),
       openTunnel,
       own: { ...parts, ...embedded },
     }

@@ -17,6 +17,7 @@ export {
 export { FailureLog } from './inspection/failure-log.ts'
 export { Inspection } from './inspection/inspection.ts'
 export { loggedServices } from './inspection/logged-services.ts'
+export { loggedSignIns } from './inspection/logged-sign-ins.ts'
 export { KvService } from './kv/storage-service.ts'
 export { Namespaces } from './namespaces.ts'
 export { QueuedWrites } from './queue/queued-writes.ts'

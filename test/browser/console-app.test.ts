@@ -191,7 +191,9 @@ for (const one of SCREENS)
       const headers = { authorization: `Bearer ${await board.issue('rows')}` }
       const sql = `INSERT INTO teams AS [${MARKUP}] VALUES ('tulip', 'tulip', 'tulip')`
       await fetch(`${board.site}/v1/db/exec`, { method: 'POST', headers, body: JSON.stringify({ sql }) })
+      await fetch(`${board.site}/api/auth/sign-in/email`, { method: 'POST' })
       await open('requests')
+      await shows('the app refused a sign-in with status 401')
       await shows(`INSERT INTO teams AS [${MARKUP}] VALUES (?, ?, ?)`)
       await inspect('requests')
       await press('Show the rule')

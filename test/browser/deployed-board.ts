@@ -15,7 +15,7 @@ import { waitFor } from '../processes/wait.ts'
 const ROOT = join(import.meta.dirname, '../..')
 const SECRET = 'the secret of this test cluster'
 const SERVER = `export default {
-  fetch: async (request) => (request.method === 'POST' && console.log(await request.text()), Response.json({ keys: [] })),
+  fetch: async (request) => (request.method === 'POST' && console.log(await request.text()), Response.json({ keys: [] }, { status: request.url.includes('sign-in') ? 401 : 200 })),
   scheduled() {},
 }`
 const TITLES = [

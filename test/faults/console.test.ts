@@ -134,8 +134,10 @@ test('console - shows the state of the cluster, what happened, and what to do', 
 
 test('console - a page from one gateway continues at another', async () => {
   gateways = await Promise.all(cluster.nodes.map(gatewayOf)) // restarted nodes have new ones
-  const page = await open('sql', gateways[0])
+  const page = await open('overview', gateways[0])
   await loseNode()
+  await page.getByRole('link', { name: 'SQL' }).click()
+  await page.locator('.sql-keyword').first().waitFor() // another member has served the highlighter
   const editor = page.getByRole('textbox', { name: 'SQL' })
   await editor.fill(`SELECT 'still ' || 'here'`)
   await editor.press('Control+Enter')
@@ -182,7 +184,8 @@ test('console - SQL: what runs at once is applied as a whole, with all triggers 
   const run = async (text: string): Promise<readonly string[]> => {
     await editor.fill(text)
     await editor.press('Control+Enter')
-    await page.getByRole('button', { name: 'Run' }).waitFor()
+    if (/^(?:BEGIN; )?DELETE FROM carts(?:;|$)/.test(text)) await page.getByText('Run anyway').click()
+    await page.getByRole('button', { name: 'Run', exact: true }).waitFor()
     return await page.locator('.outcome').allInnerTexts()
   }
   onTestFinished(() =>

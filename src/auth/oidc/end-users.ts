@@ -122,6 +122,22 @@ export class EndUsers {
     return this.#providers.find((provider) => name.startsWith(`${provider.name}:`))
   }
 
+  /** The namespace that an unverified token is meant for: its provider's, or the one that it names. */
+  async claimedNamespace(token: string): Promise<string | undefined> {
+    if (token.length > TOKEN_LENGTH_MAX) return undefined
+    const { decodeJwt } = await import('jose')
+    let claimed: JWTPayload
+    try {
+      claimed = decodeJwt(token)
+    } catch {
+      return undefined
+    }
+    const issued = this.#providers.filter((one) => isFrom(claimed, one))
+    const apps = issued.filter((one) => isFor(claimed, one))
+    const { namespace } = apps.find((one) => hasTenant(one, claimed.tid)) ?? apps[0] ?? issued[0] ?? claimed
+    return typeof namespace === 'string' ? namespace : undefined
+  }
+
   /**
    * The end user who presents this token. Undefined if no provider has issued it. Rejects with `AUTH_INVALID` or
    * `LOGIN_PROVIDER_UNREACHABLE`.
@@ -145,7 +161,7 @@ export class EndUsers {
     if (apps.length === 0)
       throw authInvalid('the token is for another app of the login provider: check "audience" and "azp"')
     const tenant = typeof claimed.tid === 'string' ? claimed.tid : ''
-    const provider = apps.find(({ tenants = 'any' }) => tenants === 'any' || tenants.includes(tenant))
+    const provider = apps.find((one) => hasTenant(one, tenant))
     if (provider === undefined)
       throw authInvalid(`the tenant ${tenant} is not among the "tenants" of this app`)
     const other = otherPurposeIn(type, claimed)
@@ -190,6 +206,10 @@ function otherPurposeIn(type: unknown, claims: JWTPayload): string | undefined {
 function isFrom({ iss, tid }: JWTPayload, { issuer, tenants }: ResolvedProvider): boolean {
   if (tenants === undefined) return iss === issuer || (issuer === GOOGLE && iss === new URL(GOOGLE).host)
   return typeof tid === 'string' && TENANT_ID.test(tid) && iss === issuer.replace(TENANT, tid)
+}
+
+function hasTenant({ tenants = 'any' }: ResolvedProvider, tenant: unknown): boolean {
+  return tenants === 'any' || tenants.some((one) => one === tenant)
 }
 
 /** Whether the token's audience and authorized party match this app's settings. */

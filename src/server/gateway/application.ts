@@ -70,7 +70,9 @@ interface ApplicationParts
   readonly deciderFor?: (principal: Principal, namespace: string) => Decider | Promise<Decider>
 }
 
-type RequestLine = Pick<HttpRequest, 'method' | 'url' | 'receivedAt'>
+type RequestLine = Pick<HttpRequest, 'method' | 'url' | 'receivedAt'> & {
+  readonly route?: string | undefined
+}
 
 /** The source of a request: its address and, once authenticated, its caller. */
 interface RequestSource {
@@ -144,7 +146,22 @@ export class GatewayApplication implements HttpApplication {
     this.#context.counters.add('gateway', describeError(error).code)
     const reply = withHranaError(request.url, gatewayErrorReply(error))
     this.#log(request, source, reply)
+    // The services log their own denials, and invalid credentials.
+    if (error instanceof GatewayError && (error.status === 403 || error.code === 'AUTH_REQUIRED'))
+      this.#refused(error, request, source)
     return reply
+  }
+
+  /** Lists a denial in the console. It names the route, because the path may contain values. */
+  #refused(error: unknown, { method, route }: RequestLine, { caller }: RequestSource): void {
+    const { error: message, code } = describeError(error)
+    this.#parts.nodeWide.refused({
+      operation: route?.startsWith('/') ? `${method} ${route}` : 'gateway',
+      namespace: (caller ?? this.#context).namespace,
+      caller: caller && ownerName(caller.principal),
+      code,
+      message,
+    })
   }
 
   async #openSocket(upgrade: HttpUpgrade, source: RequestSource): Promise<void> {
@@ -325,7 +342,14 @@ export class GatewayApplication implements HttpApplication {
       query,
       caller,
       may,
-      check,
+      check: (right, resource) => {
+        try {
+          check(right, resource)
+        } catch (error) {
+          this.#refused(error, request, source)
+          throw error
+        }
+      },
       recognize: async () => await authentication.recognize(connected(services), requestInfo),
       body,
       readBody: async () => {

@@ -4,6 +4,7 @@
  */
 
 import { Allowance, isLoopback, type Principal } from '../../api/access/index.ts'
+import type { RefusedRequest } from '../../api/index.ts'
 import { type Holder, SharedLimit } from '../../base/index.ts'
 import type { ConfiguredKeys } from './configured-keys.ts'
 import { GatewayError } from './errors.ts'
@@ -29,6 +30,8 @@ export interface NodeWide {
   /** See `LoginService.reserve`. */
   reserve(caller: { readonly principal: Principal; readonly namespace: string }): Promise<boolean | undefined>
   log(request: LoggedRequest): void
+  /** See `InspectionService.refused`. */
+  refused(request: RefusedRequest): void
   /** Resolves when the configured API keys are registered, or after a timeout. */
   untilKeys(): Promise<void>
 }
@@ -38,6 +41,7 @@ export function createNodeWide(
   requestLog: RequestLog | undefined,
   holderOf: (principal: Principal) => Holder | undefined,
   reserve: NodeWide['reserve'],
+  refused: NodeWide['refused'],
 ): NodeWide {
   const rates = new RateLimiter()
   const sockets = new Map<string, number>()
@@ -68,6 +72,7 @@ export function createNodeWide(
       return { close: holder?.caller === undefined ? () => {} : shares.take(holder) }
     },
     reserve,
+    refused,
     log: (request) => requestLog?.add(request),
     untilKeys: () => configuredKeys.untilRegistered(),
   }

@@ -36,6 +36,7 @@ export function createGatewayServer(components: GatewayComponents, init: Gateway
     requestLog,
     (principal) => components.services()?.identity.holderOf?.(principal),
     async (caller) => await connected(services()).login.reserve?.(caller),
+    (request) => services()?.inspection?.refused(request),
   )
   const createApplication = (host: HttpHost): HttpApplication => {
     if (init.publicDir !== undefined) checkPublicDir(init.publicDir)
@@ -115,7 +116,15 @@ export function servicesOfNode(node: NodeServices): GatewayServices {
   if (made !== undefined) return made
   const { database, batches, storage, identity, login, apps, pubsub, peers, lookups } = node
   const data = { database, batches, storage, pubsub, lookups }
-  const all = { ...data, identity, login, apps, peers, network: networkOf(node) }
+  const all = {
+    ...data,
+    identity,
+    login,
+    apps,
+    peers,
+    network: networkOf(node),
+    inspection: node.activity.inspection,
+  }
   known.set(node, all)
   return all
 }

@@ -7,6 +7,7 @@ import type {
   GuardedPubSub,
   GuardedStorage,
   IdentityService,
+  InspectionService,
   LoginService,
   LookupService,
   NetworkView,
@@ -36,6 +37,8 @@ export interface GatewayServices {
   readonly network: NetworkView
   /** Lets I/O workers run reads. */
   readonly lookups?: LookupService
+  /** Lists the gateway's own denials in the console. A standalone gateway has no such log. */
+  readonly inspection?: Pick<InspectionService, 'refused'>
 }
 
 export interface GatewayComponents {

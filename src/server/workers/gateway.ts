@@ -82,6 +82,7 @@ function nodeWideAt(root: Remote<NodeWide>): NodeWide {
     addCallerSocket: (principal) => root.open('addCallerSocket', principal),
     reserve: (caller) => root.call('reserve', caller),
     log: (request) => root.tell('log', request),
+    refused: (request) => root.tell('refused', request),
     untilKeys: () => root.call('untilKeys', undefined),
   }
 }

@@ -1,6 +1,6 @@
-/** The recent denied, failed and slow requests that this node received, by namespace. */
+/** The recent denied, failed and slow requests and failed sign-ins that this node received, by namespace. */
 import { isBound, ownerName } from '../../api/access/index.ts'
-import type { CallOptions, FailedRequest, RowSecurityOptions } from '../../api/index.ts'
+import type { CallOptions, FailedRequest, RefusedRequest, RowSecurityOptions } from '../../api/index.ts'
 import { DEFAULT_NAMESPACE, detailsOf, type SqlFailure } from '../../base/index.ts'
 import { VISITOR } from '../../sql/portable/index.ts'
 import { redactReason, redactStatements } from './redact.ts'
@@ -26,6 +26,8 @@ export class FailureLog {
   readonly #node: string
   /** The records by namespace, least recently used first. */
   readonly #records = new Map<string, FailedRequest[]>()
+  /** Kept apart, because strangers can cause these in any namespace, and must not evict the others. */
+  readonly #signIns = new Map<string, FailedRequest[]>()
 
   constructor(node: string) {
     this.#node = node
@@ -42,11 +44,28 @@ export class FailureLog {
     const sql = structuredClone(redactStatements(statements, why === 'syntax'))
     const reason = failure === undefined ? '' : bounded(redactReason(failure, sql))
     const caller = bounded(callerOf(options))
-    const records = this.of(namespace)
     // Unauthorized callers can invent any number of namespaces. Let them add one only while the map is under half full,
     // so that they cannot evict real namespaces.
     const isOutsider = failure?.code === 'NOT_AUTHORIZED' && !(principal && isBound(principal))
-    if (isOutsider && records.length === 0 && this.#records.size >= NAMESPACES_MAX / 2) return
+    if (isOutsider && !this.#records.has(namespace) && this.#records.size >= NAMESPACES_MAX / 2) return
+    this.#keep(namespace, { kind, tookMs, caller, operation, sql, reason })
+  }
+
+  addRefusal({ operation, namespace = DEFAULT_NAMESPACE, caller, ...failure }: RefusedRequest): void {
+    this.#keep(bounded(namespace), {
+      kind: caller === undefined ? 'sign-in' : 'denied',
+      tookMs: 0,
+      caller: bounded(caller ?? VISITOR),
+      operation: bounded(operation),
+      sql: '',
+      reason: bounded(redactReason(failure, '')),
+    })
+  }
+
+  #keep(namespace: string, request: Omit<FailedRequest, 'timeMs' | 'count' | 'node'>): void {
+    const { kind, caller, operation, sql, reason } = request
+    const store = kind === 'sign-in' ? this.#signIns : this.#records
+    const records = store.get(namespace) ?? []
     const sameKind = records.filter((one) => one.kind === kind)
     const same = sameKind.find(
       (one) =>
@@ -54,22 +73,23 @@ export class FailureLog {
     )
     const evicted = same ?? sameKind[RECORDS_MAX - 1]
     const count = (same?.count ?? 0) + 1
-    this.forget(namespace)
-    this.#records.set(namespace, [
-      { kind, timeMs: Date.now(), tookMs, count, node: this.#node, caller, operation, sql, reason },
+    store.delete(namespace)
+    store.set(namespace, [
+      { ...request, timeMs: Date.now(), count, node: this.#node },
       ...records.filter((one) => one !== evicted),
     ])
-    const [oldest = ''] = this.#records.keys()
-    if (this.#records.size > NAMESPACES_MAX) this.forget(oldest)
+    const [oldest = ''] = store.keys()
+    if (store.size > NAMESPACES_MAX) store.delete(oldest)
   }
 
-  /** The namespace's records, newest first. */
+  /** The namespace's requests and then its sign-ins, each newest first. */
   of(namespace: string): readonly FailedRequest[] {
-    return this.#records.get(namespace) ?? []
+    return [this.#records, this.#signIns].flatMap((store) => store.get(namespace) ?? [])
   }
 
   forget(namespace: string): void {
     this.#records.delete(namespace)
+    this.#signIns.delete(namespace)
   }
 }
 

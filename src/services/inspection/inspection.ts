@@ -69,6 +69,8 @@ export class Inspection implements InspectionService {
     }
   }
 
+  refused: InspectionService['refused'] = (request) => this.#components.failureLog.addRefusal(request)
+
   async #ownRequests(namespace: string): Promise<readonly FailedRequest[]> {
     const { failureLog, sql } = this.#components
     const requests = failureLog.of(namespace)

@@ -44,13 +44,20 @@ export function loggedServices(services: LoggedServices, log: FailureLog): Logge
         const result = service[method](...args)
         return method === 'parts' ? observeStream(result, report) : observe(result, report)
       }
-    const wrapped = new Map<PropertyKey, Method>(methods.map((method) => [method, wrap(method)]))
-    // Methods with private fields need the service itself as `this`.
-    const get = (_: object, key: PropertyKey): unknown =>
-      wrapped.get(key) ?? (typeof service[key] === 'function' ? service[key].bind(service) : service[key])
-    return [name, new Proxy(service, { get })]
+    return [name, withMethods(service, Object.fromEntries(methods.map((method) => [method, wrap(method)])))]
   })
   return Object.fromEntries(entries)
+}
+
+/** Returns the service with some of its methods replaced. */
+export function withMethods<Service extends object>(service: Service, methods: Partial<Service>): Service {
+  const replaced = new Map<PropertyKey, unknown>(Object.entries(methods))
+  const original = (key: PropertyKey): unknown => {
+    const member = Reflect.get(service, key)
+    // Methods with private fields need the service itself as `this`.
+    return typeof member === 'function' ? member.bind(service) : member
+  }
+  return new Proxy(service, { get: (_, key) => replaced.get(key) ?? original(key) })
 }
 
 function observe(response: Promise<unknown>, report: Report): Promise<unknown> {

@@ -1,6 +1,6 @@
 /** Redacts user data from SQL statements and error messages. Text is kept only if it is known to contain no values. */
 import { detailsOf, type SqlFailure } from '../../base/index.ts'
-import { NOTHING, type SqlWord, wordsOf } from '../../sql/portable/index.ts'
+import { denialOf, NOTHING, type SqlWord, wordsOf } from '../../sql/portable/index.ts'
 
 const SQL_CHARS_MAX = 1_000
 const SQLITE_CONSTRAINT_TRIGGER = 1811
@@ -14,7 +14,19 @@ const SAFE_REASONS = new Set([
   'results-too-large',
   'conflict',
 ])
-const SAFE_CODES = new Set(['NOT_AUTHORIZED', 'LIMIT_EXCEEDED', 'CALL_TIMEOUT', 'SQL_READ_TIMEOUT'])
+const SAFE_CODES = new Set([
+  'NOT_AUTHORIZED',
+  'LIMIT_EXCEEDED',
+  'CALL_TIMEOUT',
+  'SQL_READ_TIMEOUT',
+  'AUTH_INVALID',
+  'AUTH_REQUIRED',
+  'AUTH_THROTTLED',
+  'GATEWAY_ORIGIN_REFUSED',
+  'NONCE_INVALID',
+  'REFRESH_TOKEN_INVALID',
+  'SIGNATURE_MISMATCH',
+])
 
 /**
  * Redacts and joins statements. Stops after the first truncated one: a badly quoted value may contain a semicolon, so
@@ -68,7 +80,8 @@ export function redactUnknownNames(sql: string, names: ReadonlySet<string>): str
 
 /** Returns the failure's message without any user values. `sql` is the statement, already redacted. */
 export function redactReason(failure: SqlFailure & { readonly code?: string }, sql: string): string {
-  const { code = 'SQL_FAILED', message } = failure
+  const { code = 'SQL_FAILED' } = failure
+  const message = code === 'FEED_QUERY_FAILED' ? failure.message.replace(/^cannot subscribe to the query: /, '') : failure.message
   const { reason, extendedCode = 0 } = detailsOf(failure)
   // Trust `reason` only if the failure has structured `details`. Otherwise it was inferred from the message, and a
   // trigger can raise a message that looks safe but contains user data.
@@ -77,6 +90,8 @@ export function redactReason(failure: SqlFailure & { readonly code?: string }, s
   // may be part of a badly quoted value.
   if (isSafe) return message.replace(/^.*(?= is not allowed for restricted callers)/s, 'this statement')
   if (SAFE_CODES.has(code)) return message.replace(/(?<=(?:publish|subscribe) to )".*/s, 'this topic')
+  // A denied feed names only a table of the schema.
+  if (code === 'FEED_FILTER_INVALID' && denialOf(message)) return message
   const [fixed] =
     /^(?:malformed JSON|bad JSON path|integer overflow|ambiguous column name|fts5: syntax error)/.exec(
       message,

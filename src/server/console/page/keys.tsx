@@ -6,6 +6,7 @@ import { CopyAs } from './copy-as.tsx'
 import { Dialog, Field, Form, Input, Line, Listing, Problem, Title } from './parts.tsx'
 import type { Action } from './snippets.ts'
 import { textOf, useAction, useAnswer, useShared } from './state.tsx'
+import { withLineEndsOf } from './typed-values.ts'
 import { Bytes, decodeText, fromHex, hex, Text, toBase64, toBytes } from './values.tsx'
 
 const PAGE_KEYS = 100
@@ -160,8 +161,9 @@ function KeyDialog({ name, close }: KeyDialogInit): JSX.Element {
     })
   const ttlMs = Math.round(Number(seconds) * 1_000)
   const lifetime = ttlMs > 0 ? { ttlMs } : {}
+  const exact = withLineEndsOf(stored ?? '', value)
   const save = async (): Promise<void> => {
-    const bytes = isHex ? fromHex(value) : new TextEncoder().encode(value)
+    const bytes = isHex ? fromHex(value) : new TextEncoder().encode(exact)
     if (bytes === undefined) throw new Error('The value must be pairs of hexadecimal digits.')
     await connection.call('key-put', {
       key: name ?? toBase64(new TextEncoder().encode(key)),
@@ -174,8 +176,8 @@ function KeyDialog({ name, close }: KeyDialogInit): JSX.Element {
   const action = (): Action => {
     const named = name === undefined ? key : (decodeText(toBytes(name)) ?? toBytes(name))
     if (isSure) return { kind: 'delete', key: named }
-    const isSame = value === stored && ttlMs === 0
-    const data = isHex ? fromHex(value) : value
+    const isSame = exact === stored && ttlMs === 0
+    const data = isHex ? fromHex(value) : exact
     if (isSame || data === undefined) return { kind: 'get', key: named }
     return { kind: 'put', key: named, value: data, ...lifetime }
   }

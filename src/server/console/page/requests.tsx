@@ -15,14 +15,16 @@ export function Requests(): JSX.Element {
   const [denial, setDenial] = useState<Denial>()
   const requests = data?.requests
     .filter(({ kind }) => shownKind === 'all' || kind === shownKind)
-    .filter(({ caller, sql, reason }) =>
-      `${caller} ${sql} ${reason}`.toLowerCase().includes(search.toLowerCase()),
+    .filter(({ caller, operation, sql, reason }) =>
+      `${caller} ${operation} ${sql} ${reason}`.toLowerCase().includes(search.toLowerCase()),
     )
+    // Strangers can cause any number of failed sign-ins, which must not bury the rest.
+    .sort((a, b) => Number(a.kind === 'sign-in') - Number(b.kind === 'sign-in'))
   return (
     <>
       <Title text="Failed requests" />
       <div class="tools">
-        {['all', 'denied', 'failed', 'slow'].map((kind) => (
+        {['all', 'denied', 'failed', 'slow', 'sign-in'].map((kind) => (
           <button
             type="button"
             key={kind}
@@ -50,7 +52,7 @@ export function Requests(): JSX.Element {
       {requests?.length === 0 && <p class="notice">No recent request matches.</p>}
       <ul class="log requests" aria-label="Requests">
         {requests?.map(({ kind, timeMs, tookMs, count, node, caller, operation, sql, reason }) => (
-          <li key={[node, caller, operation, sql, reason].join()}>
+          <li key={[kind, node, caller, operation, sql, reason].join()}>
             <span class="badge" data-kind={kind}>
               {kind}
             </span>
@@ -67,7 +69,7 @@ export function Requests(): JSX.Element {
                 <Text text={sql} isBlock />
               </div>
               <small>
-                <Text text={caller} /> · {operation} · {node} · {timeText(timeMs)}
+                <Text text={caller} /> · <Text text={operation} /> · {node} · {timeText(timeMs)}
                 {count > 1 && ` · ${count.toLocaleString()} times`}
               </small>
             </div>
