@@ -71,9 +71,11 @@ async function actAsGuest() {
 
 async function inspect(name) {
   const { SCREENSHOTS } = process.env
-  if (SCREENSHOTS) await page.screenshot({ path: `${SCREENSHOTS}/${screen.width}-${screen.colorScheme}-${name}.png` })
+  if (SCREENSHOTS)
+    await page.screenshot({ path: `${SCREENSHOTS}/${screen.width}-${screen.colorScheme}-${name}.png` })
   await page.evaluate(AXE)
-  const violations = 'axe.run().then(({ violations }) => violations.map(({ id, nodes }) => id + nodes[0].html))'
+  const violations =
+    'axe.run().then(({ violations }) => violations.map(({ id, nodes }) => id + nodes[0].html))'
   expect(await page.evaluate(violations)).toEqual([])
   expect(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(screen.width)
   expect([await page.locator('img[src=x]').count(), errors]).toEqual([0, []])
@@ -123,7 +125,9 @@ for (const one of SCREENS)
       await field('SQL').press('Tab')
       await expect.poll(async () => (await tokens('.sql-keyword')).at(-1)).toBe('SELECT')
       const places = () =>
-        page.locator('.code-area > *').evaluateAll((all) => all.map((one) => [one.scrollTop, one.scrollHeight, one.clientWidth].join()))
+        page
+          .locator('.code-area > *')
+          .evaluateAll((all) => all.map((one) => [one.scrollTop, one.scrollHeight, one.clientWidth].join()))
       await expect.poll(async () => [...new Set(await places())]).toHaveLength(1)
     })
 
@@ -155,24 +159,39 @@ for (const one of SCREENS)
     })
   })
 
-test.for(['missing', 'altered'])('console editors - stay plain if the highlighter is %s', { tags: 'ci' }, async (how) => {
-  await page.route('**/highlighter.js', (route) =>
-    how === 'missing' ? route.abort() : route.fulfill({ contentType: 'text/javascript', body: 'window.ran = true' }),
-  )
-  onTestFinished(() => page.unrouteAll())
-  await Promise.all([page.waitForRequest('**/highlighter.js'), open('sql')])
-  await field('SQL').fill('SELECT body FROM notes')
-  await press('Run')
-  await shows('tulip')
-  expect([await tokens('[data-text]'), await page.evaluate('window.ran'), errors]).toEqual([[], undefined, []])
-  expect((await fetch(url)).headers.get('content-security-policy')).toMatch(/script-src(?: 'sha256-\S+'){2};/)
-})
+test.for(['missing', 'altered'])(
+  'console editors - stay plain if the highlighter is %s',
+  { tags: 'ci' },
+  async (how) => {
+    await page.route('**/highlighter.js', (route) =>
+      how === 'missing'
+        ? route.abort()
+        : route.fulfill({ contentType: 'text/javascript', body: 'window.ran = true' }),
+    )
+    onTestFinished(() => page.unrouteAll())
+    await Promise.all([page.waitForRequest('**/highlighter.js'), open('sql')])
+    await field('SQL').fill('SELECT body FROM notes')
+    await press('Run')
+    await shows('tulip')
+    expect([await tokens('[data-text]'), await page.evaluate('window.ran'), errors]).toEqual([
+      [],
+      undefined,
+      [],
+    ])
+    expect((await fetch(url)).headers.get('content-security-policy')).toMatch(
+      /script-src(?: 'sha256-\S+'){2};/,
+    )
+  },
+)
 
 test("console editors - keep a key's line ends", { tags: 'ci' }, async () => {
   const key = btoa('letter')
   await call('key-put', { key, value: btoa('a\r\nb') })
   await open('keys')
-  await page.getByRole('button', { name: /letter/ }).first().click()
+  await page
+    .getByRole('button', { name: /letter/ })
+    .first()
+    .click()
   await field('Value').fill('a\nbc')
   await press('Save')
   await shows('Saved')

@@ -29,7 +29,10 @@ beforeAll(async () => {
   }
 })
 
-const listed = async (namespace = 'shop') => (await node.activity.inspection.requests({ ...shop, namespace })).requests.filter(({ kind }) => kind !== 'slow')
+const listed = async (namespace = 'shop') =>
+  (await node.activity.inspection.requests({ ...shop, namespace })).requests.filter(
+    ({ kind }) => kind !== 'slow',
+  )
 const send = (path, credential?, body?) =>
   fetch(node.gatewayUrl + path, {
     headers: credential ? { authorization: `Bearer ${credential}` } : {},
@@ -70,7 +73,11 @@ test("failed requests - list sign-ins in the credential's namespace, without the
   const token = parts.map((part) => Buffer.from(JSON.stringify(part)).toString('base64url')).join('.')
   for (const credential of [text, token, 'tulip', undefined]) await send('/v1/db/changes', credential)
   await send('/v1/auth/refresh', undefined, { refresh_token: 'tulip', namespace: 'shop' })
-  const reasons = async (namespace) => (await listed(namespace)).flatMap(({ kind, reason }) => (kind === 'sign-in' ? reason : [])).sort().join()
+  const reasons = async (namespace) =>
+    (await listed(namespace))
+      .flatMap(({ kind, reason }) => (kind === 'sign-in' ? reason : []))
+      .sort()
+      .join()
   expect(await reasons('shop')).toMatch(/refresh token.*revoked.*another app/)
   expect(await reasons('default')).toBe('missing API key,there is no such API key')
   for (const secret of [text, token, 'tulip']) expect(JSON.stringify(await listed())).not.toContain(secret)
@@ -90,12 +97,16 @@ test.each(['SELECT *', 'DELETE'])("acting - only an administrator's dry run expl
   const sql = `EXPLAIN QUERY PLAN ${verb} FROM notes`
   const explain = async (right, sql) => {
     const { text } = await node.identity.issue({ rights: [right] }, shop)
-    return await (await send('/console/api/dry-run', text, { user: { caller: 'ann' }, statements: [{ sql }] })).text()
+    return await (
+      await send('/console/api/dry-run', text, { user: { caller: 'ann' }, statements: [{ sql }] })
+    ).text()
   }
   expect(await explain('admin', sql)).toContain('INDEX by_owner')
   expect(await explain('admin', 'EXPLAIN PRAGMA foreign_keys = 0')).toContain('PRAGMA is not allowed')
   expect(await explain('read', sql)).toContain('NOT_AUTHORIZED')
-  await expect(node.database.request([sql], { ...shop, caller: { id: 'ann' } })).rejects.toThrow('EXPLAIN is not allowed')
+  await expect(node.database.request([sql], { ...shop, caller: { id: 'ann' } })).rejects.toThrow(
+    'EXPLAIN is not allowed',
+  )
 })
 
 test.each([

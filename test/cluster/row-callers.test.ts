@@ -104,6 +104,7 @@ const BODY = {
 /** The same for the console's calls. */
 const CALL_BODY = {
   ...{
+    sql: SQL,
     statements: [{ sql: SQL }],
     prefix: '',
     limit: 1,

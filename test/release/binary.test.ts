@@ -3,6 +3,7 @@
  * first.
  */
 import { spawnSync } from 'node:child_process'
+import { hash } from 'node:crypto'
 import { copyFileSync, readdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -99,6 +100,18 @@ async function nodesOfManual(): Promise<{ nodes: Program[]; peers: string[] }> {
   })
   return { nodes, peers: [0, 1, 2].map((i) => `127.0.0.1:${free[3 * i + 2]}`) }
 }
+
+test("binary - serves the console's highlighter, with the hash that the page pins", async () => {
+  const [node] = (await nodesOfManual()).nodes as [Program]
+  await node.start()
+  const script = await (await fetch(`${node.url}/console/highlighter.js`)).text()
+  const pinned = `sha256-${hash('sha256', script, 'base64')}`
+  const page = await fetch(`${node.url}/console/`)
+  expect(page.headers.get('content-security-policy')).toContain(pinned)
+  expect((await page.text()).includes(pinned)).toBe(true)
+  await node.stop()
+  rmSync(join(directory, 'data'), { recursive: true })
+})
 
 test('binary - three nodes, a failure, restarts, a gateway, and a new cluster from a backup', {
   timeout: 600_000,

@@ -87,8 +87,6 @@ export const PUBSUB_METHODS: ClientMethods = {
   'pubsub/subscribe': async ({ services }, bytes, call) => {
     const wire = decodeFrame('subscription', () => ClientSubscribe.decode(bytes))
     const { topic, presence, from } = wire
-    const resource = { kind: 'topic', namespace: call.namespace, topic } as const
-    if (!call.may('rows', resource)) call.check('subscribe', resource)
     const id = nameOf(wire.subscription, call)
     const subscriptions = subscriptionsOf(services)
     const member =

@@ -81,7 +81,10 @@ export function redactUnknownNames(sql: string, names: ReadonlySet<string>): str
 /** Returns the failure's message without any user values. `sql` is the statement, already redacted. */
 export function redactReason(failure: SqlFailure & { readonly code?: string }, sql: string): string {
   const { code = 'SQL_FAILED' } = failure
-  const message = code === 'FEED_QUERY_FAILED' ? failure.message.replace(/^cannot subscribe to the query: /, '') : failure.message
+  const message =
+    code === 'FEED_QUERY_FAILED'
+      ? failure.message.replace(/^cannot subscribe to the query: /, '')
+      : failure.message
   const { reason, extendedCode = 0 } = detailsOf(failure)
   // Trust `reason` only if the failure has structured `details`. Otherwise it was inferred from the message, and a
   // trigger can raise a message that looks safe but contains user data.
