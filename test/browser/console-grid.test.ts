@@ -30,6 +30,10 @@ const cell = (row: number, column: number) => page.locator(`tbody tr:nth-child($
 async function keys(names: string) {
   for (const name of names.split(' ')) await page.keyboard.press(name)
 }
+async function screenshot(name: string) {
+  const { SCREENSHOTS } = process.env
+  if (SCREENSHOTS) await page.screenshot({ path: `${SCREENSHOTS}/grid-${name}.png` })
+}
 async function open(table: string) {
   await page.goto('about:blank')
   await page.goto(`${url}#/tables/${table}`)
@@ -98,8 +102,7 @@ describe('console grid', { tags: 'ci', timeout: 90_000 }, () => {
         await keys('Space Shift+ArrowUp Enter')
         await shows('2 of 24 rows')
 
-        const { SCREENSHOTS } = process.env
-        if (SCREENSHOTS) await page.screenshot({ path: `${SCREENSHOTS}/${width}-${colorScheme}-grid.png` })
+        await screenshot(`${width}-${colorScheme}`)
         await page.evaluate(AXE)
         const violations =
           'axe.run().then(({ violations }) => violations.map(({ id, nodes }) => id + nodes[0].html))'
@@ -117,6 +120,7 @@ describe('console grid', { tags: 'ci', timeout: 90_000 }, () => {
         await cell(2, 1).press('Delete')
         await button('Confirm delete').press('Enter')
         await shows('22 rows')
+        await expect.poll(() => page.locator('td:focus').allInnerTexts(), POLL).toEqual(['4'])
         await holds('SELECT id FROM orders LIMIT 2', [[1], [4]])
         expect([await page.locator('img').count(), errors]).toEqual([0, []])
       })
@@ -154,6 +158,7 @@ describe('console grid', { tags: 'ci', timeout: 90_000 }, () => {
     await shows('items is not a number')
     await keys('ArrowUp - 5 Enter')
     await shows('CHECK constraint failed')
+    await screenshot('rejected')
     expect(await cell(1, 3).innerText()).toBe('1')
     await keys('ArrowUp Enter Home Delete Enter')
     await holds('SELECT items FROM orders LIMIT 1', [[5]])

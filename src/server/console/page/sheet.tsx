@@ -44,10 +44,11 @@ export function Sheet(init: SheetInit): JSX.Element {
   const body = useRef<HTMLTableSectionElement>(null)
   /** The row where a range selected with Shift begins. */
   const anchor = useRef(0)
-  const [current, setCurrent] = useState(0)
+  const [current, setCurrent] = useState(-1)
   const [editing, setEditing] = useState<Edit & { readonly replaces: boolean }>()
   const hasKey = table.key.length > 0
   const ids = rows.map(({ id }) => id)
+  const firstId = useRef(ids[0])
   const rangeTo = (y: number): string[] =>
     ids.slice(Math.min(y, anchor.current), Math.max(y, anchor.current) + 1)
   const unsavedAt = (row: SheetRow, column: Column) => edits?.unsaved.find((edit) => isAt(edit, row, column))
@@ -58,6 +59,13 @@ export function Sheet(init: SheetInit): JSX.Element {
     cell?.focus({ preventScroll: true })
     cell?.scrollIntoView({ block: 'nearest', inline: 'nearest' })
   }
+  // Another page begins at its top, and the keyboard stays in the grid when the current row is deleted.
+  useLayoutEffect(() => {
+    const isSamePage = firstId.current === ids[0]
+    firstId.current = ids[0]
+    if (!isSamePage) body.current?.closest('section')?.scrollTo({ top: 0 })
+    if (current >= 0 && document.activeElement === document.body) focus(isSamePage ? current : 0, 0)
+  }, [ids.join()])
   function toggle({ id }: SheetRow, y: number, isRange: boolean): void {
     const changed = isRange && selected.length > 0 ? rangeTo(y) : [id]
     select(ids.filter((one) => (changed.includes(one) ? !selected.includes(id) : selected.includes(one))))
@@ -69,6 +77,7 @@ export function Sheet(init: SheetInit): JSX.Element {
     const about = `${column.name} ${column.type}`
     const unsaved = unsavedAt(row, column)
     const isSaving = unsaved !== undefined && unsaved.outcome === undefined
+    const isEditing = editing !== undefined && isAt(editing, row, column)
     const parent = referencedBy(table, row.cells, x)
     function edit(replaces: boolean): void {
       if (!hasKey || isSaving) return
@@ -120,7 +129,7 @@ export function Sheet(init: SheetInit): JSX.Element {
         aria-busy={isSaving}
         aria-invalid={unsaved?.outcome?.kind === 'error'}
         onKeyDown={onKeyDown}
-        onDblClick={() => editing || edit(false)}
+        onDblClick={() => isEditing || edit(false)}
       >
         {isSaving ? <Text text={unsaved.text} /> : <ReadableValue cell={cell} column={about} />}
         {parent && (
@@ -135,7 +144,7 @@ export function Sheet(init: SheetInit): JSX.Element {
             →
           </button>
         )}
-        {editing && isAt(editing, row, column) && (
+        {isEditing && (
           <CellEditor
             {...editing}
             end={(text, step) => {
@@ -183,7 +192,11 @@ export function Sheet(init: SheetInit): JSX.Element {
   const columns = table.columns.map(({ name }) => name)
   const types = table.columns.map(({ type }) => type)
   return (
-    <section class="scroll sheet" aria-label={`Rows of ${table.name}`}>
+    <section
+      class="scroll sheet"
+      style={{ '--columns': columns.length }}
+      aria-label={`Rows of ${table.name}`}
+    >
       {/* biome-ignore lint/a11y/noNoninteractiveElementToInteractiveRole: ARIA's data grid is a table */}
       <table role="grid" aria-multiselectable={hasKey} aria-readonly={!edits}>
         <thead>

@@ -149,7 +149,6 @@ export function TableRows({ table, initialFilter, open }: TableRowsInit): JSX.El
       {page && !failure && (
         <>
           <Sheet
-            key={JSON.stringify([page.place, page.filter])}
             table={table}
             rows={page.rows}
             edits={canWrite ? edits : undefined}

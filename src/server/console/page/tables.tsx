@@ -29,7 +29,11 @@ export function Tables(): JSX.Element {
   const { own = [], internal = [] } = Object.groupBy(tables ?? [], (one) =>
     isInternal(one) ? 'internal' : 'own',
   )
-  const table = tables?.find(({ name }) => name === selection.table) ?? own[0] ?? internal[0]
+  const table =
+    tables?.find(({ name }) => name === selection.table) ??
+    own.find(({ columns }) => columns.length > 0) ??
+    own[0] ??
+    internal[0]
   const show = useCallback(() => {
     setSelection(currentSelection())
     setVisit((count) => count + 1)
