@@ -172,12 +172,16 @@ describe('console grid', { tags: 'ci', timeout: 90_000 }, () => {
     await cell(2, 3).click()
     await keys('9 Enter')
     await shows('Nothing was changed')
-    await button('Discard').click()
     await button('Export selected as CSV').click()
     await shows('Nothing was exported: a row has changed')
     await button('Delete selected').click()
     await button('Confirm delete').click()
-    await shows('Nothing was changed')
+    await page.getByRole('dialog').getByText('Nothing was changed').waitFor()
+    await keys('Escape')
+    await button('Refresh').click()
+    await shows('Stranger')
+    await cell(2, 3).dblclick()
+    expect(await page.locator('td textarea').inputValue()).toBe('1')
     await holds('SELECT sum(items) FROM orders', [[250]])
   })
 
@@ -213,6 +217,22 @@ describe('console grid', { tags: 'ci', timeout: 90_000 }, () => {
     await button('Cancel').click()
     await shows('Nothing was exported: the export was cancelled')
     expect(downloads).toBe(0)
+  })
+
+  test('exports nothing to a restricted key, and runs no write', async () => {
+    const post = (name, body, headers = {}) =>
+      fetch(`${url}api/${name}`, { method: 'POST', headers, body: JSON.stringify(body) })
+    const { text } = await (await post('key-issue', { name: 'app', rights: ['rows'] })).json()
+    for (const user of [undefined, { caller: 'app:anna' }]) {
+      const response = await post(
+        'export',
+        { sql: 'SELECT * FROM orders', user },
+        { authorization: `Bearer ${text}` },
+      )
+      expect(response.status).toBe(403)
+      expect(await (await post('export', { sql: 'DELETE FROM orders', user })).json()).toHaveProperty('error')
+    }
+    await holds('SELECT count(*) FROM orders', [[250]])
   })
 
   test('shows the error and definition of a broken view', async () => {

@@ -81,9 +81,11 @@ export function Sheet(init: SheetInit): JSX.Element {
     const parent = referencedBy(table, row.cells, x)
     function edit(replaces: boolean): void {
       if (!hasKey || isSaving) return
+      // Not after a reload, which makes new keys: another row may have this id by then.
+      const rejected = unsaved?.row.key === row.key ? unsaved.text : undefined
       const needsField = isCut(cell) || classOfText('', column, cell) === 'bytes' || timestampOf(cell, about)
       if (!edits || column.isGenerated || needsField) openRow(row, column.name)
-      else setEditing({ row, column, replaces, text: unsaved?.text ?? textOfCell(cell) })
+      else setEditing({ row, column, replaces, text: rejected ?? textOfCell(cell) })
     }
     function move([down, right]: Step, extendsSelection: boolean): void {
       focus(y + down, x + right)
@@ -190,7 +192,7 @@ export function Sheet(init: SheetInit): JSX.Element {
   }
   const isAll = rows.length > 0 && selected.length === rows.length
   const columns = table.columns.map(({ name }) => name)
-  const types = table.columns.map(({ type }) => type)
+  const types = table.columns.map(({ type, keyPlace }) => (keyPlace ? `${type} key` : type))
   return (
     <section
       class="scroll sheet"

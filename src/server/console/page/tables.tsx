@@ -75,7 +75,7 @@ export function Tables(): JSX.Element {
         )}
       </div>
       <div class="pane">
-        <header class="title">
+        <header class="tools">
           {table && (
             <button
               type="button"
