@@ -16,8 +16,8 @@ declare global {
 
 const SQLITE_KEYWORDS =
   `abort after analyze autoincrement before cascade conflict do explain generated glob if ignore
-  index instead nothing plan pragma query reindex rename replace restrict returning stored strict transaction vacuum
-  virtual`.split(/\s+/)
+  index instead limit nothing plan pragma query reindex rename replace restrict returning stored strict transaction
+  vacuum virtual`.split(/\s+/)
 
 // The library knows standard SQL. Add SQLite's words and quoted names, and the functions of rules.
 hljs.registerLanguage('sql', (api) => {

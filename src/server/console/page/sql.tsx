@@ -45,7 +45,7 @@ export function Sql(): JSX.Element {
   }>()
   const [problem, setProblem] = useState<string>()
   const [running, setRunning] = useState<AbortController>()
-  const [risks, setRisks] = useState<readonly Risk[]>([])
+  const [question, setQuestion] = useState<{ readonly source: string; readonly risks: readonly Risk[] }>()
   useEffect(() => setAnswer(undefined), [user])
 
   /** The handle of the open transaction. It is kept after a failure, so that later statements do not autocommit. */
@@ -72,8 +72,8 @@ export function Sql(): JSX.Element {
     if (user) riskyWrites.tried(statements)
     else if (isConfirmed) riskyWrites.confirmed(statements)
     else if (prefix === '') {
-      const found = riskyWrites.find(statements)
-      if (found.length > 0) return setRisks(found)
+      const risks = riskyWrites.find(statements)
+      if (risks.length > 0) return setQuestion({ source, risks })
     }
     const ended = new AbortController()
     setRunning(ended)
@@ -183,8 +183,12 @@ export function Sql(): JSX.Element {
           ))}
         </div>
       )}
-      {risks.length > 0 && (
-        <Confirmation risks={risks} close={() => setRisks([])} run={() => void run({ isConfirmed: true })} />
+      {question && (
+        <Confirmation
+          risks={question.risks}
+          close={() => setQuestion(undefined)}
+          run={() => void run({ source: question.source, isConfirmed: true })}
+        />
       )}
       <Problem text={problem} />
       {running !== undefined && <p role="status">Running…</p>}
