@@ -136,6 +136,14 @@ describe('console rows', { tags: ['ci'] }, () => {
     await shows('no longer exists')
   })
 
+  test('a row with a reused id opens with a warning', async () => {
+    await create('(id INTEGER PRIMARY KEY, a)', "(1, 'ann')")
+    await open()
+    await sql("REPLACE INTO t VALUES (1, 'eve')")
+    await button('Edit row 1').click()
+    await shows('changed or replaced')
+  })
+
   test('deletes all selected rows or none, despite cascades and triggers', async () => {
     await create(
       '(id INTEGER PRIMARY KEY, up REFERENCES t ON DELETE CASCADE)',

@@ -252,8 +252,8 @@ function DateControl(init: ControlInit & { readonly format: DateFormat }): JSX.E
           if (input && input !== document.activeElement && !problem) input.value = format.toInput(cell)
         }}
         onInput={({ currentTarget }) => read(currentTarget)}
-        // Clearing the last part of an incomplete date fires no input event.
-        onKeyUp={({ currentTarget }) => problem && read(currentTarget)}
+        // Editing an incomplete date fires no input event.
+        onKeyUp={({ currentTarget }) => (problem || !currentTarget.validity.valid) && read(currentTarget)}
       />
       <small>
         {format.zone} {init.placeholder}

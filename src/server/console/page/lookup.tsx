@@ -1,5 +1,5 @@
 /** Searches the table that a foreign key references. Choosing a row fills all columns of the key. */
-import type { JSX } from 'preact'
+import type { JSX, TargetedKeyboardEvent } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { quoteIdentifier } from '../../../sql/portable/index.ts'
 import type { Cell, Result } from '../contract.ts'
@@ -62,7 +62,7 @@ export function Lookup({ column, parent, references, choose }: LookupInit): JSX.
     setSearch(undefined)
     toggle.current?.focus()
   }
-  const onKeyDown = (event: JSX.TargetedKeyboardEvent<HTMLElement>): void => {
+  const onKeyDown = (event: TargetedKeyboardEvent<HTMLElement>): void => {
     const { key, currentTarget: current } = event
     const isDown = key === 'ArrowDown' || (key === 'Enter' && current.tagName === 'INPUT')
     if (!isDown && key !== 'ArrowUp' && key !== 'Escape') return

@@ -12,6 +12,7 @@ import { type Change, deleteOf, insertOf, rowOf, type ShownRow, sampleOf, update
 import { textOf, useAction, useShared } from './state.tsx'
 import { fillIn } from './statements.ts'
 import { literal, type Statement, type Table } from './table-sql.ts'
+import { isCut } from './values.tsx'
 
 /** Longer values fit no command line, and quoting them would slow down typing. */
 const COPIED_CHARS_MAX = 100_000
@@ -98,12 +99,18 @@ export function RowDialog({ table, row: opened, focus, canWrite, close }: RowDia
     else if (row && made.length > 0) await finish(save(row, made), 'Saved')
     else close(false)
   }
+  const isNewer =
+    row &&
+    opened?.cells.some((cell, i) => !isCut(cell) && JSON.stringify(cell) !== JSON.stringify(row.cells[i]))
   // After a failure, the grid's rows may be out of date.
-  const leave = (): void => close(outcome?.kind === 'error')
+  const leave = (): void => close(isNewer || outcome?.kind === 'error')
   const { sql, args } = pending()
   return (
     <Dialog title={opened ? `Row of ${table.name}` : `New row in ${table.name}`} close={leave}>
       <Form class="row-form" submit={() => act(submit)}>
+        {isNewer && (
+          <p class="notice warning">This row was changed or replaced after the table was loaded.</p>
+        )}
         <div class="row-fields" ref={fields}>
           {sample &&
             table.columns.map((column, i) => (
