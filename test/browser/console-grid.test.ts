@@ -103,6 +103,8 @@ describe('console grid', { tags: 'ci', timeout: 90_000 }, () => {
         await shows('2 of 24 rows')
 
         await screenshot(`${width}-${colorScheme}`)
+        const hidden = await page.locator('.sheet').evaluate((all) => all.scrollWidth - all.clientWidth)
+        expect(hidden === 0, 'all ten columns fit').toBe(width === 1280)
         await page.evaluate(AXE)
         const violations =
           'axe.run().then(({ violations }) => violations.map(({ id, nodes }) => id + nodes[0].html))'
