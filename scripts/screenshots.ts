@@ -15,5 +15,7 @@ for (const name of ['Log in', 'Act as anna', 'tasks', 'Sort by created'])
   await page.getByRole('button', { name }).click()
 await page.locator('[aria-sort]').waitFor()
 await page.getByRole('gridcell', { name: 'Order stickers' }).dblclick()
+// On a busy machine, nodes that have just started are reported as slow.
+await page.getByText('All 3 nodes are up', { exact: true }).waitFor({ timeout: 90_000 })
 await page.screenshot({ path: IMAGE, caret: 'initial' })
 console.log(`wrote ${IMAGE}`)
