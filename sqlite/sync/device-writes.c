@@ -300,11 +300,15 @@ static void devTellParents(sqlite3 *db, int op, Table *pTab){
 }
 
 #ifdef DEBROS_DETERMINISM
-/* quote() ends a text at its first NUL, and JavaScript would replace invalid UTF-8. */
-static void devQuote(sqlite3 *db, StrAccum *pOut, sqlite3_value *pValue, int isExact){
-  if( isExact && ENC(db)==SQLITE_UTF8 && sqlite3_value_type(pValue)==SQLITE_TEXT ){
+/*
+** quote() ends a text at its first NUL, and JavaScript would replace invalid UTF-8. So an exact text is written as a blob,
+** which the WHERE clause converts: SQLite takes quadratic time to compile a conversion in each row of VALUES.
+*/
+static void devQuote(sqlite3 *db, StrAccum *pOut, sqlite3_value *pValue, int isExact, int *pIsHex){
+  *pIsHex = isExact && ENC(db)==SQLITE_UTF8 && sqlite3_value_type(pValue)==SQLITE_TEXT;
+  if( *pIsHex ){
     const u8 *bytes = sqlite3_value_text(pValue);
-    sqlite3_str_appendall(pOut, "''||x'");
+    sqlite3_str_appendall(pOut, "x'");
     for(int i=0; bytes && i<pValue->n; i++) sqlite3_str_appendf(pOut, "%02x", bytes[i]);
     sqlite3_str_appendall(pOut, "'");
   }else{
@@ -312,7 +316,7 @@ static void devQuote(sqlite3 *db, StrAccum *pOut, sqlite3_value *pValue, int isE
   }
 }
 #else
-#define devQuote(db, pOut, pValue, isExact) sqlite3QuoteValue(pOut, pValue, 0)
+#define devQuote(db, pOut, pValue, isExact, pIsHex) sqlite3QuoteValue(pOut, pValue, 0)
 #endif
 
 /*
@@ -329,12 +333,14 @@ static void devTell(sqlite3 *db, int event, Table *pTab, u64 key, u64 row){
   for(i=0; i<nKey; i++){
     sqlite3_value *pValue;
     StrAccum literal;
+    SINCE_7( int isHex = 0; )
     sqlite3StrAccumInit(&literal, 0, 0, 0, SQLITE_MAX_LENGTH);
-    if( xRead(db, aiKey[i], &pValue)==SQLITE_OK ) devQuote(db, &literal, pValue, event==ROW_REMOVED_KEY);
+    if( xRead(db, aiKey[i], &pValue)==SQLITE_OK ) devQuote(db, &literal, pValue, event==ROW_REMOVED_KEY, &isHex);
     zKey = sqlite3_mprintf("%z%s%z", zKey, i ? "," : "", sqlite3StrAccumFinish(&literal));
     zFrom = sqlite3_mprintf("%z%s \"%w\" IS debros_key.column%d COLLATE \"%w\"", zFrom, i ? " AND" : "",
                             pTab->aCol[aiKey[i]].zCnName, i+1 SINCE_7( +(event==ROW_REMOVED_KEY) ),
                             pPk ? pPk->azColl[i] : "BINARY");
+    SINCE_7( if( isHex ) zFrom = sqlite3_mprintf("%z||''", zFrom); )
   }
   dev.wantsTexts &= dev.xTell(event, devFold(key), devFold(row), zFrom ? zKey : 0, zFrom);
   sqlite3_free(zKey);

@@ -47,6 +47,7 @@ import { DurableTopics, PubSub, TopicAccess, Topics, TransactionMessages } from 
 import {
   Activity,
   Batches,
+  beginColumnHistory,
   clusterUsage,
   DeploymentStore,
   EmbeddedDatabase,
@@ -256,7 +257,6 @@ function createData(
     return sql.queryAt(namespace, statements, { ...options, ...limits, runMs })
   }
   const rowFeeds = new RowFeeds({ feeds, sql, tables: tableHistories }, queryAt)
-  const copies = new ReplicaFeeds({ feeds, sql, tables: tableHistories })
   const keyFeeds = new KeyFeeds({ ...core, feeds })
   const durable = new DurableTopics({ ...core, log: feeds.log, shedders: openShedders(counters, 'topics') })
   const access = new TopicAccess({ ...core, queryAt, catchUp: (options) => durable.catchUp(options) })
@@ -272,6 +272,12 @@ function createData(
       ignoredClaims: init.syncIgnoredClaims,
     },
   )
+  const copies = new ReplicaFeeds({
+    feeds,
+    sql,
+    tables: tableHistories,
+    prepare: (options) => beginColumnHistory({ ...core, database }, options),
+  })
   const batches = new Batches({ ...core, database, timeLimits }, selfId)
   const lookups = new Lookups(core, servedBy)
   const queuedWrites = new QueuedWrites({ database, disk: core.disk, counters, logger }, init.writeQueue)

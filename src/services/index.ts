@@ -24,6 +24,7 @@ export { QueuedWrites } from './queue/queued-writes.ts'
 export { Activity } from './sql/activity.ts'
 export { BACKUP_IDLE_MS, LentChunks } from './sql/backups.ts'
 export { SqlService } from './sql/database-service.ts'
+export { beginColumnHistory } from './sql/first-replica.ts'
 export { Lookups } from './sql/lookups.ts'
 export {
   checkKnown,

@@ -47,7 +47,7 @@ const BUILDS = {
     areDrawsAlike: true,
   },
   'rules-7': {
-    sha256: '66a5a226dd786ba9c7310855493cb96f8f5662c900030ee03aa292d1b4a72106',
+    sha256: '4f64cfc5d1bd3e4a1c8319e40b63399e6569718a94fe4c4c062d4a1541f93a56',
     areDrawsAlike: true,
   },
 } as const satisfies Readonly<Record<string, BuildFacts>>

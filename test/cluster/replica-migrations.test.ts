@@ -47,10 +47,8 @@ test.for(['snapshot', 'backup', 'dump'])(
       await using node = await start('first')
       stopped = node.multiaddrs
       await migrate(node, 2)
-      await onDevice(node.multiaddrs, async (replica) => {
-        await replica.write("INSERT INTO tasks (id) VALUES ('a')")
-        await replica.synced()
-      })
+      await node.database.query("INSERT INTO tasks (id) VALUES ('a')")
+      await onDevice(node.multiaddrs, (replica) => replica.synced()) // no device has written yet
       await migrate(node, 5)
       expect((await fetch(`${node.apiUrl}/snapshot`, { method: 'POST' })).ok).toBe(true)
       body = await (await fetch(`${node.apiUrl}/db/backup${way === 'dump' ? '?fmt=sql' : ''}`)).arrayBuffer()
@@ -69,6 +67,8 @@ test.for(['snapshot', 'backup', 'dump'])(
       expect(await replica.refused()).toMatchObject([
         { outcome: { message: expect.stringContaining('column price of tasks') } },
       ])
+      const [{ id }] = await replica.refused()
+      await expect(replica.retry(id)).rejects.toMatchObject({ code: 'WRITE_NOT_RETRYABLE' })
       expect((await replica.query('SELECT id, note, price FROM tasks ORDER BY id')).values).toEqual([
         ['a', null, null],
         ['b', 'green', null],

@@ -14,20 +14,26 @@ const { syncedTablesMax, partsMax } = REPLICA_LIMITS
 /** The format of a sync client's id: 128 random bits in hex. */
 const DEVICE = /^[0-9a-f]{32}$/
 
-export class ReplicaFeeds implements ReplicaService {
-  readonly #components: RowFeedsComponents
+interface ReplicaFeedsComponents extends RowFeedsComponents {
+  /** Readies the database for offline writes, before the caller gets any rows. Returns whether that took a write. */
+  readonly prepare?: (options: CallOptions) => Promise<boolean>
+}
 
-  constructor(components: RowFeedsComponents) {
+export class ReplicaFeeds implements ReplicaService {
+  readonly #components: ReplicaFeedsComponents
+
+  constructor(components: ReplicaFeedsComponents) {
     this.#components = components
   }
 
   async follow(request: ReplicaRequest, options: CallOptions = {}): Promise<Events<ReplicaMessage>> {
-    const { feeds, sql, tables } = this.#components
+    const { feeds, sql, tables, prepare } = this.#components
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
     checkRequest(request)
     const access = feeds.rowAccess(namespace, options)
     // Catch up first, so that the schema is at least as new as the request.
     await feeds.catchUp(options)
+    if (await prepare?.(options)) await feeds.catchUp(options)
     const visible = tables.visibleTo(access, options)
     if (request.tables.some(({ where = [] }) => where.length > 0)) await visible.schema.refresh()
     const feed = new ReplicaFeed({ ...visible, sql, request, owner: deviceOwner(principalIn(options)) })

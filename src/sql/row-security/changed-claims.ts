@@ -12,6 +12,13 @@ export function claimEntries({ claims = {} }: RowCaller): readonly ClaimEntry[] 
   return Object.entries(claims).map(([name, value]) => [name, JSON.stringify(value)])
 }
 
+/**
+ * Which mentions of a claim count.
+ * - `value` leaves out the rules of tables that are only written to: those decide which rows change, but not how;
+ * - `order` also leaves out `json_each(claim(…))` in other rules, which tests for membership.
+ */
+export type ClaimUse = 'any' | 'value' | 'order'
+
 /** A table, view, trigger or rule. */
 interface Definition {
   readonly type: string | undefined
@@ -22,13 +29,12 @@ interface Definition {
 
 /**
  * The claims named in the statements, or in any view, rule, trigger or table that they can reach. The set contains
- * undefined if a claim's name is computed, and so could be any claim. `skipsTargets` leaves out the rules of tables that
- * are only written to: those decide which rows change, but not how.
+ * undefined if a claim's name is computed, and so could be any claim.
  */
 export function claimsReached(
   texts: readonly string[],
   all: readonly Definition[],
-  { skipsTargets = false } = {},
+  use: ClaimUse = 'any',
 ): ReadonlySet<string | undefined> {
   const byTable = Map.groupBy(all, ({ table }) => table)
   const children = all.filter(({ type, names }) => type === 'table' && names.has('references'))
@@ -46,14 +52,15 @@ export function claimsReached(
   // triggers.
   for (const table of tables) visit(table, ['view'])
   const isView = (table: string) => byTable.get(table)?.some(({ type }) => type === 'view')
-  const read = skipsTargets ? new Set([...reached].flatMap(tablesReadBy)) : tables
+  const read = use !== 'any' ? new Set([...reached].flatMap(tablesReadBy)) : tables
   for (const table of [...tables]) if (read.has(table) || isView(table)) visit(table, ['rule'])
   for (const table of tables) {
     visit(table, ['view', 'trigger', 'table'])
     for (const child of byTable.has(table) ? children : [])
       if (child.names.has(table)) tables.add(child.table)
   }
-  return claimsNamedIn([...reached])
+  const rules = use === 'order' ? all.filter(({ type }) => type === 'rule') : []
+  return claimsNamedIn([...reached], new Set(rules.map(({ sql }) => sql)))
 }
 
 /** The names that may be tables that the SQL reads: all from a statement's first FROM or `IN table` on, except its target. */
@@ -70,12 +77,16 @@ function tablesReadBy(sql: string): readonly string[] {
   })
 }
 
-function claimsNamedIn(texts: readonly string[]): ReadonlySet<string | undefined> {
+function claimsNamedIn(
+  texts: readonly string[],
+  unordered: ReadonlySet<string>,
+): ReadonlySet<string | undefined> {
   const names = new Set<string | undefined>()
   for (const sql of texts.filter((text) => /claim/i.test(text))) {
     const words = wordsOf(sql)
     for (const [i, { name }] of words.entries()) {
       if (name !== 'claim' || words[i + 1]?.symbol !== '(') continue
+      if (unordered.has(sql) && words[i - 2]?.name === 'json_each') continue
       const [argument, close] = words.slice(i + 2, i + 4)
       const isLiteral = argument?.kind === 'string' && close?.symbol === ')'
       names.add(isLiteral ? sql.slice(argument.start + 1, argument.end - 1).replaceAll("''", "'") : undefined)

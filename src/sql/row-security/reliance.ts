@@ -5,7 +5,7 @@
  * mention of such a function's name counts.
  */
 import { foldCase, namesIn, wordsOf } from '../portable/index.ts'
-import { claimsReached } from './changed-claims.ts'
+import { type ClaimUse, claimsReached } from './changed-claims.ts'
 
 const TIME = ['date', 'time', 'datetime', 'julianday', 'unixepoch', 'strftime', 'timediff']
 const CURRENT = ['current_date', 'current_time', 'current_timestamp']
@@ -15,7 +15,7 @@ export interface Reliance {
   readonly time: boolean
   readonly random: boolean
   /** The claims that these statements can depend on, see `claimsReached`. */
-  readonly claimsOf?: (texts: readonly string[], skipsTargets?: boolean) => ReadonlySet<string | undefined>
+  readonly claimsOf?: (texts: readonly string[], use: ClaimUse) => ReadonlySet<string | undefined>
   /**
    * The tables and views whose use can lead to random values being generated. Undefined means that any statement can
    * lead to that.
@@ -43,8 +43,7 @@ export function relianceOf(rules: Rules, schema: readonly (readonly string[])[])
   const reliance = {
     time: using([...TIME, ...CURRENT]).length > 0,
     random: random.length > 0,
-    claimsOf: (texts: readonly string[], skipsTargets = false) =>
-      claimsReached(texts, objects, { skipsTargets }),
+    claimsOf: (texts: readonly string[], use: ClaimUse) => claimsReached(texts, objects, use),
   }
   if (random.some(({ type }) => type === 'rule' || type === 'view')) return reliance
   const triggers = objects.filter(({ type }) => type === 'trigger')

@@ -309,7 +309,7 @@ export class StatementRunner {
     this.#segmentBegun = this.#connection.changeClock
     const { scope } = this.#init
     if (scope === undefined) return this.#runSegment(segment, parameters, isLast)
-    scope.write?.begin()
+    scope.write?.begin(at, i)
     return scope.within(() => this.#runSegment(segment, parameters, isLast))
   }
 

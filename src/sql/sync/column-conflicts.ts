@@ -18,6 +18,18 @@ export interface CurrentColumns {
   readonly recorded?: ColumnIds | undefined
 }
 
+/** Names that may be columns, by the table that they belong to. */
+type ColumnNames = ReadonlyMap<string | typeof ANY_TABLE, ReadonlySet<string>>
+const ANY_TABLE = undefined
+const CLAUSES = new Set('into set values select with from where order limit on ;'.split(' '))
+/** Keywords of writes that only name a column if they are quoted. */
+const RESERVED = new Set(
+  `all and as between case collate default delete distinct else escape except exists from group having in insert intersect
+  into is isnull join limit not nothing notnull null on or order select set then union update using values when where`.split(
+    /\s+/,
+  ),
+)
+
 /** Returns a conflict message if a migration may have changed the meaning of the statements. */
 export function columnConflict(
   { layouts = [], columnIds }: WrittenColumns,
@@ -25,7 +37,7 @@ export function columnConflict(
   describe: (table: string) => CurrentColumns,
 ): string | undefined {
   if (columnIds === undefined) return layoutConflict(layouts, statements, (table) => describe(table).columns)
-  let uses: readonly (ReturnType<typeof useIn> & { readonly columns: ReadonlySet<string> })[] | undefined
+  let uses: readonly (ReturnType<typeof useIn> & { readonly columns: ColumnNames })[] | undefined
   for (const [at, [table = '', ...columns]] of layouts.entries()) {
     const { changed, keepsPositions } = compare(columns.map(foldCase), columnIds[at] ?? [], describe(table))
     if (changed.size === 0 && keepsPositions) continue
@@ -34,7 +46,9 @@ export function columnConflict(
       .map((words) => ({ ...useIn(words), columns: columnNamesIn(words) }))
     const name = table.toLowerCase()
     for (const use of uses.filter(({ names }) => names.has(name))) {
-      const [column] = changed.intersection(use.columns)
+      const [column] = [ANY_TABLE, name].flatMap((owner) => [
+        ...changed.intersection(use.columns.get(owner) ?? new Set<string>()),
+      ])
       if (column === undefined && !use.expandsAll && (keepsPositions || !use.byPosition.has(name))) continue
       const what = column === undefined ? 'columns' : `column ${column}`
       return `a migration has changed the ${what} of ${table}. Check the values, and write again`
@@ -65,10 +79,11 @@ function compare(
   }
 }
 
-/** The words that may name a column: not functions, qualifiers, target tables or string values. */
-function columnNamesIn(words: readonly SqlWord[]): ReadonlySet<string> {
+/** The words that may name a column: not keywords, functions, qualifiers, target tables or string values. */
+function columnNamesIn(words: readonly SqlWord[]): ColumnNames {
   const token = (i: number): string => words[i]?.word || words[i]?.symbol || ''
-  const names = new Set<string>()
+  const names = new Map<string | typeof ANY_TABLE, Set<string>>()
+  const owners = assignedColumns(words)
   // SQLite accepts a string as a column's name after a dot, and in the lists of INSERT, SET and USING.
   let list = ''
   for (const [i, { kind, name }] of words.entries()) {
@@ -77,7 +92,31 @@ function columnNamesIn(words: readonly SqlWord[]): ReadonlySet<string> {
     else if (list === 'into' && previous === ')') list = ''
     const isListed = list !== '' && ['set', '(', ','].includes(previous)
     if (kind === 'string' && previous !== '.' && !isListed) continue
-    if (next !== '(' && next !== '.' && !['into', 'update', 'join'].includes(previous)) names.add(name)
+    if (next === '(' || next === '.' || ['into', 'update', 'join'].includes(previous)) continue
+    const owner = owners.get(i)
+    if (!RESERVED.has(token(i))) names.set(owner, (names.get(owner) ?? new Set<string>()).add(name))
   }
   return names
+}
+
+/** Maps the positions of the columns that INSERT lists, or that SET assigns, to their table. */
+function assignedColumns(words: readonly SqlWord[]): ReadonlyMap<number, string | undefined> {
+  const token = (i: number): string => words[i]?.word || words[i]?.symbol || ''
+  const owners = new Map<number, string | undefined>()
+  let table: string | undefined
+  let clause = ''
+  let depth = 0
+  for (const i of words.keys()) {
+    const word = token(i)
+    if (word === 'into' || (word === 'update' && token(i + 1) !== 'set')) {
+      const at = token(i + 1) === 'or' ? i + 3 : i + 1
+      table = words[token(at + 1) === '.' ? at + 2 : at]?.name
+    }
+    if (word === '(') depth++
+    else if (word === ')') depth--
+    else if (depth === 0 && CLAUSES.has(word)) clause = word
+    const isAssigned = clause === 'set' && depth === 0 && ['set', ','].includes(token(i - 1))
+    if (isAssigned || (clause === 'into' && depth === 1)) owners.set(i, table)
+  }
+  return owners
 }

@@ -17,6 +17,8 @@ import { DEVICES_TABLE } from './devices-table.ts'
 interface ColumnHistory extends ColumnIds {
   /** The columns when the table was last altered or dropped. */
   readonly columns: readonly string[]
+  /** The table's earlier names. Their records follow its changes while they are unused, because it may return to one. */
+  readonly formerly?: readonly string[]
 }
 
 /** Precedes the table's name in `device` and `owner`. Ids of sync clients are hexadecimal. */
@@ -27,6 +29,7 @@ const LAST_DAY = 2_932_896
 const UNUSED_MAX = 1_000
 /** `DROP TABLE IF EXISTS main.name` has the most words up to the table's name. */
 const HEAD_WORDS = 7
+const FORMER_NAMES_MAX = 8
 const SAVEPOINT = 'debros_column_history'
 const TABLES = "FROM main.sqlite_schema WHERE type = 'table' AND rootpage > 0"
 const FIELDS = 'device,owner,last,mark,day,refused'
@@ -46,6 +49,7 @@ export function recordingColumns<T>(
     before: columnsOf(connection, name),
   }))
   if (tables.length === 0) return run()
+  const names = tableNames(connection)
   const mark = changes?.recorder.mark ?? 0
   const undo = connection.isInTransaction
     ? [`ROLLBACK TO ${SAVEPOINT}`, `RELEASE ${SAVEPOINT}`]
@@ -54,7 +58,7 @@ export function recordingColumns<T>(
   try {
     const result = run()
     const { sticky } = connection
-    for (const sql of tables.flatMap(({ name, before }) => recording(connection, name, before))) {
+    for (const sql of tables.flatMap(({ name, before }) => recording(connection, name, before, names))) {
       const statement = connection.prepare(sql, guard?.meter) // metered, because the table may have triggers
       try {
         statement?.step(guard)
@@ -84,8 +88,10 @@ export function columnHistoryOf(connection: Connection, table: string): ColumnHi
   const isNames = (list: unknown): boolean =>
     Array.isArray(list) && list.every((one) => typeof one === 'string')
   try {
-    const { first, columns, ids } = JSON.parse(json)
-    return Array.isArray(ids) && [first, columns, ...ids].every(isNames) ? { first, columns, ids } : undefined
+    const { first, columns, ids, formerly = [] } = JSON.parse(json)
+    return Array.isArray(ids) && [first, columns, formerly, ...ids].every(isNames)
+      ? { first, columns, ids, formerly }
+      : undefined
   } catch {
     return undefined
   }
@@ -101,8 +107,15 @@ function isRecording(connection: Connection): boolean {
 function tablesNamed(connection: Connection, { verb, explain, sql }: SqlSegment): string[] {
   if ((verb !== 'alter' && verb !== 'drop') || explain || !isRecording(connection)) return []
   const head = wordsOf(sql).slice(0, HEAD_WORDS)
-  const all = connection.texts(`SELECT name ${TABLES} AND name <> '${DEVICES_TABLE}'`).flat()
-  return all.filter((table) => head.some(({ name }) => name.toLowerCase() === table.toLowerCase()))
+  return [...tableNames(connection)].filter((table) =>
+    head.some(({ name }) => name.toLowerCase() === table.toLowerCase()),
+  )
+}
+
+function tableNames(connection: Connection): ReadonlySet<string> {
+  return new Set(
+    connection.texts(`SELECT name ${TABLES} AND name <> '${DEVICES_TABLE}'`).flat().map(foldCase),
+  )
 }
 
 function columnsOf(connection: Connection, table: string): string[] {
@@ -116,15 +129,39 @@ function keyOf(table: string): string {
 }
 
 /** Returns the SQL that records how one statement has changed a table that had the columns `before`. */
-function recording(connection: Connection, table: string, before: readonly string[]): string[] {
+function recording(
+  connection: Connection,
+  table: string,
+  before: readonly string[],
+  namesBefore: ReadonlySet<string>,
+): string[] {
   const after = columnsOf(connection, table)
   const known = columnHistoryOf(connection, table)
   const keepsAll = before.every((name, i) => name === after[i])
   if (keepsAll && (known === undefined || after.length === before.length)) return []
+  const names = tableNames(connection)
+  const unused = (known?.formerly ?? []).filter((name) => !names.has(name)).slice(0, FORMER_NAMES_MAX)
+  if (after.length > 0)
+    return [table, ...unused].flatMap((name) =>
+      saving(connection, name, { before, after, formerly: name === table ? unused : [] }),
+    )
+  const renamed = [...names.difference(namesBefore)].flatMap((name) =>
+    saving(connection, name, { before, after, formerly: [table, ...unused] }),
+  )
+  return [...saving(connection, table, { before, after, formerly: [] }), ...renamed]
+}
+
+function saving(
+  connection: Connection,
+  table: string,
+  { before, after, formerly }: Record<'before' | 'after' | 'formerly', readonly string[]>,
+): string[] {
+  const known = columnHistoryOf(connection, table)
   // First catch up with a rebuild, which may have left columns out. If the table is gone, another rebuild may follow.
   const current = advanced(known ?? { first: before, columns: before, ids: [] }, before, false)
   const history = after.length === 0 ? current : advanced(current, after, after.length === before.length)
-  const values = [keyOf(table), keyOf(table), 0, "''", LAST_DAY, quoteString(JSON.stringify(history))]
+  const json = JSON.stringify({ ...history, formerly })
+  const values = [keyOf(table), keyOf(table), 0, "''", LAST_DAY, quoteString(json)]
   return [`REPLACE INTO main.${DEVICES_TABLE} VALUES (${values})`, ...(known === undefined ? [PRUNE] : [])]
 }
 

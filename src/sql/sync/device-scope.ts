@@ -11,7 +11,7 @@ import type { DeviceScope, TablePart, WriteRun } from './write-run.ts'
 export interface BoundScope {
   /** See `WriteRun`. `countRows` runs a query as the caller. */
   readonly write?: {
-    begin(): void
+    begin(at: number, i: number): void
     end(at: number, i: number, count: number, countRows: (sql: string) => number): void
   }
   within<T>(run: () => T): T
@@ -60,7 +60,7 @@ export class DeviceHooks {
     return {
       within,
       write: {
-        begin: () => write.begin(),
+        begin: (at, i) => write.begin(at, i),
         end: (at, i, count, readable) =>
           write.end(at, i, count, { readable, synced: (sql) => within(() => readable(sql)) }),
       },

@@ -22,11 +22,12 @@ import { inspectLevel4Request } from '../legacy/caller-statement.ts'
 import { stepsOfTexts } from '../limits.ts'
 import { namesIn, quoteString, type RowCaller } from '../portable/index.ts'
 import { forbiddenVerb, inspectCallerRequest } from '../row-security/caller-request.ts'
-import { changedClaims, replacedClaims } from '../row-security/changed-claims.ts'
+import { type ClaimUse, changedClaims, replacedClaims } from '../row-security/changed-claims.ts'
 import type { SqliteSession } from '../session/session.ts'
 import type { AnalysisCache } from '../text/analysis-cache.ts'
 import { RULES_TABLE } from '../text/sql-filter.ts'
 import type { DeviceBatch, SqlCommand, SqlResult, SqlStatement } from '../types.ts'
+import { blindCascadeCheck } from './blind-cascades.ts'
 import { type CurrentColumns, columnConflict } from './column-conflicts.ts'
 import { columnHistoryOf } from './column-history.ts'
 import {
@@ -84,6 +85,8 @@ const REPORTED_MAX = 5
 
 const INVALID = { code: 'SQL_REFUSED', message: 'the effects of this write are invalid' }
 const REHEARSED = 'this was only a rehearsal'
+/** Stands in `StoredDevice.lost` for a write that missed some rows. Its tag would disown the rows that it did insert. */
+const PARTIAL = 'partial'
 const MARK_BYTES = 8
 /** The maximum number of rejected writes that `StoredDevice.lost` remembers per client. */
 const LOST_MAX = 200
@@ -251,14 +254,17 @@ class DeviceWrites {
     const lost = effects?.followsPending === true ? (before.lost ?? []) : []
     const done = { ...before, last: number, mark: markOf(write), lost }
     const checksRemovals = (this.#command.featureLevel ?? 0) >= DETERMINISM_LEVEL
-    const followsRejected = checksRemovals && (lost.length > 0 || effects?.followsRejected === true)
-    const removable = followsRejected
+    const removable = checksRemovals
       ? effects?.removed && withoutLost(effects.removed, new Set(lost))
       : undefined
     const claims = isTooLong || isSkipped ? {} : this.#changeOfClaims(effects ?? {}, statements)
     const run = new WriteRun({
       expected: effects,
-      widenedBy: claims.widenedBy,
+      changedClaim: claims.changedClaim,
+      isConfined: lost.length > 0 || effects?.followsRejected === true,
+      check:
+        removable &&
+        blindCascadeCheck(this.#session, { statements, removed: removable, claims: claims.different ?? [] }),
       rehearsed: removable && new Set(removable.tables),
       lost,
       conflict: isTooLong || isSkipped ? undefined : this.#layoutConflict(effects ?? {}, statements),
@@ -266,7 +272,8 @@ class DeviceWrites {
     const applied = (): StoredDevice => {
       const { counts } = run.effects
       const isSame = counts.every((count, at) => count === (effects?.counts?.[at] ?? count))
-      return isSame ? done : { ...done, counts: [...(done.counts ?? []), { number, counts }] }
+      const row = checksRemovals && run.isPartial && lost.length === 0 ? { ...done, lost: [PARTIAL] } : done
+      return isSame ? row : { ...row, counts: [...(done.counts ?? []), { number, counts }] }
     }
     const problem: Problem | undefined =
       (isSkipped ? { code: 'SQL_REFUSED', message: SKIPPED } : undefined) ??
@@ -375,14 +382,18 @@ class DeviceWrites {
   #changeOfClaims(
     { claims, removed, ignoredClaims }: Partial<WriteEffects>,
     statements: readonly SqlStatement[],
-  ): { readonly problem?: Problem; readonly widenedBy?: string | undefined } {
+  ): {
+    readonly problem?: Problem
+    readonly changedClaim?: string | undefined
+    readonly different?: readonly string[]
+  } {
     const { caller, featureLevel = 0 } = this.#command
     if (!caller || !claims || featureLevel < FAILURES_LEVEL) return {}
-    const firstUsed = (names: readonly string[], skipsTargets: boolean): string | undefined => {
+    const firstUsed = (names: readonly string[], use: ClaimUse): string | undefined => {
       if (names.length === 0) return undefined
       const used = this.#session.reliesOn.claimsOf?.(
         statements.map(({ sql }) => sql),
-        skipsTargets,
+        use,
       )
       return names.find((one) => used === undefined || used.has(one) || used.has(undefined))
     }
@@ -390,12 +401,12 @@ class DeviceWrites {
     const ignored = new Set(hasRows ? ignoredClaims : [])
     const changed = changedClaims(claims, caller).filter((one) => !ignored.has(one))
     const replaced = hasRows && changed.length > 0 ? replacedClaims(claims, caller) : new Set(changed)
-    const name = firstUsed(
-      changed.filter((one) => replaced.has(one)),
-      hasRows,
-    )
+    const known = new Set(claims.map(([one]) => one))
+    const reordered = changed.filter((one) => known.has(one) && !replaced.has(one))
+    const different = changed.filter((one) => replaced.has(one))
+    const name = firstUsed(different, hasRows ? 'value' : 'any') ?? firstUsed(reordered, 'order')
     // A new claim counts here too: with a first role, `DELETE FROM notes` could reach everybody's notes.
-    if (name === undefined) return hasRows ? { widenedBy: firstUsed(changed, false) } : {}
+    if (name === undefined) return hasRows ? { changedClaim: firstUsed(changed, 'any'), different } : {}
     const message = `the claim ${JSON.stringify(name)} has changed since this write was made. Redo it if it still applies`
     return { problem: { code: 'WRITE_CONFLICT', message } }
   }
@@ -416,6 +427,7 @@ class DeviceWrites {
     if (!isRehearsal || problem?.message !== REHEARSED) return problem
     this.#sharesLeft -= 2 // for the two runs below
     const write = new WriteRun({
+      isConfined: true,
       check: (counter) => (removesOthers(run.removedKeys, removable, counter) ? REMOVES_OTHERS : undefined),
     })
     const statements = [{ sql: 'SELECT 1', positional: [], named: {} }]

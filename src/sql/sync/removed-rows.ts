@@ -1,12 +1,14 @@
 /**
  * Keeps a write from destroying rows that an earlier, rejected write was meant to move out of its way. After a
- * rejection, a write may only delete or overwrite the synced rows that it did on the device, cascades included.
+ * write that was rejected, undone or applied to fewer rows, a write may only delete or overwrite the synced rows that it
+ * did on the device, cascades included.
  *
  * A cascade also reaches rows that the caller may not read, and those must not decide the outcome. Rules cannot run in
  * the middle of a cascade, and often depend on the deleted parent. So the cluster rehearses the write, rolls it back,
  * and looks up the removed rows as the caller.
  */
 import { StatementError } from '../errors.ts'
+import { quoteIdentifier } from '../portable/index.ts'
 import type { RowSet } from './row-set.ts'
 
 /** The rows that a write removed on the device. See `devTellRemoved` in device-writes.c. */
@@ -31,7 +33,7 @@ export interface RowCounter {
 }
 
 export const REMOVES_OTHERS =
-  'an earlier write was rejected or cancelled, and this one would now delete or overwrite rows that it spared on the device. Check the current rows, and write again'
+  'an earlier write was not applied in full, and this one would now delete or overwrite rows that it spared on the device. Check the current rows, and write again'
 
 /** Leaves out the rows that rejected writes had added: in the cluster, their keys belong to other rows. */
 export function withoutLost(removed: RemovedRows, lost: ReadonlySet<string>): RemovedRows {
@@ -56,7 +58,7 @@ export function removesOthers(
       return `SELECT column1 AS hash FROM (VALUES ${values}) debros_key WHERE EXISTS (SELECT 1 FROM ${from})`
     })
     // First without the client's filter, whose failure would show that its table has lost a hidden row.
-    .filter((query) => hasReadable(query, count))
+    .filter((query) => (countReadable(query, count) ?? 0) > 0)
   if (queries.length === 0) return false
   // In HAVING, the client's hashes are only ever compared with those of readable rows.
   const differs =
@@ -66,12 +68,17 @@ export function removesOthers(
   return count.synced(`SELECT count(*) FROM (${queries.join(' UNION ALL ')}) HAVING ${differs}`) > 0
 }
 
-function hasReadable(query: string, count: RowCounter): boolean {
+export function isReadable(table: string, count: RowCounter): boolean {
+  return countReadable(`SELECT 1 FROM ${quoteIdentifier(table)} LIMIT 0`, count) !== undefined
+}
+
+/** Undefined if the caller may not read the table at all. */
+function countReadable(query: string, count: RowCounter): number | undefined {
   try {
-    return count.readable(query) > 0
+    return count.readable(query)
   } catch (error) {
     const reason = error instanceof StatementError && error.reason
-    if (reason === 'denied' || reason === 'rule-broken') return false
+    if (reason === 'denied' || reason === 'rule-broken') return undefined
     throw error
   }
 }

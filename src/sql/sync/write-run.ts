@@ -31,7 +31,7 @@ export interface WriteEffects {
   readonly layouts?: readonly ColumnLayout[]
   /** Checked from feature level 7, like the fields below. Writes of 0.3.0 lack it, and keep the checks of level 6. */
   readonly removed?: RemovedRows
-  /** Whether the client knows that an earlier write was rejected or cancelled while this one was pending. */
+  /** Whether this is a retry, or the client knows that an earlier write was rejected, cancelled or undone. */
   readonly followsRejected?: boolean
   /** The claims whose changes do not count. Added by the node that receives the write. */
   readonly ignoredClaims?: readonly string[]
@@ -94,6 +94,8 @@ const KEY_ROOM = 256 * 1024
 const FOUND_MAX = 32
 /** The limit on the total size of the keys that a rehearsal collects, in characters. */
 const REHEARSAL_ROOM = 16 * 1024 * 1024
+/** How many of a write's own inserts are remembered. Further ones count like any other row. */
+const INSERTED_MAX = 100_000
 const HASH_LENGTH = 12
 /**
  * The maximum number of tables plus omitted columns that a write may list. With many more names, SQLite's hash tables
@@ -116,8 +118,13 @@ interface WriteRunInit {
   readonly conflict?: string | undefined
   /** Recently rejected writes, see {@link tagOf}. */
   readonly lost?: readonly string[] | undefined
-  /** A changed claim that may let the write reach more rows. If set, it may only change those that it did at first. */
-  readonly widenedBy?: string | undefined
+  /** A changed claim that may let the write reach other rows. If set, it must change those that it did at first. */
+  readonly changedClaim?: string | undefined
+  /**
+   * Whether an earlier write was not applied in full. From then on, or from a statement of its own that was not, a write
+   * is confined to the rows that it changed on the device. The next three fields only apply while it is.
+   */
+  readonly isConfined?: boolean
   /** The only rows that the write may remove. For rebases, where no row is hidden. */
   readonly removable?: RowSet | undefined
   /** The lower-case tables for which {@link WriteRun.removedKeys} are collected. */
@@ -132,6 +139,7 @@ class Rows {
   readonly found: number[] = []
   readonly values: string[] = []
   readonly needs = new Set<string>()
+  readonly inserted = new Set<number>()
   readonly changed = new RowTally()
   readonly removed = new RowTally()
   readonly removedKeys: RemovedKey[] = []
@@ -154,6 +162,9 @@ export class WriteRun {
   readonly #segments: SegmentEffects[][] = []
   /** What each statement removed, by its position. */
   readonly #removals = new Map<string, Pick<Rows, 'removed' | 'removedKeys'>>()
+  /** The rows that earlier statements inserted. They are nobody's loss, so they count as neither changed nor removed. */
+  readonly #inserted = new Set<number>()
+  #isPartial = false
   #rows = new Rows()
   #rehearsedLength = 0
   #room = KEY_ROOM
@@ -164,6 +175,16 @@ export class WriteRun {
 
   get isFirst(): boolean {
     return this.#init.origins !== undefined
+  }
+
+  /** Whether the write missed rows that it changed on the device. Later writes may rely on those changes. */
+  get isPartial(): boolean {
+    return this.#isPartial
+  }
+
+  get #isConfined(): boolean {
+    const { isConfined, removable, rehearsed, check } = this.#init
+    return (isConfined === true || this.#isPartial) && (removable ?? rehearsed ?? check) !== undefined
   }
 
   get effects(): WriteEffects {
@@ -182,21 +203,28 @@ export class WriteRun {
   }
 
   /** Resets the recorded rows. Call this before each attempt to run a statement. */
-  begin(): void {
+  begin(at: number, i: number): void {
     this.#rows = new Rows()
+    if (!this.#removals.has(`${at} ${i}`)) return
+    // The whole write is being rerun.
+    this.#removals.clear()
+    this.#inserted.clear()
+    this.#isPartial = false
+    this.#rehearsedLength = 0
   }
 
   /** Records a row event from `devTell` in device-writes.c. Returns whether there is room for more key values. */
   add(event: number, key: number, row: number, [values = '', from = '']: readonly string[]): boolean {
     const rows = this.#rows
-    if (event === EVENT.removed) return this.#addRemoved(key, from, { isOwn: row !== 0 })
+    const isInserted = this.#inserted.has(key) || rows.inserted.has(key)
+    if (event === EVENT.removed) return !isInserted && this.#addRemoved(key, from, { isOwn: row !== 0 })
     if (event === EVENT.removedKey) {
       if (!rows.clauses.has(from)) rows.clauses.set(from, from)
       rows.removedKeys.push({ values: `(${key},${values})`, from: rows.clauses.get(from) ?? from })
       rows.length += values.length + HASH_LENGTH
       return true
     }
-    if (event === EVENT.found && key !== rows.lastRemoved) rows.changed.add(key)
+    if (event === EVENT.found && key !== rows.lastRemoved && !isInserted) rows.changed.add(key)
     if (event === EVENT.reset) rows.reset = from
     else if (event === EVENT.nullKey) rows.nullKey = from
     else if (event !== EVENT.keyed) {
@@ -204,6 +232,8 @@ export class WriteRun {
       const origin = this.#init.origins?.get(key)
       if (origin !== undefined) rows.needs.add(origin)
     } else {
+      const isInsert = key !== 0 && rows.found.length === 0 // and not an update, of the key or by an upsert
+      if (isInsert && this.#inserted.size + rows.inserted.size < INSERTED_MAX) rows.inserted.add(key)
       rows.sum = (rows.sum + row) | 0
       if (++rows.keyed <= KEYS_MAX) {
         rows.hashes.push(row)
@@ -225,28 +255,29 @@ export class WriteRun {
       rows.changed.add(key)
       rows.lastRemoved = key
     }
-    return this.#init.rehearsed?.has(table.toLowerCase()) === true && rows.length <= REHEARSAL_ROOM
+    return (
+      this.#isConfined &&
+      this.#init.rehearsed?.has(table.toLowerCase()) === true &&
+      rows.length <= REHEARSAL_ROOM
+    )
   }
 
   /** Stores what the statement has removed, and returns a conflict message if that is too much. */
-  #endRemoval(position: string): string | undefined {
+  #endRemoval(position: string, counter: RowCounter): string | undefined {
     const { removed, removedKeys, length } = this.#rows
-    const { removable, rehearsed } = this.#init
-    if (this.#removals.has(position)) {
-      // The whole write is being rerun.
-      this.#removals.clear()
-      this.#rehearsedLength = 0
-    }
+    const { removable, rehearsed, check } = this.#init
+    for (const key of this.#rows.inserted) this.#inserted.add(key)
     this.#removals.set(position, { removed, removedKeys })
+    if (!this.#isConfined) return undefined
     if (rehearsed !== undefined) this.#rehearsedLength += length
     if (this.#rehearsedLength > REHEARSAL_ROOM)
-      return 'an earlier write was rejected or cancelled, and this one deletes too many rows to check. Check them, and write again'
-    return removable?.keys && !isWithin(removed.set, removable) ? REMOVES_OTHERS : undefined
+      return 'an earlier write was not applied in full, and this one deletes too many rows to check. Check them, and write again'
+    return removable?.keys && !isWithin(removed.set, removable) ? REMOVES_OTHERS : check?.(counter)
   }
 
   /** Call this after statement `i` of SQL string `at` has changed `count` rows. */
   end(at: number, i: number, count: number, counter: RowCounter): void {
-    const conflict = this.#init.conflict ?? this.#endRemoval(`${at} ${i}`) ?? this.#init.check?.(counter)
+    const conflict = this.#init.conflict ?? this.#endRemoval(`${at} ${i}`, counter)
     if (conflict !== undefined)
       throw new StatementError(CONFLICT_PREFIX + conflict, { reason: 'write-conflict' })
     const { reset, nullKey } = this.#rows
@@ -265,6 +296,8 @@ export class WriteRun {
       if (this.isFirst) throw new StatementError(message)
       throw new StatementError(CONFLICT_PREFIX + message, { reason: 'write-conflict' })
     }
+    this.#isPartial ||=
+      count < (expected.count ?? 0) || !isWithin(changedBy(expected), this.#rows.changed.set)
     this.#segments[at] ??= []
     this.#segments[at][i] = this.isFirst ? this.#recorded(count) : { count }
   }
@@ -276,7 +309,8 @@ export class WriteRun {
     const isProbed = values.length > 0 && (keyed === 0 || (keyed > 1 && isListed))
     if (isProbed) this.#room -= length
     const changed = this.#rows.changed.set
-    const isFound = isWithin(changed, { keys: found.length === count ? found : [] })
+    const listed = { keys: found.length === count ? found : [] }
+    const isFound = isWithin(changed, listed) && isWithin(listed, changed)
     return {
       count,
       ...(!isFound && { changed }),
@@ -289,12 +323,18 @@ export class WriteRun {
 
   #conflictWith(expected: SegmentEffects, count: number, existing: () => number): string | undefined {
     const { keys, sum, probe, needs = [], found } = expected
-    const { widenedBy } = this.#init
+    const { changedClaim } = this.#init
     if (
-      widenedBy !== undefined &&
-      !isWithin(this.#rows.changed.set, expected.changed ?? { keys: found ?? [] })
+      changedClaim !== undefined &&
+      (count < (expected.count ?? 0) || !isWithin(this.#rows.changed.set, changedBy(expected)))
     )
-      return `changes rows that it did not on the device, and the claim ${JSON.stringify(widenedBy)} has changed. Redo it if it still applies`
+      return `does not change the same rows as on the device, and the claim ${JSON.stringify(changedClaim)} has changed. Redo it if it still applies`
+    if (
+      this.#isConfined &&
+      this.#init.expected?.segments &&
+      !isWithin(this.#rows.changed.set, changedBy(expected))
+    )
+      return `changes other rows: ${REMOVES_OTHERS}`
     if (!expected.count) return undefined
     const isDelete = keys === undefined && sum === undefined && probe !== undefined
     if (count === 0) {
@@ -314,6 +354,11 @@ export class WriteRun {
     if (written.isSubsetOf(shown) && existing() === keys?.length) return undefined
     return 'gives its rows other keys in the cluster than on the device. Generate keys in the app, upsert on the primary key, and give INSERT … SELECT an ORDER BY'
   }
+}
+
+/** The rows that a statement itself updated, deleted or overwrote on the device. */
+export function changedBy({ changed, found = [] }: SegmentEffects = {}): RowSet {
+  return changed ?? { keys: found }
 }
 
 /** Returns a stable id for a write. Its number cannot serve, because that changes when the client re-registers. */

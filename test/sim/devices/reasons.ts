@@ -35,7 +35,7 @@ export const REASONED_ACTIONS: Readonly<Record<string, readonly [weight: number,
   ],
   'move cards': [
     1,
-    async ({ query }) => {
+    async ({ query, pending }) => {
       const [from, to] = await query('SELECT id FROM boards ORDER BY id')
       if (to === undefined) return undefined
       const seen = idsOf(await query(`SELECT id FROM cards WHERE board = ${from.id}`))
@@ -43,6 +43,7 @@ export const REASONED_ACTIONS: Readonly<Record<string, readonly [weight: number,
         statements: [`UPDATE cards SET board = ${to.id} WHERE board = ${from.id} AND ?1 NOT NULL`],
         isMet: (changes) => changes.every(({ after }) => after?.board === to.id),
         hasReason: ({ rows }) =>
+          (pending.length > 0 && rows.cards.some(({ id, board }) => board === from.id && !seen.has(id))) ||
           !idsOf(rows.boards).has(to.id) ||
           (seen.size > 0 && !rows.cards.some(({ id, board }) => board === from.id && seen.has(id))),
       }
@@ -89,6 +90,8 @@ export const REASONED_ACTIONS: Readonly<Record<string, readonly [weight: number,
       if (!screen.isRestricted) return undefined
       const role = await claimOn(screen, 'role')
       const seen = idsOf(await screen.query('SELECT id FROM diary'))
+      const missesSome = ({ user: { id, claims }, rows }: Facts) =>
+        claims.role !== 'admin' && rows.diary.some((row) => row.owner !== id && seen.has(row.id))
       const reachesOthers = ({ user: { id, claims }, rows }: Facts) =>
         claims.role !== role &&
         rows.diary.some((row) => (row.owner === id || claims.role === 'admin') && !seen.has(row.id))
@@ -96,7 +99,8 @@ export const REASONED_ACTIONS: Readonly<Record<string, readonly [weight: number,
         statements: ['UPDATE diary SET text = ?1'],
         isMet: (_, __, facts) => !reachesOthers(facts),
         // It also depends on pending writes that added its rows.
-        hasReason: (facts) => reachesOthers(facts) || !seen.isSubsetOf(idsOf(facts.rows.diary)),
+        hasReason: (facts) =>
+          reachesOthers(facts) || missesSome(facts) || !seen.isSubsetOf(idsOf(facts.rows.diary)),
       }
     },
   ],
@@ -141,7 +145,7 @@ export function reasonSteps(world: World): Step[] {
 }
 
 function migrate({ node, prng, note }: World): void {
-  // As the manual says, nothing is recorded before the first device has written.
+  // A real node creates this table before the first download, see `first-replica.ts`.
   if (node.select("SELECT 1 FROM sqlite_schema WHERE name = 'debros_devices'").length === 0) return
   const columns = node.select(COLUMNS)
   const { name } = columns.at(-1)

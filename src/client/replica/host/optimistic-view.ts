@@ -51,18 +51,18 @@ export class OptimisticView {
     this.#hidden.clear()
     this.#origins.clear()
     this.#columns.clear()
+    let isPartial = false
     for (const write of pending) {
-      const conflict = columnConflict(write.effects ?? {}, write.statements, (table) =>
-        this.#columnsOf(branch, table),
-      )
+      const conflict = this.columnConflict(branch, write)
       // A write that fails locally may still succeed in the cluster, which is authoritative. So it stays pending, but
       // is hidden from reads.
       const expected = write.effects
-      const removable = expected?.followsRejected || this.#hidden.size > 0 ? expected?.removed : undefined
-      const run = new WriteRun({ expected, conflict, removable })
+      const isConfined: boolean = expected?.followsRejected || isPartial || this.#hidden.size > 0
+      const run = new WriteRun({ expected, conflict, isConfined, removable: expected?.removed })
       const results = this.#apply(branch, write, run)
       if (results.at(-1)?.kind === 'error') this.#hidden.add(write.id)
       else this.#addOrigins(write, run)
+      isPartial ||= run.isPartial
     }
     this.#database = branch
     return branch
@@ -109,6 +109,14 @@ export class OptimisticView {
         followsPending: pending.length > 0,
       },
     }
+  }
+
+  /** Returns a conflict message if a migration may have changed the write's meaning. */
+  columnConflict(
+    view: LocalDatabase,
+    { effects = { counts: [] }, statements }: ReplicaWrite,
+  ): string | undefined {
+    return columnConflict(effects, statements, (table) => this.#columnsOf(view, table))
   }
 
   #columnsOf(view: LocalDatabase, table: string): CurrentColumns {

@@ -48,7 +48,7 @@ import {
   ReplicaWriteQueue,
   type WriteOutcome,
 } from './write-queue.ts'
-import { attemptsOf, checkRetry, notRetryable, retryableWrite } from './write-retry.ts'
+import { asRetry, checkRetry, notRetryable, retryableWrite } from './write-retry.ts'
 
 /** How long the cluster retains an idle sync client's row. */
 const DEVICE_MS = DEVICE_DAYS_MAX * 24 * 60 * 60_000
@@ -365,14 +365,16 @@ export class ReplicaState {
       throw sqlFailed(failed)
     }
     try {
+      const conflict = original && this.#view.columnConflict(this.#confirmed.database, original)
+      if (conflict !== undefined) throw notRetryable(conflict)
       if (original) checkRetry(this.queue, original, effects)
     } catch (error) {
       this.#view.invalidate()
       throw error
     }
     for (const name of touchedBy(statements)) this.#pendingNames?.add(name)
-    const attempts = original && { attempts: attemptsOf(original) }
-    const { write, stored } = this.queue.add({ id, ...pending, effects, ...attempts }, replaces)
+    const retry = original && asRetry(original, effects)
+    const { write, stored } = this.queue.add({ id, ...pending, effects, ...retry }, replaces)
     return { write, results, stored: this.#keep(id, stored, original) }
   }
 

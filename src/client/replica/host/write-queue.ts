@@ -14,6 +14,7 @@ import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js'
 import type { DeviceState, DeviceWrite } from '../../../api/index.ts'
 import { DebrosError, type SqlCodes, type SqlReason, sqlCodesFor } from '../../../base/index.ts'
 import { tagOf, withoutLost } from '../../../sql/embedded.ts'
+import type { WriteEffects } from '../../../sql/index.ts'
 import { decodeRecord, encodeRecord, type RecordFile } from './record-file.ts'
 
 export type WriteOutcome =
@@ -38,6 +39,8 @@ export interface ReplicaWrite extends Omit<DeviceWrite, 'after'> {
   readonly isDismissed?: boolean
   /** If the write is a retry, the tags of its earlier attempts. See `write-retry.ts`. */
   readonly attempts?: readonly string[]
+  /** `effects.removed` before the rows of rejected writes were taken out of it. */
+  readonly firstRemoved?: WriteEffects['removed']
 }
 
 type QueueRecord =
@@ -269,18 +272,18 @@ export class ReplicaWriteQueue {
     this.#needsRewrite = true
   }
 
-  /** Marks the pending writes that were made on top of these unapplied ones. See `removed-rows.ts`. */
-  #markFollowers(unapplied: readonly ReplicaWrite[]): void {
-    const [first] = unapplied
-    if (first === undefined) return
+  /** Marks the pending writes after the first unapplied one, or after a given number. See `removed-rows.ts`. */
+  #markFollowers(unapplied: readonly ReplicaWrite[], after = unapplied[0]?.number): void {
+    if (after === undefined) return
     const lost = new Set(unapplied.map(({ seed }) => tagOf(seed)))
     this.#waiting = this.#waiting.map((write) => {
       const { number, effects } = write
-      if (number <= first.number || effects?.removed === undefined) return write
+      if (number <= after || effects?.removed === undefined) return write
       const removed = withoutLost(effects.removed, lost)
       if (effects.followsRejected && removed === effects.removed) return write
       this.#needsRewrite = true
-      return { ...write, effects: { ...effects, removed, followsRejected: true } }
+      const first = removed !== effects.removed && { firstRemoved: write.firstRemoved ?? effects.removed }
+      return { ...write, ...first, effects: { ...effects, removed, followsRejected: true } }
     })
     this.#byId = undefined
   }
@@ -322,6 +325,7 @@ export class ReplicaWriteQueue {
       const outcome = outcomes.get(write.number)
       if (write.outcome?.kind !== 'done' || outcome?.kind !== 'refused') return write
       this.#needsRewrite = true
+      this.#markFollowers([write])
       return { ...write, outcome }
     })
     if (refused.length > 0)
@@ -360,7 +364,14 @@ export class ReplicaWriteQueue {
       .filter((write) => !isLost.has(write))
       .map((write) => (write.number > last ? { ...write, number: 0 } : write))
     this.#waiting = [...lost.map(withClusterCounts).map(withoutOutcome), ...this.#waiting]
+    // Writes that were made on confirmed rows now follow pending ones, which the cluster may reject.
+    this.#waiting = this.#waiting.map((write, i) =>
+      i > 0 && write.effects?.removed
+        ? { ...write, effects: { ...write.effects, followsPending: true } }
+        : write,
+    )
     if (this.#forgotten > last) {
+      this.#markFollowers([], 0)
       const message = `a restore undid up to ${this.#forgotten - last} older writes, which this device no longer has`
       const outcome = { kind: 'refused', code: 'WRITE_UNDONE', message } as const
       const nothing = { number: 0, seed: new Uint8Array(0), statements: [], bytes: 0 }
@@ -379,17 +390,22 @@ export class ReplicaWriteQueue {
   renew(message: string, { through = 0, doubtsAfterMs = Number.POSITIVE_INFINITY } = {}): void {
     const outcome = { kind: 'unknown', message } as const
     const unknown = this.#take(Math.max(through, this.#sentThrough))
-    this.#markFollowers(unknown)
+    const isDoubtful = (write: ReplicaWrite): boolean =>
+      write.outcome?.kind === 'done' && write.timeMs > doubtsAfterMs
+    // Under the new id, the cluster no longer knows whether earlier writes were applied in full.
+    if (unknown.length > 0 || this.#decided.some(isDoubtful) || this.#waiting[0]?.effects?.followsPending)
+      this.#markFollowers(unknown, 0)
     this.#device = newDevice()
     this.#known = 0
     this.#sentThrough = 0
     this.#forgotten = 0
     this.#waiting = this.#waiting.map((write, i) => ({ ...write, number: REGISTRATION + 1 + i }))
     this.#next = REGISTRATION + 1 + this.#waiting.length
-    this.#decided = this.#decided.map((write) => {
-      const isDoubtful = write.outcome?.kind === 'done' && write.timeMs > doubtsAfterMs
-      return { ...write, number: 0, ...(isDoubtful && { outcome }) }
-    })
+    this.#decided = this.#decided.map((write) => ({
+      ...write,
+      number: 0,
+      ...(isDoubtful(write) && { outcome }),
+    }))
     this.#remember(unknown.map((write) => ({ ...write, number: 0, outcome })))
     this.#needsRewrite = true
   }

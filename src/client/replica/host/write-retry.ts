@@ -3,7 +3,7 @@
  * compares it with its own local run. These checks compare it with the original, which is what the user saw.
  */
 import { DebrosError } from '../../../base/index.ts'
-import { isWithin, tagOf } from '../../../sql/embedded.ts'
+import { changedBy, isWithin, tagOf, withoutLost } from '../../../sql/embedded.ts'
 import type { WriteEffects } from '../../../sql/index.ts'
 import { areEqual } from './record-file.ts'
 import type { ReplicaWrite, ReplicaWriteQueue } from './write-queue.ts'
@@ -42,21 +42,51 @@ export function retryableWrite(queue: ReplicaWriteQueue, id: string): ReplicaWri
 /** Throws `WRITE_NOT_RETRYABLE` if the retry, whose local run had these effects, would lose the user's work. */
 export function checkRetry(queue: ReplicaWriteQueue, original: ReplicaWrite, effects: WriteEffects): void {
   // Writes of 0.3.0 have no record of the rows that they removed, so only the oldest rejected one may remove any.
-  const removed = original.effects?.removed
+  const removed = removableBy(queue, original)
   if ((removed !== undefined || queue.rejected[0] !== original) && !isWithin(effects.removed, removed))
     throw notRetryable(
       'it may delete other rows than it did at first. Retry the earlier writes, or write it again',
     )
+  // A cascade to rows that are no longer synced would escape both that check and the cluster's.
+  const isSameScope =
+    areEqual(original.effects?.parts ?? [], effects.parts ?? []) &&
+    new Set(removed?.tables).isSubsetOf(new Set(effects.removed?.tables))
+  if (!isSameScope && !isWithin(effects.removed, {}))
+    throw notRetryable("it deletes rows, and the replica's tables or filters have changed. Write it again")
   const now = segmentsOf(effects)
-  for (const [i, { count, keys, sum, probe }] of segmentsOf(original.effects).entries()) {
+  for (const [i, first] of segmentsOf(original.effects).entries()) {
+    if (!isWithin(changedBy(now[i]), changedBy(first)))
+      throw notRetryable(
+        'it may change other rows than it did at first. Check the current rows, and write again',
+      )
+    const { count, keys, sum, probe } = first
     const isDelete = keys === undefined && sum === undefined && probe !== undefined
     if (count && !now[i]?.count && !isDelete)
       throw notRetryable('it no longer changes any rows. Check the current rows, and write again')
   }
 }
 
+/** The fields of a retry. The cluster checks its removals too, because only there do triggers run. */
+export function asRetry(
+  original: ReplicaWrite,
+  effects: WriteEffects,
+): Pick<ReplicaWrite, 'attempts' | 'effects'> {
+  return { attempts: attemptsOf(original), effects: { ...effects, followsRejected: true } }
+}
+
+/** The rows that a write removed at first. Those that a rejected write had added count once that has been retried. */
+function removableBy(
+  queue: ReplicaWriteQueue,
+  { effects, firstRemoved }: ReplicaWrite,
+): WriteEffects['removed'] {
+  if (firstRemoved === undefined) return effects?.removed
+  const saved = queue.all.filter(({ outcome }) => outcome === undefined || outcome.kind === 'done')
+  const kept = new Set([...saved.flatMap(attemptsOf), ...(effects?.removed?.origins ?? [])])
+  return withoutLost(firstRemoved, new Set(firstRemoved.origins).difference(kept))
+}
+
 /** The tags of a write's attempts, ending with its own. */
-export function attemptsOf({ attempts = [], seed }: ReplicaWrite): readonly string[] {
+function attemptsOf({ attempts = [], seed }: ReplicaWrite): readonly string[] {
   return [...attempts.slice(0, ATTEMPTS_MAX), tagOf(seed)]
 }
 

@@ -92,11 +92,16 @@ test.each([
     'UPDATE notes SET text = 0 IN v WHERE id = 1',
     { both: ['CREATE VIEW v AS SELECT id FROM notes'] },
   ],
-])('changed claims - in %s, other roles conflict, but not another order', (_, write, init) => {
-  expect(outcomeOf(write, ADMIN, init)).toBe(CONFLICT)
-  expect(outcomeOf(write, { email: CLAIMS.email, sid: 1 }, init)).toBe(CONFLICT)
-  expect(outcomeOf(write, { ...CLAIMS, roles: '["b","a"]' }, init)).toBe('done')
-})
+])(
+  'changed claims - in %s, other roles conflict, and so does another order outside of rules',
+  (place, write, init) => {
+    expect(outcomeOf(write, ADMIN, init)).toBe(CONFLICT)
+    expect(outcomeOf(write, { email: CLAIMS.email, sid: 1 }, init)).toBe(CONFLICT)
+    expect(outcomeOf(write, { ...CLAIMS, roles: '["b","a"]' }, init)).toBe(
+      place.includes('rule') ? 'done' : CONFLICT,
+    )
+  },
+)
 
 test('changed claims - a trigger may log one that is ignored, or that the device never knew', () => {
   const cluster = [logging('sid')]

@@ -21,6 +21,7 @@ const SWAP = alter('RENAME price TO x', 'RENAME note TO price', 'RENAME x TO not
 const ALL = `insert into "tasks" ("id", "title", "note", "price", "done") values ('a', 'tea', null, 12, 0)`
 const TITLE = "INSERT INTO tasks (id, title) VALUES ('a', 'price')"
 const BY_POSITION = "INSERT INTO tasks VALUES ('a', 'tea', 12, 0, NULL)"
+const OTHER = 'CREATE TABLE o (price)'
 const RECORDS = 'SELECT * FROM debros_devices WHERE last = 0'
 const CONFLICT = 'WRITE_CONFLICT'
 const binary = compileByLevel()
@@ -90,6 +91,19 @@ describe('column ids - pending writes', () => {
     ['a rebuild drops, and another reuses', ALL, [DROP_IN_REBUILD, REORDER], CONFLICT],
     ['a rebuild drops, not used', TITLE, [DROP_IN_REBUILD, ADD_AGAIN], 'done'],
     ['a vanished name would be a string', 'UPDATE tasks SET title = "price"', [DROP_IN_REBUILD], CONFLICT],
+    [
+      'euros to cents under another name',
+      ALL,
+      [alter('RENAME TO t'), CENTS.replaceAll('tasks', 't'), 'ALTER TABLE t RENAME TO tasks'],
+      CONFLICT,
+    ],
+    ['another name and back', ALL, [alter('RENAME TO t'), 'ALTER TABLE t RENAME TO tasks'], 'done'],
+    ['a keyword', 'SELECT id FROM tasks ORDER BY id', [alter('ADD "order"')], 'done'],
+    ['a quoted keyword', 'SELECT "order" FROM tasks', [alter('ADD "order"')], CONFLICT],
+    ["another table's SET", 'UPDATE o SET price = (SELECT id FROM tasks)', [OTHER, CENTS], 'done'],
+    ["another table's INSERT", 'INSERT INTO o (price) SELECT id FROM tasks', [OTHER, CENTS], 'done'],
+    ["another table's source", 'INSERT INTO o SELECT (price) FROM tasks', [OTHER, CENTS], CONFLICT],
+    ['an upsert', `${TITLE} ON CONFLICT DO UPDATE SET note = 1, price = 12`, [CENTS], CONFLICT],
     ['a swap', ALL, [SWAP], CONFLICT],
     ['a swap and back', ALL, [SWAP, SWAP], 'done'],
     ['a rollback', ALL, ['BEGIN', CENTS, 'ROLLBACK'], 'done'],

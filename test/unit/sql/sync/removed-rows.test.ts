@@ -1,55 +1,10 @@
 /** After a rejected write, the next ones remove no rows that they spared on the device. */
 import { expect, test } from 'vitest'
 import { MemoryFile } from '../../../../src/client/replica/device-storage.ts'
-import { LocalSchema } from '../../../../src/client/replica/host/local-schema.ts'
 import { RecordFile } from '../../../../src/client/replica/host/record-file.ts'
 import { ReplicaWriteQueue } from '../../../../src/client/replica/host/write-queue.ts'
-import { TestEngine } from '../support.ts'
-import { databases, Pair, rules } from './pair.ts'
-
-const CONFLICT = 'WRITE_CONFLICT'
-const FAILED = 'SQL_FAILED'
-const MOVE = "UPDATE cards SET list = 'gone' WHERE list = 'old'"
-const UNRELATED = "UPDATE lists SET title = 1 WHERE id = 'gone'"
-const DELETE = "DELETE FROM lists WHERE id = 'old'"
-const CARDS = 'SELECT id, list FROM cards ORDER BY id'
-const KEPT = [
-  ['a', 'old'],
-  ['b', 'old'],
-]
-
-/** The list `gone` exists only on the device. */
-function board({ key = 'REFERENCES lists ON DELETE CASCADE', more = [], context = {} } = {}) {
-  const tables = {
-    lists: 'CREATE TABLE lists (id TEXT PRIMARY KEY, title)',
-    cards: `CREATE TABLE cards (id TEXT PRIMARY KEY, list ${key}, owner DEFAULT 'anna')`,
-  }
-  const schema = Object.entries(tables).map(([name, sql]) => ({
-    name,
-    sql: [sql],
-    key: ['id'],
-    enforcesForeignKeys: true,
-  }))
-  const rows = [
-    "INSERT INTO lists (id) VALUES ('old'), ('gone')",
-    "INSERT INTO cards (id, list) VALUES ('a', 'old'), ('b', 'old')",
-  ]
-  const pair = new Pair(
-    [...Object.values(tables), ...rows, ...more],
-    { schema, caller: { id: 'anna' }, ...context },
-    new TestEngine({ foreignKeys: true }),
-  )
-  new LocalSchema([], () => databases.create()).install(pair.confirmed, schema)
-  // This rule no longer holds once the cascade is under way.
-  const read = 'owner = caller() AND list IN (SELECT id FROM lists)'
-  pair.others(rules('lists'), rules('cards', { read }), "DELETE FROM lists WHERE id = 'gone'")
-  return pair
-}
-
-function sync(pair, ...writes) {
-  for (const write of writes) pair.write(...[write].flat())
-  return pair.sync()
-}
+import { board, CARDS, CONFLICT, DELETE, FAILED, KEPT, MOVE, sync, UNRELATED } from './board.ts'
+import { rules } from './pair.ts'
 
 test.each([
   ['a cascade', DELETE, {}],
@@ -123,7 +78,7 @@ test('removed rows - hidden ones never decide the outcome', () => {
   const tables = ['cards', 'closed']
   for (const forged of [
     { removed: { tables } },
-    { removed: { tables, sum: 1 } },
+    { removed: { tables: ['cards'], sum: 1 } },
     { removed: { tables }, parts: [{ table: 'cards', where: 'debros_key.column2 > 1' }] },
     { removed: { tables }, parts: [{ table: 'cards', omitted: ['id'] }] },
   ]) {
