@@ -121,6 +121,8 @@ export interface Facts {
   /** For the schema. Rows already include the whole batch. */
   readonly select: (sql: string) => readonly Row[]
   readonly wasApplied: (label: string) => boolean
+  /** The writes that changed fewer rows than on their device. */
+  readonly partial: ReadonlySet<string>
 }
 
 export interface Intent {

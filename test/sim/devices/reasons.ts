@@ -56,7 +56,8 @@ export const REASONED_ACTIONS: Readonly<Record<string, readonly [weight: number,
       if (board === undefined) return undefined
       const seen = idsOf(await query(`SELECT id FROM cards WHERE board = ${board.id}`))
       const cards = ({ rows }: Facts) => idsOf(rows.cards.filter((card) => card.board === board.id))
-      const followsRejected = ({ wasApplied }: Facts) => !pending.every(wasApplied)
+      const followsRejected = ({ wasApplied, partial }: Facts) =>
+        pending.some((label) => !wasApplied(label) || partial.has(label))
       return {
         statements: [`DELETE FROM boards WHERE id = ${board.id} AND ?1 NOT NULL`],
         isMet: (_, __, facts) => !followsRejected(facts) || cards(facts).isSubsetOf(seen),

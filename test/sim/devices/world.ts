@@ -42,6 +42,7 @@ export class World {
   #backups: (Timeline & { readonly file: Uint8Array })[] = []
   #clusters = 0
   /** After a restore, writes are rejected for reasons that their intents do not know. */
+  readonly #partial = new Set<string>()
   #wasRestored = false
   /** Writes whose device's row was deleted afterwards. As the manual says, no restore can tell how far it was then. */
   readonly #forgotten = new Set<string>()
@@ -110,7 +111,7 @@ export class World {
     const select = (sql: string) => this.node.select(sql)
     const rows = ['boards', 'cards', 'diary'].map((table) => [table, select(`SELECT * FROM ${table}`)])
     const wasApplied = (label: string) => this.writes.get(label).appliedAs.length > 0
-    return { user, select, wasApplied, rows: Object.fromEntries(rows) }
+    return { user, select, wasApplied, partial: this.#partial, rows: Object.fromEntries(rows) }
   }
 
   /** Each write ends with the change of its device's row. */
@@ -127,9 +128,12 @@ export class World {
       else if (table === 'notes' && notes.has(after.id)) notes.set(after.id, after)
       if (table !== DEVICES_TABLE) changes.push(change)
       if (table !== DEVICES_TABLE || after?.device !== device) continue
-      const { last, refused } = deviceRowOf(after)
+      const { last, refused, counts } = deviceRowOf(after)
       const label = writes.find(({ number }) => number === last)?.statements[0]?.positional[0]
       const isApplied = label !== undefined && !refused.some(({ number }) => number === last)
+      const shown = writes.find(({ number }) => number === last)?.effects?.counts
+      if (counts?.find(({ number }) => number === last)?.counts.some((count, i) => count < shown?.[i]))
+        this.#partial.add(label)
       if (isApplied) this.#applied(this.writes.get(label), { device, changes, notes, facts })
       else if (changes.length > 0)
         this.violations.push(`${label} was rejected, but did ${JSON.stringify(changes)}`)
