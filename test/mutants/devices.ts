@@ -38,7 +38,7 @@ export const DEVICES: readonly Bug[] = [
       },
       {
         what: "a write's filter runs on a table from which a cascade removed only hidden rows",
-        edits: [edit('src/sql/sync/removed-rows.ts', 'count.readable(query)', 'count.readable(query) >= 0')],
+        edits: [edit('src/sql/sync/removed-rows.ts', 'count.readable(query)', 'count.readable(query) + 1')],
         caughtBy: [unit('unit/sql/sync/removed-rows', 'removed rows - hidden ones never decide the outcome')],
       },
       {
