@@ -3,6 +3,7 @@ import type { SqlResult } from '../sql/index.ts'
 import type { RowCaller } from '../sql/portable/index.ts'
 import type { Authenticated } from './access/index.ts'
 import type { GuardedDatabase, StatementInput } from './database.ts'
+import type { Credential } from './identity.ts'
 import type { CallOptions } from './options.ts'
 
 /** A denied, failed or slow request. Identical requests share one record, with the time and duration of the latest. */
@@ -20,11 +21,16 @@ export interface FailedRequest {
   readonly reason: string
 }
 
+/** A credential whose rejection is not logged, because the server may try another, and reports its final refusal. */
+export type TentativeCredential = Credential & { readonly isTentative: true }
+
 /** A request that was turned away before it reached the data. */
 export interface RefusedRequest {
   readonly operation: string
-  /** @default "default" */
-  readonly namespace: string | undefined
+  /** The namespace of the server or the authenticated caller, never a stranger's choice. @default "default" */
+  readonly namespace?: string | undefined
+  /** The rejected credential, or the namespace that a login names. That namespace lists the request, if it is known. */
+  readonly claim?: Credential | string | undefined
   /** The authenticated caller's name. Without one, the request counts as a failed sign-in. */
   readonly caller?: string | undefined
   readonly code: string
@@ -60,5 +66,5 @@ export interface InspectionService {
    * Runs reads without logging their failures in `requests`. Use it for reads that are expected to fail, which would
    * clutter that log.
    */
-  readonly unlogged: Pick<GuardedDatabase, 'query'>
+  readonly unlogged: Pick<GuardedDatabase, 'query' | 'parts'>
 }

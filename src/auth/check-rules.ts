@@ -110,17 +110,11 @@ function countOf(result: SqlResult | undefined): number {
 /** Parses `name=value`. Numbers, true and false keep their type, unless they are in quotes. */
 export function readClaim(text: string): Claims {
   const [name = '', ...rest] = text.split('=')
-  return { [name.trim()]: claimValueOf(rest.join('=').trim()) }
-}
-
-function claimValueOf(text: string): Claims[string] {
-  const isQuoted = /^(?:".*"|'.*'|“.*”)$/s.test(text) // phones type curly quotes
-  if (!isQuoted && !/^(?:-?(?:0|[1-9]\d*)(?:\.\d+)?|true|false)$/.test(text)) return text
-  try {
-    return JSON.parse(text)
-  } catch {
-    return text.slice(1, -1)
-  }
+  const value = rest.join('=')
+  // Phones type curly quotes.
+  if (/^(?:".*"|'.*'|“.*”)$/s.test(value)) return { [name]: value.slice(1, -1) }
+  const isPlain = /^(?:-?(?:0|[1-9]\d*)(?:\.\d+)?|true|false)$/.test(value)
+  return { [name]: isPlain ? JSON.parse(value) : value }
 }
 
 /** Normalizes a caller as a login would: a wallet address gets its canonical form, and a visitor has no id. */

@@ -244,7 +244,7 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     this.#parts = {
       ...parts,
       ...loggedServices(parts, parts.failureLog),
-      ...loggedSignIns(parts, parts.failureLog),
+      ...loggedSignIns(parts),
       openTunnel,
       own: { ...parts, ...embedded },
     }

@@ -243,7 +243,7 @@ function createData(
   { dataDir, network }: OpenServicesComponents,
   init: ResolvedNodeInit,
   { self: { id: selfId, address }, clusterId, apiUrl }: OpenServicesInit,
-  core: Core & Pick<Access, 'identity' | 'quotas'>,
+  core: Core & Pick<Access, 'identity' | 'quotas' | 'endUsers'>,
 ) {
   const { sql, counters, logger } = core
   const servedBy = (): string => apiUrl()?.replace(/^https?:\/\//, '') ?? address

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import chromium from '@sparticuz/chromium'
 import { type Page, chromium as playwright } from 'playwright-core'
-import { beforeAll, describe, expect, test } from 'vitest'
+import { beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { deleteAllOf } from '../../src/server/console/page/row-sql.ts'
 import { pageOf, readSchema } from '../../src/server/console/page/table-sql.ts'
 import { freePorts } from '../../src/testing/free-ports.ts'
@@ -73,6 +73,18 @@ async function finish(name = 'Save') {
   await press(name)
   await dialog().waitFor({ state: 'detached' })
 }
+const firstCell = () => page.locator('td[tabindex]').first()
+async function editCell(text: string) {
+  await firstCell().press('Enter')
+  await firstCell().getByRole('textbox').fill(text)
+  await page.keyboard.press('Enter')
+}
+async function onNextWrite(handle) {
+  onTestFinished(() => page.unrouteAll())
+  await page.route('**/api/sql', (route) =>
+    route.request().postDataJSON().transaction ? handle(route) : route.continue(),
+  )
+}
 /** Reads the rows as the grid does, and returns a function that deletes them. */
 async function selectAll() {
   const table = (await readSchema({ call })).find(({ name }) => name === 't')
@@ -136,12 +148,68 @@ describe('console rows', { tags: ['ci'] }, () => {
     await shows('no longer exists')
   })
 
-  test('a row with a reused id opens with a warning', async () => {
-    await create('(id INTEGER PRIMARY KEY, a)', "(1, 'ann')")
-    await open()
-    await sql("REPLACE INTO t VALUES (1, 'eve')")
+  test.each([
+    ["'ann'", "'eve'"],
+    [long, `'e' || substr(${long}, 2)`],
+    ['zeroblob(500)', 'zeroblob(501)'],
+  ])('a row with a reused id opens with a warning (%#)', async (own, other) => {
+    await create('(id INTEGER PRIMARY KEY, a)', `(1, ${own})`)
+    await open('Edit row 1')
+    expect(await dialog().innerText()).not.toContain('changed or replaced')
+    await finish('Close')
+    await sql(`REPLACE INTO t VALUES (1, ${other})`)
     await button('Edit row 1').click()
     await shows('changed or replaced')
+  })
+
+  test('only broken views lack columns', async () => {
+    await sql(`CREATE TABLE gone (a); CREATE VIEW v1 AS SELECT 1 a; CREATE VIRTUAL TABLE f USING fts5(a);
+      CREATE VIEW bad AS SELECT a FROM gone; CREATE VIEW v2 AS SELECT 1 a, 2 b; DROP TABLE gone`)
+    const widths = (await readSchema({ call })).map(({ name, columns }) => [name, columns.length])
+    await sql('DROP VIEW bad; DROP VIEW v1; DROP VIEW v2; DROP TABLE f')
+    expect(Object.fromEntries(widths)).toMatchObject({ v1: 1, f: 1, bad: 0, v2: 2 })
+  })
+
+  test.each([
+    { status: 409, json: { error: 'too large', code: 'REQUEST_ANSWER_LOST', outcome: 'applied' } },
+    { status: 504, body: 'a proxy timed out' },
+    { status: 200, body: '{"resu' },
+  ])('a cell whose answer is lost ($status) is read again', async (answer) => {
+    await create('(a)', "('old')")
+    await open()
+    await onNextWrite(async (route) => {
+      await route.fetch()
+      await route.fulfill(answer)
+    })
+    await editCell('new')
+    await page.getByText('may have succeeded').waitFor()
+    await expect.poll(() => firstCell().innerText()).toBe('new')
+  })
+
+  test('a cell with JSON in a TEXT column is validated', async () => {
+    await create('(a TEXT)', "('[1]')")
+    await open()
+    await editCell('[1')
+    await page.getByText('not valid JSON').waitFor()
+    expect(await sql('SELECT a FROM t')).toEqual([['[1]']])
+  })
+
+  test.each([
+    ['new', 'Saved'],
+    ['bad', 'CHECK constraint'],
+  ])('a slow write of %s is reported after Close, and leaves the next dialog open', async (text, said) => {
+    await create("(a CHECK (a <> 'bad'))", "('old')")
+    await open('Edit row 1')
+    const held = Promise.withResolvers()
+    await onNextWrite(held.resolve)
+    await field('a').fill(text)
+    await press('Save')
+    await finish('Close')
+    await press('Insert row')
+    await field('a').fill('draft')
+    await (await held.promise).continue()
+    await page.getByText(said).waitFor()
+    expect(await field('a').inputValue()).toBe('draft')
   })
 
   test('deletes all selected rows or none, despite cascades and triggers', async () => {

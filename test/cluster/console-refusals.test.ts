@@ -4,7 +4,9 @@ import { NODE } from '../../src/api/access/index.ts'
 import { readClaim } from '../../src/auth/index.ts'
 import { newClient } from '../../src/client/index.ts'
 import { createNode } from '../../src/index.ts'
+import { PUBSUB_METHODS } from '../../src/server/client-protocol/pubsub-methods.ts'
 import { FailureLog } from '../../src/services/index.ts'
+import { ClientSubscribe } from '../../src/wire/index.ts'
 import { startSite } from '../browser/chromium.ts'
 import { removeDirectory, temporaryDirectory } from '../processes/children.ts'
 
@@ -16,7 +18,7 @@ beforeAll(async () => {
   const [dataDir, site] = [await temporaryDirectory('refusals'), await startSite()]
   issuer = site.origin
   const loginProviders = [{ issuer, name: 'acme', namespace: 'shop', audience: 'shop' }]
-  node = await createNode({ dataDir, loginProviders, gateway: { requireAuth: true } })
+  node = await createNode({ dataDir, loginProviders, gateway: { requireAuth: true, namespace: 'front' } })
   await node.database.query(
     `CREATE TABLE closed (a); CREATE TABLE notes (owner, body); CREATE INDEX by_owner ON notes (owner);
     INSERT INTO debros_rules SELECT 'notes', value, 'owner = caller()' FROM json_each('["read","delete"]')`,
@@ -79,8 +81,47 @@ test("failed requests - list sign-ins in the credential's namespace, without the
       .sort()
       .join()
   expect(await reasons('shop')).toMatch(/refresh token.*revoked.*another app/)
-  expect(await reasons('default')).toBe('missing API key,there is no such API key')
+  expect(await reasons('front')).toBe('missing API key,there is no such API key')
   for (const secret of [text, token, 'tulip']) expect(JSON.stringify(await listed())).not.toContain(secret)
+})
+
+test('failed requests - omit a rejected credential if another is accepted, and an export while acting', async () => {
+  const { text } = await node.identity.issue({ rights: ['admin'] }, shop)
+  const all = () => Promise.all(['shop', 'front', 'default'].map(listed))
+  const before = await all()
+  for (const other of ['e30.e30.e30', 'for-a-proxy']) {
+    const headers = { authorization: `Bearer ${other}`, 'x-api-key': text }
+    expect((await fetch(`${node.gatewayUrl}/v1/storage/exists?key=a`, { headers })).status).toBe(200)
+  }
+  const exported = await send('/console/api/export', text, {
+    sql: 'SELECT a FROM closed',
+    user: { caller: 'ann' },
+  })
+  expect(await exported.text()).toContain('no rule')
+  expect(await all()).toEqual(before)
+})
+
+test('failed requests - invented namespaces evict no sign-ins', async () => {
+  const refresh = (namespace) => send('/v1/auth/refresh', undefined, { refresh_token: 'tulip', namespace })
+  await refresh('shop')
+  const before = await listed()
+  for (let i = 0; i < 70; i++) await Promise.all([refresh(`a${i}`), send('/v1/db/changes', `ak_tulip:b${i}`)])
+  expect(await listed()).toEqual(before)
+  expect([await listed('a69'), await listed('b69')]).toEqual([[], []])
+})
+
+test('a subscription is authorized before its id is checked', async () => {
+  const request = ClientSubscribe.encode({ topic: 'room', subscription: 'taken', member: 'ann' })
+  const services = { pubsub: node.pubsub }
+  const subscribe = async (right) => {
+    const { text } = await node.identity.issue({ rights: [right] }, shop)
+    const principal = await node.identity.authenticate({ kind: 'key', text }, '127.0.0.1')
+    const call = { ...shop, principal, signal: new AbortController().signal }
+    return PUBSUB_METHODS['pubsub/subscribe']({ services }, request, call)
+  }
+  await subscribe('admin')
+  await expect(subscribe('admin')).rejects.toThrow('already exists')
+  await expect(subscribe('write')).rejects.toMatchObject({ code: 'NOT_AUTHORIZED' })
 })
 
 test('failed requests - sign-ins are bounded, and never evict denials', () => {
@@ -110,11 +151,13 @@ test.each(['SELECT *', 'DELETE'])("acting - only an administrator's dry run expl
 })
 
 test.each([
-  ['a = "guest"', 'guest'],
+  ['a="guest"', 'guest'],
+  ['a= 1 ', ' 1 '],
+  ['a="CORP\\nina"', 'CORP\\nina'],
   ["a='1'", '1'],
   ['a=“guest”', 'guest'],
   ['a=""', ''],
-  ['a=" x=\\"y\\""', ' x="y"'],
+  ['a=" x="y""', ' x="y"'],
   ['a="CORP\\staff"', 'CORP\\staff'],
   ["a='t Hooft", "'t Hooft"],
 ])('acting - reads the claim %s', (text, a) => {

@@ -91,8 +91,11 @@ export const PUBSUB_METHODS: ClientMethods = {
     const subscriptions = subscriptionsOf(services)
     const member =
       wire.member === undefined ? undefined : { id: wire.member, meta: memberMetaFromWire(wire.meta) }
-    if (member !== undefined && subscriptions.has(id))
+    if (member !== undefined && subscriptions.has(id)) {
+      // Authorize first, so that only a caller who may subscribe learns that the id is taken.
+      await (await services.pubsub.subscribe(topic, optionsOf(call))).close()
       throw new DebrosError('PUBSUB_INVALID', 'a subscription with this id already exists')
+    }
     const options = { ...optionsOf(call), presence, failsOver: true, ...(member !== undefined && { member }) }
     const subscription: AnySubscription = await (from === undefined
       ? services.pubsub.subscribe(topic, options)

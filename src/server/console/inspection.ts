@@ -52,10 +52,11 @@ export const INSPECTION_CALLS: ConsoleRoutes = {
   export: rawCall(EXPORT, async ({ node, body: { sql, user }, options, check }) => {
     check('read', { kind: 'database' })
     const asked = { ...options, ...(user ? { caller: callerOf(user) } : { allRows: true }) }
+    const database = user ? node.activity.inspection.unlogged : node.database
     const line = (content: ExportLine): Uint8Array => Buffer.from(`${JSON.stringify(content)}\n`)
     async function* lines(): AsyncGenerator<Uint8Array> {
       try {
-        for await (const { values } of node.database.parts(sql, undefined, asked))
+        for await (const { values } of database.parts(sql, undefined, asked))
           yield line({ rows: values.map((row) => row.map((value) => toCell(value))) })
         yield line({ isComplete: true })
       } catch (error) {

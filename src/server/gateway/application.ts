@@ -146,7 +146,7 @@ export class GatewayApplication implements HttpApplication {
     this.#context.counters.add('gateway', describeError(error).code)
     const reply = withHranaError(request.url, gatewayErrorReply(error))
     this.#log(request, source, reply)
-    // The services log their own denials, and invalid credentials.
+    // The services log their own denials, and `Authentication` logs invalid credentials.
     if (error instanceof GatewayError && (error.status === 403 || error.code === 'AUTH_REQUIRED'))
       this.#refused(error, request, source)
     return reply

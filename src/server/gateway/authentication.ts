@@ -2,6 +2,7 @@
 
 import type { IncomingHttpHeaders } from 'node:http'
 import { ANONYMOUS, type Credentials, isBound, isVisitor, type Principal } from '../../api/access/index.ts'
+import type { Credential, TentativeCredential } from '../../api/index.ts'
 import { DEFAULT_NAMESPACE, DebrosError, errorMessage, hasErrorCode } from '../../base/index.ts'
 import { visitedNamespace } from '../../sql/portable/index.ts'
 import { hasCredentialInUrl, readCredentials } from '../http/index.ts'
@@ -39,6 +40,8 @@ interface AuthenticationRequest {
   /** The address for `IdentityService.authenticate`, tagged if the caller is an untrusted page or behind a proxy. */
   readonly address: string
 }
+
+type Authenticate = (credential: Credential) => Promise<Principal>
 
 export class Authentication {
   readonly #settings: GatewaySettings
@@ -95,13 +98,23 @@ export class Authentication {
     { headers, query, isLasting, address }: AuthenticationRequest,
   ): Promise<GatewayCaller | undefined> {
     const { token, keys, user } = readCredentials(headers, isLasting ? query : undefined)
+    const rejected: { readonly claim: Credential; readonly error: unknown }[] = []
+    const authenticate: Authenticate = async (claim) => {
+      const tentative: TentativeCredential = { ...claim, isTentative: true }
+      try {
+        return await services.identity.authenticate(tentative, address)
+      } catch (error) {
+        rejected.push({ claim, error })
+        throw error
+      }
+    }
     try {
-      const known = token === undefined ? undefined : await verifyToken(services, token, address)
+      const known = token === undefined ? undefined : await verifyToken(authenticate, token)
       if (known !== undefined && !('refusal' in known)) return { ...known, method: 'jwt', credential: token }
       const other =
         keys.length > 0
-          ? await this.#recognizeKey(services, keys, address)
-          : user && (await this.#recognizeUser(services, user, address))
+          ? await this.#recognizeKey(authenticate, keys)
+          : user && (await this.#recognizeUser(authenticate, user))
       // Many apps send both a token and an API key. If the token is invalid, fall back to the key, unless the token
       // names a different namespace.
       if (token !== undefined && !(other && !isVisitor(other.principal) && mayBeFor(token, other.namespace)))
@@ -109,6 +122,14 @@ export class Authentication {
       if (other === undefined && !isLasting && hasCredentialInUrl(query)) throw keyInUrl()
       return other
     } catch (error) {
+      // One record per request, with the node's reason, which says more than the caller is told.
+      const cause = rejected.find((one) => one.error === error) ?? rejected[0]
+      const reason = cause?.error ?? error
+      if (reason instanceof DebrosError) {
+        const { code, message } = reason
+        const { namespace } = this.#settings
+        this.#nodeWide.refused({ operation: 'gateway', namespace, claim: cause?.claim, code, message })
+      }
       throw hasErrorCode(error, 'AUTH_INVALID') && !(error instanceof GatewayError) ? invalidKey() : error
     }
   }
@@ -117,17 +138,13 @@ export class Authentication {
    * Authenticates with the first valid API key. A string that does not look like a key of this cluster is skipped,
    * because it may be meant for an intermediate proxy.
    */
-  async #recognizeKey(
-    services: GatewayServices,
-    keys: readonly string[],
-    address: string,
-  ): Promise<GatewayCaller> {
+  async #recognizeKey(authenticate: Authenticate, keys: readonly string[]): Promise<GatewayCaller> {
     const { apiKeys } = this.#settings
     for (const key of keys) {
       if (isConfigured(apiKeys, key)) await this.#nodeWide.untilKeys()
       const text = keyTextOf(key)
       try {
-        const principal = await services.identity.authenticate({ kind: 'key', text }, address)
+        const principal = await authenticate({ kind: 'key', text })
         const { namespace } = isBound(principal) ? principal : this.#settings
         return { principal, namespace, method: 'api_key', credential: key }
       } catch (error) {
@@ -149,13 +166,9 @@ export class Authentication {
    * Authenticates by username and password. Returns undefined if no users are configured, in which case the password is
    * meant for an intermediate proxy.
    */
-  async #recognizeUser(
-    { identity }: GatewayServices,
-    user: Credentials,
-    address: string,
-  ): Promise<GatewayCaller | undefined> {
+  async #recognizeUser(authenticate: Authenticate, user: Credentials): Promise<GatewayCaller | undefined> {
     try {
-      const principal = await identity.authenticate({ kind: 'user', ...user }, address)
+      const principal = await authenticate({ kind: 'user', ...user })
       if (principal.kind !== 'user') return undefined
       return { principal, namespace: this.#settings.namespace, method: 'user', credential: undefined }
     } catch (error) {
@@ -167,12 +180,11 @@ export class Authentication {
 
 /** Verifies a token. Returns its caller and namespace, or the reason why it is invalid. */
 async function verifyToken(
-  { identity }: GatewayServices,
+  authenticate: Authenticate,
   token: string,
-  remoteAddress: string,
 ): Promise<{ readonly principal: Principal; readonly namespace: string } | { readonly refusal: string }> {
   try {
-    const principal = await identity.authenticate({ kind: 'token', text: token }, remoteAddress)
+    const principal = await authenticate({ kind: 'token', text: token })
     return isBound(principal)
       ? { principal, namespace: principal.namespace }
       : { refusal: 'this is not an access token' }

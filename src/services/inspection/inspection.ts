@@ -1,4 +1,4 @@
-import { type Authenticated, checkRight, type Decider, requirePrincipal } from '../../api/access/index.ts'
+import { type Authenticated, checkRight, requirePrincipal } from '../../api/access/index.ts'
 import {
   type CallOptions,
   type FailedRequest,
@@ -19,19 +19,17 @@ import { type SqlMachine, withOwnCounts } from '../../sql/index.ts'
 import { NEW_SESSION, namesIn } from '../../sql/portable/index.ts'
 import type { SqlService } from '../sql/database-service.ts'
 import type { TimeLimits } from '../sql/time-limits.ts'
-import type { FailureLog } from './failure-log.ts'
+import { logRefusal, type RefusalComponents } from './logged-sign-ins.ts'
 import { redactUnknownNames } from './redact.ts'
 
 /** The RPC method that takes a namespace, and returns its failure log as JSON. */
 const METHOD = 'namespaces/requests'
 
-interface InspectionComponents {
+interface InspectionComponents extends RefusalComponents {
   readonly consensus: Consensus
   readonly database: SqlService
   readonly featureLevel: FeatureLevel
-  readonly identity: Decider
   readonly quotas: Quotas
-  readonly failureLog: FailureLog
   readonly rpc: Rpc
   readonly selfId: string
   readonly sql: SqlMachine
@@ -69,7 +67,7 @@ export class Inspection implements InspectionService {
     }
   }
 
-  refused: InspectionService['refused'] = (request) => this.#components.failureLog.addRefusal(request)
+  refused: InspectionService['refused'] = (request) => void logRefusal(this.#components, request)
 
   async #ownRequests(namespace: string): Promise<readonly FailedRequest[]> {
     const { failureLog, sql } = this.#components

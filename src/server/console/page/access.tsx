@@ -7,7 +7,7 @@ import { RIGHT_TABLE, RIGHTS } from '../../../api/access/rights.ts'
 import type { Access as Answer } from '../contract.ts'
 import { CopyAs, CopyMenu, copyText } from './copy-as.tsx'
 import { Dialog, Field, Form, Input, Listing, Problem, Title, timeText } from './parts.tsx'
-import { useAction, useAnswer, useShared } from './state.tsx'
+import { useAction, useAnswer, useIsClosed, useOpened, useProblem, useShared } from './state.tsx'
 import { Text } from './values.tsx'
 
 const DAY = 86_400_000
@@ -21,7 +21,7 @@ const LIFETIMES: Readonly<Record<string, number>> = {
 export function Access(): JSX.Element {
   const { connection, session, say } = useShared()
   const { data, error, reload } = useAnswer<Answer>('access', {}, 10_000)
-  const [opened, setOpened] = useState<'key' | 'wallet'>()
+  const [opened, setOpened] = useOpened<'key' | 'wallet'>()
   const [sure, setSure] = useState<string>()
   const [isBusy, act] = useAction()
   const revoke = (id: string): void => {
@@ -181,8 +181,9 @@ function KeyDialog({ close }: { readonly close: (isChanged: boolean) => void }):
   const [lifetime, setLifetime] = useState('')
   const [topics, setTopics] = useState('')
   const [keys, setKeys] = useState('')
+  const isClosed = useIsClosed()
   const [issued, setIssued] = useState<string>()
-  const [problem, setProblem] = useState<string>()
+  const [problem, setProblem] = useProblem()
   const [isBusy, act] = useAction(setProblem)
   const list = (text: string): string[] => text.split(/[\s,]+/).filter((one) => one !== '')
   const lifetimeMs = LIFETIMES[lifetime]
@@ -190,7 +191,9 @@ function KeyDialog({ close }: { readonly close: (isChanged: boolean) => void }):
   const issue = (): void =>
     act(async () => {
       const key = await connection.call<{ text: string }>('key-issue', wanted)
-      setIssued(key.text)
+      if (!isClosed()) return setIssued(key.text)
+      say('The key was issued after its dialog closed, and cannot be shown. Revoke it.', true)
+      close(true)
     })
   if (issued !== undefined) {
     return (
@@ -253,7 +256,7 @@ function WalletDialog({ close }: { readonly close: (isChanged: boolean) => void 
   const { connection } = useShared()
   const [wallet, setWallet] = useState('')
   const [rights, setRights] = useState<readonly string[]>(['read'])
-  const [problem, setProblem] = useState<string>()
+  const [problem, setProblem] = useProblem()
   const [isBusy, act] = useAction(setProblem)
   const grant = (): void =>
     act(async () => {

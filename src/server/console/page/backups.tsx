@@ -10,7 +10,7 @@ import { CopyAs } from './copy-as.tsx'
 import { save } from './export.ts'
 import { bytesText, Field, Input, Problem, Title } from './parts.tsx'
 import { PointInTime } from './point-in-time.tsx'
-import { textOf, useReason, useShared } from './state.tsx'
+import { textOf, useProblem, useReason, useShared } from './state.tsx'
 import { readSchema } from './table-sql.ts'
 import { Text } from './values.tsx'
 
@@ -143,7 +143,7 @@ function Restoring(): JSX.Element {
   const [examined, setExamined] = useState<Examined>()
   const [agreed, setAgreed] = useState('')
   const [progress, setProgress] = useState<Progress>()
-  const [problem, setProblem] = useState<string>()
+  const [problem, setProblem] = useProblem()
   const [notes, setNotes] = useState<readonly string[]>()
 
   const send = async <T,>(call: string, what: string, content: File): Promise<T | undefined> => {

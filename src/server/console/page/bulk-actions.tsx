@@ -4,7 +4,7 @@ import { useEffect, useRef, useState } from 'preact/hooks'
 import { useActing, useRunSql } from './acting.tsx'
 import { type Batches, batchesOf, type Format, fileOf, save } from './export.ts'
 import { countText, Dialog } from './parts.tsx'
-import { type Outcome, OutcomeNotice, useRowChanges } from './row-changes.tsx'
+import { OutcomeNotice, useOutcome, useRowChanges } from './row-changes.tsx'
 import { assertUnchanged, rowOf, type ShownRow, STALE } from './row-sql.ts'
 import { useAction, useShared } from './state.tsx'
 import type { Table } from './table-sql.ts'
@@ -79,23 +79,19 @@ export function DeleteRows({
   rows,
   close,
 }: Selected & { readonly close: (isChanged: boolean) => void }): JSX.Element {
-  const { say } = useShared()
   const { remove } = useRowChanges(table)
-  const [outcome, setOutcome] = useState<Outcome>()
+  const { outcome, finish } = useOutcome(table, close)
   const [isBusy, act] = useAction()
   const count = countText(rows.length, 'row')
-  async function run(): Promise<void> {
-    const result = await remove(rows)
-    if (result.kind !== 'done') return setOutcome(result)
-    say(`Deleted ${count}`)
-    close(true)
-  }
+  const run = (): Promise<void> => finish(remove(rows), `Deleted ${count}`)
+  // After a failure, the grid's rows may be out of date.
+  const leave = (): void => close(outcome?.kind === 'error')
   return (
-    <Dialog title={`Delete ${count} from ${table.name}?`} close={() => close(false)}>
+    <Dialog title={`Delete ${count} from ${table.name}?`} close={leave}>
       <p>{useActing().user ? "This user's writes are rolled back." : 'This cannot be undone.'}</p>
       <OutcomeNotice outcome={outcome} />
       <div class="tools">
-        <button type="button" onClick={() => close(false)}>
+        <button type="button" onClick={leave}>
           Close
         </button>
         <button type="button" class="danger" disabled={isBusy} onClick={() => act(run)}>

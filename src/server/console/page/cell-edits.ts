@@ -1,9 +1,9 @@
 /** Saves edited cells in order and in the background, so that the user can keep typing. */
-import { useEffect, useRef, useState } from 'preact/hooks'
+import { useRef, useState } from 'preact/hooks'
 import type { Cell } from '../contract.ts'
 import { type Outcome, useRowChanges } from './row-changes.tsx'
 import type { ShownRow } from './row-sql.ts'
-import { textOf, useShared } from './state.tsx'
+import { textOf, useIsClosed, useShared } from './state.tsx'
 import type { Column, Table } from './table-sql.ts'
 import { cellOfText } from './typed-values.ts'
 
@@ -28,7 +28,7 @@ export interface CellEdits {
   readonly discard: (edit: Edit) => void
 }
 
-/** `onSaved` gets the row as stored, or undefined if its key has changed. */
+/** `onSaved` gets the row as stored, or undefined if the rows must be read again. */
 export function useCellEdits(table: Table, onSaved: (row: SheetRow | undefined) => void): CellEdits {
   const { say } = useShared()
   const { save } = useRowChanges(table)
@@ -40,13 +40,7 @@ export function useCellEdits(table: Table, onSaved: (row: SheetRow | undefined) 
     const next = successors.get(row)
     return next ? latest(next) : row
   }
-  const isClosed = useRef(false)
-  useEffect(
-    () => () => {
-      isClosed.current = true
-    },
-    [],
-  )
+  const isClosed = useIsClosed()
   const replace = ({ row, column }: Edit, ...next: Edit[]): void =>
     setUnsaved((all) => [...all.filter((one) => !isAt(one, row, column)), ...next])
 
@@ -62,6 +56,7 @@ export function useCellEdits(table: Table, onSaved: (row: SheetRow | undefined) 
       if (stored) successors.set(known, stored)
       onSaved(stored)
     }
+    if (outcome.kind === 'error' && outcome.isInDoubt) onSaved(undefined)
     return outcome
   }
   function commit(edit: Edit): void {
@@ -69,7 +64,7 @@ export function useCellEdits(table: Table, onSaved: (row: SheetRow | undefined) 
     queue.current = queue.current.then(async () => {
       const outcome = await write(edit).catch((error): Outcome => ({ kind: 'error', message: textOf(error) }))
       if (outcome.kind === 'done') replace(edit)
-      else if (!isClosed.current) replace(edit, { ...edit, outcome })
+      else if (!isClosed()) replace(edit, { ...edit, outcome })
       else if (outcome.kind === 'error') say(`${table.name}.${edit.column.name}: ${outcome.message}`, true)
     })
   }

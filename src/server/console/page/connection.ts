@@ -39,6 +39,11 @@ export class CallFailed extends Error {
   }
 }
 
+/** Whether a write may have taken effect, although its call failed. */
+export function mayBeApplied(error: unknown): boolean {
+  return error instanceof CallFailed && error.outcome !== 'not-applied'
+}
+
 export interface CallOptions {
   readonly signal?: AbortSignal | undefined
   /** Disables the timeout. @default false */
@@ -139,7 +144,10 @@ export class Connection {
 
   async call<Answer>(name: string, body: object = {}, options: CallOptions = {}): Promise<Answer> {
     const response = await this.#send(name, JSON.stringify(body), options)
-    return (await response.json()) as Answer
+    return (await response.json().catch((error) => {
+      if (READS.has(name)) throw error
+      throw new CallFailed({ error: 'the connection was lost', code: SILENT, outcome: 'unknown' })
+    })) as Answer
   }
 
   /** Returns a streaming response. There is no failover mid-stream: the reader is responsible for resuming. */

@@ -6,17 +6,10 @@ import { type DateFormat, dateFormatOf } from './dates.ts'
 import { save } from './export.ts'
 import { Lookup } from './lookup.tsx'
 import { bytesText } from './parts.tsx'
-import { imageOf, indentedJson, Preview } from './previews.tsx'
+import { imageOf, Preview } from './previews.tsx'
 import { textOf } from './state.tsx'
 import { type Column, isRowid, type Table } from './table-sql.ts'
-import {
-  cellOfClass,
-  cellOfText,
-  checkJson,
-  classOf,
-  classOfText,
-  type StorageClass,
-} from './typed-values.ts'
+import { cellOfClass, cellOfText, classOf, classOfText, type StorageClass } from './typed-values.ts'
 import { sizeOf, Text, textOfCell, toBase64, toBytes } from './values.tsx'
 
 /** An edit: a chosen value, or typed text. Undefined while the field is untouched. */
@@ -39,7 +32,6 @@ export function cellOfDraft(draft: Draft, column: Column, stored: Cell | undefin
   const cell = kind
     ? cellOfClass(kind, text, column, stored ?? null)
     : cellOfText(text, column, stored ?? null)
-  if (!kind && cell !== null && indentedJson(stored ?? null)) checkJson(text, column)
   return cell === stored ? undefined : cell
 }
 

@@ -18,10 +18,10 @@ import {
 } from '../../../sql/portable/index.ts'
 import type { SqlAnswer } from '../contract.ts'
 import { fitsTransaction, importInBatches } from './batch-import.ts'
-import { CallFailed, type Connection } from './connection.ts'
+import { type Connection, mayBeApplied } from './connection.ts'
 import { ImportPreview } from './import-preview.tsx'
 import { bytesText, Dialog, Field, Form, Input, Problem } from './parts.tsx'
-import { textOf, useAction, useReason, useShared } from './state.tsx'
+import { textOf, useAction, useIsClosed, useOpened, useProblem, useReason, useShared } from './state.tsx'
 import type { Table } from './table-sql.ts'
 import { textOfCell } from './values.tsx'
 
@@ -45,12 +45,12 @@ const CHOICES: readonly (readonly [keyof Format, string, Readonly<Record<string,
 
 interface ImportInit {
   readonly tables: readonly Table[]
-  /** Called after rows were imported into the table. */
-  readonly done: (table: string) => void
+  /** Called after rows were imported into the table. Gets no table to show if the user has moved on. */
+  readonly done: (table: string | undefined) => void
 }
 
 export function ImportButton(init: ImportInit): JSX.Element {
-  const [isOpen, setOpen] = useState(false)
+  const [isOpen, setOpen] = useOpened<true>()
   const [cannotLoad, cannotWrite] = [useReason('load'), useReason('write')]
   const reason = cannotLoad && cannotWrite
   return (
@@ -58,7 +58,7 @@ export function ImportButton(init: ImportInit): JSX.Element {
       <button type="button" disabled={reason !== undefined} title={reason} onClick={() => setOpen(true)}>
         Import CSV
       </button>
-      {isOpen && <ImportDialog {...init} close={() => setOpen(false)} />}
+      {isOpen && <ImportDialog {...init} close={() => setOpen(undefined)} />}
     </>
   )
 }
@@ -69,8 +69,9 @@ function ImportDialog({ tables, done, close }: ImportInit & { readonly close: ()
   const [name, setName] = useState('')
   const [format, setFormat] = useState<Format>({})
   const [accepted, setAccepted] = useState<ImportPlan>()
-  const [problem, setProblem] = useState<string>()
+  const [problem, setProblem] = useProblem()
   const [progress, setProgress] = useState<number>()
+  const isClosed = useIsClosed()
   const [isBusy, act] = useAction()
   const existing = tables.find((one) => one.name.toLowerCase() === name.trim().toLowerCase())
   const columns = existing?.columns.filter(({ isGenerated }) => !isGenerated)
@@ -106,12 +107,11 @@ function ImportDialog({ tables, done, close }: ImportInit & { readonly close: ()
       )
       const { rows, caveats } = importSummary(target, plan.count, await write(target, statements))
       say(`Imported ${rows}${plan.assumedEncoding ? `, read as ${plan.assumedEncoding}` : ''}${caveats}`)
-      done(name.trim())
+      done(isClosed() ? undefined : name.trim())
       close()
     } catch (error) {
-      const isUnknown = error instanceof CallFailed && error.outcome !== 'not-applied'
       setProblem(
-        `${isUnknown ? 'Check the table before you retry' : 'Nothing was imported'}: ${textOf(error)}`,
+        `${mayBeApplied(error) ? 'Check the table before you retry' : 'Nothing was imported'}: ${textOf(error)}`,
       )
     }
   }

@@ -5,7 +5,7 @@ import { useEffect, useState } from 'preact/hooks'
 import { CopyAs } from './copy-as.tsx'
 import { Dialog, Field, Form, Input, Line, Listing, Problem, Title } from './parts.tsx'
 import type { Action } from './snippets.ts'
-import { textOf, useAction, useAnswer, useShared } from './state.tsx'
+import { textOf, useAction, useAnswer, useOpened, useProblem, useShared } from './state.tsx'
 import { withLineEndsOf } from './typed-values.ts'
 import { Bytes, decodeText, fromHex, hex, Text, toBase64, toBytes } from './values.tsx'
 
@@ -17,7 +17,7 @@ export function Keys(): JSX.Element {
   const [prefix, setPrefix] = useState('')
   /** The start cursor of each page of keys visited so far. */
   const [cursors, setCursors] = useState<readonly (string | undefined)[]>([undefined])
-  const [opened, setOpened] = useState<string | 'new'>()
+  const [opened, setOpened] = useOpened<string | 'new'>()
   const cursor = cursors.at(-1)
   const { data, error, reload } = useAnswer<{ entries: readonly Entry[]; cursor?: string }>('keys', {
     prefix: toBase64(new TextEncoder().encode(prefix)),
@@ -132,7 +132,7 @@ function KeyDialog({ name, close }: KeyDialogInit): JSX.Element {
   const [isHex, setHex] = useState(false)
   const [seconds, setSeconds] = useState('')
   const [revision, setRevision] = useState(0)
-  const [problem, setProblem] = useState<string>()
+  const [problem, setProblem] = useProblem()
   const [isSure, setSure] = useState(false)
   const [isBusy, act] = useAction(setProblem)
   const canWrite = session.may.write === true

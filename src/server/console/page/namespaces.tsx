@@ -10,7 +10,7 @@ import {
   parseLimit,
 } from '../../../api/namespaces/index.ts'
 import { bytesText, Dialog, Field, Form, Input, Listing, msText, Problem, Title } from './parts.tsx'
-import { useAction, useAnswer, useShared } from './state.tsx'
+import { useAction, useAnswer, useOpened, useProblem, useShared } from './state.tsx'
 import { Text } from './values.tsx'
 
 /** Caps the list, which can be long because each wallet may have its own namespace. */
@@ -28,7 +28,7 @@ const NUMBERS: readonly { readonly number: string; readonly of: (info: Namespace
 
 export function Namespaces(): JSX.Element {
   const { data = [], error, reload } = useAnswer<readonly NamespaceInfo[]>('namespaces', {}, 5_000)
-  const [opened, setOpened] = useState<NamespaceInfo>()
+  const [opened, setOpened] = useOpened<NamespaceInfo>()
   const busyMs = ({ usage }: NamespaceInfo): number => usage.writeTimeMs + usage.readTimeMs
   const shown = data.toSorted((a, b) => busyMs(b) - busyMs(a)).slice(0, SHOWN_MAX)
   return (
@@ -75,7 +75,7 @@ function Manage({
   reload,
 }: NamespaceInfo & Record<'close' | 'reload', () => void>): JSX.Element {
   const { connection, say } = useShared()
-  const [problem, setProblem] = useState<string>()
+  const [problem, setProblem] = useProblem()
   const [isBusy, act] = useAction(setProblem)
   /**
    * The limits that the user has edited. Unedited limits are not sent, because they may merely be defaults, or be

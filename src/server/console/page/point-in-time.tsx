@@ -3,7 +3,7 @@ import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import type { ArchiveStatus, FoundMoment, Restored } from '../../../api/index.ts'
 import { Field, Form, Input, Problem } from './parts.tsx'
-import { useAction, useAnswer, useShared } from './state.tsx'
+import { useAction, useAnswer, useProblem, useShared } from './state.tsx'
 
 const utc = (ms: number): string => `${new Date(ms).toISOString().slice(0, 19).replace('T', ' ')} UTC`
 const local = (ms: number): string => new Date(ms).toLocaleString([], { timeZoneName: 'shortOffset' })
@@ -15,7 +15,7 @@ export function PointInTime(): JSX.Element {
   const [point, setPoint] = useState<FoundMoment & { readonly time: string }>()
   const [agreed, setAgreed] = useState('')
   const [done, setDone] = useState<Restored>()
-  const [problem, setProblem] = useState<string>()
+  const [problem, setProblem] = useProblem()
   const [isBusy, act] = useAction(setProblem)
   const atMs = Date.parse(`${time}Z`)
   const find = async (): Promise<void> => {

@@ -1,5 +1,5 @@
 /** Finds the statements that the SQL page runs only after a confirmation. */
-import { isRead, tokensOf } from '../../../sql/portable/index.ts'
+import { isRead, tokenName, tokensOf, WRITES } from '../../../sql/portable/index.ts'
 
 const TRIED_MAX = 2_000
 
@@ -8,24 +8,35 @@ export interface Risk {
   readonly warning: string
 }
 
+interface Write {
+  /** The statement without its spacing and comments. */
+  readonly text: string
+  /** The verb and the table, which still match after an edit. */
+  readonly target: string
+}
+
 export class RiskyWrites {
-  /** The keys of the writes that have only had a dry run, oldest first. */
-  #tried: readonly string[] = []
+  /** The writes that have only had a dry run, oldest first. */
+  #tried: readonly Write[] = []
+  /** The texts that were confirmed last, which may run again without a question. */
+  #confirmed: readonly string[] = []
 
   tried(statements: readonly string[]): void {
     const writes = statements.filter((sql) => !isRead(sql))
-    this.#tried = [...this.#tried, ...writes.flatMap(keysOf)].slice(-TRIED_MAX)
+    this.#tried = [...this.#tried, ...writes.map(writeOf)].slice(-TRIED_MAX)
+    this.#confirmed = []
   }
 
   confirmed(statements: readonly string[]): void {
-    const keys = new Set(statements.flatMap(keysOf))
-    this.#tried = this.#tried.filter((key) => !keys.has(key))
+    this.#confirmed = statements.map((sql) => writeOf(sql).text)
+    this.#tried = this.#tried.filter(({ text }) => !this.#confirmed.includes(text))
   }
 
   find(statements: readonly string[]): readonly Risk[] {
     return statements.flatMap((sql) => {
       if (isRead(sql)) return []
-      const wasTried = keysOf(sql).some((key) => this.#tried.includes(key))
+      const { text, target } = writeOf(sql)
+      const wasTried = !this.#confirmed.includes(text) && this.#tried.some((one) => one.target === target)
       const tried = wasTried
         ? 'You only tried this as a user. Now no rules apply, and it is not rolled back.'
         : ''
@@ -35,22 +46,32 @@ export class RiskyWrites {
   }
 }
 
-/** The whole statement, and its start, such as `DELETE FROM t`, which still matches after an edit. */
-function keysOf(sql: string): string[] {
-  const tokens = [...tokensOf(sql)].filter((token) => token !== ';')
-  return [tokens.join(' '), tokens.slice(0, 3).join(' ')]
+function writeOf(sql: string): Write {
+  const [verb, ...rest] = outerTokensOf(sql)
+  const names = rest.slice(rest[0] === 'OR' ? 2 : 0).filter((token) => !/^(?:FROM|INTO)$/.test(token))
+  const table = tokenName(names[names[1] === '.' ? 2 : 0])
+  return {
+    text: [...tokensOf(sql)].filter((token) => token !== ';').join(' '),
+    target: `${verb === 'REPLACE' ? 'INSERT' : verb} ${table}`,
+  }
 }
 
-/** A warning if the statement affects a whole table, and otherwise the empty string. */
-function lossOf(sql: string): string {
-  // A WHERE in parentheses belongs to a subquery.
+/** The tokens from the verb on, without what is in parentheses, such as a subquery's WHERE. */
+function outerTokensOf(sql: string): string[] {
   let depth = 0
   const outer = [...tokensOf(sql)].filter((token) => {
     if (token === '(') depth++
     if (token === ')') depth--
     return depth === 0
   })
-  const verb = outer[0] === 'WITH' ? outer.find((token) => /^(?:INTO|UPDATE|DELETE)$/.test(token)) : outer[0]
+  if (outer[0] !== 'WITH') return outer
+  return outer.slice(outer.findIndex((token, i) => outer[i - 1] === ')' && WRITES.has(token)))
+}
+
+/** A warning if the statement affects a whole table, and otherwise the empty string. */
+function lossOf(sql: string): string {
+  const outer = outerTokensOf(sql)
+  const [verb] = outer
   if (outer[1] === 'TABLE' && outer.includes('DROP')) return 'What you drop is lost, with its data.'
   if ((verb !== 'UPDATE' && verb !== 'DELETE') || outer.includes('WHERE')) return ''
   return `Without WHERE, this ${verb.toLowerCase()}s every row.`

@@ -1,7 +1,9 @@
 /** Writes rows, for both the grid and the row dialog, and explains why nothing was written. */
 import type { JSX } from 'preact'
+import { useState } from 'preact/hooks'
 import type { Cell, Result } from '../contract.ts'
 import { DenyingRules, StatementError, useActing, useRunSql } from './acting.tsx'
+import { mayBeApplied } from './connection.ts'
 import {
   assertUnchanged,
   type Change,
@@ -13,7 +15,7 @@ import {
   STALE,
   updateOf,
 } from './row-sql.ts'
-import { textOf } from './state.tsx'
+import { textOf, useIsClosed, useShared } from './state.tsx'
 import type { Statement, Table } from './table-sql.ts'
 
 /** Only `done` means that the write was applied. `allowed` and `skipped` come from acting as a user. */
@@ -24,7 +26,7 @@ export type Outcome =
       readonly cells?: readonly Cell[] | undefined
     }
   | { readonly kind: 'skipped'; readonly table: string; readonly action: string }
-  | Extract<Result, { kind: 'error' }>
+  | (Extract<Result, { kind: 'error' }> & { readonly isInDoubt?: true })
 
 /** The promises never reject. */
 interface RowChanges {
@@ -53,7 +55,10 @@ export function useRowChanges(table: Table): RowChanges {
       if (user) return { kind: 'skipped', table: table.name, action }
       throw new Error(`A trigger, rule or ON CONFLICT clause of this table prevented the ${action}.`)
     } catch (error) {
-      return { kind: 'error', message: textOf(error) }
+      if (user || !mayBeApplied(error)) return { kind: 'error', message: textOf(error) }
+      // Even a request that was applied may have failed its assertion.
+      const message = `The ${action} may have succeeded. Check the table before you retry: ${textOf(error)}`
+      return { kind: 'error', message, isInDoubt: true }
     }
   }
   // The assertions tell a stale row from one that a rule or trigger skips.
@@ -63,6 +68,29 @@ export function useRowChanges(table: Table): RowChanges {
       run('update', [assertUnchanged(table, row, changes), updateOf(table, row, changes), rowOf(table, row)]),
     remove: (rows) => run('delete', deleteAllOf(table, rows)),
   }
+}
+
+/** The outcome of a dialog's write. If the dialog has been closed meanwhile, the page reports a failure. */
+export function useOutcome(
+  table: Table,
+  close: (mustReload: boolean) => void,
+): {
+  readonly outcome: Outcome | undefined
+  readonly setOutcome: (outcome: Outcome | undefined) => void
+  readonly finish: (write: Promise<Outcome>, done: string) => Promise<void>
+} {
+  const { say } = useShared()
+  const isClosed = useIsClosed()
+  const [outcome, setOutcome] = useState<Outcome>()
+  async function finish(write: Promise<Outcome>, done: string): Promise<void> {
+    setOutcome(undefined)
+    const result = await write
+    if (result.kind === 'done') say(done)
+    else if (result.kind === 'error' && isClosed()) say(`${table.name}: ${result.message}`, true)
+    else return setOutcome(result)
+    close(true)
+  }
+  return { outcome, setOutcome, finish }
 }
 
 export function OutcomeNotice({ outcome }: { readonly outcome: Outcome | undefined }): JSX.Element | null {

@@ -7,12 +7,12 @@ import { useRunSql } from './acting.tsx'
 import { CopyAs } from './copy-as.tsx'
 import { ColumnField, cellOfDraft, type Draft } from './fields.tsx'
 import { Dialog, Form } from './parts.tsx'
-import { type Outcome, OutcomeNotice, useRowChanges } from './row-changes.tsx'
+import { OutcomeNotice, useOutcome, useRowChanges } from './row-changes.tsx'
 import { type Change, deleteOf, insertOf, rowOf, type ShownRow, sampleOf, updateOf } from './row-sql.ts'
-import { textOf, useAction, useShared } from './state.tsx'
+import { textOf, useAction } from './state.tsx'
 import { fillIn } from './statements.ts'
 import { literal, type Statement, type Table } from './table-sql.ts'
-import { isCut } from './values.tsx'
+import { standsFor } from './values.tsx'
 
 /** Longer values fit no command line, and quoting them would slow down typing. */
 const COPIED_CHARS_MAX = 100_000
@@ -28,10 +28,9 @@ interface RowDialogInit {
 }
 
 export function RowDialog({ table, row: opened, focus, canWrite, close }: RowDialogInit): JSX.Element {
-  const { say } = useShared()
   const runSql = useRunSql()
   const { insert, save, remove } = useRowChanges(table)
-  const [outcome, setOutcome] = useState<Outcome>()
+  const { outcome, setOutcome, finish } = useOutcome(table, close)
   const [row, setRow] = useState<ShownRow>()
   const [sample, setSample] = useState<readonly (readonly Cell[])[]>()
   const [drafts, setDrafts] = useState<ReadonlyMap<string, Draft>>(new Map())
@@ -85,23 +84,14 @@ export function RowDialog({ table, row: opened, focus, canWrite, close }: RowDia
     }
     return opened ? rowOf(table, opened) : insertOf(table, [])
   }
-  const finish = async (write: Promise<Outcome>, done: string): Promise<void> => {
-    setOutcome(undefined)
-    setSure(false)
-    const result = await write
-    if (result.kind !== 'done') return setOutcome(result)
-    say(done)
-    close(true)
-  }
   const submit = async (): Promise<void> => {
+    setSure(false)
     const made = changes()
     if (!opened) await finish(insert(made), 'Inserted')
     else if (row && made.length > 0) await finish(save(row, made), 'Saved')
     else close(false)
   }
-  const isNewer =
-    row &&
-    opened?.cells.some((cell, i) => !isCut(cell) && JSON.stringify(cell) !== JSON.stringify(row.cells[i]))
+  const isNewer = row && opened?.cells.some((cell, i) => !standsFor(cell, row.cells[i] ?? null))
   // After a failure, the grid's rows may be out of date.
   const leave = (): void => close(isNewer || outcome?.kind === 'error')
   const { sql, args } = pending()
@@ -145,7 +135,10 @@ export function RowDialog({ table, row: opened, focus, canWrite, close }: RowDia
               type="button"
               class="danger"
               disabled={isBusy}
-              onClick={() => (isSure ? act(() => finish(remove([row]), 'Deleted')) : setSure(true))}
+              onClick={() => {
+                setSure(!isSure)
+                if (isSure) act(() => finish(remove([row]), 'Deleted'))
+              }}
             >
               {isSure ? 'Confirm delete' : 'Delete'}
             </button>

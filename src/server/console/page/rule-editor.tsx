@@ -11,7 +11,7 @@ import { CodeArea } from './code-area.tsx'
 import { copyText } from './copy-as.tsx'
 import { Grid } from './grid.tsx'
 import { countText, Dialog, Field, Form, Input, Problem } from './parts.tsx'
-import { textOf, useAction, useShared } from './state.tsx'
+import { textOf, useAction, useProblem, useShared } from './state.tsx'
 import type { Statement, Table } from './table-sql.ts'
 import { withLineEndsOf } from './typed-values.ts'
 import { Text } from './values.tsx'
@@ -37,7 +37,7 @@ export function RuleEditor({ rule, schema, close }: RuleEditorInit): JSX.Element
   const { user } = useActing()
   const [text, setText] = useState(rule.saved ?? '')
   const [test, setTest] = useState(() => testOf(rule, schema))
-  const [problem, setProblem] = useState<string>()
+  const [problem, setProblem] = useProblem()
   const [isBusy, act] = useAction(setProblem)
   const allow = withLineEndsOf(rule.saved ?? '', text).trim()
   const isChanged = allow !== (rule.saved?.trim() ?? '')

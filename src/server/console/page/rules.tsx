@@ -7,7 +7,7 @@ import { ActAs, useActing } from './acting.tsx'
 import { CopyAs } from './copy-as.tsx'
 import { countText, Problem, Title } from './parts.tsx'
 import { type EditedRule, RuleEditor } from './rule-editor.tsx'
-import { textOf, useReason, useSchema, useShared } from './state.tsx'
+import { textOf, useOpened, useReason, useSchema, useShared } from './state.tsx'
 import { Text } from './values.tsx'
 
 const ACTIONS = ['read', 'insert', 'update', 'delete'] as const
@@ -19,7 +19,7 @@ export function Rules(): JSX.Element {
   const { connection } = useShared()
   const { user = NOBODY } = useActing()
   const { tables: schema, problem: schemaProblem } = useSchema()
-  const [edited, setEdited] = useState<EditedRule>()
+  const [edited, setEdited] = useOpened<EditedRule>()
   const [saves, setSaves] = useState(0)
   const [found, setFound] = useState<{ readonly user: ActingUser; readonly tables: readonly TableAccess[] }>()
   const [problem, setProblem] = useState<string>()

@@ -10,7 +10,7 @@ import { save, toCsv, toJson } from './export.ts'
 import { Grid } from './grid.tsx'
 import { Dialog, msText, Problem, Title } from './parts.tsx'
 import { type Risk, RiskyWrites } from './risky-writes.ts'
-import { textOf, useSchema, useShared } from './state.tsx'
+import { textOf, useIsClosed, useProblem, useSchema, useShared } from './state.tsx'
 import { batchOf, splitStatements } from './statements.ts'
 import type { Table } from './table-sql.ts'
 import { Text } from './values.tsx'
@@ -43,7 +43,8 @@ export function Sql(): JSX.Element {
     readonly undone: string | undefined
     readonly answer: TransactionAnswer
   }>()
-  const [problem, setProblem] = useState<string>()
+  const [problem, setProblem] = useProblem()
+  const isClosed = useIsClosed()
   const [running, setRunning] = useState<AbortController>()
   const [question, setQuestion] = useState<{ readonly source: string; readonly risks: readonly Risk[] }>()
   useEffect(() => setAnswer(undefined), [user])
@@ -92,6 +93,10 @@ export function Sql(): JSX.Element {
       const options = { signal: ended.signal, slow: true }
       const answer = await connection.call<TransactionAnswer>(name, body, options)
       open.current = answer.transaction
+      if (isClosed()) {
+        tell(true)
+        return setProblem(answer.results.find((result) => result.kind === 'error')?.message)
+      }
       const uncommitted = isInteractive && !answer.transaction ? 'Uncommitted changes' : undefined
       setAnswer({ statements: sent, undone: isWhole ? 'All statements' : uncommitted, answer })
       if (statements.some((sql) => /^(?:CREATE|ALTER|DROP)$/.test(headOf(sql, 1)[0] ?? ''))) void reload()

@@ -1,6 +1,6 @@
 /** State shared by the whole page: the connection, the login, and messages. */
 import { createContext } from 'preact'
-import { useCallback, useContext, useEffect, useRef, useState } from 'preact/hooks'
+import { useCallback, useContext, useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import type { Ability, Cell, Health, Session, SqlAnswer } from '../contract.ts'
 import { CallFailed, type Connection, type Member } from './connection.ts'
 import { readSchema, type Statement, type Table } from './table-sql.ts'
@@ -108,6 +108,33 @@ export function useSchema(): {
   )
   useEffect(() => void reload(), [reload])
   return { tables, problem, reload }
+}
+
+/** Returns a function that tells whether the component has been unmounted. */
+export function useIsClosed(): () => boolean {
+  const isClosed = useRef(false)
+  useLayoutEffect(
+    () => () => {
+      isClosed.current = true
+    },
+    [],
+  )
+  return () => isClosed.current
+}
+
+/** What a dialog is open for. A slow write that ends by closing its dialog cannot close one that was opened later. */
+export function useOpened<T>(): readonly [T | undefined, (subject: T | undefined) => void] {
+  const [opened, setOpened] = useState<{ readonly subject: T }>()
+  const closeOwn = (): void => setOpened((current) => (current === opened ? undefined : current))
+  return [opened?.subject, (subject) => (subject === undefined ? closeOwn() : setOpened({ subject }))]
+}
+
+/** The error of a write. Once the component is gone, it becomes the page's status message. */
+export function useProblem(): readonly [string | undefined, (problem: string | undefined) => void] {
+  const { say } = useShared()
+  const isClosed = useIsClosed()
+  const [problem, setProblem] = useState<string>()
+  return [problem, (text) => (text && isClosed() ? say(text, true) : setProblem(text))]
 }
 
 /** Runs one action at a time. Errors go to `report`, or by default are shown as the page's status message. */

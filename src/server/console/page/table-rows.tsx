@@ -11,7 +11,7 @@ import { countText, Line } from './parts.tsx'
 import { OutcomeNotice } from './row-changes.tsx'
 import { RowDialog } from './row-dialog.tsx'
 import { Sheet } from './sheet.tsx'
-import { repeat, textOf, useShared } from './state.tsx'
+import { repeat, textOf, useOpened, useShared } from './state.tsx'
 import { MissingIndex } from './structure.tsx'
 import { PAGE_ROWS, type Place, pageOf, type Selection, type Sort, type Table } from './table-sql.ts'
 import { Text } from './values.tsx'
@@ -44,9 +44,9 @@ export function TableRows({ table, initialFilter, open }: TableRowsInit): JSX.El
   const [place, setPlace] = useState<Place>(FIRST)
   const [page, setPage] = useState<Page>()
   const [failure, setFailure] = useState<Result>()
-  const [opened, setOpened] = useState<{ readonly row?: SheetRow; readonly focus?: string | undefined }>()
+  const [opened, setOpened] = useOpened<{ readonly row?: SheetRow; readonly focus?: string | undefined }>()
   const [selected, select] = useState<readonly string[]>([])
-  const [deleting, setDeleting] = useState<readonly SheetRow[]>()
+  const [deleting, setDeleting] = useOpened<readonly SheetRow[]>()
   const [version, setVersion] = useState(0)
   const refresh = (): void => setVersion((count) => count + 1)
   // An edited row stays in its place, even if it no longer fits the order or the filter.
@@ -202,7 +202,7 @@ export function TableRows({ table, initialFilter, open }: TableRowsInit): JSX.El
               : <Text text={failed.text} limit={60} />
             </span>
             <button type="button" onClick={() => edits.discard(failed)}>
-              Discard
+              {failed.outcome && 'isInDoubt' in failed.outcome ? 'Dismiss' : 'Discard'}
             </button>
           </div>
           <OutcomeNotice outcome={failed.outcome} />

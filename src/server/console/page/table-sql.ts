@@ -34,8 +34,11 @@ interface Reference {
   readonly to: string
 }
 
+const COLUMN = 'c.name, c.type, c."notnull", c.hidden, c.pk'
+const STATEMENTS_MAX = 1_000
+
 /** SQLite lists a broken view with no columns, and asking for them would fail the whole query. */
-const SQL = `SELECT l.name, l.type, l.wr, c.name, c.type, c."notnull", c.hidden, c.pk,
+const SQL = `SELECT l.name, l.type, l.wr, ${COLUMN},
     l.name IN (SELECT name FROM sqlite_schema WHERE sql LIKE '%CONFLICT%REPLACE%')
   FROM pragma_table_list l LEFT JOIN pragma_table_xinfo(iif(l.ncol > 0, l.name, '')) c
   WHERE l.schema = 'main' AND l.type IN ('table', 'view', 'virtual') AND l.name NOT LIKE 'sqlite~_%' ESCAPE '~' AND c.hidden IS NOT 1
@@ -55,6 +58,16 @@ export async function readSchema(connection: Connection, signal?: AbortSignal): 
   if (result?.kind === 'error') throw new Error(result.message)
   if (result?.kind !== 'rows') return []
   const byName = Map.groupBy(result.rows, ([name = '']) => textOfCell(name))
+  // SQLite stops resolving at the first broken view, so healthy views and virtual tables can lack columns too.
+  const unresolved = result.rows.filter(([, , , column]) => column === null)
+  while (unresolved.length > 0) {
+    const statements = unresolved.splice(0, STATEMENTS_MAX).map((row) => ({
+      sql: `SELECT ?1, ?2, ?3, ${COLUMN} FROM pragma_table_xinfo(?1) c WHERE c.hidden <> 1 ORDER BY c.cid`,
+      args: row.slice(0, 3),
+    }))
+    for (const one of (await connection.call<SqlAnswer>('sql', { statements }, { signal })).results)
+      if (one.kind === 'rows') byName.get(String(one.rows[0]?.[0]))?.push(...one.rows)
+  }
   return [...byName].map(([name, rows]) => {
     const named = rows.filter(([, , , column]) => column !== null)
     const columns = named.map(([, , , column = '', type = '', required, hidden, place]) => ({

@@ -104,7 +104,7 @@ export function Tables(): JSX.Element {
           {tables && !user && (
             <ImportButton
               tables={tables}
-              done={(name) => void reload().then(() => open({ table: name, filter: '' }))}
+              done={(name) => void reload().then(() => name && open({ table: name, filter: '' }))}
             />
           )}
         </header>

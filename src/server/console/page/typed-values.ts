@@ -1,5 +1,6 @@
 /** Turns typed text into a column's value, for both the grid and the row dialog. */
 import type { Cell } from '../contract.ts'
+import { indentedJson } from './previews.tsx'
 import type { Column } from './table-sql.ts'
 import { fromHex, isCut, isNumeric, textOfCell, toBase64 } from './values.tsx'
 
@@ -14,7 +15,7 @@ export function cellOfText(text: string, column: Column, stored: Cell): Cell {
   if (isCut(stored)) throw new Error(`Open the row to edit all of ${column.name}.`)
   if (withLineEndsOf(stored, text) === textOfCell(stored)) return stored
   const kind = classOfText(text, column, stored)
-  if (kind === 'text' && column.type.includes('json')) checkJson(text, column)
+  if (kind === 'text' && (column.type.includes('json') || indentedJson(stored))) checkJson(text, column)
   return cellOfClass(kind, text, column, stored)
 }
 
@@ -44,7 +45,7 @@ export function cellOfClass(kind: StorageClass, text: string, { name }: Column, 
   return { bytes: toBase64(bytes) }
 }
 
-export function checkJson(text: string, { name }: Column): void {
+function checkJson(text: string, { name }: Column): void {
   try {
     JSON.parse(text)
   } catch (error) {

@@ -80,6 +80,20 @@ export function isCut(cell: Cell): cell is Extract<Cell, { start: string }> {
   return typeof cell === 'object' && cell !== null && 'start' in cell
 }
 
+/** Whether a shown cell matches a whole value: by length and prefix if it is truncated. */
+export function standsFor(shown: Cell, whole: Cell): boolean {
+  if (!isCut(shown)) return JSON.stringify(shown) === JSON.stringify(whole)
+  const matches = (all: string, start: string): boolean =>
+    all.length === shown.length && all.startsWith(start)
+  if (shown.isText) return typeof whole === 'string' && matches(whole, shown.start)
+  return (
+    typeof whole === 'object' &&
+    whole !== null &&
+    'bytes' in whole &&
+    matches(atob(whole.bytes), atob(shown.start))
+  )
+}
+
 /** The text for editing the value in a field. */
 export function textOfCell(cell: Cell): string {
   if (cell === null) return ''

@@ -24,3 +24,17 @@ test('risky writes - each tried write needs its own confirmation, even after an 
   writes.confirmed([first])
   expect(writes.find([first, second])).toMatchObject([{ sql: second }])
 })
+
+test.each([
+  'DELETE FROM "t" WHERE a = 1',
+  'delete from main.[T] where a = 2',
+  'WITH replace(a) AS (SELECT 1) DELETE FROM `t` WHERE a IN replace',
+  'UPDATE OR IGNORE t AS x SET a = 1 WHERE b',
+  'REPLACE INTO "main"."t"(a) VALUES (1)',
+])('risky writes - a tried write is recognized as %s', (sql) => {
+  const writes = new RiskyWrites()
+  expect(writes.find([sql])).toEqual([])
+  writes.tried(['DELETE FROM t WHERE a = 1', 'UPDATE t SET a = 1 WHERE b', 'INSERT INTO t VALUES (1)'])
+  writes.confirmed(['DELETE FROM t WHERE a = 3'])
+  expect(writes.find([sql])).toHaveLength(1)
+})
