@@ -149,7 +149,7 @@ describe('console grid', { tags: 'ci', timeout: 90_000 }, () => {
     await page.getByRole('heading').click()
     await expect.poll(() => cell(1, 1).innerText(), POLL).toBe('2')
     await cell(1, 4).press('Control+c')
-    await shows('Only the start')
+    await shows('Copied')
     await keys('Enter')
     await expect.poll(() => page.getByRole('textbox', { name: 'note' }).inputValue(), POLL).toBe(LONG)
   })

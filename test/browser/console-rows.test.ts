@@ -79,6 +79,14 @@ async function editCell(text: string) {
   await firstCell().getByRole('textbox').fill(text)
   await page.keyboard.press('Enter')
 }
+async function filter(condition: string) {
+  await page.getByLabel('Row filter').fill(condition)
+  await press('Filter')
+}
+async function exported() {
+  const [download] = await Promise.all([page.waitForEvent('download'), press('Export all as CSV')])
+  return readFileSync(await download.path(), 'utf8')
+}
 async function onNextWrite(handle) {
   onTestFinished(() => page.unrouteAll())
   await page.route('**/api/sql', (route) =>
@@ -160,6 +168,92 @@ describe('console rows', { tags: ['ci'] }, () => {
     await sql(`REPLACE INTO t VALUES (1, ${other})`)
     await button('Edit row 1').click()
     await shows('changed or replaced')
+  })
+
+  test.each([
+    ['RENAME a TO b', '"b"\r\nx'],
+    ["ADD b DEFAULT 'y'", '"a","b"\r\nx,y'],
+  ])('after %s elsewhere, an export needs a refresh, which keeps the filter', async (change, csv) => {
+    await create('(a)', "('x'), ('other')")
+    await open()
+    await filter('rowid = 1')
+    await page.getByText('1 row', { exact: true }).waitFor()
+    await sql(`ALTER TABLE t ${change}`)
+    await press('Export all as CSV')
+    await page.getByText('the columns have changed').waitFor()
+    await press('Refresh')
+    await page.locator('th', { hasText: /^b/ }).waitFor()
+    expect((await exported()).trim()).toBe(csv)
+  })
+
+  test('an unknown quoted name is an error, and the log shows neither it nor an assertion', async () => {
+    await create('(a, "b""`c")', "('x', 1)")
+    await open()
+    await sql("UPDATE t SET a = 'y'")
+    await editCell('z')
+    await page.getByText('Nothing was changed').waitFor()
+    await sql('ALTER TABLE t RENAME a TO d')
+    await press('Edit row 1')
+    await shows('no such column: a')
+    await finish('Close')
+    await filter(`"tulip" != 'ann'`)
+    await page.getByText('no such column: tulip').waitFor()
+    const log = JSON.stringify(await call('requests', {}))
+    expect(log).toContain('row changed concurrently')
+    expect(log).not.toMatch(/tulip|bad JSON path/)
+  })
+
+  test('an export returns to the open table with its storage classes', async () => {
+    await create('(a)', "(1.0), (1), ('1.0'), (1e18), (1e30), (1.5)")
+    await open()
+    const [before, csv] = [await sql('SELECT quote(a) FROM t'), await exported()]
+    await sql('DELETE FROM t')
+    await press('Import CSV')
+    await field('File').setInputFiles({ name: 'other.csv', mimeType: 'text/csv', buffer: Buffer.from(csv) })
+    await press('Use t')
+    await dialog().locator('[type=submit]').click()
+    await page.getByText('Imported 6').waitFor()
+    expect(await sql('SELECT quote(a) FROM t')).toEqual(before)
+  })
+
+  test('Alt starts no edit, Ctrl+C copies a long value, and Escape warns of changes', async () => {
+    await page.context().grantPermissions(['clipboard-read', 'clipboard-write'])
+    await create('(a, b)', "('x', hex(zeroblob(3000)))")
+    await open()
+    for (const key of ['Alt+2', 'Alt+d']) await firstCell().press(key)
+    expect(await firstCell().getByRole('textbox').count()).toBe(0)
+    await page.locator('td[tabindex]').last().press('Control+c')
+    await page.getByText('Copied').waitFor()
+    expect(await page.evaluate('navigator.clipboard.readText()')).toHaveLength(6_000)
+    await press('Edit row 1')
+    await field('a').pressSequentially('y')
+    await page.keyboard.press('Escape')
+    await shows('Escape again')
+    await page.keyboard.press('Escape')
+    await dialog().waitFor({ state: 'detached' })
+  })
+
+  test('SQL runs only the selection, and remembers a tried write after a reload', async () => {
+    await create('(a)', '(1)')
+    await page.goto(`${node.url}/console/#/sql`)
+    const editor = page.getByRole('textbox', { name: 'SQL', exact: true })
+    const write = 'DELETE FROM t WHERE a = 1'
+    await editor.fill(`SELECT 1;\n${write}`)
+    for (const key of ['Control+Home', 'Shift+End', 'Control+Enter']) await editor.press(key)
+    await page.getByText('served by').waitFor()
+    expect(await sql('SELECT a FROM t')).toEqual([[1]])
+    await press('Act as a user')
+    await field('Caller').fill('ann')
+    await finish('Act as this user')
+    await editor.fill(write)
+    await press('Run')
+    await press('Stop acting')
+    await button('Act as a user').waitFor()
+    await page.reload()
+    expect(await editor.inputValue()).toBe('SELECT 1;')
+    await editor.fill(write)
+    await press('Run')
+    await shows('You only tried this')
   })
 
   test('only broken views lack columns', async () => {

@@ -2,7 +2,7 @@
 import { isBound, ownerName } from '../../api/access/index.ts'
 import type { CallOptions, FailedRequest, RefusedRequest, RowSecurityOptions } from '../../api/index.ts'
 import { DEFAULT_NAMESPACE, detailsOf, type SqlFailure } from '../../base/index.ts'
-import { VISITOR } from '../../sql/portable/index.ts'
+import { failedAssertion, VISITOR } from '../../sql/portable/index.ts'
 import { redactReason, redactStatements } from './redact.ts'
 
 /**
@@ -41,8 +41,9 @@ export class FailureLog {
     const why = failure && detailsOf(failure).reason
     const isDenied = why === 'denied' || failure?.code === 'NOT_AUTHORIZED'
     const kind = failure === undefined ? 'slow' : isDenied ? 'denied' : 'failed'
-    const sql = structuredClone(redactStatements(statements, why === 'syntax'))
-    const reason = failure === undefined ? '' : bounded(redactReason(failure, sql))
+    const assertion = failure && failedAssertion(statements[0] ?? '', failure.message)
+    const sql = assertion ? '' : structuredClone(redactStatements(statements, why === 'syntax'))
+    const reason = failure === undefined ? '' : bounded(assertion ?? redactReason(failure, sql))
     const caller = bounded(callerOf(options))
     // Unauthorized callers can invent any number of namespaces. Let them add one only while the map is under half full,
     // so that they cannot evict real namespaces.

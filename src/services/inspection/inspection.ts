@@ -72,7 +72,7 @@ export class Inspection implements InspectionService {
   async #ownRequests(namespace: string): Promise<readonly FailedRequest[]> {
     const { failureLog, sql } = this.#components
     const requests = failureLog.of(namespace)
-    if (!requests.some((one) => one.sql.includes('"'))) return requests
+    if (!requests.some((one) => /["`]/.test(one.sql))) return requests
     const [schema] = await sql.query(namespace, toStatements(['SELECT sql FROM sqlite_schema']))
     const names = namesIn(schema?.kind === 'rows' ? schema.values.join('\n') : '')
     return requests.map((one) => ({ ...one, sql: redactUnknownNames(one.sql, names) }))

@@ -64,14 +64,14 @@ function isGlued({ kind, end }: SqlWord, next = NOTHING): boolean {
 
 /**
  * Redacts double-quoted words that are not in `names` (lower case), because SQLite reads an unknown `"identifier"` as a
- * string literal.
+ * string literal. The console sends a filter's double quotes as backticks, so those may hold a value too.
  */
 export function redactUnknownNames(sql: string, names: ReadonlySet<string>): string {
   const words = wordsOf(sql)
   const mayBeString = ({ start, name }: SqlWord, i: number): boolean => {
     const [before = NOTHING, after = NOTHING] = [words[i - 1], words[i + 1]]
     const isName = before.symbol === '.' || after.symbol === '.' || before.word === 'as'
-    return sql[start] === '"' && !isName && !names.has(name)
+    return /["`]/.test(sql.charAt(start)) && !isName && !names.has(name)
   }
   return words
     .filter(mayBeString)
@@ -107,7 +107,13 @@ export function redactReason(failure: SqlFailure & { readonly code?: string }, s
     /^no such (?:table|column|function): ([\w.]+)$/.exec(message) ??
     /^table \w+ has no column named (\w+)$/.exec(message) ??
     []
-  const names = new Set(wordsOf(sql).map(({ name }) => name))
+  const mayBeValue = ({ start }: SqlWord): boolean =>
+    sql[start] === '`' && message.startsWith('no such column')
+  const names = new Set(
+    wordsOf(sql)
+      .filter((word) => !mayBeValue(word))
+      .map(({ name }) => name),
+  )
   if (
     missing
       ?.toLowerCase()

@@ -2,9 +2,10 @@
 import { createContext, type JSX } from 'preact'
 import { useCallback, useContext, useState } from 'preact/hooks'
 import { type Denial, denialOf } from '../../../sql/portable/index.ts'
-import type { ActingUser, Result, SqlAnswer } from '../contract.ts'
+import type { ActingUser, Cell, Result, SqlAnswer } from '../contract.ts'
 import { Dialog, Field, Form, Input, Problem } from './parts.tsx'
 import { useRows, useShared } from './state.tsx'
+import { withStrictNames } from './statements.ts'
 import { Text, textOfCell } from './values.tsx'
 
 interface Acting {
@@ -18,12 +19,22 @@ export function useActing(): Acting {
   return useContext(ActingContext)
 }
 
-/** Returns a function that runs statements, as the impersonated user if there is one. */
-export function useRunSql(): (body: object, signal?: AbortSignal) => Promise<SqlAnswer> {
+interface SqlRequest {
+  readonly statements: readonly { readonly sql: string; readonly args?: readonly Cell[] }[]
+  readonly transaction?: boolean
+  readonly cutAt?: number
+  readonly keyColumns?: number
+}
+
+/** Returns a function that runs the page's own statements, as the impersonated user if there is one. */
+export function useRunSql(): (body: SqlRequest, signal?: AbortSignal) => Promise<SqlAnswer> {
   const { connection } = useShared()
   const { user } = useActing()
   return useCallback(
-    (body, signal) => connection.call(user ? 'dry-run' : 'sql', { ...body, user }, { signal, slow: true }),
+    (body, signal) => {
+      const statements = body.statements.map((one) => ({ ...one, sql: withStrictNames(one.sql) }))
+      return connection.call(user ? 'dry-run' : 'sql', { ...body, statements, user }, { signal, slow: true })
+    },
     [connection, user],
   )
 }
@@ -61,7 +72,12 @@ function UserDialog({ close }: { readonly close: () => void }): JSX.Element {
   const [caller, setCaller] = useState(user?.caller ?? '')
   const [claims, setClaims] = useState(user?.claims.join('\n') ?? '')
   const submit = (): void => {
-    actAs({ caller: caller.trim(), claims: claims.split('\n').flatMap((line) => line.trim() || []) })
+    // Unedited claims stay as they are, because one from Users may contain a line break.
+    const isSame = claims === user?.claims.join('\n')
+    actAs({
+      caller: caller.trim(),
+      claims: isSame ? user.claims : claims.split('\n').flatMap((line) => line.trim() || []),
+    })
     close()
   }
   return (

@@ -1,21 +1,24 @@
 /** Exports or deletes many rows of a table. */
 import type { JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
+import { STALE } from '../../../sql/portable/index.ts'
 import { useActing, useRunSql } from './acting.tsx'
+import { exactRows, selectExact } from './exact-rows.ts'
 import { type Batches, batchesOf, type Format, fileOf, save } from './export.ts'
 import { countText, Dialog } from './parts.tsx'
 import { OutcomeNotice, useOutcome, useRowChanges } from './row-changes.tsx'
-import { assertUnchanged, rowOf, type ShownRow, STALE } from './row-sql.ts'
+import { assertUnchanged, rowOf, type ShownRow } from './row-sql.ts'
 import { useAction, useShared } from './state.tsx'
-import type { Table } from './table-sql.ts'
+import { withStrictNames } from './statements.ts'
+import { readSchema, type Table } from './table-sql.ts'
 
 interface Selected {
   readonly table: Table
   readonly rows: readonly ShownRow[]
 }
 
-/** Exports the selected rows or, if there are none, the result of `sql`. */
-export function ExportRows({ table, rows, sql }: Selected & { readonly sql: string }): JSX.Element {
+/** Exports the selected rows or, if there are none, all rows of the clause `from`. */
+export function ExportRows({ table, rows, from }: Selected & { readonly from: string }): JSX.Element {
   const { connection, say } = useShared()
   const { user } = useActing()
   const runSql = useRunSql()
@@ -27,7 +30,10 @@ export function ExportRows({ table, rows, sql }: Selected & { readonly sql: stri
 
   /** Reads the rows again, because the grid has only the start of long values. */
   async function* selectedRows(signal: AbortSignal): Batches {
-    const statements = [assertUnchanged, rowOf].flatMap((build) => rows.map((row) => build(table, row)))
+    const statements = [
+      ...rows.map((row) => assertUnchanged(table, row)),
+      ...rows.map((row) => rowOf(table, row, selectExact(table))),
+    ]
     const { results } = await runSql({ statements, transaction: true }, signal)
     const message = results.find((result) => result.kind === 'error')?.message
     if (message && !message.includes(STALE)) throw new Error(message)
@@ -35,16 +41,25 @@ export function ExportRows({ table, rows, sql }: Selected & { readonly sql: stri
     if (message || found.length !== rows.length) throw new Error('a row has changed. Refresh, and try again.')
     yield found
   }
+  async function checkColumns(signal: AbortSignal): Promise<void> {
+    const current = (await readSchema(connection, signal)).find(({ name }) => name === table.name)
+    if (JSON.stringify(current?.columns) !== JSON.stringify(table.columns))
+      throw new Error('the columns have changed. Refresh, and try again.')
+  }
   async function run(format: Format): Promise<void> {
     running.current = new AbortController()
     const { signal } = running.current
     setCount(0)
+    await checkColumns(signal)
+    const sql = withStrictNames(`${selectExact(table)} ${from}`)
     const batches =
       rows.length > 0
         ? selectedRows(signal)
         : batchesOf(await connection.open('export', { sql, user }, signal))
     const columns = table.columns.map(({ name }) => name)
-    const { file, total } = await fileOf(format, columns, batches, setCount)
+    const { file, total } = await fileOf(format, columns, exactRows(table, batches), setCount)
+    // A column may have been added between the first check and the snapshot.
+    await checkColumns(signal)
     signal.throwIfAborted()
     save(`${table.name}.${format.toLowerCase()}`, file)
     say(`Exported ${countText(total, 'row')}`)

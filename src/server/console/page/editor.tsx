@@ -1,6 +1,6 @@
 /** The SQL editor. Tab completes the current word. If there is nothing to complete, it moves to the next control. */
-import type { JSX } from 'preact'
-import { useEffect, useRef, useState } from 'preact/hooks'
+import type { JSX, RefObject } from 'preact'
+import { useEffect, useState } from 'preact/hooks'
 import { quoteIdentifier } from '../../../sql/portable/index.ts'
 import { CodeArea } from './code-area.tsx'
 import type { Table } from './table-sql.ts'
@@ -12,14 +12,14 @@ const KEYWORDS =
 const OFFERED = 8
 
 interface EditorInit {
+  readonly area: RefObject<HTMLTextAreaElement | null>
   readonly text: string
   readonly change: (text: string) => void
   readonly run: () => void
   readonly tables: readonly Table[]
 }
 
-export function Editor({ text, change, run, tables }: EditorInit): JSX.Element {
-  const area = useRef<HTMLTextAreaElement>(null)
+export function Editor({ area, text, change, run, tables }: EditorInit): JSX.Element {
   const [offers, setOffers] = useState<readonly string[]>([])
 
   const look = (): void => {
@@ -67,7 +67,7 @@ export function Editor({ text, change, run, tables }: EditorInit): JSX.Element {
       />
       <div class="hints" id="keys">
         {offers.length === 0 ? (
-          <small>Ctrl+Enter runs, Tab completes</small>
+          <small>Ctrl+Enter runs the selection or all, Tab completes</small>
         ) : (
           offers.map((offer) => (
             <button type="button" class="plain" key={offer} tabIndex={-1} onClick={() => accept(offer)}>

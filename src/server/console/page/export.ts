@@ -48,6 +48,7 @@ function jsonObjects({ columns, rows }: Rows): string {
 function jsonCell(cell: Cell): string {
   if (typeof cell !== 'object' || cell === null) return JSON.stringify(cell)
   if ('integer' in cell) return cell.integer
+  if ('real' in cell && Number.isFinite(Number(cell.real))) return cell.real
   if ('bytes' in cell) return JSON.stringify({ base64: cell.bytes })
   return JSON.stringify(textOfCell(cell))
 }

@@ -23,7 +23,7 @@ import { ImportPreview } from './import-preview.tsx'
 import { bytesText, Dialog, Field, Form, Input, Problem } from './parts.tsx'
 import { textOf, useAction, useIsClosed, useOpened, useProblem, useReason, useShared } from './state.tsx'
 import type { Table } from './table-sql.ts'
-import { textOfCell } from './values.tsx'
+import { Text, textOfCell } from './values.tsx'
 
 /** The maximum file size. It is limited because the page holds several copies of the file in memory. */
 const FILE_BYTES_MAX = 100_000_000
@@ -45,6 +45,8 @@ const CHOICES: readonly (readonly [keyof Format, string, Readonly<Record<string,
 
 interface ImportInit {
   readonly tables: readonly Table[]
+  /** The open table, which the dialog offers as the target. */
+  readonly current: string | undefined
   /** Called after rows were imported into the table. Gets no table to show if the user has moved on. */
   readonly done: (table: string | undefined) => void
 }
@@ -63,7 +65,12 @@ export function ImportButton(init: ImportInit): JSX.Element {
   )
 }
 
-function ImportDialog({ tables, done, close }: ImportInit & { readonly close: () => void }): JSX.Element {
+function ImportDialog({
+  tables,
+  current,
+  done,
+  close,
+}: ImportInit & { readonly close: () => void }): JSX.Element {
   const { connection, session, say } = useShared()
   const [file, setFile] = useState<File>()
   const [name, setName] = useState('')
@@ -145,6 +152,19 @@ function ImportDialog({ tables, done, close }: ImportInit & { readonly close: ()
               }}
             />
           </Field>
+          {current && current !== name && (
+            <p>
+              <button
+                type="button"
+                onClick={() => {
+                  setName(current)
+                  change({ into: undefined })
+                }}
+              >
+                Use <Text text={current} />
+              </button>
+            </p>
+          )}
           <details>
             <summary>Options</summary>
             <div class="pairs">

@@ -182,7 +182,11 @@ function KeyDialog({ name, close }: KeyDialogInit): JSX.Element {
     return { kind: 'put', key: named, value: data, ...lifetime }
   }
   return (
-    <Dialog title={name === undefined ? 'New key' : 'Key'} close={() => close(false)}>
+    <Dialog
+      title={name === undefined ? 'New key' : 'Key'}
+      close={() => close(false)}
+      isEdited={value !== (stored ?? '')}
+    >
       <Problem text={problem} />
       <Form submit={() => run(save, 'Saved')}>
         <Field label="Key">

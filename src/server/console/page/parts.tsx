@@ -1,6 +1,6 @@
 /** Small components that every view uses. */
 import type { ComponentChildren, ComponentProps, JSX } from 'preact'
-import { useEffect, useId, useRef } from 'preact/hooks'
+import { useEffect, useId, useRef, useState } from 'preact/hooks'
 import { Text } from './values.tsx'
 
 /** The maximum length of an error message on the page. Messages can be long, because they may quote data. */
@@ -179,25 +179,47 @@ export function Dialog({
   title,
   close,
   isWide,
+  isEdited,
   children,
 }: {
   readonly title: string
   readonly close: () => void
   readonly isWide?: boolean
+  /** Makes the first Escape only warn. */
+  readonly isEdited?: boolean
   readonly children: ComponentChildren
 }): JSX.Element {
   const dialog = useRef<HTMLDialogElement>(null)
   const id = useId()
+  const [isWarned, setWarned] = useState(false)
+  const onCancel = (event: Event): void => {
+    // A file picker's cancel event bubbles up to here.
+    if (!isEdited || isWarned || event.target !== dialog.current) return
+    event.preventDefault()
+    setWarned(true)
+  }
   useEffect(() => {
     const before = document.activeElement
     dialog.current?.showModal()
     return () => (before as HTMLElement | null)?.focus?.()
   }, [])
   return (
-    <dialog ref={dialog} class={isWide ? 'wide' : undefined} aria-labelledby={id} onClose={close}>
+    <dialog
+      ref={dialog}
+      class={isWide ? 'wide' : undefined}
+      aria-labelledby={id}
+      onClose={close}
+      onCancel={onCancel}
+      onInput={() => setWarned(false)}
+    >
       <h2 id={id}>
         <Text text={title} />
       </h2>
+      {isWarned && (
+        <p class="notice warning" role="alert" ref={(notice) => notice?.scrollIntoView({ block: 'nearest' })}>
+          Press Escape again to discard your changes.
+        </p>
+      )}
       {children}
     </dialog>
   )

@@ -1,6 +1,7 @@
 /** Writes rows, for both the grid and the row dialog, and explains why nothing was written. */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
+import { SKIPPED, STALE } from '../../../sql/portable/index.ts'
 import type { Cell, Result } from '../contract.ts'
 import { DenyingRules, StatementError, useActing, useRunSql } from './acting.tsx'
 import { mayBeApplied } from './connection.ts'
@@ -11,8 +12,6 @@ import {
   insertOf,
   rowOf,
   type ShownRow,
-  SKIPPED,
-  STALE,
   updateOf,
 } from './row-sql.ts'
 import { textOf, useIsClosed, useShared } from './state.tsx'

@@ -96,7 +96,11 @@ export function RowDialog({ table, row: opened, focus, canWrite, close }: RowDia
   const leave = (): void => close(isNewer || outcome?.kind === 'error')
   const { sql, args } = pending()
   return (
-    <Dialog title={opened ? `Row of ${table.name}` : `New row in ${table.name}`} close={leave}>
+    <Dialog
+      title={opened ? `Row of ${table.name}` : `New row in ${table.name}`}
+      close={leave}
+      isEdited={outcome?.kind !== 'allowed' && [...drafts.values()].some(Boolean)}
+    >
       <Form class="row-form" submit={() => act(submit)}>
         {isNewer && (
           <p class="notice warning">This row was changed or replaced after the table was loaded.</p>

@@ -2,7 +2,7 @@
  * SQL that changes exactly the rows that the user saw, or none. A rowid alone does not identify a row, because SQLite
  * reuses it after a delete. So the primary key must match too, or every shown value if the key proves nothing.
  */
-import { quoteIdentifier } from '../../../sql/portable/index.ts'
+import { assertCount, quoteIdentifier, SKIPPED, STALE } from '../../../sql/portable/index.ts'
 import type { Cell } from '../contract.ts'
 import { isRowid, type Statement, type Table } from './table-sql.ts'
 import { hex, isCut, sizeOf, toBytes } from './values.tsx'
@@ -19,9 +19,6 @@ export interface Change {
   readonly to: Cell
 }
 
-/** Parts of the error messages of failed assertions. */
-export const STALE = 'row changed concurrently'
-export const SKIPPED = 'row was not deleted'
 /** Keeps a pattern below the limit of 16 KiB. */
 const PREFIX_MAX = 1_000
 /** Longer values are compared by length and prefix, so that a request stays within its limit. */
@@ -39,15 +36,15 @@ export function insertOf(table: Table, values: readonly Change[]): Statement {
 }
 
 /** Reads a row's current values. */
-export function rowOf(table: Table, row: ShownRow): Statement {
-  return from(selectAll(table), table, sameKey(table, row))
+export function rowOf(table: Table, row: ShownRow, select = selectAll(table)): Statement {
+  return from(select, table, sameKey(table, row))
 }
 
 export function sampleOf(table: Table): Statement {
   return { sql: `${selectAll(table)} FROM ${quoteIdentifier(table.name)} LIMIT 20`, args: [] }
 }
 
-function selectAll({ columns }: Table): string {
+export function selectAll({ columns }: Table): string {
   return `SELECT ${columns.map(({ name }) => quoteIdentifier(name)).join(', ')}`
 }
 
@@ -82,11 +79,6 @@ export function assertUnchanged(table: Table, row: ShownRow, changes?: readonly 
 /** REPLACE would delete another row. Other tables get no clause, because it overrides those in their triggers. */
 function conflictClause({ mayReplace }: Table): string {
   return mayReplace ? ' OR ABORT' : ''
-}
-
-/** RAISE works only in triggers, but an invalid JSON path also fails with a text of our choice. */
-function assertCount(count: number, message: string): string {
-  return `SELECT json_extract('0', iif(count(*) = ${count}, '$', '${message}'))`
 }
 
 function sameRow(table: Table, row: ShownRow, changes: readonly Change[] = []): Statement {

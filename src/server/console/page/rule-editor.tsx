@@ -61,7 +61,12 @@ export function RuleEditor({ rule, schema, close }: RuleEditorInit): JSX.Element
     close(true)
   }
   return (
-    <Dialog title={`Rule for ${rule.action} on ${rule.table}`} close={() => close(false)} isWide>
+    <Dialog
+      title={`Rule for ${rule.action} on ${rule.table}`}
+      close={() => close(false)}
+      isWide
+      isEdited={isChanged}
+    >
       <Field
         label="Rule"
         hint={`A SQL condition on the row, such as owner = caller(). Leave it empty to deny the action. Columns: ${schema?.columns.map(({ name }) => name).join(', ') || 'unknown'}`}

@@ -4,14 +4,16 @@
  */
 import type { JSX } from 'preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
+import { useRunSql } from './acting.tsx'
 import { type CellEdits, type Edit, isAt, type SheetRow } from './cell-edits.ts'
 import { copyText } from './copy-as.tsx'
 import { Headings, type Sorting } from './grid.tsx'
 import { ReadableValue, timestampOf } from './previews.tsx'
+import { rowOf } from './row-sql.ts'
 import { textOf, useShared } from './state.tsx'
 import { type Column, referencedBy, type Selection, type Table } from './table-sql.ts'
 import { classOfText } from './typed-values.ts'
-import { isCut, isNumeric, Text, textOfCell } from './values.tsx'
+import { isCut, isNumeric, standsFor, Text, textOfCell } from './values.tsx'
 
 type Step = readonly [down: number, right: number]
 
@@ -41,6 +43,7 @@ interface SheetInit extends Sorting {
 export function Sheet(init: SheetInit): JSX.Element {
   const { table, rows, edits, selected, select, openRow } = init
   const { say } = useShared()
+  const runSql = useRunSql()
   const body = useRef<HTMLTableSectionElement>(null)
   /** The row where a range selected with Shift begins. */
   const anchor = useRef(0)
@@ -93,21 +96,28 @@ export function Sheet(init: SheetInit): JSX.Element {
       if (!selected.includes(row.id)) anchor.current = y
       select(rangeTo(clamp(y + down, rows)))
     }
-    function copy(): void {
-      if (isCut(cell)) say('Only the start of this value is loaded. Open or export the row.', true)
-      else
-        copyText(textOfCell(cell)).then(
-          () => say('Copied'),
-          (error) => say(textOf(error), true),
-        )
+    async function copy(): Promise<void> {
+      let whole = cell
+      if (isCut(cell)) {
+        if (!hasKey) throw new Error('Only the start of this value is loaded. Export the view.')
+        const [result] = (await runSql({ statements: [rowOf(table, row)] })).results
+        if (result?.kind === 'error') throw new Error(result.message)
+        whole = result?.kind === 'rows' ? (result.rows[0]?.[x] ?? null) : null
+        if (!standsFor(cell, whole)) throw new Error('This row has changed. Refresh, and try again.')
+      }
+      await copyText(textOfCell(whole))
+      say('Copied')
     }
     function onKeyDown(event: KeyboardEvent): void {
       if (event.target !== event.currentTarget) return
       const { key, shiftKey, altKey } = event
+      // A shortcut of the browser. AltGr and Option type other characters.
+      if (altKey && !event.ctrlKey && /^[a-z\d ]$/i.test(key)) return
       const isCommand = (event.ctrlKey || event.metaKey) && !altKey
       const step = altKey ? undefined : STEPS[key]
       if (step) move(isCommand ? [step[0] * rows.length, step[1] * table.columns.length] : step, shiftKey)
-      else if (isCommand && key === 'c' && !getSelection()?.toString()) copy()
+      else if (isCommand && key === 'c' && !getSelection()?.toString())
+        copy().catch((error) => say(textOf(error), true))
       else if (!hasKey) return
       else if (isCommand && key === 'a') select(ids)
       else if (key === ' ') toggle(row, y, shiftKey)

@@ -64,11 +64,20 @@ export function Sql(): JSX.Element {
     }
   }, [])
 
-  const run = async ({ prefix = '', source = text, isConfirmed = false } = {}): Promise<void> => {
+  const area = useRef<HTMLTextAreaElement>(null)
+  const selection = (): string | undefined =>
+    area.current?.value.slice(area.current.selectionStart, area.current.selectionEnd)
+  const run = async ({
+    prefix = '',
+    source = selection() || text,
+    isConfirmed = false,
+  } = {}): Promise<void> => {
     const batch = batchOf(source)
     const isInteractive = open.current !== undefined || (batch.hasControl && prefix === '' && !user)
     const statements = isInteractive ? splitStatements(source) : batch.statements
     if (source.length > STATEMENT_CHARS_MAX) return setProblem('Nothing was run: the text is too long.')
+    if (statements.length === 0 && source !== text)
+      return setProblem('Nothing was run: the selection has no statement.')
     if (statements.length === 0 || running !== undefined) return
     if (user) riskyWrites.tried(statements)
     else if (isConfirmed) riskyWrites.confirmed(statements)
@@ -80,7 +89,9 @@ export function Sql(): JSX.Element {
     setRunning(ended)
     setProblem(undefined)
     // The history prefills the editor in other tabs and logins, where a tried or explained write would run for real.
-    if ((!user && prefix === '') || statements.every(isRead)) setHistory(addToHistory(text))
+    const isEndButton = open.current !== undefined && /^(?:Commit|Rollback)$/.test(source)
+    if (!isEndButton && ((!user && prefix === '') || statements.every(isRead)))
+      setHistory(addToHistory(source))
     try {
       const sent = statements.map((sql) => prefix + sql)
       const isWhole = batch.transaction && prefix === '' && !isInteractive
@@ -119,7 +130,7 @@ export function Sql(): JSX.Element {
         <CopyAs what={{ kind: 'sql', sql: text, level }} />
       </Title>
       <ActAs disabled={running !== undefined || open.current !== undefined} />
-      <Editor text={text} change={setText} run={() => void run()} tables={tables} />
+      <Editor area={area} text={text} change={setText} run={() => void run()} tables={tables} />
       <div class="tools">
         {running === undefined ? (
           <button type="button" class="main" onClick={() => void run()} title="Ctrl+Enter">

@@ -3,6 +3,7 @@ import { createContext } from 'preact'
 import { useCallback, useContext, useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import type { Ability, Cell, Health, Session, SqlAnswer } from '../contract.ts'
 import { CallFailed, type Connection, type Member } from './connection.ts'
+import { withStrictNames } from './statements.ts'
 import { readSchema, type Statement, type Table } from './table-sql.ts'
 
 export interface Shared {
@@ -89,7 +90,9 @@ export function useRows(statement: Statement): {
   readonly rows?: readonly (readonly Cell[])[]
   readonly problem?: string | undefined
 } {
-  const { data, error, isLoading } = useAnswer<SqlAnswer>('sql', { statements: [statement] })
+  const { data, error, isLoading } = useAnswer<SqlAnswer>('sql', {
+    statements: [{ ...statement, sql: withStrictNames(statement.sql) }],
+  })
   const result = isLoading || error ? undefined : data?.results[0]
   return result?.kind === 'rows' ? result : { problem: result?.kind === 'error' ? result.message : error }
 }
@@ -103,7 +106,14 @@ export function useSchema(): {
   const [tables, setTables] = useState<readonly Table[]>()
   const [problem, setProblem] = useState<string>()
   const reload = useCallback(
-    () => readSchema(connection).then(setTables, (error) => setProblem(textOf(error))),
+    () =>
+      readSchema(connection).then(
+        (found) => {
+          setTables(found)
+          setProblem(undefined)
+        },
+        (error) => setProblem(textOf(error)),
+      ),
     [connection],
   )
   useEffect(() => void reload(), [reload])

@@ -1,5 +1,11 @@
 /** Splits the text in the editor into statements, and prepares them for one request. */
-import { headOf, piecesOf, StatementCollector, transactionStepOf } from '../../../sql/portable/index.ts'
+import {
+  headOf,
+  piecesOf,
+  StatementCollector,
+  transactionStepOf,
+  unquote,
+} from '../../../sql/portable/index.ts'
 
 /** Splits text into statements exactly as the SQL shell does. The last statement needs no semicolon. */
 export function splitStatements(text: string): string[] {
@@ -41,6 +47,18 @@ function withoutLastSettings(statements: readonly string[]): readonly string[] {
   const isSetting = (sql: string): boolean => /^PRAGMA FOREIGN_KEYS [=(]/.test(headOf(sql, 3).join(' '))
   const last = statements.findLastIndex((sql) => !isSetting(sql))
   return last === -1 ? statements : statements.slice(0, last + 1)
+}
+
+/** SQLite reads an unknown "name" as a string, so a renamed or mistyped column would yield false rows. `name` fails. */
+export function withStrictNames(sql: string): string {
+  const isName = (piece = ''): boolean => /^".*"$/s.test(piece)
+  const strict = [...piecesOf(sql)].map((piece, i, pieces) => {
+    if (!isName(piece)) return piece
+    // A doubled quote splits a name into adjacent pieces.
+    const start = isName(pieces[i - 1]) ? '"' : '`'
+    return start + unquote(piece).replaceAll('`', '``') + (isName(pieces[i + 1]) ? '' : '`')
+  })
+  return strict.join('')
 }
 
 /** Replaces each `?` placeholder with the corresponding string. */

@@ -1,6 +1,6 @@
 /** The rows of a table, a page at a time. */
 import type { JSX } from 'preact'
-import { useCallback, useEffect, useState } from 'preact/hooks'
+import { useCallback, useEffect, useMemo, useState } from 'preact/hooks'
 import { quoteIdentifier } from '../../../sql/portable/index.ts'
 import type { Cell, Result } from '../contract.ts'
 import { StatementError, useRunSql } from './acting.tsx'
@@ -33,14 +33,28 @@ interface TableRowsInit {
   readonly table: Table
   readonly initialFilter: string
   readonly open: (selection: Selection) => void
+  readonly reloadSchema: () => Promise<void>
 }
 
-export function TableRows({ table, initialFilter, open }: TableRowsInit): JSX.Element {
+/** Starts afresh when the table's definition changes, and keeps only the filter. */
+export function TableRows(init: TableRowsInit): JSX.Element {
+  const [used, setUsed] = useState(init.initialFilter)
+  const definition = JSON.stringify(init.table)
+  const table = useMemo(() => init.table, [definition])
+  return <Rows {...init} key={definition} table={table} used={used} setUsed={setUsed} />
+}
+
+interface RowsInit extends TableRowsInit {
+  /** The filter in force. */
+  readonly used: string
+  readonly setUsed: (filter: string) => void
+}
+
+function Rows({ table, used, setUsed, open, reloadSchema }: RowsInit): JSX.Element {
   const { session } = useShared()
   const runSql = useRunSql()
   const [sort, setSort] = useState<Sort>()
-  const [filter, setFilter] = useState(initialFilter)
-  const [used, setUsed] = useState(initialFilter)
+  const [filter, setFilter] = useState(used)
   const [place, setPlace] = useState<Place>(FIRST)
   const [page, setPage] = useState<Page>()
   const [failure, setFailure] = useState<Result>()
@@ -49,6 +63,10 @@ export function TableRows({ table, initialFilter, open }: TableRowsInit): JSX.El
   const [deleting, setDeleting] = useOpened<readonly SheetRow[]>()
   const [version, setVersion] = useState(0)
   const refresh = (): void => setVersion((count) => count + 1)
+  const refreshAll = (): void => {
+    refresh()
+    void reloadSchema()
+  }
   // An edited row stays in its place, even if it no longer fits the order or the filter.
   const edits = useCellEdits(table, (saved) => {
     if (saved === undefined) refresh()
@@ -126,11 +144,11 @@ export function TableRows({ table, initialFilter, open }: TableRowsInit): JSX.El
         enter={() => {
           setPlace(FIRST)
           setUsed(filter)
-          refresh()
+          refreshAll()
         }}
       >
         <button type="submit">Filter</button>
-        <button type="button" aria-label="Refresh" title="Refresh" onClick={refresh}>
+        <button type="button" aria-label="Refresh" title="Refresh" onClick={refreshAll}>
           ↻
         </button>
         {sort && failure && (
@@ -145,6 +163,9 @@ export function TableRows({ table, initialFilter, open }: TableRowsInit): JSX.El
         )}
       </Line>
       <StatementError result={failure} />
+      {failure?.kind === 'error' && failure.message.startsWith('no such column') && (
+        <p>Put text in 'single quotes'. If the table has changed, refresh.</p>
+      )}
       {sort && (failure || !isFirst || !isLast) && <MissingIndex table={table} column={sort.column} />}
       {page && !failure && (
         <>
@@ -186,7 +207,7 @@ export function TableRows({ table, initialFilter, open }: TableRowsInit): JSX.El
                 </button>
               )}
             </span>
-            <ExportRows table={table} rows={selectedRows} sql={allRowsOf(table, page)} />
+            <ExportRows table={table} rows={selectedRows} from={allRowsOf(table, page)} />
             <CopyAs what={{ kind: 'sql', sql: pageOf(table, used, FIRST, sort)[0]?.sql ?? '' }} />
           </div>
         </>
@@ -235,10 +256,9 @@ function RowCount({ from }: { readonly from: string }): JSX.Element {
 }
 
 function allRowsOf(table: Table, { filter, sort }: Page): string {
-  const columns = table.columns.map(({ name }) => quoteIdentifier(name))
   const order = sort ? [quoteIdentifier(sort.column), ...table.key] : table.key
   const terms = order.map((name) => (sort?.isDescending ? `${name} DESC` : name)).join()
-  return `SELECT ${columns.join()} ${fromOf(table, filter)}${terms && ` ORDER BY ${terms}`}`
+  return `${fromOf(table, filter)}${terms && ` ORDER BY ${terms}`}`
 }
 
 function fromOf({ name }: Table, filter: string): string {

@@ -104,6 +104,7 @@ export function Tables(): JSX.Element {
           {tables && !user && (
             <ImportButton
               tables={tables}
+              current={table?.isView ? undefined : table?.name}
               done={(name) => void reload().then(() => name && open({ table: name, filter: '' }))}
             />
           )}
@@ -123,7 +124,7 @@ export function Tables(): JSX.Element {
         {table && (
           <section class="pane" aria-label={table.name} key={JSON.stringify([table.name, visit, user])}>
             {tab === 'Rows' && !isBroken ? (
-              <TableRows table={table} initialFilter={selection.filter} open={open} />
+              <TableRows table={table} initialFilter={selection.filter} open={open} reloadSchema={reload} />
             ) : (
               <Structure table={table} />
             )}

@@ -133,5 +133,5 @@ function UserList({
 /** Formats a cell as a claim value, quoting any string that would otherwise lose its type, quotes or spaces. */
 function claimText(cell: Cell): string {
   const ambiguous = /^(?:-?(?:0|[1-9]\d*)(?:\.\d+)?|true|false)$|^["'“\s]|[\r\n]|\s$/
-  return typeof cell === 'string' && ambiguous.test(cell) ? JSON.stringify(cell) : textOfCell(cell)
+  return typeof cell === 'string' && ambiguous.test(cell) ? `"${cell}"` : textOfCell(cell)
 }
