@@ -2,7 +2,7 @@
 
 /** Parts of the error messages of failed assertions. */
 export const STALE = 'row changed concurrently'
-export const SKIPPED = 'row was not deleted'
+export const NOT_DELETED = 'row was not deleted'
 
 const START = "SELECT json_extract('0', iif(count(*) = "
 
@@ -13,5 +13,5 @@ export function assertCount(count: number, message: string): string {
 
 /** What a statement's error means, if it is that of a failed assertion. */
 export function failedAssertion(sql: string, error: string): string | undefined {
-  return sql.startsWith(START) ? [STALE, SKIPPED].find((message) => error.includes(message)) : undefined
+  return sql.startsWith(START) ? [STALE, NOT_DELETED].find((message) => error.includes(message)) : undefined
 }

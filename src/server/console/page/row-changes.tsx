@@ -1,7 +1,7 @@
 /** Writes rows, for both the grid and the row dialog, and explains why nothing was written. */
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import { SKIPPED, STALE } from '../../../sql/portable/index.ts'
+import { NOT_DELETED, STALE } from '../../../sql/portable/index.ts'
 import type { Cell, Result } from '../contract.ts'
 import { DenyingRules, StatementError, useActing, useRunSql } from './acting.tsx'
 import { mayBeApplied } from './connection.ts'
@@ -46,7 +46,7 @@ export function useRowChanges(table: Table): RowChanges {
         throw new Error(
           'Nothing was changed: a row was modified or deleted concurrently. Reload it and try again.',
         )
-      if (error && !error.message.includes(SKIPPED)) return error
+      if (error && !error.message.includes(NOT_DELETED)) return error
       const last = results.at(-1)
       const cells = action === 'update' && last?.kind === 'rows' ? last.rows[0] : undefined
       if (!error && results.some((result) => result.kind === 'write' && result.rowsAffected > 0))

@@ -2,7 +2,7 @@
  * SQL that changes exactly the rows that the user saw, or none. A rowid alone does not identify a row, because SQLite
  * reuses it after a delete. So the primary key must match too, or every shown value if the key proves nothing.
  */
-import { assertCount, quoteIdentifier, SKIPPED, STALE } from '../../../sql/portable/index.ts'
+import { assertCount, NOT_DELETED, quoteIdentifier, STALE } from '../../../sql/portable/index.ts'
 import type { Cell } from '../contract.ts'
 import { isRowid, type Statement, type Table } from './table-sql.ts'
 import { hex, isCut, sizeOf, toBytes } from './values.tsx'
@@ -68,7 +68,7 @@ export function deleteAllOf(table: Table, rows: readonly ShownRow[]): Statement[
   return [
     ...rows.map((row) => assertUnchanged(table, row)),
     from('DELETE', table, join(keys, 'OR')),
-    from(assertCount(0, SKIPPED), table, join(keys, 'OR')),
+    from(assertCount(0, NOT_DELETED), table, join(keys, 'OR')),
   ]
 }
 
