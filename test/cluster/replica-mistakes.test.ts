@@ -2,8 +2,12 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { getTableColumns } from 'drizzle-orm'
+import { integer, sqliteTable, text } from 'drizzle-orm/sqlite-core'
 import { beforeAll, expect, onTestFinished, test, vi } from 'vitest'
+import { columnsOrNull } from '../../examples/board/src/columns-or-null.ts'
 import type { ClusterSide } from '../../src/api/index.ts'
+import { drizzle, live } from '../../src/client/drizzle/index.ts'
 import { offline } from '../../src/client/replica/bound-cluster.ts'
 import { openNodeThread } from '../../src/client/replica/host/node-thread.ts'
 import { openReplica, type ReplicaOptions } from '../../src/client/replica/open-replica.ts'
@@ -63,6 +67,27 @@ test('omit - an updated app finds a new column offline, and survives the drop of
   await execute('ALTER TABLE tasks DROP due')
   await updated.synced()
   expect(updated.status.closedTables).toBeUndefined()
+})
+
+test('omit - the updated template shows its tasks offline, before a new column arrives', async () => {
+  const { execute, link, open } = await device()
+  await (await open(TASKS)).close()
+  await execute('ALTER TABLE tasks ADD due DEFAULT 5')
+  link.blocked = 'tasks'
+  const tasks = sqliteTable('tasks', { id: text().primaryKey(), due: integer({ mode: 'timestamp_ms' }) })
+  const db = drizzle(await open(TASKS))
+  const lists = live(
+    db
+      .select()
+      .from(columnsOrNull(tasks, getTableColumns(tasks)))
+      .orderBy(tasks.due),
+  )
+  expect((await lists.next()).value).toEqual([{ id: 'a', due: null }])
+  link.blocked = ''
+  expect((await lists.next()).value).toEqual([{ id: 'a', due: new Date(5) }])
+  await db.delete(tasks)
+  expect((await lists.next()).value).toEqual([])
+  await lists.return(undefined)
 })
 
 test('omit - rejects typos, keys, and `columns` beside it', async () => {

@@ -5,6 +5,7 @@ import { useFile, useLive, useReplica, useSyncStatus } from 'debros/react'
 import { and, eq, getTableColumns } from 'drizzle-orm'
 import { useEffect, useState } from 'react'
 import { namespace } from '../debros.json'
+import { columnsOrNull } from './columns-or-null.ts'
 import { members, tasks, teams } from './schema.ts'
 import { getAccessToken, type User } from './session.ts'
 
@@ -28,9 +29,19 @@ export function useData(replica: LocalReplica, { id: person, email }: User) {
     replica,
     status,
     refused,
-    teams: useLive(db.select().from(teams).orderBy(teams.name)),
-    members: useLive(db.select().from(members).orderBy(members.email)),
-    tasks: useLive(db.select(synced).from(tasks).orderBy(tasks.created)),
+    teams: useLive(
+      db
+        .select()
+        .from(columnsOrNull(teams, getTableColumns(teams)))
+        .orderBy(teams.name),
+    ),
+    members: useLive(
+      db
+        .select()
+        .from(columnsOrNull(members, getTableColumns(members)))
+        .orderBy(members.email),
+    ),
+    tasks: useLive(db.select().from(columnsOrNull(tasks, synced)).orderBy(tasks.created)),
     addTeam: (id: string, name: string) =>
       db.batch([
         db.insert(teams).values({ id, name, owner: person }),
