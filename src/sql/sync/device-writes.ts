@@ -39,6 +39,7 @@ import {
   saving,
   shortened,
 } from './devices-table.ts'
+import { ALL_COLUMNS, isColumn, mergeColumns, updatedColumns } from './missed-columns.ts'
 import { REMOVES_OTHERS, type RemovedRows, removesOthers, withoutLost } from './removed-rows.ts'
 import type { DeviceRow, RejectionRecord } from './replica-read.ts'
 import { undoneRejection } from './restored-devices.ts'
@@ -258,13 +259,22 @@ class DeviceWrites {
       ? effects?.removed && withoutLost(effects.removed, new Set(lost))
       : undefined
     const claims = isTooLong || isSkipped ? {} : this.#changeOfClaims(effects ?? {}, statements)
+    const updated = (): readonly string[] =>
+      isTooLong || isSkipped ? [ALL_COLUMNS] : updatedColumns([{ statements, effects }])
+    const missed = ({ isPartial }: WriteRun): readonly string[] =>
+      mergeColumns([...lost.filter(isColumn), ...(isPartial ? updated() : [])], effects?.missedColumns)
     const run = new WriteRun({
       expected: effects,
       changedClaim: claims.changedClaim,
       isConfined: lost.length > 0 || effects?.followsRejected === true,
       check:
         removable &&
-        blindCascadeCheck(this.#session, { statements, removed: removable, claims: claims.different ?? [] }),
+        blindCascadeCheck(this.#session, {
+          statements,
+          removed: removable,
+          claims: claims.different ?? [],
+          missed: this.#command.caller && missed,
+        }),
       rehearsed: removable && new Set(removable.tables),
       lost,
       conflict: isTooLong || isSkipped ? undefined : this.#layoutConflict(effects ?? {}, statements),
@@ -272,7 +282,10 @@ class DeviceWrites {
     const applied = (): StoredDevice => {
       const { counts } = run.effects
       const isSame = counts.every((count, at) => count === (effects?.counts?.[at] ?? count))
-      const row = checksRemovals && run.isPartial && lost.length === 0 ? { ...done, lost: [PARTIAL] } : done
+      const row =
+        checksRemovals && run.isPartial
+          ? { ...done, lost: withMissed(lost.length > 0 ? lost : [PARTIAL], updated()) }
+          : done
       return isSame ? row : { ...row, counts: [...(done.counts ?? []), { number, counts }] }
     }
     const problem: Problem | undefined =
@@ -310,10 +323,12 @@ class DeviceWrites {
     const hadKeys = effects?.segments?.flat().some(({ keys, sum }) => (keys ?? sum) !== undefined)
     // One entry is enough to tell later writes that they follow a rejection.
     const isLost = hadKeys || (checksRemovals && lost.length === 0)
+    const tagged = isLost ? [...lost, tagOf(write.seed)] : lost
+    const released = isLost ? tagged.slice(-LOST_MAX) : lost
     const rejected = {
       ...done,
       refused: [...done.refused, rejection],
-      lost: isLost ? [...lost, tagOf(write.seed)].slice(-LOST_MAX) : lost,
+      lost: checksRemovals ? withMissed(tagged, updated()) : released,
     }
     this.#runOrThrow({ ...this.#command, statements: [], closing: () => saving(rejected, timeMs) })
     if (this.rejected.length < REPORTED_MAX) this.rejected.push({ ...rejection, at: problem.at ?? 0 })
@@ -473,6 +488,14 @@ class DeviceWrites {
     }
     return { timeMs: time ? nowMs : Math.min(timeMs, nowMs), seed: own, deviceSeed: { bytes: seed } }
   }
+}
+
+/** Adds columns to `StoredDevice.lost`, and evicts only tags. */
+function withMissed(lost: readonly string[], columns: readonly string[]): readonly string[] {
+  return [
+    ...lost.filter((one) => !isColumn(one)).slice(-LOST_MAX),
+    ...mergeColumns(lost.filter(isColumn), columns),
+  ]
 }
 
 function markOf({ seed }: Write): string {

@@ -33,6 +33,8 @@ export interface WriteEffects {
   readonly removed?: RemovedRows
   /** Whether this is a retry, or the client knows that an earlier write was rejected, cancelled or undone. */
   readonly followsRejected?: boolean
+  /** What those earlier writes should have updated, see `missed-columns.ts`. */
+  readonly missedColumns?: readonly string[]
   /** The claims whose changes do not count. Added by the node that receives the write. */
   readonly ignoredClaims?: readonly string[]
   /** The ids of each layout's columns, see `WrittenColumns`. Checked from feature level 7. */
@@ -130,7 +132,7 @@ interface WriteRunInit {
   /** The lower-case tables for which {@link WriteRun.removedKeys} are collected. */
   readonly rehearsed?: ReadonlySet<string> | undefined
   /** Runs after each statement, and returns a conflict message if there is one. */
-  readonly check?: (count: RowCounter) => string | undefined
+  readonly check?: (count: RowCounter, run: WriteRun) => string | undefined
 }
 
 /** What the running statement has done so far. */
@@ -272,7 +274,7 @@ export class WriteRun {
     if (rehearsed !== undefined) this.#rehearsedLength += length
     if (this.#rehearsedLength > REHEARSAL_ROOM)
       return 'an earlier write was not applied in full, and this one deletes too many rows to check. Check them, and write again'
-    return removable?.keys && !isWithin(removed.set, removable) ? REMOVES_OTHERS : check?.(counter)
+    return removable?.keys && !isWithin(removed.set, removable) ? REMOVES_OTHERS : check?.(counter, this)
   }
 
   /** Call this after statement `i` of SQL string `at` has changed `count` rows. */
@@ -380,6 +382,7 @@ const SHAPE: Required<WriteEffects> = {
   segments: [[{ ...SEGMENT_AT_5, changed: ROW_SET }]],
   removed: { ...ROW_SET, tables: [''], origins: [''] },
   followsRejected: true,
+  missedColumns: [''],
   columnIds: [['']],
   ignoredClaims: [''],
 }

@@ -120,6 +120,7 @@ export interface Facts {
   readonly rows: Record<string, readonly Row[]>
   /** For the schema. Rows already include the whole batch. */
   readonly select: (sql: string) => readonly Row[]
+  readonly actionOf: (label: string) => string
   readonly wasApplied: (label: string) => boolean
   /** The writes that changed fewer rows than on their device. */
   readonly partial: ReadonlySet<string>

@@ -51,17 +51,20 @@ export const REASONED_ACTIONS: Readonly<Record<string, readonly [weight: number,
   ],
   'delete board': [
     1,
-    async ({ query, pending }) => {
+    async ({ query, pending, isRestricted }) => {
       const [board] = await query('SELECT id FROM boards ORDER BY id')
       if (board === undefined) return undefined
       const seen = idsOf(await query(`SELECT id FROM cards WHERE board = ${board.id}`))
       const cards = ({ rows }: Facts) => idsOf(rows.cards.filter((card) => card.board === board.id))
-      const followsRejected = ({ wasApplied, partial }: Facts) =>
-        pending.some((label) => !wasApplied(label) || partial.has(label))
+      const followsRejected = ({ wasApplied, partial }: Facts, labels = pending) =>
+        labels.some((label) => !wasApplied(label) || partial.has(label))
+      const moves = ({ actionOf }: Facts) => pending.filter((label) => actionOf(label) === 'move cards')
       return {
         statements: [`DELETE FROM boards WHERE id = ${board.id} AND ?1 NOT NULL`],
         isMet: (_, __, facts) => !followsRejected(facts) || cards(facts).isSubsetOf(seen),
-        hasReason: (facts) => followsRejected(facts) && cards(facts).symmetricDifference(seen).size > 0,
+        hasReason: (facts) =>
+          (isRestricted && followsRejected(facts, moves(facts))) ||
+          (followsRejected(facts) && cards(facts).symmetricDifference(seen).size > 0),
       }
     },
   ],

@@ -111,7 +111,8 @@ export class World {
     const select = (sql: string) => this.node.select(sql)
     const rows = ['boards', 'cards', 'diary'].map((table) => [table, select(`SELECT * FROM ${table}`)])
     const wasApplied = (label: string) => this.writes.get(label).appliedAs.length > 0
-    return { user, select, wasApplied, partial: this.#partial, rows: Object.fromEntries(rows) }
+    const actionOf = (label: string) => this.writes.get(label).action
+    return { user, select, actionOf, wasApplied, partial: this.#partial, rows: Object.fromEntries(rows) }
   }
 
   /** Each write ends with the change of its device's row. */

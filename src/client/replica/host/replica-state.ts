@@ -373,7 +373,7 @@ export class ReplicaState {
       throw error
     }
     for (const name of touchedBy(statements)) this.#pendingNames?.add(name)
-    const retry = original && asRetry(original, effects)
+    const retry = original && asRetry(this.queue, original, effects)
     const { write, stored } = this.queue.add({ id, ...pending, effects, ...retry }, replaces)
     return { write, results, stored: this.#keep(id, stored, original) }
   }

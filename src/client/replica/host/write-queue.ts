@@ -13,9 +13,9 @@
 import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js'
 import type { DeviceState, DeviceWrite } from '../../../api/index.ts'
 import { DebrosError, type SqlCodes, type SqlReason, sqlCodesFor } from '../../../base/index.ts'
-import { tagOf, withoutLost } from '../../../sql/embedded.ts'
+import { isWithin, mergeColumns, tagOf, updatedColumns, withoutLost } from '../../../sql/embedded.ts'
 import type { WriteEffects } from '../../../sql/index.ts'
-import { decodeRecord, encodeRecord, type RecordFile } from './record-file.ts'
+import { areEqual, decodeRecord, encodeRecord, type RecordFile } from './record-file.ts'
 
 export type WriteOutcome =
   /**
@@ -273,17 +273,24 @@ export class ReplicaWriteQueue {
   }
 
   /** Marks the pending writes after the first unapplied one, or after a given number. See `removed-rows.ts`. */
-  #markFollowers(unapplied: readonly ReplicaWrite[], after = unapplied[0]?.number): void {
+  #markFollowers(
+    unapplied: readonly ReplicaWrite[],
+    after = unapplied[0]?.number,
+    doubtful: readonly ReplicaWrite[] = [],
+  ): void {
     if (after === undefined) return
     const lost = new Set(unapplied.map(({ seed }) => tagOf(seed)))
+    const missed = updatedColumns([...unapplied, ...doubtful])
     this.#waiting = this.#waiting.map((write) => {
       const { number, effects } = write
       if (number <= after || effects?.removed === undefined) return write
       const removed = withoutLost(effects.removed, lost)
-      if (effects.followsRejected && removed === effects.removed) return write
+      const missedColumns = isWithin(removed, {}) ? [] : mergeColumns(effects.missedColumns ?? [], missed)
+      const isMarked = effects.followsRejected && areEqual(missedColumns, effects.missedColumns ?? [])
+      if (isMarked && removed === effects.removed) return write
       this.#needsRewrite = true
       const first = removed !== effects.removed && { firstRemoved: write.firstRemoved ?? effects.removed }
-      return { ...write, ...first, effects: { ...effects, removed, followsRejected: true } }
+      return { ...write, ...first, effects: { ...effects, removed, missedColumns, followsRejected: true } }
     })
     this.#byId = undefined
   }
@@ -394,7 +401,7 @@ export class ReplicaWriteQueue {
       write.outcome?.kind === 'done' && write.timeMs > doubtsAfterMs
     // Under the new id, the cluster no longer knows whether earlier writes were applied in full.
     if (unknown.length > 0 || this.#decided.some(isDoubtful) || this.#waiting[0]?.effects?.followsPending)
-      this.#markFollowers(unknown, 0)
+      this.#markFollowers(unknown, 0, this.#decided.filter(isDoubtful))
     this.#device = newDevice()
     this.#known = 0
     this.#sentThrough = 0

@@ -3,7 +3,7 @@
  * compares it with its own local run. These checks compare it with the original, which is what the user saw.
  */
 import { DebrosError } from '../../../base/index.ts'
-import { changedBy, isWithin, tagOf, withoutLost } from '../../../sql/embedded.ts'
+import { changedBy, isWithin, tagOf, updatedColumns, withoutLost } from '../../../sql/embedded.ts'
 import type { WriteEffects } from '../../../sql/index.ts'
 import { areEqual } from './record-file.ts'
 import type { ReplicaWrite, ReplicaWriteQueue } from './write-queue.ts'
@@ -68,10 +68,15 @@ export function checkRetry(queue: ReplicaWriteQueue, original: ReplicaWrite, eff
 
 /** The fields of a retry. The cluster checks its removals too, because only there do triggers run. */
 export function asRetry(
+  queue: ReplicaWriteQueue,
   original: ReplicaWrite,
   effects: WriteEffects,
 ): Pick<ReplicaWrite, 'attempts' | 'effects'> {
-  return { attempts: attemptsOf(original), effects: { ...effects, followsRejected: true } }
+  // The rows of a move that is still rejected may since have left the device.
+  const missedColumns = updatedColumns(
+    queue.rejected.filter((one) => one.id !== original.id && one.timeMs <= original.timeMs),
+  )
+  return { attempts: attemptsOf(original), effects: { ...effects, missedColumns, followsRejected: true } }
 }
 
 /** The rows that a write removed at first. Those that a rejected write had added count once that has been retried. */

@@ -32,7 +32,7 @@ function retry(pair, queue, id) {
   pair.write(...original.statements.map(({ sql }) => sql))
   const write = pair.pending.pop()
   checkRetry(queue, original, write.effects)
-  pair.pending.push({ ...write, ...asRetry(original, write.effects) })
+  pair.pending.push({ ...write, ...asRetry(queue, original, write.effects) })
   queue.add(pair.pending.at(-1), id)
 }
 
@@ -72,6 +72,59 @@ test.each([
   enqueue(pair, [MOVE, DELETE])
   pair.sync()
   expect(pair.rows(`SELECT id, list FROM ${table}`)).toEqual(KEPT)
+})
+
+const HIDE_B = cardRules({ read: "id = 'a'" })
+
+test.each([
+  [[MOVE, DELETE]],
+  [[[MOVE, DELETE]]],
+  [[`${MOVE} AND id = 'b'`, UNRELATED, DELETE]],
+  [["UPDATE OR ABORT Cards SET owner = coalesce(owner, 1), (`List`) = ('gone')", DELETE]],
+  [[["INSERT INTO cards (id) VALUES ('b') ON CONFLICT DO UPDATE SET list = 'gone'"], DELETE]],
+  [["REPLACE INTO cards (id, list) VALUES ('b', 'gone')", DELETE]],
+])('confined writes - a card that a narrowed rule hides survives %j', (writes) => {
+  const pair = board()
+  pair.others(TARGET, ...HIDE_B)
+  expect(sync(pair, ...writes).at(-1)).toBe(CONFLICT)
+  expect(pair.rows(CARDS)).toContainEqual(['b', 'old'])
+})
+
+test.each(['DELETE FROM members', 'DELETE FROM cards'])(
+  'confined writes - hidden and absent cards have the same outcome under a trigger: %s',
+  (change) => {
+    const pair = board({ key: '', more: ["CREATE TABLE members AS SELECT 'anna' AS person"] })
+    pair.others(
+      'CREATE TRIGGER d AFTER DELETE ON lists BEGIN DELETE FROM cards WHERE list = old.id; END',
+      ...cardRules({ read: 'caller() IN (SELECT person FROM members)' }),
+      change,
+    )
+    expect(sync(pair, MOVE, DELETE)).toEqual([CONFLICT, CONFLICT])
+  },
+)
+
+test('confined writes - a missed edit that moves nothing lets the delete pass', () => {
+  const pair = board()
+  pair.others(...HIDE_B)
+  expect(sync(pair, "UPDATE cards SET owner = list WHERE list = 'old' AND id = 'b'", DELETE)).toEqual([
+    CONFLICT,
+    'done',
+  ])
+})
+
+test('confined writes - a hidden card survives a cancelled move, and retries until that is dismissed', async () => {
+  const pair = board()
+  pair.others(...HIDE_B)
+  const queue = enqueue(pair, [`${MOVE} AND id = 'b'`, DELETE])
+  queue.reject(2, CANCELLED)
+  pair.pending = queue.waiting.map((write) => ({ ...write, after: 1 }))
+  expect(pair.sync()).toEqual([CONFLICT])
+  pair.arrive("DELETE FROM cards WHERE id = 'b'")
+  retry(pair, queue, '3')
+  expect(pair.sync()).toEqual([CONFLICT])
+  await queue.seen(['2'])
+  retry(pair, queue, '4')
+  expect(pair.sync()).toEqual(['done'])
 })
 
 test('confined writes - an UPDATE spares the row that should have moved', () => {

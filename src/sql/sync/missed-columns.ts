@@ -1,0 +1,70 @@
+/**
+ * The columns that a device's unapplied writes should have updated, as lower-case `table.column`, where either part may
+ * be `*`. If one is a foreign key, rows have not moved as they did on the device. See `blind-cascades.ts`.
+ */
+import { type SqlStatement, wordsOf } from '../portable/index.ts'
+import { isWithin } from './row-set.ts'
+import { changedBy, type WriteEffects } from './write-run.ts'
+
+export const ALL_COLUMNS = '*.*'
+/** The limit on the size of a list, in characters. A longer one becomes {@link ALL_COLUMNS}. */
+const LENGTH_MAX = 4_000
+
+interface Write {
+  readonly statements: readonly SqlStatement[]
+  readonly effects?: Pick<WriteEffects, 'segments'> | undefined
+}
+
+/** The columns that the writes assigned in existing rows on the device. */
+export function updatedColumns(writes: readonly Write[]): readonly string[] {
+  const updates = writes.flatMap(({ statements, effects }) =>
+    statements.filter((_, at) => effects?.segments?.[at]?.some((one) => !isWithin(changedBy(one), {}))),
+  )
+  return mergeColumns(updates.flatMap(({ sql }) => assignedIn(sql)))
+}
+
+export function mergeColumns(some: readonly string[], others: readonly string[] = []): readonly string[] {
+  const merged = new Set<string>()
+  let length = 0
+  for (const column of [...some, ...others]) {
+    if (!merged.has(column)) length += column.length
+    if (length > LENGTH_MAX || column === ALL_COLUMNS) return [ALL_COLUMNS]
+    merged.add(column)
+  }
+  return [...merged]
+}
+
+/** Tells the columns in `StoredDevice.lost` from its tags. */
+export function isColumn(entry: string): boolean {
+  return entry.includes('.')
+}
+
+function assignedIn(sql: string): string[] {
+  const words = wordsOf(sql)
+  const nameAt = (i: number): string => words[words[i + 1]?.symbol === '.' ? i + 2 : i]?.name ?? ''
+  const columns: string[] = []
+  let table = ''
+  let depth = 0
+  let side: 'column' | 'value' | undefined
+  for (const [i, { word, symbol, name, start }] of words.entries()) {
+    const previous = words[i - 1]?.word
+    if (symbol === '(') depth++
+    else if (symbol === ')') depth--
+    else if (word === 'into') {
+      table = nameAt(i + 1)
+      columns.push(`${table}.*`) // it replaces whole rows, unless DO UPDATE follows
+    } else if (word === 'update') {
+      if (previous !== 'do') table = nameAt(words[i + 1]?.word === 'or' ? i + 3 : i + 1)
+      else if (columns.at(-1)?.endsWith('.*')) columns.pop()
+    } else if (word === 'set') side = 'column'
+    else if (side === 'column') {
+      if (symbol.startsWith('=')) side = 'value'
+      else if (name !== '') columns.push(`${table}.${name}`)
+    } else if (side === 'value' && depth === 0) {
+      if (symbol === ',') side = 'column'
+      else if (sql[start] === ';' || word === 'returning' || (word === 'from' && previous !== 'distinct'))
+        side = undefined
+    }
+  }
+  return columns
+}
