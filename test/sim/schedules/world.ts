@@ -173,6 +173,7 @@ export class World {
       return { tick: ({ scheduledTime }) => this.#tick(node, scheduledTime, signal), kill: travel }
     }
     const host = {
+      featureLevel: { inForce: 7 },
       selfId: node.id,
       secret: () => SECRET,
       knownSecrets: () => [SECRET],
@@ -195,7 +196,7 @@ export class World {
         return records.get('state').value
       },
       get live() {
-        return this.state && { manifest: manifestOf(this.state.current), spawn }
+        return this.state && { manifest: manifestOf(this.state.current), spawnScheduler: spawn }
       },
       prepare: async () => {},
       sync: () => records.refresh(),
