@@ -15,12 +15,29 @@ interface Write {
   readonly effects?: Pick<WriteEffects, 'segments'> | undefined
 }
 
-/** The columns that the writes assigned in existing rows on the device. */
+/** The columns that the writes assigned in existing rows on the device. One without statements stands for forgotten ones. */
 export function updatedColumns(writes: readonly Write[]): readonly string[] {
+  if (writes.some(({ statements }) => statements.length === 0)) return [ALL_COLUMNS]
   const updates = writes.flatMap(({ statements, effects }) =>
     statements.filter((_, at) => effects?.segments?.[at]?.some((one) => !isWithin(changedBy(one), {}))),
   )
-  return mergeColumns(updates.flatMap(({ sql }) => assignedIn(sql)))
+  return mergeColumns(
+    updates.flatMap(({ sql }) => assignedIn(sql)),
+    writes.flatMap(reinsertedBy),
+  )
+}
+
+/** A DELETE and an INSERT on one table can move rows, too. */
+function reinsertedBy({ statements }: Write): string[] {
+  const words = statements.flatMap(({ sql }) => wordsOf(sql))
+  const tablesAfter = (keyword: string, distance: number): string[] =>
+    words.flatMap(({ word }, i) => (word === keyword ? tableAt(words, i + distance) : []))
+  const deleted = new Set(tablesAfter('delete', 2))
+  return tablesAfter('into', 1).flatMap((table) => (deleted.has(table) ? `${table}.*` : []))
+}
+
+function tableAt(words: Readonly<ReturnType<typeof wordsOf>>, i: number): string {
+  return words[words[i + 1]?.symbol === '.' ? i + 2 : i]?.name ?? ''
 }
 
 export function mergeColumns(some: readonly string[], others: readonly string[] = []): readonly string[] {
@@ -41,7 +58,6 @@ export function isColumn(entry: string): boolean {
 
 function assignedIn(sql: string): string[] {
   const words = wordsOf(sql)
-  const nameAt = (i: number): string => words[words[i + 1]?.symbol === '.' ? i + 2 : i]?.name ?? ''
   const columns: string[] = []
   let table = ''
   let depth = 0
@@ -51,10 +67,10 @@ function assignedIn(sql: string): string[] {
     if (symbol === '(') depth++
     else if (symbol === ')') depth--
     else if (word === 'into') {
-      table = nameAt(i + 1)
+      table = tableAt(words, i + 1)
       columns.push(`${table}.*`) // it replaces whole rows, unless DO UPDATE follows
     } else if (word === 'update') {
-      if (previous !== 'do') table = nameAt(words[i + 1]?.word === 'or' ? i + 3 : i + 1)
+      if (previous !== 'do') table = tableAt(words, words[i + 1]?.word === 'or' ? i + 3 : i + 1)
       else if (columns.at(-1)?.endsWith('.*')) columns.pop()
     } else if (word === 'set') side = 'column'
     else if (side === 'column') {

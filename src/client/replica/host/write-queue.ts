@@ -276,7 +276,7 @@ export class ReplicaWriteQueue {
   #markFollowers(
     unapplied: readonly ReplicaWrite[],
     after = unapplied[0]?.number,
-    doubtful: readonly ReplicaWrite[] = [],
+    doubtful: readonly Pick<ReplicaWrite, 'statements' | 'effects'>[] = [],
   ): void {
     if (after === undefined) return
     const lost = new Set(unapplied.map(({ seed }) => tagOf(seed)))
@@ -337,6 +337,11 @@ export class ReplicaWriteQueue {
     })
     if (refused.length > 0)
       this.#markFollowers(this.#waiting.filter(({ number }) => outcomes.get(number)?.kind === 'refused'))
+    if (counts.length > 0) {
+      // The cluster remembers these too, but neither for a retry nor under a new id.
+      const partial = this.#waiting.filter((write) => isPartialUpdate(write, outcomes.get(write.number)))
+      this.#markFollowers([], partial[0]?.number, partial)
+    }
     const decided = this.#take(last)
     this.#remember(decided.map((write) => ({ ...write, outcome: outcomes.get(write.number) ?? done(write) })))
   }
@@ -378,7 +383,7 @@ export class ReplicaWriteQueue {
         : write,
     )
     if (this.#forgotten > last) {
-      this.#markFollowers([], 0)
+      this.#markFollowers([], 0, [{ statements: [] }])
       const message = `a restore undid up to ${this.#forgotten - last} older writes, which this device no longer has`
       const outcome = { kind: 'refused', code: 'WRITE_UNDONE', message } as const
       const nothing = { number: 0, seed: new Uint8Array(0), statements: [], bytes: 0 }
@@ -538,6 +543,15 @@ export class ReplicaWriteQueue {
     const writes = [...decided, ...this.#waiting].map((write) => ({ type: 'write', write }) as const)
     return [device, ...writes].map(encodeRecord)
   }
+}
+
+/** Whether the cluster applied an update to fewer rows than the device did. */
+export function isPartialUpdate(write: ReplicaWrite, outcome = write.outcome): boolean {
+  const counts = (outcome?.kind === 'done' && outcome.counts) || []
+  return (
+    counts.some((count, at) => count < (write.effects?.counts?.[at] ?? 0)) &&
+    updatedColumns([write]).length > 0
+  )
 }
 
 /** Whether the write is among the rejected writes that the app can show. */

@@ -6,7 +6,7 @@ import { DebrosError } from '../../../base/index.ts'
 import { changedBy, isWithin, tagOf, updatedColumns, withoutLost } from '../../../sql/embedded.ts'
 import type { WriteEffects } from '../../../sql/index.ts'
 import { areEqual } from './record-file.ts'
-import type { ReplicaWrite, ReplicaWriteQueue } from './write-queue.ts'
+import { isPartialUpdate, type ReplicaWrite, type ReplicaWriteQueue } from './write-queue.ts'
 
 /** How many earlier attempts a retry remembers, so that the writes which depend on one of them can find it. */
 const ATTEMPTS_MAX = 100
@@ -72,9 +72,15 @@ export function asRetry(
   original: ReplicaWrite,
   effects: WriteEffects,
 ): Pick<ReplicaWrite, 'attempts' | 'effects'> {
-  // The rows of a move that is still rejected may since have left the device.
+  // The rows of a move that is still rejected, or was only partly applied, may since have left the device.
+  const partial = original.effects?.missedColumns?.length
+    ? queue.all.filter((one) => isPartialUpdate(one))
+    : []
   const missedColumns = updatedColumns(
-    queue.rejected.filter((one) => one.id !== original.id && one.timeMs <= original.timeMs),
+    [...queue.rejected, ...partial].filter(
+      ({ id, timeMs, statements }) =>
+        id !== original.id && (timeMs <= original.timeMs || statements.length === 0),
+    ),
   )
   return { attempts: attemptsOf(original), effects: { ...effects, missedColumns, followsRejected: true } }
 }

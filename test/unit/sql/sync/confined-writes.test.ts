@@ -83,6 +83,7 @@ test.each([
   [["UPDATE OR ABORT Cards SET owner = coalesce(owner, 1), (`List`) = ('gone')", DELETE]],
   [[["INSERT INTO cards (id) VALUES ('b') ON CONFLICT DO UPDATE SET list = 'gone'"], DELETE]],
   [["REPLACE INTO cards (id, list) VALUES ('b', 'gone')", DELETE]],
+  [[["DELETE FROM cards WHERE id = 'b'", "INSERT INTO cards (id, list) VALUES ('b', 'gone')"], DELETE]],
 ])('confined writes - a card that a narrowed rule hides survives %j', (writes) => {
   const pair = board()
   pair.others(TARGET, ...HIDE_B)
@@ -125,6 +126,25 @@ test('confined writes - a hidden card survives a cancelled move, and retries unt
   await queue.seen(['2'])
   retry(pair, queue, '4')
   expect(pair.sync()).toEqual(['done'])
+})
+
+test('confined writes - a hidden card survives a retry after a partial move', () => {
+  const pair = board()
+  pair.others(TARGET, ...HIDE_B)
+  const queue = enqueue(pair, [MOVE, DELETE])
+  expect(pair.sync()).toEqual([[1], CONFLICT])
+  queue.decide({ last: 3, refused: [{ number: 3, code: CONFLICT }], counts: [{ number: 2, counts: [1] }] })
+  pair.arrive("DELETE FROM cards WHERE id = 'b'", MOVE)
+  retry(pair, queue, '3')
+  expect(pair.sync()).toEqual([CONFLICT])
+  expect(pair.rows(CARDS)).toContainEqual(['b', 'old'])
+})
+
+test('confined writes - a device remembers a partial move under a new id', () => {
+  const queue = enqueue(board(), [MOVE, DELETE])
+  queue.decide({ last: 2, refused: [], counts: [{ number: 2, counts: [1] }] })
+  queue.renew('expired')
+  expect(queue.waiting[0].effects.missedColumns).toEqual(['cards.list'])
 })
 
 test('confined writes - an UPDATE spares the row that should have moved', () => {
