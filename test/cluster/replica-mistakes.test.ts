@@ -2,12 +2,10 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { getTableColumns } from 'drizzle-orm'
 import { integer, sqliteTable, text } from 'drizzle-orm/sqlite-core'
 import { beforeAll, expect, onTestFinished, test, vi } from 'vitest'
-import { columnsOrNull } from '../../examples/board/src/columns-or-null.ts'
 import type { ClusterSide } from '../../src/api/index.ts'
-import { drizzle, live } from '../../src/client/drizzle/index.ts'
+import { columnsOrNull, drizzle, live } from '../../src/client/drizzle/index.ts'
 import { offline } from '../../src/client/replica/bound-cluster.ts'
 import { openNodeThread } from '../../src/client/replica/host/node-thread.ts'
 import { openReplica, type ReplicaOptions } from '../../src/client/replica/open-replica.ts'
@@ -76,12 +74,7 @@ test('omit - the updated template shows its tasks offline, before a new column a
   link.blocked = 'tasks'
   const tasks = sqliteTable('tasks', { id: text().primaryKey(), due: integer({ mode: 'timestamp_ms' }) })
   const db = drizzle(await open(TASKS))
-  const lists = live(
-    db
-      .select()
-      .from(columnsOrNull(tasks, getTableColumns(tasks)))
-      .orderBy(tasks.due),
-  )
+  const lists = live(db.select().from(columnsOrNull(tasks)).orderBy(tasks.due))
   expect((await lists.next()).value).toEqual([{ id: 'a', due: null }])
   link.blocked = ''
   expect((await lists.next()).value).toEqual([{ id: 'a', due: new Date(5) }])

@@ -63,7 +63,12 @@ beforeAll(async () => {
 }, TIMEOUT_MS)
 
 test.each(Object.entries(JUDGES))('package - %s finds nothing', TIMEOUT, async (_, [name, ...options]) => {
-  await run(await newDirectory(), 'npx', '--yes', name!, archive, ...options)
+  await run(await newDirectory(), 'npx', '--yes', name!, archive, ...options).catch((error) => {
+    // publint is wrong about this one: Node resolves `imports` in the nearest package.json, as the next test shows.
+    expect(error.message.match(/^\d+\. .*/gm), error.message).toEqual([
+      expect.stringContaining('has an "imports" field'),
+    ])
+  })
 })
 
 test.each([

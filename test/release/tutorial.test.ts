@@ -443,7 +443,7 @@ test('tutorial - the console acts as a real user, and shows the certificate', as
   await page.getByRole('link', { name: 'Users' }).click()
   await page.getByRole('button', { name: /^Act as anna/ }).click()
   await button(page, 'tasks').click()
-  await page.getByRole('cell', { name: 'From outside' }).waitFor()
+  await page.getByRole('gridcell', { name: 'From outside' }).waitFor()
 })
 
 const FAULTS = ['killed', 'cut off'].flatMap((fault) => [0, 1, 2].map((i) => [i, fault] as const))

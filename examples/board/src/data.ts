@@ -1,11 +1,10 @@
 /** Reads and writes go to a local replica, which syncs whenever it is online. */
 import { type LocalReplica, newClient, type RefusedWrite } from 'debros/client'
-import { drizzle } from 'debros/drizzle'
+import { columnsOrNull, drizzle } from 'debros/drizzle'
 import { useFile, useLive, useReplica, useSyncStatus } from 'debros/react'
 import { and, eq, getTableColumns } from 'drizzle-orm'
 import { useEffect, useState } from 'react'
 import { namespace } from '../debros.json'
-import { columnsOrNull } from './columns-or-null.ts'
 import { members, tasks, teams } from './schema.ts'
 import { getAccessToken, type User } from './session.ts'
 
@@ -29,18 +28,8 @@ export function useData(replica: LocalReplica, { id: person, email }: User) {
     replica,
     status,
     refused,
-    teams: useLive(
-      db
-        .select()
-        .from(columnsOrNull(teams, getTableColumns(teams)))
-        .orderBy(teams.name),
-    ),
-    members: useLive(
-      db
-        .select()
-        .from(columnsOrNull(members, getTableColumns(members)))
-        .orderBy(members.email),
-    ),
+    teams: useLive(db.select().from(columnsOrNull(teams)).orderBy(teams.name)),
+    members: useLive(db.select().from(columnsOrNull(members)).orderBy(members.email)),
     tasks: useLive(db.select().from(columnsOrNull(tasks, synced)).orderBy(tasks.created)),
     addTeam: (id: string, name: string) =>
       db.batch([

@@ -14,6 +14,7 @@ import type { LocalReplica } from '../replica/local-replica.ts'
 import { supportBlobsWithoutBuffer } from './blobs.ts'
 import { ClusterDrizzle, type ClusterSource, ReplicaDrizzle } from './databases.ts'
 
+export { columnsOrNull } from './columns-or-null.ts'
 export type { ClusterDrizzle, ReplicaDrizzle, ReplicaRunResult } from './databases.ts'
 
 type Tables = Record<string, unknown>

@@ -47,11 +47,13 @@ import { openSharedSocket } from './sockets/shared-socket.ts'
 import { openTopicSocket } from './sockets/topic-socket.ts'
 import type { GatewayServices, GatewaySettings } from './types.ts'
 
-export const SOCKET_PATHS: ReadonlyMap<string, OpenSocket> = new Map([
+const SOCKET_ROUTES: ReadonlyMap<string, OpenSocket> = new Map([
   ['/v1/pubsub/ws', openTopicSocket],
   ['/v1/ws', openSharedSocket],
   ['/', openHranaSocket],
 ])
+/** Without the handlers, whose types would make the package's users need those of `ws`. */
+export const SOCKET_PATHS: ReadonlySet<string> = new Set(SOCKET_ROUTES.keys())
 
 type Decider = Pick<IdentityService, 'decide'>
 
@@ -170,7 +172,7 @@ export class GatewayApplication implements HttpApplication {
     const { remoteAddress } = source
     await this.#admit(remoteAddress, headers)
     const [path = '', search = ''] = splitUrl(url)
-    const open = SOCKET_PATHS.get(path)
+    const open = SOCKET_ROUTES.get(path)
     if (open === undefined && path !== CLIENT_PATH) throw notFound()
     this.#sockets.check(upgrade)
     const { nodeWide } = this.#parts
