@@ -101,6 +101,8 @@ test("app - requests are counted, and logged with the gateway's", LONG, async ()
   await text('throws?token=confidential')
   await fetch(`${site}/missing`)
   await (await fetch(`${site}/api/stream`)).body.cancel()
+  // The client may only have half-closed, so the stream stays open for a while, and the crash would break it too.
+  await expect.poll(metrics, SLOWLY).toContain('{app="shop",status="200"} 1\n')
   await expect(text('crash')).rejects.toThrow()
   await expect.poll(metrics, SLOWLY).toContain('debros_app_request_duration_seconds_count{app="shop"} 4\n')
   for (const status of [200, 404, 500, 502])
