@@ -66,7 +66,8 @@ test('device writes - all are applied once while the leader is killed, and refus
     const known = await second
       .database()
       .query('SELECT last, refused FROM debros_devices WHERE device = ?', [id])
-    const refused = JSON.parse(String(known.rows[0].refused))
+    // The column also holds the tags that confine later writes.
+    const refused = JSON.parse(String(known.rows[0].refused)).filter((one) => typeof one !== 'string')
     expect(known.rows[0].last).toBe(WRITES)
     expect(refused).toHaveLength(WRITES / 10)
     expect(refused[0]).toEqual({
