@@ -100,10 +100,12 @@ function start(allow = 'owner = caller()') {
     rowsOf: all,
     /** Keeps `rows` up to date, and counts the query's runs. `onRead` can commit between any two of its reads. */
     async live(id, from, onRead = () => {}) {
-      const query = { rows: [], runs: 0 }
+      const query = { rows: [], runs: 0, setReads: 0, ruleReads: 0 }
       const queryAt = async (...args) => {
         onRead()
         if (args[2]?.caller) query.runs++
+        else if (args[2]?.publicCaller) query.setReads++
+        else query.ruleReads++
         return await sql.queryAt(...args)
       }
       const shared = { sql: { ...sql, queryAt }, applied, log: '0123abcd' }
@@ -262,6 +264,81 @@ test.each(['owner = caller()', TEAM_RULES[0]])(
     await query.close()
   },
 )
+
+const MINE = 'SELECT team FROM members WHERE person = caller()'
+const NESTED = `id IN (SELECT id FROM tasks WHERE team IN (${MINE}))`
+const JOINED = 'id IN (SELECT id FROM tasks JOIN members USING (team) WHERE person = caller())'
+
+/** Anna's team has the task of note 1, and Bert's that of note 2. */
+function withTasks(allow) {
+  const database = start()
+  database.apply([
+    'CREATE TABLE tasks (id INTEGER, Team INTEGER, title, twice AS (2 * team))',
+    'CREATE TABLE open (number INTEGER)',
+    "INSERT INTO tasks VALUES (1, 1, 'a'), (2, 2, 'b')",
+    "INSERT INTO members VALUES (1, 'anna', 0), (2, 'bert', 0)",
+    'INSERT INTO open VALUES (1)',
+    'INSERT INTO notes (id) VALUES (1), (2)',
+    ruleFor('notes', allow),
+    ruleFor('tasks', `team IN (${MINE})`),
+  ])
+  const commit = async (...statements) => {
+    database.apply(statements)
+    database.wake()
+    await turn()
+  }
+  return { ...database, commit }
+}
+
+test.each([NESTED, JOINED])(
+  'live queries by rules - columns that the rule does not read cost nothing: %s',
+  async (allow) => {
+    const { live, commit } = withTasks(allow)
+    const [notes, both] = [await live('anna', 'notes'), await live('anna', 'notes JOIN tasks USING (id)')]
+    await commit("UPDATE tasks SET title = 'new', team = team", 'UPDATE members SET role = 1')
+    expect(notes).toMatchObject({ runs: 1, setReads: 1 })
+    expect(both).toMatchObject({ runs: 2, setReads: 1, rows: [{ title: 'new' }] })
+    await Promise.all([notes.close(), both.close()])
+  },
+)
+
+const SWAP = 'UPDATE tasks SET team = 3 - team'
+
+test.each([
+  [NESTED, SWAP],
+  [NESTED, 'UPDATE tasks SET id = 3 - id'],
+  [JOINED, SWAP],
+  ['EXISTS (SELECT * FROM tasks t WHERE t.id = notes.id AND "TEAM" = 1)', SWAP],
+  ['id IN (SELECT id FROM tasks NATURAL JOIN members WHERE person = caller())', SWAP],
+  ['id IN (SELECT id FROM tasks WHERE twice = 2)', SWAP],
+  ['id IN (SELECT id FROM tasks WHERE oid & 1)', 'UPDATE tasks SET rowid = rowid + 3'],
+  ['id IN (SELECT id FROM tasks WHERE team IN open)', 'UPDATE open SET number = 2'],
+  ['id IN (SELECT id FROM tasks WHERE team IN (SELECT * FROM open))', 'UPDATE open SET number = 2'],
+])(
+  'live queries by rules - every column that the rule reads counts, named or not: %s, %s',
+  async (allow, sql) => {
+    const { live, commit } = withTasks(allow)
+    const query = await live('anna', 'notes')
+    await commit(sql)
+    expect(query).toMatchObject({ rows: [{ id: 2 }], runs: 2 })
+    await query.close()
+  },
+)
+
+test("live queries by rules - a caller's queries share its sets, and all callers share the rules", async () => {
+  const { live, commit } = withTasks(NESTED)
+  const queries = []
+  for (const me of ['anna', 'bert', 'anna', 'bert']) queries.push(await live(me, 'notes'))
+  for (const query of queries) Object.assign(query, { runs: 0, setReads: 0, ruleReads: 0 })
+  await commit(SWAP)
+  const total = (name) => queries.reduce((sum, query) => sum + query[name], 0)
+  expect([total('setReads'), total('ruleReads')]).toEqual([2, 2])
+  await commit('UPDATE notes SET n = 7 WHERE id = 2')
+  const anna = { rows: [{ id: 2, n: 7 }], runs: 2 }
+  const bert = { rows: [{ id: 1 }], runs: 1 }
+  expect(queries).toMatchObject([anna, bert, anna, bert])
+  await Promise.all(queries.map((query) => query.close()))
+})
 
 async function nextOf(database, feed) {
   database.wake()

@@ -38,6 +38,8 @@ export interface RowMatch {
   readonly has: (row: Row) => boolean
   /** A prefilter: every matching row is found by at least one of these lookups, but they may find other rows too. */
   readonly lookups: readonly Lookup[]
+  /** If set, an update only matters if it changes a column with one of these lower-case names. */
+  readonly columns?: ReadonlySet<string> | undefined
 }
 
 /** The result of a subquery for one caller. Fill `keys` from `statement` before using the rule. */
@@ -236,14 +238,19 @@ class RuleReader {
    * Records which rows can change the subquery's result. If it reads one table, these are the rows that match its WHERE
    * clause. If it is a join, they are all rows of its tables.
    */
-  #watch({ source, where, tables }: Subquery): void {
+  #watch({ source, where, tables, names, isNested }: Subquery): void {
     const inner =
       source && readRule(where, { ...source.table, name: source.alias }, this.#caller, this.#schema)
     if (source === undefined || inner === undefined) {
-      this.#members.push(...tables.map(({ name }) => allRows(name.toLowerCase())))
+      // An unparsed inner SELECT may depend on any column: through `*`, or an index that decides which row is first.
+      const columns = isNested ? undefined : names
+      this.#members.push(...tables.map(({ name }) => ({ ...allRows(name.toLowerCase()), columns })))
     } else {
       this.#sets.push(...inner.sets)
-      this.#members.push({ ...inner, table: source.table.name.toLowerCase() }, ...inner.members)
+      this.#members.push(
+        { ...inner, table: source.table.name.toLowerCase(), columns: names },
+        ...inner.members,
+      )
     }
   }
 

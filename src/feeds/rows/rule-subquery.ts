@@ -26,6 +26,12 @@ export class Subquery {
   readonly tables: readonly DescribedTable[]
   /** The subquery's table, if it selects from only one. `alias` is that table's name in {@link where}. */
   readonly source: { readonly table: DescribedTable; readonly alias: string } | undefined
+  /**
+   * All names in the subquery, in lower case. Undefined if it may also read columns that it does not name, or values
+   * that changes do not report as columns.
+   */
+  readonly names: ReadonlySet<string> | undefined
+  readonly isNested: boolean
   readonly #text: string
   readonly #sources: Words
   #result: Words
@@ -49,6 +55,11 @@ export class Subquery {
         ({ symbol }, i) => symbol !== '(' || /^(?:on|using|caller|claim)$/.test(sources[i - 1]?.word ?? ''),
       )
     if (!isPlain) throw UNKNOWN
+    const readsMore =
+      words.some(({ word }, i) => word === 'natural' || (word === 'in' && words[i + 1]?.symbol !== '(')) ||
+      this.tables.some(({ generated }) => [...generated, ...ROW_IDS].some((name) => names.has(name)))
+    this.names = readsMore ? undefined : names
+    this.isNested = words.slice(1).some(({ word }) => word === 'select')
     this.#result = result[0]?.word === 'distinct' ? result.slice(1) : result
     this.#sources = sources
     const isConjunction = ['or', 'between', 'case'].every((word) => split(where, word).length === 1)

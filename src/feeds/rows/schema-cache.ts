@@ -5,6 +5,7 @@
 import { DebrosError } from '../../base/index.ts'
 import type { SqlMachine, SqlResult, SqlStatement, SqlValue } from '../../sql/index.ts'
 import { quoteIdentifier } from '../../sql/portable/index.ts'
+import { SharedReads } from './shared-reads.ts'
 
 /** How SQLite compares a column with a value. */
 export interface ColumnComparison {
@@ -59,10 +60,13 @@ export const NO_SCHEMA: SchemaDescription = { version: undefined, tables: [] }
 
 export class SchemaCache {
   readonly query: RowQuery
+  /** The reads with which this namespace's feeds build their filters. */
+  readonly shared: SharedReads
   #current = NO_SCHEMA
   #reading: Promise<void> | undefined
 
   constructor({ sql, applied }: SchemaCacheComponents, namespace: string) {
+    this.shared = new SharedReads(applied)
     this.query = async (statements) => {
       // `queryAt` may report an index below the applied index. Its results are valid at the applied index too, because
       // no entry in between has changed a database.

@@ -8,6 +8,7 @@
  * left a team and rejoined it. So the entries up to the recomputation are not filtered one by one. They are merged into
  * a single step, because the cached result is known to be correct before and after that step.
  */
+import { isDeepStrictEqual } from 'node:util'
 import type { Cursor } from '../../api/index.ts'
 import type { Holder } from '../../base/index.ts'
 import {
@@ -45,7 +46,7 @@ const VALUE_BYTES = 200
 export interface VisibleChangesInit {
   readonly sql: Pick<SqlMachine, 'queryAt'>
   readonly namespace: string
-  readonly schema: Pick<SchemaCache, 'refresh' | 'current'>
+  readonly schema: Pick<SchemaCache, 'refresh' | 'current' | 'shared'>
   /** Set if row-level security restricts the caller. */
   readonly caller: RowCaller | undefined
   readonly holder?: Holder
@@ -130,13 +131,13 @@ export class VisibleChanges extends Rerun<SyncedEvent> {
     unfiltered: (names: string[]) => readonly string[],
     valuesMax: number = setValuesMax,
   ): Promise<void> {
-    const { applied, caller, holder, namespace, schema, sql, takeQuery } = this.#init
+    const { applied, caller, holder, schema, takeQuery } = this.#init
     const names = tables.map((name) => name.toLowerCase())
     this.#release()
     if (caller === undefined) return this.#watch(new Map(names.map((name) => [name, allRows(name)])))
     this.#preparedAt = applied()
-    const { tables: described } = await schema.refresh()
-    const { results } = await sql.queryAt(namespace, RULED_QUESTIONS, { signal: this.signal })
+    const { tables: described } = await schema.shared.run('schema', this.signal, () => schema.refresh())
+    const { results } = await this.#definitions()
     const texts = results[2]?.kind === 'rows' ? results[2].values : []
     const rules = new Map<string, ReturnType<typeof readRule>>()
     for (const [on, allow] of texts) {
@@ -150,9 +151,8 @@ export class VisibleChanges extends Rerun<SyncedEvent> {
     }
     const sets = [...rules.values()].flatMap((rule) => rule?.sets ?? [])
     const { found } = await this.#compute(sets, valuesMax)
-    const bytes = found
-      .flatMap((keys) => [...(keys ?? [])])
-      .reduce((sum, key) => sum + key.length + VALUE_BYTES, 0)
+    let bytes = 0
+    for (const keys of found) for (const key of keys ?? []) bytes += key.length + VALUE_BYTES
     const releaseMemory = feedMemory.take(holder, bytes)
     this.#releases.push(releaseMemory)
     for (const [i, { keys }] of sets.entries()) for (const key of found[i] ?? []) keys.add(key)
@@ -174,9 +174,7 @@ export class VisibleChanges extends Rerun<SyncedEvent> {
    * must check {@link outdatesFilter} itself.
    */
   async prepareQuery(text: string): Promise<void> {
-    const { caller, namespace, sql } = this.#init
-    const questions = caller === undefined ? TABLES_QUESTIONS : RULED_QUESTIONS
-    const { results } = await sql.queryAt(namespace, questions, { signal: this.signal })
+    const { results } = await this.#definitions()
     const column = (result: SqlResult | undefined, at: number): Set<string> =>
       new Set(result?.kind === 'rows' ? result.values.map((row) => String(row[at]).toLowerCase()) : [])
     const named = tablesRead(text, results.slice(0, TABLES_QUESTIONS.length)).names
@@ -186,6 +184,14 @@ export class VisibleChanges extends Rerun<SyncedEvent> {
     const bypassing = named.intersection(ruled).difference(all.difference(views))
     await this.prepare([...named.intersection(all)], (others) => [...others, ...bypassing], querySetValuesMax)
     this.reads = tablesRead(text, results)
+  }
+
+  /** Reads the tables and views, and for a restricted caller the read rules. */
+  #definitions(): ReturnType<SqlMachine['queryAt']> {
+    const { caller, namespace, schema, sql } = this.#init
+    const { signal } = this
+    if (caller === undefined) return sql.queryAt(namespace, TABLES_QUESTIONS, { signal })
+    return schema.shared.run('rules', signal, () => sql.queryAt(namespace, RULED_QUESTIONS, { signal }))
   }
 
   outdatesFilter(change: SyncedEvent): boolean {
@@ -210,14 +216,21 @@ export class VisibleChanges extends Rerun<SyncedEvent> {
   async #compute(
     sets: readonly CallerSet[],
     valuesMax: number = setValuesMax,
-  ): Promise<{ index: number; found: (Set<string> | undefined)[] }> {
-    const { applied, caller, namespace, sql } = this.#init
+  ): Promise<{ index: number; found: readonly (ReadonlySet<string> | undefined)[] }> {
+    const { applied, caller, namespace, schema, sql } = this.#init
     const before = applied()
     if (sets.length === 0) return { index: before, found: [] }
     const statements = sets.map(({ statement }) => statement)
     const options = { runMs, publicCaller: caller, signal: this.signal }
-    const { index, results } = await sql.queryAt(namespace, statements, options)
-    return { index: Math.max(before, index), found: sets.map((set, i) => keysIn(results[i], set, valuesMax)) }
+    // Callers never share a read, because it counts against the resource limits of one.
+    const name = JSON.stringify([caller, valuesMax, statements, sets.map(({ collation }) => collation)])
+    return await schema.shared.run(name, this.signal, async () => {
+      const { index, results } = await sql.queryAt(namespace, statements, options)
+      return {
+        index: Math.max(before, index),
+        found: sets.map((set, i) => keysIn(results[i], set, valuesMax)),
+      }
+    })
   }
 
   /**
@@ -333,7 +346,14 @@ function isDefinition(change: SyncedEvent): boolean {
 function matches(change: Extract<SyncedEvent, { kind: 'row' }>, among: readonly RowMatch[] = []): boolean {
   const { before, after } = change
   const name = change.table.toLowerCase()
-  return among.some(({ table, has }) => table === name && ((before && has(before)) || (after && has(after))))
+  const touches = ({ columns }: RowMatch): boolean =>
+    !(columns && before && after) ||
+    change.columns.some(
+      (column, i) => columns.has(column.toLowerCase()) && !isDeepStrictEqual(before[i], after[i]),
+    )
+  return among.some(
+    (one) => one.table === name && ((before && one.has(before)) || (after && one.has(after))) && touches(one),
+  )
 }
 
 function keysIn(
