@@ -8,7 +8,11 @@ import type { CallOptions } from './options.ts'
 
 /** A denied, failed or slow request. Identical requests share one record, with the time and duration of the latest. */
 export interface FailedRequest {
-  readonly kind: 'denied' | 'failed' | 'slow' | 'sign-in'
+  /**
+   * `credential` means that one was rejected or missing, not that the request failed: a standalone gateway may go on to
+   * try another. It cannot say so, because the node cannot tell it from a stranger who wants to hide guesses.
+   */
+  readonly kind: 'denied' | 'failed' | 'slow' | 'credential'
   readonly timeMs: number
   readonly tookMs: number
   readonly count: number
@@ -21,7 +25,10 @@ export interface FailedRequest {
   readonly reason: string
 }
 
-/** A credential whose rejection is not logged, because the server may try another, and reports its final refusal. */
+/**
+ * A credential whose rejection is not logged, because the node's own gateway may try another, and reports its final
+ * refusal. The mark must never come from the network.
+ */
 export type TentativeCredential = Credential & { readonly isTentative: true }
 
 /** A request that was turned away before it reached the data. */
@@ -31,7 +38,7 @@ export interface RefusedRequest {
   readonly namespace?: string | undefined
   /** The rejected credential, or the namespace that a login names. That namespace lists the request, if it is known. */
   readonly claim?: Credential | string | undefined
-  /** The authenticated caller's name. Without one, the request counts as a failed sign-in. */
+  /** The authenticated caller's name. Without one, the record's kind is `credential`. */
   readonly caller?: string | undefined
   readonly code: string
   readonly message: string

@@ -2,6 +2,7 @@
 import { beforeAll, expect, onTestFinished, test } from 'vitest'
 import { NODE } from '../../src/api/access/index.ts'
 import { readClaim } from '../../src/auth/index.ts'
+import { CallerServices } from '../../src/cli/gateway/gateway-services.ts'
 import { newClient } from '../../src/client/index.ts'
 import { createNode } from '../../src/index.ts'
 import { PUBSUB_METHODS } from '../../src/server/client-protocol/pubsub-methods.ts'
@@ -9,6 +10,7 @@ import { FailureLog } from '../../src/services/index.ts'
 import { ClientSubscribe } from '../../src/wire/index.ts'
 import { startSite } from '../browser/chromium.ts'
 import { removeDirectory, temporaryDirectory } from '../processes/children.ts'
+import { startGateway } from './gateway.ts'
 
 const shop = { namespace: 'shop', principal: NODE }
 let node: Awaited<ReturnType<typeof createNode>>
@@ -77,7 +79,7 @@ test("failed requests - list sign-ins in the credential's namespace, without the
   await send('/v1/auth/refresh', undefined, { refresh_token: 'tulip', namespace: 'shop' })
   const reasons = async (namespace) =>
     (await listed(namespace))
-      .flatMap(({ kind, reason }) => (kind === 'sign-in' ? reason : []))
+      .flatMap(({ kind, reason }) => (kind === 'credential' ? reason : []))
       .sort()
       .join()
   expect(await reasons('shop')).toMatch(/refresh token.*revoked.*another app/)
@@ -99,6 +101,21 @@ test('failed requests - omit a rejected credential if another is accepted, and a
   })
   expect(await exported.text()).toContain('no rule')
   expect(await all()).toEqual(before)
+})
+
+test('failed requests - behind a standalone gateway, list a rejected credential, whatever the outcome', async () => {
+  const services = new CallerServices({ appName: 'gateway', bootstrapPeers: node.multiaddrs.slice(0, 1) })
+  onTestFinished(() => services.close())
+  const { ask } = await startGateway(() => node, {}, services)
+  const { text } = await node.identity.issue({ rights: ['read'] }, shop)
+  for (const [key, status, count] of [
+    [{ 'x-api-key': text }, 200, 1],
+    [{}, 401, 2],
+  ] as const) {
+    const headers = { authorization: `Bearer e30.e30.e3${count}`, ...key }
+    expect(await ask('GET', '/v1/storage/exists?key=a', { headers })).toMatchObject({ status })
+    expect(await listed('default')).toMatchObject([{ kind: 'credential', operation: 'access token', count }])
+  }
 })
 
 test('failed requests - invented namespaces evict no sign-ins', async () => {

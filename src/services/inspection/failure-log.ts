@@ -1,4 +1,4 @@
-/** The recent denied, failed and slow requests and failed sign-ins that this node received, by namespace. */
+/** The recent denied, failed and slow requests and rejected credentials that this node received, by namespace. */
 import { isBound, ownerName } from '../../api/access/index.ts'
 import type { CallOptions, FailedRequest, RefusedRequest, RowSecurityOptions } from '../../api/index.ts'
 import { DEFAULT_NAMESPACE, detailsOf, type SqlFailure } from '../../base/index.ts'
@@ -54,7 +54,7 @@ export class FailureLog {
 
   addRefusal({ operation, namespace = DEFAULT_NAMESPACE, caller, ...failure }: RefusedRequest): void {
     this.#keep(bounded(namespace), {
-      kind: caller === undefined ? 'sign-in' : 'denied',
+      kind: caller === undefined ? 'credential' : 'denied',
       tookMs: 0,
       caller: bounded(caller ?? VISITOR),
       operation: bounded(operation),
@@ -65,7 +65,7 @@ export class FailureLog {
 
   #keep(namespace: string, request: Omit<FailedRequest, 'timeMs' | 'count' | 'node'>): void {
     const { kind, caller, operation, sql, reason } = request
-    const store = kind === 'sign-in' ? this.#signIns : this.#records
+    const store = kind === 'credential' ? this.#signIns : this.#records
     const records = store.get(namespace) ?? []
     const sameKind = records.filter((one) => one.kind === kind)
     const same = sameKind.find(

@@ -1,4 +1,4 @@
-/** Wraps the services that check credentials, so that every protocol's failed sign-ins reach the failure log. */
+/** Wraps the services that check credentials, so that every protocol's rejections reach the failure log. */
 import {
   type Credential,
   type NodeServices,

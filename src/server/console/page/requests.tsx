@@ -18,13 +18,13 @@ export function Requests(): JSX.Element {
     .filter(({ caller, operation, sql, reason }) =>
       `${caller} ${operation} ${sql} ${reason}`.toLowerCase().includes(search.toLowerCase()),
     )
-    // Strangers can cause any number of failed sign-ins, which must not bury the rest.
-    .sort((a, b) => Number(a.kind === 'sign-in') - Number(b.kind === 'sign-in'))
+    // Strangers can cause any number of rejected credentials, which must not bury the rest.
+    .sort((a, b) => Number(a.kind === 'credential') - Number(b.kind === 'credential'))
   return (
     <>
       <Title text="Failed requests" />
       <div class="tools">
-        {['all', 'denied', 'failed', 'slow', 'sign-in'].map((kind) => (
+        {['all', 'denied', 'failed', 'slow', 'credential'].map((kind) => (
           <button
             type="button"
             key={kind}
@@ -77,7 +77,8 @@ export function Requests(): JSX.Element {
         ))}
       </ul>
       <p class="quiet">
-        Values are left out. Each node keeps its latest requests in memory, until it restarts.
+        Values are left out. Each node keeps its latest requests in memory, until it restarts. After a
+        rejected credential, the request may have succeeded with another.
       </p>
       {denial && (
         <Dialog title="The current rule" close={() => setDenial(undefined)}>
