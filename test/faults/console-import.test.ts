@@ -38,7 +38,7 @@ test('console - imports a CSV file as the shell does, or says what is wrong with
   const submit = page.locator('dialog button[type=submit]')
   await page.getByRole('button', { name: 'Import CSV' }).click()
   await choose('Our people;\r\nid;name\r\n1;Anna\r\n')
-  await page.getByText(/Nothing was imported: line 1 has one value/).waitFor()
+  await page.getByText(/Nothing was imported: line 1 has one value.*"Rows to skip: 1"/).waitFor()
   await choose('id;name\r\n1;Anna\r\n2;"B;ob\r\n!"\r\n')
   await submit.click()
   await page.getByText('Imported 2 rows').waitFor()

@@ -2,7 +2,7 @@
  * Decodes CSV files. Excel's plain "CSV" is Windows-1252 in Western locales, but any bytes are valid in that encoding,
  * so the text must also look plausible.
  */
-import { type Findings, invalidCsv } from './csv-findings.ts'
+import { asFlag, type Findings, invalidCsv, type NameOption } from './csv-findings.ts'
 
 /** Reads a file from its beginning, at each call. */
 export type CsvBytes = () => AsyncIterable<Uint8Array>
@@ -10,7 +10,7 @@ export type CsvBytes = () => AsyncIterable<Uint8Array>
 /** Signs of another code page: controls, runs of accented letters, and capitals or symbols inside a word. */
 const IMPLAUSIBLE = /[\x80-\x9fƒ]|[À-ÿ]{4}|[a-z][À-ÞŠŽŸŒ]|\p{L}[¡-¬¯-³¶¸-¿‚„†‡ˆ‰”]\p{L}/u
 
-export async function encodingOf(bytes: CsvBytes, findings: Findings): Promise<string> {
+export async function encodingOf(bytes: CsvBytes, findings: Findings, option: NameOption): Promise<string> {
   for await (const [a, b, c, d] of bytes()) {
     if ((a === 0x50 && b === 0x4b && c === 3 && d === 4) || (a === 0xd0 && b === 0xcf && c === 0x11))
       throw invalidCsv('the file is a workbook or an archive: save it as "CSV UTF-8"')
@@ -26,7 +26,7 @@ export async function encodingOf(bytes: CsvBytes, findings: Findings): Promise<s
   if (first === undefined || first.excerpt.includes('ï¿½')) return 'utf-8'
   const odd = await search(bytes, 'windows-1252', IMPLAUSIBLE)
   const { line, excerpt } = odd ?? first
-  const what = 'text that is not UTF-8: it is read as Windows-1252, unless --encoding names another encoding'
+  const what = `text that is not UTF-8: it is read as Windows-1252, unless ${option('encoding')} names another encoding`
   findings.add(odd ? 'doubt' : 'note', line, what, excerpt)
   return 'windows-1252'
 }
@@ -37,7 +37,7 @@ async function search(
   pattern: RegExp,
 ): Promise<{ readonly line: number; readonly excerpt: string } | undefined> {
   let line = 1
-  for await (const text of textsOf(bytes, encoding, false)) {
+  for await (const text of textsOf(bytes, encoding, { fatal: false })) {
     const at = text.search(pattern)
     if (at !== -1) {
       const before = text.slice(0, at)
@@ -50,7 +50,11 @@ async function search(
 }
 
 /** Yields the file's text, including its BOM. Unless `fatal`, invalid bytes become U+FFFD. */
-export async function* textsOf(bytes: CsvBytes, encoding: string, fatal = true): AsyncGenerator<string> {
+export async function* textsOf(
+  bytes: CsvBytes,
+  encoding: string,
+  { fatal = true, option = asFlag },
+): AsyncGenerator<string> {
   let decoder: InstanceType<typeof TextDecoder>
   try {
     decoder = new TextDecoder(encoding, { fatal, ignoreBOM: true })
@@ -64,7 +68,7 @@ export async function* textsOf(bytes: CsvBytes, encoding: string, fatal = true):
       const found = await search(bytes, encoding, /\ufffd/)
       throw invalidCsv(
         `line ${found?.line} is not ${encoding.toUpperCase()}: save the file as "CSV UTF-8", ` +
-          'or name its encoding, for example --encoding windows-1252',
+          `or name its encoding, for example ${option('encoding', 'windows-1252')}`,
       )
     }
   }

@@ -1,6 +1,14 @@
 /** Collects what users must know about a CSV file: notes only inform them, and doubts need their consent. */
 import { DebrosError } from '../../base/index.ts'
 
+export type ImportFlag = 'colsep' | 'columns' | 'decimal' | 'encoding' | 'from' | 'null' | 'skip'
+
+/** Names an option, or one of its values, in a message. */
+export type NameOption = (flag: ImportFlag, value?: string | number) => string
+
+export const asFlag: NameOption = (flag, value) =>
+  value === undefined ? `--${flag}` : `--${flag} ${flag === 'null' ? `'${value}'` : value}`
+
 type Severity = 'note' | 'doubt'
 
 interface Finding {

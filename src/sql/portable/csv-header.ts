@@ -1,9 +1,9 @@
 /** Finds the header among the first rows of a CSV file, and maps the file's columns to the table's. */
-import { Findings, invalidCsv, shown } from './csv-findings.ts'
+import { asFlag, Findings, invalidCsv, shown } from './csv-findings.ts'
 import { type CsvRow, compact, filled, indexIn, withoutTrailingEmpty } from './csv-rows.ts'
 import { ColumnReader, type ImportColumn, type ValueOptions } from './csv-values.ts'
 
-export interface HeaderOptions extends Pick<ValueOptions, 'from'> {
+export interface HeaderOptions extends Pick<ValueOptions, 'from' | 'option'> {
   /** The table's writable columns. Undefined if the table does not exist. */
   readonly columns: readonly ImportColumn[] | undefined
   /** The number of leading rows that are neither header nor data. @default detected */
@@ -26,7 +26,7 @@ export function layoutOf(
   options: HeaderOptions,
   findings: Findings,
 ): CsvLayout {
-  const { columns, skip, into } = options
+  const { columns, skip, into, option = asFlag } = options
   const [top, second] = first
   if (top === undefined) throw invalidCsv('the file has no rows')
   if (columns === undefined) {
@@ -34,7 +34,7 @@ export function layoutOf(
       const [few, many] = [filled(top), filled(second)]
       const what = `line ${top.line} has ${few === 1 ? 'one value' : `${few} values`}, and line ${second.line} has ${many}`
       throw invalidCsv(
-        `${what}: if it is a title, skip it with --skip 1; if it has the names of columns, --skip 0`,
+        `${what}: if it is a title, skip it with ${option('skip', 1)}; if it has the names of columns, ${option('skip', 0)}`,
       )
     }
     const names = into ?? columnsOf(top)
@@ -52,24 +52,34 @@ export function layoutOf(
   // The shell's exports often have no header, and their values need not fit their columns.
   const header =
     exact ??
-    (options.from === 'shell' ? undefined : guessedHeader(first, columns, given ?? columns, skip, findings))
+    (options.from === 'shell'
+      ? undefined
+      : guessedHeader(first, columns, given ?? columns, options, findings))
   if (header === undefined) return { header, targets: given ?? columns }
   for (const row of first.slice(0, first.indexOf(header))) {
     if (filled(row) > 1 || !mayBeTitle(row, header))
       throw invalidCsv(
-        `line ${header.line} has the names of the columns, but line ${row.line} has values: skip the rows above the names with --skip ${header.before}, or import every row with --skip 0`,
+        `line ${header.line} has the names of the columns, but line ${row.line} has values: skip the rows above the names with ${option('skip', header.before)}, or import every row with ${option('skip', 0)}`,
       )
     findings.add('note', row.line, 'a title, which is not imported', row.fields.join(''))
   }
   const targets = given ?? guessedTargets(header, columns)
   if (exact || byName(header, columns).some((column, i) => column && column === given?.[i])) {
-    findings.add('note', header.line, 'the names of the columns, and is not imported (--skip 0 imports it)')
+    findings.add(
+      'note',
+      header.line,
+      `the names of the columns, and is not imported (${option('skip', 0)} imports it)`,
+    )
   } else {
     const pairs = targets.map(
       (column, i) => `${shown(header.fields[i] ?? '')} → ${column?.name ?? '(left out)'}`,
     )
     const what = `headings that differ from the table's columns: ${pairs.join(', ')}`
-    findings.add('doubt', header.line, `${what} (--columns changes this; --skip 0 imports the line as a row)`)
+    findings.add(
+      'doubt',
+      header.line,
+      `${what} (${option('columns')} changes this; ${option('skip', 0)} imports the line as a row)`,
+    )
   }
   return { header, targets }
 }
@@ -79,7 +89,7 @@ function guessedHeader(
   first: readonly NumberedRow[],
   columns: readonly ImportColumn[],
   targets: CsvLayout['targets'],
-  skip: number | undefined,
+  { skip, option = asFlag }: HeaderOptions,
   findings: Findings,
 ): NumberedRow | undefined {
   const row = first.find((one) => filled(one) > 1) ?? (first[0] as NumberedRow)
@@ -96,7 +106,7 @@ function guessedHeader(
   })
   if (skip === undefined && isWords && (hasName || (isText && misfits.messages('doubt').length > 0)))
     return row
-  const outcome = `it is imported as a row, unless you use --skip ${row.before + 1}`
+  const outcome = `it is imported as a row, unless you use ${option('skip', row.before + 1)}`
   if (hasName && (isWords || skip === undefined))
     findings.add('doubt', row.line, `the name of a column: ${outcome}`)
   else if (isWords && skip === undefined) findings.add('note', row.line, `no name of a column: ${outcome}`)

@@ -5,7 +5,7 @@
  */
 import { type CsvBytes, encodingOf, textsOf } from './csv-encoding.ts'
 import { type ImportedValue, isConsoleExport, unescapeFormula } from './csv-exports.ts'
-import { Findings, invalidCsv } from './csv-findings.ts'
+import { asFlag, Findings, invalidCsv, type NameOption } from './csv-findings.ts'
 import { type CsvLayout, type HeaderOptions, layoutOf, type NumberedRow } from './csv-header.ts'
 import { type CsvParse, type CsvRow, csvRows, filled, separatorOf } from './csv-rows.ts'
 import { ColumnReader, type ValueOptions } from './csv-values.ts'
@@ -71,7 +71,7 @@ export async function planImport(
       const { line, fields, quoted } = row
       if (fields.some((text) => text.includes('\0'))) throw invalidCsv(`line ${line} has a NUL character`)
       if (line <= (layout.header?.line ?? 0)) continue
-      checkShape(row, layout, from === 'console' ? undefined : findings)
+      checkShape(row, layout, from === 'console' ? undefined : findings, options.option ?? asFlag)
       if (separator === '\t' && fields.some((text) => text.includes('\t') && /[\r\n]/.test(text)))
         findings?.add('doubt', line, 'a quote that may have swallowed the next rows: they become one value')
       const values = readers.map((reader, i) => {
@@ -120,9 +120,10 @@ async function openCsv(
   options: ImportOptions,
   ofFile: Findings,
 ): Promise<CsvFile> {
-  const encoding = options.encoding ?? (await encodingOf(bytes, ofFile))
+  const { option = asFlag } = options
+  const encoding = options.encoding ?? (await encodingOf(bytes, ofFile, option))
   let sample = ''
-  for await (const text of textsOf(bytes, encoding)) {
+  for await (const text of textsOf(bytes, encoding, { option })) {
     sample += text.slice(0, SAMPLE_CHARS)
     if (sample.length >= SAMPLE_CHARS) break
   }
@@ -131,7 +132,7 @@ async function openCsv(
     options.columns?.map(({ name }) => name),
   )
   const rows = (separator: string): AsyncGenerator<CsvRow> =>
-    csvRows(textsOf(bytes, encoding), { ...found, separator }, parse)
+    csvRows(textsOf(bytes, encoding, { option }), { ...found, separator }, parse)
   let { from } = options
   const hasExactQuotes = (from ?? 'console') === 'console' && (await isConsoleExport(sample, rows(',')))
   if (from === undefined && hasExactQuotes) {
@@ -166,6 +167,7 @@ function checkShape(
   { line, fields, quoted }: CsvRow,
   { header, targets: { length } }: CsvLayout,
   findings: Findings | undefined,
+  option: NameOption,
 ): void {
   if (fields.slice(length).some((value) => value !== '')) {
     throw invalidCsv(
@@ -187,7 +189,7 @@ function checkShape(
     findings.add(
       'doubt',
       line,
-      'a space after each separator: it stays part of a string, unless --colsep includes it',
+      `a space after each separator: it stays part of a string, unless ${option('colsep')} includes it`,
     )
 }
 

@@ -3,7 +3,7 @@
  * would go unnoticed until a query misses its row. Such a cell stays as it is written, and raises a doubt.
  */
 import { blobFromShell, fromConsole, type ImportedValue, unescapeFormula } from './csv-exports.ts'
-import type { Findings } from './csv-findings.ts'
+import { asFlag, type Findings, type NameOption } from './csv-findings.ts'
 import { AMBIGUOUS, ColumnNumbers, type DecimalMark, PLAIN_NUMBER } from './csv-numbers.ts'
 
 export interface ImportColumn {
@@ -20,6 +20,8 @@ export interface ValueOptions {
   readonly decimal?: DecimalMark | undefined
   /** The program that wrote the file. @default `console` if recognized */
   readonly from?: 'console' | 'shell' | 'other' | undefined
+  /** How messages name options. @default as the shell's flags */
+  readonly option?: NameOption | undefined
 }
 
 interface ReaderOptions extends ValueOptions {
@@ -86,6 +88,10 @@ export class ColumnReader {
     return text
   }
 
+  get #option(): NameOption {
+    return this.#options.option ?? asFlag
+  }
+
   get #isText(): boolean {
     return this.#kind === 'text' || this.#kind === 'untyped'
   }
@@ -93,11 +99,16 @@ export class ColumnReader {
   #text(text: string, isQuoted: boolean, report: Report): string {
     const { from, nullText } = this.#options
     if (from === undefined && unescapeFormula(text) !== text)
-      report('doubt', 'an apostrophe that may escape a formula', 'it stays, unless you use --from console')
+      report(
+        'doubt',
+        'an apostrophe that may escape a formula',
+        `it stays, unless you use ${this.#option('from', 'console')}`,
+      )
     if (isQuoted || nullText !== undefined || this.#column.isRequired) return text
-    if (text === '') report('note', 'no value', "it is empty text, unless you use --null ''")
+    if (text === '')
+      report('note', 'no value', `it is empty text, unless you use ${this.#option('null', '')}`)
     if (NULL_WORD.test(text))
-      report('doubt', 'a word for NULL', `it stays text, unless you use --null '${text}'`)
+      report('doubt', 'a word for NULL', `it stays text, unless you use ${this.#option('null', text)}`)
     return text
   }
 
@@ -115,7 +126,12 @@ export class ColumnReader {
         ? text
         : value
     if (isNumeric && PLAIN_NUMBER.test(value)) return { number: value }
-    if (isNumeric) report('doubt', 'exported text', 'it stays text, unless --from other can convert it')
+    if (isNumeric)
+      report(
+        'doubt',
+        'exported text',
+        `it stays text, unless ${this.#option('from', 'other')} can convert it`,
+      )
     return value
   }
 
@@ -149,7 +165,7 @@ export class ColumnReader {
       report(
         'doubt',
         'either decimals or thousands',
-        'it stays as it is, unless you use --decimal comma or --decimal point',
+        `it stays as it is, unless you use ${this.#option('decimal', 'comma')} or ${this.#option('decimal', 'point')}`,
       )
       return PLAIN_NUMBER.test(text) ? { number: text } : text
     }

@@ -20,7 +20,7 @@ export function ImportPreview({ plan, columns, into, remap }: PreviewInit): JSX.
       <p>
         {count > preview.length && `The first ${preview.length} of `}
         {countText(count, 'row')} to be stored. Text is shown in quotes.
-        {columns && ' Choose where each column goes (--columns).'}
+        {columns && ' Choose where each column goes.'}
       </p>
       <Scroll label="Preview">
         <table class="mapping">

@@ -34,13 +34,28 @@ type Format = Omit<ImportOptions, 'columns'>
 
 const ENCODINGS = ['utf-8', 'windows-1250', 'windows-1251', 'windows-1252', 'macintosh', 'shift_jis', 'gbk']
 
-/** Labels include the shell's flags, because the importer's messages name those. */
+const LABELS = {
+  null: 'NULL in text',
+  decimal: 'Decimal mark',
+  colsep: 'Separator',
+  encoding: 'Encoding',
+  from: 'Saved by',
+  skip: 'Rows to skip',
+}
+
+const option: ImportOptions['option'] = (flag, value) => {
+  if (flag === 'columns') return 'the preview'
+  return value === undefined
+    ? `"${LABELS[flag]}"`
+    : `"${LABELS[flag]}: ${value === '' ? 'Empty cells' : value}"`
+}
+
 const CHOICES: readonly (readonly [keyof Format, string, Readonly<Record<string, string>>])[] = [
-  ['nullText', 'NULL in text (--null)', { 'Empty cells': '', NULL: 'NULL', null: 'null', '\\N': '\\N' }],
-  ['decimal', 'Decimal mark (--decimal)', { Comma: ',', Point: '.' }],
-  ['from', 'Saved by (--from)', { Console: 'console', Shell: 'shell', Other: 'other' }],
-  ['separator', 'Separator (--colsep)', { Comma: ',', 'Comma and space': ', ', Semicolon: ';', Tab: '\t' }],
-  ['encoding', 'Encoding (--encoding)', Object.fromEntries(ENCODINGS.map((name) => [name, name]))],
+  ['nullText', LABELS.null, { 'Empty cells': '', NULL: 'NULL', null: 'null', '\\N': '\\N' }],
+  ['decimal', LABELS.decimal, { Comma: ',', Point: '.' }],
+  ['from', LABELS.from, { Console: 'console', Shell: 'shell', Other: 'other' }],
+  ['separator', LABELS.colsep, { Comma: ',', 'Comma and space': ', ', Semicolon: ';', Tab: '\t' }],
+  ['encoding', LABELS.encoding, Object.fromEntries(ENCODINGS.map((name) => [name, name]))],
 ]
 
 interface ImportInit {
@@ -168,7 +183,7 @@ function ImportDialog({
           <details>
             <summary>Options</summary>
             <div class="pairs">
-              <Field label="Rows to skip (--skip)">
+              <Field label={LABELS.skip}>
                 <Input
                   type="number"
                   min="0"
@@ -241,7 +256,7 @@ function usePlan(file: File | undefined, options: ImportOptions): Planned & { re
   useEffect(() => {
     if (file === undefined) return
     const { signal } = check
-    void planImport(() => chunksOf(file, signal), parse, options)
+    void planImport(() => chunksOf(file, signal), parse, { ...options, option })
       .then(
         (plan) => ({ plan }),
         // An invalid mapping can only be corrected in the preview.
