@@ -12,7 +12,13 @@ import type {
   SqlValue,
   SqlWriteLimits,
 } from '../sql/index.ts'
-import { type RowCaller, rowCallerFromWire, rowCallerToWire } from '../sql/portable/index.ts'
+import {
+  asTyped,
+  isTyped,
+  type RowCaller,
+  rowCallerFromWire,
+  rowCallerToWire,
+} from '../sql/portable/index.ts'
 import {
   errorDetailsFromWire,
   errorDetailsToWire,
@@ -94,6 +100,27 @@ export function sqlRequestFromWire(wire: WireRequest): SqlRequest {
     ...(wire.parts && { parts: wire.parts }),
     ...writeLimitsIn(wire),
   }
+}
+
+/**
+ * Like `sqlRequestToWire`, but marks typed statements. Request ids are hashes of the unmarked form, so that a write is
+ * applied once even if it is retried on an older member.
+ */
+export function forwardedSqlToWire(request: SqlRequest): WireRequest {
+  const wire = sqlRequestToWire(request)
+  if (!request.statements.some(isTyped)) return wire
+  const marks = request.statements.map(isTyped)
+  return {
+    ...wire,
+    statements: wire.statements.map((one, i) => (marks[i] ? { ...one, isTyped: true } : one)),
+  }
+}
+
+export function forwardedSqlFromWire(wire: WireRequest): SqlRequest {
+  const request = sqlRequestFromWire(wire)
+  if (!wire.statements.some(isTyped)) return request
+  const statements = request.statements.map((one, i) => (wire.statements[i]?.isTyped ? asTyped(one) : one))
+  return { ...request, statements }
 }
 
 function writeLimitsIn({
@@ -196,7 +223,7 @@ export function sqlResultToWire(result: AnySqlResult): WireResult {
         rows: {
           columns: [...result.columns],
           types: [...result.types],
-          rows: result.values.map((row) => ({ values: row.map(resultValueToWire) })),
+          rows: result.values.map((row) => ({ values: row.map(parameterToWire) })),
           time: result.time,
         },
       }
@@ -211,18 +238,6 @@ export function sqlResultToWire(result: AnySqlResult): WireResult {
   }
 }
 
-/**
- * Encodes a result value. A whole-number REAL need not be told apart from an INTEGER here, because results are not
- * bound to statements again.
- */
-function resultValueToWire(value: SqlValue): WireValue {
-  return typeof value === 'number'
-    ? Number.isSafeInteger(value)
-      ? { integer: BigInt(value) }
-      : { real: value }
-    : valueToWire(value)
-}
-
 export function sqlResultFromWire(wire: WireResult): SqlResult {
   if (wire.write !== undefined) {
     const { lastInsertId, rowsAffected, time } = wire.write
@@ -231,7 +246,8 @@ export function sqlResultFromWire(wire: WireResult): SqlResult {
   }
   if (wire.rows !== undefined) {
     const { columns, types, rows, time } = wire.rows
-    const values = rows.map((row) => row.values.map((value) => value.real ?? integerOrOther(value)))
+    // Only a typed statement gets a whole number as a REAL, see `typed-statement.ts`.
+    const values = rows.map((row) => row.values.map(parameterFromWire) as SqlValue[])
     return { kind: 'rows', columns, types, values, time }
   }
   // The cast is needed because `SqlBatchResult` is deliberately not in the public `SqlResult` union.

@@ -1,6 +1,7 @@
 /** The forms in which callers write statements. Callers may not use TypeScript, so their statements are checked. */
 import { DebrosError } from '../base/index.ts'
 import type { SqlParameter, SqlStatement } from '../sql/index.ts'
+import { asTyped, isTyped } from '../sql/portable/index.ts'
 import type { StatementInput, StatementParameters } from './database.ts'
 import { type SqlTemplate, templateOf } from './sql-template.ts'
 
@@ -142,7 +143,8 @@ function nativeOf(input: StatementInput): SqlStatement {
   // the caller may supply the missing parameters afterwards, as in `{ ...statement, named }`.
   if (isFragment(input) && input[FRAGMENT].placeholders === 'shifting' && positional.length > 0)
     throw invalid('the sql tag cannot mix its values with ? or :name: interpolate every value')
-  return { sql, positional, named }
+  const statement = { sql, positional, named }
+  return isTyped(input) ? asTyped(statement) : statement
 }
 
 function isObject(value: unknown): boolean {

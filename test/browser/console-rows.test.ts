@@ -211,9 +211,37 @@ describe('console rows', { tags: ['ci'] }, () => {
     await press('Import CSV')
     await field('File').setInputFiles({ name: 'other.csv', mimeType: 'text/csv', buffer: Buffer.from(csv) })
     await press('Use t')
+    await shows('"Rows to skip: 0" imports it')
     await dialog().locator('[type=submit]').click()
     await page.getByText('Imported 6').waitFor()
     expect(await sql('SELECT quote(a) FROM t')).toEqual(before)
+  })
+
+  test('the SQL page saves a whole REAL with its decimal point', async () => {
+    await page.goto(`${node.url}/console/#/sql`)
+    await page.locator('textarea').fill('SELECT 1.0 a, 1 b')
+    await press('Run')
+    for (const [format, text] of [
+      ['CSV', '1.0,1\r'],
+      ['JSON', '{"a": 1.0, "b": 1}'],
+    ]) {
+      const [file] = await Promise.all([page.waitForEvent('download'), press(`Save as ${format}`)])
+      expect(readFileSync(await file.path(), 'utf8')).toContain(text)
+    }
+  })
+
+  test("Ctrl+C copies a view's long value, but never that of a similar row", async () => {
+    await page.context().grantPermissions(['clipboard-read', 'clipboard-write'])
+    await create('(a, b)', "(1, 'x'), (2, 'y'), (2, 'Y')")
+    await sql('CREATE VIEW v AS SELECT (hex(zeroblob(300)) || b) COLLATE NOCASE AS long, a FROM t')
+    onTestFinished(() => sql('DROP VIEW v'))
+    await page.goto('about:blank')
+    await page.goto(`${node.url}/console/#/tables/v`)
+    await firstCell().press('Control+c')
+    await page.getByText('Copied').waitFor()
+    await page.locator('td[tabindex]').nth(2).press('Control+c')
+    await page.getByText('Several rows look like this one').waitFor()
+    expect(await page.evaluate('navigator.clipboard.readText()')).toMatch(/^0{600}x$/)
   })
 
   test('Alt starts no edit, Ctrl+C copies a long value, and Escape warns of changes', async () => {

@@ -2,7 +2,13 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { sqlRequestFromWire, sqlRequestToWire } from '../../src/api/index.ts'
-import { FIRST_LEVEL, NEWEST_LEVEL, SALT_LEVEL, SYSTEM_NAMESPACE } from '../../src/base/index.ts'
+import {
+  DETERMINISM_LEVEL,
+  FIRST_LEVEL,
+  NEWEST_LEVEL,
+  SALT_LEVEL,
+  SYSTEM_NAMESPACE,
+} from '../../src/base/index.ts'
 import type { SqlEntry } from '../../src/sql/engine/entry-codec.ts'
 import {
   encodeSqlEntry,
@@ -11,6 +17,7 @@ import {
   type SqlParameter,
   type SqlStatement,
 } from '../../src/sql/index.ts'
+import { asTyped, isTyped } from '../../src/sql/portable/index.ts'
 import { Command } from '../../src/wire/index.ts'
 import { runs } from '../runs.ts'
 
@@ -100,6 +107,18 @@ const textOf = ({ sql }: SqlStatement): string => sql
 const partsOf = ({ sql, positional, named }: SqlStatement): SqlStatement => ({ sql, positional, named })
 
 describe('sql entries', () => {
+  it('mark typed statements only at a level that no older member applies', () => {
+    fc.assert(
+      fc.property(entry, fc.boolean(), (one, isLazy) => {
+        const statements = one.command.statements.map((each, i) => (i % 2 ? each : asTyped(each)))
+        const bytes = encodeSqlEntry({ ...one, command: { ...one.command, statements } })
+        const { command } = new SqlEntryDecoder({ isLazy }).decode(bytes)
+        if (command.featureLevel < DETERMINISM_LEVEL) expect(bytes).toEqual(encodeSqlEntry(one))
+        else expect(command.statements.map(isTyped)).toEqual(statements.map(isTyped))
+      }),
+    )
+  })
+
   it('have the bytes, and the meaning, of the generated codec', () => {
     const decoder = new SqlEntryDecoder()
     const lazyDecoder = new SqlEntryDecoder({ isLazy: true })

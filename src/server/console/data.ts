@@ -7,7 +7,6 @@ import { z } from 'zod'
 import {
   COMMIT_FAILED,
   type FeedEvent,
-  queryResultOfStep,
   type RowChange,
   type RowValues,
   type TableRow,
@@ -17,8 +16,14 @@ import {
 import { DebrosError, type Events } from '../../base/index.ts'
 import type { KvEntry } from '../../kv/index.ts'
 import type { KvExpectation } from '../../kv/operations/index.ts'
-import type { SqlResult } from '../../sql/index.ts'
-import { countsRows, NEW_SESSION, type StepResult } from '../../sql/portable/index.ts'
+import type { SqlResult, SqlStatement, SqlValue } from '../../sql/index.ts'
+import {
+  asTyped,
+  countsRows,
+  NEW_SESSION,
+  type StepResult,
+  type TypedValue,
+} from '../../sql/portable/index.ts'
 import { type Cell, fromCell, json, toBase64, toCell } from '../gateway/index.ts'
 import { eventTexts, type HttpReply, STREAM_HEADERS } from '../http/index.ts'
 import { resultBytes } from '../sql-values.ts'
@@ -49,12 +54,14 @@ const CELL: z.ZodType<Cell> = z.union([
 export const STATEMENTS = z
   .array(z.object({ sql: z.string(), args: z.array(CELL).default([]) }))
   .max(STATEMENTS_MAX)
-  .transform((all) => all.map(({ sql, args }) => ({ sql, positional: args.map(fromCell) })))
+  .transform((all) => all.map(({ sql, args }) => ({ sql, positional: args.map(fromCell), named: {} })))
 
 export const SQL = z.object({
   statements: STATEMENTS,
   level: z.enum(['none', 'weak', 'linearizable', 'strong', 'auto']).default('weak'),
   transaction: z.boolean().default(false),
+  /** Whether a whole REAL is sent as `{ real }`, rather than as a number. */
+  typed: z.boolean().optional(),
   cutAt: z.int().positive().optional(),
   /** The number of leading columns that form the pagination cursor. Their values are never truncated. */
   keyColumns: z.int().optional(),
@@ -84,7 +91,8 @@ const CHANGES = z.object({ tables: z.array(z.string()).optional(), from: z.strin
 const TOPIC = z.object({ topic: z.string() })
 
 export const DATA_CALLS: ConsoleRoutes = {
-  sql: rawCall(SQL, async ({ node, body: { statements, level, transaction, ...truncation }, options }) => {
+  sql: rawCall(SQL, async ({ node, body, options }) => {
+    const { level, transaction } = body
     const began = performance.now()
     const requestOptions = {
       ...options,
@@ -94,8 +102,8 @@ export const DATA_CALLS: ConsoleRoutes = {
       ownCounts: true,
       allRows: true,
     }
-    const { results, servedBy, raftIndex } = await node.database.request(statements, requestOptions)
-    const shown = results.map((result) => toResult(result, truncation))
+    const { results, servedBy, raftIndex } = await node.database.request(statementsOf(body), requestOptions)
+    const shown = results.map((result) => toResult(result, body))
     const answer: SqlAnswer = { results: shown, servedBy, ms: performance.now() - began }
     return { ...json(answer), heldBytes: resultBytes(results), mustBeSent: raftIndex !== undefined }
   }),
@@ -162,28 +170,52 @@ async function runInTransaction(given: ConsoleCall<z.infer<typeof TRANSACTION>>)
   const isOver = response.transaction === COMMIT_FAILED || (!transaction && ran.at(-1)?.kind === 'error')
   if (isOver && response.transaction) await batches.abandon(response.transaction, options)
   const results = ran.map((result, i) => sqlResultOf(result, statements[i] ?? '', ms / 1_000))
-  const answer: SqlAnswer = { results: results.map((one) => toResult(one, {})), servedBy: id, ms }
+  const answer: SqlAnswer = {
+    results: results.map((one) => toResult(one, { typed: true })),
+    servedBy: id,
+    ms,
+  }
   const reply = json({ ...answer, transaction: isOver ? undefined : response.transaction })
   return { ...reply, heldBytes: resultBytes(results), mustBeSent: true }
 }
 
 function sqlResultOf(result: Exclude<StepResult, { kind: 'skipped' }>, sql: string, time: number): SqlResult {
   if (result.kind === 'error') return result
-  const { columns, values, rowsAffected, lastInsertId = 0 } = queryResultOfStep(result)
+  const { rowsAffected, lastInsertId = 0 } = result
+  const columns = result.columns.map(({ name }) => name)
+  const values = result.values as readonly SqlValue[][] // like those of a typed statement
   const types = result.columns.map(({ declaredType = '' }) => declaredType.toLowerCase())
   if (columns.length > 0) return { kind: 'rows', columns, types, values, time }
   return countsRows(sql) ? { kind: 'write', rowsAffected, lastInsertId, time } : { kind: 'empty', time }
 }
 
+export function statementsOf({ statements, typed }: z.output<typeof SQL>): SqlStatement[] {
+  return typed ? statements.map(asTyped) : statements
+}
+
+/** Gives a whole REAL a decimal point, without which it would be imported as an INTEGER. */
+export function toTypedCell(typed: TypedValue, cutAt?: number): Cell {
+  const value = untyped(typed)
+  if (typeof value !== 'number' || Number.isSafeInteger(typed)) return toCell(value, cutAt)
+  const text = Object.is(value, -0) ? '-0' : String(value)
+  return /^-?\d+$/.test(text) ? { real: `${text}.0` } : toCell(value)
+}
+
+function untyped(value: TypedValue): SqlValue {
+  return typeof value === 'object' && value !== null && 'real' in value ? value.real : value
+}
+
 export function toResult(
   result: SqlResult,
-  { cutAt, keyColumns = 0 }: Pick<z.output<typeof SQL>, 'cutAt' | 'keyColumns'>,
+  { cutAt, keyColumns = 0, typed }: Pick<z.output<typeof SQL>, 'cutAt' | 'keyColumns' | 'typed'>,
 ): Result {
   switch (result.kind) {
     case 'rows': {
       const { columns, types, values, time } = result
+      // A retry gets the stored results of the first attempt, which may be typed.
+      const cellOf: typeof toTypedCell = typed ? toTypedCell : (value, at) => toCell(untyped(value), at)
       const rows = values.map((row) =>
-        row.map((value, i) => toCell(value, i < keyColumns ? undefined : cutAt)),
+        row.map((value, i) => cellOf(value, i < keyColumns ? undefined : cutAt)),
       )
       return { kind: 'rows', columns, types, rows, ms: time * 1_000 }
     }

@@ -1,16 +1,16 @@
 /** Calls for an app's developers: acting as an end user, trying rules, failed requests, and the deployed app. */
 import { z } from 'zod'
-import { toStatements } from '../../api/index.ts'
+import { toStatement } from '../../api/index.ts'
 import { asLoggedIn, checkRules, readClaim } from '../../auth/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import { inspectCallerRequest } from '../../sql/index.ts'
-import type { RowCaller } from '../../sql/portable/index.ts'
-import { json, toCell } from '../gateway/index.ts'
+import { asTyped, type RowCaller } from '../../sql/portable/index.ts'
+import { json } from '../gateway/index.ts'
 import { STREAM_HEADERS } from '../http/index.ts'
 import { resultBytes } from '../sql-values.ts'
 import { type ConsoleRoutes, call, check, rawCall } from './call.ts'
 import type { ActingUser, ExportLine, RulesAnswer, SqlAnswer } from './contract.ts'
-import { SQL, SQL_TIMEOUT_MS, STATEMENTS, toResult } from './data.ts'
+import { SQL, SQL_TIMEOUT_MS, STATEMENTS, statementsOf, toResult, toTypedCell } from './data.ts'
 
 const USER = z.object({ caller: z.string().default(''), claims: z.array(z.string()).default([]) })
 /** A dry-run request. The `setup` statements run first, without row-level security, and their changes are discarded too. */
@@ -32,11 +32,12 @@ export const INSPECTION_CALLS: ConsoleRoutes = {
   'dry-run': rawCall(DRY_RUN, async ({ node, body, options: given, check }) => {
     check('read', { kind: 'database' })
     const { inspection } = node.activity
-    const { statements, setup, level } = body
+    const { setup, level } = body
+    const statements = statementsOf(body)
     const [began, caller] = [performance.now(), callerOf(body.user)]
     const options = { ...given, timeoutMs: SQL_TIMEOUT_MS }
     // An ordinary read would refuse EXPLAIN.
-    const { writes, refusal } = inspectCallerRequest(toStatements(statements))
+    const { writes, refusal } = inspectCallerRequest(statements)
     const results =
       setup === undefined && !writes && refusal === undefined
         ? (await inspection.unlogged.query(statements, { ...options, caller, level })).results
@@ -56,8 +57,8 @@ export const INSPECTION_CALLS: ConsoleRoutes = {
     const line = (content: ExportLine): Uint8Array => Buffer.from(`${JSON.stringify(content)}\n`)
     async function* lines(): AsyncGenerator<Uint8Array> {
       try {
-        for await (const { values } of database.parts(sql, undefined, asked))
-          yield line({ rows: values.map((row) => row.map((value) => toCell(value))) })
+        for await (const { values } of database.parts(asTyped(toStatement(sql)), undefined, asked))
+          yield line({ rows: values.map((row) => row.map((value) => toTypedCell(value))) })
         yield line({ isComplete: true })
       } catch (error) {
         if (!(error instanceof DebrosError)) throw error // aborts the response

@@ -3,9 +3,9 @@
 import { MAINTAINER } from '../../api/access/index.ts'
 import {
   type DatabaseResponse,
+  forwardedSqlFromWire,
+  forwardedSqlToWire,
   type SqlRequest,
-  sqlRequestFromWire,
-  sqlRequestToWire,
 } from '../../api/index.ts'
 import { type Identity, payerFor, type Quotas } from '../../auth/index.ts'
 import {
@@ -150,7 +150,7 @@ export class SqlLeader implements LeaderHandler<LeaderRequest, DatabaseResponse>
   }
 
   encode({ request, logged, executionTimeoutMs, messages }: LeaderRequest, head: WriteHead): Uint8Array {
-    const sql = sqlRequestToWire(request)
+    const sql = forwardedSqlToWire(request)
     return WireRequest.encode({
       ...head,
       sql,
@@ -166,7 +166,7 @@ export class SqlLeader implements LeaderHandler<LeaderRequest, DatabaseResponse>
     const { sql, logged, executionTimeoutMs, isMaintenance, ...rest } = WireRequest.decode(bytes)
     const { messages: wireMessages, ...head } = rest
     if (sql === undefined) throw new DebrosError('REQUEST_INVALID', 'a database request without statements')
-    const request = sqlRequestFromWire(sql)
+    const request = forwardedSqlFromWire(sql)
     checkNamespace(request.namespace)
     const { permissions, what } = NEEDED[request.mode]
     await checkClient(this.#components, head, permissions, what)

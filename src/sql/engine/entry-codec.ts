@@ -4,12 +4,12 @@
  * replica decodes every entry; a test compares it with the generated codec. The thread that commits entries decodes
  * only their head (`readSqlEntryHead`), and the thread that applies them decodes the rest.
  */
-import { checkLevel, FIRST_LEVEL, SALT_LEVEL, SYSTEM_NAMESPACE } from '../../base/index.ts'
+import { checkLevel, DETERMINISM_LEVEL, FIRST_LEVEL, SALT_LEVEL, SYSTEM_NAMESPACE } from '../../base/index.ts'
 import { REQUEST_ID_BYTES, type RequestTag } from '../../raft/dedup/index.ts'
 import { ByteReader, checkEnd, messageEnd, skipField, unreadableCommand } from '../bytes/byte-reader.ts'
 import { ByteWriter } from '../bytes/byte-writer.ts'
 import { PackedStatement, readParameter, writeParameter } from '../bytes/packed-statement.ts'
-import { type RowCaller, rowCallerFromWire, rowCallerToWire } from '../portable/index.ts'
+import { asTyped, isTyped, type RowCaller, rowCallerFromWire, rowCallerToWire } from '../portable/index.ts'
 import { readDeviceBatch, writeDeviceBatch } from '../sync/batch-codec.ts'
 import type { SqlCommand, SqlEntryItem, SqlMode, SqlParameter, SqlParts, SqlStatement } from '../types.ts'
 
@@ -59,7 +59,7 @@ const REQUEST = {
 } as const
 const PARTS = { count: 0x08, stepsMax: 0x10 } as const
 const CALLER = { id: 0x0a, claims: 0x12 } as const
-const STATEMENT = { sql: 0x0a, positional: 0x12, named: 0x1a, sameSql: 0x20 } as const
+const STATEMENT = { sql: 0x0a, positional: 0x12, named: 0x1a, sameSql: 0x20, isTyped: 0x28 } as const
 const NAMED = { name: 0x0a, value: 0x12 } as const
 
 /** The encoded namespace field with which a request for `_system` begins. */
@@ -115,18 +115,26 @@ export function encodeSqlEntry({ request, command }: SqlEntry): Uint8Array<Array
   return writer.take()
 }
 
-function putContent({ namespace, mode, transaction, statements }: SqlCommand): void {
+function putContent({
+  namespace,
+  mode,
+  transaction,
+  statements,
+  featureLevel = FIRST_LEVEL,
+}: SqlCommand): void {
+  // Results are stored for deduplication, and older members would store them without types.
+  const mayBeTyped = featureLevel >= DETERMINISM_LEVEL
   if (namespace !== '') putText(REQUEST.namespace, namespace)
   putCount(REQUEST.mode, MODES.indexOf(mode))
   putCount(REQUEST.transaction, Number(transaction))
   let before = ''
   for (const statement of statements) {
-    putStatement(statement, before)
+    putStatement(statement, before, mayBeTyped && isTyped(statement))
     before = statement.sql
   }
 }
 
-function putStatement({ sql, positional, named }: SqlStatement, before: string): void {
+function putStatement({ sql, positional, named }: SqlStatement, before: string, hasTypes: boolean): void {
   writer.byte(REQUEST.statement)
   const from = writer.open()
   const isSame = sql !== '' && sql === before
@@ -140,6 +148,7 @@ function putStatement({ sql, positional, named }: SqlStatement, before: string):
     writer.close(namedFrom)
   }
   putCount(STATEMENT.sameSql, Number(isSame))
+  putCount(STATEMENT.isTyped, Number(hasTypes))
   writer.close(from)
 }
 
@@ -415,6 +424,7 @@ export class SqlEntryDecoder {
   #statement(reader: ByteReader, before: string): SqlStatement {
     let sql = ''
     const positional: SqlParameter[] = []
+    let hasTypes = false
     let named: [string, SqlParameter][] | undefined
     const end = messageEnd(reader)
     while (reader.at < end) {
@@ -430,6 +440,9 @@ export class SqlEntryDecoder {
           named ??= []
           named.push(readNamed(reader))
           break
+        case STATEMENT.isTyped:
+          hasTypes = reader.count() !== 0
+          break
         case STATEMENT.sameSql:
           if (reader.count() !== 0) sql = before
           break
@@ -438,7 +451,8 @@ export class SqlEntryDecoder {
       }
     }
     checkEnd(reader, end)
-    return { sql, positional, named: named === undefined ? NO_NAMES : Object.fromEntries(named) }
+    const statement = { sql, positional, named: named === undefined ? NO_NAMES : Object.fromEntries(named) }
+    return hasTypes ? asTyped(statement) : statement
   }
 
   /**

@@ -222,10 +222,11 @@ export class Statement {
    * The current row. A REAL with an integer value, such as 2.0, is returned as `{ real }` to distinguish it from an
    * INTEGER.
    */
-  exactRow(): RowValue[] {
+  exactRow(bytesMax = Number.POSITIVE_INFINITY): RowValue[] {
     const { api } = this.#connection.instance
+    this.#rowBytes = 0
     return this.#columns((column) => {
-      const value = this.#value(column, Number.POSITIVE_INFINITY)
+      const value = this.#value(column, bytesMax)
       const isReal = Number.isSafeInteger(value) && api._sqlite3_column_type(this.#pointer, column) === REAL
       return isReal ? { real: value as number } : value
     })

@@ -24,6 +24,7 @@ import {
 } from '../errors.ts'
 import { standAlone } from '../legacy/stand-alone.ts'
 import { SQL_RESULT_BYTES_MAX } from '../limits.ts'
+import { isTyped } from '../portable/index.ts'
 import type { RowSecurity } from '../row-security/row-security.ts'
 import { keepingRules } from '../row-security/schema-change.ts'
 import type { ChangeKeeping, TransactionChanges } from '../session/change-keeping.ts'
@@ -395,7 +396,7 @@ export class StatementRunner {
       if (mode === 'query' && !isReadOnly(segment, compiled)) throw writeInQuery()
       if (execute !== undefined) return void execute(segment, compiled, parameters.statement)
       parameters.bind(compiled, mode === 'execute' || segment.effect !== 'read')
-      return this.#step(segment, compiled, isLast)
+      return this.#step(segment, compiled, isLast, parameters.statement)
     } finally {
       compiled.release()
     }
@@ -440,7 +441,7 @@ export class StatementRunner {
     return !this.#connection.isInTransaction && !actsOnConnection(segment)
   }
 
-  #step(segment: SqlSegment, compiled: Statement, isLast: boolean): Outcome {
+  #step(segment: SqlSegment, compiled: Statement, isLast: boolean, statement: SqlStatement): Outcome {
     const { mode } = this.#init
     const guard = this.guardFor(segment)
     let isRow = compiled.step(guard)
@@ -452,23 +453,33 @@ export class StatementRunner {
     // `execute` returns no rows for a read, so one step is enough. This never drops RETURNING rows, because such
     // statements are not read-only.
     if (mode === 'execute' && changesNothing) return written(this.#connection)
-    if (isLast) return this.#rows(compiled, isRow, segment, changesNothing)
+    if (isLast) return this.#rows(compiled, isRow, segment, changesNothing, statement)
     while (isRow) isRow = compiled.step(guard)
     return { kind: 'empty' }
   }
 
-  #rows(compiled: Statement, isRow: boolean, segment: SqlSegment, isReadOnly: boolean): Outcome {
+  #rows(
+    compiled: Statement,
+    isRow: boolean,
+    segment: SqlSegment,
+    isReadOnly: boolean,
+    statement: SqlStatement,
+  ): Outcome {
     const { budget, guard, handOver, keeper } = this.#init
     const { columns, types } = keeper.isGathering ? this.#describe(compiled, isRow, segment) : NO_COLUMNS
     keeper.count(lengthOf(columns) + lengthOf(types))
+    const hasTypes = isTyped(statement)
+    // For the cast, see `typed-statement.ts`.
+    const read = (bytesMax?: number) =>
+      hasTypes ? (compiled.exactRow(bytesMax) as SqlValue[]) : compiled.row(bytesMax)
     let values: SqlValue[][] = []
     let gathered = 0
     for (let more = isRow; more; more = compiled.step(guard)) {
-      const row = keeper.readsAll ? compiled.row(isReadOnly ? budget.bytesLeft : undefined) : undefined
+      const row = keeper.readsAll ? read(isReadOnly ? budget.bytesLeft : undefined) : undefined
       const bytes = row === undefined ? compiled.measureRow() : compiled.rowBytes
       if (isReadOnly) budget.take(bytes)
       keeper.count(bytes)
-      if (keeper.isGathering) values.push(row ?? compiled.row())
+      if (keeper.isGathering) values.push(row ?? read())
       gathered += bytes
       if (handOver === undefined || gathered < HAND_OVER_BYTES) continue
       handOver(values, { columns, types })

@@ -2,7 +2,7 @@
 import { createContext, type JSX } from 'preact'
 import { useCallback, useContext, useState } from 'preact/hooks'
 import { type Denial, denialOf } from '../../../sql/portable/index.ts'
-import type { ActingUser, Cell, Result, SqlAnswer } from '../contract.ts'
+import type { ActingUser, Cell, Level, Result, SqlAnswer } from '../contract.ts'
 import { Dialog, Field, Form, Input, Problem } from './parts.tsx'
 import { useRows, useShared } from './state.tsx'
 import { withStrictNames } from './statements.ts'
@@ -22,6 +22,9 @@ export function useActing(): Acting {
 interface SqlRequest {
   readonly statements: readonly { readonly sql: string; readonly args?: readonly Cell[] }[]
   readonly transaction?: boolean
+  readonly level?: Level
+  /** Whether a whole REAL arrives as `{ real }`, rather than as a number. */
+  readonly typed?: boolean
   readonly cutAt?: number
   readonly keyColumns?: number
 }

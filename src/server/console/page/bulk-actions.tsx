@@ -3,11 +3,10 @@ import type { JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { STALE } from '../../../sql/portable/index.ts'
 import { useActing, useRunSql } from './acting.tsx'
-import { exactRows, selectExact } from './exact-rows.ts'
 import { type Batches, batchesOf, type Format, fileOf, save } from './export.ts'
 import { countText, Dialog } from './parts.tsx'
 import { OutcomeNotice, useOutcome, useRowChanges } from './row-changes.tsx'
-import { assertUnchanged, rowOf, type ShownRow } from './row-sql.ts'
+import { assertUnchanged, rowOf, type ShownRow, selectAll } from './row-sql.ts'
 import { useAction, useShared } from './state.tsx'
 import { withStrictNames } from './statements.ts'
 import { readSchema, type Table } from './table-sql.ts'
@@ -32,9 +31,13 @@ export function ExportRows({ table, rows, from }: Selected & { readonly from: st
   async function* selectedRows(signal: AbortSignal): Batches {
     const statements = [
       ...rows.map((row) => assertUnchanged(table, row)),
-      ...rows.map((row) => rowOf(table, row, selectExact(table))),
+      ...rows.map((row) => rowOf(table, row)),
     ]
-    const { results } = await runSql({ statements, transaction: true }, signal)
+    // This node serves a linearizable read itself. An older leader would ignore `typed`.
+    const { results } = await runSql(
+      { statements, transaction: true, typed: true, level: 'linearizable' },
+      signal,
+    )
     const message = results.find((result) => result.kind === 'error')?.message
     if (message && !message.includes(STALE)) throw new Error(message)
     const found = results.slice(rows.length).flatMap((result) => (result.kind === 'rows' ? result.rows : []))
@@ -51,13 +54,13 @@ export function ExportRows({ table, rows, from }: Selected & { readonly from: st
     const { signal } = running.current
     setCount(0)
     await checkColumns(signal)
-    const sql = withStrictNames(`${selectExact(table)} ${from}`)
+    const sql = withStrictNames(`${selectAll(table)} ${from}`)
     const batches =
       rows.length > 0
         ? selectedRows(signal)
         : batchesOf(await connection.open('export', { sql, user }, signal))
     const columns = table.columns.map(({ name }) => name)
-    const { file, total } = await fileOf(format, columns, exactRows(table, batches), setCount)
+    const { file, total } = await fileOf(format, columns, batches, setCount)
     // A column may have been added between the first check and the snapshot.
     await checkColumns(signal)
     signal.throwIfAborted()

@@ -36,8 +36,15 @@ export function insertOf(table: Table, values: readonly Change[]): Statement {
 }
 
 /** Reads a row's current values. */
-export function rowOf(table: Table, row: ShownRow, select = selectAll(table)): Statement {
-  return from(select, table, sameKey(table, row))
+export function rowOf(table: Table, row: ShownRow): Statement {
+  return from(selectAll(table), table, sameKey(table, row))
+}
+
+/** Reads a cell's whole value. A view has no key, so rows that look alike may yield a second value. */
+export function cellOf(table: Table, row: ShownRow, column: string): Statement {
+  const select = `SELECT DISTINCT ${quoteIdentifier(column)} COLLATE BINARY`
+  const { sql, args } = from(select, table, table.isView ? sameRow(table, row) : sameKey(table, row))
+  return { sql: `${sql} LIMIT 2`, args }
 }
 
 export function sampleOf(table: Table): Statement {
@@ -147,7 +154,7 @@ function patternOf(text: string): string {
 
 function join(conditions: readonly Statement[], operator: 'AND' | 'OR'): Statement {
   return {
-    sql: conditions.map(({ sql }) => sql).join(` ${operator} `),
+    sql: conditions.flatMap(({ sql }) => sql || []).join(` ${operator} `),
     args: conditions.flatMap(({ args }) => args),
   }
 }

@@ -9,7 +9,7 @@ import { type CellEdits, type Edit, isAt, type SheetRow } from './cell-edits.ts'
 import { copyText } from './copy-as.tsx'
 import { Headings, type Sorting } from './grid.tsx'
 import { ReadableValue, timestampOf } from './previews.tsx'
-import { rowOf } from './row-sql.ts'
+import { cellOf } from './row-sql.ts'
 import { textOf, useShared } from './state.tsx'
 import { type Column, referencedBy, type Selection, type Table } from './table-sql.ts'
 import { classOfText } from './typed-values.ts'
@@ -99,10 +99,11 @@ export function Sheet(init: SheetInit): JSX.Element {
     async function copy(): Promise<void> {
       let whole = cell
       if (isCut(cell)) {
-        if (!hasKey) throw new Error('Only the start of this value is loaded. Export the view.')
-        const [result] = (await runSql({ statements: [rowOf(table, row)] })).results
+        const [result] = (await runSql({ statements: [cellOf(table, row, column.name)] })).results
         if (result?.kind === 'error') throw new Error(result.message)
-        whole = result?.kind === 'rows' ? (result.rows[0]?.[x] ?? null) : null
+        const found = result?.kind === 'rows' ? result.rows : []
+        if (found.length > 1) throw new Error('Several rows look like this one. Export the view.')
+        whole = found[0]?.[0] ?? null
         if (!standsFor(cell, whole)) throw new Error('This row has changed. Refresh, and try again.')
       }
       await copyText(textOfCell(whole))

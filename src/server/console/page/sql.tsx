@@ -99,7 +99,7 @@ export function Sql(): JSX.Element {
         ? ['transaction', { statements: sent, transaction: open.current }]
         : [
             user ? 'dry-run' : 'sql',
-            { user, statements: sent.map((sql) => ({ sql })), level, transaction: isWhole },
+            { user, statements: sent.map((sql) => ({ sql })), level, transaction: isWhole, typed: true },
           ]
       const options = { signal: ended.signal, slow: true }
       const answer = await connection.call<TransactionAnswer>(name, body, options)

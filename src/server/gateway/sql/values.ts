@@ -59,7 +59,7 @@ export type Cell =
   | string
   /** An integer beyond 2^53. */
   | { readonly integer: string }
-  /** `Infinity` or `-Infinity`. */
+  /** `Infinity` or `-Infinity`, or a whole number such as `1.0`. */
   | { readonly real: string }
   /** A BLOB, in base64. */
   | { readonly bytes: string }
