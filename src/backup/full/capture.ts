@@ -59,7 +59,8 @@ export async function capture(
       const isWanted = (name: string) =>
         name === (namespace ?? name) && records.get(name)?.deletedMs === undefined
       const deployments = namespace === undefined ? await new DeploymentReader(sql).capture() : undefined
-      return { index, files: filesOf([...databases], keys, { rows, isWanted }, deployments), release }
+      const lines = deployments && deploymentLines(deployments, stateMachine.featureLevel)
+      return { index, files: filesOf([...databases], keys, { rows, isWanted }, lines), release }
     } catch (error) {
       release()
       throw error
@@ -71,7 +72,7 @@ async function* filesOf(
   databases: readonly CapturedDatabase[],
   keys: KvSnapshot,
   { rows, isWanted }: { readonly rows: readonly AccessRow[]; readonly isWanted: (name: string) => boolean },
-  deployments: AsyncIterable<DeploymentItem> | undefined,
+  deployments: AsyncIterable<BackupLine> | undefined,
 ): AsyncGenerator<BackupFile> {
   yield* listFiles(rows.map(accessLine))
   for (const { namespace, bytes, snapshot } of databases) {
@@ -79,14 +80,17 @@ async function* filesOf(
     yield { name: `sql/${namespace}.sqlite`, bytes, chunks: withJournalMode(snapshot.chunks(), 'delete') }
   }
   yield* listFiles(linesOf(keys, isWanted))
-  if (deployments !== undefined) yield* listFiles(deploymentLines(deployments))
+  if (deployments !== undefined) yield* listFiles(deployments)
 }
 
-async function* deploymentLines(items: AsyncIterable<DeploymentItem>): AsyncGenerator<BackupLine> {
+async function* deploymentLines(
+  items: AsyncIterable<DeploymentItem>,
+  featureLevel: number,
+): AsyncGenerator<BackupLine> {
   for await (const { data, ...item } of items)
     yield {
       part: { kind: 'deployments' },
-      content: { ...item, data: { base64: Buffer.from(data).toString('base64') } },
+      content: { ...item, featureLevel, data: { base64: Buffer.from(data).toString('base64') } },
     }
 }
 

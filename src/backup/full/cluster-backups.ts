@@ -14,7 +14,6 @@ import type {
 import type { AccessCopy } from '../../auth/index.ts'
 import {
   checkNamespace,
-  DEPLOYMENTS_LEVEL,
   DebrosError,
   errorMessage,
   FEEDS_LEVEL,
@@ -148,8 +147,12 @@ export class ClusterBackups {
     if (namespace !== undefined && plan.namespaces.size === 0 && plan.access.length === 0)
       throw new DebrosError('RESTORE_REFUSED', `the backup has nothing of the namespace ${namespace}`)
     await featureLevel.require(FEEDS_LEVEL, limitsOf({ ...options, signal }), 'restoring a whole cluster')
-    if (plan.hasDeployments)
-      await featureLevel.require(DEPLOYMENTS_LEVEL, limitsOf({ ...options, signal }), 'deployments')
+    if (plan.deploymentsLevel !== undefined)
+      await featureLevel.require(
+        plan.deploymentsLevel,
+        limitsOf({ ...options, signal }),
+        "restoring this backup's deployments",
+      )
     const beforeIndex = await this.#catchUp({ ...options, signal })
     if (!replace) await this.#checkEmpty(plan)
     signal?.throwIfAborted()
@@ -158,7 +161,7 @@ export class ClusterBackups {
     const from = { cluster: about.cluster.id, made: new Date(about.timeMs).toISOString() }
     try {
       await restoration.run(await open(), namespace)
-      if (plan.hasDeployments) await restoration.restoreDeployments(await open())
+      if (plan.deploymentsLevel !== undefined) await restoration.restoreDeployments(await open())
     } catch (error) {
       if (!restoration.isBegun) throw error
       const done = [...new Set(restoration.done)]

@@ -1,6 +1,8 @@
 /** Validates a whole backup before any of it is restored, so that a restore does not fail halfway. */
+
 import type { DatabaseService, RestoreOptions } from '../../api/index.ts'
 import { type AccessRow, isAccessTable } from '../../auth/index.ts'
+import { DEPLOYMENTS_LEVEL } from '../../base/index.ts'
 import { checkKvCommand, type StreamLimits } from '../../kv/index.ts'
 import type { KvOperation } from '../../kv/operations/index.ts'
 import { checkTopic, type OldMessage, type TopicOrigin } from '../../pubsub/index.ts'
@@ -16,7 +18,11 @@ export interface RestorePlan {
    * rows.
    */
   readonly access: readonly AccessRow[]
-  readonly hasDeployments: boolean
+  /**
+   * The feature level that the backup's deployments need, since an older node deletes the chunks that it does not know.
+   * Undefined if there are none to restore.
+   */
+  readonly deploymentsLevel: number | undefined
 }
 
 export type Put = Extract<KvOperation, { kind: 'put' }>
@@ -32,7 +38,7 @@ export async function planRestore(
 ): Promise<RestorePlan> {
   const namespaces = new Map<string, { hasSql: boolean; hasKeys: boolean }>()
   const access: AccessRow[] = []
-  let hasDeployments = false
+  let deploymentsLevel: number | undefined
   let keysOf: string | undefined
   let last: Uint8Array | undefined
   for await (const file of files) {
@@ -46,8 +52,10 @@ export async function planRestore(
       continue
     }
     if (part.kind === 'deployments') {
-      hasDeployments = wanted === undefined
-      for await (const line of linesIn(file)) deploymentItemOf(line)
+      for await (const line of linesIn(file)) {
+        deploymentItemOf(line)
+        if (wanted === undefined) deploymentsLevel = Number(line.featureLevel) || DEPLOYMENTS_LEVEL
+      }
       continue
     }
     const { namespace, kind } = part
@@ -75,7 +83,7 @@ export async function planRestore(
       }
     }
   }
-  return { namespaces, access, hasDeployments }
+  return { namespaces, access, deploymentsLevel }
 }
 
 export function deploymentItemOf({ app, kind, data }: Record<string, unknown>): DeploymentItem {
