@@ -5,7 +5,7 @@
  */
 import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
-import { TLSSocket } from 'node:tls'
+import { resetConnection } from './send.ts'
 
 /** Node's error for a request that it cannot parse. */
 export interface ParseError extends Error {
@@ -110,9 +110,7 @@ class EscapedConnection extends Duplex {
   }
 
   resetAndDestroy(): void {
-    if (this.#socket instanceof TLSSocket)
-      this.#socket.destroy() // it cannot be reset
-    else this.#socket.resetAndDestroy()
+    resetConnection(this.#socket)
   }
 
   override _read(): void {

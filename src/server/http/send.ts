@@ -1,6 +1,7 @@
 /** Sends a response: in one write if it is small, otherwise streamed with backpressure. */
 
 import type { OutgoingHttpHeaders } from 'node:http'
+import type { Socket } from 'node:net'
 import { Readable } from 'node:stream'
 import { TLSSocket } from 'node:tls'
 import { OUTCOME_HEADER, REJECTED_OUTCOME } from '../../base/index.ts'
@@ -142,8 +143,16 @@ export class Sender {
  */
 export function cutOff(response: OutgoingResponse): void {
   const { req, socket } = response
-  if (req.httpVersion === '1.1' || !socket || socket instanceof TLSSocket) response.destroy()
-  else socket.resetAndDestroy()
+  if (req.httpVersion !== '1.0' || !socket) response.destroy()
+  else resetConnection(socket)
+}
+
+/** Sends a TCP reset. Many clients do not miss TLS's close_notify, so its absence is not enough. */
+export function resetConnection(socket: Socket): void {
+  // Node has no public way from a TLS socket to the TCP socket below it.
+  const tcp = socket instanceof TLSSocket ? (socket as { _parent?: Socket })._parent : socket
+  tcp?.resetAndDestroy()
+  socket.destroy()
 }
 
 /**

@@ -111,10 +111,14 @@ test('front - relays a rejected upgrade, and passes nothing else on from that co
   await expect.poll(() => live.inFlight).toBe(0)
 })
 
-test('front - resets an HTTP/1.0 connection whose stream breaks', async () => {
-  const { server, code } = await startFront((_, response) => response.flushHeaders(), { isPlain: true })
-  const socket = connect(server.address!.port, '127.0.0.1').on('data', () => code.closeAllConnections())
-  socket.write(head('GET /').replace('1.1', '1.0'))
+test.each([
+  ['/', true],
+  ['/', false],
+  ['/ä', false],
+])('front - resets an HTTP/1.0 connection whose stream breaks: %s, plain: %s', async (path, isPlain) => {
+  const { server, code, dial } = await startFront((_, response) => response.flushHeaders(), { isPlain })
+  const socket = isPlain ? connect(server.address!.port, '127.0.0.1') : dial()
+  socket.on('data', () => code.closeAllConnections()).write(head(`GET ${path}`).replace('1.1', '1.0'))
   await expect(once(socket, 'end')).rejects.toThrow('ECONNRESET')
 })
 
