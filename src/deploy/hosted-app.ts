@@ -226,7 +226,7 @@ export class HostedApp {
         signal.throwIfAborted()
         const [url, apiKey] = [node.localGatewayUrl, await this.#apiKey()]
         const variables = url ? databaseVariables({ url, apiKey, namespace: site.namespace }, secrets) : {}
-        const start = { ...common, ...role, apiKey, variables }
+        const start = { ...common, ...role, port: code.port, apiKey, variables }
         return await AppProcess.start({ start, code, contents, log, signal })
       })
     const code = server ? { entry: 'server.mjs', files: { 'server.mjs': server }, links: {} } : manifest.code

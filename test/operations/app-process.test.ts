@@ -14,13 +14,13 @@ const server = (body: string) =>
 const saying = (text: string) => server(`response.end(String(${text}))`)
 
 /** The first file is the entry. */
-async function start(texts: Record<string, string>, { links = {}, secrets = {} } = {}) {
+async function start(texts: Record<string, string>, { links = {}, secrets = {}, port = undefined } = {}) {
   const [log, lifetime] = [new AppLog('a'), new AbortController()]
   onTestFinished(() => lifetime.abort())
   const database = { url: 'http://127.0.0.1:1', namespace: 'shop', apiKey: 'the-key' }
   const variables = databaseVariables(database, secrets)
   const app = await AppProcess.start({
-    start: { ...database, variables, secrets, args: [], memoryMiB: 512, servesRequests: true },
+    start: { ...database, variables, secrets, port, args: [], memoryMiB: 512, servesRequests: true },
     code: { entry: Object.keys(texts)[0], files: texts, links },
     contents: { read: (text) => text },
     log,
@@ -50,7 +50,7 @@ test('the server on PORT is the public one, and can fetch itself', async () => {
 })
 
 test.each([
-  [`${saying('1')}.listen(9464); ${saying('2')}.listen(3000)`, 'several ports (9464, 3000)'],
+  [`${saying('1')}.listen(9464); ${saying('2')}.listen(3000)`, 'listens on 9464, 3000'],
   ['export default {}', 'does not call listen()'],
   ['throw new Error("no settings")', 'no settings'],
   ['import "left-out"', 'left-out'],
@@ -114,7 +114,7 @@ test("a secret's database URL wins, and does not get the node's key", async () =
 
 test('an internal server is not published while the public one starts', async () => {
   const { visit } = await start({
-    'index.js': `${saying('"internal"')}.listen(9464).address().port
+    'index.js': `${saying('"internal"')}.listen(3000).address().port
     setTimeout(() => ${saying('"public"')}.listen(process.env.PORT), 2500)`,
   })
   expect(await visit()).toBe('public')
@@ -149,4 +149,12 @@ test('code may sync files, probe for others, and fetch a PORT that it has ignore
     fsyncSync(openSync('cache', 'w')); ${saying(own)}.listen(8080)`,
   })
   expect(await visit()).toBe('false')
+})
+
+test('"port" names the public server of code that ignores PORT, and no other is published', async () => {
+  const internal = `${saying('"internal"')}.listen(3000)`
+  const both = `${internal}; setInterval(() => {}, 1000); ${saying('"public"')}.listen(8080)`
+  const { visit } = await start({ 'index.js': both }, { port: 8080 })
+  expect(await visit()).toBe('public')
+  await expect(start({ 'index.js': internal }, { port: 8080 })).rejects.toThrow('listens on 3000')
 })

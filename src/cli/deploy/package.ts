@@ -66,7 +66,7 @@ export async function packageOf(
   code: AppCode,
   { isLevel7 }: { readonly isLevel7: boolean },
 ): Promise<AppPackage> {
-  const { routes = [code.isFolder ? '/' : '/api'], args } = project
+  const { routes = [code.isFolder ? '/' : '/api'], args, port } = project
   // A bare prefix such as /api is no URL of the app, and modules written for 0.3.0 may well fail there.
   const { health = routes.includes('/') ? '/' : code.isFolder && routes[0] } = project
   const { schedules, login, generatedSecrets, memoryMiB } = project
@@ -86,7 +86,7 @@ export async function packageOf(
   const site = await packageSite(project, add, { isLevel7 })
   const manifest: Manifest = { routes, schedules, login, generatedSecrets, memoryMiB, ...site }
   if (server && isLevel7) {
-    manifest.code = { ...treeOf(server, add), args }
+    manifest.code = { ...treeOf(server, add), args, port }
     manifest.health = health || undefined
   } else if (server) manifest.server = add(readCode(server.entry))
   if (scheduler) manifest.scheduler = treeOf(scheduler, add)
@@ -101,7 +101,7 @@ export async function packageOf(
 
 function checkFields(project: Project, isFolder: boolean): void {
   if (project.entry !== undefined && !isFolder) throw deployFailed('"entry" needs a folder as the "server"')
-  for (const field of ['args', 'health'] as const)
+  for (const field of ['args', 'port', 'health'] as const)
     if (project[field] && project.server === undefined) throw deployFailed(`"${field}" needs a "server"`)
   if (isFolder && project.schedules.length > 0 && project.scheduler === undefined)
     throw deployFailed(
@@ -110,7 +110,7 @@ function checkFields(project: Project, isFolder: boolean): void {
 }
 
 function checkLevel6(project: Project, { server, isFolder }: AppCode): void {
-  const field = (['args', 'include', 'scheduler', 'health'] as const).find((name) => project[name])
+  const field = (['args', 'port', 'include', 'scheduler', 'health'] as const).find((name) => project[name])
   if (field) throw deployFailed(`"${field}" needs feature level 7; ${UPGRADE}`)
   if (server && (isFolder || !isBundle(server)))
     throw deployFailed(`a server other than a single bundle with "fetch" needs feature level 7; ${UPGRADE}`)

@@ -18,6 +18,7 @@ const PROJECT = z.strictObject({
   server: PATH.optional(),
   entry: PATH.optional(),
   args: z.array(z.string()).optional(),
+  port: z.int().min(1).max(65_535).optional(),
   include: z.array(z.union([PATH, z.strictObject({ from: PATH, to: PATH })])).optional(),
   scheduler: PATH.optional(),
   health: z.union([HEALTH_PATH, z.literal(false)]).optional(),

@@ -107,16 +107,26 @@ function findServer(dir: string, manifest: Package): { name: string; layout: Lay
   const engines = PLAIN_SERVER.viewEngines.filter(uses).map((name) => `node_modules/${name}`)
   // `public` is not served as `files`, because only the server knows where it is mounted, and for whom.
   const include = [...folders.filter(has), ...engines]
+  const port = /\.[cm]?[jt]s$/.test(server) ? fixedPortIn(textOf(dir, server)) : undefined
+  const check = `Check "port" in ${PROJECT_FILE}: the server on port ${port} will be public`
   return {
     name: 'a Node server',
     layout: {
       server: posix.normalize(server),
       ...(start.args.length > 0 && { args: start.args }),
+      ...(port !== undefined && { port }),
       include,
       routes: ['/'],
     },
-    advice: start.advice,
+    advice: port === undefined ? start.advice : [...start.advice, check],
   }
+}
+
+/** A proposal for `port`, if the code has one server, and ignores the variable PORT. */
+function fixedPortIn(code: string): number | undefined {
+  if (code.split('.listen(').length !== 2 || /\benv\W+PORT\b/.test(code)) return undefined
+  const [, port] = /\.listen\(\s*(?:\{\s*port:\s*)?(\d+)/.exec(code) ?? /\bport\s*=\s*(\d+)/i.exec(code) ?? []
+  return Number(port) || undefined
 }
 
 function findMigrations(dir: string): { migrations?: string; advice: string[] } {

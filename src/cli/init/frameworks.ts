@@ -3,7 +3,7 @@ import type { ProjectFile } from '../deploy/project.ts'
 
 export type Layout = Pick<
   ProjectFile,
-  'server' | 'entry' | 'args' | 'include' | 'routes' | 'files' | 'immutable'
+  'server' | 'entry' | 'args' | 'port' | 'include' | 'routes' | 'files' | 'immutable'
 >
 
 export interface Framework {

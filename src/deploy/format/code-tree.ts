@@ -17,6 +17,8 @@ export const CODE_TREE = z
     entry: PATH,
     /** The entry's command-line arguments. */
     args: z.array(z.string().max(2_000)).max(100).optional(),
+    /** The port that the public server names, if it ignores PORT. */
+    port: z.int().min(1).max(65_535).optional(),
     /** The working directory, if it is not the root. */
     cwd: PATH.optional(),
     files: z.record(PATH, CONTENT),

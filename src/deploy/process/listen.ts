@@ -12,11 +12,10 @@ import { unlessIdle } from './lifetime.ts'
 
 const LOOPBACK = { host: '127.0.0.1', port: 0 }
 /**
- * A server that ignores PORT may be an internal one, for metrics say. So unless the code goes idle, the public one gets
- * this long to appear. Node's customary port needs less caution.
+ * A server that ignores PORT may be an internal one, for metrics say, so it is only published once the code is idle and
+ * can start no other. The start fails after this long.
  */
-const SETTLE_MS = { customary: 2_000, other: 20_000 }
-const CUSTOMARY_PORT = 3_000
+const IDLE_MS_MAX = 20_000
 
 export class AppServers {
   /** The value for the variable PORT. */
@@ -30,13 +29,15 @@ export class AppServers {
   /** The servers that ignore PORT, with the ports that they named. */
   readonly #others = new Map<Server, number>()
   #onPort: Server | undefined
-  #isSettled = false
+  /** The `port` of debros.json. */
+  readonly #configured: number | undefined
 
-  static async intercept(): Promise<AppServers> {
-    return new AppServers(await reservePort(), [await reservePort(), await reservePort()])
+  static async intercept(configured: number | undefined): Promise<AppServers> {
+    return new AppServers(await reservePort(), [await reservePort(), await reservePort()], configured)
   }
 
-  private constructor(reserved: Server, spares: Server[]) {
+  private constructor(reserved: Server, spares: Server[], configured: number | undefined) {
+    this.#configured = configured
     this.#reserved = reserved
     this.#spares = spares
     this.port = portOf(reserved)
@@ -55,7 +56,8 @@ export class AppServers {
   #addressFor(server: Server, port: number): object {
     if (!(server instanceof HttpServer || server instanceof HttpsServer)) return LOOPBACK
     server.unref().once('listening', () => this.#first.resolve())
-    if (port === Number(process.env.PORT) && !this.#onPort?.listening) {
+    const isPublic = port === this.#configured || port === Number(process.env.PORT)
+    if (isPublic && !this.#onPort?.listening) {
       const isFirst = this.#onPort === undefined
       this.#onPort = server.once('listening', () => this.#public.resolve())
       return isFirst ? this.#reserved : { ...LOOPBACK, port: this.port }
@@ -76,15 +78,20 @@ export class AppServers {
     if (this.#onPort?.listening) return this.#onPort
     const [only, ...more] = this.#others.keys()
     if (this.usesPort || only === undefined) throw new Error('the server has stopped listening')
-    if (more.length === 0) return only
+    if (more.length === 0 && this.#configured === undefined) return only
+    throw this.#unknownPort()
+  }
+
+  #unknownPort(): Error {
     const ports = [...this.#others.values()].join(', ')
-    throw new Error(`the code listens on several ports (${ports}); use process.env.PORT for the public one`)
+    return new Error(
+      `the public port is unknown: the code listens on ${ports}. Set "port" in debros.json, or listen on process.env.PORT`,
+    )
   }
 
   /** Resolves with undefined if the code starts no server. */
   async untilListening(): Promise<Server | undefined> {
-    await unlessIdle(Promise.race([this.#public.promise, this.#first.promise.then(() => this.#settle())]))
-    this.#isSettled = true
+    await unlessIdle(Promise.race([this.#public.promise, this.#first.promise.then(() => this.#timeOut())]))
     if (!this.usesPort && this.#others.size === 0) return undefined
     const { main } = this
     // Code that has ignored PORT may still fetch itself there.
@@ -94,11 +101,9 @@ export class AppServers {
     return main
   }
 
-  async #settle(): Promise<void> {
-    await sleep(SETTLE_MS.customary, undefined, { ref: false })
-    if (this.#isSettled || [...this.#others.values()].includes(CUSTOMARY_PORT)) return
-    process.stderr.write('debros: waiting for other servers; to start faster, listen on process.env.PORT\n')
-    await sleep(SETTLE_MS.other - SETTLE_MS.customary, undefined, { ref: false })
+  async #timeOut(): Promise<never> {
+    await sleep(IDLE_MS_MAX, undefined, { ref: false })
+    throw this.#unknownPort()
   }
 }
 

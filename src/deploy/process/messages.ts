@@ -20,6 +20,8 @@ export interface StartApp {
   readonly entry: string
   /** If set, the entry runs as the main module, with these arguments. */
   readonly args: readonly string[] | undefined
+  /** The port that the public server names, if it ignores PORT. */
+  readonly port: number | undefined
   readonly namespace: string
   readonly url: string
   readonly peers: readonly string[]

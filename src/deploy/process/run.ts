@@ -53,7 +53,7 @@ export function runAppProcess(): Promise<never> {
 }
 
 async function start(init: StartApp, terminate: () => Promise<void>): Promise<RunningApp> {
-  const servers = await AppServers.intercept()
+  const servers = await AppServers.intercept(init.port)
   Object.assign(process.env, SERVER_VARIABLES, { PORT: String(servers.port) }, init.variables, init.secrets)
   patchBuiltins()
   const exported = await load(init)

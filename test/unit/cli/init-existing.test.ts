@@ -124,3 +124,13 @@ test('init - includes the folder of the package config', async () => {
   expect((await init(using('config'), files)).project.include).toEqual(['config'])
   expect((await init({}, files)).project.include).toEqual([])
 })
+
+test.each([
+  ['app.listen(8080)', 8080],
+  ['const PORT = 3000; app.listen(PORT)', 3000],
+  ['const port = 3000; app.listen(process.env.PORT ?? port)', undefined],
+  ['metrics.listen(9464); app.listen(3000)', undefined],
+])('init - for %s, proposes the port %s', async (code, port) => {
+  const { project, out } = await init({ scripts: { start: 'node app.js' } }, { 'app.js': code })
+  expect([project.port, out.includes('will be public')]).toEqual([port, port !== undefined])
+})
