@@ -6,8 +6,8 @@ export type AppApi = 'rqlite' | 'gateway' | 'hrana' | 'library'
 /** Each of the `inFlight` clients has its own connection. */
 export interface AppWork extends Pick<ClosedLoopPlan, 'inFlight'> {
   readonly api: AppApi
-  /** `host:port`, or a multiaddr for the library. */
-  readonly address: string
+  /** `host:port`, or a multiaddr for the library. The clients are spread evenly over these. */
+  readonly addresses: readonly string[]
   /** The module of the client library. */
   readonly library: string
   /** By team: its id in the tables, and the API key that its client sends, if any. */

@@ -30,7 +30,7 @@ function overHttp(protocol: Protocol, connection: HttpConnection): Client {
   }
 }
 
-async function withLibrary({ library, address }: AppWork, apiKey: string | undefined): Promise<Client> {
+async function withLibrary(library: string, address: string, apiKey: string | undefined): Promise<Client> {
   const { newClient } = (await import(library)) as { newClient: typeof NewClient }
   const client = newClient({ appName: 'default', bootstrapPeers: [address], ...(apiKey && { apiKey }) })
   await client.connect()
@@ -63,14 +63,15 @@ function sameRows(...[found, expected]: (readonly (readonly unknown[])[])[]): bo
 }
 
 export async function connectApp(work: AppWork): Promise<Session> {
-  const { api, address, teams, withWrites } = work
+  const { api, addresses, teams, withWrites } = work
   const clients = await Promise.all(
     Array.from({ length: work.inFlight }, async (_, i) => {
       const team = i % TEAMS
+      const address = addresses[i % addresses.length] as string
       const { id = '', apiKey } = teams[team] ?? {}
       const client =
         api === 'library'
-          ? await withLibrary(work, apiKey)
+          ? await withLibrary(work.library, address, apiKey)
           : overHttp(PROTOCOLS[api], new HttpConnection(address, apiKey))
       return { team, id, client }
     }),

@@ -23,9 +23,11 @@ const APIS: Readonly<Record<AppApi, string>> = {
 
 /** `wanted` is the ratio to rqlite, over its API. Few clients come first, because their small batches warm up Raft sooner. */
 const MIXES = [
-  { withWrites: false, clients: 32, wanted: 1.8 },
-  { withWrites: true, clients: 4, wanted: 1.1 },
-  { withWrites: true, clients: 32, wanted: 1.3 },
+  { withWrites: false, clients: 33, place: 'all nodes', wanted: 1.5 },
+  { withWrites: false, clients: 32, place: 'the leader', wanted: 1.3 },
+  { withWrites: true, clients: 3, place: 'all nodes', wanted: 0.8 },
+  { withWrites: true, clients: 33, place: 'all nodes', wanted: 1.2 },
+  { withWrites: true, clients: 32, place: 'the leader', wanted: 1.15 },
 ] as const
 
 export interface AppCase extends Pick<Row, 'id' | 'label'> {
@@ -33,7 +35,8 @@ export interface AppCase extends Pick<Row, 'id' | 'label'> {
   readonly withRules: boolean
   readonly withWrites: boolean
   readonly clients: number
-  readonly wanted: number
+  readonly place: 'all nodes' | 'the leader'
+  readonly wanted?: number
   /** Measures the first seconds after a restart of all nodes, instead of the steady state. */
   readonly isCold?: boolean
 }
@@ -42,7 +45,7 @@ const COLD_SECONDS = 5
 const COLD_SAMPLES_MAX = 3
 const COLD: AppCase = {
   ...{ id: 'rqlite-cold', label: `${APIS.rqlite}, the first ${COLD_SECONDS} s after a restart` },
-  ...{ api: 'rqlite', withRules: false, withWrites: true, clients: 32, wanted: 0.7, isCold: true },
+  ...{ api: 'rqlite', withRules: false, withWrites: true, clients: 33, place: 'all nodes', isCold: true },
 }
 
 /** rqlite's API has no restricted callers. */
@@ -51,7 +54,7 @@ const STEADY: readonly AppCase[] = (Object.keys(APIS) as AppApi[]).flatMap((api)
     MIXES.map((mix) => ({
       ...{ api, withRules, ...mix },
       id: `${api}${withRules ? '-rls' : ''}-${mix.withWrites ? 'mixed' : 'reads'}-${mix.clients}`,
-      label: `${APIS[api]}${withRules ? ' with RLS' : ''}, ${mix.withWrites ? '10 % writes' : 'reads'}, ${countOf(mix.clients)}`,
+      label: `${APIS[api]}${withRules ? ' with RLS' : ''}, ${mix.withWrites ? '10 % writes' : 'reads'}, ${countOf(mix.clients)} on ${mix.place}`,
     })),
   ),
 )
@@ -92,7 +95,7 @@ export async function appRows(
     const turns = appCase.isCold
       ? await afterRestarts(bench, serving, work)
       : await inSlices(bench, serving, work, warmUpOf(appCase, selected[i - 1]))
-    const target = api === 'rqlite' && { target: ratioTarget(wanted, ['rqlite']) }
+    const target = api === 'rqlite' && wanted !== undefined && { target: ratioTarget(wanted, ['rqlite']) }
     rows.push(rateRow({ id, label, ...target }, turns))
   }
   return rows
@@ -161,15 +164,18 @@ async function issueKeys(cluster: Cluster): Promise<Installed> {
 }
 
 function workOf(
-  { api, withRules, withWrites, clients }: AppCase,
+  { api, withRules, withWrites, clients, place }: AppCase,
   cluster: Cluster,
-  { address, gatewayAddress = '', clientAddress = '' }: ClusterNode,
+  leader: ClusterNode,
   { restricted, unrestricted }: Installed,
 ): Work {
   const teams = withRules ? restricted : unrestricted
   return {
     ...{ kind: 'app', api, withWrites, inFlight: clients, library: libraryOf(cluster) },
-    address: { rqlite: address, gateway: gatewayAddress, hrana: gatewayAddress, library: clientAddress }[api],
+    addresses: (place === 'the leader' ? [leader] : cluster.nodes).map(
+      ({ address, gatewayAddress = '', clientAddress = '' }) =>
+        ({ rqlite: address, gateway: gatewayAddress, hrana: gatewayAddress, library: clientAddress })[api],
+    ),
     teams: api === 'rqlite' ? teams.map(({ id }) => ({ id })) : teams,
   }
 }

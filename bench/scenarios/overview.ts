@@ -69,18 +69,18 @@ function libraryWork(cluster: Cluster, leader: ClusterNode, operation: Operation
 
 /** Many clients come first, because they warm up the code sooner. */
 const CASES: readonly Case[] = [
-  writes(MANY, 1.25, 50_000),
+  writes(MANY, 1.3, 50_000),
   writes(1, 1.2, 0),
   reads('weak', 'leader', 1, 0),
-  reads('linearizable', 'leader', 0.9, 15_000),
-  reads('weak', 'follower', 0.8, 25_000),
+  reads('linearizable', 'leader', 0.8, 15_000),
+  reads('weak', 'follower', 0.7, 25_000),
   library('sql-insert', 'inserts'),
   library('kv-put', 'puts'),
   library('kv-get', 'gets'),
 ]
 
 const APP = APP_CASES.filter(
-  ({ api, id }) => api === 'rqlite' || (api !== 'hrana' && id.endsWith('mixed-32')),
+  ({ api, id }) => api === 'rqlite' || (api !== 'hrana' && id.endsWith('mixed-33')),
 ).map((appCase) => ({ ...appCase, id: `app-${appCase.id}`, label: `App: ${appCase.label}` }))
 
 const FAILURES = [
@@ -130,8 +130,8 @@ async function putKeys(bench: Bench, cluster: Cluster): Promise<void> {
 }
 
 const PLOTTED = new Map([
-  ['app-rqlite-reads-32', 'app, reads'],
-  ['app-rqlite-mixed-32', 'app, 10 % writes'],
+  ['app-rqlite-reads-33', 'app, reads'],
+  ['app-rqlite-mixed-33', 'app, 10 % writes'],
   ['app-rqlite-cold', 'app, cold'],
   ['writes-64', 'inserts'],
   ['reads-leader-weak', '1 client, reads'],

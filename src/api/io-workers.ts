@@ -32,8 +32,6 @@ export interface LookupRequest {
   readonly namespace?: string
   /** The caller of each authorized read in the batch. */
   readonly callers: readonly LookupCaller[]
-  /** How many reads of this kind the I/O worker has received since it was last idle. */
-  readonly reads?: number
 }
 
 export interface LookupGrant {

@@ -111,7 +111,7 @@ export function beginSql(
   const cache = dataDir instanceof MemoryDataDir ? undefined : { directory: dataDir, bytes: cacheBytes }
   const sql = createSqlMachine(
     { logger: logger.child({ component: 'SQL' }) },
-    { reads, cache, slowStatementMs },
+    { reads, cache, slowStatementMs, readsInline: true },
   )
   cleanup.add('sql', () => sql.stop())
   sql.start().catch(() => {}) // `openRaft` tries again, and reports the failure

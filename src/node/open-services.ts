@@ -56,6 +56,7 @@ import {
   embeddedQueue,
   embeddedStorage,
   FailureLog,
+  FollowerReads,
   Inspection,
   KvService,
   Lookups,
@@ -262,8 +263,16 @@ function createData(
   const access = new TopicAccess({ ...core, queryAt, catchUp: (options) => durable.catchUp(options) })
   const messages = new TransactionMessages({ ...core, durable, access })
   const failureLog = new FailureLog(selfId)
+  const followerReads = new FollowerReads(core.consensus)
   const database = new SqlService(
-    { ...core, followed: rowFeeds, shedders: openShedders(counters, 'db'), messages, failureLog },
+    {
+      ...core,
+      followerReads,
+      followed: rowFeeds,
+      shedders: openShedders(counters, 'db'),
+      messages,
+      failureLog,
+    },
     {
       selfId,
       servedBy,
@@ -279,7 +288,7 @@ function createData(
     prepare: (options) => beginColumnHistory({ ...core, database }, options),
   })
   const batches = new Batches({ ...core, database, timeLimits }, selfId)
-  const lookups = new Lookups(core, servedBy)
+  const lookups = new Lookups({ ...core, followerReads }, servedBy)
   const queuedWrites = new QueuedWrites({ database, disk: core.disk, counters, logger }, init.writeQueue)
   const storage = new KvService({ ...core, followed: keyFeeds, shedders: openShedders(counters, 'kv') })
   const topics = new Topics({ ...network, identity: dataDir.identity })

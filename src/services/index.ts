@@ -25,6 +25,7 @@ export { Activity } from './sql/activity.ts'
 export { BACKUP_IDLE_MS, LentChunks } from './sql/backups.ts'
 export { SqlService } from './sql/database-service.ts'
 export { beginColumnHistory } from './sql/first-replica.ts'
+export { FollowerReads } from './sql/follower-reads.ts'
 export { Lookups } from './sql/lookups.ts'
 export {
   checkKnown,

@@ -67,6 +67,7 @@ export {
   type BudgetedRead,
   BudgetedReader,
   type BudgetedReaderInit,
+  isSmallRead,
   READ_BUDGET,
 } from './threads/budgeted-reader.ts'
 export { findKnownBlocks, type SqlKnownBlocks } from './threads/known-blocks-thread.ts'

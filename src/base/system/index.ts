@@ -46,5 +46,6 @@ export {
   type WorkerLink,
 } from './threads/pool.ts'
 export { Relay, type RelayEnd, type RelayListener } from './threads/relay.ts'
+export { Saturation } from './threads/saturation.ts'
 export { SharedCounts } from './threads/shared-counts.ts'
 export { sharePort } from './threads/shared-port.ts'

@@ -18,6 +18,7 @@ import {
   type DatabaseFeeds,
   type DatabaseResponse,
   type GuardedDatabase,
+  LOOKUP_WAIT_MS,
   type MessageOptions,
   type ReadLevel,
   type ReadOptions,
@@ -71,6 +72,8 @@ import {
   deviceWritesMax,
   inspectCallerRequest,
   inspectRequest,
+  isPlainRequest,
+  isSmallRead,
   type SqlMode,
   type SqlResult,
   type SqlRows,
@@ -86,6 +89,7 @@ import type { FailureLog } from '../inspection/failure-log.ts'
 import { Backups } from './backups.ts'
 import { decidedBy, ignoringClaims, prepareDeviceWrites, rejectionsIn } from './device-writes.ts'
 import { readFile } from './files.ts'
+import type { FollowerReads } from './follower-reads.ts'
 import { LocalReads } from './local-reads.ts'
 import type { LeftOutComponents } from './namespace-contents.ts'
 import {
@@ -106,6 +110,7 @@ interface SqlServiceComponents extends SqlLeaderComponents {
   readonly stateMachine: NodeStateMachine
   readonly counters: Counters
   readonly failureLog: Pick<FailureLog, 'add'>
+  readonly followerReads: FollowerReads
   readonly followed: DatabaseFeeds
   readonly messages: Pick<TransactionMessages, 'prepare' | 'stamp'>
 }
@@ -137,6 +142,9 @@ export interface SqlCaller {
 }
 
 type SqlOptions = ReadOptions & MessageOptions & CountOptions & RowSecurityOptions & SqlAccessOptions
+
+/** A follower with one of these can still forward a read. */
+const LOCAL_FAILURES = ['SQL_DATABASE_DAMAGED', 'SQL_ENGINE_FAILED', 'SQL_NOT_RUNNING'] as const
 
 export class SqlService implements GuardedDatabase {
   readonly #components: SqlServiceComponents
@@ -250,10 +258,22 @@ export class SqlService implements GuardedDatabase {
   async request(inputs: readonly StatementInput[], options: SqlOptions): Promise<DatabaseResponse> {
     const prepared = await this.#withMessages(this.#prepare('request', inputs, options), options)
     await this.#untilRowSecurity(prepared, options)
-    const response = (await this.#onlyReads(prepared, options))
-      ? this.#read({ ...prepared, request: { ...prepared.request, mode: 'query' } }, options)
-      : this.#throughLog(prepared, limitsOf(options))
-    return counted(prepared, options, await response)
+    const read = () => this.#read({ ...prepared, request: { ...prepared.request, mode: 'query' } }, options)
+    // Classifying takes a round trip to a reader thread. Statements that succeed as a read need none.
+    const {
+      messages,
+      request: { statements },
+    } = prepared
+    const mayTry =
+      !messages && options.level !== 'strong' && isSmallRead(statements) && isPlainRequest(statements)
+    const tried = mayTry ? await read() : undefined
+    const isRead =
+      tried?.results.every(({ kind }) => kind !== 'error') || (await this.#onlyReads(prepared, options))
+    return counted(
+      prepared,
+      options,
+      await (isRead ? (tried ?? read()) : this.#throughLog(prepared, limitsOf(options))),
+    )
   }
 
   async #onlyReads({ asked, messages, request }: Prepared, options: ReadOptions): Promise<boolean> {
@@ -508,8 +528,11 @@ export class SqlService implements GuardedDatabase {
   ): Promise<DatabaseResponse> {
     const limits = limitsOf(options)
     if (level === 'weak') {
+      const remaining = countdown(limits)
       try {
-        return await this.#atLeader(prepared, false, limits)
+        return (
+          (await this.#readWeakHere(prepared, limits)) ?? (await this.#atLeader(prepared, false, remaining()))
+        )
       } catch (error) {
         // If the result is too large to forward, fall back to a local read, which is just as fresh.
         if (!hasErrorCode(error, 'RPC_RESPONSE_TOO_LARGE')) throw error
@@ -519,6 +542,26 @@ export class SqlService implements GuardedDatabase {
     const read =
       level === 'none' ? reads.readStale(prepared, options) : reads.linearizable(prepared, options, limits)
     return { ...(await read), servedBy: this.#init.servedBy() }
+  }
+
+  /** Resolves with undefined if the read must be routed to the leader. */
+  async #readWeakHere(prepared: Prepared, limits: CallLimits): Promise<DatabaseResponse | undefined> {
+    const { consensus, followerReads, identity } = this.#components
+    const { principal, request } = prepared
+    if (consensus.leaseMs <= 0) {
+      // A short timeout leaves no time to find out that this node lags.
+      if (consensus.isLeader || limits.timeoutMs <= 2 * LOOKUP_WAIT_MS) return undefined
+      if (!(await followerReads.catchUp(request.namespace))) return undefined
+      // Only now does this node know of all revocations.
+      if (isBound(principal)) await identity.checkForwarded(principal)
+    }
+    try {
+      const { results } = await this.#reads.read(prepared, limits.signal)
+      return { results, raftIndex: undefined, servedBy: this.#init.servedBy() }
+    } catch (error) {
+      if (consensus.isLeader || !LOCAL_FAILURES.some((code) => hasErrorCode(error, code))) throw error
+      return undefined
+    }
   }
 
   /**

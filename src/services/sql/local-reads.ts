@@ -77,13 +77,13 @@ export class LocalReads {
   async readStale(reading: Reading, options: ReadOptions): Promise<LocalResult> {
     await this.resumed(reading.request.namespace, options)
     this.#checkFreshness(options)
-    return await this.#read(reading, options.signal)
+    return await this.read(reading, options.signal)
   }
 
   /** Serves a read at consistency level `weak`, on the leader. */
   async asLeader(reading: Reading, limits: CallLimits): Promise<LocalResult> {
     await untilLeading(this.#components.consensus, limits)
-    return await this.#read(reading, limits.signal)
+    return await this.read(reading, limits.signal)
   }
 
   /**
@@ -92,7 +92,7 @@ export class LocalReads {
    */
   async linearizable(reading: Reading, options: ReadOptions, limits: CallLimits): Promise<LocalResult> {
     await this.untilRead(reading.request.namespace, options, limits)
-    return await this.#read(reading, options.signal)
+    return await this.read(reading, options.signal)
   }
 
   async untilRead(namespace: string, options: ReadOptions, limits: CallLimits): Promise<void> {
@@ -173,7 +173,7 @@ export class LocalReads {
     const { stepsMax = 0 } = request
     const reading = { request, executionTimeoutMs: stepsMax / SQL_STEPS_PER_MILLISECOND, timeMs, seed }
     try {
-      const { results } = await this.#read(reading, signal ? AbortSignal.any([signal, isLate]) : isLate)
+      const { results } = await this.read(reading, signal ? AbortSignal.any([signal, isLate]) : isLate)
       return { results, raftIndex: place.raftIndex }
     } catch (error) {
       if (isLate.aborted && !signal?.aborted) throw callTimeout(timeoutMs, 'not-applied')
@@ -196,8 +196,8 @@ export class LocalReads {
     }
   }
 
-  /** Runs a read, and cancels it when the caller aborts, so that it does not keep a thread from other reads. */
-  async #read(
+  /** Reads the local state, which must be fresh enough. An abort frees the read's thread for others. */
+  async read(
     { request, executionTimeoutMs, ...timeAndSeed }: Reading,
     signal: AbortSignal | undefined,
   ): Promise<LocalResult> {

@@ -24,23 +24,14 @@ import {
   untilLeading,
 } from '../../cluster/index.ts'
 import { READ_BUDGET, type SqlMachine, type SqlMode } from '../../sql/index.ts'
-
-/**
- * Up to this many `weak` reads from an I/O worker, a follower forwards them to the leader, as rqlite does. Above it,
- * the follower serves them locally, because one read index costs less than forwarding each read.
- */
-const BUSY_READS = 32
-/**
- * After a follower fails to catch up, it forwards `weak` reads to the leader for this long, since the leader can serve
- * them without waiting.
- */
-const LAGGING_MS = 2_000
+import type { FollowerReads } from './follower-reads.ts'
 
 interface LookupsComponents {
   readonly admission: Admission
   readonly authorizer: Authorizer
   readonly consensus: Consensus
   readonly featureLevel: FeatureLevel
+  readonly followerReads: FollowerReads
   readonly identity: Pick<Identity, 'revision' | 'tenants'>
   readonly router: Router
   readonly selfId: string
@@ -52,7 +43,6 @@ export class Lookups implements LookupService {
   readonly #components: LookupsComponents
   readonly #servedBy: () => string
   readonly #shares = new Set<{ expire(): void }>()
-  #lagsUntilMs = 0
 
   constructor(components: LookupsComponents, servedBy: () => string) {
     this.#components = components
@@ -81,10 +71,7 @@ export class Lookups implements LookupService {
         const autoLevel = consensus.config.learners.includes(selfId) ? 'none' : 'weak'
         const request: LookupRequest = asked.level === 'auto' ? { ...asked, level: autoLevel } : asked
         // The error can be dropped: each read is then retried individually, and reports its own error.
-        const isFresh = await this.#untilFresh(request).catch(() => {
-          this.#lagsUntilMs = performance.now() + LAGGING_MS
-          return false
-        })
+        const isFresh = await this.#untilFresh(request).catch(() => false)
         const take = isFresh ? await share.next().catch(() => undefined) : undefined
         return take && { ...this.#admit(request), servedBy: this.#servedBy(), update: take() }
       },
@@ -102,16 +89,15 @@ export class Lookups implements LookupService {
   }
 
   /** Waits until the local state is fresh enough. Resolves with false if the reads should be forwarded to the leader. */
-  async #untilFresh({ level, namespace, reads = 0 }: LookupRequest): Promise<boolean> {
-    const { consensus, router } = this.#components
+  async #untilFresh({ level, namespace }: LookupRequest): Promise<boolean> {
+    const { consensus, followerReads, router } = this.#components
     const limits = { timeoutMs: LOOKUP_WAIT_MS }
     const scope = namespace === undefined ? undefined : sqlScope(namespace)
     // Call `resume` even if the node can already serve reads, for its side effect. A follower may delay applying
     // committed entries, and `resume` suspends that delay for longer than an I/O worker's read permit lasts.
     if (level === 'none') await consensus.resume(limits, scope)
     else if (level === 'weak' && consensus.isLeader) await untilLeading(consensus, limits)
-    else if (level === 'weak' && (reads <= BUSY_READS || performance.now() < this.#lagsUntilMs)) return false
-    // On a follower, one read index for many weak reads costs less than forwarding each, and is at least as fresh.
+    else if (level === 'weak') return await followerReads.catchUp(namespace)
     else await router.attempt((left) => consensus.readIndex(left, scope), limits, 'read')
     return true
   }

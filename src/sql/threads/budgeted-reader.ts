@@ -1,16 +1,18 @@
 /**
- * The SQLite reader of an I/O worker. A round trip to a reader thread takes longer than most application queries, so
- * the worker first tries every read itself. To keep its connections responsive, it abandons a read that exceeds a small
- * budget. Abandoned and failed reads are retried in the reader pool, and only the pool reports errors.
+ * The SQLite reader of the main thread or an I/O worker. A round trip to a reader thread takes longer than most
+ * application queries, so the thread first tries every read itself. To stay responsive, it abandons a read that exceeds
+ * a small budget. Abandoned and failed reads are retried in the reader pool, and only the pool reports errors.
  *
  * The budget counts work rather than time, because a thread on a busy machine can be descheduled for any length of
  * time. The clock is only a backstop.
  */
+import { onlyReads } from '../batches/step-text.ts'
 import { stepsOfTexts } from '../limits.ts'
 import { PageFile, type SharedPageFile } from '../pages/page-disk.ts'
 import { Pages, SLOT_BYTES } from '../pages/pages.ts'
 import type { SqliteCode } from '../shipped-sqlite.ts'
 import { compileSqlite } from '../sqlite/sqlite-binary.ts'
+import { beginsAsWrite } from '../text/inspect-request.ts'
 import { Recent } from '../text/recent.ts'
 import type { SqlQueryOptions, SqlResult, SqlStatement } from '../types.ts'
 import { ReadEngine } from './reader-host.ts'
@@ -156,6 +158,12 @@ export class BudgetedReader {
       return undefined
     }
   }
+}
+
+/** Whether the statements are short and read-only. The size is checked first, to bound the cost of analyzing them. */
+export function isSmallRead(statements: readonly SqlStatement[]): boolean {
+  if (statements.length === 0 || statements.some(({ sql }) => beginsAsWrite(sql))) return false
+  return stepsOfTexts(statements) <= READ_BUDGET.textSteps && onlyReads(statements)
 }
 
 function keyOf({ namespace, statements }: BudgetedRead): string {

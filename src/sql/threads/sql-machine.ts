@@ -50,6 +50,7 @@ import type {
 import { ApplyProgress } from './apply-progress.ts'
 import type { BudgetedReaderInit } from './budgeted-reader.ts'
 import { DraftPool } from './draft-pool.ts'
+import { InlineReads } from './inline-reads.ts'
 import { type EngineResponse, OPERATIONS, TRANSFER_BYTES_MIN, untilEmpty } from './protocol.ts'
 import { ReaderPool, type SpawnReader } from './reader-pool.ts'
 import { FEED, type VersionFeed, type VersionUpdate } from './version-feed.ts'
@@ -68,6 +69,8 @@ export interface SqlMachineInit {
   /** Path of the workers' module. @default the one beside this module */
   readonly worker?: URL
   readonly reads?: Partial<SqlReadLimits>
+  /** Whether `query` runs short reads on the calling thread. @default false */
+  readonly readsInline?: boolean
   /** Log statements that take at least this long. @default 0, which logs none */
   readonly slowStatementMs?: number
   /**
@@ -123,6 +126,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
   #stopping: Promise<void> | undefined
   #worker: Worker | undefined
   #readers: ReaderPool | undefined
+  #inline: InlineReads | undefined
   #drafts: DraftPool | undefined
   #pageFile: OpenPageFile | undefined
   #failure: Error | undefined
@@ -171,6 +175,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
     const worker = this.#spawn()
     this.#connect(worker)
     this.#readers = this.#makeReaders()
+    if (this.#init.readsInline) this.#inline = new InlineReads(this.#readers, this.#pageFile?.shared)
     this.#drafts = this.#makeDrafts(this.#readers)
     try {
       const { sharesTransactions, build } = await this.#engine.call('start', undefined)
@@ -250,6 +255,8 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
     const readers = this.#readers
     this.#worker = undefined
     this.#readers = undefined
+    this.#inline?.close()
+    this.#inline = undefined
     this.#restoring = undefined
     this.#client.close(notRunning())
     await Promise.all([worker?.terminate(), readers?.stop(), this.#drafts?.reset(notRunning())])
@@ -295,8 +302,12 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
     return { ...this.#build, namespaces: published.sizes() }
   }
 
-  readonly query: SqlMachine['query'] = async (namespace, statements, { signal, ...options } = {}) => {
+  readonly query: SqlMachine['query'] = async (namespace, statements, given = {}) => {
     const readers = await this.#reading(statements)
+    const holder = given.isOwn ? undefined : this.holderOf?.(namespace, given.caller ?? given.publicCaller)
+    const short = await this.#inline?.attempt({ namespace, statements, ...given }, holder)
+    if (short !== undefined && given.signal?.aborted !== true) return short
+    const { signal, ...options } = given
     const results = await readers.ask({ kind: 'query', namespace, statements, options }, signal)
     if (hasInternalError(results)) this.#countInternalError(namespace)
     return results
@@ -528,6 +539,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
       else if ('failed' in response) this.#fail(worker, fromCallError(response.failed))
       else {
         this.#readers?.publish(response.published)
+        this.#inline?.releaseMemory()
         for (const namespace of response.published.internalErrors ?? []) this.#countInternalError(namespace)
         if (response.published.pragmaMarks) this.pragmaMarks.all = response.published.pragmaMarks
         this.onPublished?.(response.published)
@@ -551,6 +563,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
       'SQL worker failed; this node cannot run SQL until it is repaired or restarted',
     )
     this.#client.close(failure)
+    this.#inline?.close()
     void this.#readers?.stop(failure)
     void this.#drafts?.reset(failure)
     this.onFailed?.(failure)

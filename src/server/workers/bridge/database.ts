@@ -28,13 +28,11 @@ import {
   type BudgetedRead,
   batchOutcomeOf,
   batchRequest,
-  beginsAsWrite,
   isPlainRequest,
-  onlyReads,
+  isSmallRead,
   READ_BUDGET,
   type SqlMode,
   type SqlStatement,
-  stepsOfTexts,
 } from '../../../sql/index.ts'
 import { checkParameters, type SqlBatch, transactionStepOf } from '../../../sql/portable/index.ts'
 import type { ServiceCall } from './bridge.ts'
@@ -132,12 +130,6 @@ export class WorkerDatabase {
     const read = { namespace, statements, batch, caller, transaction }
     return await lookups.attempt(level, read, countedAs(options, caller))
   }
-}
-
-/** Whether the statements are short and read-only. The size is checked first, to bound the cost of analyzing them. */
-function isSmallRead(statements: readonly SqlStatement[]): boolean {
-  if (statements.length === 0 || statements.some(({ sql }) => beginsAsWrite(sql))) return false
-  return stepsOfTexts(statements) <= READ_BUDGET.textSteps && onlyReads(statements)
 }
 
 function endsTransaction(steps: readonly SqlStatement[]): boolean {

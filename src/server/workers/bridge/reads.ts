@@ -69,7 +69,6 @@ interface Group {
   readonly namespace: string
   waiting: Waiting[]
   requests: number
-  reads: number
   isIdle: boolean
   /**
    * Whether it is worth running a read speculatively, before the main thread has responded to the version request. True
@@ -115,7 +114,6 @@ export class WorkerReads {
     }
     if (!opened.reader.accepts(read)) return {}
     const group = this.#groupOf(level, read.namespace)
-    group.reads++
     group.isIdle = false
     // Batch the reads of one event loop iteration. They share a version request and run back to back, which keeps
     // SQLite hot in the CPU caches.
@@ -156,7 +154,7 @@ export class WorkerReads {
     const key = `${level} ${namespace}`
     let group = this.#groups.get(key)
     if (group === undefined) {
-      group = { level, namespace, waiting: [], requests: 0, reads: 0, isIdle: false }
+      group = { level, namespace, waiting: [], requests: 0, isIdle: false }
       this.#groups.set(key, group)
     }
     return group
@@ -169,7 +167,7 @@ export class WorkerReads {
   }
 
   async #serve(opened: Opened, group: Group): Promise<void> {
-    const { level, namespace, reads } = group
+    const { level, namespace } = group
     if (group.requests >= REQUESTS_MAX) return
     const waiting = group.waiting.splice(0).filter(({ read, caller, resolve }) => {
       const permitted = this.#runIfPermitted(opened, group, read, caller)
@@ -182,7 +180,7 @@ export class WorkerReads {
     group.requests++
     try {
       const callers = waiting.map(({ caller }) => caller)
-      const granting = opened.share.call('grant', { level, namespace, callers, reads })
+      const granting = opened.share.call('grant', { level, namespace, callers })
       speculation = this.#speculate(opened, group, waiting)
       group.isPredictable = false
       // Do not add another `await` between this one and `reader.move`, or version updates could be applied out of

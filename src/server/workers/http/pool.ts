@@ -6,8 +6,8 @@
  * request that a worker would serve better, the main thread closes the connection, so that the client may reconnect to
  * a worker. The main thread never stops listening, because the kernel would reset the connections in its accept queue.
  *
- * By default, workers start under load, and then keep running. Starting two up front would add 50% to an idle node's
- * memory and startup CPU time.
+ * By default, workers start when the main thread is saturated and a core is idle, and then keep running. Any sooner,
+ * they would only add memory, wake-ups and code to compile.
  */
 
 import { performance } from 'node:perf_hooks'
@@ -18,6 +18,7 @@ import {
   Outbox,
   planIoWorkers,
   Replacements,
+  Saturation,
   SharedCounts,
   threadsForConnections,
   type WorkerLink,
@@ -34,8 +35,6 @@ import { type BridgedServices, bridgeTo, type HasServices } from '../bridge/inde
 import type { FullReport, HttpWorkerData, HttpWorkerMessage, MainMessage, ThreadReport } from './messages.ts'
 import { PassedRequests } from './passed-requests.ts'
 
-/** Workers start when this many requests per second would benefit from them. */
-export const START_PER_SECOND = 500
 /**
  * The number of in-flight requests at which it pays to move non-read traffic to I/O workers, too. At lower concurrency,
  * going through a worker only adds two thread wake-ups to each request.
@@ -86,11 +85,7 @@ export class HttpWorkerPool implements HttpWorkers {
   /** The sum of the metrics of threads that have ended. */
   #exitedMetrics: Promise<readonly object[]> = Promise.resolve([])
   readonly #replacements = new Replacements()
-  /**
-   * Counts the requests in the current second that would benefit from I/O workers. Workers start when the count reaches
-   * {@link START_PER_SECOND}.
-   */
-  #demand = { sinceMs: 0, requests: 0 }
+  readonly #saturation = new Saturation()
   /** The number of workers started, including exited ones that are about to be replaced. */
   #started = 0
   #isStopping = false
@@ -106,11 +101,7 @@ export class HttpWorkerPool implements HttpWorkers {
     const helps =
       isRead || when === 'always' || (when === 'for any load' && inFlight.total >= CONCURRENCY_MIN)
     if (!helps || this.#isStopping) return false
-    if (this.#started < count) {
-      const nowMs = performance.now()
-      if (nowMs - this.#demand.sinceMs > 1_000) this.#demand = { sinceMs: nowMs, requests: 0 }
-      if (++this.#demand.requests >= START_PER_SECOND) this.#grow(count)
-    }
+    if (this.#started < count && this.#saturation.wantsThreads()) this.#grow(count)
     for (const { isListening } of this.#workers.values()) if (isListening) return true
     return false
   }

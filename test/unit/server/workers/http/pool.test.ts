@@ -1,4 +1,5 @@
 /** Threads that have connections of their own: callers must not notice which one serves them. */
+
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import http from 'node:http'
@@ -8,6 +9,7 @@ import { Worker } from 'node:worker_threads'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { Counters, silentLogger } from '../../../../../src/base/index.ts'
 import { createIoWorkerPool } from '../../../../../src/base/system/index.ts'
+import { Saturation } from '../../../../../src/base/system/threads/saturation.ts'
 import {
   createHttpServer,
   errorReply,
@@ -16,7 +18,7 @@ import {
   type HttpRequest,
   type HttpServerInit,
 } from '../../../../../src/server/http/index.ts'
-import { HttpWorkerPool, START_PER_SECOND, WRITES_MAX } from '../../../../../src/server/workers/http/pool.ts'
+import { HttpWorkerPool, WRITES_MAX } from '../../../../../src/server/workers/http/pool.ts'
 
 const THREADS = 2
 const fixture = (name: string) => new URL(`../../../../fixtures/tls/${name}`, import.meta.url).pathname
@@ -270,23 +272,20 @@ test('I/O workers - start for frequent reads, and take only the connections that
   const handle = ({ url }) => ({ ...fine(), isRead: url === '/read' })
   const { workers, ask } = await serve(handle, {}, 'for reads')
   const [reader, writer] = [1, 2].map(() => new http.Agent({ keepAlive: true, maxSockets: 1 }))
-  const clock = vi.spyOn(performance, 'now').mockReturnValue(10_000)
+  using isSaturated = vi.spyOn(Saturation.prototype, 'wantsThreads').mockReturnValue(false)
   onTestFinished(() => {
-    clock.mockRestore()
     for (const agent of [reader, writer]) agent.destroy()
   })
   const repeat = async (agent, path, times) => {
     for (let i = 0; i < times; i++) expect((await ask(agent, path)).isLast).toBe(false)
   }
-  await repeat(writer, '/write', START_PER_SECOND)
-  await repeat(reader, '/read', 1)
-  clock.mockReturnValue(12_000)
-  await repeat(reader, '/read', START_PER_SECOND - 1)
+  await repeat(reader, '/read', 600)
+  isSaturated.mockReturnValue(true)
+  await repeat(writer, '/write', 10)
   expect(workers).toHaveLength(0)
   await repeat(reader, '/read', 1)
   expect(workers).toHaveLength(THREADS)
 
-  clock.mockRestore()
   const patience = { interval: 20, timeout: 60_000 }
   await vi.waitUntil(async () => (await ask(reader, '/read')).isLast, patience)
   await vi.waitUntil(async () => !(await ask(reader, '/read')).isLast, patience)

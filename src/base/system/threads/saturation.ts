@@ -1,0 +1,64 @@
+/** Detects when more threads would help: this one is saturated, and a core is idle. */
+import { readFileSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
+import { performance } from 'node:perf_hooks'
+
+const WINDOW_MS = 1_000
+/** A single busy second may be a snapshot, or the compiler. */
+const WINDOWS_MIN = 2
+const UTILIZATION_MIN = 0.85
+const IDLE_CORES_MIN = 0.6
+
+/** Running totals, in milliseconds. */
+export interface CpuTimes {
+  readonly nowMs: number
+  readonly loopMs: number
+  readonly processMs: number
+  readonly idleMs: number
+}
+
+export class Saturation {
+  readonly #read: () => CpuTimes
+  readonly #cores: number
+  #last: CpuTimes | undefined
+  #windows = 0
+
+  constructor(read = readTimes, cores = availableParallelism()) {
+    this.#read = read
+    this.#cores = cores
+  }
+
+  /** Call this for each request that another thread could serve. */
+  wantsThreads(): boolean {
+    const last = this.#last
+    if (last !== undefined && performance.now() - last.nowMs < WINDOW_MS) return false
+    const next = this.#read()
+    this.#last = next
+    if (last === undefined) return false
+    const share = (name: keyof CpuTimes): number => (next[name] - last[name]) / (next.nowMs - last.nowMs)
+    // The machine's idle cores are of no use beyond the process's CPU quota or affinity.
+    const idleCores = Math.min(share('idleMs'), this.#cores - share('processMs'))
+    this.#windows = share('loopMs') >= UTILIZATION_MIN && idleCores >= IDLE_CORES_MIN ? this.#windows + 1 : 0
+    return this.#windows >= WINDOWS_MIN
+  }
+}
+
+function readTimes(): CpuTimes {
+  const { user, system } = process.cpuUsage()
+  return {
+    nowMs: performance.now(),
+    loopMs: performance.eventLoopUtilization().active,
+    processMs: (user + system) / 1_000,
+    idleMs: idleMs(),
+  }
+}
+
+/** Reads the file directly, because `os.cpus()` also asks each core for its frequency. Workers need Linux anyway. */
+function idleMs(): number {
+  try {
+    const [, _user, _nice, _system, idle, ioWait] = readFileSync('/proc/stat', 'latin1').split(/\s+/, 6)
+    return 10 * (Number(idle) + Number(ioWait)) // in hundredths of a second
+  } catch {
+    return performance.now() // assumes one idle core
+  }
+}
