@@ -12,7 +12,7 @@ import { LIBSQL } from './libsql/libsql.ts'
 import { METER } from './meter/meter.ts'
 import { PAGE_BUDGET } from './page-budget/page-budget.ts'
 import { ROW_SECURITY } from './row-security/row-security.ts'
-import { RULE_PLANS } from './row-security/rule-plans.ts'
+import { RULE_COSTS, RULE_PLANS } from './row-security/rule-plans.ts'
 import { DEVICE_WRITES } from './sync/device-writes.ts'
 
 export interface Build {
@@ -131,6 +131,6 @@ export const BUILDS: readonly Build[] = [
       'debros_failed_key',
       'debros_keep_children',
     ],
-    changes: [...RULES_6.changes, ...DETERMINISM, ...PAGE_BUDGET, ...FOREIGN_KEYS],
+    changes: [...RULES_6.changes, ...DETERMINISM, ...PAGE_BUDGET, ...FOREIGN_KEYS, ...RULE_COSTS],
   },
 ]

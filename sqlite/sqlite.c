@@ -122,6 +122,9 @@ int emscripten_resize_heap(size_t size){
 #ifdef DEBROS_RULE_PLANS
 #include "row-security/rule-probes.c"
 #include "row-security/rule-hints.c"
+#ifdef DEBROS_DETERMINISM
+#include "row-security/rule-costs.c"
+#endif
 #include "row-security/rule-scans.c"
 #include "row-security/topics.c"
 #endif

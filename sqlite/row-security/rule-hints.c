@@ -18,7 +18,7 @@
 **   hintSelect()      compiles a query, and if its plan has gates, a second plan without them
 **   hintInsert()      adds the hint for a term of a guard to a WHERE clause
 **   hintCodeGates()   turns a gate into a jump, in the loop for its operand of OR
-**   hintWeigh()       corrects the planner's estimates for terms such as `deleted = 0`
+**   hintWeigh()       corrects the planner's estimates for terms such as `deleted = 0`, at level 6. See rule-costs.c
 **   hintNoteGate()    collects the conditions under which the second plan is better
 **
 ** All expressions here are resolved. After a failed allocation, a tree may be incomplete, and is only good for deleting.
@@ -30,6 +30,9 @@ enum {
   GATE_PART,                          /* An operand of AND: other terms still select among the rows */
   GATE_WHOLE                          /* Admits all rows */
 };
+
+/* In Expr.op2 of an equality beneath a rule's OR, such as `public = 1`. */
+#define HINT_ALTERNATIVE 3
 
 static struct {
   Parse *pParse;                      /* Of the query whose first plan hintSelect() is compiling */
@@ -257,6 +260,19 @@ static Expr *hintSets(
   return 0;
 }
 
+#ifdef DEBROS_DETERMINISM
+/* Returns a copy of a term beneath OR, marked for rule-costs.c. Of `public = 1 AND deleted = 0`, only the first is rare. */
+static Expr *hintAlternative(Parse *pParse, const Expr *p, int gate){
+  Expr *pCopy = sqlite3ExprDup(pParse->db, p, 0);
+  int isEquality = p->op==TK_EQ || p->op==TK_IS || p->op==TK_IN || p->op==TK_ISNULL;
+  if( pCopy && isEquality ){
+    int isUnset = p->op==TK_ISNULL || (p->pRight && ExprHasProperty(p->pRight, EP_IsFalse));
+    if( gate==GATE_WHOLE || !isUnset ) pCopy->op2 = HINT_ALTERNATIVE;
+  }
+  return pCopy;
+}
+#endif
+
 /* Returns the hint for a condition, as a new expression. Where there is no better one, that is a copy. */
 static Expr *hintOf(
   Parse *pParse,
@@ -301,6 +317,7 @@ static Expr *hintOf(
       sqlite3ExprDelete(db, pExists);
     }
   }
+  SINCE_7( if( pHint==0 && gate ) return hintAlternative(pParse, p, gate); )
   return pHint ? pHint : sqlite3ExprDup(db, p, 0);
 }
 
@@ -415,6 +432,7 @@ static int hintSelectsCaller(const WhereClause *pWC, int iCursor){
   return 0;
 }
 
+#ifndef DEBROS_DETERMINISM
 /*
 ** Without statistics, SQLite takes `deleted = 0` for ten rows, and prefers its index to that of the caller's teams. This
 ** returns true for such a term:
@@ -455,6 +473,7 @@ static void hintWeigh(WhereInfo *pWInfo){
     }
   }
 }
+#endif
 
 /*
 ** Takes the place of sqlite3Select() for a statement that is a query. If its plan has gates, it gets a second plan without

@@ -33,3 +33,16 @@ export const RULE_PLANS: readonly Change[] = [
   // The parser's action for a statement that is a query.
   [/sqlite3Select(?=\(pParse, yymsp\[0\]\.minor\.yy\d+, &dest\))/, 'hintSelect'],
 ]
+
+/** From level 7, rule-costs.c takes the place of hintWeigh(). */
+export const RULE_COSTS: readonly Change[] = [
+  [
+    'static void hintWeigh(WhereInfo*);',
+    'static void costBegin(WhereInfo*, SrcItem*); static void costAdjust(WhereInfo*, struct WhereLoop*);',
+  ],
+  [' hintWeigh(pWInfo);', ''],
+  // Among the fields that are zero in a new term.
+  before('  u8 nChild;              /* Number of children that must disable us */', 'u8 kind;'),
+  before('      rc = whereLoopAddBtree(pBuilder, mPrereq);', 'costBegin(pWInfo, pItem);'),
+  after('    pNew->nOut += nInMul + nIn;', 'costAdjust(pWInfo, pNew);'),
+]

@@ -218,6 +218,9 @@ static Expr *ruleForOneRow(Parse *pParse, const Expr *pRule){
   return p && sqlite3ExprDeferredDelete(pParse, p) ? 0 : p;
 }
 
+/* The logarithm of 1,000. The planner readily scans so small a table, whose set may be far larger. */
+#define PROBE_FEW_ROWS 99
+
 /* Takes the place of rlsCodeGuard(). A set is faster for a loop over all rows, or over the rows of that set. */
 static void ruleCodeGuard(Parse *pParse, SrcItem *pItem, WhereLoop *pLoop, int addrSkip){
   ExprList *pTerms = rlsGuardOf(pParse, pItem);
@@ -231,7 +234,8 @@ static void ruleCodeGuard(Parse *pParse, SrcItem *pItem, WhereLoop *pLoop, int a
     if( p->op==TK_IN && ExprUseXSelect(p) && !ExprHasProperty(p, EP_VarSelect) ){
       const Expr *pWhere = p->x.pSelect->pWhere;
       /* Any other set may be quick to build only in the form of its hint. */
-      if( pLoop->nLTerm==0 || (isOverSet && pWhere && pWhere->op==TK_EQ) ) continue;
+      if( (pLoop->nLTerm==0 SINCE_7( && pItem->pSTab->nRowLogEst>PROBE_FEW_ROWS ))
+       || (isOverSet && pWhere && pWhere->op==TK_EQ) ) continue;
     }
     ruleProbe(pParse, &pTerms->a[i].pExpr, 0);
   }

@@ -47,7 +47,7 @@ const BUILDS = {
     areDrawsAlike: true,
   },
   'rules-7': {
-    sha256: '4f64cfc5d1bd3e4a1c8319e40b63399e6569718a94fe4c4c062d4a1541f93a56',
+    sha256: '8db8d5fe7cd1f8994fd7f1520ec3401c360f87f52fb48a8291507cafc89fe270',
     areDrawsAlike: true,
   },
 } as const satisfies Readonly<Record<string, BuildFacts>>

@@ -127,6 +127,7 @@ test('rule plans - derived forms equal plain evaluation, for alternating callers
     ]
     const allow = conditionOf(dice, ['t'], 1 + dice.below(3))
     const quota = dice.maybe(2, () => 'AND (SELECT count(*) FROM t) <= 11')
+    if (seed % 3 === 0) schema.push('ANALYZE')
     const engines = [allow, `CASE WHEN ${allow} THEN 1 END`].map((text) => {
       const db = new TestEngine()
       const rules = ['read', 'update', 'delete'].map((action) => rule('t', action, text))
