@@ -2,17 +2,16 @@
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { deployKeyOf, operatorOf } from '../../src/deploy/format/keys.ts'
 import { freePorts } from '../../src/testing/free-ports.ts'
 import { removeDirectory, spawnTracked, temporaryDirectory } from '../../test/processes/children.ts'
 import { HttpConnection } from '../load/http-connection.ts'
-import type { Findings, Row, Scenario } from '../types.ts'
+import type { Bench, Findings, Row, Scenario } from '../types.ts'
 import { LIBRARY } from './clients.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-const PROGRAM = join(ROOT, 'dist/cli/main.js')
 const CLIENTS = 32
 const TURNS = { warmUp: 15, measured: 10 }
 const SECRET = 'the secret of this benchmark'
@@ -24,13 +23,33 @@ export const deployedApp: Scenario = {
   name: 'deployed-app',
   title: 'A deployed route against a server behind nginx',
   method: `One node, and a Hono route with one point read, over plain HTTP with ${CLIENTS} clients. The same bundle runs as a deployment, and as a Node server behind nginx with keep-alive. They take turns of one second, after ${TURNS.warmUp} turns of warm-up each. Needs nginx in PATH.`,
-  systems: ['debros'],
+  systems: ['debros', 'against'],
   short: false,
   run,
 }
 
-async function run(): Promise<Findings> {
+type Rates = readonly [deployed: number, behindNginx: number]
+
+async function run({ options: { against } }: Bench): Promise<Findings> {
   execFileSync('nginx', ['-v'], { stdio: 'ignore' })
+  await using stack = new AsyncDisposableStack()
+  const roots = Object.entries({ debros: ROOT, ...(against !== undefined && { against: resolve(against) }) })
+  const builds: { name: string; measure: () => Promise<Rates>; turns: Rates[] }[] = []
+  for (const [name, root] of roots) builds.push({ name, measure: await startServers(root, stack), turns: [] })
+  for (let turn = 0; turn < TURNS.warmUp + TURNS.measured; turn++)
+    for (const { measure, turns } of builds) turns.push(await measure())
+  const rowOf = (label: string, unit: string, of: (rates: Rates) => number): Row => {
+    const samples = builds.map(({ name, turns }) => [name, turns.slice(TURNS.warmUp).map(of)])
+    return { id: label, label, unit, better: 'higher', samples: Object.fromEntries(samples) }
+  }
+  const target = { of: 'debros', statistic: 'median', at: 'least', bound: 0.7 } as const
+  const ratio = { ...rowOf('deployed / behind nginx', '', ([a, b]) => a / b), target }
+  return { rows: [rowOf('deployed', '/s', ([a]) => a), rowOf('behind nginx', '/s', ([, b]) => b), ratio] }
+}
+
+/** Starts both servers on a node of the build in `root`. Returns a function that measures one turn. */
+async function startServers(root: string, stack: AsyncDisposableStack): Promise<() => Promise<Rates>> {
+  const program = join(root, 'dist/cli/main.js')
   const { buildSync } = await import('esbuild')
   const cwd = await temporaryDirectory('deployed-app')
   const write = (name: string, text: string): void => writeFileSync(join(cwd, name), text, { mode: 0o600 })
@@ -67,36 +86,21 @@ async function run(): Promise<Findings> {
         location / { proxy_pass http://app; proxy_http_version 1.1; proxy_set_header Connection ""; } } }`,
   )
   const servers = [
-    spawnTracked(process.execPath, [PROGRAM, 'node', ...flags], { cwd, stdio: 'ignore' }),
+    spawnTracked(process.execPath, [program, 'node', ...flags], { cwd, stdio: 'ignore' }),
     spawnTracked(process.execPath, ['own.mjs'], { cwd, stdio: 'inherit' }),
     spawnTracked('nginx', ['-p', cwd, '-c', 'nginx.conf', '-e', 'stderr'], { stdio: 'inherit' }),
   ]
-  try {
-    const env = {
-      DEBROS_URL: `http://localhost:${gateway}`,
-      DEBROS_DEPLOY_KEY: deployKeyOf(SECRET, 'bench', 1),
-    }
-    execFileSync(process.execPath, [PROGRAM, 'deploy'], { cwd, env })
-    await sleep(3_000)
-    const pairs: (readonly [number, number])[] = []
-    for (let turn = 0; turn < TURNS.warmUp + TURNS.measured; turn++)
-      pairs.push([await rateAt(gateway), await rateAt(proxy)])
-    const rowOf = (label: string, unit: string, of: (pair: readonly [number, number]) => number): Row => {
-      return {
-        id: label,
-        label,
-        unit,
-        better: 'higher',
-        samples: { debros: pairs.slice(TURNS.warmUp).map(of) },
-      }
-    }
-    const target = { of: 'debros', statistic: 'median', at: 'least', bound: 0.7 } as const
-    const ratio = { ...rowOf('deployed / behind nginx', '', ([a, b]) => a / b), target }
-    return { rows: [rowOf('deployed', '/s', ([a]) => a), rowOf('behind nginx', '/s', ([, b]) => b), ratio] }
-  } finally {
+  stack.defer(async () => {
     await Promise.all(servers.map((server) => server.kill() && once(server, 'exit')))
     await removeDirectory(cwd)
+  })
+  const env = {
+    DEBROS_URL: `http://localhost:${gateway}`,
+    DEBROS_DEPLOY_KEY: deployKeyOf(SECRET, 'bench', 1),
   }
+  execFileSync(process.execPath, [program, 'deploy'], { cwd, env })
+  await sleep(3_000)
+  return async () => [await rateAt(gateway), await rateAt(proxy)]
 }
 
 async function rateAt(port: number | undefined): Promise<number> {

@@ -1,4 +1,5 @@
 /** In the order in which they are run and reported. */
+
 import type { Scenario } from '../types.ts'
 import { answers } from './answers.ts'
 import { app } from './app.ts'
@@ -22,6 +23,7 @@ import { offlineSync } from './offline-sync.ts'
 import { overload } from './overload.ts'
 import { overview } from './overview.ts'
 import { pubsub } from './pubsub.ts'
+import { readFlood } from './read-flood.ts'
 import { reads } from './reads.ts'
 import { reconnect } from './reconnect.ts'
 import { restart } from './restart.ts'
@@ -57,6 +59,7 @@ export const SCENARIOS: readonly Scenario[] = [
   webServer,
   archive,
   threads,
+  readFlood,
   mixed,
   wakeUps,
   eventLoop,

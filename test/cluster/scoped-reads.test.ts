@@ -107,3 +107,17 @@ test('scoped reads - authentication does not wait for a slow write', async () =>
   release()
   await written
 })
+
+test('a follower serves weak reads itself, and forwards them while it lags', async () => {
+  const { node } = cluster.nodes[((await cluster.leader()) + 1) % 3]!
+  const read = (level = 'weak') => node.database.query(['SELECT v FROM t'], { namespace: 'a', level })
+  const { servedBy: itself } = await read('none')
+  const untilLocal = () => expect.poll(async () => (await read()).servedBy, { timeout: 30_000 }).toBe(itself)
+  await untilLocal()
+  const { written, release } = await slowWrite('newest')
+  expect((await read()).servedBy).not.toBe(itself)
+  release()
+  await written
+  await untilLocal()
+  expect((await read()).results).toMatchObject([{ values: [['newest']] }])
+})

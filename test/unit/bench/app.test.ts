@@ -5,7 +5,7 @@ import { overview } from '../../../bench/scenarios/overview.ts'
 import { debros } from '../../../bench/systems/debros.ts'
 
 test('overview - debros serves the app with the expected results, and the other rows of the overview', async () => {
-  const only = ['app-rqlite-mixed-4', 'leader-linearizable', 'reads-follower']
+  const only = ['app-rqlite-mixed-3', 'leader-linearizable', 'reads-follower']
   const report = await runScenario(overview, {
     systems: new Map([['debros', debros('debros', process.cwd())]]),
     machine: {},

@@ -102,7 +102,7 @@ test('only - selects rows by whole parts of their ids', async () => {
 })
 
 test('app - a 200 without the right rows is a failure', async () => {
-  const bench = benchWith({ ...SHORTEST, only: ['rqlite-mixed-4'] })
+  const bench = benchWith({ ...SHORTEST, only: ['rqlite-mixed-3'] })
   const [row] = (await app.run(bench)).rows
   expect(row?.samples.debros).toEqual([0])
   expect(row?.details?.debros).toMatch(/FAILED: \d+ x a wrong result$/)

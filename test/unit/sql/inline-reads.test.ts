@@ -1,0 +1,130 @@
+import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest'
+import { NEWEST_LEVEL, silentLogger } from '../../../src/base/index.ts'
+import { createSqlMachine } from '../../../src/sql/index.ts'
+import { BudgetedReader } from '../../../src/sql/threads/budgeted-reader.ts'
+import { SLICE_MS, TURNS_MAX } from '../../../src/sql/threads/inline-reads.ts'
+import { ReaderPool } from '../../../src/sql/threads/reader-pool.ts'
+import { NAMESPACE, statementsOf } from './support.ts'
+
+const machine = createSqlMachine({ logger: silentLogger }, { readsInline: true })
+const { query } = BudgetedReader.prototype
+let index = 0
+
+function write(...sql: string[]) {
+  const command = { namespace: NAMESPACE, mode: 'execute', transaction: false, timeMs: 0, seed: 1 }
+  return machine.apply([
+    {
+      index: ++index,
+      command: { ...command, featureLevel: NEWEST_LEVEL, statements: statementsOf(sql) },
+      wantResults: true,
+    },
+  ])
+}
+
+async function read(sql = 'SELECT v FROM t', options = {}, namespace = NAMESPACE) {
+  const [result] = await machine.query(namespace, statementsOf([sql]), options)
+  return result.kind === 'rows' ? result.values[0][0] : result.message
+}
+
+/** Makes each inline read take this long. */
+function watch(ms = 0) {
+  const inline = vi.spyOn(BudgetedReader.prototype, 'query').mockImplementation(function (given) {
+    vi.advanceTimersByTime(ms)
+    return query.call(this, given)
+  })
+  return { inline, pooled: vi.spyOn(ReaderPool.prototype, 'ask') }
+}
+
+beforeAll(async () => {
+  vi.useFakeTimers({ toFake: ['performance'] })
+  await machine.start()
+  await machine.useFeatureLevel(NEWEST_LEVEL)
+  await write('CREATE TABLE t (v)', 'INSERT INTO t VALUES (0)')
+})
+afterEach(() => {
+  vi.restoreAllMocks()
+  machine.holderOf = undefined
+})
+afterAll(async () => {
+  vi.useRealTimers()
+  await machine.stop()
+})
+
+test('short reads see each write, and need no thread', async () => {
+  for (let v = 9; v > 0; v--) {
+    await write(`UPDATE t SET v = ${v}`)
+    expect(await read()).toBe(v)
+  }
+  expect(machine.hasReaders).toBe(false)
+})
+
+test('all namespaces share one slice per turn, and the backlog goes to the pool', async () => {
+  const { inline, pooled } = watch(SLICE_MS / 2)
+  const reads = Array.from({ length: 50 }, (_, i) => read(`SELECT ${i}`, {}, `n${i}`))
+  for (let count = 0; count < 2 * TURNS_MAX; count = inline.mock.calls.length) {
+    await new Promise(setImmediate)
+    expect(inline.mock.calls.length - count).toBeLessThanOrEqual(2)
+  }
+  expect(await Promise.all(reads)).toEqual([...reads.keys()])
+  expect(pooled).toHaveBeenCalledTimes(50 - 2 * TURNS_MAX)
+})
+
+test('after a long overrun, reads stay off the thread for a while', async () => {
+  const { inline } = watch(500)
+  expect([...(await Promise.all([read(), read()])), await read()]).toEqual([1, 1, 1])
+  expect(inline).toHaveBeenCalledTimes(1)
+  vi.advanceTimersByTime(60_000)
+})
+
+test('a read that overflows the stack is left to the pool', async () => {
+  await write(`CREATE VIEW deep AS SELECT v${' + v'.repeat(600)} FROM t`)
+  const { inline, pooled } = watch()
+  const depth = (n: number): number => {
+    try {
+      return depth(n + 1)
+    } catch {
+      return n
+    }
+  }
+  const below = (n: number, run: () => unknown) => (depth(0) < 600 ? run() : nested(n, () => below(n, run)))
+  const nested = (n: number, run: () => unknown) => (n === 0 ? run() : nested(n - 1, run))
+  inline.mockImplementationOnce(function (given) {
+    return below(100, () => query.call(this, given))
+  })
+  expect([await read('SELECT * FROM deep'), await read()]).toEqual([601, 1])
+  expect(pooled).toHaveBeenCalledTimes(1)
+})
+
+test('reads are charged to their tenant', async () => {
+  const count = vi.fn()
+  machine.holderOf = () => ({ share: 'a', count })
+  watch(1)
+  await read()
+  expect(count.mock.calls).toEqual([['readTimeMs', 1]])
+})
+
+test.each([
+  ['a restricted caller', 1, { caller: { id: 'ann' } }, false],
+  ['a restricted caller under contention', 0, { caller: { id: 'ann' } }, true],
+  ['a stranger without rules', 0, { publicCaller: { id: 'ann' } }, false],
+])('%s gets %i attempts', async (_, attempts, options, isContended) => {
+  machine.holderOf = () => ({ share: 'a', caller: 'ann', isContended: () => isContended })
+  const { inline } = watch()
+  expect(await read('SELECT 2', options)).toBe(2)
+  expect(inline).toHaveBeenCalledTimes(attempts)
+})
+
+test('options and limits hold', async () => {
+  expect(await read('SELECT unixepoch()', { timeMs: 7_000 })).toBe(7)
+  expect(await read('SELECT length(randomblob(5000))', { valueBytesMax: 1_024 })).toBeTypeOf('string')
+  await expect(read('SELECT 1', { signal: AbortSignal.abort() })).rejects.toMatchObject({
+    code: 'CALL_ABORTED',
+  })
+  await expect(read('SELECT 1', { deadlineMs: 1 })).rejects.toMatchObject({ code: 'SQL_TIMEOUT' })
+})
+
+test('a waiting read is rejected when the machine stops', async () => {
+  const rejected = expect(read()).rejects.toMatchObject({ code: 'SQL_NOT_RUNNING' })
+  await new Promise(process.nextTick)
+  await Promise.all([machine.stop(), rejected])
+})
