@@ -2,7 +2,7 @@
 import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { ANONYMOUS, NODE, principalOf } from '../../src/api/access/index.ts'
 import type { NodeServices } from '../../src/api/index.ts'
-import { Counters } from '../../src/base/index.ts'
+import { Counters, callTimeout } from '../../src/base/index.ts'
 import { createAuthorizer, MemoryDataDir } from '../../src/index.ts'
 import { createNode } from '../../src/node/index.ts'
 import { bridgeTo } from '../../src/server/workers/bridge/index.ts'
@@ -91,23 +91,23 @@ test('every linearizable read asks, and those of one turn together', async () =>
   expect(grants).toHaveBeenCalledTimes(5)
 })
 
-test('a follower forwards weak reads until it is busy', async () => {
-  const { query, local } = await inWorker('forwarded', second)
-  expect((await query('SELECT v FROM t')).servedBy).toBe(first.node.raftAddress)
-  expect(local()).toBe(0)
-  await vi.waitUntil(async () => (await query('SELECT v FROM t')) && local() > 0, {
-    interval: 0,
-    timeout: 20_000,
-  })
+test('a follower serves weak reads itself', async () => {
+  const { read, local } = await inWorker('followed', second)
+  expect([await read(), local()]).toEqual([0, 1])
 })
 
 test('a follower that cannot catch up forwards weak reads without trying again for each', async () => {
   const share = second.services.lookups.share()
   onTestFinished(() => share.close())
-  vi.spyOn(second.services.consensus, 'readIndex').mockRejectedValueOnce(new Error('behind'))
-  const grant = (level: string) => share.grant({ level, namespace: 'behind', callers: [], reads: 1_000 })
-  expect(await grant('linearizable')).toBeUndefined()
-  expect(await grant('weak')).toBeUndefined()
+  const probe = Promise.withResolvers<number>()
+  const { consensus } = second.services
+  vi.spyOn(consensus, 'readIndex')
+    .mockRejectedValueOnce(callTimeout(1, 'not-applied'))
+    .mockReturnValueOnce(probe.promise)
+  const grant = () => share.grant({ level: 'weak', namespace: 'behind', callers: [] })
+  expect([await grant(), await grant()]).toEqual([undefined, undefined])
+  probe.resolve(1)
+  await expect.poll(grant).toBeDefined()
 })
 
 test('the main thread serves the reads of a worker that has no reader', async () => {

@@ -79,19 +79,22 @@ test('after a long overrun, reads stay off the thread for a while', async () => 
 test('a read that overflows the stack is left to the pool', async () => {
   await write(`CREATE VIEW deep AS SELECT v${' + v'.repeat(600)} FROM t`)
   const { inline, pooled } = watch()
-  const depth = (n: number): number => {
-    try {
-      return depth(n + 1)
-    } catch {
-      return n
-    }
-  }
-  const below = (n: number, run: () => unknown) => (depth(0) < 600 ? run() : nested(n, () => below(n, run)))
-  const nested = (n: number, run: () => unknown) => (n === 0 ? run() : nested(n - 1, run))
   inline.mockImplementationOnce(function (given) {
-    return below(100, () => query.call(this, given))
+    let [frames, results] = [0, undefined]
+    const descend = (): void => {
+      try {
+        descend()
+      } catch {
+        // The stack is full.
+      }
+      if (++frames === 300) results = query.call(this, given)
+    }
+    descend()
+    return results
   })
   expect([await read('SELECT * FROM deep'), await read()]).toEqual([601, 1])
+  expect(pooled).toHaveBeenCalledTimes(1)
+  expect(await read('SELECT * FROM deep')).toBe(601)
   expect(pooled).toHaveBeenCalledTimes(1)
 })
 
@@ -116,7 +119,7 @@ test.each([
 
 test('options and limits hold', async () => {
   expect(await read('SELECT unixepoch()', { timeMs: 7_000 })).toBe(7)
-  expect(await read('SELECT length(randomblob(5000))', { valueBytesMax: 1_024 })).toBeTypeOf('string')
+  expect(await read('SELECT length(randomblob(100000))', { valueBytesMax: 1_024 })).toBeTypeOf('string')
   await expect(read('SELECT 1', { signal: AbortSignal.abort() })).rejects.toMatchObject({
     code: 'CALL_ABORTED',
   })
