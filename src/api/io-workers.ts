@@ -32,6 +32,17 @@ export interface LookupRequest {
   readonly namespace?: string
   /** The caller of each authorized read in the batch. */
   readonly callers: readonly LookupCaller[]
+  /** Those of the reads in the batch, see {@link approvalFor}. */
+  readonly approvals?: readonly (string | undefined)[]
+}
+
+/**
+ * Names what the leader must have approved before a follower serves a `weak` read, since their credentials files may
+ * differ. Undefined for callers whose rights are replicated.
+ */
+export function approvalFor(principal: Principal, mode: SqlMode): string | undefined {
+  if (principal.kind === 'user') return `${mode} ${principal.digest.join()} ${principal.username}`
+  return principal.kind === 'anonymous' ? mode : undefined
 }
 
 export interface LookupGrant {

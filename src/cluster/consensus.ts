@@ -61,6 +61,11 @@ export class Consensus {
     return this.#driver.commitIndex
   }
 
+  /** The term of the last committed entry. After a read index, that is the leader's term. */
+  get commitTerm(): number | undefined {
+    return this.#driver.termAt(this.#driver.commitIndex)
+  }
+
   /** The term of the last applied entry; 0 if there is none. */
   get appliedTerm(): number {
     const { applied, snapshot } = this.#driver.status()

@@ -122,6 +122,19 @@ test('forwarded requests - the leader checks the caller again', async () => {
   expect(removed.status).toBe(200)
 })
 
+test('a follower serves only the reads that the leader has allowed', async () => {
+  await using nodes = await twoNodes()
+  const read = async (path: string, user: Record<string, string>) => {
+    const { status, headers } = await ask(nodes.follower, 'POST', path, user, '["SELECT 1"]')
+    return headers['x-rqlite-served-by'] ?? status
+  }
+  expect(await read('/db/query', basic('reader'))).toBe(nodes.leader.raftAddress)
+  await expect.poll(() => read('/db/query', basic('reader'))).toBe(new URL(nodes.follower.apiUrl).host)
+  for (const user of [{}, {}, basic('reader', 'wrong'), basic('writer')])
+    expect(await read('/db/query', user)).toBe(401)
+  expect(await read('/db/request', basic('reader'))).toBe(401)
+})
+
 test('forwarded requests - the leader refuses revoked credentials', async () => {
   const user = (username: string, password: string, perms: readonly string[]) => ({
     username,

@@ -96,6 +96,13 @@ test('a follower serves weak reads itself', async () => {
   expect([await read(), local()]).toEqual([0, 1])
 })
 
+test("a follower's worker serves a user only after the leader has", async () => {
+  const { query, local } = await inWorker('approved', second)
+  const options = { principal: principalOf({ username: 'reader', password: 'right' }), byPermissions: true }
+  expect((await query('SELECT v FROM t', options)).servedBy).toBe(first.node.raftAddress)
+  await expect.poll(() => query('SELECT v FROM t', options).then(local)).toBe(1)
+})
+
 test('a follower that cannot catch up forwards weak reads without trying again for each', async () => {
   const share = second.services.lookups.share()
   onTestFinished(() => share.close())

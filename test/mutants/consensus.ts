@@ -67,8 +67,8 @@ export const CONSENSUS: readonly Bug[] = [
           edit(
             LOCAL_READS,
             `    await this.untilRead(reading.request.namespace, options, limits)
-    return await this.#read(reading, options.signal)`,
-            `    const answer = await this.#read(reading, options.signal)
+    return await this.read(reading, options.signal)`,
+            `    const answer = await this.read(reading, options.signal)
     await this.untilRead(reading.request.namespace, options, limits)
     return answer`,
           ),
@@ -136,8 +136,8 @@ export const CONSENSUS: readonly Bug[] = [
           edit(
             LOCAL_READS,
             `    await untilLeading(this.#components.consensus, limits)
-    return await this.#read(reading, limits.signal)`,
-            `    const answer = await this.#read(reading, limits.signal)
+    return await this.read(reading, limits.signal)`,
+            `    const answer = await this.read(reading, limits.signal)
     await untilLeading(this.#components.consensus, limits)
     return answer`,
           ),

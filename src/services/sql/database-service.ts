@@ -12,6 +12,7 @@ import {
   type SqlAccessOptions,
 } from '../../api/access/index.ts'
 import {
+  approvalFor,
   type BranchOptions,
   type CallOptions,
   type CountOptions,
@@ -529,10 +530,11 @@ export class SqlService implements GuardedDatabase {
     const limits = limitsOf(options)
     if (level === 'weak') {
       const remaining = countdown(limits)
+      const approval = approvalFor(prepared.principal, prepared.asked)
+      const atLeader = () => this.#atLeader(prepared, false, remaining())
       try {
-        return (
-          (await this.#readWeakHere(prepared, limits)) ?? (await this.#atLeader(prepared, false, remaining()))
-        )
+        const local = await this.#readWeakHere(prepared, approval, limits)
+        return local ?? (await this.#components.followerReads.forward(approval, atLeader))
       } catch (error) {
         // If the result is too large to forward, fall back to a local read, which is just as fresh.
         if (!hasErrorCode(error, 'RPC_RESPONSE_TOO_LARGE')) throw error
@@ -545,13 +547,17 @@ export class SqlService implements GuardedDatabase {
   }
 
   /** Resolves with undefined if the read must be routed to the leader. */
-  async #readWeakHere(prepared: Prepared, limits: CallLimits): Promise<DatabaseResponse | undefined> {
+  async #readWeakHere(
+    prepared: Prepared,
+    approval: string | undefined,
+    limits: CallLimits,
+  ): Promise<DatabaseResponse | undefined> {
     const { consensus, followerReads, identity } = this.#components
     const { principal, request } = prepared
     if (consensus.leaseMs <= 0) {
       // A short timeout leaves no time to find out that this node lags.
       if (consensus.isLeader || limits.timeoutMs <= 2 * LOOKUP_WAIT_MS) return undefined
-      if (!(await followerReads.catchUp(request.namespace))) return undefined
+      if (!(await followerReads.catchUp(request.namespace, [approval]))) return undefined
       // Only now does this node know of all revocations.
       if (isBound(principal)) await identity.checkForwarded(principal)
     }

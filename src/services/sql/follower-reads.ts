@@ -8,9 +8,13 @@ import { type Consensus, limitsOf, sqlScope } from '../../cluster/index.ts'
 
 /** How long reads are still forwarded after a follower has caught up. */
 const LAGGING_MS = 2_000
+/** A credentials file lasts for a term, but an embedded leader's authorizer may change at any time. */
+const APPROVAL_MS = 5_000
+const APPROVALS_MAX = 1_024
 
 export class FollowerReads {
   readonly #consensus: Consensus
+  readonly #approvals = new Map<string, { readonly term: number; readonly endsMs: number }>()
   #lagsUntilMs = 0
 
   constructor(consensus: Consensus) {
@@ -18,19 +22,41 @@ export class FollowerReads {
   }
 
   /** Waits for a read index, for at most {@link LOOKUP_WAIT_MS}. Resolves with false if the leader should serve the read. */
-  async catchUp(namespace: string | undefined): Promise<boolean> {
+  async catchUp(
+    namespace: string | undefined,
+    approvals: readonly (string | undefined)[] = [],
+  ): Promise<boolean> {
     const consensus = this.#consensus
-    if (!consensus.resumed || performance.now() < this.#lagsUntilMs) return false
+    if (!consensus.resumed || performance.now() < this.#lagsUntilMs || !approvals.every(this.#isApproved))
+      return false
     try {
       await consensus.readIndex(
         { timeoutMs: LOOKUP_WAIT_MS },
         namespace === undefined ? undefined : sqlScope(namespace),
       )
-      return true
+      return approvals.every(this.#isApproved) // the leader may have changed
     } catch (error) {
       if (hasErrorCode(error, 'CALL_TIMEOUT') && this.#lagsUntilMs !== Infinity) void this.#lag()
       return false
     }
+  }
+
+  /** Sends a read to the leader. If it accepts the caller, this node may serve that caller's next reads. */
+  async forward<T>(approval: string | undefined, send: () => Promise<T>): Promise<T> {
+    const term = this.#consensus.commitTerm
+    const endsMs = performance.now() + APPROVAL_MS
+    const response = await send()
+    if (this.#approvals.size >= APPROVALS_MAX) this.#approvals.clear()
+    if (approval !== undefined && term !== undefined) this.#approvals.set(approval, { term, endsMs })
+    return response
+  }
+
+  readonly #isApproved = (approval: string | undefined): boolean => {
+    if (approval === undefined) return true
+    const given = this.#approvals.get(approval)
+    return (
+      given !== undefined && given.term === this.#consensus.commitTerm && performance.now() < given.endsMs
+    )
   }
 
   /** Probes in the background, so that no further read has to find out that this node is still behind. */

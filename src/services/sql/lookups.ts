@@ -70,9 +70,12 @@ export class Lookups implements LookupService {
       grant: async (asked) => {
         const autoLevel = consensus.config.learners.includes(selfId) ? 'none' : 'weak'
         const request: LookupRequest = asked.level === 'auto' ? { ...asked, level: autoLevel } : asked
+        const revision = Atomics.load(identity.revision, 0)
         // The error can be dropped: each read is then retried individually, and reports its own error.
         const isFresh = await this.#untilFresh(request).catch(() => false)
         const take = isFresh ? await share.next().catch(() => undefined) : undefined
+        // Catching up may have revealed a revocation.
+        if (revision !== Atomics.load(identity.revision, 0)) return undefined
         return take && { ...this.#admit(request), servedBy: this.#servedBy(), update: take() }
       },
       count: ({ namespace, requests, readTimeMs }) => {
@@ -89,7 +92,7 @@ export class Lookups implements LookupService {
   }
 
   /** Waits until the local state is fresh enough. Resolves with false if the reads should be forwarded to the leader. */
-  async #untilFresh({ level, namespace }: LookupRequest): Promise<boolean> {
+  async #untilFresh({ level, namespace, approvals }: LookupRequest): Promise<boolean> {
     const { consensus, followerReads, router } = this.#components
     const limits = { timeoutMs: LOOKUP_WAIT_MS }
     const scope = namespace === undefined ? undefined : sqlScope(namespace)
@@ -97,7 +100,7 @@ export class Lookups implements LookupService {
     // committed entries, and `resume` suspends that delay for longer than an I/O worker's read permit lasts.
     if (level === 'none') await consensus.resume(limits, scope)
     else if (level === 'weak' && consensus.isLeader) await untilLeading(consensus, limits)
-    else if (level === 'weak') return await followerReads.catchUp(namespace)
+    else if (level === 'weak') return await followerReads.catchUp(namespace, approvals)
     else await router.attempt((left) => consensus.readIndex(left, scope), limits, 'read')
     return true
   }

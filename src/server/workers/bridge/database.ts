@@ -10,6 +10,7 @@ import {
   type SqlAccessOptions,
 } from '../../../api/access/index.ts'
 import {
+  approvalFor,
   type BatchResponse,
   type CallOptions,
   type CountOptions,
@@ -128,7 +129,8 @@ export class WorkerDatabase {
     if (caller !== undefined && JSON.stringify(caller).length > CALLER_LENGTH_MAX) return {}
     checkParameters(statements)
     const read = { namespace, statements, batch, caller, transaction }
-    return await lookups.attempt(level, read, countedAs(options, caller))
+    const approval = approvalFor(principal, access === 'read-only' ? 'query' : mode)
+    return await lookups.attempt(level, read, countedAs(options, caller), approval)
   }
 }
 

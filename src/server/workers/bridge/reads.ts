@@ -57,6 +57,7 @@ export interface ReadAttempt {
 interface Waiting {
   readonly read: BudgetedRead
   readonly caller: LookupCaller
+  readonly approval: string | undefined
   readonly resolve: (attempt: ReadAttempt) => void
 }
 
@@ -103,12 +104,17 @@ export class WorkerReads {
   }
 
   /** Tries to run a read in this worker. The read must already be authorized. */
-  attempt(level: LookupLevel, read: BudgetedRead, caller: LookupCaller): ReadAttempt | Promise<ReadAttempt> {
+  attempt(
+    level: LookupLevel,
+    read: BudgetedRead,
+    caller: LookupCaller,
+    approval?: string,
+  ): ReadAttempt | Promise<ReadAttempt> {
     const opened = this.#opened
     if (opened === undefined) {
       this.#opening ??= this.#open()
       return this.#opening.then(
-        () => this.attempt(level, read, caller),
+        () => this.attempt(level, read, caller, approval),
         () => ({}), // no local reader, so fall back to the main thread
       )
     }
@@ -123,7 +129,7 @@ export class WorkerReads {
         if (attempt.results !== undefined) this.#counters.add('http', 'lookups')
         settle(attempt)
       }
-      group.waiting.push({ read, caller, resolve })
+      group.waiting.push({ read, caller, approval, resolve })
     })
   }
 
@@ -180,7 +186,8 @@ export class WorkerReads {
     group.requests++
     try {
       const callers = waiting.map(({ caller }) => caller)
-      const granting = opened.share.call('grant', { level, namespace, callers })
+      const approvals = [...new Set(waiting.map(({ approval }) => approval))]
+      const granting = opened.share.call('grant', { level, namespace, callers, approvals })
       speculation = this.#speculate(opened, group, waiting)
       group.isPredictable = false
       // Do not add another `await` between this one and `reader.move`, or version updates could be applied out of
