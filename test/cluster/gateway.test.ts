@@ -289,6 +289,23 @@ describe('gateway - operation', () => {
     expect(await send('nonsense\r\n\r\n')).toMatchObject({ code: 'GATEWAY_REQUEST_INVALID' })
   })
 
+  test("IPFS and functions of DeBros's SDK - are named as unsupported", async () => {
+    const { ask } = await startGateway(node)
+    for (const [method, path, feature] of [
+      ['POST', '/v1/storage/upload', 'IPFS'],
+      ['POST', '/v1/storage/pin', 'IPFS'],
+      ['GET', '/v1/storage/status/Qm1', 'IPFS'],
+      ['GET', '/v1/storage/get/Qm1', 'IPFS'],
+      ['DELETE', '/v1/storage/unpin/Qm1', 'IPFS'],
+      ['GET', '/v1/functions', 'functions'],
+      ['POST', '/v1/invoke/shop/hello', 'functions'],
+    ] as const) {
+      const json = { code: 'GATEWAY_UNSUPPORTED', error: expect.stringContaining(feature) }
+      expect(await ask(method, path), path).toMatchObject({ status: 501, json })
+    }
+    expect((await ask('GET', '/v1/storage/pinned')).status).toBe(404)
+  })
+
   test("metrics - include the gateway's counters", async () => {
     const { ask } = await startGateway(node)
     await ask('GET', '/nowhere')

@@ -46,6 +46,7 @@ import { type OpenSocket, type SocketCall, Sockets } from './sockets/connection.
 import { openSharedSocket } from './sockets/shared-socket.ts'
 import { openTopicSocket } from './sockets/topic-socket.ts'
 import type { GatewayServices, GatewaySettings } from './types.ts'
+import { unknownPath } from './unknown-paths.ts'
 
 const SOCKET_ROUTES: ReadonlyMap<string, OpenSocket> = new Map([
   ['/v1/pubsub/ws', openTopicSocket],
@@ -173,7 +174,7 @@ export class GatewayApplication implements HttpApplication {
     await this.#admit(remoteAddress, headers)
     const [path = '', search = ''] = splitUrl(url)
     const open = SOCKET_ROUTES.get(path)
-    if (open === undefined && path !== CLIENT_PATH) throw notFound()
+    if (open === undefined && path !== CLIENT_PATH) throw unknownPath(path)
     this.#sockets.check(upgrade)
     const { nodeWide } = this.#parts
     const counted = [await nodeWide.addSocket(remoteAddress)]
@@ -307,7 +308,7 @@ export class GatewayApplication implements HttpApplication {
       const file = await publicFile(publicDir, decodePart(path), request)
       if (file !== undefined) return file
     }
-    if (found === undefined) return embeddedReplicaReply(path) ?? Promise.reject(notFound())
+    if (found === undefined) return embeddedReplicaReply(path) ?? Promise.reject(unknownPath(path))
     const route = routeFor(found.routes, method)
     if (route === undefined) {
       const allow = allowedMethods(found.routes)
@@ -369,10 +370,6 @@ export class GatewayApplication implements HttpApplication {
     if (services === undefined) Object.defineProperty(call, 'services', { get: () => connected(services) })
     return await route.handle(call)
   }
-}
-
-function notFound(): GatewayError {
-  return new GatewayError('GATEWAY_NOT_FOUND', 404, 'not found')
 }
 
 function splitUrl(url: string): readonly string[] {
