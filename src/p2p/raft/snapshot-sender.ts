@@ -71,7 +71,7 @@ export async function sendSnapshot(
       onClosed: (error) => transfer.end(error ?? new Error('the receiver ended the stream')),
       signal: AbortSignal.any([init.signal, AbortSignal.timeout(init.openTimeoutMs)]),
     })
-    const onAbort = (): void => frames.abort(new Error('the transfer was given up'))
+    const onAbort = (): void => frames.abort(new Error('the transfer was aborted'))
     init.signal.addEventListener('abort', onAbort)
     if (init.signal.aborted) onAbort()
     try {

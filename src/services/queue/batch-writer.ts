@@ -164,7 +164,7 @@ export class BatchWriter {
     const doubt = isLost ? '' : ', but any that have reached the log may be applied'
     logger.error({ requests, error: reason }, `dropped queued writes; they will not be retried${doubt}`)
     if (!isStopped && error instanceof DebrosError) return error
-    return new DebrosError('QUEUE_STOPPED', `a queued write was given up: ${reason}`, {
+    return new DebrosError('QUEUE_STOPPED', `a queued write will not be retried: ${reason}`, {
       outcome: 'unknown',
       cause: error,
     })

@@ -8,7 +8,7 @@
  * Each chunk carries its offset, so duplicates are harmless. An abandoned import expires after a while, according to
  * the leaders' clocks.
  */
-import { FIRST_LEVEL, SQLITE_BUILD_LEVEL } from '../../base/index.ts'
+import { DETERMINISM_LEVEL, FIRST_LEVEL, SQLITE_BUILD_LEVEL } from '../../base/index.ts'
 import {
   SQL_FIRST_LOADS_BYTES_MAX,
   SQL_LOAD_IDLE_MS,
@@ -43,8 +43,6 @@ export interface RestoredLoad<File = BlockFile> extends Omit<LoadState, 'file'> 
   readonly file: File
 }
 
-const GONE = 'the load was given up, or never begun'
-
 export class StagedLoads {
   readonly #newFile: () => BlockFile
   readonly #bytesMax: number | undefined
@@ -64,7 +62,7 @@ export class StagedLoads {
   add({ loadId, offset, data, timeMs, featureLevel = FIRST_LEVEL }: LoadPiece): string | undefined {
     let load = this.#loads.get(loadId)
     if (load === undefined) {
-      if (offset !== 0) return GONE
+      if (offset !== 0) return unknownImport(featureLevel)
       if (this.#loads.size >= SQL_LOADS_MAX && featureLevel > FIRST_LEVEL) this.#makeRoom(timeMs)
       if (this.#loads.size >= SQL_LOADS_MAX) return `more than ${SQL_LOADS_MAX} loads at a time`
       load = { file: this.#newFile(), timeMs }
@@ -84,10 +82,10 @@ export class StagedLoads {
   }
 
   /** Ends an import with its last chunk. Returns the complete file, or an error message if it is incomplete. */
-  finish({ loadId, offset, data }: LoadPiece): BlockFile | string {
+  finish({ loadId, offset, data, featureLevel = FIRST_LEVEL }: LoadPiece): BlockFile | string {
     if (offset === 0) this.abort(loadId)
     const file = offset === 0 ? this.#newFile() : this.#loads.get(loadId)?.file
-    if (file === undefined) return GONE
+    if (file === undefined) return unknownImport(featureLevel)
     if (file.size !== offset) return 'a piece before the last is missing'
     this.#loads.delete(loadId)
     file.write(data, offset)
@@ -128,6 +126,13 @@ export class StagedLoads {
     for (const { file } of this.#loads.values()) bytes += file.size
     return bytes
   }
+}
+
+/** The message is a replicated result, so released levels keep their wording. */
+function unknownImport(featureLevel: number): string {
+  return featureLevel < DETERMINISM_LEVEL
+    ? 'the load was given up, or never begun'
+    : 'the import expired, was aborted or never started; start it again'
 }
 
 function bytesMaxBy(featureLevel: number): number {

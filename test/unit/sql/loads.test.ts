@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { SQLITE_BUILD_LEVEL } from '../../../src/base/index.ts'
+import { DETERMINISM_LEVEL, SQLITE_BUILD_LEVEL } from '../../../src/base/index.ts'
 import type { RequestTag } from '../../../src/raft/dedup/index.ts'
 import { Scratch } from '../../../src/sql/dump/scratch.ts'
 import { StagedLoads } from '../../../src/sql/engine/staged-loads.ts'
@@ -499,4 +499,13 @@ describe('loading text', () => {
     expect(target.rows("SELECT body FROM docs WHERE docs MATCH 'fox'")).toEqual([['quick brown fox']])
     expect(target.execute("INSERT INTO zoo (name) VALUES ('dog')")).toEqual([write(4, 1)])
   })
+})
+
+test.each([
+  [DETERMINISM_LEVEL - 1, 'the load was given up, or never begun'],
+  [DETERMINISM_LEVEL, 'the import expired, was aborted or never started; start it again'],
+])('an unknown import - has the message of feature level %i', (featureLevel, message) => {
+  const loads = new StagedLoads()
+  const piece = { loadId: id('none'), offset: 1, data: Uint8Array.of(1), timeMs: TIME_MS, featureLevel }
+  expect([loads.add(piece), loads.finish(piece)]).toEqual([message, message])
 })

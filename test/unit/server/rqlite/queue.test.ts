@@ -53,10 +53,13 @@ test('wait - 408 if that takes too long', async () => {
 test('wait - a write that was given up, and may have been applied, is a document with an error', async () => {
   const { post, node } = await serve()
   node.written = async () => {
-    throw new DebrosError('QUEUE_STOPPED', 'a queued write was given up', { outcome: 'unknown' })
+    throw new DebrosError('QUEUE_STOPPED', 'a queued write will not be retried', { outcome: 'unknown' })
   }
   const answer = await post('/db/execute?queue&wait', ['a'])
-  expect([answer.status, answer.body]).toEqual([200, '{"results":[],"error":"a queued write was given up"}'])
+  expect([answer.status, answer.body]).toEqual([
+    200,
+    '{"results":[],"error":"a queued write will not be retried"}',
+  ])
 })
 
 test.each(['[]', '', ' [ ] '])('flush marker - %j with wait queues only a marker', async (body) => {
