@@ -1,6 +1,7 @@
 /**
  * Runs all checks for a release, one after the other: `npm run release:check`. It continues after a failed check, so
- * that the end lists all problems. `-- version binary` only runs these two.
+ * that the end lists all problems. On the same clean commit, it skips the checks that have passed, unless given `--fresh`.
+ * `-- version binary` only runs these two.
  */
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
@@ -9,28 +10,25 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { reportPath, reportProblem } from './release-faults.ts'
 import { listingArguments, nodeProblem } from './release-node.ts'
+import { type Check, runSteps, type Step } from './release-steps.ts'
 import { FIRST, releasedVersions, versionProblem } from './release-version.ts'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const read = (path: string): string => readFileSync(join(root, path), 'utf8')
 
-/** Returns a description of the problem. Undefined if there is none. */
-type Check = () => string | undefined
-
-interface Step {
-  readonly what: string
-  readonly check: Check
-}
-
 const STEPS: Readonly<Record<string, Step>> = {
-  version: { what: 'the version is new, and the changelog has its changes', check: checkVersion },
-  node: { what: 'the pinned Node is the newest of its major version', check: checkNode },
+  version: {
+    what: 'the version is new, and the changelog has its changes',
+    check: checkVersion,
+    always: 'external',
+  },
+  node: { what: 'the pinned Node is the newest of its major version', check: checkNode, always: 'external' },
   data: { what: 'data of every earlier release is kept, for tests that open it', check: checkData },
   faults: { what: 'an hour of faults on five nodes is recorded, without a violation', check: checkFaults },
   lint: { what: 'formatting, lint rules, types, generated code', check: command('npm run --silent lint') },
   binary: { what: 'two builds of the executable are the same, byte for byte', check: checkBinary },
-  deb: { what: 'the Debian package is made', check: command('make deb') },
-  build: { what: 'the library is built', check: command('npm run --silent build') },
+  deb: { what: 'the Debian package is made', check: command('make deb'), always: 'builds' },
+  build: { what: 'the library is built', check: command('npm run --silent build'), always: 'builds' },
   release: {
     what: 'executable, Debian package, compose file, library, tutorial and frameworks do what the manual says',
     check: command(
@@ -131,24 +129,19 @@ function checkBinary(): string | undefined {
   return digests[0] === digests[1] ? undefined : 'they differ; are all files committed?'
 }
 
-const asked = process.argv.slice(2)
+const fresh = process.argv.includes('--fresh')
+const asked = process.argv.slice(2).filter((word) => word !== '--fresh')
 const unknown = asked.filter((name) => !Object.hasOwn(STEPS, name))
 if (unknown.length > 0) {
   console.error(`there is no step ${unknown.join(', ')}, only ${Object.keys(STEPS).join(', ')}`)
   process.exit(1)
 }
-const done = Object.entries(STEPS)
-  .filter(([name]) => asked.length === 0 || asked.includes(name))
-  .map(([name, { what, check }]) => {
-    console.log(`\n=== ${name}: ${what}`)
-    const startMs = performance.now()
-    const failure = check()
-    return { name, what, failure, minutes: Math.round((performance.now() - startMs) / 60_000) }
-  })
+const done = runSteps(STEPS, { root, only: asked, fresh, log: console.log })
 console.log('\nChecked:')
 for (const { name, what, failure, minutes } of done) {
+  const time = minutes === undefined ? 'passed earlier' : `${minutes} min`
   console.log(
-    `${failure === undefined ? 'ok    ' : 'FAILED'} ${name.padEnd(11)} ${failure ?? what} (${minutes} min)`,
+    `${failure === undefined ? 'ok    ' : 'FAILED'} ${name.padEnd(11)} ${failure ?? what} (${time})`,
   )
 }
 process.exitCode = done.some(({ failure }) => failure !== undefined) ? 1 : 0
