@@ -78,6 +78,10 @@ class ScenarioRun implements Bench {
     }
   }
 
+  builds(): readonly (readonly [SystemName, string])[] {
+    return [...this.#init.systems.values()].flatMap(({ name, root }) => (root ? [[name, root] as const] : []))
+  }
+
   note(text: string): void {
     this.#init.note(`${this.#scenario.name}: ${text}`)
   }

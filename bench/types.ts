@@ -125,6 +125,8 @@ export interface Bench {
   startAll(init?: ClusterInit): Promise<readonly Cluster[]>
   /** The scenario's load process, or that of `owner`. It starts on first use, and ends with the scenario. */
   loadProcess(owner?: Cluster): LoadProcess
+  /** The working copies of the builds of debros, for a scenario that starts its own nodes. */
+  builds(): readonly (readonly [SystemName, string])[]
   /** Prints a progress message. */
   note(text: string): void
 }

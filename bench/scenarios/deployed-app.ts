@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { deployKeyOf, operatorOf } from '../../src/deploy/format/keys.ts'
 import { freePorts } from '../../src/testing/free-ports.ts'
@@ -30,12 +30,12 @@ export const deployedApp: Scenario = {
 
 type Rates = readonly [deployed: number, behindNginx: number]
 
-async function run({ options: { against } }: Bench): Promise<Findings> {
+async function run(bench: Bench): Promise<Findings> {
   execFileSync('nginx', ['-v'], { stdio: 'ignore' })
   await using stack = new AsyncDisposableStack()
-  const roots = Object.entries({ debros: ROOT, ...(against !== undefined && { against: resolve(against) }) })
   const builds: { name: string; measure: () => Promise<Rates>; turns: Rates[] }[] = []
-  for (const [name, root] of roots) builds.push({ name, measure: await startServers(root, stack), turns: [] })
+  for (const [name, root] of bench.builds())
+    builds.push({ name, measure: await startServers(root, stack), turns: [] })
   for (let turn = 0; turn < TURNS.warmUp + TURNS.measured; turn++)
     for (const { measure, turns } of builds) turns.push(await measure())
   const rowOf = (label: string, unit: string, of: (rates: Rates) => number): Row => {

@@ -16,6 +16,7 @@ export function debros(name: SystemName, root: string): System {
   }
   return {
     name,
+    root,
     api: 'rqlite',
     async version() {
       if (!existsSync(program)) throw new NotAvailable(`${root} is not built: run "make build" there`)

@@ -8,6 +8,8 @@ export type Api = 'rqlite' | 'etcd' | 'nats'
 export interface System {
   readonly name: SystemName
   readonly api: Api
+  /** The working copy, for a build of debros. */
+  readonly root?: string
   /** Its version. Throws NotAvailable with the reason if it cannot be measured here. */
   version(): Promise<string>
   start(init: ClusterInit): Promise<Cluster>

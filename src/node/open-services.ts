@@ -263,7 +263,7 @@ function createData(
   const access = new TopicAccess({ ...core, queryAt, catchUp: (options) => durable.catchUp(options) })
   const messages = new TransactionMessages({ ...core, durable, access })
   const failureLog = new FailureLog(selfId)
-  const followerReads = new FollowerReads(core.consensus)
+  const followerReads = new FollowerReads(core)
   const database = new SqlService(
     {
       ...core,

@@ -121,3 +121,11 @@ test('a follower serves weak reads itself, and forwards them while it lags', asy
   await untilLocal()
   expect((await read()).results).toMatchObject([{ values: [['newest']] }])
 })
+
+test("a follower's weak read ends at its timeout", async () => {
+  const { node } = cluster.nodes[((await cluster.leader()) + 1) % 3]!
+  const endless = 'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT max(i) FROM n'
+  await expect(node.database.query([endless], { timeoutMs: 1_100 })).rejects.toMatchObject({
+    code: 'CALL_TIMEOUT',
+  })
+})

@@ -554,7 +554,9 @@ export class SqlService implements GuardedDatabase {
   ): Promise<DatabaseResponse | undefined> {
     const { consensus, followerReads, identity } = this.#components
     const { principal, request } = prepared
-    if (consensus.leaseMs <= 0) {
+    const isLeased = consensus.leaseMs > 0
+    const remaining = countdown(limits)
+    if (!isLeased) {
       // A short timeout leaves no time to find out that this node lags.
       if (consensus.isLeader || limits.timeoutMs <= 2 * LOOKUP_WAIT_MS) return undefined
       if (!(await followerReads.catchUp(request.namespace, [approval]))) return undefined
@@ -562,7 +564,10 @@ export class SqlService implements GuardedDatabase {
       if (isBound(principal)) await identity.checkForwarded(principal)
     }
     try {
-      const { results } = await this.#reads.read(prepared, limits.signal)
+      // On a follower, the timeout covers the statements, whether or not they are forwarded.
+      const { results } = await (isLeased
+        ? this.#reads.read(prepared, limits.signal)
+        : this.#reads.readWithin(prepared, remaining()))
       return { results, raftIndex: undefined, servedBy: this.#init.servedBy() }
     } catch (error) {
       if (consensus.isLeader || !LOCAL_FAILURES.some((code) => hasErrorCode(error, code))) throw error

@@ -1,7 +1,7 @@
 /** Serves reads from this node's databases, once they are fresh enough for the read's consistency level. */
 
 import type { DatabaseResponse, ReadLevel, ReadOptions, SqlRequest } from '../../api/index.ts'
-import { DebrosError, SharedLimit } from '../../base/index.ts'
+import { DebrosError, SharedLimit, waitWithin } from '../../base/index.ts'
 import { randomUint32 } from '../../base/system/index.ts'
 import {
   type CallLimits,
@@ -29,6 +29,8 @@ import type { TimeLimits } from './time-limits.ts'
 
 /** The most reads waiting for the SQL worker. Further ones are rejected as busy. */
 const READS_IN_FLIGHT_MAX = 4_096
+/** Statements are stopped this long after their caller's timeout, so that the caller gets that error. */
+const STOP_DELAY_MS = 100
 
 interface LocalReadsComponents {
   readonly consensus: Consensus
@@ -194,6 +196,18 @@ export class LocalReads {
     } finally {
       release()
     }
+  }
+
+  /** Like {@link read}, but rejects with `CALL_TIMEOUT`. A deadline stops the statements, since a signal per read is costly. */
+  readWithin(
+    { request, executionTimeoutMs }: Reading,
+    { timeoutMs, signal }: CallLimits,
+  ): Promise<LocalResult> {
+    const reading = {
+      request,
+      executionTimeoutMs: Math.min(executionTimeoutMs || Infinity, timeoutMs + STOP_DELAY_MS),
+    }
+    return waitWithin({ timeoutMs, signal: undefined }, this.read(reading, signal))
   }
 
   /** Reads the local state, which must be fresh enough. An abort frees the read's thread for others. */

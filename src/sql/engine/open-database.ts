@@ -139,17 +139,10 @@ export class OpenDatabase<File extends DatabaseFile> {
     }
   }
 
-  /** Updates the session after another thread has written the file. `reshaped` means that the schema may have changed. */
-  moved(sticky: Sticky, reshaped: boolean): void {
+  /** Updates the session after another thread has written the file. If the schema may have changed, release it first. */
+  moved(sticky: Sticky): void {
     if (this.#session === undefined) this.#sticky = sticky
-    else if (!reshaped) this.#session.connection.sticky = sticky
-    else {
-      try {
-        this.#session.reopen(sticky)
-      } catch {
-        this.discardSession(sticky) // the next read reports the error, if there still is one
-      }
-    }
+    else this.#session.connection.sticky = sticky
   }
 
   /** Closes a session that has become too large. */

@@ -87,7 +87,7 @@ export class BudgetedReader {
    */
   move({ place, publications }: VersionUpdate, read: () => void): void {
     this.#place = place
-    this.#budget.renew(0) // the update may read pages to parse a new schema
+    this.#budget.renew(0)
     try {
       this.#follow(publications)
       read()
@@ -126,6 +126,10 @@ export class BudgetedReader {
     if (cold !== undefined && cold.left-- > 0) return false
     const backoff = this.#backoffs.get(keyOf(read))
     return backoff === undefined || backoff.left-- <= 0
+  }
+
+  isOpen(read: BudgetedRead): boolean {
+    return this.#engine.isOpen(read.namespace, read)
   }
 
   /** Runs the read on this thread. Returns undefined if it must go to the reader pool instead. */

@@ -5,10 +5,13 @@
  * This thread also runs Raft, and a write needs several turns of its event loop. So all reads together get one time slice
  * per turn, and a backlog goes to the reader pool, which schedules it fairly.
  */
+
+import { runInNewContext } from 'node:vm'
 import type { Holder } from '../../base/index.ts'
 import type { SharedPageFile } from '../pages/page-disk.ts'
 import { sqliteCode } from '../shipped-sqlite.ts'
 import { monotonicMs } from '../sqlite/execution-guard.ts'
+import { Recent } from '../text/recent.ts'
 import type { SqlQueryOptions, SqlResult } from '../types.ts'
 import { type BudgetedRead, BudgetedReader, READ_BUDGET } from './budgeted-reader.ts'
 import { isUntrusted } from './read-shares.ts'
@@ -18,8 +21,13 @@ import { FEED, type VersionFeed } from './version-feed.ts'
 export const SLICE_MS = 2
 /** How many slices a read may wait for. A short wait is still cheaper than the pool. */
 export const TURNS_MAX = 4
-/** Parsing a large schema cannot be interrupted. After a slice that long, reads stay off this thread for a multiple of it. */
-const OVERRUN = { ms: 100, restFactor: 20 }
+/**
+ * Opening a database parses its schema, which SQLite's meter cannot interrupt, so V8 does after `timeoutMs`. The
+ * namespace then stays in the pool for `banMs`, and twice as long each time. Beyond `burstMs`, opening gets only `share` of
+ * this thread's time, or more namespaces than sessions would evict each other at every read.
+ */
+const OPENING = { timeoutMs: 200, banMs: 10_000, burstMs: 300, share: 0.02 }
+const BANS_MAX = 256
 
 interface Waiting {
   readonly read: BudgetedRead
@@ -29,18 +37,25 @@ interface Waiting {
 }
 
 export class InlineReads {
-  readonly #reader: BudgetedReader
-  readonly #feed: VersionFeed
-  readonly #slow: ReaderPool['slow']
+  readonly #pool: ReaderPool
+  readonly #pageFile: SharedPageFile | undefined
   readonly #waiting: Waiting[] = []
+  readonly #bans = new Recent<{ ms: number; endsMs: number }>(BANS_MAX)
+  #local: { readonly reader: BudgetedReader; readonly feed: VersionFeed }
   #turn = 0
-  #restsUntilMs = 0
+  /** When the time spent on opening databases will be back within its share. */
+  #repaidMs = 0
 
-  constructor(pool: Pick<ReaderPool, 'follow' | 'slow'>, pageFile: SharedPageFile | undefined) {
+  constructor(pool: ReaderPool, pageFile: SharedPageFile | undefined) {
+    this.#pool = pool
+    this.#pageFile = pageFile
+    this.#local = this.#follow()
+  }
+
+  #follow(): { reader: BudgetedReader; feed: VersionFeed } {
     const words = new SharedArrayBuffer(FEED.words * Int32Array.BYTES_PER_ELEMENT)
-    this.#reader = new BudgetedReader({ words, sqlite: sqliteCode(), pageFile })
-    this.#feed = pool.follow(words)
-    this.#slow = pool.slow
+    const reader = new BudgetedReader({ words, sqlite: sqliteCode(), pageFile: this.#pageFile })
+    return { reader, feed: this.#pool.follow(words) }
   }
 
   /** Resolves with undefined if the pool must run the read. Never rejects. */
@@ -50,8 +65,7 @@ export class InlineReads {
   ): Promise<readonly SqlResult[] | undefined> | undefined {
     // Only the pool enforces fair shares, and only a restricted caller's work is all metered.
     if (isUntrusted(holder) && (read.caller === undefined || holder.isContended?.())) return undefined
-    if (needsPool(read) || performance.now() < this.#restsUntilMs || !this.#reader.accepts(read))
-      return undefined
+    if (needsPool(read) || !this.#local.reader.accepts(read)) return undefined
     if (this.#waiting.length === 0) setImmediate(this.#runSlice)
     return new Promise((resolve) => {
       this.#waiting.push({ read, holder, lastTurn: this.#turn + TURNS_MAX, resolve })
@@ -60,7 +74,8 @@ export class InlineReads {
 
   /** Call this after each new version, because the reader's old one may keep memory alive. */
   releaseMemory(): void {
-    if (this.#feed.isStale) this.#reader.move(this.#feed.next(), () => {})
+    const { reader, feed } = this.#local
+    if (feed.isStale) reader.move(feed.next(), () => {})
   }
 
   /** Call this when the pool stops. It will reject the waiting reads. */
@@ -71,24 +86,41 @@ export class InlineReads {
   readonly #runSlice = (): void => {
     const waiting = this.#waiting
     if (waiting.length === 0) return
-    const beganMs = performance.now()
-    let nowMs = beganMs
-    this.#reader.move(this.#feed.next(), () => {
-      while (waiting.length > 0 && nowMs < beganMs + SLICE_MS) {
+    const { reader, feed } = this.#local
+    reader.move(feed.next(), () => {
+      let nowMs = performance.now()
+      const endsMs = nowMs + SLICE_MS
+      while (waiting.length > 0 && nowMs < endsMs && reader === this.#local.reader) {
         const { read, holder, resolve } = waiting.shift() as Waiting
-        const results = this.#reader.query(read)
+        const results = reader.isOpen(read) ? reader.query(read) : this.#openAndQuery(read)
         const tookMs = performance.now() - nowMs
         nowMs += tookMs
         holder?.count?.('readTimeMs', tookMs)
-        if (results !== undefined) this.#slow.note('read', read, tookMs)
+        if (results !== undefined) this.#pool.slow.note('read', read, tookMs)
         resolve(results)
       }
     })
-    const isOverrun = nowMs - beganMs > OVERRUN.ms
-    if (isOverrun) this.#restsUntilMs = nowMs + OVERRUN.restFactor * (nowMs - beganMs)
-    this.#turn += isOverrun ? TURNS_MAX : 1
+    this.#turn++
     while (waiting[0] !== undefined && waiting[0].lastTurn <= this.#turn) waiting.shift()?.resolve(undefined)
     if (waiting.length > 0) setImmediate(this.#runSlice)
+  }
+
+  #openAndQuery(read: BudgetedRead): readonly SqlResult[] | undefined {
+    const { reader, feed } = this.#local
+    const beganMs = performance.now()
+    const ban = this.#bans.get(read.namespace) ?? { ms: OPENING.banMs, endsMs: 0 }
+    if (beganMs < ban.endsMs || (this.#repaidMs - beganMs) * OPENING.share > OPENING.burstMs) return undefined
+    try {
+      return runInNewContext('run()', { run: () => reader.query(read) }, { timeout: OPENING.timeoutMs })
+    } catch {
+      this.#bans.set(read.namespace, { ms: 2 * ban.ms, endsMs: beganMs + ban.ms })
+      // The reader was stopped at an arbitrary point, without any cleanup.
+      feed.close()
+      this.#local = this.#follow()
+      return undefined
+    } finally {
+      this.#repaidMs = Math.max(this.#repaidMs, beganMs) + (performance.now() - beganMs) / OPENING.share
+    }
   }
 }
 

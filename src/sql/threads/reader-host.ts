@@ -96,9 +96,17 @@ export class ReadEngine {
     for (const publication of publications) this.#apply(publication, moved)
     for (const [database, { namespace, sticky, schema }] of moved) {
       const reshaped = database.file.schema !== schema
-      database.moved(sticky, reshaped)
-      this.#restricted.get(namespace)?.moved(NOTHING_STICKY, reshaped)
+      const restricted = this.#restricted.get(namespace)
+      // The next read of this database parses the new schema, instead of whichever read comes with this version.
+      if (reshaped) for (const one of [database, restricted]) one?.releaseSession()
+      database.moved(sticky)
+      restricted?.moved(NOTHING_STICKY)
     }
+  }
+
+  /** Whether a read would find its schema already parsed. */
+  isOpen(namespace: string, options: Pick<EngineReadOptions, 'caller'>): boolean {
+    return this.#database(namespace, options).session !== undefined
   }
 
   #useForeignKeys(foreignKeys: boolean): void {

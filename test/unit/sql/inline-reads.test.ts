@@ -6,6 +6,16 @@ import { SLICE_MS, TURNS_MAX } from '../../../src/sql/threads/inline-reads.ts'
 import { ReaderPool } from '../../../src/sql/threads/reader-pool.ts'
 import { NAMESPACE, statementsOf } from './support.ts'
 
+/** V8's watchdog uses the real clock, so a busy machine would trigger it. */
+const watchdog = vi.hoisted(() => ({ timeout: 100_000 }))
+vi.mock('node:vm', async (original) => {
+  const vm = await original<typeof import('node:vm')>()
+  return {
+    ...vm,
+    runInNewContext: (code, context, options) => vm.runInNewContext(code, context, options && watchdog),
+  }
+})
+
 const machine = createSqlMachine({ logger: silentLogger }, { readsInline: true })
 const { query } = BudgetedReader.prototype
 let index = 0
@@ -44,6 +54,8 @@ beforeAll(async () => {
 afterEach(() => {
   vi.restoreAllMocks()
   machine.holderOf = undefined
+  watchdog.timeout = 100_000
+  vi.advanceTimersByTime(60_000)
 })
 afterAll(async () => {
   vi.useRealTimers()
@@ -69,11 +81,28 @@ test('all namespaces share one slice per turn, and the backlog goes to the pool'
   expect(pooled).toHaveBeenCalledTimes(50 - 2 * TURNS_MAX)
 })
 
-test('after a long overrun, reads stay off the thread for a while', async () => {
-  const { inline } = watch(500)
-  expect([...(await Promise.all([read(), read()])), await read()]).toEqual([1, 1, 1])
-  expect(inline).toHaveBeenCalledTimes(1)
-  vi.advanceTimersByTime(60_000)
+test('a schema that is slow to parse is interrupted, and only its namespace stays in the pool', async () => {
+  const columns = Array.from({ length: 50 }, (_, i) => `c${i}`)
+  await write(
+    `CREATE TABLE wide (${columns}, ${columns.flatMap((a) => columns.map((b) => `UNIQUE (${a}, ${b})`))})`,
+  )
+  const { inline, pooled } = watch()
+  watchdog.timeout = 5
+  expect(await read()).toBe(1)
+  watchdog.timeout = 100_000
+  inline.mockClear()
+  expect([await read(), await read('SELECT 2', {}, 'other')]).toEqual([1, 2])
+  expect([inline.mock.calls.length, pooled.mock.calls.length]).toEqual([1, 2])
+  await write('DROP TABLE wide')
+})
+
+test('opening databases gets only a share of the time', async () => {
+  const { inline } = watch(40)
+  for (let i = 0; i < 20; i++) {
+    await write(`CREATE TABLE t${i} (v)`)
+    expect(await read()).toBe(1)
+  }
+  expect(inline).toHaveBeenCalledTimes(8)
 })
 
 test('a read that overflows the stack is left to the pool', async () => {

@@ -108,7 +108,13 @@ async function contactLeader(cluster: HttpNode['cluster'], options: CallOptions)
 
 async function selectOne(database: HttpNode['database'], options: CallOptions): Promise<void> {
   const statement = { sql: 'SELECT 1', positional: [], named: {} }
-  const { results } = await database.query([statement], { ...options, principal: NODE, level: 'none' })
+  // Only reader threads qualify columns, and they are what this tests.
+  const { results } = await database.query([statement], {
+    ...options,
+    principal: NODE,
+    level: 'none',
+    qualifyColumns: true,
+  })
   const [result] = results
   if (result?.kind === 'error') throw new Error(result.message)
 }
