@@ -124,6 +124,7 @@ int emscripten_resize_heap(size_t size){
 #include "row-security/rule-hints.c"
 #ifdef DEBROS_DETERMINISM
 #include "row-security/rule-costs.c"
+#include "row-security/rule-skips.c"
 #endif
 #include "row-security/rule-scans.c"
 #include "row-security/topics.c"

@@ -18,7 +18,7 @@
 **   hintSelect()      compiles a query, and if its plan has gates, a second plan without them
 **   hintInsert()      adds the hint for a term of a guard to a WHERE clause
 **   hintCodeGates()   turns a gate into a jump, in the loop for its operand of OR
-**   hintWeigh()       corrects the planner's estimates for terms such as `deleted = 0`, at level 6. See rule-costs.c
+**   hintWeigh()       corrects the planner's estimates for terms such as `deleted = 0`
 **   hintNoteGate()    collects the conditions under which the second plan is better
 **
 ** All expressions here are resolved. After a failed allocation, a tree may be incomplete, and is only good for deleting.
@@ -378,6 +378,7 @@ static void hintCodeGates(WhereInfo *pWInfo){
 
   /* Each gate becomes a jump around the loop, and its term becomes true. */
   pWInfo->gate = 0;
+  SINCE_7( pWInfo->pAround = pAround; )
   for(i=0; (pWInfo->wctrlFlags & WHERE_OR_SUBCLAUSE) && i<pWInfo->sWC.nTerm && !pParse->db->mallocFailed; i++){
     WhereTerm *pTerm = &pWInfo->sWC.a[i];
     Expr *pCondition, *pTrue;
@@ -432,7 +433,25 @@ static int hintSelectsCaller(const WhereClause *pWC, int iCursor){
   return 0;
 }
 
-#ifndef DEBROS_DETERMINISM
+#ifdef DEBROS_DETERMINISM
+/* Whether a condition has `column IN (SELECT … caller())` beneath AND and OR. */
+static int hintHasSetFor(Expr *p, const Expr *pColumn){
+  if( p->op==TK_AND || p->op==TK_OR ) return hintHasSetFor(p->pLeft, pColumn) || hintHasSetFor(p->pRight, pColumn);
+  return p->op==TK_IN && ExprUseXSelect(p)
+      && p->pLeft->op==TK_COLUMN && p->pLeft->iTable==pColumn->iTable && p->pLeft->iColumn==pColumn->iColumn
+      && ruleFind(p, ruleFindCaller, 0);
+}
+
+/* Whether a term such as `task = 1` names one value of a column for which the rule has a whole set. */
+static int hintNarrowsSet(const WhereTerm *pTerm){
+  int i;
+  for(i=0; i<pTerm->pWC->nTerm; i++){
+    if( hintHasSetFor(pTerm->pWC->a[i].pExpr, pTerm->pExpr->pLeft) ) return 1;
+  }
+  return 0;
+}
+#endif
+
 /*
 ** Without statistics, SQLite takes `deleted = 0` for ten rows, and prefers its index to that of the caller's teams. This
 ** returns true for such a term:
@@ -440,7 +459,7 @@ static int hintSelectsCaller(const WhereClause *pWC, int iCursor){
 **   (1)  It is `column = value` or `column IS NULL`.
 **   (2)  The table has no statistics.
 **   (3)  The column is neither unique nor part of the primary key.
-**   (4)  The value looks like a flag, or is any literal of a rule.
+**   (4)  The value looks like a flag, or is any literal of a rule. From level 7, it does not narrow a set.
 **   (5)  Another term selects the caller's rows of that table.
 */
 static int hintIsUnselective(const WhereTerm *pTerm, int isRule){
@@ -458,6 +477,7 @@ static int hintIsUnselective(const WhereTerm *pTerm, int isRule){
     const Expr *pValue = p->pRight;
     int isFlag = pValue->op==TK_TRUEFALSE || (ExprHasProperty(pValue, EP_IntValue) && pValue->u.iValue<=1);
     if( !isFlag && !(isRule && rlsIsLiteral(pValue) && pValue->op!=TK_VARIABLE) ) return 0;             /* (4) */
+    SINCE_7( if( hintNarrowsSet(pTerm) ) return 0; )
   }
   return hintSelectsCaller(pTerm->pWC, pColumn->iTable);                                                /* (5) */
 }
@@ -473,7 +493,6 @@ static void hintWeigh(WhereInfo *pWInfo){
     }
   }
 }
-#endif
 
 /*
 ** Takes the place of sqlite3Select() for a statement that is a query. If its plan has gates, it gets a second plan without

@@ -34,13 +34,17 @@ export const RULE_PLANS: readonly Change[] = [
   [/sqlite3Select(?=\(pParse, yymsp\[0\]\.minor\.yy\d+, &dest\))/, 'hintSelect'],
 ]
 
-/** From level 7, rule-costs.c takes the place of hintWeigh(). */
+/** Where SQLite calls rule-costs.c and rule-skips.c, from level 7. */
 export const RULE_COSTS: readonly Change[] = [
-  [
+  after(
     'static void hintWeigh(WhereInfo*);',
-    'static void costBegin(WhereInfo*, SrcItem*); static void costAdjust(WhereInfo*, struct WhereLoop*);',
-  ],
-  [' hintWeigh(pWInfo);', ''],
+    `struct WhereLevel;
+    static void costBegin(WhereInfo*, SrcItem*);
+    static void costAdjust(WhereInfo*, struct WhereLoop*);
+    static void skipCodeGuard(WhereInfo*, struct WhereLevel*, SrcItem*, int addrNext);`,
+  ),
+  ['ruleCodeGuard(pParse, pTabItem, pLoop, addrCont);', 'skipCodeGuard(pWInfo, pLevel, pTabItem, addrCont);'],
+  after('u8 gate; Expr *pGate;', 'const WhereClause *pAround;'),
   // Among the fields that are zero in a new term.
   before('  u8 nChild;              /* Number of children that must disable us */', 'u8 kind;'),
   before('      rc = whereLoopAddBtree(pBuilder, mPrereq);', 'costBegin(pWInfo, pItem);'),

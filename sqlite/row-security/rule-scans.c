@@ -3,15 +3,6 @@
 ** element for each scan: the table's name, followed by the compared columns that no index begins with.
 */
 
-/* Whether an index for this term would be, or is, little better than a scan. */
-#ifdef DEBROS_DETERMINISM
-# define scansIsBroad(pTerm, pTab) ((pTerm)->kind>=KIND_CATEGORY && !((pTab)->tabFlags & TF_HasStat1))
-# define scansWouldBeBroad scansIsBroad
-#else
-# define scansIsBroad(pTerm, pTab) ((pTerm)->truthProb==HINT_UNSELECTIVE)
-# define scansWouldBeBroad(pTerm, pTab) hintIsUnselective(pTerm, 1)
-#endif
-
 static void scansAppendName(const char *zName){
   jsonAppendSeparator(pScans);
   jsonAppendString(pScans, zName, sqlite3Strlen30(zName));
@@ -27,7 +18,7 @@ static void scansAppendColumns(const WhereClause *pWC, const SrcItem *pItem){
     else if( pTerm->leftCursor==pItem->iCursor && (pTerm->eOperator & (WO_EQ|WO_IN|WO_IS|WO_ISNULL)) ){
       int iCol = pTerm->u.x.leftColumn;
       while( pIdx && (pIdx->aiColumn[0]!=iCol || pIdx->pPartIdxWhere) ) pIdx = pIdx->pNext;
-      if( pIdx==0 && iCol>=0 && !scansWouldBeBroad(pTerm, pItem->pSTab) ) scansAppendName(pItem->pSTab->aCol[iCol].zCnName);
+      if( pIdx==0 && iCol>=0 && !hintIsUnselective(pTerm, 1) ) scansAppendName(pItem->pSTab->aCol[iCol].zCnName);
     }
   }
 }
@@ -39,7 +30,7 @@ static void scansNote(WhereInfo *pWInfo, SrcItem *pItem, WhereLoop *pLoop){
   /* A virtual table compiles statements of its own, but only on a connection that has not used it yet. */
   SINCE_7( if( pWInfo->pParse->pOuterParse ) return; )
   for(i=0; i<pLoop->nLTerm && !(pLoop->wsFlags & WHERE_AUTO_INDEX); i++){
-    if( !scansIsBroad(pLoop->aLTerm[i], pItem->pSTab) ) return;
+    if( pLoop->aLTerm[i]->truthProb!=HINT_UNSELECTIVE ) return;
   }
   if( (pLoop->wsFlags & WHERE_INDEXED) && pLoop->u.btree.pIndex->pPartIdxWhere ) return;
   jsonAppendSeparator(pScans);

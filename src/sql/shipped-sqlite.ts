@@ -47,7 +47,7 @@ const BUILDS = {
     areDrawsAlike: true,
   },
   'rules-7': {
-    sha256: '8db8d5fe7cd1f8994fd7f1520ec3401c360f87f52fb48a8291507cafc89fe270',
+    sha256: '194709fff1dcfaf95d6a803b9805eddb71f7a4404aeb5be651ff4953cc2d54bb',
     areDrawsAlike: true,
   },
 } as const satisfies Readonly<Record<string, BuildFacts>>

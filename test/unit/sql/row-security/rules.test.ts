@@ -341,6 +341,7 @@ describe('the plan', () => {
     ])
     expect(planOf('SELECT id FROM notes WHERE text = ?')).toEqual([
       'SEARCH notes USING INDEX by_text (text=?)',
+      'SEARCH notes USING INDEX by_owner (owner=?)', // only runs after many hidden rows, see rule-skips.c
     ])
     expect(planOf("SELECT text FROM notes WHERE id = ? AND text ->> 'x' IS NULL")).toEqual([
       'SEARCH notes USING INTEGER PRIMARY KEY (rowid=?)',

@@ -1,0 +1,63 @@
+/** Skipping hidden rows changes neither results nor their order. rule-costs.test.ts shows that it saves work. */
+import { expect, test } from 'vitest'
+import { rule } from '../rules-support.ts'
+import { TestEngine } from '../support.ts'
+
+const MINE = 'SELECT team FROM members WHERE person = caller()'
+const RULES = [
+  `team IN (${MINE})`,
+  `claim('role') = 'admin' OR team = 7 OR team IN (${MINE})`,
+  'EXISTS (SELECT 1 FROM members m WHERE m.team = t.team AND person = caller())',
+  'team IN (SELECT team FROM mine)',
+  `team IN (WITH RECURSIVE r(n) AS (${MINE} UNION SELECT 7 FROM r) SELECT n FROM r)`,
+]
+const LOOPS = [
+  "INDEXED BY by_word WHERE word = 'a'",
+  "INDEXED BY by_word WHERE word = 'a' ORDER BY id DESC",
+  "INDEXED BY by_word WHERE word IN ('a', 'b', 'c') ORDER BY word DESC",
+  "INDEXED BY by_word WHERE word LIKE 'b%'",
+  'INDEXED BY by_word WHERE word IS NULL',
+  'INDEXED BY by_word ORDER BY word NULLS LAST',
+  'INDEXED BY by_pair WHERE n = 2 AND x IN (0, 0.5, 1, 9)',
+  'INDEXED BY by_pair WHERE n IN (1, 2) AND x < 2 ORDER BY x LIMIT 9',
+  'INDEXED BY by_pair WHERE (n, x) > (0, 1) ORDER BY n DESC, x',
+  'INDEXED BY by_code WHERE code > 5',
+  'NOT INDEXED WHERE id BETWEEN 9 AND 2500',
+  'NOT INDEXED ORDER BY id DESC',
+]
+const QUERIES = LOOPS.flatMap((loop) => [
+  ...['*', 'DISTINCT word', 'max(x)'].map((columns) => `SELECT ${columns} FROM t ${loop}`),
+  `SELECT (SELECT group_concat(id + value) FROM t ${loop}) FROM json_each('[1,2]')`,
+  `SELECT value, t.id FROM (SELECT 1 AS value UNION SELECT 2) LEFT JOIN t ${loop.replace('WHERE', 'ON')}`,
+])
+
+function tableOf(options: string, where: string) {
+  const db = new TestEngine()
+  db.execute(
+    `CREATE TABLE t (id INTEGER PRIMARY KEY, team INTEGER, word TEXT COLLATE NOCASE, n, x REAL, code NOT NULL) ${options}`,
+    `WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s LIMIT 3000) INSERT INTO t
+      SELECT i, i % 199, nullif(substr('aAbB-', 1 + i % 5, 1), '-'), i % 3, nullif(i % 7, 6) / 2.0, i * 17 % 3001 FROM s WHERE ${where}`,
+    'CREATE INDEX by_team ON t (team); CREATE INDEX by_word ON t (word); CREATE INDEX by_pair ON t (n, x DESC)',
+    'CREATE UNIQUE INDEX by_code ON t (code)',
+    'CREATE TABLE members (person TEXT, team INTEGER, PRIMARY KEY (person, team))',
+    "INSERT INTO members VALUES ('a', 7), ('a', 8), ('b', 7)",
+    `CREATE VIEW mine AS ${MINE}`,
+  )
+  return db
+}
+
+test.each(['', 'WITHOUT ROWID'])('rule skips - results equal those without hidden rows %s', (options) => {
+  const engines = [tableOf(options, '1'), tableOf(options, 'i % 199 IN (7, 8)')]
+  for (const text of RULES) {
+    for (const db of engines) {
+      if (text !== RULES[0]) db.execute('DELETE FROM debros_rules')
+      db.execute(rule('t', 'read', text))
+    }
+    for (const sql of QUERIES)
+      for (const id of ['a', 'b']) {
+        const [crowded, alone] = engines.map((db) => db.read([sql], { caller: { id } })[0])
+        expect(crowded.message, sql).toBeUndefined()
+        expect(crowded.values, `${sql} under ${text}`).toEqual(alone.values)
+      }
+  }
+})
