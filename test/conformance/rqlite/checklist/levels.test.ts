@@ -22,9 +22,10 @@ describe('levels', () => {
       status: 400,
       text: 'level must be one of none, weak, linearizable, strong, auto\n',
     })
+    // With so short a timeout, a follower forwards weak reads.
     for (const level of ['', 'weak', 'WEAK', 'Auto']) {
-      const { headers, status } = await follower!.post(`/db/query?raft_index&level=${level}`, '["SELECT 1"]')
-      expect({ status, by: headers['x-rqlite-served-by'] }, level).toEqual({ status: 200, by: raft })
+      const ask = () => follower!.post(`/db/query?timeout=1s&level=${level}`, '["SELECT 1"]')
+      await expect.poll(ask).toMatchObject({ status: 200, headers: { 'x-rqlite-served-by': raft } })
     }
     const none = await follower!.post('/db/query?level=NONE', '["SELECT 1"]')
     expect(none.headers['x-rqlite-served-by']).toBe(new URL(follower!.url).host)

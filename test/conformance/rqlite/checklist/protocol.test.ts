@@ -143,7 +143,7 @@ describe('protocol', () => {
       const local = await leader.post(path, '["SELECT 1"]')
       expect(local.headers['x-rqlite-served-by'], path).toBe(http)
       for (const follower of await cluster.followers()) {
-        const forwarded = await follower.post(path, '["SELECT 1"]')
+        const forwarded = await follower.post(`${path}?level=strong`, '["SELECT 1"]')
         expect(forwarded.headers['x-rqlite-served-by'], path).toBe(raft)
         const own = await follower.post('/db/query?level=none', '["SELECT 1"]')
         expect(own.headers['x-rqlite-served-by']).toBe(new URL(follower.url).host)
