@@ -105,6 +105,7 @@ describe.skipIf(spawnSync('unshare', mount()).status !== 0)('full disk (needs un
       for (; ; rows++) await insert(node)
     }
     await expect(fill()).rejects.toMatchObject(FULL)
+    expect(await findings(node)).toMatch(/the disk of \S+ is (nearly )?full/)
     await node.cluster.snapshot()
     disk.leave(40 * MIB)
     await expect.poll(() => findings(node)).toMatch(/the disk of \S+ is full/)

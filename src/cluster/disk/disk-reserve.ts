@@ -12,6 +12,7 @@ import type { Rpc } from '../../p2p/index.ts'
 import type { Consensus } from '../consensus.ts'
 import type { DataDir } from '../data-dir.ts'
 import { adjustBallast } from './ballast.ts'
+import { countsAsFull } from './fullness.ts'
 import { KeySpace } from './key-space.ts'
 
 /** With more room than this, keys and uploads are not counted, because they cannot use it all between two measurements. */
@@ -108,9 +109,14 @@ export class DiskReserve extends BackgroundJob {
     return Math.max(0, free - (this.space?.reserveBytes ?? 0), (free - SPARE_BYTES) * RESERVE_SHARE)
   }
 
-  /** Writes are rejected before the last byte of room is used, because they are larger than that. */
+  /** The space that remains once recent writes are on disk. This is what limits further writes. */
+  get remainingSpace(): DiskSpace | undefined {
+    return this.space && { ...this.space, availableBytes: Math.max(0, Math.floor(this.#freeBytes)) }
+  }
+
   get isFull(): boolean {
-    return this.roomBytes < (this.space?.reserveBytes ?? 0) / 16
+    const space = this.remainingSpace
+    return space !== undefined && countsAsFull(space)
   }
 
   /** Whether this node's disk or the leader's may reject a write soon. */

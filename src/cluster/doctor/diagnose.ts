@@ -6,6 +6,7 @@
 import type { Checkup, CheckupFindings } from '../../api/index.ts'
 import { formatDuration, parseHostPort } from '../../base/index.ts'
 import { unenforcedKeysWarning } from '../../sql/portable/index.ts'
+import { countsAsFull } from '../disk/fullness.ts'
 import { missingBackups } from './backup-notes.ts'
 
 export interface Finding {
@@ -141,11 +142,11 @@ function diskSpace({ id, leader, found: { disk, diskProblem } }: Answering): Fin
       : []
   }
   const [free, reserve] = [disk.availableBytes, disk.reserveBytes].map((bytes) => Math.floor(bytes / 2 ** 20))
-  const state = disk.availableBytes < disk.reserveBytes ? 'full' : 'nearly full'
+  const state = countsAsFull(disk) ? 'full' : 'nearly full'
   const effect = leader
     ? `Below ${reserve} MiB, writes that add data are rejected`
     : 'The node stops when none is left'
-  const problem = `the disk of ${id} is ${state}: ${free} MiB are free. ${effect}`
+  const problem = `the disk of ${id} is ${state}: ${free} MiB are free once recent writes are saved. ${effect}`
   return [
     {
       kind: 'disk',

@@ -46,7 +46,7 @@ export interface CheckupComponents {
   readonly host: Pick<PeerHost, 'connection'>
   readonly members: Pick<MemberTable, 'list'>
   readonly dataDir: Pick<DataDir, 'measureDisk'>
-  readonly disk: Pick<DiskReserve, 'space' | 'isFull'>
+  readonly disk: Pick<DiskReserve, 'space' | 'remainingSpace' | 'isFull'>
   readonly secretWatch: Pick<SecretWatch, 'problem'>
   readonly hosting?: Pick<Hosting, 'problems' | 'certificateExpiresMs'> | undefined
   readonly isReady: () => boolean
@@ -156,7 +156,7 @@ export class Checkups {
       version: this.#init.version,
       ready: isReady(),
       ...written,
-      disk: this.#components.disk.space,
+      disk: this.#components.disk.remainingSpace,
       diverged: this.#components.stateMachine.integrity?.diverged.includes(this.#init.selfId) ?? false,
       behind: Math.max(0, commit - applied),
       connected: members.list().flatMap(({ id, peerId }) => (host.connection(peerId) ? [id] : [])),

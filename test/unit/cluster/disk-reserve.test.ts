@@ -1,0 +1,44 @@
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { DiskReserve } from '../../../src/cluster/disk/disk-reserve.ts'
+import { diagnose } from '../../../src/cluster/doctor/index.ts'
+
+const MIB = 2 ** 20
+const space = vi.hoisted(() => ({ totalBytes: 2 ** 28, reserveBytes: 48 * 2 ** 20, availableBytes: 0 }))
+vi.mock('../../../src/base/system/index.ts', async (original) => ({
+  ...(await original()),
+  diskSpaceOf: async () => space,
+  pause: (ms) => new Promise((resolve) => setTimeout(resolve, ms, true)),
+}))
+vi.mock('../../../src/cluster/disk/ballast.ts', () => ({ adjustBallast: async () => {} }))
+vi.mock('../../../src/cluster/disk/key-space.ts', () => ({
+  KeySpace: class {
+    reserveBytes = 0
+    update = async () => false
+  },
+}))
+
+async function diskWith(freeMib: number) {
+  vi.useFakeTimers()
+  onTestFinished(() => void vi.useRealTimers())
+  space.availableBytes = freeMib * MIB
+  const [takeSnapshot, touch] = [vi.fn(), vi.fn()]
+  const consensus = {
+    isLeader: true,
+    config: { members: [], voters: [] },
+    status: { applied: 1 },
+    takeSnapshot,
+  }
+  const logger = { debug() {}, warn() {}, error() {} }
+  const disk = new DiskReserve({ consensus, logger, dataDir: {}, rpc: { handle() {} } }, { cacheBytes: 0 })
+  await disk.watch({ touch })
+  return { disk, takeSnapshot, touch }
+}
+
+test('disk reserve - doctor and health agree while writes are not on disk yet', async () => {
+  const { disk } = await diskWith(180)
+  disk.spend(130 * MIB)
+  expect(disk.isFull).toBe(true)
+  const found = { disk: disk.remainingSpace, connected: [] }
+  const [{ problem }] = diagnose([{ id: 'a', address: 'a:1', voter: true, leader: true, found }])
+  expect(problem).toContain('the disk of a is full: 50 MiB')
+})
