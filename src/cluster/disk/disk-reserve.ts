@@ -5,7 +5,7 @@
  */
 
 import type { Checkup, DiskSpace } from '../../api/index.ts'
-import { DebrosError, errorMessage, type Logger } from '../../base/index.ts'
+import { Backoff, DebrosError, errorMessage, type Logger } from '../../base/index.ts'
 import { BackgroundJob, diskSpaceOf, pause } from '../../base/system/index.ts'
 import type { KvMachine } from '../../kv/index.ts'
 import type { Rpc } from '../../p2p/index.ts'
@@ -26,6 +26,7 @@ const SPARE_BYTES = 16 * 1024 * 1024
 /** A leader that has little room says so to the others, who remember it for this long. */
 const TIGHT = { method: 'cluster/disk-tight', timeoutMs: 3_000 }
 const RELIEVE_MS = 1_000
+const SNAPSHOT_RETRY = { delayMs: 1_000, delayMaxMs: 10_000, jitter: false }
 const HAND_OVER_MS = 5_000
 const LIMITS = { timeoutMs: 60_000 }
 /**
@@ -68,6 +69,8 @@ export class DiskReserve extends BackgroundJob {
   #leaderTightMs = -Infinity
   #announcedMs = -Infinity
   #snapshotsDue = SNAPSHOTS_TO_FREE
+  readonly #snapshotBackoff = new Backoff(SNAPSHOT_RETRY)
+  #snapshotRetryMs = 0
   #relievedMs = 0
   #askedMs = -Infinity
 
@@ -226,9 +229,19 @@ export class DiskReserve extends BackgroundJob {
     const isTight = this.#hasLittleRoom
     if (isTight && consensus.isLeader)
       await this.#transferLeadership().catch((error: unknown) => this.#logFailure(error))
+    if (performance.now() < this.#snapshotRetryMs) return
     if (consensus.isLeader && isTight && this.#snapshotsDue-- > 0) await this.#relief?.touch(LIMITS)
-    if (isTight || isUrgent || consensus.status.logBytes > reserveBytes / 4)
-      await consensus.takeSnapshot(0, LIMITS)
+    if (isTight || isUrgent || consensus.status.logBytes > reserveBytes / 4) await this.#takeSnapshot()
+  }
+
+  async #takeSnapshot(): Promise<void> {
+    try {
+      await this.#components.consensus.takeSnapshot(0, LIMITS)
+      this.#snapshotBackoff.reset()
+    } catch (error) {
+      this.#snapshotRetryMs = performance.now() + this.#snapshotBackoff.next()
+      throw error
+    }
   }
 
   /** Transfers leadership away, so that the leader's full disk does not block writes while a majority has room. */

@@ -42,3 +42,11 @@ test('disk reserve - doctor and health agree while writes are not on disk yet', 
   const [{ problem }] = diagnose([{ id: 'a', address: 'a:1', voter: true, leader: true, found }])
   expect(problem).toContain('the disk of a is full: 50 MiB')
 })
+
+test('disk reserve - backs off while snapshots fail', async () => {
+  const { disk, takeSnapshot } = await diskWith(0)
+  takeSnapshot.mockRejectedValue(new Error('no space left'))
+  disk.spend(20 * MIB)
+  await vi.advanceTimersByTimeAsync(30_000)
+  expect(takeSnapshot).toHaveBeenCalledTimes(6)
+})
