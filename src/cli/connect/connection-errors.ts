@@ -33,6 +33,11 @@ export function adviseOnApi(errors: readonly unknown[]): string {
 /** Error codes for a connection that ended without an HTTP response, which suggests another protocol. */
 const NO_HTTP = /^(?:ECONNRESET|EPIPE|UND_ERR_\w+(?<!TIMEOUT)|HPE_\w+)$/
 
+/** Whether the response to a TLS handshake was not TLS. `EPROTO` also covers alerts, such as for a missing certificate. */
+export function isNotTls(error: unknown): boolean {
+  return /wrong version number|packet length too long/.test(errorMessage(rootOf(error)))
+}
+
 export function isTimeout(error: unknown): boolean {
   const reason = rootOf(error)
   return reason instanceof Error && reason.name === 'TimeoutError'

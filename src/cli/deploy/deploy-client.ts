@@ -8,6 +8,7 @@ import { isLoopback } from '../../api/access/index.ts'
 import { checkNamespace, DebrosError, errorMessage } from '../../base/index.ts'
 import { createTlsFetch, environmentProxy, proxiedFetch } from '../../base/proxy/index.ts'
 import { type DeployCalls, deployFailed, deployKeyOf } from '../../deploy/format/index.ts'
+import { isNotTls } from '../connect/connection-errors.ts'
 import type { Io } from '../io.ts'
 import { readGivenText } from '../option-values.ts'
 import { devPortsOf, type Project, readProject } from './project.ts'
@@ -17,6 +18,8 @@ const RETRY_MS = 1_000
 /** Long enough for the slowest call, which starts the new version on all nodes. */
 const CALL_MS = 180_000
 const READ_MS = 20_000
+/** Stands for a server without TLS. Like other client errors, it is not retried. */
+const MISDIRECTED = 421
 /** Calls that are not idempotent: a retry could roll back twice, or undo somebody else's change. */
 const NOT_RETRIED: ReadonlySet<keyof DeployCalls> = new Set([
   'deploy',
@@ -113,9 +116,9 @@ export class DeployClient {
       this.#fetch = createTlsFetch({ insecure: false, lookup: lookupFrom(++this.#failures) })
   }
 
-  /** Passes over nodes without apps (404) or without this one (401). They have done nothing, so any call may repeat. */
+  /** Passes over nodes without TLS, apps (404) or this app (401). They have done nothing, so any call may repeat. */
   async #postToHost(name: string, request: object) {
-    const isRejection = ({ status }: { status: number }): boolean => status === 401 || status === 404
+    const isRejection = ({ status }: { status: number }): boolean => [401, 404, MISDIRECTED].includes(status)
     let response = await this.#post(name, request)
     if (!isRejection(response)) return response
     const addresses = await countAddresses(new URL(this.url).hostname)
@@ -139,6 +142,10 @@ export class DeployClient {
       const body = response.json()
       return { status: response.status, body: Object(await (response.ok ? body : body.catch(() => ({})))) }
     } catch (error) {
+      if (isNotTls(error)) {
+        const advice = `If it serves plain HTTP, use --url ${this.url.replace('https:', 'http:')}`
+        return { status: MISDIRECTED, body: { error: `${this.url} does not speak TLS. ${advice}` } }
+      }
       return {
         status: 503,
         body: { error: `cannot reach ${this.url}: ${errorMessage(Object(error).cause ?? error)}` },

@@ -27,3 +27,15 @@ test.runIf(process.platform === 'linux').each([503, 404, 401])(
     expect(await client.call('list', {})).toEqual({ current: 1 })
   },
 )
+
+test('deploy - suggests http:// for a server without TLS, and does not retry', async () => {
+  const server = createServer()
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => server.close().closeAllConnections())
+  const url = `127.0.0.1:${server.address().port}`
+  const io = { env: { DEBROS_DEPLOY_KEY: 'dk_1_a' }, error: vi.fn() }
+  await expect(new DeployClient({ url, timeout: 4_000 }, io).call('list', {})).rejects.toThrow(
+    `--url http://${url}`,
+  )
+  expect(io.error).not.toHaveBeenCalled()
+})
