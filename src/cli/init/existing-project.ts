@@ -21,6 +21,8 @@ type Package = z.output<typeof PACKAGE>
 /** Not all of `data`, where the project may keep files of its own. */
 const DEV_DATA = '/data/dev/'
 
+const SQL_FOLDERS = ['migrations', 'db/migrations', 'database/migrations']
+
 const ORMS = [
   {
     files: 'drizzle.config.*',
@@ -143,7 +145,10 @@ function findMigrations(dir: string): { migrations?: string; advice: string[] } 
       advice: existsSync(join(dir, migrations)) ? [] : [`Create the first migration: ${generate}`],
     }
   }
-  return { advice: [] }
+  // Only advice: plain files may be for another database, or the app may apply them itself.
+  const plain = SQL_FOLDERS.find((folder) => globSync(`${folder}/*.sql`, { cwd: dir }).length > 0)
+  const setting = `To apply ${plain}/*.sql when deploying, add "migrations": "${plain}" to ${PROJECT_FILE}`
+  return { advice: plain === undefined ? [] : [setting] }
 }
 
 /** The text of all files that match, without lines that are commented out. */

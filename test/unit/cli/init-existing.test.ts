@@ -58,6 +58,7 @@ test.each([
   [{ 'drizzle.config.ts': "dialect: 'sqlite'" }, 'drizzle', 'drizzle-kit generate'],
   [{ 'drizzle.config.json': '{"dialect": "turso", "out": "./db"}', 'db/0.sql': '' }, 'db', 'in db.\n\n'],
   [{ 'drizzle.config.ts': "dialect: 'postgresql'" }, undefined, 'secret set DATABASE_URL'],
+  [{ 'migrations/1.sql': '' }, undefined, '"migrations": "migrations"'],
   [{ 'prisma/schema.prisma': 'provider = "sqlite"' }, 'prisma/migrations', 'prisma migrate'],
   [
     { 'prisma/a/b.prisma': 'provider = "sqlite"', 'prisma.config.ts': "migrations: { path: 'db' }" },
