@@ -5,7 +5,7 @@ import { buffer } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Command, Option } from 'commander'
 import { CLUSTER_SECRET_FILE_NAME } from '../../api/access/index.ts'
-import { checkNamespace, DebrosError, decodeText } from '../../base/index.ts'
+import { checkNamespace, DebrosError, decodeText, errorMessage, hasErrorCode } from '../../base/index.ts'
 import { chooseSecret, parseSecrets } from '../../base/system/index.ts'
 import { type AppOverview, deployFailed, deployKeyOf, type Switched } from '../../deploy/format/index.ts'
 import type { CommandContext } from '../commands.ts'
@@ -163,7 +163,7 @@ function addKeyCommands(deploy: Command, context: CommandContext): void {
     .argument('<app>', 'its namespace')
     .option(
       '--cluster-secret-file <file>',
-      'default: DEBROS_CLUSTER_SECRET, or the secret of the node in ./data',
+      'default: DEBROS_CLUSTER_SECRET, or the secret of the node in DATA_DIR or ./data',
     )
     .option('--generation <number>', 'a higher one replaces a leaked key, see "revoke"', count, 1)
     .action(
@@ -171,10 +171,13 @@ function addKeyCommands(deploy: Command, context: CommandContext): void {
         app: string,
         { clusterSecretFile, generation }: { clusterSecretFile?: string; generation: number },
       ) => {
-        const usual = join(dirname(findLocalPeer()?.source ?? 'data/peer.info'), CLUSTER_SECRET_FILE_NAME)
+        const usual = join(
+          dirname(findLocalPeer()?.source ?? join(io.env.DATA_DIR || 'data', 'peer.info')),
+          CLUSTER_SECRET_FILE_NAME,
+        )
         const text =
           (clusterSecretFile === undefined && io.env.DEBROS_CLUSTER_SECRET) ||
-          readGivenText(clusterSecretFile ?? usual).trim()
+          (clusterSecretFile === undefined ? readLocalSecret(usual) : readGivenText(clusterSecretFile)).trim()
         const given = parseSecrets(text)
         const secret = chooseSecret(given, parseSecrets(readNodeFile(usual))) ?? given.current
         io.out(deployKeyOf(secret, checkNamespace(app), generation))
@@ -190,6 +193,18 @@ function addKeyCommands(deploy: Command, context: CommandContext): void {
     ({ generation }) =>
       `Deploy keys before generation ${generation} are revoked. The key that you used stays valid.`,
   )
+}
+
+function readLocalSecret(file: string): string {
+  try {
+    return readGivenText(file)
+  } catch (cause) {
+    const isAbsent = cause instanceof Error && hasErrorCode(cause.cause, 'ENOENT')
+    const problem = isAbsent ? `there is no cluster secret at ${file}` : errorMessage(cause)
+    const advice =
+      "Set DATA_DIR to a node's data directory, or use --cluster-secret-file or DEBROS_CLUSTER_SECRET"
+    throw new DebrosError('CONFIG_INVALID', `${problem}. ${advice}`, { cause })
+  }
 }
 
 export function addLogsCommand(context: CommandContext): void {
