@@ -238,7 +238,9 @@ class RpcServer {
     const method = this.#methods.get(name)
     const isMember = this.#components.members.has(caller.peerId)
     if (!isMember && method?.access !== 'anyone') {
-      return new DebrosError('RPC_FORBIDDEN', `${name} is for members of the cluster only`)
+      // Worded for the caller, which passes it on to its clients.
+      const message = `this node is not a member of the cluster, which rejected its call ${name}. If it was removed, use another node`
+      return new DebrosError('RPC_FORBIDDEN', message)
     }
     if (method === undefined) return new DebrosError('RPC_METHOD_UNKNOWN', `there is no method ${name}`)
     const sizeMax = isMember ? RPC_REQUEST_BYTES_MAX : RPC_STRANGER_REQUEST_BYTES_MAX

@@ -172,6 +172,7 @@ test('rpc - a non-member may make public calls, and no others', async () => {
   for (const method of ['echo', 'nothing']) {
     await expect(call(method, text(''))).rejects.toMatchObject({
       code: 'RPC_FORBIDDEN',
+      message: expect.stringContaining('this node is not a member'),
       outcome: 'not-applied',
     })
   }
