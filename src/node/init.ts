@@ -20,8 +20,8 @@ import {
   hostPortOf,
   type LinkFilter,
   type NodeCertificateInit,
+  nodeAddressOf,
   type PeerAddress,
-  peerAddressOf,
 } from '../p2p/index.ts'
 import { type RaftSettings, resolveRaftSettings } from '../raft/index.ts'
 import type { SqlReadLimits } from '../sql/index.ts'
@@ -155,6 +155,8 @@ export interface ResolvedNodeInit
   extends Omit<NodeInit, keyof Defaults | 'counters' | 'raft'>,
     Omit<Defaults, 'bootstrapPeers' | 'loginProviders'> {
   readonly bootstrapPeers: readonly PeerAddress[]
+  /** `host:port` of the bootstrap peers that were given without a peer id. */
+  readonly bootstrapSeeds: readonly string[]
   readonly loginProviders: readonly ResolvedProvider[]
   readonly counters: Counters
   readonly raft: RaftSettings
@@ -168,9 +170,11 @@ export const NODE_ID_PATTERN = /^[\x21-\x7e]{1,128}$/
 export function resolveNodeInit(init: NodeInit & TimingOption): ResolvedNodeInit {
   const { reads, writeQueue, ...rest } = init
   const given = { ...init, ...withDefaults(DEFAULTS, rest) }
+  const peers = given.bootstrapPeers.map(nodeAddressOf)
   const resolved: ResolvedNodeInit = {
     ...given,
-    bootstrapPeers: given.bootstrapPeers.map(peerAddressOf),
+    bootstrapPeers: peers.flatMap(({ address, peerId }) => (peerId === undefined ? [] : { address, peerId })),
+    bootstrapSeeds: peers.flatMap(({ address, peerId }) => (peerId === undefined ? address : [])),
     loginProviders: resolveProviders(given.loginProviders),
     counters: init.counters ?? new Counters(),
     raft: resolveRaftSettings(withDefaults<Partial<RaftSettings>>(RAFT, init.raft), planMemory().logScale),

@@ -498,7 +498,7 @@ function createCluster(
 /** Peer discovery. */
 function createPeers(
   { dataDir, network, clusterSecret }: OpenServicesComponents,
-  { authorizer, bootstrapPeers, discoveryIntervalMs: intervalMs }: ResolvedNodeInit,
+  { authorizer, bootstrapPeers, bootstrapSeeds, discoveryIntervalMs: intervalMs }: ResolvedNodeInit,
   { self: { address }, clusterId, seeds }: OpenServicesInit,
 ) {
   // If this node has no cluster secret, give discovery a random one. Members still authenticate each other by their
@@ -507,7 +507,14 @@ function createPeers(
   const book = new PeerBook({ store: dataDir.seenNodes, logger: network.logger })
   const discovery = new Discovery(
     { ...network, book },
-    { address, clusterId, secret, bootstrapPeers, seeds, intervalMs },
+    {
+      address,
+      clusterId,
+      secret,
+      bootstrapPeers,
+      seeds: async () => [...bootstrapSeeds, ...(await seeds())],
+      intervalMs,
+    },
   )
   const peers = new Peers({ ...network, discovery, authorizer })
   return { discovery, peers }

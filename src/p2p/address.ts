@@ -22,13 +22,6 @@ export function multiaddrOf(address: string): Multiaddr {
   return parseMultiaddr(`/${hostKind(host)}/${host}/tcp/${port}`)
 }
 
-/** Parses a node's multiaddr, which ends with `/p2p/<peer id>`. Throws `P2P_ADDRESS_INVALID`. */
-export function peerAddressOf(text: string): PeerAddress {
-  const { address, peerId } = nodeAddressOf(text)
-  if (peerId === undefined) throw addressInvalid(text, 'it must end with /p2p/<peer id>')
-  return { address, peerId }
-}
-
 /** Parses a node's multiaddr, or `host:port`. Throws `P2P_ADDRESS_INVALID`. */
 export function nodeAddressOf(text: string): Pick<PeerAddress, 'address'> & Partial<PeerAddress> {
   if (!text.startsWith('/')) return { address: formatHostPort(hostPortOf(text)) }

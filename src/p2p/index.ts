@@ -1,4 +1,4 @@
-export { hostPortOf, nodeAddressOf, peerAddressOf } from './address.ts'
+export { hostPortOf, nodeAddressOf } from './address.ts'
 export { CertificateGuard, type NodeCertificateInit } from './certificates/certificate-guard.ts'
 export { HOST_DEFAULTS, TCP_OPTIONS, YAMUX_OPTIONS, YAMUX_PROTOCOL } from './defaults.ts'
 export { Discovery } from './discovery/discovery.ts'

@@ -47,7 +47,11 @@ test('discovery - five nodes that have all moved, and know one address each, fin
   const addresses = (await freePorts(5)).map((port) => `127.0.0.1:${port}`)
   const moved = await Promise.all(
     dirs.map((dataDir, i) =>
-      start({ dataDir, raftAddress: addresses[i], joinAddresses: [addresses[(i + 1) % 5]] }),
+      start({
+        dataDir,
+        raftAddress: addresses[i],
+        [i % 2 ? 'joinAddresses' : 'bootstrapPeers']: [addresses[(i + 1) % 5]],
+      }),
     ),
   )
   for (const node of moved) {

@@ -37,17 +37,9 @@ export function listenAddressProblem(text: string): string | undefined {
 /** Validates the multiaddr of a node to dial. Returns an error message, or undefined if it is valid. */
 export function nodeAddressProblem(text: string): string | undefined {
   const parts = multiaddrParts(text)
-  if (parts === undefined) return 'is not a multiaddr'
+  if (parts === undefined) return 'is not a multiaddr or host:port'
   const port = Number(parts.find((part) => part.name === 'tcp')?.value ?? Number.NaN)
   return port >= 1 && port <= 65_535 ? undefined : 'must have a /tcp/<port>'
-}
-
-/** Like {@link nodeAddressProblem}, but the address must include a peer id. */
-export function peerAddressProblem(text: string): string | undefined {
-  const problem = nodeAddressProblem(text)
-  if (problem !== undefined) return problem
-  const isNamed = multiaddrParts(text)?.some((part) => part.name === 'p2p') === true
-  return isNamed ? undefined : 'must end with /p2p/<peer id>'
 }
 
 /** Returns `host:port` for an address that has passed {@link nodeAddressProblem}. */

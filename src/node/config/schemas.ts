@@ -13,14 +13,9 @@ import {
   parseDuration,
   parseHostPort,
   singleOrigin,
+  tcpMultiaddr,
 } from '../../base/index.ts'
-import {
-  listenAddressProblem,
-  nodeAddressProblem,
-  parseAppSite,
-  parseHostOptionalPort,
-  peerAddressProblem,
-} from './addresses.ts'
+import { listenAddressProblem, nodeAddressProblem, parseAppSite, parseHostOptionalPort } from './addresses.ts'
 
 export const text = () => z.string({ error: 'must be a string' })
 
@@ -85,10 +80,11 @@ const addresses = (problemOf: (address: string) => string | undefined) =>
 export const listenAddresses = () =>
   addresses(listenAddressProblem).refine((items) => items.length > 0, { error: 'must not be empty' })
 
-export const peerAddresses = () => addresses(peerAddressProblem)
-
-/** Addresses of nodes that a client uses, with or without their peer ids. */
-export const nodeAddresses = () => addresses(nodeAddressProblem)
+/** Multiaddrs of nodes, with or without their peer ids. `host:port` is converted to one. */
+export const nodeAddresses = () =>
+  list()
+    .overwrite((items) => items.map((item) => tcpMultiaddr(item) ?? item))
+    .pipe(addresses(nodeAddressProblem))
 
 export const origins = () =>
   addresses((item) =>

@@ -79,7 +79,7 @@ export const NETWORK_SETTINGS = {
     env: ['DEBROS_TRUSTED_GATEWAYS'],
   },
   'discovery.bootstrap_peers': {
-    schema: s.peerAddresses(),
+    schema: s.nodeAddresses(),
     kind: 'list',
     fallback: [],
     fills: 'node.bootstrapPeers',

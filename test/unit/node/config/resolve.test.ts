@@ -382,7 +382,7 @@ describe('values', () => {
     ['discovery:\n  discovery_interval: 0s', 'discovery.discovery_interval: is too short'],
     ['discovery:\n  http_adv_address: a b', 'discovery.http_adv_address: must be host or host:port'],
     ['discovery:\n  raft_adv_address: "a:0"', 'discovery.raft_adv_address: must be host or host:port'],
-    ['discovery:\n  bootstrap_peers: [/ip4/1.2.3.4/tcp/1]', /must end with \/p2p/],
+    ['discovery:\n  bootstrap_peers: [nowhere]', /not a multiaddr or host:port/],
     ['discovery:\n  node_namespace: a.b', /letters, digits/],
     ['raft:\n  heartbeat: 1ms', 'raft.heartbeat: is too short'],
     ['http:\n  allow_origin: app.example.org', /must be an origin/],
@@ -440,6 +440,14 @@ describe('relations', () => {
     const joining = yaml(`node: {type: node}\n${peers}`).config
     expect(joining).toMatchObject({ role: 'node', node: { joinAddresses: ['one.example.org:4001'] } })
     expect(yaml(`${join}${peers}`).config.node.joinAddresses).toHaveLength(1)
+  })
+
+  test('bootstrap peers - may be host:port, as for commands', () => {
+    const { node } = yaml('node: {type: node}\nbootstrap_peers: ["127.0.0.1:22001"]').config
+    expect(node).toMatchObject({
+      bootstrapPeers: ['/ip4/127.0.0.1/tcp/22001'],
+      joinAddresses: ['127.0.0.1:22001'],
+    })
   })
 
   test('solana_wallet - is an address of 32 bytes, or the one that stands for none', () => {
