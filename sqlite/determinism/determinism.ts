@@ -3,6 +3,7 @@
  * and docs/internals/decisions/determinism.md for the list of all state. These changes follow all others.
  */
 import { after, before, type Change, start } from '../changes.ts'
+import { LONG_LOOPS } from '../meter/meter.ts'
 
 const GUARDS: readonly Change[] = [
   // A partial index counts as covering the columns that its WHERE fixes, but the loop for an operand of OR does not
@@ -201,6 +202,7 @@ export const DETERMINISM: readonly Change[] = [
   ...CHANGE_HOOK,
   ...UPSTREAM,
   ...SPENT_METER,
+  ...LONG_LOOPS,
   ...BYPASSES,
   ...VIRTUAL_TABLES,
   ...EMPTIED_TABLES,

@@ -327,3 +327,57 @@ export const METER: readonly Change[] = [
   ...FUNCTIONS,
   ...VIRTUAL_TABLES,
 ]
+
+/** In a loop of the compiler that allocates nothing. It fails as `sqlite3DbMallocRawNN` would. */
+const orFault = (units: string | number, db: string, stop: string): string =>
+  `if( meterCharge(${units}) && ${db}->pParse ){ sqlite3OomFault(${db}); ${stop}; }`
+
+/** Loops that {@link METER} cannot stop. They are separate, because released builds must not change. */
+export const LONG_LOOPS: readonly Change[] = [
+  start('resolveExprStep', orFault(0, 'pWalker->u.pNC->pParse->db', 'return WRC_Abort')),
+  after('        zName = pRightTab->aCol[j].zCnName;', orFault(0, 'pParse->db', 'break')),
+  start(
+    'whereLoopInsert',
+    orFault('pBuilder->pWC->nTerm/4', 'pBuilder->pWInfo->pParse->db', 'return SQLITE_NOMEM'),
+  ),
+  before('        if( (pWLoop->prereq & ~pFrom->maskLoop)!=0 ) continue;', orFault(0, 'pParse->db', 'break')),
+
+  // A label may have any number of escaped line breaks, which each comparison skips again.
+  after("    if( z[i]!='\\\\' ) return i;", add(1)),
+  before('      if( jsonLabelCompare(zKey, nKey,', orElse(0, 'return JSON_LOOKUP_ERROR')),
+  before('      isEqual = jsonLabelCompare(', orElse(0, 'return JSON_MERGE_BADTARGET')),
+
+  // Each row that has all tokens of a phrase. Setting `rc` would not end this loop.
+  before('      if( bEof==0 ){\n        int nList = 0;', orFail('p->nToken')),
+  after('            Fts3PhraseToken *pPT = pDef->pToken;', orElse(1, '{ rc = SQLITE_INTERRUPT; break; }')),
+  start('fts3EvalNearTrim', orElse(1, 'return 0')),
+  start('fts3StringAppend', orFail('(nAppend<0 ? strlen(zAppend) : nAppend)/METER_COPIED')),
+  start('sqlite3Fts3EvalPhrasePoslist', orElse(1, '{ *ppOut = 0; return SQLITE_INTERRUPT; }')),
+  // fts3ColumnlistCopy and fts3ColumnlistCount.
+  after('    testcase( c!=0 && ((*pEnd)&0xfe)==0 );\n  }', add('1 + (pEnd - *ppPoslist)/METER_SCANNED')),
+  before('  *ppCollist = pEnd;', add('1 + (pEnd - *ppCollist)/METER_SCANNED')),
+
+  // matchinfo() would fill its result before it finds it too large.
+  before(
+    '    pCsr->pMIBuffer = fts3MIBufferNew(nMatchinfo, zArg);',
+    `if( nMatchinfo*sizeof(u32)>pTab->db->aLimit[SQLITE_LIMIT_LENGTH] ){
+      sqlite3_result_error_toobig(pCtx);
+      return;
+    }`,
+  ),
+  // This also protects the buffer, which is too small if the meter has stopped the count of the phrases.
+  before(
+    '    pInfo->flag = zArg[i];',
+    orElse('1 + fts3MatchinfoSize(pInfo, zArg[i])/4', '{ rc = SQLITE_INTERRUPT; break; }'),
+  ),
+  start('fts3ExprLHits', orFail(1)),
+  [
+    '  (void)sqlite3Fts3ExprIterate(pCsr->pExpr, fts3MatchinfoLcsCb, (void*)aIter);',
+    `rc = sqlite3Fts3ExprIterate(pCsr->pExpr, fts3MatchinfoLcsCb, (void*)aIter);
+    if( rc!=SQLITE_OK ) goto matchinfo_lcs_out;`,
+  ],
+  after(
+    '    while( nLive>0 ){',
+    orElse('1 + pInfo->nPhrase/4', '{ rc = SQLITE_INTERRUPT; goto matchinfo_lcs_out; }'),
+  ),
+]

@@ -47,7 +47,7 @@ const BUILDS = {
     areDrawsAlike: true,
   },
   'rules-7': {
-    sha256: '194709fff1dcfaf95d6a803b9805eddb71f7a4404aeb5be651ff4953cc2d54bb',
+    sha256: '4107b79cd00da42c2693409597ded4993735c74c8aec3ae90ec63a49f556ea93',
     areDrawsAlike: true,
   },
 } as const satisfies Readonly<Record<string, BuildFacts>>

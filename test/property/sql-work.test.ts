@@ -14,7 +14,7 @@ import {
   TIME_MS,
   timeless,
 } from '../unit/sql/support.ts'
-import { COSTLY_CALLS, count, database, WORKLOADS } from './sql-workloads.ts'
+import { COSTLY_CALLS, count, database, LONG_LOOPS, WORKLOADS } from './sql-workloads.ts'
 
 const LIMITS = { countsWork: true, valueBytesMax: 16 * 2 ** 20, transaction: true }
 const TIMEOUT = { kind: 'error', message: 'execute timeout' }
@@ -51,6 +51,13 @@ describe('work is charged', { tags: 'ci' }, () => {
       )
       expect(checks, 'it stops at once').toBeLessThan(60)
     }
+  })
+
+  test.each(Object.entries(LONG_LOOPS))('a read checks the clock during %s', (_, [schema, read]) => {
+    const db = new TestEngine()
+    db.execute('CREATE TABLE other (a)', ...schema)
+    let checks = 0
+    expect(() => db.read([read], { isAbandoned: () => ++checks > 1_000 })).toThrow('the caller gave up')
   })
 })
 

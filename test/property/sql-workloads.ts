@@ -132,3 +132,34 @@ export const WORKLOADS: Readonly<Record<string, Statement | readonly Statement[]
   'R-Tree inserts': `${count(-1)} INSERT INTO r SELECT NULL, i % 999, i % 999 + 1, i % 77, i % 77 + 1 FROM c`,
   'R-Tree searches': endless('(SELECT count(*) FROM r WHERE x0 < 1e9 + i AND y0 > 48.5)'),
 }
+
+const columns = (prefix: string) => list(1_900, (i) => `${prefix}${i}`)
+const WIDE = [`CREATE TABLE w (${columns('c')})`, `CREATE TABLE u (${columns('d')})`]
+const WIDE_JOIN = list(60, (i) => `w w${i}`)
+const fts4 = (names = 'body') => [
+  `CREATE VIRTUAL TABLE f USING fts4(${names})`,
+  `INSERT INTO f (body) SELECT 'rare ' || ${repeated('a b ', 6_000)}`,
+]
+const matchinfo = (format: string, query: string) =>
+  `SELECT matchinfo(f, '${format}') FROM f WHERE f MATCH '${query}'`
+const LABELS = `{${list(2_000, () => '"a":0')}}`
+const LINE_BREAKS = `"${'\\\n'.repeat(5_000)}x"`
+
+/** Reads that spend nearly all their time within one instruction, or in the compiler. */
+export const LONG_LOOPS: Readonly<Record<string, readonly [schema: readonly string[], read: string]>> = {
+  'matchinfo of subsequences': [fts4(), matchinfo('s', 'a b '.repeat(50))],
+  'matchinfo with a long format': [fts4(), matchinfo('y'.repeat(5_000), 'a b')],
+  'matchinfo of many columns': [fts4(`body, ${list(500, (i) => `c${i}`)}`), matchinfo('x', 'a '.repeat(20))],
+  'deferred FTS4 tokens': [
+    [...fts4(), `${count(2_000)} INSERT INTO f SELECT 'a a a a a a a a' FROM c`],
+    `SELECT rowid FROM f WHERE f MATCH 'rare "${'a '.repeat(300)}"'`,
+  ],
+  'line breaks in a JSON path': [[], `SELECT '${LABELS}' -> '$.${LINE_BREAKS}'`],
+  'line breaks in a JSON patch': [[], `SELECT json_patch('${LABELS}', '{${LINE_BREAKS}:1}')`],
+  'names among many columns': [WIDE, `SELECT ${list(1_500, () => 'z')} FROM ${WIDE_JOIN}, (SELECT 1 AS z)`],
+  'a natural join of many columns': [WIDE, `SELECT 1 FROM ${WIDE_JOIN} NATURAL JOIN u`],
+  'many ways to use an index': [
+    ['CREATE TABLE t (a, b, c, d)', 'CREATE INDEX i ON t (a, b, c, d)'],
+    `SELECT 1 FROM t WHERE ${list(800, (i) => `${'abcd'[i % 4]} = 1`, ' AND ')}`,
+  ],
+}
