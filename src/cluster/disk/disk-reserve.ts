@@ -230,8 +230,11 @@ export class DiskReserve extends BackgroundJob {
     if (isTight && consensus.isLeader)
       await this.#transferLeadership().catch((error: unknown) => this.#logFailure(error))
     if (performance.now() < this.#snapshotRetryMs) return
-    if (consensus.isLeader && isTight && this.#snapshotsDue-- > 0) await this.#relief?.touch(LIMITS)
-    if (isTight || isUrgent || consensus.status.logBytes > reserveBytes / 4) await this.#takeSnapshot()
+    // Not only when tight, or deleting data would never end the warning of a nearly full disk.
+    const isFreeing = consensus.isLeader && this.#snapshotsDue-- > 0
+    if (isFreeing) await this.#relief?.touch(LIMITS)
+    if (isFreeing || isTight || isUrgent || consensus.status.logBytes > reserveBytes / 4)
+      await this.#takeSnapshot()
   }
 
   async #takeSnapshot(): Promise<void> {

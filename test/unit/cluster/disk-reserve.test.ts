@@ -50,3 +50,11 @@ test('disk reserve - backs off while snapshots fail', async () => {
   await vi.advanceTimersByTimeAsync(30_000)
   expect(takeSnapshot).toHaveBeenCalledTimes(6)
 })
+
+test('disk reserve - a nearly full disk takes the snapshots that free deleted pages, and then rests', async () => {
+  const { disk, takeSnapshot, touch } = await diskWith(85)
+  disk.spend(0)
+  await vi.advanceTimersByTimeAsync(30_000)
+  expect(touch).toHaveBeenCalledTimes(8)
+  expect(takeSnapshot).toHaveBeenCalledTimes(8)
+})
