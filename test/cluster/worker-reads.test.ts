@@ -1,13 +1,16 @@
 /** The reads of an I/O worker, on real nodes but in this thread, so that its calls to the main thread can be counted. */
+
 import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { ANONYMOUS, NODE, principalOf } from '../../src/api/access/index.ts'
 import type { NodeServices } from '../../src/api/index.ts'
+import { Identity } from '../../src/auth/identity.ts'
 import { Counters, callTimeout } from '../../src/base/index.ts'
 import { createAuthorizer, MemoryDataDir } from '../../src/index.ts'
 import { createNode } from '../../src/node/index.ts'
 import { bridgeTo } from '../../src/server/workers/bridge/index.ts'
 import { servicesOf } from '../../src/server/workers/bridge/services.ts'
 import { NEW_SESSION } from '../../src/sql/portable/index.ts'
+import { ApplyProgress } from '../../src/sql/threads/apply-progress.ts'
 import { link } from '../unit/base/link.ts'
 
 const authorizer = createAuthorizer(
@@ -55,6 +58,7 @@ async function inWorker(namespace: string, { services } = first) {
   vi.spyOn(services.consensus, 'readIndex').mockImplementation((limits, scope) =>
     readIndex({ ...limits, timeoutMs: 60_000 }, scope),
   )
+  vi.spyOn(ApplyProgress.prototype, 'find').mockReturnValue(undefined) // as would a slow write
   // Nor does the leader's lease end by the clock.
   const lease = vi.spyOn(services.consensus, 'leaseMs', 'get')
   lease.mockImplementation(() => (services.consensus.inherited ? 1_000 : 0))
@@ -101,6 +105,28 @@ test("a follower's worker serves a user only after the leader has", async () => 
   const options = { principal: principalOf({ username: 'reader', password: 'right' }), byPermissions: true }
   expect((await query('SELECT v FROM t', options)).servedBy).toBe(first.node.raftAddress)
   await expect.poll(() => query('SELECT v FROM t', options).then(local)).toBe(1)
+})
+
+test.each([
+  ['a worker', 'key'],
+  ['the main thread', 'key'],
+  ['the main thread', 'right'],
+])('on a follower, %s rejects a read whose %s was revoked while it caught up', async (thread, what) => {
+  const namespace = `ended-${thread.length}-${what}`
+  const { query } = await inWorker(namespace, second)
+  const { consensus, database, identity } = second.services
+  const { id, text } = await first.services.identity.issue({}, { namespace, principal: NODE })
+  const principal = await identity.authenticate({ kind: 'key', text }, '127.0.0.1')
+  vi.mocked(consensus.readIndex).mockImplementationOnce(async (...args) => {
+    if (what === 'key') await first.services.identity.revoke(id, { namespace, principal: NODE })
+    else vi.spyOn(Identity.prototype, 'decide').mockReturnValue({ allowed: false, reason: 'revoked' })
+    return await consensus.readIndex(...args)
+  })
+  const read =
+    thread === 'a worker'
+      ? query('SELECT v FROM t', { principal })
+      : database.query(['SELECT v FROM t'], { namespace, principal })
+  await expect(read).rejects.toThrow('revoked')
 })
 
 test('a follower that cannot catch up forwards weak reads without trying again for each', async () => {

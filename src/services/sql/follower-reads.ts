@@ -64,7 +64,10 @@ export class FollowerReads {
   async forward<T>(approval: string | undefined, send: () => Promise<T>): Promise<T> {
     const term = this.#consensus.commitTerm
     const endsMs = performance.now() + APPROVAL_MS
-    const response = await send()
+    const response = await send().catch((error: unknown) => {
+      if (approval !== undefined) this.#approvals.delete(approval)
+      throw error
+    })
     if (this.#approvals.size >= APPROVALS_MAX) this.#approvals.clear()
     if (approval !== undefined && term !== undefined) this.#approvals.set(approval, { term, endsMs })
     return response

@@ -70,12 +70,9 @@ export class Lookups implements LookupService {
       grant: async (asked) => {
         const autoLevel = consensus.config.learners.includes(selfId) ? 'none' : 'weak'
         const request: LookupRequest = asked.level === 'auto' ? { ...asked, level: autoLevel } : asked
-        const revision = Atomics.load(identity.revision, 0)
         // The error can be dropped: each read is then retried individually, and reports its own error.
         const isFresh = await this.#untilFresh(request).catch(() => false)
         const take = isFresh ? await share.next().catch(() => undefined) : undefined
-        // Catching up may have revealed a revocation.
-        if (revision !== Atomics.load(identity.revision, 0)) return undefined
         return take && { ...this.#admit(request), servedBy: this.#servedBy(), update: take() }
       },
       count: ({ namespace, requests, readTimeMs }) => {

@@ -7,10 +7,12 @@
  */
 
 import { runInNewContext } from 'node:vm'
-import type { Holder } from '../../base/index.ts'
+import { type Holder, NEWEST_LEVEL } from '../../base/index.ts'
+import { traitsOf } from '../engine/command-traits.ts'
 import type { SharedPageFile } from '../pages/page-disk.ts'
 import { sqliteCode } from '../shipped-sqlite.ts'
 import { monotonicMs } from '../sqlite/execution-guard.ts'
+import { AnalysisCache } from '../text/analysis-cache.ts'
 import { Recent } from '../text/recent.ts'
 import type { SqlQueryOptions, SqlResult } from '../types.ts'
 import { type BudgetedRead, BudgetedReader, READ_BUDGET } from './budgeted-reader.ts'
@@ -26,7 +28,7 @@ export const TURNS_MAX = 4
  * namespace then stays in the pool for `banMs`, and twice as long each time. Beyond `burstMs`, opening gets only `share` of
  * this thread's time, or more namespaces than sessions would evict each other at every read.
  */
-const OPENING = { timeoutMs: 200, banMs: 10_000, burstMs: 300, share: 0.02 }
+const OPENING = { timeoutMs: 200, banMs: 10_000, banMsMax: 600_000, burstMs: 300, share: 0.02 }
 const BANS_MAX = 256
 
 interface Waiting {
@@ -40,6 +42,7 @@ export class InlineReads {
   readonly #pool: ReaderPool
   readonly #pageFile: SharedPageFile | undefined
   readonly #waiting: Waiting[] = []
+  readonly #analyses = new AnalysisCache()
   readonly #bans = new Recent<{ ms: number; endsMs: number }>(BANS_MAX)
   #local: { readonly reader: BudgetedReader; readonly feed: VersionFeed }
   #turn = 0
@@ -66,6 +69,12 @@ export class InlineReads {
     // Only the pool enforces fair shares, and only a restricted caller's work is all metered.
     if (isUntrusted(holder) && (read.caller === undefined || holder.isContended?.())) return undefined
     if (needsPool(read) || !this.#local.reader.accepts(read)) return undefined
+    const { statements, batch, caller } = read
+    const { usesSession, reshapes } = traitsOf(
+      { statements, batch, caller, featureLevel: NEWEST_LEVEL },
+      this.#analyses,
+    )
+    if (usesSession || reshapes) return undefined // each such statement may parse the schema again
     if (this.#waiting.length === 0) setImmediate(this.#runSlice)
     return new Promise((resolve) => {
       this.#waiting.push({ read, holder, lastTurn: this.#turn + TURNS_MAX, resolve })
@@ -92,9 +101,10 @@ export class InlineReads {
       const endsMs = nowMs + SLICE_MS
       while (waiting.length > 0 && nowMs < endsMs && reader === this.#local.reader) {
         const { read, holder, resolve } = waiting.shift() as Waiting
-        const results = reader.isOpen(read) ? reader.query(read) : this.#openAndQuery(read)
+        const results = this.#run(read, nowMs)
         const tookMs = performance.now() - nowMs
         nowMs += tookMs
+        if (tookMs >= OPENING.timeoutMs) this.#ban(read.namespace)
         holder?.count?.('readTimeMs', tookMs)
         if (results !== undefined) this.#pool.slow.note('read', read, tookMs)
         resolve(results)
@@ -105,15 +115,22 @@ export class InlineReads {
     if (waiting.length > 0) setImmediate(this.#runSlice)
   }
 
-  #openAndQuery(read: BudgetedRead): readonly SqlResult[] | undefined {
+  #ban(namespace: string): void {
+    const { ms = OPENING.banMs, endsMs = 0 } = this.#bans.get(namespace) ?? {}
+    const nowMs = performance.now()
+    if (nowMs >= endsMs)
+      this.#bans.set(namespace, { ms: Math.min(2 * ms, OPENING.banMsMax), endsMs: nowMs + ms })
+  }
+
+  #run(read: BudgetedRead, beganMs: number): readonly SqlResult[] | undefined {
     const { reader, feed } = this.#local
-    const beganMs = performance.now()
-    const ban = this.#bans.get(read.namespace) ?? { ms: OPENING.banMs, endsMs: 0 }
-    if (beganMs < ban.endsMs || (this.#repaidMs - beganMs) * OPENING.share > OPENING.burstMs) return undefined
+    if (beganMs < (this.#bans.get(read.namespace)?.endsMs ?? 0)) return undefined
+    if (reader.isOpen(read)) return reader.query(read)
+    if ((this.#repaidMs - beganMs) * OPENING.share > OPENING.burstMs) return undefined
     try {
       return runInNewContext('run()', { run: () => reader.query(read) }, { timeout: OPENING.timeoutMs })
     } catch {
-      this.#bans.set(read.namespace, { ms: 2 * ban.ms, endsMs: beganMs + ban.ms })
+      this.#ban(read.namespace)
       // The reader was stopped at an arbitrary point, without any cleanup.
       feed.close()
       this.#local = this.#follow()

@@ -96,6 +96,14 @@ test('a schema that is slow to parse is interrupted, and only its namespace stay
   await write('DROP TABLE wide')
 })
 
+test('statements that reopen the database go to the pool, as do the reads after an overrun', async () => {
+  await read()
+  const { inline } = watch(500)
+  for (const sql of ['EXPLAIN CREATE TABLE x (a)', 'BEGIN; SELECT 1; COMMIT']) await read(sql)
+  expect(inline).not.toHaveBeenCalled()
+  expect([await read(), await read(), inline.mock.calls.length]).toEqual([1, 1, 1])
+})
+
 test('opening databases gets only a share of the time', async () => {
   const { inline } = watch(40)
   for (let i = 0; i < 20; i++) {

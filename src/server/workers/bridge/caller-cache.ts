@@ -96,8 +96,13 @@ export class CallerCache {
     }
   }
 
+  /** Changes whenever keys or rights do. */
+  get revision(): number {
+    return this.#revision === undefined ? Number.NaN : Atomics.load(this.#revision, 0)
+  }
+
   #clearIfStale(): void {
-    const revision = this.#revision === undefined ? Number.NaN : Atomics.load(this.#revision, 0)
+    const { revision } = this
     const nowMs = performance.now()
     const generation = this.#generation
     if (revision === generation.revision && nowMs < generation.untilMs && generation.count < ENTRIES_MAX)

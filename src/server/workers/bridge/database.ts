@@ -5,6 +5,7 @@
 
 import {
   authorizeSql,
+  isBound,
   requirePrincipal,
   type SqlAccess,
   type SqlAccessOptions,
@@ -115,6 +116,7 @@ export class WorkerDatabase {
     const { level = 'weak', transaction } = options
     if (lookups === undefined || level === 'strong' || needsMainThread(options)) return {}
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
+    const { revision } = callers
     let access: SqlAccess = 'full'
     if (options.byPermissions !== true) {
       const decider =
@@ -130,7 +132,9 @@ export class WorkerDatabase {
     checkParameters(statements)
     const read = { namespace, statements, batch, caller, transaction }
     const approval = approvalFor(principal, access === 'read-only' ? 'query' : mode)
-    return await lookups.attempt(level, read, countedAs(options, caller), approval)
+    const attempt = await lookups.attempt(level, read, countedAs(options, caller), approval)
+    // Catching up may have revealed a revocation.
+    return isBound(principal) && callers.revision !== revision ? { ...attempt, results: undefined } : attempt
   }
 }
 

@@ -21,3 +21,13 @@ test("a leader's approval ends with its term, even during the read index", async
   consensus.commitTerm = 2
   expect(await overtaken).toBe(false)
 })
+
+test('an approval ends when the leader rejects the caller', async () => {
+  const reads = new FollowerReads({
+    consensus: { resumed: true, commitTerm: 1, readIndex: async () => {} },
+    sql: {},
+  })
+  await reads.forward('ann', async () => {})
+  await expect(reads.forward('ann', () => Promise.reject(new Error('denied')))).rejects.toThrow('denied')
+  expect(await reads.catchUp('a', ['ann'])).toBe(false)
+})
