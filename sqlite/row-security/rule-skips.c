@@ -6,12 +6,23 @@
 ** The loop yields the same rows in the same order either way, and each still passes the guard. So results reveal nothing
 ** about hidden rows, and a mistake here can hide a row, but cannot show one.
 **
-** Writes do not skip: a list that is never completed is wasted work, which could take them over their budget.
+** A list that is never completed is wasted work, which could take a request over its budget of steps. So writes do not skip,
+** nor do queries that share such a budget.
 */
 
 #define SKIP_PATIENCE 32              /* So many hidden rows pass before the list is begun */
 #define SKIP_PAUSE 3                  /* And so many between two steps or seeks, which bounds the share of wasted work */
-#define SKIP_STEPS_MAX 20000          /* Bounds the list's memory. A step is one row in any of the coroutine's loops */
+#define SKIP_STEPS_MAX 20000          /* Of a list. A step is one row in any of the coroutine's loops */
+#define SKIP_BYTES_MAX (1024*1024)    /* Of all keys in a list */
+#define SKIP_KEY_MAX (METER_LENGTH_MIN/2)   /* A key of so many bytes fits under any limit for values */
+
+/* The cursor and registers of one loop's list. */
+typedef struct SkipList {
+  int iCursor;
+  int regYield;
+  int regRoom;                        /* Bytes left for keys */
+  int addrGiveUp;                     /* Lets the loop go on, and never resumes the coroutine */
+} SkipList;
 
 /* 0 for a loop in the order of rowids. */
 static Index *skipIndexOf(const WhereLevel *pLevel){
@@ -41,21 +52,96 @@ static int skipIsUseful(const WhereInfo *pWInfo, const WhereLoop *pLoop, const S
   return hintSelectsCaller(&pWInfo->sWC, pItem->iCursor);
 }
 
-/* The list tests rows that the loop never reaches. That must neither fail nor draw random numbers. */
-static int skipIsSilent(const ExprList *pGuard){
+/* Whether this node, apart from its operands, has a result for all values. */
+static int skipIsSilentNode(const Expr *p){
+  static const char *const azSilent[] = {"caller", "claim", "lower", "count", "min", "max"};
   int i;
-  for(i=0; pGuard && i<pGuard->nExpr; i++){
-    if( ruleIsVolatile(pGuard->a[i].pExpr) || ruleFind(pGuard->a[i].pExpr, hintFindFallible, 0) ) return 0;
+  switch( p->op ){
+    case TK_FUNCTION: case TK_AGG_FUNCTION:
+      for(i=0; i<ArraySize(azSilent); i++){
+        if( sqlite3_stricmp(p->u.zToken, azSilent[i])==0 ) return !ExprHasProperty(p, EP_WinFunc);
+      }
+      return 0;
+    case TK_COLUMN:
+      return p->iColumn<0 || !(p->y.pTab->aCol[p->iColumn].colFlags & COLFLAG_VIRTUAL);
+    case TK_LIMIT:
+      return ExprHasProperty(p->pLeft, EP_IntValue) && (p->pRight==0 || ExprHasProperty(p->pRight, EP_IntValue));
+    case TK_AND: case TK_OR: case TK_NOT: case TK_TRUTH: case TK_TRUEFALSE: case TK_CASE:
+    case TK_EQ: case TK_NE: case TK_LT: case TK_LE: case TK_GT: case TK_GE: case TK_BETWEEN:
+    case TK_IS: case TK_ISNOT: case TK_ISNULL: case TK_NOTNULL:
+    case TK_IN: case TK_EXISTS: case TK_SELECT: case TK_VECTOR: case TK_COLLATE: case TK_CAST:
+    case TK_PLUS: case TK_MINUS: case TK_STAR: case TK_SLASH: case TK_REM: case TK_UPLUS: case TK_UMINUS:
+    case TK_BITAND: case TK_BITOR: case TK_BITNOT: case TK_LSHIFT: case TK_RSHIFT:
+      return 1;
+    default:
+      return rlsIsLiteral(p);
   }
-  return pGuard!=0;
 }
 
-/* Compiles the coroutine's body, which opens iList, and fills it with the keys of all visible rows. */
-static void skipCodeList(Parse *pParse, Table *pTab, Index *pIdx, int iList, int regYield){
+static int skipCheckNode(Walker *pWalker, Expr *p){
+  (void)pWalker;
+  return skipIsSilentNode(p) ? WRC_Continue : WRC_Abort;
+}
+
+/* Table-valued functions are virtual tables, too. Views have become subqueries, which the walker enters. */
+static int skipCheckTables(Walker *pWalker, Select *p){
+  int i;
+  (void)pWalker;
+  for(i=0; i<p->pSrc->nSrc; i++){
+    const Table *pTab = p->pSrc->a[i].pSTab;
+    if( pTab==0 || IsVirtual(pTab) ) return WRC_Abort;
+  }
+  return WRC_Continue;
+}
+
+/* The list tests rows that the loop never reaches. That must neither fail nor draw random numbers. */
+static int skipIsSilent(ExprList *pGuard){
+  Walker w = {.xExprCallback = skipCheckNode, .xSelectCallback = skipCheckTables};
+  return pGuard!=0 && sqlite3WalkExprList(&w, pGuard)==WRC_Continue;
+}
+
+/* Whether steps are counted against a budget, rather than time. For a logged request, its entry alone decides that. */
+static void skipHasBudgetFunc(sqlite3_context *pCtx, int nArg, sqlite3_value **apArg){
+  (void)nArg;
+  (void)apArg;
+  sqlite3_result_int(pCtx, meter.isOn ? meter.isLate==0 : sqlite3_context_db_handle(pCtx)->xProgress!=0);
+}
+
+/* The room that a key with these columns takes. One that is too wide takes all of it. */
+static void skipSizeFunc(sqlite3_context *pCtx, int nArg, sqlite3_value **apArg){
+  i64 nByte = 0;
+  while( nArg-- ) nByte += 9 + meterBytes(apArg[nArg]);     /* a number with its type, or the type of a text */
+  sqlite3_result_int64(pCtx, nByte>SKIP_KEY_MAX ? SKIP_BYTES_MAX : nByte);
+}
+
+/* Neither is registered, so SQL cannot call them. */
+static FuncDef skipHasBudget = SFUNCTION(skip_has_budget, 0, 0, 0, skipHasBudgetFunc);
+static FuncDef skipSize = SFUNCTION(skip_size, -1, 0, 0, skipSizeFunc);
+
+/* Adds the key of iRow's row to the list, or gives up if there is no room. */
+static void skipCodeAdd(Parse *pParse, Index *pIdx, int iRow, const SkipList *pList){
+  Vdbe *v = pParse->pVdbe;
+  int regKey, regSize = ++pParse->nMem, regRecord = ++pParse->nMem;
+
+  if( pIdx ){
+    regKey = sqlite3GenerateIndexKey(pParse, pIdx, iRow, 0, 0, 0, 0, 0);
+    sqlite3VdbeAddFunctionCall(pParse, 0, regKey, regSize, pIdx->nColumn, &skipSize, 0);
+    sqlite3VdbeAddOp3(v, OP_Ge, pList->regRoom, pList->addrGiveUp, regSize);
+    sqlite3VdbeAddOp3(v, OP_Subtract, regSize, pList->regRoom, pList->regRoom);
+  }else{
+    regKey = ++pParse->nMem;
+    sqlite3VdbeAddOp2(v, OP_Rowid, iRow, regKey);
+  }
+  sqlite3VdbeAddOp3(v, OP_MakeRecord, regKey, pIdx ? pIdx->nColumn : 1, regRecord);
+  sqlite3VdbeAddOp2(v, OP_IdxInsert, pList->iCursor, regRecord);
+}
+
+/* Compiles the coroutine's body, which opens the list, and fills it with the keys of all visible rows. */
+static void skipCodeList(Parse *pParse, Table *pTab, Index *pIdx, const SkipList *pList){
   Vdbe *v = pParse->pVdbe;
   SrcList *pSrc = sqlite3SrcListAppend(pParse, 0, 0, 0);
   LogEst nQueryLoop = pParse->nQueryLoop;
-  int iRow = pParse->nTab++, regRowid = ++pParse->nMem, regKey = ++pParse->nMem;
+  int iRow = pParse->nTab++;
   KeyInfo *pKeyInfo;
   WhereInfo *pWInfo;
 
@@ -67,23 +153,17 @@ static void skipCodeList(Parse *pParse, Table *pTab, Index *pIdx, int iList, int
   pSrc->a[0].colUsed = allColumnsOf(pTab);
   pSrc->a[0].fg.isRuled = 1;
   pKeyInfo = pIdx ? sqlite3KeyInfoOfIndex(pParse, pIdx) : sqlite3KeyInfoAlloc(pParse->db, 1, 0);
-  sqlite3VdbeAddOp4(v, OP_OpenEphemeral, iList, pIdx ? pIdx->nColumn : 1, 0, (char*)pKeyInfo, P4_KEYINFO);
+  sqlite3VdbeAddOp4(v, OP_OpenEphemeral, pList->iCursor, pIdx ? pIdx->nColumn : 1, 0, (char*)pKeyInfo, P4_KEYINFO);
 
   /* It runs once, shares no registers with the query, and gets neither skips nor a second plan. */
   pParse->nQueryLoop = 0;
   sqlite3ClearTempRegCache(pParse);
   hints.pParse = 0;
   skips.pParse = pParse;
-  skips.regYield = regYield;
+  skips.regYield = pList->regYield;
   pWInfo = pParse->nErr ? 0 : sqlite3WhereBegin(pParse, pSrc, 0, 0, 0, 0, 0, 0);
   if( pWInfo ){
-    if( pIdx ){
-      sqlite3GenerateIndexKey(pParse, pIdx, iRow, regKey, 0, 0, 0, 0);
-    }else{
-      sqlite3VdbeAddOp2(v, OP_Rowid, iRow, regRowid);
-      sqlite3VdbeAddOp3(v, OP_MakeRecord, regRowid, 1, regKey);
-    }
-    sqlite3VdbeAddOp2(v, OP_IdxInsert, iList, regKey);
+    skipCodeAdd(pParse, pIdx, iRow, pList);
     sqlite3WhereEnd(pWInfo);
   }
   skips.pParse = 0;
@@ -111,33 +191,54 @@ static void skipCodeSeek(Parse *pParse, const WhereLevel *pLevel, int iList){
   sqlite3VdbeGoto(v, pLevel->p2);
 }
 
+/* Returns a new register, which is set whenever the statement starts. OP_Once would cost a step for each row. */
+static int skipNewCounter(Parse *pParse, int value){
+  ExprList *p = sqlite3ExprListAppend(pParse, pParse->pConstExpr, sqlite3ExprInt32(pParse->db, value));
+  int reg = ++pParse->nMem;
+  if( p ) p->a[p->nExpr-1].u.iConstExprReg = reg;
+  pParse->pConstExpr = p;
+  return reg;
+}
+
 /* Compiles what happens at a hidden row: nothing, one step of the list, or a seek. */
 static void skipCodeHidden(Parse *pParse, const WhereLevel *pLevel, Table *pTab, int addrNext){
   Vdbe *v = pParse->pVdbe;
-  int iList = pParse->nTab++;
-  int regYield = ++pParse->nMem, regPause = ++pParse->nMem, regSteps = ++pParse->nMem, regIsListed = ++pParse->nMem;
+  int regPause = skipNewCounter(pParse, SKIP_PATIENCE);
+  int regSteps = ++pParse->nMem, regIsListed = ++pParse->nMem, regHasBudget = ++pParse->nMem;
   int addrBegun = sqlite3VdbeMakeLabel(pParse), addrSeek = sqlite3VdbeMakeLabel(pParse);
+  SkipList list;
 
+  list.iCursor = pParse->nTab++;
+  list.regYield = ++pParse->nMem;
+  list.regRoom = ++pParse->nMem;
+  list.addrGiveUp = sqlite3VdbeMakeLabel(pParse);
+
+  sqlite3VdbeAddOp3(v, OP_IfPos, regPause, addrNext, 1);
   sqlite3VdbeAddOp2(v, OP_Once, 0, addrBegun);
-  sqlite3VdbeAddOp2(v, OP_Integer, SKIP_PATIENCE, regPause);
+  /* A cached statement serves requests with and without a budget. */
+  sqlite3VdbeAddFunctionCall(pParse, 0, 0, regHasBudget, 0, &skipHasBudget, 0);
+  sqlite3VdbeAddOp2(v, OP_If, regHasBudget, list.addrGiveUp);
   sqlite3VdbeAddOp2(v, OP_Integer, SKIP_STEPS_MAX, regSteps);
+  sqlite3VdbeAddOp2(v, OP_Integer, SKIP_BYTES_MAX, list.regRoom);
   sqlite3VdbeAddOp2(v, OP_Integer, 0, regIsListed);
-  sqlite3VdbeAddOp3(v, OP_InitCoroutine, regYield, addrBegun, sqlite3VdbeCurrentAddr(v)+1);
-  skipCodeList(pParse, pTab, skipIndexOf(pLevel), iList, regYield);
+  sqlite3VdbeAddOp3(v, OP_InitCoroutine, list.regYield, addrBegun, sqlite3VdbeCurrentAddr(v)+1);
+  skipCodeList(pParse, pTab, skipIndexOf(pLevel), &list);
   sqlite3VdbeAddOp2(v, OP_Integer, 1, regIsListed);
-  sqlite3VdbeEndCoroutine(v, regYield);
+  sqlite3VdbeEndCoroutine(v, list.regYield);
+
+  sqlite3VdbeResolveLabel(v, list.addrGiveUp);
+  sqlite3VdbeAddInt64(v, regPause, LARGEST_INT64);
+  sqlite3VdbeGoto(v, addrNext);
 
   sqlite3VdbeResolveLabel(v, addrBegun);
-  sqlite3VdbeAddOp3(v, OP_IfPos, regPause, addrNext, 1);
   sqlite3VdbeAddOp2(v, OP_Integer, SKIP_PAUSE, regPause);
   sqlite3VdbeAddOp2(v, OP_If, regIsListed, addrSeek);
-  sqlite3VdbeAddOp2(v, OP_IfNot, regSteps, addrNext);
-  sqlite3VdbeAddOp2(v, OP_AddImm, regSteps, -1);
-  sqlite3VdbeAddOp2(v, OP_Yield, regYield, addrSeek);
+  sqlite3VdbeAddOp2(v, OP_DecrJumpZero, regSteps, list.addrGiveUp);
+  sqlite3VdbeAddOp2(v, OP_Yield, list.regYield, addrSeek);
   sqlite3VdbeGoto(v, addrNext);
 
   sqlite3VdbeResolveLabel(v, addrSeek);
-  skipCodeSeek(pParse, pLevel, iList);
+  skipCodeSeek(pParse, pLevel, list.iCursor);
 }
 
 /* Takes the place of ruleCodeGuard(), in every loop. */

@@ -47,7 +47,7 @@ const BUILDS = {
     areDrawsAlike: true,
   },
   'rules-7': {
-    sha256: '4107b79cd00da42c2693409597ded4993735c74c8aec3ae90ec63a49f556ea93',
+    sha256: 'c1258db0f7e76ca5d5e7bdab848e4a34c19b84a519974248b6e0ba23088dbb54',
     areDrawsAlike: true,
   },
 } as const satisfies Readonly<Record<string, BuildFacts>>

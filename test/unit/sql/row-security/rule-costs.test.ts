@@ -48,6 +48,13 @@ function rowsOf(db, id, statement) {
   return result.message ?? result.values?.length ?? result.rowsAffected
 }
 
+/** The same for a read, which may skip. SQLite asks whether it is abandoned after every 2,000 units of work. */
+function rowsRead(db, id, statement) {
+  let checks = 0
+  const [result] = db.read([statement], { caller: { id }, isAbandoned: () => ++checks > 50 })
+  return result.message ?? result.values.length
+}
+
 function expectRows(db, id, count, where, ...values) {
   for (const [sql, rows] of [
     [`SELECT body FROM comments c WHERE ${where}`, count],
@@ -74,8 +81,8 @@ describe.each(['without', 'with'])('rule costs - %s statistics', (mode) => {
       "status IN ('open', 'in review')",
       "status < 'p' ORDER BY status DESC",
     ])
-      expect(rowsOf(db, 'small', `SELECT json(body) FROM comments WHERE ${where}`), where).toBe(5)
-    expect(rowsOf(db, 'small', stmt('SELECT body FROM comments WHERE status = ?', ['open']))).toBe(5)
+      expect(rowsRead(db, 'small', `SELECT json(body) FROM comments WHERE ${where}`), where).toBe(5)
+    expect(rowsRead(db, 'small', stmt('SELECT body FROM comments WHERE status = ?', ['open']))).toBe(5)
   })
 
   test.each(RULES)("a lookup does not lead through the caller's other rows under %s", (text) => {
@@ -94,13 +101,15 @@ describe.each(['without', 'with'])('rule costs - %s statistics', (mode) => {
     (text) => {
       allow(db, text)
       const page = 'SELECT body FROM comments ORDER BY id LIMIT 20'
-      expect([rowsOf(db, 'large', page), rowsOf(db, 'small', page)]).toEqual([20, 10])
+      expect([rowsRead(db, 'large', page), rowsRead(db, 'small', page)]).toEqual([20, 10])
     },
   )
 
   test("a few hundred hidden rows do not make a query list the team's tasks", () => {
     allow(db, NESTED)
-    expect(rowsOf(db, 'large', 'SELECT body FROM comments INDEXED BY by_number WHERE number > 5800')).toBe(0)
+    expect(rowsRead(db, 'large', 'SELECT body FROM comments INDEXED BY by_number WHERE number > 5800')).toBe(
+      0,
+    )
   })
 
   test.each(RULES)("the caller's expressions see no hidden row under %s", (text) => {

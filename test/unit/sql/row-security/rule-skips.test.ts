@@ -61,3 +61,59 @@ test.each(['', 'WITHOUT ROWID'])('rule skips - results equal those without hidde
       }
   }
 })
+
+const OPEN = "SELECT id FROM t INDEXED BY by_status WHERE status = 'open'"
+const caller = { id: 'a', claims: { json: 'malformed' } }
+
+/** OPEN finds row 0 among 4,000 hidden ones. Only the list reaches the caller's other rows, of which there are `done`. */
+function crowded({ allow = '1', done = 1, bytes = 1, key = 'x' }) {
+  const db = new TestEngine()
+  const times = (n) => `WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s LIMIT ${n})`
+  const results = db.execute(
+    'CREATE TABLE t (id INTEGER PRIMARY KEY, owner TEXT, status TEXT, x)',
+    `CREATE INDEX by_owner ON t (owner); CREATE INDEX by_status ON t (status, ${key})`,
+    `${times(4001)} INSERT INTO t SELECT i - 1, iif(i = 1, 'a', 'b'), 'open', 0 FROM s`,
+    `${times(done)} INSERT INTO t SELECT NULL, 'a', 'done', zeroblob(${bytes}) FROM s`,
+    'CREATE TABLE big (n); INSERT INTO big VALUES (9223372036854775807), (1)',
+    "CREATE VIEW claimed AS SELECT value FROM json_each(claim('json'))",
+    rule('t', 'read', `owner = caller() AND (status = 'open' OR ${allow})`),
+  )
+  expect(results.filter(({ kind }) => kind === 'error')).toEqual([])
+  return db
+}
+
+test.each([
+  "x = claim('json') ->> 'x'",
+  "x IN (SELECT value FROM json_each(claim('json')))",
+  'x IN (SELECT value FROM claimed)',
+  'x = (SELECT sum(n) FROM big)',
+  "x IN (SELECT n FROM big LIMIT claim('json'))",
+  "x IN (SELECT n FROM big LIMIT 1 OFFSET 'x')",
+  'x IN (SELECT count(*) OVER (ROWS -1 PRECEDING) FROM big)',
+])('rule skips - hidden rows do not make a query fail under %s', (allow) => {
+  expect(crowded({ allow }).read([OPEN], { caller })).toMatchObject([{ values: [[0]] }])
+})
+
+test.each([
+  { countsWork: true, stepsMax: 60_000 },
+  { countsWork: false, stepsMax: 32_000 },
+])('rule skips - no list is paid from the budget %o', (budget) => {
+  const db = crowded({ done: 2000 })
+  for (const limits of [{}, budget])
+    expect(db.apply([OPEN], { caller, mode: 'request', ...limits })).toMatchObject([{ values: [[0]] }])
+})
+
+test('rule skips - the work for a list of wide keys is bounded', () => {
+  const [few, many] = [60, 240].map((done) => {
+    let checks = 0
+    const results = crowded({ done, bytes: 20_000 }).read([OPEN], { caller, isAbandoned: () => ++checks < 0 })
+    expect(results).toMatchObject([{ values: [[0]] }])
+    return checks
+  })
+  expect(many).toBeLessThan(1.5 * few)
+})
+
+test('rule skips - a key may exceed the limit for values', () => {
+  const db = crowded({ bytes: 40_000, key: 'x, x COLLATE NOCASE' })
+  expect(db.read([OPEN], { caller, valueBytesMax: 65_536 })).toMatchObject([{ values: [[0]] }])
+})
