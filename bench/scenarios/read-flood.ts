@@ -8,9 +8,9 @@ import { fillWith, load } from './common.ts'
 import { rateRow } from './load-rows.ts'
 
 const READERS = 400
-/** Just within the budget of a short read, which is the worst case. */
+/** Within the budget of a short read. Half as many rows again would leave the main thread to Raft. */
 const READ = post('/db/query', [
-  'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 2500) SELECT max(i) FROM n',
+  'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 1000) SELECT max(i) FROM n',
 ])
 const SETUPS = [
   { name: 'without workers', threads: '0' },
@@ -20,7 +20,7 @@ const SETUPS = [
 export const readFlood: Scenario = {
   name: 'read-flood',
   title: 'Writes during a flood of short reads',
-  method: `${READERS} clients send the leader reads that nearly use up the budget of a short read, while one client inserts rows. Clusters with and without I/O workers take turns.`,
+  method: `${READERS} clients send the leader reads that use most of the budget of a short read, while one client inserts rows. Clusters with and without I/O workers take turns.`,
   systems: ['debros'],
   short: false,
   run,
