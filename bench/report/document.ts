@@ -17,13 +17,13 @@ const UNITS = { p99: 'ms', memory: 'MB' } as const
 
 /** The README's rows are fixed, so that it shows wins and losses alike. */
 const HEADLINES: readonly { id: string; label: string; of?: keyof typeof UNITS }[] = [
-  { id: 'app-rqlite-mixed-32', label: 'App, 10 % writes, 32 clients' },
-  { id: 'app-rqlite-mixed-32', label: 'App, p99 latency', of: 'p99' },
+  { id: 'app-rqlite-mixed-33', label: 'App, 10 % writes, 33 clients on all nodes' },
+  { id: 'app-rqlite-mixed-33', label: 'App, p99 latency', of: 'p99' },
   { id: 'writes-64', label: 'Inserts, 64 clients' },
   { id: 'reads-leader-weak', label: 'Point reads, 1 client' },
   { id: 'kill', label: 'Failover after `kill -9` of the leader' },
   { id: 'app-rqlite-cold', label: 'App, the first 5 s after a restart' },
-  { id: 'app-rqlite-mixed-32', label: 'App, memory of the largest node', of: 'memory' },
+  { id: 'app-rqlite-mixed-33', label: 'App, memory of the largest node', of: 'memory' },
 ]
 
 /** Returns `page` with the part between its two marks replaced. */
@@ -37,8 +37,9 @@ export function renderDocument(page: string, report: Report, form: Form): string
 }
 
 function renderOverview(overview: ScenarioReport, form: Form): string {
-  const systems = ['debros', ...PEERS[form]] as const
-  const columns = [work(systems), ...systems.map(valuesOf), ...PEERS[form].map(ratioTo)]
+  const others = [...('against' in overview.versions ? (['against'] as const) : []), ...PEERS[form]]
+  const systems = ['debros', ...others] as const
+  const columns = [work(systems), ...systems.map(valuesOf), ...others.map(ratioTo)]
   const table =
     form === 'short'
       ? rowsTable(headlines(overview.rows), [...columns, { head: 'Better is', cell: ({ better }) => better }])
@@ -71,17 +72,21 @@ function work(systems: readonly SystemName[]): Column {
   }
 }
 
+export function nameOf(system: SystemName): string {
+  return system === 'against' ? 'baseline' : system
+}
+
 function valuesOf(system: SystemName): Column {
   return {
-    head: system,
+    head: nameOf(system),
     cell: ({ samples, unit }) => (samples[system] === undefined ? '' : formatMedian(samples[system], unit)),
   }
 }
 
 /** Of the two medians, so that readers can check it against the figures beside it. */
-function ratioTo(peer: PeerName): Column {
+function ratioTo(peer: SystemName): Column {
   return {
-    head: `debros / ${peer}`,
+    head: `debros / ${nameOf(peer)}`,
     cell: ({ samples }) => {
       const ratio = summarize(samples.debros ?? []).median / summarize(samples[peer] ?? []).median
       return Number.isFinite(ratio) ? ratio.toFixed(2) : ''
@@ -105,7 +110,9 @@ function circumstances(
   { measuredAt, machine, versions, failure }: ScenarioReport,
   systems: readonly SystemName[],
 ): string {
-  const measured = systems.flatMap((system) => (system in versions ? [`${system} ${versions[system]}`] : []))
+  const measured = systems.flatMap((system) =>
+    system in versions ? [`${nameOf(system)} ${versions[system]}`] : [],
+  )
   const missing = systems.filter((system) => versions[system] === undefined)
   return [
     `One run on ${measuredAt.slice(0, 10)} (${describeHardware(machine)}):\n${measured.join(', ')}.`,

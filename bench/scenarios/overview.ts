@@ -1,7 +1,9 @@
 /** The tables in docs/performance.md and the README: the main rows of other scenarios, on the same clusters. */
+
 import { etcdRange, type Level, pointSelect } from '../load/templates.ts'
 import type { Work } from '../load/work.ts'
 import { isSelected } from '../options.ts'
+import { nameOf } from '../report/document.ts'
 import { inSlices, overHttp, type WorkOf } from '../slices.ts'
 import type { Cluster, ClusterNode } from '../systems/types.ts'
 import type { Bench, Findings, Plot, Row, Scenario, Target } from '../types.ts'
@@ -146,6 +148,8 @@ function plotOf(rows: readonly Row[]): Plot {
     kind: 'bars',
     x: { label: 'median and range of the samples' },
     y: { label: 'requests/s' },
-    series: seriesOf(plotted, labels).filter(({ system }) => system === 'debros' || system === 'rqlite'),
+    series: seriesOf(plotted, labels)
+      .filter(({ system }) => system !== 'twin' && system !== 'etcd')
+      .map((series) => ({ ...series, name: nameOf(series.system ?? 'debros') })),
   }
 }

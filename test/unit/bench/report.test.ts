@@ -113,7 +113,7 @@ describe('reports', () => {
 
   test('README - shows wins and losses, with ratios of the figures beside them', () => {
     const overview = overviewOf({
-      id: 'app-rqlite-mixed-32',
+      id: 'app-rqlite-mixed-33',
       samples: { debros: [100, 300, 400], rqlite: [200, 100, 800], twin: [1, 1, 1] },
       p99: { debros: [10], rqlite: [40] },
       memory: { debros: [500], rqlite: [100] },
@@ -121,7 +121,7 @@ describe('reports', () => {
     expect(
       renderDocument(GENERATED, { format: 1, scenarios: [overview] }, 'short').match(/^\| App.*/gm),
     ).toEqual([
-      '| App, 10 % writes, 32 clients | 300/s | 200/s | 1.50 | higher |',
+      '| App, 10 % writes, 33 clients on all nodes | 300/s | 200/s | 1.50 | higher |',
       '| App, p99 latency | 10.0 ms | 40.0 ms | 0.25 | lower |',
       '| App, memory of the largest node | 500 MB | 100 MB | 5.00 | lower |',
     ])
