@@ -17,7 +17,7 @@ const UNITS = { p99: 'ms', memory: 'MB' } as const
 
 /** The README's rows are fixed, so that it shows wins and losses alike. */
 const HEADLINES: readonly { id: string; label: string; of?: keyof typeof UNITS }[] = [
-  { id: 'app-rqlite-mixed-33', label: 'App, 10 % writes, 33 clients on all nodes' },
+  { id: 'app-rqlite-mixed-33', label: 'App, 10 % writes' },
   { id: 'app-rqlite-mixed-33', label: 'App, p99 latency', of: 'p99' },
   { id: 'writes-64', label: 'Inserts, 64 clients' },
   { id: 'reads-leader-weak', label: 'Point reads, 1 client' },
@@ -53,7 +53,8 @@ function renderOverview(overview: ScenarioReport, form: Form): string {
 
 function headlines(rows: readonly Row[]): Row[] {
   return HEADLINES.flatMap(({ id, label, of }): Row[] => {
-    const row = rows.find((found) => found.id === id)
+    // The results of 0.3.0 have only the app's rows at the leader.
+    const [row] = [id, id.replace(/-33$/, '-32')].flatMap((one) => rows.filter((found) => found.id === one))
     if (row === undefined) return []
     if (of === undefined) return [{ ...row, label }]
     return [{ ...row, label, samples: row[of] ?? {}, unit: UNITS[of], better: 'lower' }]

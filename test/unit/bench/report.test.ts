@@ -121,7 +121,7 @@ describe('reports', () => {
     expect(
       renderDocument(GENERATED, { format: 1, scenarios: [overview] }, 'short').match(/^\| App.*/gm),
     ).toEqual([
-      '| App, 10 % writes, 33 clients on all nodes | 300/s | 200/s | 1.50 | higher |',
+      '| App, 10 % writes | 300/s | 200/s | 1.50 | higher |',
       '| App, p99 latency | 10.0 ms | 40.0 ms | 0.25 | lower |',
       '| App, memory of the largest node | 500 MB | 100 MB | 5.00 | lower |',
     ])
