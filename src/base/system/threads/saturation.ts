@@ -3,11 +3,15 @@ import { readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { performance } from 'node:perf_hooks'
 
-const WINDOW_MS = 1_000
-/** A single busy second may be a snapshot, or the compiler. */
-const WINDOWS_MIN = 2
-const UTILIZATION_MIN = 0.85
-const IDLE_CORES_MIN = 0.6
+/** Short, so that load in bursts counts too. */
+const WINDOW_MS = 200
+/** This many saturated windows are needed within `PERIOD_MS`. A single busy second may be a snapshot, or the compiler. */
+const WINDOWS_MIN = 8
+const PERIOD_MS = 30_000
+/** One client on the same machine reaches 0.85, and gains nothing from a second thread. */
+const UTILIZATION_MIN = 0.95
+/** Clients, the compiler and the garbage collector take part of the spare core. */
+const IDLE_CORES_MIN = 0.4
 
 /** Running totals, in milliseconds. */
 export interface CpuTimes {
@@ -21,7 +25,8 @@ export class Saturation {
   readonly #read: () => CpuTimes
   readonly #cores: number
   #last: CpuTimes | undefined
-  #windows = 0
+  /** When the recent saturated windows ended. */
+  #saturated: number[] = []
 
   constructor(read = readTimes, cores = availableParallelism()) {
     this.#read = read
@@ -38,8 +43,9 @@ export class Saturation {
     const share = (name: keyof CpuTimes): number => (next[name] - last[name]) / (next.nowMs - last.nowMs)
     // The machine's idle cores are of no use beyond the process's CPU quota or affinity.
     const idleCores = Math.min(share('idleMs'), this.#cores - share('processMs'))
-    this.#windows = share('loopMs') >= UTILIZATION_MIN && idleCores >= IDLE_CORES_MIN ? this.#windows + 1 : 0
-    return this.#windows >= WINDOWS_MIN
+    if (share('loopMs') < UTILIZATION_MIN || idleCores < IDLE_CORES_MIN) return false
+    this.#saturated = [...this.#saturated.filter((endMs) => next.nowMs - endMs < PERIOD_MS), next.nowMs]
+    return this.#saturated.length >= WINDOWS_MIN
   }
 }
 
