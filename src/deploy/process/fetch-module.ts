@@ -39,7 +39,7 @@ function listenerOf(server: AppServer, env: AppEnv): RequestListener {
   return getRequestListener(
     (request, { incoming, outgoing }) => {
       if (request.method === 'TRACE') return new Response(null, { status: 405 }) // a Request cannot have this method
-      const standard = standardRequest(request)
+      const standard = standardRequest(request, incoming.rawHeaders)
       outgoing.once('close', () => standard) // its signal only fires while it is reachable
       const header = incoming.headers[CALLER_HEADER]
       const caller = header && JSON.parse(Buffer.from(String(header), 'base64').toString())
@@ -66,11 +66,15 @@ async function finishWork(): Promise<void> {
 }
 
 /** The library's requests only imitate the class, so `fetch(request)` and `new Request(request)` would reject them. */
-function standardRequest(request: Request): Request {
-  const { url, method, headers, signal } = request
+function standardRequest(request: Request, rawHeaders: readonly string[]): Request {
+  const { url, method, signal } = request
   const body = method === 'GET' || method === 'HEAD' ? null : lazyBodyOf(request)
-  const init = { method, headers, signal, body, duplex: 'half' } as const
-  return new Request(url, init)
+  const init = body === null ? { method, signal } : ({ method, signal, body, duplex: 'half' } as const)
+  const standard = new Request(url, init)
+  // The constructor would copy and validate each header several times.
+  for (let at = 0; at < rawHeaders.length; at += 2)
+    standard.headers.append(rawHeaders[at]!, rawHeaders[at + 1]!)
+  return standard
 }
 
 /** Reads nothing until the app does. The library cannot drain a body that was begun, and would reset the connection. */
