@@ -12,16 +12,13 @@ import {
   type SqlAccessOptions,
 } from '../../api/access/index.ts'
 import {
-  approvalFor,
   type BranchOptions,
   type CallOptions,
   type CountOptions,
   type DatabaseFeeds,
   type DatabaseResponse,
   type GuardedDatabase,
-  LOOKUP_WAIT_MS,
   type MessageOptions,
-  type ReadLevel,
   type ReadOptions,
   type RowSecurityOptions,
   type SqlRequest,
@@ -39,7 +36,6 @@ import {
   countdown,
   DEFAULT_NAMESPACE,
   DebrosError,
-  hasErrorCode,
   OFFLINE_SYNC_LEVEL,
   RESTRICTED_CALLERS_LEVEL,
   ROW_SECURITY_LEVEL,
@@ -93,6 +89,7 @@ import { readFile } from './files.ts'
 import type { FollowerReads } from './follower-reads.ts'
 import { LocalReads } from './local-reads.ts'
 import type { LeftOutComponents } from './namespace-contents.ts'
+import { ReadRouting } from './read-routing.ts'
 import {
   classified,
   type LeaderRequest,
@@ -144,10 +141,6 @@ export interface SqlCaller {
 
 type SqlOptions = ReadOptions & MessageOptions & CountOptions & RowSecurityOptions & SqlAccessOptions
 
-const READ_RIGHTS = ['read', 'rows'] as const
-/** A follower with one of these can still forward a read. */
-const LOCAL_FAILURES = ['SQL_DATABASE_DAMAGED', 'SQL_ENGINE_FAILED', 'SQL_NOT_RUNNING'] as const
-
 export class SqlService implements GuardedDatabase {
   readonly #components: SqlServiceComponents
   readonly #init: SqlServiceInit
@@ -156,6 +149,7 @@ export class SqlService implements GuardedDatabase {
   readonly #loads: Loads
   readonly #largeRequests: LargeRequests
   readonly #reads: LocalReads
+  readonly #routing: ReadRouting
   readonly #proposer: Proposer<LeaderRequest, DatabaseResponse>
 
   constructor(components: SqlServiceComponents, init: SqlServiceInit) {
@@ -167,6 +161,10 @@ export class SqlService implements GuardedDatabase {
     this.#loads = new Loads({ ...components, steps, scratches: this.#scratches }, init)
     this.#largeRequests = new LargeRequests(steps, init)
     this.#reads = new LocalReads(components, init)
+    this.#routing = new ReadRouting(
+      { ...components, reads: this.#reads },
+      { servedBy: init.servedBy, atLeader: (prepared, limits) => this.#atLeader(prepared, false, limits) },
+    )
     this.#proposer = new Proposer(components, new SqlLeader(components, { ...init, reads: this.#reads }))
   }
 
@@ -512,72 +510,16 @@ export class SqlService implements GuardedDatabase {
   async #read(prepared: Prepared, options: ReadOptions & CountOptions): Promise<DatabaseResponse> {
     const level = this.#reads.effectiveLevel(options.level, prepared.request.caller)
     if (level === 'strong') return await this.#throughLog(prepared, limitsOf(options))
-    const again = ({ timeoutMs }: CallLimits) => this.#readAt(level, prepared, { ...options, timeoutMs })
+    const again = ({ timeoutMs }: CallLimits) =>
+      this.#routing.read(level, prepared, { ...options, timeoutMs })
     const retry = (error: unknown): Promise<DatabaseResponse> => {
       if (!isUnderRepair(error)) throw error
       return retryDuringRepair(again, limitsOf(options))
     }
     const { admission, shedders } = this.#components
     return await admission.read(this.#sharerOf(prepared), shedders.reads, () =>
-      this.#readAt(level, prepared, options).catch(retry),
+      this.#routing.read(level, prepared, options).catch(retry),
     )
-  }
-
-  async #readAt(
-    level: Exclude<ReadLevel, 'auto' | 'strong'>,
-    prepared: Prepared,
-    options: ReadOptions,
-  ): Promise<DatabaseResponse> {
-    const limits = limitsOf(options)
-    if (level === 'weak') {
-      const remaining = countdown(limits)
-      const approval = approvalFor(prepared.principal, prepared.asked)
-      const atLeader = () => this.#atLeader(prepared, false, remaining())
-      try {
-        const local = await this.#readWeakHere(prepared, approval, limits)
-        return local ?? (await this.#components.followerReads.forward(approval, atLeader))
-      } catch (error) {
-        // If the result is too large to forward, fall back to a local read, which is just as fresh.
-        if (!hasErrorCode(error, 'RPC_RESPONSE_TOO_LARGE')) throw error
-      }
-    }
-    const reads = this.#reads
-    const read =
-      level === 'none' ? reads.readStale(prepared, options) : reads.linearizable(prepared, options, limits)
-    return { ...(await read), servedBy: this.#init.servedBy() }
-  }
-
-  /** Resolves with undefined if the read must be routed to the leader. */
-  async #readWeakHere(
-    prepared: Prepared,
-    approval: string | undefined,
-    limits: CallLimits,
-  ): Promise<DatabaseResponse | undefined> {
-    const { consensus, followerReads, identity } = this.#components
-    const { principal, request } = prepared
-    const isLeased = consensus.leaseMs > 0
-    const remaining = countdown(limits)
-    if (!isLeased) {
-      // A short timeout leaves no time to find out that this node lags.
-      if (consensus.isLeader || limits.timeoutMs <= 2 * LOOKUP_WAIT_MS) return undefined
-      const resource = { kind: 'database', namespace: request.namespace } as const
-      const right =
-        isBound(principal) && READ_RIGHTS.find((one) => identity.decide(principal, one, resource).allowed)
-      if (!(await followerReads.catchUp(request.namespace, [approval]))) return undefined
-      // Only now does this node know of all revocations.
-      if (isBound(principal)) await identity.checkForwarded(principal)
-      if (right) checkRight(identity, principal, right, resource)
-    }
-    try {
-      // On a follower, the timeout covers the statements, whether or not they are forwarded.
-      const { results } = await (isLeased
-        ? this.#reads.read(prepared, limits.signal)
-        : this.#reads.readWithin(prepared, remaining()))
-      return { results, raftIndex: undefined, servedBy: this.#init.servedBy() }
-    } catch (error) {
-      if (consensus.isLeader || !LOCAL_FAILURES.some((code) => hasErrorCode(error, code))) throw error
-      return undefined
-    }
   }
 
   /**
