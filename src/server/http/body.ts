@@ -57,8 +57,8 @@ export class IncomingBody implements RequestBody {
   async read(bytesMax = this.#limits.bodyBytesMax): Promise<Buffer> {
     // Check Content-Length, but reserve no memory for it. Otherwise a few clients could exhaust the budget by declaring
     // bodies that they never send.
-    checkBodySize(this.#declaredLength ?? 0, bytesMax)
     const length = this.#declaredLength
+    checkBodySize(length ?? 0, bytesMax)
     if (length === 0) return NOTHING
     if (this.#request.destroyed) throw endedEarly()
     return new Promise((resolve, reject) => {

@@ -34,10 +34,10 @@ export const BUCKETS_SECONDS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.
 
 export class HttpMetrics {
   readonly #registry = new Registry()
-  readonly #requests: Counter<'route' | 'method' | 'status'>
+  /** By route. Counted here, because prom-client validates, sorts and joins the labels of each increment. */
+  readonly #requests = new Map<string, { method: string; status: number; count: number }[]>()
   readonly #duration: Histogram<'route'>
-  readonly #received: Counter
-  readonly #sent: Counter
+  readonly #bytes = { received: 0, sent: 0 }
   /**
    * The byte counts last recorded for each socket. Socket counters are cumulative, so each request adds only the
    * difference.
@@ -51,11 +51,17 @@ export class HttpMetrics {
     this.#others = others
     this.#more = moreMetrics
     const registers = [this.#registry]
-    this.#requests = new Counter({
+    const requests = this.#requests
+    new Counter({
       name: 'debros_http_requests_total',
       help: `Requests completed; status ${CALLER_LEFT}: the client disconnected first`,
       labelNames: ['route', 'method', 'status'],
       registers,
+      collect() {
+        this.reset()
+        for (const [route, series] of requests)
+          for (const { method, status, count } of series) this.inc({ route, method, status }, count)
+      },
     })
     this.#duration = new Histogram({
       name: 'debros_http_request_duration_seconds',
@@ -64,16 +70,13 @@ export class HttpMetrics {
       buckets: BUCKETS_SECONDS,
       registers,
     })
-    this.#received = new Counter({
-      name: 'debros_http_received_bytes_total',
-      help: 'Bytes received from clients',
-      registers,
-    })
-    this.#sent = new Counter({
-      name: 'debros_http_sent_bytes_total',
-      help: 'Bytes sent to clients',
-      registers,
-    })
+    addTotal(
+      this.#registry,
+      'debros_http_received_bytes_total',
+      'Bytes received from clients',
+      () => this.#bytes.received,
+    )
+    addTotal(this.#registry, 'debros_http_sent_bytes_total', 'Bytes sent to clients', () => this.#bytes.sent)
     if (isWorker) return
     new Gauge({
       name: 'debros_build_info',
@@ -92,7 +95,7 @@ export class HttpMetrics {
   }
 
   observe({ route, method, status, seconds, socket }: ServedRequest): void {
-    this.#requests.inc({ route, method: METHODS.has(method) ? method : 'other', status })
+    this.#count(route, METHODS.has(method) ? method : 'other', status)
     this.#duration.observe({ route }, seconds)
     // Console requests are excluded, because they are long-lived and mostly idle.
     if (route !== '/console') {
@@ -107,10 +110,17 @@ export class HttpMetrics {
     // A closed socket may have lost its byte counters, so never go below the previous values.
     const received = Math.max(counted.received, socket.bytesRead)
     const sent = Math.max(counted.sent, socket.bytesWritten)
-    this.#received.inc(received - counted.received)
-    this.#sent.inc(sent - counted.sent)
+    this.#bytes.received += received - counted.received
+    this.#bytes.sent += sent - counted.sent
     counted.received = received
     counted.sent = sent
+  }
+
+  #count(route: string, method: string, status: number): void {
+    const series = this.#requests.get(route) ?? []
+    const known = series.find((one) => one.status === status && one.method === method)
+    if (known === undefined) this.#requests.set(route, [...series, { method, status, count: 1 }])
+    else known.count++
   }
 
   async text(): Promise<string> {
@@ -137,6 +147,18 @@ function addGauge(registry: Registry, name: string, help: string, read: () => nu
   })
 }
 
+function addTotal(registry: Registry, name: string, help: string, read: () => number): void {
+  new Counter({
+    name,
+    help,
+    registers: [registry],
+    collect() {
+      this.reset()
+      this.inc(read())
+    },
+  })
+}
+
 /** Exports the counters of `/debug/vars` as Prometheus metrics. */
 function addEventCounters(registry: Registry, counters: Counters): void {
   new Counter({
@@ -156,25 +178,14 @@ function addEventCounters(registry: Registry, counters: Counters): void {
 /** Adds process metrics, under the standard names of the Prometheus client libraries. */
 function addProcessMetrics(registry: Registry): void {
   const registers = [registry]
-  const total = (name: string, help: string, read: () => number): void => {
-    new Counter({
-      name,
-      help,
-      registers,
-      collect() {
-        this.reset()
-        this.inc(read())
-      },
-    })
-  }
   addGauge(registry, 'process_resident_memory_bytes', 'Resident memory', () => process.memoryUsage.rss())
   const startSeconds = () => Math.round(performance.timeOrigin / 1_000)
   addGauge(registry, 'process_start_time_seconds', 'Start of the process since the epoch', startSeconds)
-  total('process_cpu_seconds_total', 'CPU time of all threads', () => {
+  addTotal(registry, 'process_cpu_seconds_total', 'CPU time of all threads', () => {
     const { user, system } = process.cpuUsage()
     return (user + system) / 1e6
   })
-  total('debros_event_loop_active_seconds_total', 'Time the main thread was busy', () => {
+  addTotal(registry, 'debros_event_loop_active_seconds_total', 'Time the main thread was busy', () => {
     return performance.eventLoopUtilization().active / 1_000
   })
   const delay = new EventLoopDelay()

@@ -212,19 +212,19 @@ export class LocalReads {
 
   /** Reads the local state, which must be fresh enough. An abort frees the read's thread for others. */
   async read(
-    { request, executionTimeoutMs, ...timeAndSeed }: Reading,
+    { request, executionTimeoutMs, timeMs, seed }: Reading,
     signal: AbortSignal | undefined,
   ): Promise<LocalResult> {
     const { batch, caller, namespace, statements, transaction, qualifyColumns = false } = request
-    const deadline = executionTimeoutMs > 0 ? { deadlineMs: monotonicMs() + executionTimeoutMs } : {}
     const options = {
       batch,
       caller,
       transaction,
       qualifyColumns,
       signal,
-      ...deadline,
-      ...timeAndSeed,
+      deadlineMs: executionTimeoutMs > 0 ? monotonicMs() + executionTimeoutMs : undefined,
+      timeMs,
+      seed,
       ...this.#timeLimits.ofRead(request),
     }
     const results = await this.counted(request, () =>

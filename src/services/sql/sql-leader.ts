@@ -104,14 +104,9 @@ export class SqlLeader implements LeaderHandler<LeaderRequest, DatabaseResponse>
     const limited = timeLimits.ofWrite(request)
     const trial = limits.isTrial === true && trialOf(request, limited.stepsMax)
     const level = featureLevel.inForce
-    const command = {
-      ...atLevel(request, level),
-      ...limited,
-      ...trial,
-      featureLevel: level,
-      timeMs,
-      seed: randomUint32(),
-    }
+    // A literal that begins with a spread and adds properties takes V8's slow path.
+    const stamp = { featureLevel: level, timeMs, seed: randomUint32() }
+    const command = Object.assign({}, atLevel(request, level), limited, trial, stamp)
     const payer = request.isMaintenance ? undefined : payerFor(request.caller ?? request.publicCaller)
     const { usage } = this.#components.identity.tenants
     let applyMs = 0

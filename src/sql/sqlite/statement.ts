@@ -174,7 +174,7 @@ export class Statement {
 
   columnNames(): string[] {
     const { api, memory } = this.#connection.instance
-    return this.#columns((column) => memory.string(api._sqlite3_column_name(this.#pointer, column)))
+    return this.#columns((column) => memory.name(api._sqlite3_column_name(this.#pointer, column)))
   }
 
   /** Each result column's type as written in CREATE TABLE, or undefined for an expression. */
@@ -182,7 +182,7 @@ export class Statement {
     const { api, memory } = this.#connection.instance
     return this.#columns((column) => {
       const type = api._sqlite3_column_decltype(this.#pointer, column)
-      return type === 0 ? undefined : memory.string(type)
+      return type === 0 ? undefined : memory.name(type)
     })
   }
 

@@ -100,6 +100,8 @@ const INSTANCE_BYTES_MAX = 2 * 1024 * 1024 * 1024
 
 /** For strings up to this length, a JavaScript loop is faster than a native call. */
 const SHORT_TEXT = 48
+/** Recently read names, by address. Any entry may be outdated. */
+const NAMES = new Array<string>(509).fill('')
 
 /**
  * Reads and writes an instance's memory. Growing the memory detaches existing views, so they are recreated when their
@@ -162,6 +164,16 @@ export class InstanceMemory {
     return bytes.toString('utf8', pointer, bytes.indexOf(0, pointer))
   }
 
+  /** Like {@link string}, for one that is read again and again. Comparing a few bytes is cheaper than decoding them. */
+  name(pointer: number): string {
+    const slot = pointer % NAMES.length
+    const known = NAMES[slot] as string // in bounds
+    if (isAsciiAt(this.bytes, pointer, known)) return known
+    const name = this.string(pointer)
+    if (name.length <= SHORT_TEXT) NAMES[slot] = name
+    return name
+  }
+
   /** Writes a text and a NUL. There must be enough room. Returns the number of bytes before the NUL. */
   writeString(pointer: number, text: string): number {
     const bytes = this.bytes
@@ -208,4 +220,12 @@ function writeAscii(bytes: Uint8Array, pointer: number, text: string): boolean {
     bytes[pointer + i] = code
   }
   return true
+}
+
+function isAsciiAt(bytes: Uint8Array, pointer: number, text: string): boolean {
+  for (let at = 0; at < text.length; at++) {
+    const code = text.charCodeAt(at)
+    if (code > 0x7f || bytes[pointer + at] !== code) return false
+  }
+  return bytes[pointer + text.length] === 0
 }

@@ -3,7 +3,7 @@
  * chunks, so that a large result neither blocks the main thread nor is held in memory twice.
  */
 import type { SqlResult, SqlValue } from '../../../sql/index.ts'
-import { columnEncoder, largeValuePieces, type ValueEncoder } from './encode-value.ts'
+import { columnEncoder, isPlainJson, largeValuePieces, type ValueEncoder } from './encode-value.ts'
 
 export interface DocumentOptions {
   /** The endpoint. It determines how errors and empty statements are encoded in `associative` mode. */
@@ -31,14 +31,18 @@ export function* encodeDocument(results: readonly SqlResult[], options: Document
   let text = '{"results":['
   for (const [i, result] of results.entries()) {
     if (i > 0) text += ','
-    if (result.kind === 'rows') {
+    if (result.kind !== 'rows') text += other(result, options)
+    else if (!options.associative && result.values[0]?.length && isPlainJson(result)) {
+      const { columns, types, values, time } = result
+      text += JSON.stringify({ columns, types, values, time: options.timings ? time : undefined })
+    } else {
       for (const piece of options.associative ? associativeRows(result, options) : rows(result, options)) {
         text += piece
         if (text.length < PIECE_LENGTH) continue
         yield text
         text = ''
       }
-    } else text += other(result, options)
+    }
     if (text.length < PIECE_LENGTH) continue
     yield text
     text = ''

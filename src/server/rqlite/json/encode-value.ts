@@ -5,7 +5,7 @@
  * - An infinite REAL is the string "Infinity" or "-Infinity", as in protobuf's JSON, because strict parsers reject a
  * bare 9e999. rqlite fails the whole response.
  */
-import type { SqlValue } from '../../../sql/index.ts'
+import type { SqlRows, SqlValue } from '../../../sql/index.ts'
 
 export type ValueEncoder = (value: SqlValue) => string
 
@@ -29,6 +29,22 @@ export function columnEncoder(type: string, blobArray: boolean): ValueEncoder {
  * concatenate without padding.
  */
 const LARGE = 48 * 1024
+const NUMBER_LENGTH_MAX = 25
+
+/** Whether the result is small, and `JSON.stringify` encodes all its values as {@link columnEncoder} does. */
+export function isPlainJson({ types, values }: SqlRows): boolean {
+  if (types.some((type) => columnEncoder(type, false) !== encodeValue)) return false
+  let length = 0
+  for (const row of values) {
+    for (const value of row) {
+      if (typeof value === 'string') length += value.length
+      else if (value !== null && !Number.isFinite(value)) return false
+    }
+    length += NUMBER_LENGTH_MAX * row.length
+    if (length > LARGE) return false
+  }
+  return true
+}
 
 /**
  * Encodes a large string or BLOB in chunks, which concatenate to its normal encoding. Returns undefined for small

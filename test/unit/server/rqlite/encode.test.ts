@@ -329,3 +329,36 @@ describe('pretty', () => {
     )
   })
 })
+
+test('values are encoded alike, whether or not the result also has a BLOB', () => {
+  const any = fc.oneof(
+    fc.double(),
+    fc.integer(),
+    fc.bigInt(),
+    fc.string({ unit: 'binary' }),
+    fc.constantFrom(null, '2026-01-02', '\ud800'),
+  )
+  const type = fc.constantFrom('', 'text', 'real', 'boolean', 'date', 'datetime', 'timestamp')
+  fc.assert(
+    fc.property(
+      type,
+      fc.array(any, { minLength: 1, maxLength: 3 }),
+      fc.boolean(),
+      (type, values, timings) => {
+        const document = (all) =>
+          encode(
+            [
+              rowsResult(
+                ['"v"'],
+                [type],
+                all.map((one) => [one]),
+              ),
+            ],
+            { timings },
+          )
+        expect(document(values)).toBe(document([...values, Uint8Array.of(255)]).replace(',["/w=="]', ''))
+      },
+    ),
+    { numRuns: 1_000 },
+  )
+})
