@@ -41,9 +41,15 @@ export const RULE_COSTS: readonly Change[] = [
     `struct WhereLevel;
     static void costBegin(WhereInfo*, SrcItem*);
     static void costAdjust(WhereInfo*, struct WhereLoop*);
+    static int skipIsListing(const Parse*);
     static void skipCodeGuard(WhereInfo*, struct WhereLevel*, SrcItem*, int addrNext);`,
   ),
   ['ruleCodeGuard(pParse, pTabItem, pLoop, addrCont);', 'skipCodeGuard(pWInfo, pLevel, pTabItem, addrCont);'],
+  // A partial index covers the columns that its WHERE fixes, but only for expressions. A list reads its keys directly.
+  after(
+    'm = pSrc->colUsed & pProbe->colNotIdxed;\n        if( pProbe->pPartIdxWhere',
+    '&& !skipIsListing(pWInfo->pParse)',
+  ),
   after('u8 gate; Expr *pGate;', 'const WhereClause *pAround;'),
   // Among the fields that are zero in a new term.
   before('  u8 nChild;              /* Number of children that must disable us */', 'u8 kind;'),

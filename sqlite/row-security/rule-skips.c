@@ -24,6 +24,10 @@ typedef struct SkipList {
   int addrGiveUp;                     /* Lets the loop go on, and never resumes the coroutine */
 } SkipList;
 
+static int skipIsListing(const Parse *pParse){
+  return skips.pParse==pParse;
+}
+
 /* 0 for a loop in the order of rowids. */
 static Index *skipIndexOf(const WhereLevel *pLevel){
   return pLevel->pWLoop->wsFlags & WHERE_INDEXED ? pLevel->pWLoop->u.btree.pIndex : 0;
@@ -248,7 +252,7 @@ static void skipCodeGuard(WhereInfo *pWInfo, WhereLevel *pLevel, SrcItem *pItem,
   int addrHidden, addrVisible;
 
   /* The loops that build the rule's sets yield, too, because a set may be far larger than the query's range. */
-  if( skips.pParse==pParse ) sqlite3VdbeAddOp1(v, OP_Yield, skips.regYield);
+  if( skipIsListing(pParse) ) sqlite3VdbeAddOp1(v, OP_Yield, skips.regYield);
   if( hints.pParse!=pParse
    || !pItem->fg.isRuled
    || pParse->nErr

@@ -47,7 +47,7 @@ const BUILDS = {
     areDrawsAlike: true,
   },
   'rules-7': {
-    sha256: 'c1258db0f7e76ca5d5e7bdab848e4a34c19b84a519974248b6e0ba23088dbb54',
+    sha256: '1f765ba36df9b2c4d685548c54039aea77ab691c4a8335c869d2658e018eb53a',
     areDrawsAlike: true,
   },
 } as const satisfies Readonly<Record<string, BuildFacts>>

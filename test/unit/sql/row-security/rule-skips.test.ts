@@ -117,3 +117,17 @@ test('rule skips - a key may exceed the limit for values', () => {
   const db = crowded({ bytes: 40_000, key: 'x, x COLLATE NOCASE' })
   expect(db.read([OPEN], { caller, valueBytesMax: 65_536 })).toMatchObject([{ values: [[0]] }])
 })
+
+test('rule skips - a list may use a partial index that fixes a column of its keys', () => {
+  const db = new TestEngine()
+  db.execute(
+    'CREATE TABLE t (team INTEGER, doc INTEGER, status TEXT)',
+    "CREATE UNIQUE INDEX active ON t (team, doc) WHERE status = 'active'; CREATE INDEX by_doc ON t (doc, status)",
+    "WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s LIMIT 500) INSERT INTO t SELECT i, 5, 'active' FROM s",
+    "CREATE TABLE members (person TEXT, team INTEGER, PRIMARY KEY (person, team)); INSERT INTO members VALUES ('a', 400)",
+  )
+  db.apply([rule('t', 'read', `team IN (${MINE}) AND status = 'active'`)])
+  expect(db.read(['SELECT team FROM t WHERE doc = 5'], { caller: { id: 'a' } })).toMatchObject([
+    { values: [[400]] },
+  ])
+})
