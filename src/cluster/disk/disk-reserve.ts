@@ -34,6 +34,8 @@ const LIMITS = { timeoutMs: 60_000 }
  * snapshots references it. Compaction then moves other pages, and their old locations take further snapshots to free.
  */
 const SNAPSHOTS_TO_FREE = 8
+/** While writes still fit, such a series starts only this often, because most writes free nothing. */
+const FREEING_MS = 60_000
 
 interface DiskReserveComponents {
   readonly consensus: Consensus
@@ -68,7 +70,9 @@ export class DiskReserve extends BackgroundJob {
   readonly #cacheBytes: number
   #leaderTightMs = -Infinity
   #announcedMs = -Infinity
-  #snapshotsDue = SNAPSHOTS_TO_FREE
+  #mayHaveFreed = true
+  #snapshotsDue = 0
+  #nextFreeingMs = 0
   readonly #snapshotBackoff = new Backoff(SNAPSHOT_RETRY)
   #snapshotRetryMs = 0
   #relievedMs = 0
@@ -148,7 +152,7 @@ export class DiskReserve extends BackgroundJob {
    */
   spend(bytes: number): void {
     this.#unsavedBytes += Math.max(0, bytes)
-    this.#snapshotsDue = SNAPSHOTS_TO_FREE
+    this.#mayHaveFreed = true
   }
 
   /** Charges the bytes against the headroom, or throws if they do not fit. */
@@ -231,10 +235,16 @@ export class DiskReserve extends BackgroundJob {
       await this.#transferLeadership().catch((error: unknown) => this.#logFailure(error))
     if (performance.now() < this.#snapshotRetryMs) return
     // Not only when tight, or deleting data would never end the warning of a nearly full disk.
-    const isFreeing = consensus.isLeader && this.#snapshotsDue-- > 0
+    if (this.#mayHaveFreed && (isTight || performance.now() >= this.#nextFreeingMs)) {
+      this.#mayHaveFreed = false
+      this.#snapshotsDue = SNAPSHOTS_TO_FREE
+      this.#nextFreeingMs = isTight ? 0 : performance.now() + FREEING_MS
+    }
+    const isFreeing = consensus.isLeader && this.#snapshotsDue > 0
     if (isFreeing) await this.#relief?.touch(LIMITS)
     if (isFreeing || isTight || isUrgent || consensus.status.logBytes > reserveBytes / 4)
       await this.#takeSnapshot()
+    if (isFreeing) this.#snapshotsDue--
   }
 
   async #takeSnapshot(): Promise<void> {

@@ -58,3 +58,23 @@ test('disk reserve - a nearly full disk takes the snapshots that free deleted pa
   expect(touch).toHaveBeenCalledTimes(8)
   expect(takeSnapshot).toHaveBeenCalledTimes(8)
 })
+
+test('disk reserve - steady writes to a nearly full disk cause one series of snapshots per minute', async () => {
+  const { disk, takeSnapshot } = await diskWith(85)
+  for (let second = 0; second < 50; second++) {
+    disk.spend(0)
+    await vi.advanceTimersByTimeAsync(1_000)
+  }
+  expect(takeSnapshot).toHaveBeenCalledTimes(8)
+  await vi.advanceTimersByTimeAsync(100_000)
+  expect(takeSnapshot).toHaveBeenCalledTimes(16)
+})
+
+test('disk reserve - failed snapshots free nothing, so they are repeated', async () => {
+  const { takeSnapshot } = await diskWith(85)
+  takeSnapshot.mockRejectedValue(new Error('busy'))
+  await vi.advanceTimersByTimeAsync(120_000)
+  takeSnapshot.mockClear().mockResolvedValue(undefined)
+  await vi.advanceTimersByTimeAsync(30_000)
+  expect(takeSnapshot).toHaveBeenCalledTimes(8)
+})
