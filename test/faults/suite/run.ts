@@ -98,7 +98,7 @@ export async function run(
     if (!faultsEnd.aborted) await sleep(seconds * 1_000, undefined, { signal: faultsEnd }).catch(() => {})
     const healedAt = timeline.now()
     const healed = await healedVerdict(cluster, unhealed)
-    await untilAllWork(workloads, timeline)
+    const stalled = healed.result.verdict === 'ok' ? await untilAllWork(workloads, timeline) : []
     clientsEnd.abort()
     await Promise.all([...clients, sampling])
     const replicas = healed.result.verdict === 'ok' ? await finish(cluster, workloads, seed, unexpected) : []
@@ -110,7 +110,7 @@ export async function run(
     const verdicts = [
       ...histories.map(judge),
       judgeProgress({ operations, windows, nodes, until: healedAt, usage }),
-      healed,
+      stalled.length === 0 ? healed : judgeRecovery(stalled, 0),
       ...replicas,
       judgeAnswers(unexpected),
       judgeProcesses(cluster.nodes),
@@ -198,8 +198,11 @@ async function sample(
   }
 }
 
-/** Whatever worked before, each workload must succeed in the healed cluster. */
-async function untilAllWork(workloads: readonly Workload[], timeline: Timeline): Promise<void> {
+/** Clients may first have to time out and back off. */
+const RESUME_MS = 4 * PATIENCE_MS
+
+/** Whatever worked before, each workload must succeed in the healed cluster. Returns a problem for each that does not. */
+async function untilAllWork(workloads: readonly Workload[], timeline: Timeline): Promise<string[]> {
   const healedAt = timeline.now()
   const isWorking = (workload: Workload): boolean =>
     workload.histories().every(({ operations }) => {
@@ -207,7 +210,10 @@ async function untilAllWork(workloads: readonly Workload[], timeline: Timeline):
       if (operations.length === 0) return true
       return operations.some(({ kind, invokedAt }) => kind === 'ok' && invokedAt > healedAt)
     })
-  while (timeline.now() < healedAt + PATIENCE_MS && !workloads.every(isWorking)) await sleep(500)
+  while (timeline.now() < healedAt + RESUME_MS && !workloads.every(isWorking)) await sleep(500)
+  return workloads
+    .filter((workload) => !isWorking(workload))
+    .map(({ name }) => `the workload ${name} did not succeed within ${RESUME_MS / 1_000} s of the recovery`)
 }
 
 /** All faults are over, so every node has to return. */
