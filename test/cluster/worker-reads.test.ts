@@ -9,6 +9,7 @@ import { createAuthorizer, MemoryDataDir } from '../../src/index.ts'
 import { createNode } from '../../src/node/index.ts'
 import { bridgeTo } from '../../src/server/workers/bridge/index.ts'
 import { servicesOf } from '../../src/server/workers/bridge/services.ts'
+import { ReadRouting } from '../../src/services/sql/read-routing.ts'
 import { NEW_SESSION } from '../../src/sql/portable/index.ts'
 import { ApplyProgress } from '../../src/sql/threads/apply-progress.ts'
 import { link } from '../unit/base/link.ts'
@@ -127,6 +128,39 @@ test.each([
       ? query('SELECT v FROM t', { principal })
       : database.query(['SELECT v FROM t'], { namespace, principal })
   await expect(read).rejects.toThrow('revoked')
+})
+
+/** Runs `step` around the next read that a main thread routes. */
+function aroundRead(step) {
+  const { read } = ReadRouting.prototype
+  vi.spyOn(ReadRouting.prototype, 'read').mockImplementationOnce(function (...args) {
+    return step(() => read.apply(this, args))
+  })
+}
+
+test('a follower does not serve a read whose right was lowered since it was authorized', async () => {
+  const namespace = 'lowered'
+  await inWorker(namespace, second)
+  const { text } = await first.services.identity.issue({}, { namespace, principal: NODE })
+  const principal = await second.services.identity.authenticate({ kind: 'key', text }, '127.0.0.1')
+  aroundRead((read) => {
+    vi.spyOn(Identity.prototype, 'decide').mockImplementation((_, right) => ({
+      allowed: right === 'rows',
+      reason: 'lowered',
+    }))
+    return read()
+  })
+  await expect(second.services.database.query(['SELECT v FROM t'], { namespace, principal })).rejects.toThrow(
+    'lowered',
+  )
+})
+
+test('a request reads a table that arrives after its first attempt', async () => {
+  const { write } = await inWorker('arriving')
+  aroundRead((read) => read().finally(() => write('CREATE TABLE late AS SELECT 1')))
+  const options = { namespace: 'arriving', principal: NODE, level: 'none' }
+  const { results } = await first.services.database.request(['SELECT * FROM late'], options)
+  expect(results).toMatchObject([{ values: [[1]] }])
 })
 
 test('a follower that cannot catch up forwards weak reads without trying again for each', async () => {

@@ -44,6 +44,8 @@ export interface Prepared {
   readonly requestId: string
   /** The principal that makes the request. */
   readonly principal: Principal
+  /** The right that let the principal read. A follower checks it again after catching up. */
+  readonly right?: 'read' | 'rows'
   /** Whether the request needs session state, which members of older versions do not support. */
   readonly usesSession: RequestInspection['usesSession']
   /** Outbox messages to store if the request succeeds. A request with messages runs as a transaction. */
@@ -54,6 +56,7 @@ interface PrepareOptions
   extends WriteOptions,
     Pick<ReadOptions, 'qualifyColumns'>,
     Pick<CountOptions, 'wholeText'>,
+    Pick<Prepared, 'right'>,
     RowSecurityOptions {
   /** Whether foreign keys are enforced by default. @default false */
   readonly foreignKeys?: (namespace: string) => boolean
@@ -73,7 +76,7 @@ export function prepare(mode: SqlMode, inputs: readonly StatementInput[], option
   const stepsMax = stepsIn(executionTimeoutMs)
   const given = { namespace, mode, transaction, statements, stepsMax, qualifyColumns, caller }
   const request = !transaction && isWhole(statements, options) ? { ...given, transaction: true } : given
-  const { requestId: name } = options
+  const { requestId: name, right } = options
   const { usesSession } = inspection
   const principal = principalIn(options)
   // The `wholeText` option may have turned the request into a transaction. Hash the original request, so that older
@@ -82,7 +85,7 @@ export function prepare(mode: SqlMode, inputs: readonly StatementInput[], option
     name === undefined
       ? freshRequestId()
       : namedRequestId(name, namespace, WireContent.encode(sqlRequestToWire(given)))
-  return { request, asked: mode, principal, executionTimeoutMs, usesSession, requestId }
+  return { request, asked: mode, principal, right, executionTimeoutMs, usesSession, requestId }
 }
 
 const CALLER_BYTES_MAX = 4096

@@ -238,7 +238,10 @@ export class SqlService implements GuardedDatabase {
     return await readFile(request, {
       asCaller: (query) => read(this.#prepare('query', [query], options, access)),
       inCatalog: (query) =>
-        read(this.#prepare('query', [query], { ...options, caller: undefined }, 'read-only')),
+        read({
+          ...this.#prepare('query', [query], { ...options, caller: undefined }, 'read-only'),
+          right: rightFor(access, options),
+        }),
     })
   }
 
@@ -258,7 +261,8 @@ export class SqlService implements GuardedDatabase {
   async request(inputs: readonly StatementInput[], options: SqlOptions): Promise<DatabaseResponse> {
     const prepared = await this.#withMessages(this.#prepare('request', inputs, options), options)
     await this.#untilRowSecurity(prepared, options)
-    const read = () => this.#read({ ...prepared, request: { ...prepared.request, mode: 'query' } }, options)
+    const remaining = countdown(limitsOf(options))
+    const asRead = { ...prepared, request: { ...prepared.request, mode: 'query' as const } }
     // Classifying takes a round trip to a reader thread. Statements that succeed as a read need none.
     const {
       messages,
@@ -266,14 +270,14 @@ export class SqlService implements GuardedDatabase {
     } = prepared
     const mayTry =
       !messages && options.level !== 'strong' && isSmallRead(statements) && isPlainRequest(statements)
-    const tried = mayTry ? await read() : undefined
-    const isRead =
-      tried?.results.every(({ kind }) => kind !== 'error') || (await this.#onlyReads(prepared, options))
-    return counted(
-      prepared,
-      options,
-      await (isRead ? (tried ?? read()) : this.#throughLog(prepared, limitsOf(options))),
-    )
+    const tried = mayTry ? await this.#read(asRead, options) : undefined
+    if (tried?.results.every(({ kind }) => kind !== 'error')) return counted(prepared, options, tried)
+    const isRead = await this.#onlyReads(prepared, options)
+    const limits = tried === undefined ? limitsOf(options) : remaining()
+    if (!isRead) return counted(prepared, options, await this.#throughLog(prepared, limits))
+    // The statements compile now, so a table that was missing has arrived since.
+    const isFinal = tried !== undefined && !tried.results.some(lacksSchema)
+    return counted(prepared, options, isFinal ? tried : await this.#read(asRead, { ...options, ...limits }))
   }
 
   async #onlyReads({ asked, messages, request }: Prepared, options: ReadOptions): Promise<boolean> {
@@ -442,7 +446,12 @@ export class SqlService implements GuardedDatabase {
     this.#init.timeLimits.checkTexts({ namespace, mode: allowed, caller, publicCaller }, inputs)
     return classified(
       this.#components,
-      prepare(allowed, inputs, { ...options, caller, foreignKeys: this.#enforcesKeys }),
+      prepare(allowed, inputs, {
+        ...options,
+        caller,
+        right: rightFor(access, options),
+        foreignKeys: this.#enforcesKeys,
+      }),
     )
   }
 
@@ -594,6 +603,16 @@ export class SqlService implements GuardedDatabase {
 /** A restricted caller always acts as itself. Unrestricted callers may act on behalf of a restricted one. */
 function callerFor(access: SqlAccess, { caller }: RowSecurityOptions): RowSecurityOptions['caller'] {
   return typeof access === 'string' ? caller : access
+}
+
+function rightFor(access: SqlAccess, { byPermissions }: SqlAccessOptions): Prepared['right'] {
+  if (byPermissions === true) return undefined
+  return typeof access === 'string' ? 'read' : 'rows'
+}
+
+function lacksSchema(result: SqlResult): boolean {
+  const reason = result.kind === 'error' && result.details?.reason
+  return reason === 'no-such-table' || reason === 'no-such-column'
 }
 
 function counted(

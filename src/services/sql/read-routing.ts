@@ -26,7 +26,6 @@ interface ReadRoutingInit {
   readonly atLeader: (prepared: Prepared, limits: CallLimits) => Promise<DatabaseResponse>
 }
 
-const READ_RIGHTS = ['read', 'rows'] as const
 /** A follower with one of these can still forward a read. */
 const LOCAL_FAILURES = ['SQL_DATABASE_DAMAGED', 'SQL_ENGINE_FAILED', 'SQL_NOT_RUNNING'] as const
 
@@ -70,19 +69,19 @@ export class ReadRouting {
     limits: CallLimits,
   ): Promise<DatabaseResponse | undefined> {
     const { consensus, followerReads, identity } = this.#components
-    const { principal, request } = prepared
+    const { principal, request, right } = prepared
     const isLeased = consensus.leaseMs > 0
     const remaining = countdown(limits)
     if (!isLeased) {
       // A short timeout leaves no time to find out that this node lags.
       if (consensus.isLeader || limits.timeoutMs <= 2 * LOOKUP_WAIT_MS) return undefined
       const resource = { kind: 'database', namespace: request.namespace } as const
-      const right =
-        isBound(principal) && READ_RIGHTS.find((one) => identity.decide(principal, one, resource).allowed)
       if (!(await followerReads.catchUp(request.namespace, [approval]))) return undefined
       // Only now does this node know of all revocations.
-      if (isBound(principal)) await identity.checkForwarded(principal)
-      if (right) checkRight(identity, principal, right, resource)
+      if (isBound(principal)) {
+        await identity.checkForwarded(principal)
+        if (right !== undefined) checkRight(identity, principal, right, resource)
+      }
     }
     try {
       // On a follower, the timeout covers the statements, whether or not they are forwarded.
