@@ -486,6 +486,7 @@ static u16 rlsPlan(WhereInfo *pWInfo, int nTab){
   SrcList *pItems = pWInfo->pTabList;
   int hasHints = !(pWInfo->wctrlFlags & WHERE_OR_SUBCLAUSE) && nTab>0 && !(pItems->a[0].fg.jointype & JT_LTORJ);
   int i, j;
+  SINCE_7( if( skipIsOperand(pWInfo) ) return pWInfo->wctrlFlags; )
   for(i=0; i<nTab; i++){
     SrcItem *pItem = &pItems->a[i];
     ExprList *pTerms = rlsGuardOf(pParse, pItem);

@@ -28,6 +28,7 @@ static struct {
 static struct {
   Parse *pParse;
   int regYield;
+  int iRow;                           /* The cursor of the rows that it lists */
 } skips;
 
 static WhereClause *costOperands(const WhereTerm *pTerm){

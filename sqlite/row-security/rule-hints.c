@@ -39,6 +39,7 @@ static struct {
   Expr *pOpen;                        /* True if a gate is open that admits all rows, or scans */
   int omitsGates;                     /* Above 0 while hintOf() must make no gates */
   unsigned nOmitted;                  /* Counts the gates that it has not made for that reason */
+  SINCE_7( int nList; )               /* How many lists rule-skips.c has compiled for this query */
 } hints;
 
 /* The logarithm of an eighth of the rows, for which an index is still better than a scan. */
@@ -520,6 +521,7 @@ static void hintSelect(Parse *pParse, Select *p, SelectDest *pDest){
   pCopy = sqlite3SelectDup(db, p, 0);
   addrChoice = sqlite3VdbeAddOp0(v, OP_Goto);
   hints.pParse = pParse;
+  SINCE_7( hints.nList = 0; )
   sqlite3Select(pParse, p, pDest);
   hints.pParse = 0;
 

@@ -42,6 +42,7 @@ export const RULE_COSTS: readonly Change[] = [
     static void costBegin(WhereInfo*, SrcItem*);
     static void costAdjust(WhereInfo*, struct WhereLoop*);
     static int skipIsListing(const Parse*);
+    static int skipIsOperand(const WhereInfo*);
     static void skipCodeGuard(WhereInfo*, struct WhereLevel*, SrcItem*, int addrNext);`,
   ),
   ['ruleCodeGuard(pParse, pTabItem, pLoop, addrCont);', 'skipCodeGuard(pWInfo, pLevel, pTabItem, addrCont);'],

@@ -7,12 +7,13 @@
 ** about hidden rows, and a mistake here can hide a row, but cannot show one.
 **
 ** A list that is never completed is wasted work, which could take a request over its budget of steps. So writes do not skip,
-** nor do queries that share such a budget.
+** nor do queries that share such a budget. Those still pay for compiling their lists.
 */
 
 #define SKIP_PATIENCE 32              /* So many hidden rows pass before the list is begun */
 #define SKIP_PAUSE 3                  /* And so many between two steps or seeks, which bounds the share of wasted work */
 #define SKIP_STEPS_MAX 20000          /* Of a list. A step is one row in any of the coroutine's loops */
+#define SKIP_LISTS_MAX 8              /* Of a statement. Each takes memory, and time to compile */
 #define SKIP_BYTES_MAX (1024*1024)    /* Of all keys in a list */
 #define SKIP_KEY_MAX (METER_LENGTH_MIN/2)   /* A key of so many bytes fits under any limit for values */
 
@@ -26,6 +27,14 @@ typedef struct SkipList {
 
 static int skipIsListing(const Parse *pParse){
   return skips.pParse==pParse;
+}
+
+/*
+** Whether this loop finds a list's rows for one operand of the rule's OR. It gets no guard, because compiling the whole rule
+** for each operand is quadratic, and a hidden row's key in the list costs only a seek.
+*/
+static int skipIsOperand(const WhereInfo *pWInfo){
+  return skipIsListing(pWInfo->pParse) && (pWInfo->wctrlFlags & WHERE_OR_SUBCLAUSE) && pWInfo->pTabList->a[0].iCursor==skips.iRow;
 }
 
 /* 0 for a loop in the order of rowids. */
@@ -165,6 +174,7 @@ static void skipCodeList(Parse *pParse, Table *pTab, Index *pIdx, const SkipList
   hints.pParse = 0;
   skips.pParse = pParse;
   skips.regYield = pList->regYield;
+  skips.iRow = iRow;
   pWInfo = pParse->nErr ? 0 : sqlite3WhereBegin(pParse, pSrc, 0, 0, 0, 0, 0, 0);
   if( pWInfo ){
     skipCodeAdd(pParse, pIdx, iRow, pList);
@@ -253,7 +263,9 @@ static void skipCodeGuard(WhereInfo *pWInfo, WhereLevel *pLevel, SrcItem *pItem,
 
   /* The loops that build the rule's sets yield, too, because a set may be far larger than the query's range. */
   if( skipIsListing(pParse) ) sqlite3VdbeAddOp1(v, OP_Yield, skips.regYield);
+  if( skipIsOperand(pWInfo) ) return;
   if( hints.pParse!=pParse
+   || hints.nList>=SKIP_LISTS_MAX
    || !pItem->fg.isRuled
    || pParse->nErr
    || !skipIsPossible(pWInfo, pLevel, pItem)
@@ -263,6 +275,7 @@ static void skipCodeGuard(WhereInfo *pWInfo, WhereLevel *pLevel, SrcItem *pItem,
     ruleCodeGuard(pParse, pItem, pLevel->pWLoop, addrNext);
     return;
   }
+  hints.nList++;
   addrHidden = sqlite3VdbeMakeLabel(pParse);
   ruleCodeGuard(pParse, pItem, pLevel->pWLoop, addrHidden);
   addrVisible = sqlite3VdbeAddOp0(v, OP_Goto);

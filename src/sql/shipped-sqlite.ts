@@ -47,7 +47,7 @@ const BUILDS = {
     areDrawsAlike: true,
   },
   'rules-7': {
-    sha256: '1f765ba36df9b2c4d685548c54039aea77ab691c4a8335c869d2658e018eb53a',
+    sha256: 'a9221f9c0cb3dd69c00ce0d38b53fd1f89f6bb06056d5d960cc25a4faf0a5d5b',
     areDrawsAlike: true,
   },
 } as const satisfies Readonly<Record<string, BuildFacts>>

@@ -5,7 +5,7 @@ import { performance } from 'node:perf_hooks'
 
 /** Short, so that load in bursts counts too. */
 const WINDOW_MS = 200
-/** This many saturated windows are needed within `PERIOD_MS`. A single busy second may be a snapshot, or the compiler. */
+/** This many saturated windows are needed within the period. A single busy second may be a snapshot, or the compiler. */
 const WINDOWS_MIN = 8
 const PERIOD_MS = 30_000
 /** One client on the same machine reaches 0.85, and gains nothing from a second thread. */

@@ -131,3 +131,43 @@ test('rule skips - a list may use a partial index that fixes a column of its key
     { values: [[400]] },
   ])
 })
+
+const COUNT_OPEN = "SELECT count(*) FROM t WHERE status = 'open'"
+
+function openTasks(allow: string) {
+  const db = new TestEngine()
+  db.execute(
+    'CREATE TABLE t (team INTEGER, status); CREATE INDEX by_team ON t (team); CREATE INDEX by_status ON t (status)',
+    "WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s LIMIT 200) INSERT INTO t SELECT i, 'open' FROM s",
+    "CREATE TABLE members (person TEXT, team INTEGER, PRIMARY KEY (person, team)); INSERT INTO members VALUES ('a', 150)",
+  )
+  db.apply([rule('t', 'read', allow)])
+  return db
+}
+
+test("rule skips - a rule with many alternatives compiles within a caller's budget", () => {
+  const db = openTasks(
+    [`team IN (${MINE})`, ...Array.from({ length: 100 }, (_, i) => `team = ${2_000 + i}`)].join(' OR '),
+  )
+  const options = {
+    caller: { id: 'a' },
+    mode: 'request',
+    featureLevel: 7,
+    countsWork: true,
+    stepsMax: 1_000_000,
+  }
+  expect(db.apply([COUNT_OPEN], options)).toMatchObject([{ values: [[1]] }])
+})
+
+test('rule skips - a row that an alternative finds, but the rest of the rule hides, stays hidden', () => {
+  const db = openTasks(`(team IN (${MINE}) OR team = 190) AND team + 0 <> 190`)
+  expect(db.read([COUNT_OPEN], { caller: { id: 'a' } })).toMatchObject([{ values: [[1]] }])
+})
+
+test('rule skips - a statement with many loops stays within its memory', () => {
+  const sql = Array(250).fill(COUNT_OPEN).join(' UNION ALL ')
+  const options = { caller: { id: 'a' }, valueBytesMax: 2 ** 20 }
+  expect(openTasks(`team IN (${MINE})`).read([sql], options)).toMatchObject([
+    { values: Array(250).fill([1]) },
+  ])
+})
