@@ -41,8 +41,11 @@ describe.each(DIRECTORIES)('released data - %s', (directory) => {
   const { foreignKeys, kept, seen, answers, ...state } = recordOf(directory)
   const namespaces = Object.keys(state.files)
 
+  // The longest log takes seconds either way.
+  const isLong = directory === '0.4.0/log'
+
   for (const [way, how, tags] of WAYS)
-    test(`the log gives the same result, applied ${way}`, { tags }, async () => {
+    test(`the log gives the same result, applied ${way}`, { tags: isLong ? ['ci'] : tags }, async () => {
       const found = await copied(dataDir, (copy) => replay(copy, { foreignKeys, namespaces, ...how }))
       for (const [i, answer] of found.answers.entries()) {
         // The stored keys already include the entry, and its outcome may have been forgotten.

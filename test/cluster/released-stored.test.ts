@@ -12,10 +12,14 @@ import {
   APP,
   contentsOf,
   filesOf,
+  MARKED,
   namespaceOf,
+  OFFLINE,
+  onStream,
   RAFT,
   REPLICA,
   type RestorePoint,
+  SKIPPED,
   type Stored,
 } from '../fixtures/released/stored.ts'
 import { debros } from '../unit/cli/fake-io.ts'
@@ -54,7 +58,7 @@ async function ordersOf(node: DebrosNode, apiKey: string): Promise<unknown> {
 describe.each(FIXTURES)('released data - %s', (fixture) => {
   const stored: Stored = JSON.parse(readFileSync(join(RELEASED, `${fixture}.json`), 'utf8'))
   const { foreignKeys, points, limitedKey, limits } = stored
-  // These replay whole archives. CI runs them for the previous release, and `release:check` for all.
+  // These replay whole archives. CI runs them for one release, and `release:check` for all.
   const replays = { tags: fixture.startsWith('0.2.0') ? [] : ['release'] }
   const newest = points.at(-1)!
   const backedUp = points.find(({ name }) => name === stored.backedUp)!
@@ -151,6 +155,19 @@ describe.each(FIXTURES)('released data - %s', (fixture) => {
     },
   )
 
+  if (stored.skippedIndex !== undefined)
+    test('a skipped write stays skipped, and a libSQL client keeps its foreign keys off', async () => {
+      await using node = await unpack().upgraded()
+      const { sql, requestId } = SKIPPED
+      await expect(node.database.query(sql, [], { requestId })).rejects.toThrow('skipped')
+      await onStream(node, 'DELETE FROM parents WHERE id = 1', MARKED)
+      await onStream(node, 'DELETE FROM parents WHERE id = 2', { ...MARKED, client: 'another' })
+      const { values } = await node.database.query(
+        'SELECT DISTINCT parent FROM children WHERE parent IN (1, 2)',
+      )
+      expect(values).toEqual([[1]])
+    })
+
   // Full backups contain no log entries, so foreign keys make no difference.
   const BACKUPS = [
     ['plain', 'cluster.tar.gz'],
@@ -217,7 +234,7 @@ describe.each(FIXTURES)('released data - %s', (fixture) => {
     ]
     const directory = join(root, 'replica')
     {
-      await using client = newClient({ ...APP, bootstrapPeers: ['/ip4/127.0.0.1/tcp/1'] })
+      await using client = newClient({ ...APP, bootstrapPeers: [OFFLINE] })
       await using offline = await client.replica({ ...REPLICA, directory })
       expect(await offline.waiting()).toHaveLength(4)
       expect((await offline.query(SALES)).values).toEqual([...sold, ['sold out meanwhile']])

@@ -37,18 +37,7 @@ const INTERNAL = {
  * A node, its services and its options share their types with the servers, so whatever is added for a server becomes
  * public. List each member here that is meant for applications, such as `debros/DebrosNode.name`, until it is released.
  */
-const ADDED: readonly string[] = [
-  'debros/ClusterService.skipEntry',
-  'debros/ClusterService.changeSecret',
-  'debros/DebrosNode.login.reserve',
-  'debros/DebrosNode.login.rotateSigningKeys',
-  'debros/NodeOptions.openToWallets',
-  'debros/NodeOptions.syncIgnoredClaims',
-  'debros/NodeOptions.slowStatementMs',
-  'testing/ClusterInit.openToWallets',
-  'testing/ClusterInit.syncIgnoredClaims',
-  'testing/ClusterInit.slowStatementMs',
-]
+const ADDED: readonly string[] = []
 
 let current: PublicTypes
 

@@ -1,10 +1,17 @@
-/** A deployment, its secrets and its certificate, as a released version has stored them. */
+/** Deployments, their secrets and certificates, as released versions have stored them. */
 import { execFileSync } from 'node:child_process'
+import { once } from 'node:events'
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
+import { get } from 'node:http'
 import { join } from 'node:path'
+import { buffer } from 'node:stream/consumers'
+import { brotliDecompressSync, gunzipSync } from 'node:zlib'
 import { expect, test } from 'vitest'
+import { freePorts } from '../../src/testing/free-ports.ts'
+import { startHosting } from '../fixtures/released/apps.ts'
+import { writeTarball } from '../fixtures/released/copied.ts'
 import { httpsCluster } from '../processes/https-cluster.ts'
-import { PREVIOUS, releasedProgram } from '../upgrades/released-program.ts'
+import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
 import { hostedApp, soon, WITH_PEBBLE, writeProject } from './hosted-app.ts'
 
 const fixture = (version: string, suffix: string) =>
@@ -13,12 +20,10 @@ const { MAKE_APP_FIXTURE } = process.env
 const NEXT = 'the secret after the upgrade'
 
 test('released app - write the fixture', { ...WITH_PEBBLE, skip: !MAKE_APP_FIXTURE }, async () => {
-  const { nodes, directory, secrets } = await hostedApp(1, { root: (await releasedProgram(PREVIOUS)).root })
+  const { nodes, directory, secrets } = await hostedApp(1)
   await nodes[0].stop()
   writeFileSync(fixture(MAKE_APP_FIXTURE, 'txt'), secrets, { flag: 'wx' })
-  execFileSync('tar', ['--owner=0', '--group=0', '-czf', fixture(MAKE_APP_FIXTURE, 'tar.gz'), 'node1'], {
-    cwd: directory,
-  })
+  await writeTarball(fixture(MAKE_APP_FIXTURE, 'tar.gz'), directory, ['node1'])
 })
 
 test('released app - of 0.3.0 survives a wrong secret, the upgrade and a rotation', WITH_PEBBLE, async () => {
@@ -48,4 +53,70 @@ test('released app - of 0.3.0 survives a wrong secret, the upgrade and a rotatio
   writeProject(directory, { memoryMiB: 256 })
   await soon(() => debros('deploy', { secret: NEXT })).toContain('Version 2 is live')
   expect(await node.visit('/api')).toBe(secrets)
+})
+
+test('released app - of 0.4.0 keeps its certificate and its secrets', {
+  ...WITH_PEBBLE,
+  tags: 'release',
+}, async () => {
+  const { directory, startNode } = await httpsCluster()
+  execFileSync('tar', ['-xzf', fixture('0.4.0', 'tar.gz')], { cwd: directory })
+  // Without a CA, HTTPS needs the stored certificate. A node serves that even after it has expired.
+  const [port] = await freePorts(1)
+  const node = await startNode({ url: `https://127.0.0.1:${port}/dir` })
+  await soon(() => node.visit('/api')).toBe(readFileSync(fixture('0.4.0', 'txt'), 'utf8'))
+})
+
+test('released apps - of 0.4.0 are served, whatever their kind', async () => {
+  const directory = temporaryDirectory()
+  const tarball = join(import.meta.dirname, '../fixtures/released/0.4.0/apps.tar.gz')
+  execFileSync('tar', ['-xzf', tarball], { cwd: directory })
+  const hosts = Object.fromEntries(
+    ['site', 'module', 'server', 'bundle'].map((app) => [app, `${app}.localhost`]),
+  )
+  await using hosting = await startHosting(directory, hosts)
+  const { port } = hosting
+  const request = async (app: string, path: string, encoding = 'identity') => {
+    const headers = { host: `${hosts[app]}:${port}`, 'accept-encoding': encoding }
+    const [response] = await once(get({ host: '127.0.0.1', port, path, headers, agent: false }), 'response')
+    return { status: response.statusCode, headers: response.headers, body: await buffer(response) }
+  }
+  const visit = (app: string, path: string) =>
+    request(app, path).then(({ status, body }) => `${status} ${body}`)
+  await soon(() => visit('site', '/v1/ready')).toMatch(/^200/)
+
+  for (const [app, path, expected] of [
+    ['site', '/about', '200 about'],
+    ['site', '/app/settings', '200 home'],
+    ['site', '/missing', '404 no such page'],
+    ['site', '/drafts/plan.html', '404 no such page'],
+    ['site', '/assets/earlier.js', '200 earlier script'],
+    ['module', '/api', expect.stringMatching(/^200 token of module, 1:.{32}/)],
+    ['server', '/', '200 installed package, linked package, template, argument, token of server'],
+    ['server', '/robots.txt', '200 static file'],
+    ['bundle', '/api', '200 token of bundle'],
+    ['bundle', '/missing', '200 single page'],
+  ])
+    expect(await visit(app, path), `${app} ${path}`).toEqual(expected)
+
+  expect(await request('site', '/blog/2020/tea')).toMatchObject({
+    status: 302,
+    headers: { location: '/posts/2020/tea' },
+  })
+  expect((await request('site', '/about')).headers).not.toHaveProperty('x-frame-options')
+  for (const [encoding, decode] of Object.entries({
+    identity: String,
+    gzip: gunzipSync,
+    br: brotliDecompressSync,
+  })) {
+    const { headers, body } = await request('site', '/assets/app.js', encoding)
+    expect(headers).toMatchObject({
+      'x-frame-options': 'DENY',
+      'cache-control': expect.stringContaining('immutable'),
+    })
+    expect(String(decode(body)) === 'script;'.repeat(150_000), encoding).toBe(true)
+  }
+
+  // Each tick records its app's host name, which differs from that of the stored ticks.
+  for (const app of ['module', 'server']) await soon(() => visit(app, '/api/tick')).toContain(hosts[app])
 })
