@@ -2,11 +2,13 @@
  * This version opens everything that a released version stored: data directories with pages and an archive, full backups,
  * off-site archives and local replicas. It uses only commands and exports, so the formats may change underneath.
  */
+
 import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { newClient } from '../../src/client/index.ts'
+import { OutcomeExpiry } from '../../src/cluster/state-machine/outcome-expiry.ts'
 import { createAutoBackupConfig, createNode, type DebrosNode, type NodeOptions } from '../../src/index.ts'
 import {
   APP,
@@ -157,6 +159,8 @@ describe.each(FIXTURES)('released data - %s', (fixture) => {
 
   if (stored.skippedIndex !== undefined)
     test('a skipped write stays skipped, and a libSQL client keeps its foreign keys off', async () => {
+      // Until the machine that wrote the fixture reboots, its monotonic clock would expire the outcome.
+      using _ = vi.spyOn(OutcomeExpiry.prototype, 'resume').mockResolvedValue()
       await using node = await unpack().upgraded()
       const { sql, requestId } = SKIPPED
       await expect(node.database.query(sql, [], { requestId })).rejects.toThrow('skipped')

@@ -1,5 +1,5 @@
 /** Builds a small tree: whatever is done to the sources, users of dist/ get all files from the same build. */
-import { spawn, spawnSync } from 'node:child_process'
+import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import {
   cpSync,
@@ -24,6 +24,7 @@ const TIMEOUT = { timeout: 300_000 }
 
 /** Two files print their version. The second is loaded after the first, or on request. */
 const SOURCES: Readonly<Record<string, string>> = {
+  'package.json': '{ "type": "module" }',
   'version.ts': "export const VERSION: string = 'one'\n",
   'part.ts': "export { VERSION } from './version.ts'\n",
   'index.ts': "export { VERSION } from './version.ts'\nexport { LATER } from './later.ts'\n",
@@ -42,8 +43,9 @@ export interface NodeInit extends Settings {}
 `,
   'client/index.ts': "export { VERSION } from '../version.ts'\n",
   'testing/index.ts': "export { VERSION } from '../version.ts'\n",
-  'client/replica/worker-code.ts': 'export {}\n',
+  'client/replica/worker-code.ts': "import './worker/sqlite-text.ts'\n",
   'client/replica/worker/main.ts': 'export {}\n',
+  'client/replica/worker/sqlite-text.ts': 'export {}\n',
   'client/replica/worker/node.ts': 'export const [Buffer, UnsharedBuffer] = []\n',
   'sql/threads/worker.ts': 'export {}\n',
   'server/workers/worker.ts': 'export {}\n',
@@ -51,6 +53,7 @@ export interface NodeInit extends Settings {}
   'cli/rqlited/main.ts': 'export {}\n',
   'server/console/page/index.html': '<main></main>',
   'server/console/page/main.tsx': 'export {}\n',
+  'server/console/page/highlighter.ts': 'export {}\n',
   'server/console/page/style.css': 'main {}\n',
   'server/console/page/tsconfig.json': '{}',
   'cli/main.ts': `import { VERSION } from '../version.ts'
@@ -106,7 +109,7 @@ class Tree {
 let first: Tree
 beforeAll(() => {
   first = new Tree(mkdtempSync(join(tmpdir(), 'debros-build-')))
-  expect(first.build().status).toBe(0)
+  execFileSync(process.execPath, ['scripts/build.ts'], { cwd: first.dir })
   return () => rmSync(first.dir, { recursive: true })
 })
 
