@@ -34,9 +34,9 @@ export async function* work(node: MeasuredNode, appMs: number) {
   const teams = keys.map(({ id, text }) => ({ id, apiKey: text }))
   const plan = { library, teams, withWrites: true, inFlight: TEAMS }
   const apps = [
-    await connectApp({ ...plan, api: 'gateway', address: node.gatewayAddress }),
-    await connectApp({ ...plan, api: 'library', address: node.clientAddress }),
-    await connectApp({ ...plan, api: 'rqlite', address: new URL(node.url).host, teams: keys }),
+    await connectApp({ ...plan, api: 'gateway', addresses: [node.gatewayAddress] }),
+    await connectApp({ ...plan, api: 'library', addresses: [node.clientAddress] }),
+    await connectApp({ ...plan, api: 'rqlite', addresses: [new URL(node.url).host], teams: keys }),
   ]
   const failures = new Set<unknown>()
   let [requests, isRunning] = [0, true]
