@@ -1,5 +1,5 @@
 /** Writes markers, deletes and erases them, and searches every file of three nodes and of the off-site archive. */
-import { randomBytes } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { once } from 'node:events'
 import { copyFileSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { createServer } from 'node:http'
@@ -17,8 +17,12 @@ let cluster: TestCluster
 let directory: string
 const node = (position = 0) => cluster.nodes[position]!.node
 const bytes = (text: string) => Buffer.from(text)
-/** Random, so that LevelDB's compression leaves it as it is. */
-const marker = () => `m${randomBytes(12).toString('hex')}`
+let markerCount = 0
+/** LevelDB's compression hides a marker that shares four characters with another, as random ones sometimes do. */
+const marker = () =>
+  `m${BigInt(`0x${hash('sha256', String(markerCount++))}`)
+    .toString(36)
+    .slice(0, 24)}`
 
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'debros-erasure-'))
