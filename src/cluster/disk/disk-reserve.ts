@@ -240,11 +240,21 @@ export class DiskReserve extends BackgroundJob {
       this.#snapshotsDue = SNAPSHOTS_TO_FREE
       this.#nextFreeingMs = isTight ? 0 : performance.now() + FREEING_MS
     }
-    const isFreeing = consensus.isLeader && this.#snapshotsDue > 0
-    if (isFreeing) await this.#relief?.touch(LIMITS)
+    const isFreeing = consensus.isLeader && this.#snapshotsDue > 0 && (await this.#touch())
     if (isFreeing || isTight || isUrgent || consensus.status.logBytes > reserveBytes / 4)
       await this.#takeSnapshot()
     if (isFreeing) this.#snapshotsDue--
+  }
+
+  /** Whether a no-op entry was committed. A failure must not prevent the snapshot that makes room for the next entry. */
+  async #touch(): Promise<boolean> {
+    try {
+      await this.#relief?.touch(LIMITS)
+      return true
+    } catch (error) {
+      this.#logFailure(error)
+      return false
+    }
   }
 
   async #takeSnapshot(): Promise<void> {

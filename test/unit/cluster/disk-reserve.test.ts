@@ -78,3 +78,13 @@ test('disk reserve - failed snapshots free nothing, so they are repeated', async
   await vi.advanceTimersByTimeAsync(30_000)
   expect(takeSnapshot).toHaveBeenCalledTimes(8)
 })
+
+test('disk reserve - a full disk that cannot commit an entry still compacts its log, and frees pages later', async () => {
+  const { takeSnapshot, touch } = await diskWith(0)
+  touch.mockRejectedValue(new Error('no space left'))
+  await vi.advanceTimersByTimeAsync(30_000)
+  expect(takeSnapshot).toHaveBeenCalled()
+  touch.mockReset()
+  await vi.advanceTimersByTimeAsync(30_000)
+  expect(touch).toHaveBeenCalledTimes(8)
+})
