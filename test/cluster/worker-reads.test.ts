@@ -1,5 +1,6 @@
 /** The reads of an I/O worker, on real nodes but in this thread, so that its calls to the main thread can be counted. */
 
+import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { ANONYMOUS, NODE, principalOf } from '../../src/api/access/index.ts'
 import type { NodeServices } from '../../src/api/index.ts'
@@ -161,6 +162,18 @@ test('a request reads a table that arrives after its first attempt', async () =>
   const options = { namespace: 'arriving', principal: NODE, level: 'none' }
   const { results } = await first.services.database.request(['SELECT * FROM late'], options)
   expect(results).toMatchObject([{ values: [[1]] }])
+})
+
+test("a request's second attempt has only the rest of its timeout", async () => {
+  const { write } = await inWorker('second-attempt')
+  aroundRead((read) => read().finally(() => write('CREATE TABLE late AS SELECT 1').then(() => sleep(5))))
+  const options = { namespace: 'second-attempt', principal: NODE, level: 'none', timeoutMs: 60_000 }
+  await first.services.database.request(['SELECT * FROM late'], options)
+  const timeouts = ReadRouting.prototype.read.mock.calls
+    .filter(([, { request }]) => request.namespace === options.namespace)
+    .map(([, , { timeoutMs }]) => timeoutMs)
+  expect(timeouts).toHaveLength(2)
+  expect(timeouts[1]).toBeLessThan(timeouts[0])
 })
 
 test('a follower that cannot catch up forwards weak reads without trying again for each', async () => {
