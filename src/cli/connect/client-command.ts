@@ -101,9 +101,6 @@ const NEXT_STEPS: Readonly<Record<string, string>> = {
 /** Matches error messages from a node that say no more than their error code does. */
 const SHORT = /^(?:leader not found|no leader)$/
 
-/** Matches the errors that libp2p reports when the peer speaks another protocol, such as HTTP. */
-const OTHER_PROTOCOL = /missing newline|multistream|ended before|unexpected end|negotiat/i
-
 /** Explains a failed call, and suggests what to do next. */
 async function explain(
   error: DebrosError,
@@ -120,10 +117,11 @@ async function explain(
     const places = peers.map(shortAddress).join(', ')
     const why = withoutAddress(errorMessage(error.cause ?? error))
     if (places.includes('://')) return `cannot connect to ${places}: ${why}`
-    if (OTHER_PROTOCOL.test(why)) {
+    const { slow, other, areOtherProtocols } = await probePeers(peers, error)
+    // A node's WebSocket listener also responds to the probe in HTTP.
+    if (areOtherProtocols && !peers.some((peer) => /\/wss?(?:\/|$)/.test(peer))) {
       return `something other than a node listens at ${places}: it does not speak libp2p\n--peers takes the port for clients (4001 by default), not that of the HTTP API (5001).`
     }
-    const { slow, other } = await probePeers(peers, error)
     if (slow.length > 0)
       return `${slow.map(shortAddress).join(', ')} ${NO_RESPONSE} (${why})\nProbably ${NO_RESPONSE_ADVICE}.`
     if (other.length > 0) return `${other.map(shortAddress).join(', ')} responds with an error: ${why}`

@@ -6,9 +6,9 @@ import { environmentProxy } from '../../base/proxy/index.ts'
 
 /**
  * The result of a probe. `unreachable` means that the connection failed; `silent`, that it was accepted but no data
- * came back.
+ * came back; `closed`, that it ended without data; `other`, that the data was not libp2p's.
  */
-type ListenerState = 'unreachable' | 'silent' | 'libp2p' | 'other'
+type ListenerState = 'unreachable' | 'silent' | 'closed' | 'libp2p' | 'other'
 
 const PROBE_MS = 500
 /** libp2p echoes this greeting. HTTP and TLS servers reject it immediately. */
@@ -35,7 +35,7 @@ export function probe(address: string): Promise<ListenerState> {
     }
     socket.on('data', (data) => end(data.includes(GREETING) ? 'libp2p' : 'other'))
     socket.on('timeout', () => end('silent'))
-    for (const event of ['error', 'close']) socket.on(event, () => end('other'))
+    for (const event of ['error', 'close']) socket.on(event, () => end('closed'))
   })
 }
 
@@ -43,14 +43,16 @@ export function probe(address: string): Promise<ListenerState> {
 export async function probePeers(
   addresses: readonly string[],
   { code, cause }: DebrosError,
-): Promise<{ readonly slow: string[]; readonly other: string[] }> {
+): Promise<{ readonly slow: string[]; readonly other: string[]; readonly areOtherProtocols: boolean }> {
   const states = await Promise.all(addresses.map(probe))
   const inState = (...wanted: unknown[]): string[] => addresses.filter((_, i) => wanted.includes(states[i]))
   // Classify a node that responds to the probe as slow only if the original error was a timeout. Otherwise it has some
   // other problem, such as a wrong peer id.
   const isTimedOut = code === 'PEER_CALL_TIMEOUT' || (code === 'PEER_UNREACHABLE' && cause === undefined)
-  if (!isTimedOut) return { slow: inState('silent'), other: inState('other', 'libp2p') }
-  return { slow: inState('silent', 'libp2p'), other: inState('other') }
+  const areOtherProtocols = states.every((state) => state === 'other')
+  return isTimedOut
+    ? { slow: inState('silent', 'libp2p'), other: inState('closed', 'other'), areOtherProtocols }
+    : { slow: inState('silent'), other: inState('closed', 'other', 'libp2p'), areOtherProtocols }
 }
 
 function placeOf(address: string): { readonly host: string; readonly port: number } | undefined {

@@ -1,6 +1,7 @@
 /** Commands that use the HTTP API go on at another node if one is gone, and say what to do if all are. */
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
+import { createServer as createHttpServer } from 'node:http'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
@@ -82,6 +83,13 @@ test('cluster - without a majority, says that nothing can be changed and which n
     expect(code).toBe(1)
     expect(error).toMatch(/nothing was changed.*2 of 3 voters do not answer. Start 1 more of them: a, b/)
   }
+})
+
+test('clients - recognise an HTTP server that closes the connection after a short response', async () => {
+  await using server = createHttpServer().listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const { error } = await debros(['health', '--peers', `127.0.0.1:${server.address().port}`])
+  expect(error).toContain('something other than a node listens')
 })
 
 test('clients - recognise a port that is not that of a libp2p listener', async () => {
