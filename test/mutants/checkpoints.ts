@@ -32,7 +32,7 @@ export const CHECKPOINTS: readonly Bug[] = [
           ),
         ],
         // Some of the seeds of `release:check`.
-        caughtBy: [PAGES, { kind: 'seeds', first: 1110, count: 75, nodes: '1-7' }],
+        caughtBy: [PAGES, { kind: 'seeds', first: 1250, count: 75, nodes: '1-7' }],
       },
       {
         what: 'the last pages of a checkpoint are not synced',

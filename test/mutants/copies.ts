@@ -52,7 +52,7 @@ export const COPIES: readonly Bug[] = [
         caughtBy: [
           unit(
             'unit/client/replica/directory-lock',
-            'a second attempt in the same process - is rejected, and leaves the directory locked',
+            'a runtime without SQLite - also rejects a second attempt, and leaves the directory locked',
           ),
         ],
       },

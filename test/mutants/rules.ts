@@ -461,7 +461,7 @@ export const RULES: readonly Bug[] = [
           edit(
             'src/sql/legacy/attempts.ts',
             'if (mayDependOnWarmth(command, database.session?.connection, results))',
-            'if (false)',
+            'if (false as boolean)',
           ),
         ],
         caughtBy: [OLD_FAILURES],

@@ -6,13 +6,15 @@ import { tmpdir } from 'node:os'
 import { join, relative } from 'node:path'
 import { promisify } from 'node:util'
 import { Worker } from 'node:worker_threads'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { openNodeStorage } from '../../../../src/client/replica/host/node-thread.ts'
 
 const MODULE = new URL('../../../../src/client/replica/host/node-thread.ts', import.meta.url).href
 
-async function inThread(directory: string): Promise<string> {
-  const code = `import(${JSON.stringify(MODULE)})
+async function inThread(directory: string, hasSqlite: boolean): Promise<string> {
+  const code = `const { getBuiltinModule } = process
+  if (!${hasSqlite}) process.getBuiltinModule = (id) => (id === 'node:sqlite' ? undefined : getBuiltinModule(id))
+  import(${JSON.stringify(MODULE)})
     .then(({ openNodeStorage }) => openNodeStorage(${JSON.stringify(directory)}))
     .then(() => 'opened', ({ code }) => code)
     .then((result) => require('node:worker_threads').parentPort.postMessage(result))`
@@ -33,7 +35,7 @@ async function inProcess(directory: string): Promise<string> {
   return stdout.trim()
 }
 
-test('a second attempt in the same process - is rejected, and leaves the directory locked', async () => {
+async function expectExclusive({ hasSqlite }) {
   const parent = mkdtempSync(join(tmpdir(), 'locks-'))
   onTestFinished(() => rmSync(parent, { recursive: true, force: true }))
   const [directory, link] = [join(parent, 'replica'), join(parent, 'link')]
@@ -42,9 +44,22 @@ test('a second attempt in the same process - is rejected, and leaves the directo
   for (const path of [directory, link, relative('.', directory)]) {
     await expect(openNodeStorage(path), path).rejects.toMatchObject({ code: 'REPLICA_IN_USE' })
   }
-  expect(await inThread(link)).toBe('REPLICA_IN_USE')
+  expect(await inThread(link, hasSqlite)).toBe('REPLICA_IN_USE')
   expect(await inProcess(directory)).toBe('LEVEL_LOCKED')
   await storage.close()
   expect(await inProcess(directory)).toBe('opened')
   await (await openNodeStorage(link)).close()
+}
+
+test('a second attempt in the same process - is rejected, and leaves the directory locked', async () => {
+  await expectExclusive({ hasSqlite: true })
+})
+
+test('a runtime without SQLite - also rejects a second attempt, and leaves the directory locked', async () => {
+  const { getBuiltinModule } = process
+  const spy = vi
+    .spyOn(process, 'getBuiltinModule')
+    .mockImplementation((id) => (id === 'node:sqlite' ? undefined : getBuiltinModule(id)))
+  onTestFinished(() => spy.mockRestore())
+  await expectExclusive({ hasSqlite: false })
 })
