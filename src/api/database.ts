@@ -362,7 +362,8 @@ export interface WriteQueueStatus {
 export interface WriteQueue {
   /**
    * Resolves once the write is accepted. Rejects like `execute` for an invalid request, or with `QUEUE_FULL`
-   * (not-applied, retryable) or `QUEUE_STOPPED` (not-applied).
+   * (not-applied, retryable) or `QUEUE_STOPPED` (not-applied). While a disk is nearly full, it waits for the write
+   * to run, and rejects like `written`, or with `QUEUE_WAIT_TIMEOUT` (unknown).
    */
   enqueue(statements: readonly StatementInput[], options?: QueueOptions): Promise<QueuedWrite>
   /** Queues an empty write, so that everything before it is written immediately. */

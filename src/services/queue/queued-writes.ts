@@ -18,8 +18,10 @@ import {
 } from '../../api/index.ts'
 import {
   assert,
+  type CallLimits,
   type Counters,
   DebrosError,
+  hasErrorCode,
   type Logger,
   TIMER_MS_MAX,
   withinLimits,
@@ -109,12 +111,7 @@ export class QueuedWrites implements GuardedWriteQueue {
     const usesSession = inspectRequest(statements).usesSession !== false
     const queued = await this.#accept({ statements, options, bytes, heldBytes, usesSession, isMarker: false })
     // Only running the write tells whether it fits, and it must not be acknowledged if it does not.
-    if (this.#components.disk?.isTight)
-      await withinLimits<void>(
-        limitsOf(given),
-        'unknown',
-        (done) => void queued.written.then(() => done(undefined), done),
-      )
+    if (this.#components.disk?.isTight) await untilWritten(queued, limitsOf(given))
     return queued
   }
 
@@ -257,6 +254,21 @@ function full(): DebrosError {
   return new DebrosError('QUEUE_FULL', 'the queue of writes had no room in time; nothing was queued', {
     retryable: true,
   })
+}
+
+/** The timeout has its own code, because `written` rejects with `CALL_TIMEOUT` only for a write that has left the queue. */
+async function untilWritten({ written }: QueuedWrite, limits: CallLimits): Promise<void> {
+  try {
+    await withinLimits<void>(limits, 'unknown', (done) => {
+      const settled = (): void => done(undefined)
+      written.then(settled, settled)
+    })
+  } catch (cause) {
+    if (!hasErrorCode(cause, 'CALL_TIMEOUT')) throw cause
+    const message = 'the write is still queued, and may be rejected because a disk is nearly full'
+    throw new DebrosError('QUEUE_WAIT_TIMEOUT', message, { outcome: 'unknown', cause })
+  }
+  await written
 }
 
 function stopped(): DebrosError {

@@ -146,13 +146,15 @@ async function handleQueuedWrite(context: RequestContext): Promise<HttpReply> {
     const queued = await (statements
       ? queuedWrites.enqueue(statements, options)
       : queuedWrites.flush(options))
-    if (parameters.has('wait') && !(await isWritten(context, queued))) {
-      return errorReply(408, 'queue wait timeout')
-    }
+    if (parameters.has('wait') && !(await isWritten(context, queued))) return stillQueued()
     return queuedReply(context, queued)
   } catch (error) {
-    return failureReply(error, 'write')
+    return hasErrorCode(error, 'QUEUE_WAIT_TIMEOUT') ? stillQueued() : failureReply(error, 'write')
   }
+}
+
+function stillQueued(): HttpReply {
+  return errorReply(408, 'queue wait timeout')
 }
 
 /**

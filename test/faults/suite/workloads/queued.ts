@@ -6,17 +6,11 @@
 import { HistoryRecorder } from '../../../../src/testing/checkers/history.ts'
 import type { SetInput, SetOutput } from '../../../../src/testing/checkers/models.ts'
 import type { HostNode } from '../node.ts'
-import {
-  createTables,
-  rowsOf,
-  settle,
-  UnexpectedAnswer,
-  type Workload,
-  type WorkloadKind,
-} from './workload.ts'
+import { createTables, rowsOf, settle, type Workload, type WorkloadKind } from './workload.ts'
 
 const BURST_MAX = 5
 const ASK_MS = 5_000
+const DISK_FULL = 507
 
 type Answer = 'accepted' | 'refused' | 'unknown'
 
@@ -28,11 +22,10 @@ async function enqueue(node: HostNode, element: string, parameters: string): Pro
   try {
     const response = await fetch(url, { method: 'POST', body, headers, signal })
     const text = await response.text()
-    if (response.ok && text.includes('"error"')) throw new UnexpectedAnswer(`queueing gave ${text}`)
-    if (response.ok) return 'accepted'
-    return text.includes('leader not found') ? 'refused' : 'unknown'
+    // A top-level error reports an unknown outcome, as when a full disk rejects the retry of an unanswered attempt.
+    if (response.ok) return text.includes('"error"') ? 'unknown' : 'accepted'
+    return response.status === DISK_FULL || text.includes('leader not found') ? 'refused' : 'unknown'
   } catch (error) {
-    if (error instanceof UnexpectedAnswer) throw error
     return (error as { cause?: { code?: string } }).cause?.code === 'ECONNREFUSED' ? 'refused' : 'unknown'
   }
 }

@@ -50,6 +50,16 @@ test('wait - 408 if that takes too long', async () => {
   expect([answer.status, answer.body]).toEqual([408, 'queue wait timeout\n'])
 })
 
+test.each(['queue', 'queue&wait'])(
+  '%s - 408 if the wait on a nearly full disk takes too long',
+  async (query) => {
+    const { post, node } = await serve()
+    node.refusal = new DebrosError('QUEUE_WAIT_TIMEOUT', 'still queued', { outcome: 'unknown' })
+    const answer = await post(`/db/execute?${query}`, ['a'])
+    expect([answer.status, answer.body]).toEqual([408, 'queue wait timeout\n'])
+  },
+)
+
 test('wait - a write that was given up, and may have been applied, is a document with an error', async () => {
   const { post, node } = await serve()
   node.written = async () => {

@@ -28,7 +28,7 @@ interface Attempt {
 
 type Answer = (attempt: Attempt) => readonly SqlResult[] | Promise<readonly SqlResult[]>
 
-function queue(init: Partial<ConstructorParameters<typeof QueuedWrites>[1]> = {}) {
+function queue(init: Partial<ConstructorParameters<typeof QueuedWrites>[1]> = {}, disk = { isTight: false }) {
   const counters = new Counters()
   const attempts: Attempt[] = []
   let writes = 0
@@ -50,7 +50,7 @@ function queue(init: Partial<ConstructorParameters<typeof QueuedWrites>[1]> = {}
     },
   }
   const queued = new QueuedWrites(
-    { database, counters, logger: silentLogger },
+    { database, disk, counters, logger: silentLogger },
     {
       ...{ capacity: 100, batchSize: 10, timeoutMs: NEVER_MS, transaction: false },
       ...init,
@@ -62,6 +62,25 @@ function queue(init: Partial<ConstructorParameters<typeof QueuedWrites>[1]> = {}
   const put = (sql: string, options = {}) => own.enqueue([sql], options)
   return { queued: own, counters, attempts, state, put, batches: () => attempts.map(({ sql }) => sql) }
 }
+
+describe('on a nearly full disk', () => {
+  test('a write that does not run in time stays queued', async () => {
+    const { put, queued, batches } = queue({}, { isTight: true })
+    await expect(put('a', { timeoutMs: 1 })).rejects.toMatchObject({
+      code: 'QUEUE_WAIT_TIMEOUT',
+      outcome: 'unknown',
+    })
+    await (await queued.flush()).written
+    expect(batches()).toEqual([['a']])
+  })
+
+  test('a write that is dropped after an attempt timed out is not reported as still queued', async () => {
+    const { put, state } = queue({ batchSize: 1 }, { isTight: true })
+    const errors = [failure('CALL_TIMEOUT', 'unknown'), failure('DISK_FULL', 'not-applied', false)]
+    state.answer = () => Promise.reject(errors.shift())
+    await expect(put('a')).rejects.toMatchObject({ code: 'CALL_TIMEOUT', outcome: 'unknown' })
+  })
+})
 
 describe('batches', () => {
   test('a batch that an operator has skipped is neither resent nor reported as written', async () => {
