@@ -29,6 +29,8 @@ const RELIEVE_MS = 1_000
 const SNAPSHOT_RETRY = { delayMs: 1_000, delayMaxMs: 10_000, jitter: false }
 const HAND_OVER_MS = 5_000
 const LIMITS = { timeoutMs: 60_000 }
+/** Short, because a snapshot waits for the no-op entry. */
+const TOUCH_LIMITS = { timeoutMs: 5_000 }
 /**
  * How many snapshots to force in order to reclaim freed pages. A freed page stays on disk while either of the last two
  * snapshots references it. Compaction then moves other pages, and their old locations take further snapshots to free.
@@ -249,7 +251,7 @@ export class DiskReserve extends BackgroundJob {
   /** Whether a no-op entry was committed. A failure must not prevent the snapshot that makes room for the next entry. */
   async #touch(): Promise<boolean> {
     try {
-      await this.#relief?.touch(LIMITS)
+      await this.#relief?.touch(TOUCH_LIMITS)
       return true
     } catch (error) {
       this.#logFailure(error)

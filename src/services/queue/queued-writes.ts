@@ -20,6 +20,7 @@ import {
   assert,
   type CallLimits,
   type Counters,
+  countdown,
   DebrosError,
   hasErrorCode,
   type Logger,
@@ -109,9 +110,10 @@ export class QueuedWrites implements GuardedWriteQueue {
     this.#components.counters.add('queue', 'statements_rx', statements.length)
     const heldBytes = heldBytesOf(statements)
     const usesSession = inspectRequest(statements).usesSession !== false
+    const remaining = countdown(limitsOf(given))
     const queued = await this.#accept({ statements, options, bytes, heldBytes, usesSession, isMarker: false })
     // Only running the write tells whether it fits, and it must not be acknowledged if it does not.
-    if (this.#components.disk?.isTight) await untilWritten(queued, limitsOf(given))
+    if (this.#components.disk?.isTight) await untilWritten(queued, remaining())
     return queued
   }
 

@@ -81,7 +81,9 @@ test('disk reserve - failed snapshots free nothing, so they are repeated', async
 
 test('disk reserve - a full disk that cannot commit an entry still compacts its log, and frees pages later', async () => {
   const { takeSnapshot, touch } = await diskWith(0)
-  touch.mockRejectedValue(new Error('no space left'))
+  touch.mockImplementation(
+    ({ timeoutMs }) => new Promise((_, reject) => setTimeout(reject, timeoutMs, new Error('timed out'))),
+  )
   await vi.advanceTimersByTimeAsync(30_000)
   expect(takeSnapshot).toHaveBeenCalled()
   touch.mockReset()
