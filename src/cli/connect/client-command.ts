@@ -117,10 +117,9 @@ async function explain(
     const places = peers.map(shortAddress).join(', ')
     const why = withoutAddress(errorMessage(error.cause ?? error))
     if (places.includes('://')) return `cannot connect to ${places}: ${why}`
-    const { slow, other, areOtherProtocols } = await probePeers(peers, error)
-    // A node's WebSocket listener also responds to the probe in HTTP.
-    if (areOtherProtocols && !peers.some((peer) => /\/wss?(?:\/|$)/.test(peer))) {
-      return `something other than a node listens at ${places}: it does not speak libp2p\n--peers takes the port for clients (4001 by default), not that of the HTTP API (5001).`
+    const { slow, other, notLibp2p } = await probePeers(peers, error)
+    if (notLibp2p.length > 0) {
+      return `something other than a node listens at ${notLibp2p.map(shortAddress).join(', ')}: it does not speak libp2p\n--peers takes the port for clients (4001 by default), not that of the HTTP API (5001).`
     }
     if (slow.length > 0)
       return `${slow.map(shortAddress).join(', ')} ${NO_RESPONSE} (${why})\nProbably ${NO_RESPONSE_ADVICE}.`

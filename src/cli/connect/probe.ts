@@ -43,16 +43,17 @@ export function probe(address: string): Promise<ListenerState> {
 export async function probePeers(
   addresses: readonly string[],
   { code, cause }: DebrosError,
-): Promise<{ readonly slow: string[]; readonly other: string[]; readonly areOtherProtocols: boolean }> {
+): Promise<{ readonly slow: string[]; readonly other: string[]; readonly notLibp2p: string[] }> {
   const states = await Promise.all(addresses.map(probe))
   const inState = (...wanted: unknown[]): string[] => addresses.filter((_, i) => wanted.includes(states[i]))
   // Classify a node that responds to the probe as slow only if the original error was a timeout. Otherwise it has some
   // other problem, such as a wrong peer id.
   const isTimedOut = code === 'PEER_CALL_TIMEOUT' || (code === 'PEER_UNREACHABLE' && cause === undefined)
-  const areOtherProtocols = states.every((state) => state === 'other')
+  // A node's WebSocket listener also responds to the probe in HTTP.
+  const notLibp2p = inState('other').filter((address) => !/\/wss?(?:\/|$)/.test(address))
   return isTimedOut
-    ? { slow: inState('silent', 'libp2p'), other: inState('closed', 'other'), areOtherProtocols }
-    : { slow: inState('silent'), other: inState('closed', 'other', 'libp2p'), areOtherProtocols }
+    ? { slow: inState('silent', 'libp2p'), other: inState('closed', 'other'), notLibp2p }
+    : { slow: inState('silent'), other: inState('closed', 'other', 'libp2p'), notLibp2p }
 }
 
 function placeOf(address: string): { readonly host: string; readonly port: number } | undefined {
