@@ -3,10 +3,17 @@
  * of all.
  */
 
-import { HistoryRecorder } from '../../../../src/testing/checkers/history.ts'
+import { HistoryRecorder, type OpenOperation } from '../../../../src/testing/checkers/history.ts'
 import type { SetInput, SetOutput } from '../../../../src/testing/checkers/models.ts'
 import type { HostNode } from '../node.ts'
-import { createTables, rowsOf, settle, type Workload, type WorkloadKind } from './workload.ts'
+import {
+  createTables,
+  rowsOf,
+  settle,
+  UnexpectedAnswer,
+  type Workload,
+  type WorkloadKind,
+} from './workload.ts'
 
 const BURST_MAX = 5
 const ASK_MS = 5_000
@@ -22,12 +29,22 @@ async function enqueue(node: HostNode, element: string, parameters: string): Pro
   try {
     const response = await fetch(url, { method: 'POST', body, headers, signal })
     const text = await response.text()
-    // A top-level error reports an unknown outcome, as when a full disk rejects the retry of an unanswered attempt.
-    if (response.ok) return text.includes('"error"') ? 'unknown' : 'accepted'
+    if (response.ok && !text.includes('"error"')) return 'accepted'
+    if (response.ok && !(await isDropped(node, text))) throw new UnexpectedAnswer(`queueing gave ${text}`)
+    if (response.ok) return 'unknown'
     return response.status === DISK_FULL || text.includes('leader not found') ? 'refused' : 'unknown'
   } catch (error) {
+    if (error instanceof UnexpectedAnswer) throw error
     return (error as { cause?: { code?: string } }).cause?.code === 'ECONNREFUSED' ? 'refused' : 'unknown'
   }
+}
+
+/** A write is dropped with an unknown outcome if its node stops, or a full disk rejects the retry of an unanswered attempt. */
+async function isDropped(node: HostNode, text: string): Promise<boolean> {
+  if (text.includes('will not be retried')) return text.includes('the node stopped')
+  const response = await fetch(`${node.url}/debug/vars`, { signal: AbortSignal.timeout(ASK_MS) })
+  const { queue } = (await response.json()) as { queue: { requests_dropped: number } }
+  return queue.requests_dropped > 0
 }
 
 export const queued: WorkloadKind = {
@@ -52,12 +69,16 @@ export const queued: WorkloadKind = {
         if (!node.running) return
         const life = node.pid
         const count = prng.between(1, BURST_MAX + 1)
-        const waiting = []
+        const waiting: OpenOperation<SetOutput>[] = []
         for (let i = 1; i <= count; i++) {
           const element = `${client}.${++elements}`
           const open = recorder.invoke(`${client}, write ${i}`, { type: 'add', element })
           const isLast = i === count
-          const answer = await enqueue(node, element, isLast ? '&wait' : '')
+          const answer = await enqueue(node, element, isLast ? '&wait' : '').catch((error: unknown) => {
+            // Open operations would make the history malformed, and so hide this error.
+            for (const one of [...waiting, open]) one.unknown()
+            throw error
+          })
           if (answer === 'refused') open.fail()
           else if (answer === 'unknown') open.unknown()
           else if (!isLast) waiting.push(open)
