@@ -108,6 +108,8 @@ export interface Screen {
   readonly isRestricted: boolean
   /** The labels of the device's pending writes. */
   readonly pending: readonly string[]
+  /** The pending writes that came from the device's backup. Their outcomes may be unknown, which confines later writes. */
+  readonly cloned: readonly string[]
   /** Whether a note is in the device's part of the table. */
   readonly inPart: (note: Row) => boolean
   readonly query: (sql: string) => Promise<readonly Row[]>

@@ -158,10 +158,14 @@ export class SimulatedDevice {
     const label = `${this.name}-${++this.#count}`
     const parts = this.#parts
     try {
+      const pending = (await this.replica.waiting()).map(({ statements }) => statements[0].positional[0])
       const intent = await ACTIONS[action][1]({
         prng,
         label,
-        pending: (await this.replica.waiting()).map(({ statements }) => statements[0].positional[0]),
+        pending,
+        cloned: pending.filter((one) =>
+          this.#writes.some(({ made, isCloned }) => isCloned && made.label === one),
+        ),
         isRestricted: this.link.user !== undefined,
         inPart: (row) => parts.some(({ has }) => has(row)),
         query: (sql) => this.#query(sql),

@@ -10,6 +10,8 @@ import type { World } from './world.ts'
 
 const COLUMNS = "SELECT name, type FROM pragma_table_info('tasks') WHERE name <> 'id'"
 const idsOf = (rows: readonly Row[]) => new Set(rows.map(({ id }) => id))
+const followsRejected = ({ wasApplied, partial }: Facts, labels: readonly string[]) =>
+  labels.some((label) => !wasApplied(label) || partial.has(label))
 
 async function claimOn({ query }: Screen, name: string) {
   return (await query(`SELECT claim('${name}') AS value`))[0].value ?? undefined
@@ -56,15 +58,13 @@ export const REASONED_ACTIONS: Readonly<Record<string, readonly [weight: number,
       if (board === undefined) return undefined
       const seen = idsOf(await query(`SELECT id FROM cards WHERE board = ${board.id}`))
       const cards = ({ rows }: Facts) => idsOf(rows.cards.filter((card) => card.board === board.id))
-      const followsRejected = ({ wasApplied, partial }: Facts, labels = pending) =>
-        labels.some((label) => !wasApplied(label) || partial.has(label))
       const moves = ({ actionOf }: Facts) => pending.filter((label) => actionOf(label) === 'move cards')
       return {
         statements: [`DELETE FROM boards WHERE id = ${board.id} AND ?1 NOT NULL`],
-        isMet: (_, __, facts) => !followsRejected(facts) || cards(facts).isSubsetOf(seen),
+        isMet: (_, __, facts) => !followsRejected(facts, pending) || cards(facts).isSubsetOf(seen),
         hasReason: (facts) =>
           (isRestricted && followsRejected(facts, moves(facts))) ||
-          (followsRejected(facts) && cards(facts).symmetricDifference(seen).size > 0),
+          (followsRejected(facts, pending) && cards(facts).symmetricDifference(seen).size > 0),
       }
     },
   ],
@@ -96,15 +96,18 @@ export const REASONED_ACTIONS: Readonly<Record<string, readonly [weight: number,
       const seen = idsOf(await screen.query('SELECT id FROM diary'))
       const missesSome = ({ user: { id, claims }, rows }: Facts) =>
         claims.role !== 'admin' && rows.diary.some((row) => row.owner !== id && seen.has(row.id))
+      const isConfined = (facts: Facts) =>
+        facts.user.claims.role !== role || followsRejected(facts, screen.pending)
       const reachesOthers = ({ user: { id, claims }, rows }: Facts) =>
-        claims.role !== role &&
         rows.diary.some((row) => (row.owner === id || claims.role === 'admin') && !seen.has(row.id))
       return {
         statements: ['UPDATE diary SET text = ?1'],
-        isMet: (_, __, facts) => !reachesOthers(facts),
+        isMet: (_, __, facts) => !isConfined(facts) || !reachesOthers(facts),
         // It also depends on pending writes that added its rows.
         hasReason: (facts) =>
-          reachesOthers(facts) || missesSome(facts) || !seen.isSubsetOf(idsOf(facts.rows.diary)),
+          ((isConfined(facts) || screen.cloned.length > 0) && reachesOthers(facts)) ||
+          missesSome(facts) ||
+          !seen.isSubsetOf(idsOf(facts.rows.diary)),
       }
     },
   ],
