@@ -363,7 +363,8 @@ export interface WriteQueue {
   /**
    * Resolves once the write is accepted. Rejects like `execute` for an invalid request, or with `QUEUE_FULL`
    * (not-applied, retryable) or `QUEUE_STOPPED` (not-applied). While a disk is nearly full, it waits for the write
-   * to run, and rejects like `written`, or with `QUEUE_WAIT_TIMEOUT` (unknown).
+   * to run, and rejects like `written`, or with `QUEUE_WAIT_TIMEOUT` (unknown). Writes that were accepted before the disk
+   * filled up wait for space, and meanwhile new ones are rejected with `DISK_FULL`.
    */
   enqueue(statements: readonly StatementInput[], options?: QueueOptions): Promise<QueuedWrite>
   /** Queues an empty write, so that everything before it is written immediately. */

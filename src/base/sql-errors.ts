@@ -7,7 +7,7 @@
 export type SqlReason =
   /** The statement exceeded its time limit or work budget, or was skipped because an earlier statement had done so. */
   | 'timeout'
-  /** The namespace's storage quota was exceeded. */
+  /** The namespace's storage quota was exceeded, or the leader's disk is full. */
   | 'database-full'
   | 'results-too-large'
   | 'out-of-memory'

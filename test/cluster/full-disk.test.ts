@@ -45,20 +45,22 @@ async function smallDisk(size?: string) {
     return node
   }
   const get = async (route: string) => await (await fetch(`http://127.0.0.1:${port}${route}`)).text()
-  const post = (sql: string, { query = '', headers = {} }) =>
+  const post = (sql: string | undefined, { query = '', headers = {} }) =>
     fetch(`http://127.0.0.1:${port}/db/execute${query}`, {
       method: 'POST',
       headers: { 'content-type': 'application/json', ...headers },
-      body: JSON.stringify([sql]),
+      body: JSON.stringify(sql === undefined ? [] : [sql]),
     })
   return { path, raftAddress, leave, start, get, post }
 }
 
-async function smallCluster(length: number, size?: string) {
+async function smallCluster(length: number, size?: string, options = {}) {
   const disks = await Promise.all(Array.from({ length }, () => smallDisk(size)))
   const nodes: DebrosNode[] = []
   for (const [i, disk] of disks.entries())
-    nodes.push(await disk.start({ nodeId: `n${i}`, joinAddresses: i > 0 ? [disks[0].raftAddress] : [] }))
+    nodes.push(
+      await disk.start({ nodeId: `n${i}`, joinAddresses: i > 0 ? [disks[0].raftAddress] : [], ...options }),
+    )
   await nodes[0].database.transaction(['CREATE TABLE t (x)'])
   const fill = async (leftBytes: number) => {
     for (const node of nodes) await node.cluster.snapshot().catch(() => {}) // there may be nothing new
@@ -199,6 +201,40 @@ describe.skipIf(spawnSync('unshare', mount()).status !== 0)('full disk (needs un
     disk.leave(40 * MIB)
     const tables = () => readdirSync(`${disk.path}/data/kv`).filter((name) => name.endsWith('.ldb'))
     await expect.poll(() => tables().length, SLOWLY).toBeLessThan(15)
+  })
+
+  test('queued writes - that were acknowledged before it filled up wait for space', {
+    tags: 'ci',
+  }, async () => {
+    const { disks, nodes, fill, free } = await smallCluster(3, '200m', { writeQueue: { timeoutMs: 600_000 } })
+    for (const disk of disks)
+      expect((await disk.post(insertMany(1, 99_999), { query: '?queue&noleader' })).status).toBe(200)
+    await fill(40 * MIB)
+    const late = await disks[1].post('DELETE FROM t WHERE 0', { query: '?queue&timeout=100ms' })
+    expect(late.status).toBe(408)
+    const flushes = await Promise.all(nodes.map((node) => node.queuedWrites.flush()))
+    for (const disk of disks) {
+      const counters = async () => JSON.parse(await disk.get('/debug/vars')).queue
+      await expect.poll(counters, SLOWLY).toSatisfy((now) => now.num_retries > 3 || now.requests_dropped > 0)
+      expect(await counters()).toMatchObject({ requests_dropped: 0 })
+      expect((await disk.post(insertMany(1, 99_999), { query: '?queue' })).status).toBe(507)
+      expect((await disk.post(undefined, { query: '?queue&wait&timeout=100ms' })).status).toBe(408)
+    }
+    free()
+    for (const { written } of flushes) await written
+    expect(await count(nodes[0])).toBe(3)
+  })
+
+  test('queued writes - one that is larger than the disk does not block the queue', {
+    tags: 'ci',
+  }, async () => {
+    const { nodes } = await smallCluster(1)
+    const [{ queuedWrites }] = nodes
+    const huge = await queuedWrites.enqueue([insertMany(300, MIB)])
+    const small = await queuedWrites.enqueue([insertMany(1, 1)])
+    await expect(huge.written).rejects.toMatchObject({ ...FULL, details: { reason: 'database-full' } })
+    await small.written
+    expect(await count(nodes[0])).toBe(1)
   })
 
   test('queued writes - are rejected through every node, and health warns', { tags: 'ci' }, async () => {

@@ -296,10 +296,12 @@ export class DiskReserve extends BackgroundJob {
 
 /**
  * The error for a write that does not fit on the leader's disk. Set `retryable` for sync clients, whose writes stay
- * pending instead of being rejected.
+ * pending instead of being rejected. `isRolledBack` says that this is the outcome that the log has recorded for the
+ * request's id, so no earlier attempt was applied either.
  */
-export function diskFull({ retryable = false } = {}): DebrosError {
+export function diskFull({ retryable = false, isRolledBack = false } = {}): DebrosError {
   const message =
     "the leader's disk is too full for this write. Enlarge the disk, drop a table, or delete keys or a range of rows; delete scattered rows in small batches"
-  return new DebrosError('DISK_FULL', message, { retryable })
+  const details = isRolledBack ? ({ reason: 'database-full', keptChanges: false } as const) : undefined
+  return new DebrosError('DISK_FULL', message, { retryable, details })
 }

@@ -2,12 +2,20 @@
  * Writes batches of queued requests. Without a leader, or after an unknown outcome, a batch is retried under the same
  * request id, so it is applied once. A rejected batch is split into its requests, and only those that fail on their own
  * are dropped. Retrying forever, as rqlite does, would let one forbidden statement block all later writes.
+ * Acknowledged requests do wait for a full disk, because they are not at fault.
  */
 
-import { setTimeout as sleep } from 'node:timers/promises'
 import { isSamePrincipal, type Principal } from '../../api/access/index.ts'
 import type { QueueOptions, StatementInput, WriteOptions } from '../../api/index.ts'
-import { type Counters, DebrosError, errorMessage, type Logger, toError } from '../../base/index.ts'
+import {
+  type Counters,
+  DebrosError,
+  errorMessage,
+  hasErrorCode,
+  type Logger,
+  toError,
+} from '../../base/index.ts'
+import { pause } from '../../base/system/index.ts'
 import { type SqlResult, wasSkipped } from '../../sql/index.ts'
 import { ENTRY_VALUES_MAX, entryBytesOf, valuesIn } from '../imports/large-requests.ts'
 import type { RepeatableWrite } from '../sql/database-service.ts'
@@ -16,6 +24,10 @@ import { isEnded } from '../sql/time-limits.ts'
 /** An attempt without a response is retried after this time. */
 const ATTEMPT_TIMEOUT_MS = 10_000
 const RETRY_DELAY_MS = { first: 50, factor: 2, max: 1_000 }
+/** Long enough for a leader to measure its disk and announce that it is full. Every attempt also takes room in its log. */
+const FULL_DISK_DELAY_MS = 2_000
+/** A write that is rejected this many times in a row, although the disk has room, is itself too large. */
+const MISFITS_MAX = 3
 
 export interface RepeatableWrites {
   repeatable(
@@ -27,6 +39,7 @@ export interface RepeatableWrites {
 
 interface BatchWriterComponents {
   readonly database: RepeatableWrites
+  readonly disk?: { readonly isTight: boolean }
   readonly counters: Counters
   readonly logger: Logger
 }
@@ -41,6 +54,8 @@ interface BatchWriterInit {
 export interface QueuedRequest extends BatchItem {
   /** Whether this is a flush marker, which has no statements and forces all earlier requests to be written immediately. */
   readonly isMarker: boolean
+  /** Whether the caller was told of success before the write ran, and so may never learn of a rejection. */
+  readonly isAcknowledged: boolean
 }
 
 /** Completion callback for the next `count` requests. If `error` is set, they were dropped. */
@@ -49,6 +64,7 @@ export type Through = (count: number, error: DebrosError | undefined) => void
 export class BatchWriter {
   readonly #components: BatchWriterComponents
   readonly #init: BatchWriterInit
+  #isWaitingForSpace = false
 
   constructor(components: BatchWriterComponents, init: BatchWriterInit) {
     this.#components = components
@@ -60,6 +76,10 @@ export class BatchWriter {
       'num_retries',
       'requests_dropped',
     ])
+  }
+
+  get isWaitingForSpace(): boolean {
+    return this.#isWaitingForSpace
   }
 
   /** Validates a request before it is queued, throwing for errors that would make it fail on any node. */
@@ -104,6 +124,8 @@ export class BatchWriter {
       if (error.outcome === 'applied') return batch.length // an attempt succeeded, but its response was lost
       const shouldSplit = !this.#init.signal.aborted && error.outcome === 'not-applied' && batch.length > 1
       return shouldSplit ? 'take-apart' : this.#drop(batch, error)
+    } finally {
+      this.#isWaitingForSpace = false
     }
   }
 
@@ -112,27 +134,40 @@ export class BatchWriter {
     batch: readonly QueuedRequest[],
     statements: readonly StatementInput[],
   ): Promise<{ readonly results: readonly SqlResult[] }> {
-    const { database, counters, logger } = this.#components
+    const { database, disk, counters, logger } = this.#components
     const { signal } = this.#init
     const options = this.#writeOptions(batch[0] as QueuedRequest) // the batch is not empty
     const counts = batch.map((request) => request.statements.length).filter((count) => count > 0)
-    const write = database.repeatable(statements, options, counts)
+    let write = database.repeatable(statements, options, counts)
     let delayMs = RETRY_DELAY_MS.first
     let doubt: unknown
+    let misfits = 0
     for (;;) {
+      let failure: unknown
       try {
         return await write.attempt({ timeoutMs: ATTEMPT_TIMEOUT_MS, signal })
       } catch (error) {
         const outcome = error instanceof DebrosError ? error.outcome : undefined
-        // A rejection says nothing about earlier attempts, so the requests must not be sent again under other ids.
-        if (signal.aborted || !isRetryable(error)) throw outcome === 'not-applied' ? (doubt ?? error) : error
         if (outcome === 'unknown') doubt = error
+        else if (isRolledBack(error)) doubt = undefined
+        // Other rejections say nothing about earlier attempts, so the requests must not be sent again under other ids.
+        failure = outcome === 'not-applied' ? (doubt ?? error) : error
+        const canSplit = batch.length > 1 && doubt === undefined
+        this.#isWaitingForSpace =
+          hasErrorCode(error, 'DISK_FULL') && !canSplit && batch.some(({ isAcknowledged }) => isAcknowledged)
+        if (signal.aborted || !(this.#isWaitingForSpace || isRetryable(error))) throw failure
         counters.add('queue', 'num_retries')
         const level = delayMs === RETRY_DELAY_MS.first ? 'warn' : 'debug'
         logger[level]({ error: errorMessage(error) }, 'could not commit queued writes; retrying')
       }
-      await sleep(delayMs, undefined, { signal }).catch(() => {}) // if aborted, the next attempt fails immediately
+      // If aborted, the next attempt fails immediately.
+      await pause(this.#isWaitingForSpace ? FULL_DISK_DELAY_MS : delayMs, signal)
       delayMs = Math.min(delayMs * RETRY_DELAY_MS.factor, RETRY_DELAY_MS.max)
+      if (!this.#isWaitingForSpace) continue
+      misfits = disk?.isTight ? 0 : misfits + 1
+      if (misfits === MISFITS_MAX) throw failure
+      // Under its old id, the write could get the recorded rejection forever.
+      if (doubt === undefined) write = database.repeatable(statements, options, counts)
     }
   }
 
@@ -196,6 +231,13 @@ function writtenOf(batch: readonly QueuedRequest[], results: readonly SqlResult[
 /** Whether the statement produces a result. Empty SQL text does not. */
 function hasResult(statement: StatementInput): boolean {
   return (typeof statement === 'string' ? statement : statement.sql) !== ''
+}
+
+/** Whether the log has recorded that the write did not fit, which settles all attempts under its id. */
+function isRolledBack(error: unknown): boolean {
+  return (
+    error instanceof DebrosError && error.code === 'DISK_FULL' && error.details?.reason === 'database-full'
+  )
 }
 
 /** Whether retrying the same write can still succeed. */

@@ -49,12 +49,12 @@ interface QueuedWritesComponents {
   readonly logger: Logger
 }
 
-interface HeldRequest extends QueuedRequest {
+interface HeldRequest extends Omit<QueuedRequest, 'isAcknowledged'> {
   /** The request's size in memory. */
   readonly heldBytes: number
 }
 
-interface Item extends HeldRequest {
+interface Item extends HeldRequest, QueuedRequest {
   readonly sequenceNumber: bigint
   /** When the write was accepted, on the monotonic clock. */
   readonly acceptedAt: number
@@ -106,15 +106,12 @@ export class QueuedWrites implements GuardedWriteQueue {
     const options = queuedOptions(given)
     const statements = toStatements(inputs)
     this.#writer.check(statements, options)
+    if (this.#writer.isWaitingForSpace && this.#components.disk?.isTight) throw waitingForSpace()
     const bytes = entryBytesOf(statements)
     this.#components.counters.add('queue', 'statements_rx', statements.length)
     const heldBytes = heldBytesOf(statements)
     const usesSession = inspectRequest(statements).usesSession !== false
-    const remaining = countdown(limitsOf(given))
-    const queued = await this.#accept({ statements, options, bytes, heldBytes, usesSession, isMarker: false })
-    // Only running the write tells whether it fits, and it must not be acknowledged if it does not.
-    if (this.#components.disk?.isTight) await untilWritten(queued, remaining())
-    return queued
+    return await this.#accept({ statements, options, bytes, heldBytes, usesSession, isMarker: false })
   }
 
   async flush(given: QueueOptions & SqlAccessOptions): Promise<QueuedWrite> {
@@ -138,8 +135,10 @@ export class QueuedWrites implements GuardedWriteQueue {
 
   async #accept(request: HeldRequest): Promise<QueuedWrite> {
     if (this.#isStopping) throw stopped()
+    const remaining = countdown(limitsOf(request.options))
     const isInTurn = this.#waiters.length === 0 && this.#hasRoomFor(request)
     const item = isInTurn ? this.#push(request) : await this.#waitForRoom(request)
+    if (!item.isAcknowledged && !item.isMarker) await untilWritten(item.written.promise, remaining())
     return { sequenceNumber: item.sequenceNumber, written: item.written.promise }
   }
 
@@ -153,6 +152,8 @@ export class QueuedWrites implements GuardedWriteQueue {
     written.promise.catch(() => {}) // most callers do not wait for it
     const item: Item = {
       ...request,
+      // On a nearly full disk, only running the write tells whether it fits.
+      isAcknowledged: !request.isMarker && !this.#components.disk?.isTight,
       sequenceNumber: ++this.#lastNumber,
       acceptedAt: performance.now(),
       written,
@@ -258,8 +259,14 @@ function full(): DebrosError {
   })
 }
 
+function waitingForSpace(): DebrosError {
+  const message =
+    "the leader's disk is full, and earlier queued writes are waiting for space; nothing was queued. Enlarge the disk, or delete data without the queue"
+  return new DebrosError('DISK_FULL', message)
+}
+
 /** The timeout has its own code, because `written` rejects with `CALL_TIMEOUT` only for a write that has left the queue. */
-async function untilWritten({ written }: QueuedWrite, limits: CallLimits): Promise<void> {
+async function untilWritten(written: Promise<void>, limits: CallLimits): Promise<void> {
   try {
     await withinLimits<void>(limits, 'unknown', (done) => {
       const settled = (): void => done(undefined)

@@ -143,10 +143,11 @@ async function handleQueuedWrite(context: RequestContext): Promise<HttpReply> {
   try {
     const { queuedWrites } = node
     const options = writeOptions(context)
+    const deadlineMs = performance.now() + parameters.timeoutMs
     const queued = await (statements
       ? queuedWrites.enqueue(statements, options)
       : queuedWrites.flush(options))
-    if (parameters.has('wait') && !(await isWritten(context, queued))) return stillQueued()
+    if (parameters.has('wait') && !(await isWritten(queued, deadlineMs, context.signal))) return stillQueued()
     return queuedReply(context, queued)
   } catch (error) {
     return hasErrorCode(error, 'QUEUE_WAIT_TIMEOUT') ? stillQueued() : failureReply(error, 'write')
@@ -168,10 +169,14 @@ async function queuedStatementsOf(context: RequestContext): Promise<readonly Sql
 }
 
 /** Waits until a queued write is done. Returns false on timeout, or if the client disconnects. */
-async function isWritten({ parameters, signal }: RequestContext, { written }: QueuedWrite): Promise<boolean> {
+async function isWritten(
+  { written }: QueuedWrite,
+  deadlineMs: number,
+  signal: AbortSignal,
+): Promise<boolean> {
   const givenUp = Promise.withResolvers<false>()
   const giveUp = (): void => givenUp.resolve(false)
-  const timer = setTimeout(giveUp, parameters.timeoutMs)
+  const timer = setTimeout(giveUp, Math.max(0, deadlineMs - performance.now()))
   signal.addEventListener('abort', giveUp)
   try {
     return await Promise.race([written.then(() => true), givenUp.promise])

@@ -1,16 +1,22 @@
 /** The queue of writes with a database whose answers the test defines. */
 
 import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { NODE, principalOf } from '../../../../src/api/access/index.ts'
 import type { DatabaseResponse, StatementInput, WriteOptions } from '../../../../src/api/index.ts'
 import { Counters, DebrosError, type Outcome, silentLogger } from '../../../../src/base/index.ts'
 import { WRITE_QUEUE_BYTES_MAX } from '../../../../src/cluster/defaults.ts'
+import { diskFull } from '../../../../src/cluster/index.ts'
 import { embeddedQueue } from '../../../../src/services/embedded.ts'
 import { entryBytesOf } from '../../../../src/services/imports/large-requests.ts'
 import { QueuedWrites } from '../../../../src/services/queue/queued-writes.ts'
 import { PARTLY_SKIPPED } from '../../../../src/sql/engine/entry-parts.ts'
 import { DEFAULT_SQL_LIMITS, type SqlResult } from '../../../../src/sql/index.ts'
+
+vi.mock('../../../../src/base/system/index.ts', async (original) => ({
+  ...(await original()),
+  pause: () => sleep(1, true),
+}))
 
 const NEVER_MS = 1_000_000
 const OK: SqlResult = { kind: 'write', lastInsertId: 0, rowsAffected: 0, time: 0 }
@@ -79,6 +85,58 @@ describe('on a nearly full disk', () => {
     const errors = [failure('CALL_TIMEOUT', 'unknown'), failure('DISK_FULL', 'not-applied', false)]
     state.answer = () => Promise.reject(errors.shift())
     await expect(put('a')).rejects.toMatchObject({ code: 'CALL_TIMEOUT', outcome: 'unknown' })
+  })
+})
+
+describe('on a disk that fills up after the acknowledgment', () => {
+  async function filling(errors: DebrosError[]) {
+    const disk = { isTight: false }
+    const parts = queue({}, disk)
+    const writes = [await parts.put('a'), await parts.put('b')]
+    disk.isTight = true
+    parts.state.answer = ({ sql }) => (errors.length > 0 ? Promise.reject(errors.shift()) : sql.map(() => OK))
+    const flush = await parts.queued.flush()
+    return { ...parts, disk, written: Promise.all([...writes, flush].map(({ written }) => written)) }
+  }
+  const lost = failure('RAFT_LEADERSHIP_LOST', 'unknown')
+
+  test('writes wait for space in order, and new ones are rejected meanwhile', async () => {
+    const errors = Array(10_000).fill(diskFull())
+    const { put, queued, attempts, batches, written } = await filling(errors)
+    await expect.poll(() => attempts.length).toBeGreaterThan(10)
+    await expect(put('c')).rejects.toMatchObject({ code: 'DISK_FULL', outcome: 'not-applied' })
+    expect(queued.status).toMatchObject({ length: 3, sequenceNumber: 0n })
+    errors.length = 0
+    await written
+    await Promise.all([put('d'), queued.flush()])
+    expect(batches().slice(-3)).toEqual([['a'], ['b'], ['d']])
+  })
+
+  test('a batch that may have been applied keeps its id', async () => {
+    const { attempts, written } = await filling([lost, diskFull(), diskFull()])
+    await written
+    expect(attempts).toEqual(Array(4).fill(attempts[0]))
+  })
+
+  test('a write whose rejection is recorded gets a new id, even after an unknown outcome', async () => {
+    const recorded = diskFull({ isRolledBack: true })
+    const { attempts, batches, written } = await filling([lost, recorded, lost, recorded])
+    await written
+    expect(batches().map(String)).toEqual(['a,b', 'a,b', 'a', 'a', 'a', 'b'])
+    expect(attempts[4].write).not.toBe(attempts[3].write)
+  })
+
+  test('a write that does not fit once the disk has room is dropped alone', async () => {
+    const { disk, batches, written, counters } = await filling(Array(4).fill(diskFull()))
+    disk.isTight = false
+    await expect(written).rejects.toMatchObject({ code: 'DISK_FULL' })
+    await expect.poll(() => batches().at(-1)).toEqual(['b'])
+    expect(counters.get('queue', 'requests_dropped')).toBe(1)
+  })
+
+  test('waiting writes do not keep the node from stopping', async () => {
+    const { queued, written } = await filling(Array(10_000).fill(diskFull()))
+    await Promise.all([queued.stop(10), expect(written).rejects.toMatchObject({ code: 'QUEUE_STOPPED' })])
   })
 })
 
