@@ -214,10 +214,9 @@ describe.skipIf(spawnSync('unshare', mount()).status !== 0)('full disk (needs un
     expect(late.status).toBe(408)
     const flushes = await Promise.all(nodes.map((node) => node.queuedWrites.flush()))
     for (const disk of disks) {
-      const counters = async () => JSON.parse(await disk.get('/debug/vars')).queue
-      await expect.poll(counters, SLOWLY).toSatisfy((now) => now.num_retries > 3 || now.requests_dropped > 0)
-      expect(await counters()).toMatchObject({ requests_dropped: 0 })
-      expect((await disk.post(insertMany(1, 99_999), { query: '?queue' })).status).toBe(507)
+      const another = async () =>
+        (await disk.post('DELETE FROM t WHERE 0', { query: '?queue&timeout=100ms' })).status
+      await expect.poll(another, SLOWLY).toBe(507)
       expect((await disk.post(undefined, { query: '?queue&wait&timeout=100ms' })).status).toBe(408)
     }
     free()
@@ -228,8 +227,8 @@ describe.skipIf(spawnSync('unshare', mount()).status !== 0)('full disk (needs un
   test('queued writes - one that is larger than the disk does not block the queue', {
     tags: 'ci',
   }, async () => {
-    const { nodes } = await smallCluster(1)
-    const [{ queuedWrites }] = nodes
+    const { nodes } = await smallCluster(2)
+    const { queuedWrites } = nodes[1]
     const huge = await queuedWrites.enqueue([insertMany(300, MIB)])
     const small = await queuedWrites.enqueue([insertMany(1, 1)])
     await expect(huge.written).rejects.toMatchObject({ ...FULL, details: { reason: 'database-full' } })

@@ -5,7 +5,7 @@
  */
 
 import type { Checkup, DiskSpace } from '../../api/index.ts'
-import { Backoff, DebrosError, errorMessage, type Logger } from '../../base/index.ts'
+import { Backoff, DebrosError, errorMessage, hasErrorCode, type Logger } from '../../base/index.ts'
 import { BackgroundJob, diskSpaceOf, pause } from '../../base/system/index.ts'
 import type { KvMachine } from '../../kv/index.ts'
 import type { Rpc } from '../../p2p/index.ts'
@@ -25,6 +25,7 @@ const RESERVE_SHARE = 1 / 4
 const SPARE_BYTES = 16 * 1024 * 1024
 /** A leader that has little room says so to the others, who remember it for this long. */
 const TIGHT = { method: 'cluster/disk-tight', timeoutMs: 3_000 }
+const HAS_ROOM = { method: 'cluster/disk-has-room', timeoutMs: 3_000 }
 const RELIEVE_MS = 1_000
 const SNAPSHOT_RETRY = { delayMs: 1_000, delayMaxMs: 10_000, jitter: false }
 const HAND_OVER_MS = 5_000
@@ -88,6 +89,7 @@ export class DiskReserve extends BackgroundJob {
       this.#leaderTightMs = performance.now()
       return new Uint8Array()
     })
+    components.rpc.handle(HAS_ROOM.method, 'member', async () => Uint8Array.of(this.#hasLittleRoom ? 0 : 1))
     this.#components = components
   }
 
@@ -131,6 +133,19 @@ export class DiskReserve extends BackgroundJob {
   /** Whether this node's disk or the leader's may reject a write soon. */
   get isTight(): boolean {
     return this.#hasLittleRoom || performance.now() < this.#leaderTightMs + TIGHT.timeoutMs
+  }
+
+  /** Asks the leader, because {@link isTight} also ends when it falls silent. False if there is no response. */
+  async leaderHasRoom(signal: AbortSignal): Promise<boolean> {
+    const { consensus, rpc } = this.#components
+    if (consensus.isLeader) return !this.#hasLittleRoom
+    const leader = consensus.config.members.find(({ id }) => id === consensus.leaderId)
+    if (leader === undefined) return false
+    return await rpc.call(leader, HAS_ROOM.method, new Uint8Array(), { ...HAS_ROOM, signal }).then(
+      ([hasRoom]) => hasRoom === 1,
+      // Up to 0.3.0, only a write can tell.
+      (error: unknown) => hasErrorCode(error, 'RPC_METHOD_UNKNOWN'),
+    )
   }
 
   get #hasLittleRoom(): boolean {

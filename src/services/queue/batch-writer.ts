@@ -16,6 +16,7 @@ import {
   toError,
 } from '../../base/index.ts'
 import { pause } from '../../base/system/index.ts'
+import type { DiskReserve } from '../../cluster/index.ts'
 import { type SqlResult, wasSkipped } from '../../sql/index.ts'
 import { ENTRY_VALUES_MAX, entryBytesOf, valuesIn } from '../imports/large-requests.ts'
 import type { RepeatableWrite } from '../sql/database-service.ts'
@@ -24,10 +25,9 @@ import { isEnded } from '../sql/time-limits.ts'
 /** An attempt without a response is retried after this time. */
 const ATTEMPT_TIMEOUT_MS = 10_000
 const RETRY_DELAY_MS = { first: 50, factor: 2, max: 1_000 }
-/** Long enough for a leader to measure its disk and announce that it is full. Every attempt also takes room in its log. */
-const FULL_DISK_DELAY_MS = 2_000
-/** A write that is rejected this many times in a row, although the disk has room, is itself too large. */
-const MISFITS_MAX = 3
+const SPACE_POLL_MS = 1_000
+/** A write that fails this many retries, each begun while the leader had room, is itself too large. */
+const SPACE_RETRIES_MAX = 2
 
 export interface RepeatableWrites {
   repeatable(
@@ -39,7 +39,7 @@ export interface RepeatableWrites {
 
 interface BatchWriterComponents {
   readonly database: RepeatableWrites
-  readonly disk?: { readonly isTight: boolean }
+  readonly disk: Pick<DiskReserve, 'leaderHasRoom'>
   readonly counters: Counters
   readonly logger: Logger
 }
@@ -49,6 +49,7 @@ interface BatchWriterInit {
   readonly transaction: boolean
   /** Aborts the current write attempt and stops retries. */
   readonly signal: AbortSignal
+  readonly isStopping: () => boolean
 }
 
 export interface QueuedRequest extends BatchItem {
@@ -91,7 +92,7 @@ export class BatchWriter {
   async write(batch: readonly QueuedRequest[], through: Through): Promise<void> {
     const statements = batch.flatMap((request) => request.statements)
     if (statements.length === 0) {
-      through(batch.length, undefined)
+      through(batch.length, this.#init.signal.aborted ? notFlushed() : undefined)
       return
     }
     const outcome = await this.#writeAll(batch, statements)
@@ -124,8 +125,6 @@ export class BatchWriter {
       if (error.outcome === 'applied') return batch.length // an attempt succeeded, but its response was lost
       const shouldSplit = !this.#init.signal.aborted && error.outcome === 'not-applied' && batch.length > 1
       return shouldSplit ? 'take-apart' : this.#drop(batch, error)
-    } finally {
-      this.#isWaitingForSpace = false
     }
   }
 
@@ -134,40 +133,61 @@ export class BatchWriter {
     batch: readonly QueuedRequest[],
     statements: readonly StatementInput[],
   ): Promise<{ readonly results: readonly SqlResult[] }> {
-    const { database, disk, counters, logger } = this.#components
+    const { database, counters, logger } = this.#components
     const { signal } = this.#init
     const options = this.#writeOptions(batch[0] as QueuedRequest) // the batch is not empty
     const counts = batch.map((request) => request.statements.length).filter((count) => count > 0)
     let write = database.repeatable(statements, options, counts)
     let delayMs = RETRY_DELAY_MS.first
     let doubt: unknown
-    let misfits = 0
+    let spaceRetries = 0
     for (;;) {
-      let failure: unknown
       try {
         return await write.attempt({ timeoutMs: ATTEMPT_TIMEOUT_MS, signal })
       } catch (error) {
         const outcome = error instanceof DebrosError ? error.outcome : undefined
         if (outcome === 'unknown') doubt = error
         else if (isRolledBack(error)) doubt = undefined
+        const needsSpace = spaceRetries < SPACE_RETRIES_MAX && shouldWaitForSpace(batch, error, doubt)
         // Other rejections say nothing about earlier attempts, so the requests must not be sent again under other ids.
-        failure = outcome === 'not-applied' ? (doubt ?? error) : error
-        const canSplit = batch.length > 1 && doubt === undefined
-        this.#isWaitingForSpace =
-          hasErrorCode(error, 'DISK_FULL') && !canSplit && batch.some(({ isAcknowledged }) => isAcknowledged)
-        if (signal.aborted || !(this.#isWaitingForSpace || isRetryable(error))) throw failure
+        if (signal.aborted || !(needsSpace || isRetryable(error)))
+          throw outcome === 'not-applied' ? (doubt ?? error) : error
         counters.add('queue', 'num_retries')
+        if (needsSpace) {
+          if (await this.#waitForSpace()) spaceRetries++
+          // Under its old id, the write could get the recorded rejection forever.
+          if (doubt === undefined) write = database.repeatable(statements, options, counts)
+          continue
+        }
         const level = delayMs === RETRY_DELAY_MS.first ? 'warn' : 'debug'
         logger[level]({ error: errorMessage(error) }, 'could not commit queued writes; retrying')
       }
-      // If aborted, the next attempt fails immediately.
-      await pause(this.#isWaitingForSpace ? FULL_DISK_DELAY_MS : delayMs, signal)
+      await pause(delayMs, signal) // if aborted, the next attempt fails immediately
       delayMs = Math.min(delayMs * RETRY_DELAY_MS.factor, RETRY_DELAY_MS.max)
-      if (!this.#isWaitingForSpace) continue
-      misfits = disk?.isTight ? 0 : misfits + 1
-      if (misfits === MISFITS_MAX) throw failure
-      // Under its old id, the write could get the recorded rejection forever.
-      if (doubt === undefined) write = database.repeatable(statements, options, counts)
+    }
+  }
+
+  /**
+   * Waits without retrying, because attempts take space too. Returns false if the node starts to stop before the leader
+   * has room: the write may fit anyway, so it gets a last attempt.
+   */
+  async #waitForSpace(): Promise<boolean> {
+    const { disk, logger } = this.#components
+    const { signal, isStopping } = this.#init
+    const wasStopping = isStopping()
+    try {
+      while ((await pause(SPACE_POLL_MS, signal)) && isStopping() === wasStopping) {
+        if (await disk.leaderHasRoom(signal)) return true
+        if (!this.#isWaitingForSpace)
+          logger.warn(
+            {},
+            "queued writes are waiting for space on the leader's disk; stopping this node may lose them",
+          )
+        this.#isWaitingForSpace = true
+      }
+      return false
+    } finally {
+      this.#isWaitingForSpace = false
     }
   }
 
@@ -206,6 +226,12 @@ export class BatchWriter {
   }
 }
 
+function notFlushed(): DebrosError {
+  return new DebrosError('QUEUE_STOPPED', 'the node stopped before its queue was flushed', {
+    outcome: 'unknown',
+  })
+}
+
 function skippedBatch(): DebrosError {
   const message = 'the batch of this queued write made the nodes fail, so an operator may have skipped it'
   return new DebrosError('ENTRY_SKIPPED', message, { outcome: 'unknown' })
@@ -231,6 +257,12 @@ function writtenOf(batch: readonly QueuedRequest[], results: readonly SqlResult[
 /** Whether the statement produces a result. Empty SQL text does not. */
 function hasResult(statement: StatementInput): boolean {
   return (typeof statement === 'string' ? statement : statement.sql) !== ''
+}
+
+/** A batch is split first, if no attempt is in doubt, so that the requests that fit are written. */
+function shouldWaitForSpace(batch: readonly QueuedRequest[], error: unknown, doubt: unknown): boolean {
+  if (!hasErrorCode(error, 'DISK_FULL') || (batch.length > 1 && doubt === undefined)) return false
+  return batch.some(({ isAcknowledged }) => isAcknowledged)
 }
 
 /** Whether the log has recorded that the write did not fit, which settles all attempts under its id. */

@@ -27,7 +27,13 @@ import {
   TIMER_MS_MAX,
   withinLimits,
 } from '../../base/index.ts'
-import { DEFAULT_TIMEOUT_MS, limitsOf, principalIn, WRITE_QUEUE_BYTES_MAX } from '../../cluster/index.ts'
+import {
+  DEFAULT_TIMEOUT_MS,
+  type DiskReserve,
+  limitsOf,
+  principalIn,
+  WRITE_QUEUE_BYTES_MAX,
+} from '../../cluster/index.ts'
 import { inspectRequest } from '../../sql/index.ts'
 import { entryBytesOf } from '../imports/large-requests.ts'
 import {
@@ -44,7 +50,7 @@ type QueueSettings = Pick<WriteQueueStatus, 'capacity' | 'batchSize' | 'timeoutM
 
 interface QueuedWritesComponents {
   readonly database: RepeatableWrites & { authorizeWrite(options: QueueOptions & SqlAccessOptions): void }
-  readonly disk?: { readonly isTight: boolean }
+  readonly disk: Pick<DiskReserve, 'isTight' | 'leaderHasRoom'>
   readonly counters: Counters
   readonly logger: Logger
 }
@@ -88,7 +94,11 @@ export class QueuedWrites implements GuardedWriteQueue {
   constructor(components: QueuedWritesComponents, init: QueueSettings) {
     this.#components = components
     this.#init = init
-    this.#writer = new BatchWriter(components, { transaction: init.transaction, signal: this.#abort.signal })
+    this.#writer = new BatchWriter(components, {
+      transaction: init.transaction,
+      signal: this.#abort.signal,
+      isStopping: () => this.#isStopping,
+    })
     components.counters.declare('queue', ['statements_rx', 'num_timeout', 'num_flush'])
   }
 
@@ -106,7 +116,7 @@ export class QueuedWrites implements GuardedWriteQueue {
     const options = queuedOptions(given)
     const statements = toStatements(inputs)
     this.#writer.check(statements, options)
-    if (this.#writer.isWaitingForSpace && this.#components.disk?.isTight) throw waitingForSpace()
+    if (this.#writer.isWaitingForSpace) throw waitingForSpace()
     const bytes = entryBytesOf(statements)
     this.#components.counters.add('queue', 'statements_rx', statements.length)
     const heldBytes = heldBytesOf(statements)
@@ -153,7 +163,7 @@ export class QueuedWrites implements GuardedWriteQueue {
     const item: Item = {
       ...request,
       // On a nearly full disk, only running the write tells whether it fits.
-      isAcknowledged: !request.isMarker && !this.#components.disk?.isTight,
+      isAcknowledged: !request.isMarker && !this.#components.disk.isTight,
       sequenceNumber: ++this.#lastNumber,
       acceptedAt: performance.now(),
       written,
@@ -261,7 +271,7 @@ function full(): DebrosError {
 
 function waitingForSpace(): DebrosError {
   const message =
-    "the leader's disk is full, and earlier queued writes are waiting for space; nothing was queued. Enlarge the disk, or delete data without the queue"
+    "earlier queued writes are waiting for space on the leader's disk; nothing was queued. Enlarge the disk, or delete data without the queue"
   return new DebrosError('DISK_FULL', message)
 }
 

@@ -15,7 +15,7 @@ import { DEFAULT_SQL_LIMITS, type SqlResult } from '../../../../src/sql/index.ts
 
 vi.mock('../../../../src/base/system/index.ts', async (original) => ({
   ...(await original()),
-  pause: () => sleep(1, true),
+  pause: (_ms, signal) => sleep(1, !signal.aborted),
 }))
 
 const NEVER_MS = 1_000_000
@@ -56,7 +56,12 @@ function queue(init: Partial<ConstructorParameters<typeof QueuedWrites>[1]> = {}
     },
   }
   const queued = new QueuedWrites(
-    { database, disk, counters, logger: silentLogger },
+    {
+      database,
+      disk: Object.assign(disk, { leaderHasRoom: async () => !disk.isTight }),
+      counters,
+      logger: silentLogger,
+    },
     {
       ...{ capacity: 100, batchSize: 10, timeoutMs: NEVER_MS, transaction: false },
       ...init,
@@ -89,27 +94,28 @@ describe('on a nearly full disk', () => {
 })
 
 describe('on a disk that fills up after the acknowledgment', () => {
-  async function filling(errors: DebrosError[]) {
+  async function filling(errors: DebrosError[], isTight = false) {
     const disk = { isTight: false }
     const parts = queue({}, disk)
     const writes = [await parts.put('a'), await parts.put('b')]
-    disk.isTight = true
+    disk.isTight = isTight
     parts.state.answer = ({ sql }) => (errors.length > 0 ? Promise.reject(errors.shift()) : sql.map(() => OK))
     const flush = await parts.queued.flush()
-    return { ...parts, disk, written: Promise.all([...writes, flush].map(({ written }) => written)) }
+    return { ...parts, disk, flush, written: Promise.all([...writes, flush].map(({ written }) => written)) }
   }
   const lost = failure('RAFT_LEADERSHIP_LOST', 'unknown')
 
   test('writes wait for space in order, and new ones are rejected meanwhile', async () => {
-    const errors = Array(10_000).fill(diskFull())
-    const { put, queued, attempts, batches, written } = await filling(errors)
-    await expect.poll(() => attempts.length).toBeGreaterThan(10)
+    const { put, queued, disk, batches, written } = await filling([diskFull(), diskFull()], true)
+    const polls = vi.spyOn(disk, 'leaderHasRoom')
+    await expect.poll(() => polls.mock.calls.length).toBeGreaterThan(10)
     await expect(put('c')).rejects.toMatchObject({ code: 'DISK_FULL', outcome: 'not-applied' })
     expect(queued.status).toMatchObject({ length: 3, sequenceNumber: 0n })
-    errors.length = 0
+    disk.isTight = false
     await written
-    await Promise.all([put('d'), queued.flush()])
-    expect(batches().slice(-3)).toEqual([['a'], ['b'], ['d']])
+    await put('d')
+    await (await queued.flush()).written
+    expect(batches().map(String)).toEqual(['a,b', 'a', 'a', 'b', 'd'])
   })
 
   test('a batch that may have been applied keeps its id', async () => {
@@ -127,16 +133,22 @@ describe('on a disk that fills up after the acknowledgment', () => {
   })
 
   test('a write that does not fit once the disk has room is dropped alone', async () => {
-    const { disk, batches, written, counters } = await filling(Array(4).fill(diskFull()))
-    disk.isTight = false
+    const { batches, written, counters } = await filling(Array(4).fill(diskFull()))
     await expect(written).rejects.toMatchObject({ code: 'DISK_FULL' })
     await expect.poll(() => batches().at(-1)).toEqual(['b'])
     expect(counters.get('queue', 'requests_dropped')).toBe(1)
   })
 
-  test('waiting writes do not keep the node from stopping', async () => {
-    const { queued, written } = await filling(Array(10_000).fill(diskFull()))
+  test('a stopping node retries, because the writes may fit', async () => {
+    const { queued, written, counters } = await filling([diskFull(), diskFull()], true)
+    await expect.poll(() => counters.get('queue', 'num_retries')).toBe(1)
+    await Promise.all([queued.stop(NEVER_MS), written])
+  })
+
+  test('waiting writes do not keep the node from stopping, and their flush fails', async () => {
+    const { queued, flush, written } = await filling(Array(10).fill(diskFull()), true)
     await Promise.all([queued.stop(10), expect(written).rejects.toMatchObject({ code: 'QUEUE_STOPPED' })])
+    await expect(flush.written).rejects.toMatchObject({ code: 'QUEUE_STOPPED' })
   })
 })
 
