@@ -89,7 +89,9 @@ export class DiskReserve extends BackgroundJob {
       this.#leaderTightMs = performance.now()
       return new Uint8Array()
     })
-    components.rpc.handle(HAS_ROOM.method, 'member', async () => Uint8Array.of(this.#hasLittleRoom ? 0 : 1))
+    components.rpc.handle(HAS_ROOM.method, 'member', async () =>
+      Uint8Array.of(components.consensus.isLeader && !this.#hasLittleRoom ? 1 : 0),
+    )
     this.#components = components
   }
 

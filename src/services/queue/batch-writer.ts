@@ -26,6 +26,7 @@ import { isEnded } from '../sql/time-limits.ts'
 const ATTEMPT_TIMEOUT_MS = 10_000
 const RETRY_DELAY_MS = { first: 50, factor: 2, max: 1_000 }
 const SPACE_POLL_MS = 1_000
+const SPACE_POLLS_MAX = 30
 /** A write that fails this many retries, each begun while the leader had room, is itself too large. */
 const SPACE_RETRIES_MAX = 2
 
@@ -55,7 +56,7 @@ interface BatchWriterInit {
 export interface QueuedRequest extends BatchItem {
   /** Whether this is a flush marker, which has no statements and forces all earlier requests to be written immediately. */
   readonly isMarker: boolean
-  /** Whether the caller was told of success before the write ran, and so may never learn of a rejection. */
+  /** Whether `enqueue` returned before the write ran, so that its caller may never learn of a rejection. */
   readonly isAcknowledged: boolean
 }
 
@@ -92,7 +93,7 @@ export class BatchWriter {
   async write(batch: readonly QueuedRequest[], through: Through): Promise<void> {
     const statements = batch.flatMap((request) => request.statements)
     if (statements.length === 0) {
-      through(batch.length, this.#init.signal.aborted ? notFlushed() : undefined)
+      through(batch.length, undefined)
       return
     }
     const outcome = await this.#writeAll(batch, statements)
@@ -142,19 +143,21 @@ export class BatchWriter {
     let doubt: unknown
     let spaceRetries = 0
     for (;;) {
+      // While the node stops, waiting would also lose the later writes that fit.
+      const mayWait = spaceRetries < SPACE_RETRIES_MAX && !this.#init.isStopping()
       try {
         return await write.attempt({ timeoutMs: ATTEMPT_TIMEOUT_MS, signal })
       } catch (error) {
         const outcome = error instanceof DebrosError ? error.outcome : undefined
         if (outcome === 'unknown') doubt = error
         else if (isRolledBack(error)) doubt = undefined
-        const needsSpace = spaceRetries < SPACE_RETRIES_MAX && shouldWaitForSpace(batch, error, doubt)
+        const needsSpace = mayWait && shouldWaitForSpace(batch, error, doubt)
         // Other rejections say nothing about earlier attempts, so the requests must not be sent again under other ids.
         if (signal.aborted || !(needsSpace || isRetryable(error)))
           throw outcome === 'not-applied' ? (doubt ?? error) : error
         counters.add('queue', 'num_retries')
         if (needsSpace) {
-          if (await this.#waitForSpace()) spaceRetries++
+          if (await this.#waitForSpace(batch)) spaceRetries++
           // Under its old id, the write could get the recorded rejection forever.
           if (doubt === undefined) write = database.repeatable(statements, options, counts)
           continue
@@ -168,15 +171,15 @@ export class BatchWriter {
   }
 
   /**
-   * Waits without retrying, because attempts take space too. Returns false if the node starts to stop before the leader
-   * has room: the write may fit anyway, so it gets a last attempt.
+   * Returns true once the leader has room. The write may fit sooner, so this returns false when the node starts to stop,
+   * and for a small write also after a while. The attempts of a large one would fill the disk themselves.
    */
-  async #waitForSpace(): Promise<boolean> {
+  async #waitForSpace(batch: readonly QueuedRequest[]): Promise<boolean> {
     const { disk, logger } = this.#components
     const { signal, isStopping } = this.#init
-    const wasStopping = isStopping()
+    let polls = batch.some(({ bytes }) => bytes > WRITE_BATCH_BYTES_MAX) ? Infinity : SPACE_POLLS_MAX
     try {
-      while ((await pause(SPACE_POLL_MS, signal)) && isStopping() === wasStopping) {
+      while (polls-- > 0 && (await pause(SPACE_POLL_MS, signal)) && !isStopping()) {
         if (await disk.leaderHasRoom(signal)) return true
         if (!this.#isWaitingForSpace)
           logger.warn(
@@ -226,12 +229,6 @@ export class BatchWriter {
   }
 }
 
-function notFlushed(): DebrosError {
-  return new DebrosError('QUEUE_STOPPED', 'the node stopped before its queue was flushed', {
-    outcome: 'unknown',
-  })
-}
-
 function skippedBatch(): DebrosError {
   const message = 'the batch of this queued write made the nodes fail, so an operator may have skipped it'
   return new DebrosError('ENTRY_SKIPPED', message, { outcome: 'unknown' })
@@ -259,7 +256,7 @@ function hasResult(statement: StatementInput): boolean {
   return (typeof statement === 'string' ? statement : statement.sql) !== ''
 }
 
-/** A batch is split first, if no attempt is in doubt, so that the requests that fit are written. */
+/** A batch is split first, if no attempt is in doubt, because its requests may fit one by one. */
 function shouldWaitForSpace(batch: readonly QueuedRequest[], error: unknown, doubt: unknown): boolean {
   if (!hasErrorCode(error, 'DISK_FULL') || (batch.length > 1 && doubt === undefined)) return false
   return batch.some(({ isAcknowledged }) => isAcknowledged)

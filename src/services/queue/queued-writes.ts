@@ -87,6 +87,7 @@ export class QueuedWrites implements GuardedWriteQueue {
   #throughNumber = 0n
   #isWriting = false
   #isStopping = false
+  #hasDrainFailed = false
   #timer: NodeJS.Timeout | undefined
   readonly #abort = new AbortController()
   readonly #emptied = Promise.withResolvers<void>()
@@ -245,9 +246,11 @@ export class QueuedWrites implements GuardedWriteQueue {
       this.#bytes -= item.bytes
       this.#heldBytes -= item.heldBytes
       this.#throughNumber = item.sequenceNumber
-      if (error === undefined) item.written.resolve()
-      else item.written.reject(error)
+      if (error !== undefined) item.written.reject(error)
+      else if (item.isMarker && this.#hasDrainFailed) item.written.reject(notFlushed())
+      else item.written.resolve()
     }
+    if (error !== undefined && this.#isStopping) this.#hasDrainFailed = true
     assert(this.#items.length > 0 || this.#heldBytes === 0, 'an empty queue holds no memory')
     for (let next = this.#waiters[0]; next !== undefined && this.#hasRoomFor(next.request); ) {
       this.#waiters.shift()
@@ -288,6 +291,12 @@ async function untilWritten(written: Promise<void>, limits: CallLimits): Promise
     throw new DebrosError('QUEUE_WAIT_TIMEOUT', message, { outcome: 'unknown', cause })
   }
   await written
+}
+
+function notFlushed(): DebrosError {
+  return new DebrosError('QUEUE_STOPPED', 'the node stopped before its queue was flushed', {
+    outcome: 'unknown',
+  })
 }
 
 function stopped(): DebrosError {

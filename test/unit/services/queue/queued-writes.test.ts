@@ -107,11 +107,13 @@ describe('on a disk that fills up after the acknowledgment', () => {
 
   test('writes wait for space in order, and new ones are rejected meanwhile', async () => {
     const { put, queued, disk, batches, written } = await filling([diskFull(), diskFull()], true)
-    const polls = vi.spyOn(disk, 'leaderHasRoom')
-    await expect.poll(() => polls.mock.calls.length).toBeGreaterThan(10)
+    const room = Promise.withResolvers<boolean>()
+    const polls = vi.spyOn(disk, 'leaderHasRoom').mockResolvedValueOnce(false).mockReturnValue(room.promise)
+    await expect.poll(() => polls.mock.calls.length).toBe(2)
     await expect(put('c')).rejects.toMatchObject({ code: 'DISK_FULL', outcome: 'not-applied' })
     expect(queued.status).toMatchObject({ length: 3, sequenceNumber: 0n })
     disk.isTight = false
+    room.resolve(true)
     await written
     await put('d')
     await (await queued.flush()).written
@@ -139,15 +141,28 @@ describe('on a disk that fills up after the acknowledgment', () => {
     expect(counters.get('queue', 'requests_dropped')).toBe(1)
   })
 
-  test('a stopping node retries, because the writes may fit', async () => {
-    const { queued, written, counters } = await filling([diskFull(), diskFull()], true)
-    await expect.poll(() => counters.get('queue', 'num_retries')).toBe(1)
+  test('a small write is retried for as long as the disk stays nearly full', async () => {
+    const { batches, written } = await filling(Array(6).fill(diskFull()), true)
+    await written
+    expect(batches().map(String)).toEqual(['a,b', ...'aaaaaab'])
+  })
+
+  test('a large write is not retried until there is room, or the node stops', async () => {
+    const disk = { isTight: false }
+    const { put, queued, state, attempts } = queue({}, disk)
+    state.answer = () => (attempts.length > 1 ? [OK] : Promise.reject(diskFull()))
+    const polls = vi.spyOn(disk, 'leaderHasRoom').mockResolvedValue(false)
+    const { written } = await put('x'.repeat(2 ** 21))
+    await expect.poll(() => polls.mock.calls.length).toBeGreaterThan(100)
+    expect(attempts).toHaveLength(1)
     await Promise.all([queued.stop(NEVER_MS), written])
   })
 
-  test('waiting writes do not keep the node from stopping, and their flush fails', async () => {
-    const { queued, flush, written } = await filling(Array(10).fill(diskFull()), true)
-    await Promise.all([queued.stop(10), expect(written).rejects.toMatchObject({ code: 'QUEUE_STOPPED' })])
+  test('a stopping node drops only what does not fit, and the flush fails', async () => {
+    const { queued, flush, written, state, batches } = await filling([diskFull(), diskFull()], true)
+    state.answer = ({ sql }) => (sql.includes('a') ? Promise.reject(diskFull()) : [OK])
+    await Promise.all([queued.stop(NEVER_MS), expect(written).rejects.toMatchObject({ code: 'DISK_FULL' })])
+    expect(batches().at(-1)).toEqual(['b'])
     await expect(flush.written).rejects.toMatchObject({ code: 'QUEUE_STOPPED' })
   })
 })
