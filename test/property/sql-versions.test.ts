@@ -214,6 +214,16 @@ class World {
 }
 
 const operations = fc.array(operation, { maxLength: 60, size: 'max' })
+/** Only about one random run in four moves a page, so a few runs may move none. */
+const MOVES_PAGES = [
+  { kind: 'page', at: 14, n: 0, file: 0 },
+  { kind: 'write', at: 0, n: 1, file: 1 },
+  { kind: 'write', at: 4095, n: 49_154, file: 0 },
+  { kind: 'publish', at: 0, n: 0, file: 0 },
+  { kind: 'truncate', at: 1, n: 0, file: 0 },
+  { kind: 'shorten', at: 1, n: 1, file: 0 },
+  { kind: 'fill', at: 0, n: 0, file: 0 },
+]
 
 describe('sql versions', () => {
   for (const [where, cacheBytes] of [
@@ -235,7 +245,7 @@ describe('sql versions', () => {
           writes += world.disk.writes
           moved += world.moved
         }),
-        { numRuns: runs(60) },
+        { numRuns: 1 + runs(60), examples: [[MOVES_PAGES]] },
       )
       expect(writes > 0).toBe(cacheBytes !== undefined)
       expect(moved).toBeGreaterThan(0)
@@ -266,7 +276,7 @@ describe('sql versions', () => {
           }
         })
       }),
-      { numRuns: runs(60) },
+      { numRuns: 1 + runs(60), examples: [[MOVES_PAGES, ['flip']]] },
     )
     expect(noticed).toBeGreaterThan(0)
   })
