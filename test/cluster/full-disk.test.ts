@@ -5,7 +5,8 @@ import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { appendFileSync, existsSync, readdirSync, rmSync, statfsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { Consensus } from '../../src/cluster/consensus.ts'
 import { diagnose } from '../../src/cluster/doctor/index.ts'
 import { createNode, type DebrosNode } from '../../src/index.ts'
 import { freePorts } from '../../src/testing/free-ports.ts'
@@ -222,6 +223,27 @@ describe.skipIf(spawnSync('unshare', mount()).status !== 0)('full disk (needs un
     free()
     for (const { written } of flushes) await written
     expect(await count(nodes[0])).toBe(3)
+  })
+
+  test('queued writes - one with a request id is applied through a follower that lags', {
+    tags: 'ci',
+  }, async () => {
+    const { disks, nodes, fill, free } = await smallCluster(2, '200m', { writeQueue: { timeoutMs: 600_000 } })
+    const { queuedWrites } = nodes[1]
+    const { written } = await queuedWrites.enqueue([insertMany(1, 99_999)], { requestId: 'once' })
+    await fill(40 * MIB)
+    const { get } = Object.getOwnPropertyDescriptor(Consensus.prototype, 'commitIndex')
+    const lag = vi.spyOn(Consensus.prototype, 'commitIndex', 'get').mockImplementation(function () {
+      return this.isLeader ? get.call(this) : 1
+    })
+    onTestFinished(() => lag.mockRestore())
+    await queuedWrites.flush()
+    const another = async () =>
+      (await disks[1].post('DELETE FROM t WHERE 0', { query: '?queue&timeout=100ms' })).status
+    await expect.poll(another, SLOWLY).toBe(507)
+    free()
+    await written
+    expect(await count(nodes[0])).toBe(1)
   })
 
   test('queued writes - one that is larger than the disk does not block the queue', {

@@ -40,6 +40,11 @@ const SNAPSHOTS_TO_FREE = 8
 /** While writes still fit, such a series starts only this often, because most writes free nothing. */
 const FREEING_MS = 60_000
 
+interface LeaderRoom {
+  readonly hasRoom: boolean
+  readonly commitIndex?: number
+}
+
 interface DiskReserveComponents {
   readonly consensus: Consensus
   readonly dataDir: Pick<DataDir, 'kind' | 'location'>
@@ -89,9 +94,7 @@ export class DiskReserve extends BackgroundJob {
       this.#leaderTightMs = performance.now()
       return new Uint8Array()
     })
-    components.rpc.handle(HAS_ROOM.method, 'member', async () =>
-      Uint8Array.of(components.consensus.isLeader && !this.#hasLittleRoom ? 1 : 0),
-    )
+    components.rpc.handle(HAS_ROOM.method, 'member', async () => Buffer.from(JSON.stringify(this.#ownRoom())))
     this.#components = components
   }
 
@@ -137,17 +140,22 @@ export class DiskReserve extends BackgroundJob {
     return this.#hasLittleRoom || performance.now() < this.#leaderTightMs + TIGHT.timeoutMs
   }
 
-  /** Asks the leader, because {@link isTight} also ends when it falls silent. False if there is no response. */
-  async leaderHasRoom(signal: AbortSignal): Promise<boolean> {
+  /** Asks the leader, because {@link isTight} also ends when it falls silent. No response counts as no room. */
+  async leaderRoom(signal: AbortSignal): Promise<LeaderRoom> {
     const { consensus, rpc } = this.#components
-    if (consensus.isLeader) return !this.#hasLittleRoom
+    if (consensus.isLeader) return this.#ownRoom()
     const leader = consensus.config.members.find(({ id }) => id === consensus.leaderId)
-    if (leader === undefined) return false
+    if (leader === undefined) return { hasRoom: false }
     return await rpc.call(leader, HAS_ROOM.method, new Uint8Array(), { ...HAS_ROOM, signal }).then(
-      ([hasRoom]) => hasRoom === 1,
+      (response) => JSON.parse(Buffer.from(response).toString()) as LeaderRoom,
       // Up to 0.3.0, only a write can tell.
-      (error: unknown) => hasErrorCode(error, 'RPC_METHOD_UNKNOWN'),
+      (error: unknown) => ({ hasRoom: hasErrorCode(error, 'RPC_METHOD_UNKNOWN') }),
     )
+  }
+
+  #ownRoom(): LeaderRoom {
+    const { isLeader, commitIndex } = this.#components.consensus
+    return { hasRoom: isLeader && !this.#hasLittleRoom, commitIndex }
   }
 
   get #hasLittleRoom(): boolean {

@@ -35,12 +35,13 @@ export interface RepeatableWrites {
     statements: readonly StatementInput[],
     options: WriteOptions,
     counts?: readonly number[],
+    committed?: number,
   ): RepeatableWrite
 }
 
 interface BatchWriterComponents {
   readonly database: RepeatableWrites
-  readonly disk: Pick<DiskReserve, 'leaderHasRoom'>
+  readonly disk: Pick<DiskReserve, 'leaderRoom'>
   readonly counters: Counters
   readonly logger: Logger
 }
@@ -67,6 +68,8 @@ export class BatchWriter {
   readonly #components: BatchWriterComponents
   readonly #init: BatchWriterInit
   #isWaitingForSpace = false
+  /** A keyed write runs again only if it begins after its rejection in the log, which a lagging node has not seen. */
+  #leaderCommitIndex = 0
 
   constructor(components: BatchWriterComponents, init: BatchWriterInit) {
     this.#components = components
@@ -159,7 +162,8 @@ export class BatchWriter {
         if (needsSpace) {
           if (await this.#waitForSpace(batch)) spaceRetries++
           // Under its old id, the write could get the recorded rejection forever.
-          if (doubt === undefined) write = database.repeatable(statements, options, counts)
+          if (doubt === undefined)
+            write = database.repeatable(statements, options, counts, this.#leaderCommitIndex)
           continue
         }
         const level = delayMs === RETRY_DELAY_MS.first ? 'warn' : 'debug'
@@ -180,7 +184,9 @@ export class BatchWriter {
     let polls = batch.some(({ bytes }) => bytes > WRITE_BATCH_BYTES_MAX) ? Infinity : SPACE_POLLS_MAX
     try {
       while (polls-- > 0 && (await pause(SPACE_POLL_MS, signal)) && !isStopping()) {
-        if (await disk.leaderHasRoom(signal)) return true
+        const { hasRoom, commitIndex = 0 } = await disk.leaderRoom(signal)
+        this.#leaderCommitIndex = Math.max(this.#leaderCommitIndex, commitIndex)
+        if (hasRoom) return true
         if (!this.#isWaitingForSpace)
           logger.warn(
             {},

@@ -50,7 +50,7 @@ type QueueSettings = Pick<WriteQueueStatus, 'capacity' | 'batchSize' | 'timeoutM
 
 interface QueuedWritesComponents {
   readonly database: RepeatableWrites & { authorizeWrite(options: QueueOptions & SqlAccessOptions): void }
-  readonly disk: Pick<DiskReserve, 'isTight' | 'leaderHasRoom'>
+  readonly disk: Pick<DiskReserve, 'isTight' | 'leaderRoom'>
   readonly counters: Counters
   readonly logger: Logger
 }

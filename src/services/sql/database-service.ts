@@ -379,11 +379,13 @@ export class SqlService implements GuardedDatabase {
   /**
    * Prepares a retryable write for the write queue, which has already called {@link authorizeWrite}. Checks the
    * statements as `execute` does, but throws synchronously. `counts` has the number of statements of each request in a batch.
+   * `committed` is a log index that is known to be committed, even if this node has not reached it.
    */
   repeatable(
     inputs: readonly StatementInput[],
     options: WriteOptions & MessageOptions,
     counts?: readonly number[],
+    committed = 0,
   ): RepeatableWrite {
     if (options.messages !== undefined) {
       throw new DebrosError('REQUEST_INVALID', 'a queued write cannot have messages')
@@ -396,7 +398,7 @@ export class SqlService implements GuardedDatabase {
     if (counts !== undefined && counts.length > 1)
       prepared = { ...prepared, request: { ...prepared.request, parts: { counts } } }
     const mayBeLarge = this.#checkWrite(prepared)
-    const first = this.#sinceFirst()
+    const first = this.#sinceFirst(committed)
     let mayHaveHappened = false
     const since: typeof first = (attempt) =>
       first({ mayHaveHappened: mayHaveHappened || attempt.mayHaveHappened })
@@ -481,9 +483,9 @@ export class SqlService implements GuardedDatabase {
     this.#authorize('execute', { ...options, allRows: true })
   }
 
-  #sinceFirst(): ReturnType<typeof sinceFirst> {
+  #sinceFirst(committed = 0): ReturnType<typeof sinceFirst> {
     const { consensus } = this.#components
-    return sinceFirst(() => consensus.commitIndex)
+    return sinceFirst(() => Math.max(committed, consensus.commitIndex))
   }
 
   /** Ends all work on scratch databases, which would otherwise keep the process running. */

@@ -58,7 +58,7 @@ function queue(init: Partial<ConstructorParameters<typeof QueuedWrites>[1]> = {}
   const queued = new QueuedWrites(
     {
       database,
-      disk: Object.assign(disk, { leaderHasRoom: async () => !disk.isTight }),
+      disk: Object.assign(disk, { leaderRoom: async () => ({ hasRoom: !disk.isTight }) }),
       counters,
       logger: silentLogger,
     },
@@ -107,13 +107,16 @@ describe('on a disk that fills up after the acknowledgment', () => {
 
   test('writes wait for space in order, and new ones are rejected meanwhile', async () => {
     const { put, queued, disk, batches, written } = await filling([diskFull(), diskFull()], true)
-    const room = Promise.withResolvers<boolean>()
-    const polls = vi.spyOn(disk, 'leaderHasRoom').mockResolvedValueOnce(false).mockReturnValue(room.promise)
+    const room = Promise.withResolvers()
+    const polls = vi
+      .spyOn(disk, 'leaderRoom')
+      .mockResolvedValueOnce({ hasRoom: false })
+      .mockReturnValue(room.promise)
     await expect.poll(() => polls.mock.calls.length).toBe(2)
     await expect(put('c')).rejects.toMatchObject({ code: 'DISK_FULL', outcome: 'not-applied' })
     expect(queued.status).toMatchObject({ length: 3, sequenceNumber: 0n })
     disk.isTight = false
-    room.resolve(true)
+    room.resolve({ hasRoom: true })
     await written
     await put('d')
     await (await queued.flush()).written
@@ -151,7 +154,7 @@ describe('on a disk that fills up after the acknowledgment', () => {
     const disk = { isTight: false }
     const { put, queued, state, attempts } = queue({}, disk)
     state.answer = () => (attempts.length > 1 ? [OK] : Promise.reject(diskFull()))
-    const polls = vi.spyOn(disk, 'leaderHasRoom').mockResolvedValue(false)
+    const polls = vi.spyOn(disk, 'leaderRoom').mockResolvedValue({ hasRoom: false })
     const { written } = await put('x'.repeat(2 ** 21))
     await expect.poll(() => polls.mock.calls.length).toBeGreaterThan(100)
     expect(attempts).toHaveLength(1)
