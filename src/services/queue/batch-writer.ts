@@ -51,7 +51,8 @@ interface BatchWriterInit {
   readonly transaction: boolean
   /** Aborts the current write attempt and stops retries. */
   readonly signal: AbortSignal
-  readonly isStopping: () => boolean
+  /** Whether the node is stopping, and has used half of its time to drain the queue. */
+  readonly isDrainEnding: () => boolean
 }
 
 export interface QueuedRequest extends BatchItem {
@@ -100,6 +101,7 @@ export class BatchWriter {
       return
     }
     const outcome = await this.#writeAll(batch, statements)
+    this.#isWaitingForSpace = false
     if (outcome === 'take-apart') for (const request of batch) await this.write([request], through)
     else if (typeof outcome === 'number') {
       through(outcome, undefined)
@@ -146,8 +148,8 @@ export class BatchWriter {
     let doubt: unknown
     let spaceRetries = 0
     for (;;) {
-      // While the node stops, waiting would also lose the later writes that fit.
-      const mayWait = spaceRetries < SPACE_RETRIES_MAX && !this.#init.isStopping()
+      // Late in the drain, waiting would also lose the later writes that fit.
+      const mayWait = spaceRetries < SPACE_RETRIES_MAX && !this.#init.isDrainEnding()
       try {
         return await write.attempt({ timeoutMs: ATTEMPT_TIMEOUT_MS, signal })
       } catch (error) {
@@ -175,29 +177,25 @@ export class BatchWriter {
   }
 
   /**
-   * Returns true once the leader has room. The write may fit sooner, so this returns false when the node starts to stop,
+   * Returns true once the leader has room. The write may fit sooner, so this returns false late in the drain,
    * and for a small write also after a while. The attempts of a large one would fill the disk themselves.
    */
   async #waitForSpace(batch: readonly QueuedRequest[]): Promise<boolean> {
     const { disk, logger } = this.#components
-    const { signal, isStopping } = this.#init
+    const { signal, isDrainEnding } = this.#init
     let polls = batch.some(({ bytes }) => bytes > WRITE_BATCH_BYTES_MAX) ? Infinity : SPACE_POLLS_MAX
-    try {
-      while (polls-- > 0 && (await pause(SPACE_POLL_MS, signal)) && !isStopping()) {
-        const { hasRoom, commitIndex = 0 } = await disk.leaderRoom(signal)
-        this.#leaderCommitIndex = Math.max(this.#leaderCommitIndex, commitIndex)
-        if (hasRoom) return true
-        if (!this.#isWaitingForSpace)
-          logger.warn(
-            {},
-            "queued writes are waiting for space on the leader's disk; stopping this node may lose them",
-          )
-        this.#isWaitingForSpace = true
-      }
-      return false
-    } finally {
-      this.#isWaitingForSpace = false
+    while (polls-- > 0 && (await pause(SPACE_POLL_MS, signal))) {
+      const { hasRoom, commitIndex = 0 } = await disk.leaderRoom(signal)
+      this.#leaderCommitIndex = Math.max(this.#leaderCommitIndex, commitIndex)
+      if (!hasRoom && !this.#isWaitingForSpace)
+        logger.warn(
+          {},
+          "queued writes are waiting for space on the leader's disk; stopping this node may lose them",
+        )
+      this.#isWaitingForSpace = !hasRoom
+      if (hasRoom || isDrainEnding()) return hasRoom
     }
+    return false
   }
 
   #writeOptions({ options }: Pick<QueuedRequest, 'options'>): WriteOptions {

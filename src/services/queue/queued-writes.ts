@@ -87,6 +87,7 @@ export class QueuedWrites implements GuardedWriteQueue {
   #throughNumber = 0n
   #isWriting = false
   #isStopping = false
+  #isDrainEnding = false
   #hasDrainFailed = false
   #timer: NodeJS.Timeout | undefined
   readonly #abort = new AbortController()
@@ -98,7 +99,7 @@ export class QueuedWrites implements GuardedWriteQueue {
     this.#writer = new BatchWriter(components, {
       transaction: init.transaction,
       signal: this.#abort.signal,
-      isStopping: () => this.#isStopping,
+      isDrainEnding: () => this.#isDrainEnding,
     })
     components.counters.declare('queue', ['statements_rx', 'num_timeout', 'num_flush'])
   }
@@ -136,11 +137,15 @@ export class QueuedWrites implements GuardedWriteQueue {
   async stop(drainMs: number): Promise<void> {
     this.#isStopping = true
     for (const { admit } of this.#waiters.splice(0)) admit(undefined)
+    const halfway = setTimeout(() => {
+      this.#isDrainEnding = true
+    }, drainMs / 2)
     const deadline = setTimeout(() => this.#abort.abort(), drainMs)
     if (drainMs <= 0) this.#abort.abort()
     this.#schedule()
     if (this.#items.length === 0) this.#emptied.resolve()
     await this.#emptied.promise
+    clearTimeout(halfway)
     clearTimeout(deadline)
   }
 
@@ -247,7 +252,7 @@ export class QueuedWrites implements GuardedWriteQueue {
       this.#heldBytes -= item.heldBytes
       this.#throughNumber = item.sequenceNumber
       if (error !== undefined) item.written.reject(error)
-      else if (item.isMarker && this.#hasDrainFailed) item.written.reject(notFlushed())
+      else if (item.statements.length === 0 && this.#hasDrainFailed) item.written.reject(notFlushed())
       else item.written.resolve()
     }
     if (error !== undefined && this.#isStopping) this.#hasDrainFailed = true

@@ -105,6 +105,40 @@ describe('on a disk that fills up after the acknowledgment', () => {
   }
   const lost = failure('RAFT_LEADERSHIP_LOST', 'unknown')
 
+  /** Stops the queue, and lets half of the time for its drain pass. */
+  function stopHalfway(queued) {
+    vi.useFakeTimers({ toFake: ['setTimeout'] })
+    const stopped = queued.stop(2)
+    vi.advanceTimersByTime(1)
+    vi.useRealTimers()
+    return stopped
+  }
+
+  test('a stopping node first waits for space', async () => {
+    const { queued, written, batches } = await filling(Array(4).fill(diskFull()), true)
+    await Promise.all([queued.stop(NEVER_MS), written])
+    expect(batches().map(String)).toEqual(['a,b', ...'aaaab'])
+  })
+
+  test('new writes are also rejected during a retry', async () => {
+    const { put, state, attempts, written } = await filling([diskFull()], true)
+    const retry = Promise.withResolvers()
+    state.answer = () => (attempts.length < 3 ? Promise.reject(diskFull()) : retry.promise)
+    await expect.poll(() => attempts.length).toBe(3)
+    const rejected = expect(put('c')).rejects.toMatchObject({ code: 'DISK_FULL' })
+    retry.resolve([OK])
+    await Promise.all([rejected, written])
+  })
+
+  test('an empty write fails like a flush if the drain drops writes', async () => {
+    const { put, queued, state } = queue({ batchSize: 1 })
+    state.answer = () => Promise.reject(diskFull())
+    await put('a')
+    const { written } = await queued.enqueue([])
+    await queued.stop(0)
+    await expect(written).rejects.toMatchObject({ code: 'QUEUE_STOPPED' })
+  })
+
   test('writes wait for space in order, and new ones are rejected meanwhile', async () => {
     const { put, queued, disk, batches, written } = await filling([diskFull(), diskFull()], true)
     const room = Promise.withResolvers()
@@ -158,13 +192,13 @@ describe('on a disk that fills up after the acknowledgment', () => {
     const { written } = await put('x'.repeat(2 ** 21))
     await expect.poll(() => polls.mock.calls.length).toBeGreaterThan(100)
     expect(attempts).toHaveLength(1)
-    await Promise.all([queued.stop(NEVER_MS), written])
+    await Promise.all([stopHalfway(queued), written])
   })
 
   test('a stopping node drops only what does not fit, and the flush fails', async () => {
     const { queued, flush, written, state, batches } = await filling([diskFull(), diskFull()], true)
     state.answer = ({ sql }) => (sql.includes('a') ? Promise.reject(diskFull()) : [OK])
-    await Promise.all([queued.stop(NEVER_MS), expect(written).rejects.toMatchObject({ code: 'DISK_FULL' })])
+    await Promise.all([stopHalfway(queued), expect(written).rejects.toMatchObject({ code: 'DISK_FULL' })])
     expect(batches().at(-1)).toEqual(['b'])
     await expect(flush.written).rejects.toMatchObject({ code: 'QUEUE_STOPPED' })
   })
