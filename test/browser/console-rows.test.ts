@@ -367,10 +367,14 @@ describe('console rows', { tags: ['ci'] }, () => {
     await open('Insert row')
     await field('id').fill('7')
     await field('id').fill('')
-    const upload = (size) =>
-      dialog()
-        .locator('[type=file]')
-        .setInputFiles({ name: 'a', mimeType: 'a/b', buffer: Buffer.alloc(size) })
+    const directory = await temporaryDirectory('upload')
+    onTestFinished(() => removeDirectory(directory))
+    // By path: Playwright decodes a buffer in the page, byte by byte, which takes seconds at this size.
+    const upload = (size) => {
+      const path = `${directory}/${size}`
+      writeFileSync(path, Buffer.alloc(size))
+      return dialog().locator('[type=file]').setInputFiles(path)
+    }
     await upload(10_000_001)
     await shows('at most 10 MB')
     await upload(10_000_000)
