@@ -2,9 +2,11 @@
 import { appendFile, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { fingerprintOf, seal } from '../../src/base/system/index.ts'
 import { createNode, type DebrosNode, MemoryDataDir } from '../../src/index.ts'
 import type { NodeInit } from '../../src/node/index.ts'
+import { DeploymentStore } from '../../src/services/index.ts'
 
 const TIMEOUT_MS = 120_000
 const WAIT = { timeout: 60_000 }
@@ -119,4 +121,35 @@ test('cluster secret - a retired one reaches joiners, and no reset brings it bac
   await writeFile(join(one, 'cluster.secret'), 'a third secret, never used')
   await expect(cluster.changeSecret({ kind: 'reset', discard: false })).rejects.toThrow('--discard')
   expect(await cluster.changeSecret({ kind: 'reset', discard: true })).toMatchObject({ pending: [] })
+})
+
+const [OLD, NEXT] = ['the secret before the rotation', 'the new secret of this cluster']
+
+/** Runs `interfere` between a rotation's read of the records and its write. */
+function duringRotation(interfere: (store: DeploymentStore) => Promise<unknown>): void {
+  const spy = vi.spyOn(DeploymentStore.prototype, 'reseal').mockImplementationOnce(async function (state) {
+    await interfere(this)
+    return await this.reseal(state)
+  })
+  onTestFinished(() => spy.mockRestore())
+}
+
+function writeFirstRecord(store: DeploymentStore, secret: string): Promise<boolean> {
+  const value = seal(secret, 'shop', 'lock', {})
+  return store.swap({ app: 'shop', name: 'lock', version: 0, value }, fingerprintOf(secret))
+}
+
+test('cluster secret - a rotation includes a concurrent first record, which pins the old secret', async () => {
+  const { cluster } = await start('n1', { dataDir: await directory(), clusterSecret: `${OLD} next:${NEXT}` })
+  duringRotation((store) => writeFirstRecord(store, OLD))
+  expect(await cluster.changeSecret({ kind: 'rotate' })).toMatchObject({ resealed: 1, pending: [] })
+})
+
+test.each([
+  ['a record under another secret', (store) => writeFirstRecord(store, 'the secret of another member')],
+  ['rotation', (_, cluster) => cluster.changeSecret({ kind: 'rotate' })],
+])('cluster secret - a rotation is rejected after a concurrent change: %s', async (_, change) => {
+  const { cluster } = await start('n1', { dataDir: await directory(), clusterSecret: `${OLD} next:${NEXT}` })
+  duringRotation((store) => change(store, cluster))
+  await expect(cluster.changeSecret({ kind: 'rotate' })).rejects.toThrow('changed meanwhile')
 })

@@ -55,12 +55,15 @@ export class SecretChanges {
     if (failed) throw refused(`cannot check node ${failed.id}: ${failed.error}. Fix or remove it`)
     const target = change.kind === 'rotate' ? this.#next(members) : this.#survivor(members)
     const fingerprint = fingerprintOf(target)
-    const before = (await deployments.fingerprint())?.value
+    // The stored fingerprint may be absent, until any concurrent write of a record pins the secret in use.
+    const before =
+      secret.value === undefined ? (await deployments.fingerprint())?.value : fingerprintOf(secret.value)
     const retired = change.kind === 'rotate' ? [fingerprintOf(secret.required())] : []
 
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
       const state = await deployments.sealedState()
-      if (state.fingerprint !== before) throw refused('the secret was changed meanwhile')
+      if (state.fingerprint !== undefined && state.fingerprint !== before)
+        throw refused('the secret was changed meanwhile')
       if (state.retired.includes(fingerprint)) throw refused('this secret was retired; generate a new one')
       const resealed = state.records.map((record) => reseal(record, secret.known, target))
       const readable = resealed.filter(({ value }) => value.length > 0)
