@@ -153,3 +153,21 @@ test.each([
   duringRotation((store) => change(store, cluster))
   await expect(cluster.changeSecret({ kind: 'rotate' })).rejects.toThrow('changed meanwhile')
 })
+
+test('cluster secret - the old one is kept if the first rotation is applied during a check', async () => {
+  const dataDir = await directory()
+  const { cluster } = await start('n1', { dataDir, clusterSecret: `${OLD} next:${NEXT}` })
+  const { fingerprint } = DeploymentStore.prototype
+  let isFirst = true
+  // The first read of the rotated fingerprint behaves as if it had come just before the rotation.
+  const spy = vi.spyOn(DeploymentStore.prototype, 'fingerprint').mockImplementation(async function () {
+    const found = await fingerprint.call(this)
+    if (!found?.isRotated || !isFirst) return found
+    isFirst = false
+    return undefined
+  })
+  onTestFinished(() => spy.mockRestore())
+  duringRotation((store) => writeFirstRecord(store, OLD))
+  await cluster.changeSecret({ kind: 'rotate' })
+  expect(await secretIn(dataDir)).toBe(`${NEXT}\nprevious:${OLD}`)
+})

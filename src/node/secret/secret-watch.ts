@@ -5,7 +5,7 @@
 import { DebrosError, errorMessage, type Logger } from '../../base/index.ts'
 import { abortable, BackgroundJob, fingerprintOf, repeat } from '../../base/system/index.ts'
 import type { ClusterSecret, Consensus } from '../../cluster/index.ts'
-import { type DeploymentReader, unsealRecord } from '../../services/index.ts'
+import { type DeploymentReader, type StoredRecord, unsealRecord } from '../../services/index.ts'
 
 const POLL_MS = 2_000
 const WRONG =
@@ -105,9 +105,12 @@ export class SecretWatch extends BackgroundJob {
     // If the file is unreadable, the problem stays, and is reported.
     if (rereads || this.problem !== undefined) await secret.reload().catch(() => {})
     const fingerprint = await deployments.fingerprint()
-    const found = fingerprint
-      ? secret.known.find((one) => fingerprintOf(one) === fingerprint.value)
-      : await this.#secretOfRecords()
+    const sealed = fingerprint ? undefined : await deployments.sealedState()
+    // If a rotation came between the two reads, going on would share the new secret, and forget the old one.
+    if (sealed?.fingerprint !== undefined) return await this.#check(rereads)
+    const found = sealed
+      ? this.#secretOfRecords(sealed.records)
+      : secret.known.find((one) => fingerprintOf(one) === fingerprint?.value)
     if (!isCurrent && found !== undefined && secret.isRetired(found)) return
     secret.use(found, { isShared: isCurrent && !fingerprint?.isRotated })
     if (found !== this.#announced) await this.#announce(found)
@@ -134,9 +137,9 @@ export class SecretWatch extends BackgroundJob {
     }
   }
 
-  async #secretOfRecords(): Promise<string | undefined> {
-    const { secret, deployments } = this.#components
-    const own = (await deployments.sealedState()).records.filter(({ name }) => name !== 'restored')
+  #secretOfRecords(all: readonly StoredRecord[]): string | undefined {
+    const { secret } = this.#components
+    const own = all.filter(({ name }) => name !== 'restored')
     const states = own.filter(({ name }) => name === 'state')
     const records = states.length > 0 ? states : own
     return secret.known.find(
