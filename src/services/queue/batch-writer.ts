@@ -27,6 +27,8 @@ const ATTEMPT_TIMEOUT_MS = 10_000
 const RETRY_DELAY_MS = { first: 50, factor: 2, max: 1_000 }
 const SPACE_POLL_MS = 1_000
 const SPACE_POLLS_MAX = 30
+/** Late in the drain, a keyed write still needs the leader's commit index, but the writes behind it need the time. */
+const LAST_POLL_TIMEOUT_MS = 500
 /** A write that fails this many retries, each begun while the leader had room, is itself too large. */
 const SPACE_RETRIES_MAX = 2
 
@@ -51,8 +53,8 @@ interface BatchWriterInit {
   readonly transaction: boolean
   /** Aborts the current write attempt and stops retries. */
   readonly signal: AbortSignal
-  /** Whether the node is stopping, and has used half of its time to drain the queue. */
-  readonly isDrainEnding: () => boolean
+  /** Aborts once a stopping node has used half of its time to drain the queue. */
+  readonly drainEnding: AbortSignal
 }
 
 export interface QueuedRequest extends BatchItem {
@@ -149,7 +151,7 @@ export class BatchWriter {
     let spaceRetries = 0
     for (;;) {
       // Late in the drain, waiting would also lose the later writes that fit.
-      const mayWait = spaceRetries < SPACE_RETRIES_MAX && !this.#init.isDrainEnding()
+      const mayWait = spaceRetries < SPACE_RETRIES_MAX && !this.#init.drainEnding.aborted
       try {
         return await write.attempt({ timeoutMs: ATTEMPT_TIMEOUT_MS, signal })
       } catch (error) {
@@ -182,10 +184,13 @@ export class BatchWriter {
    */
   async #waitForSpace(batch: readonly QueuedRequest[]): Promise<boolean> {
     const { disk, logger } = this.#components
-    const { signal, isDrainEnding } = this.#init
+    const { signal, drainEnding } = this.#init
     let polls = batch.some(({ bytes }) => bytes > WRITE_BATCH_BYTES_MAX) ? Infinity : SPACE_POLLS_MAX
-    while (polls-- > 0 && (await pause(SPACE_POLL_MS, signal))) {
-      const { hasRoom, commitIndex = 0 } = await disk.leaderRoom(signal)
+    while (polls-- > 0) {
+      const isLast = !(await pause(SPACE_POLL_MS, drainEnding))
+      if (signal.aborted) break
+      const limit = isLast ? AbortSignal.timeout(LAST_POLL_TIMEOUT_MS) : drainEnding
+      const { hasRoom, commitIndex = 0 } = await disk.leaderRoom(limit)
       this.#leaderCommitIndex = Math.max(this.#leaderCommitIndex, commitIndex)
       if (!hasRoom && !this.#isWaitingForSpace)
         logger.warn(
@@ -193,7 +198,7 @@ export class BatchWriter {
           "queued writes are waiting for space on the leader's disk; stopping this node may lose them",
         )
       this.#isWaitingForSpace = !hasRoom
-      if (hasRoom || isDrainEnding()) return hasRoom
+      if (hasRoom || isLast) return hasRoom
     }
     return false
   }

@@ -87,10 +87,10 @@ export class QueuedWrites implements GuardedWriteQueue {
   #throughNumber = 0n
   #isWriting = false
   #isStopping = false
-  #isDrainEnding = false
   #hasDrainFailed = false
   #timer: NodeJS.Timeout | undefined
   readonly #abort = new AbortController()
+  readonly #drainEnding = new AbortController()
   readonly #emptied = Promise.withResolvers<void>()
 
   constructor(components: QueuedWritesComponents, init: QueueSettings) {
@@ -99,7 +99,7 @@ export class QueuedWrites implements GuardedWriteQueue {
     this.#writer = new BatchWriter(components, {
       transaction: init.transaction,
       signal: this.#abort.signal,
-      isDrainEnding: () => this.#isDrainEnding,
+      drainEnding: this.#drainEnding.signal,
     })
     components.counters.declare('queue', ['statements_rx', 'num_timeout', 'num_flush'])
   }
@@ -137,9 +137,7 @@ export class QueuedWrites implements GuardedWriteQueue {
   async stop(drainMs: number): Promise<void> {
     this.#isStopping = true
     for (const { admit } of this.#waiters.splice(0)) admit(undefined)
-    const halfway = setTimeout(() => {
-      this.#isDrainEnding = true
-    }, drainMs / 2)
+    const halfway = setTimeout(() => this.#drainEnding.abort(), drainMs / 2)
     const deadline = setTimeout(() => this.#abort.abort(), drainMs)
     if (drainMs <= 0) this.#abort.abort()
     this.#schedule()

@@ -120,6 +120,20 @@ describe('on a disk that fills up after the acknowledgment', () => {
     expect(batches().map(String)).toEqual(['a,b', ...'aaaab'])
   })
 
+  test('a leader that does not respond to polls does not use up the drain', async () => {
+    const disk = { isTight: false }
+    const { put, queued, state, batches } = queue({ batchSize: 1 }, disk)
+    state.answer = ({ sql }) => (sql.includes('a') ? Promise.reject(diskFull()) : [OK])
+    const polls = vi.spyOn(disk, 'leaderRoom').mockImplementation(async (signal) => {
+      if (!signal.aborted) await new Promise((resolve) => signal.addEventListener('abort', resolve))
+      return { hasRoom: false }
+    })
+    const [, { written }] = await Promise.all([put('a'), put('b')])
+    await expect.poll(() => polls).toHaveBeenCalled()
+    await Promise.all([stopHalfway(queued), written])
+    expect(batches().map(String)).toEqual([...'aab'])
+  })
+
   test('new writes are also rejected during a retry', async () => {
     const { put, state, attempts, written } = await filling([diskFull()], true)
     const retry = Promise.withResolvers()
