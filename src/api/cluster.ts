@@ -197,7 +197,7 @@ export interface SecretChanged {
   /** How many records were encrypted again. */
   readonly resealed: number
   readonly discarded: readonly string[]
-  /** Members that have not confirmed the change, and may accept the old secret until they catch up. */
+  /** Members that have not confirmed the change: they may still accept the old secret, or have not stored the new one. */
   readonly pending: readonly string[]
   /** Members whose file or variable still starts with the old secret. */
   readonly stale: readonly string[]

@@ -73,6 +73,8 @@ export interface DataDir {
   readonly rejectedCopy: PeerBookStore
   /** This node's copy of the secret for joining. */
   readonly clusterSecret: PeerBookStore
+  /** Earlier secrets that a setting has replaced, without a rotation. */
+  readonly replacedSecrets: PeerBookStore
   /** Where snapshots are stored, for display. */
   readonly snapshotsLocation: string
   readIdentity(): Promise<NodeIdentity | undefined>
@@ -175,6 +177,7 @@ async function openDirectory(
       failedEntry: textFile(failedEntryFile),
       rejectedCopy: textFile(join(path, REJECTED_COPY_FILE_NAME)),
       clusterSecret: textFile(join(path, CLUSTER_SECRET_FILE_NAME)),
+      replacedSecrets: textFile(join(path, `${CLUSTER_SECRET_FILE_NAME}.replaced`)),
       snapshotsLocation,
       ...logRecords,
       measureDisk: () => measureDisk(join(path, 'disk-test')),
@@ -234,6 +237,7 @@ async function openMemory(memory: MemoryDataDir): Promise<DataDir> {
     failedEntry,
     rejectedCopy: memoryStore(),
     clusterSecret: text('clusterSecret'),
+    replacedSecrets: memoryStore(),
     snapshotsLocation: 'memory',
     ...records(log),
     measureDisk: async () => memory.diskMs,

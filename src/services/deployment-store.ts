@@ -31,6 +31,13 @@ const LIMITS = { timeoutMs: 30_000 }
 const IS_FINGERPRINT = "app = ':cluster' AND name = 'secret'"
 const HAS_OTHER_FINGERPRINT = `EXISTS (SELECT 1 FROM records WHERE ${IS_FINGERPRINT} AND value <> :fingerprint)`
 
+interface Fingerprint {
+  readonly value: string
+  /** Grows with every change of the secret. */
+  readonly version: number
+  readonly isRotated: boolean
+}
+
 /** What depends on the cluster secret, at one log index. */
 export interface SealedState {
   readonly fingerprint: string | undefined
@@ -83,11 +90,11 @@ export class DeploymentReader {
   }
 
   /** Undefined until the first record is written at level 7, or the secret is rotated. */
-  async fingerprint(): Promise<{ readonly value: string; readonly isRotated: boolean } | undefined> {
+  async fingerprint(): Promise<Fingerprint | undefined> {
     const [row] = await this.#rows<[string, number]>(
       `SELECT CAST(value AS TEXT), version FROM records WHERE ${IS_FINGERPRINT}`,
     )
-    return row && { value: row[0], isRotated: row[1] > 1 }
+    return row && { value: row[0], version: row[1], isRotated: row[1] > 1 }
   }
 
   async sealedState(): Promise<SealedState> {

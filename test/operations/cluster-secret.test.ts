@@ -1,5 +1,5 @@
 /** The secret that lets nodes join: who has it, also after a start without it. */
-import { appendFile, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
+import { appendFile, mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -170,4 +170,45 @@ test('cluster secret - the old one is kept if the first rotation is applied duri
   duringRotation((store) => writeFirstRecord(store, OLD))
   await cluster.changeSecret({ kind: 'rotate' })
   expect(await secretIn(dataDir)).toBe(`${NEXT}\nprevious:${OLD}`)
+})
+
+test('cluster secret - a state that goes back during a repair does not revive the old one', async () => {
+  const dataDir = await directory()
+  const { cluster } = await start('n1', { dataDir, clusterSecret: `${OLD} next:${NEXT}` })
+  let before: unknown
+  duringRotation(async (store) => {
+    await writeFirstRecord(store, OLD)
+    before = await store.fingerprint()
+  })
+  await cluster.changeSecret({ kind: 'rotate' })
+  const spy = vi.spyOn(DeploymentStore.prototype, 'fingerprint').mockResolvedValue(before)
+  onTestFinished(() => spy.mockRestore())
+  // Any attempt makes the node check its secret first.
+  await expect(cluster.changeSecret({ kind: 'rotate' })).rejects.toThrow('no unused new secret')
+  expect(await secretIn(dataDir)).toBe(`${NEXT}\nprevious:${OLD}`)
+})
+
+test('cluster secret - a rotated one that cannot be stored is reported, and stored later', async () => {
+  const dataDir = await directory()
+  const { cluster } = await start('n1', { dataDir, clusterSecret: `${OLD} next:${NEXT}` })
+  const problem = async () => (await cluster.checkups())[0].found.secretProblem
+  const obstacle = join(dataDir, 'cluster.secret.new')
+  await mkdir(obstacle)
+  expect(await cluster.changeSecret({ kind: 'rotate' })).toMatchObject({ pending: ['n1'] })
+  expect(await problem()).toContain('cannot store')
+  await rm(obstacle, { recursive: true })
+  await expect.poll(() => secretIn(dataDir)).toBe(`${NEXT}\nprevious:${OLD}`)
+  await expect.poll(problem).not.toContain('cannot store')
+})
+
+test('cluster secret - those that are replaced without a rotation are saved as a key file', async () => {
+  const dataDir = await directory()
+  for (const clusterSecret of [OLD, NEXT, OLD]) {
+    const node = await start('n1', { dataDir, clusterSecret })
+    await expect.poll(() => secretIn(dataDir)).toBe(clusterSecret)
+    await node.stop()
+  }
+  const file = join(dataDir, 'cluster.secret.replaced')
+  expect(await readFile(file, 'utf8')).toBe(`${NEXT}\nprevious:${OLD}\n`)
+  expect((await stat(file)).mode & 0o777).toBe(0o600)
 })

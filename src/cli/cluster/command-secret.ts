@@ -60,7 +60,7 @@ async function change(request: SecretChange, options: SecretOptions, io: Io): Pr
   )
   io.out(options.json ? prettyJson(answer) : describe(request, answer))
   if (answer.pending.length === 0) return
-  const message = `the change is committed, but not confirmed by ${answer.pending.join(', ')}, which may still accept the old secret. Check "debros doctor"`
+  const message = `the change is committed, but not confirmed by ${answer.pending.join(', ')}, which may still accept the old secret, or have not stored the new one. Check "debros doctor"`
   throw new DebrosError('CLUSTER_REQUEST_FAILED', message, { outcome: 'unknown' })
 }
 

@@ -26,7 +26,7 @@ const ASK_TIMEOUT_MS = 2_000
 const PAUSE_MS = 5_000
 
 export interface ClusterSecretComponents {
-  readonly dataDir: Pick<DataDir, 'clusterSecret' | 'location'>
+  readonly dataDir: Pick<DataDir, 'clusterSecret' | 'replacedSecrets' | 'location'>
   readonly logger: Logger
 }
 
@@ -48,6 +48,7 @@ export class ClusterSecret {
   #value: string | undefined
   #isWrong = false
   #isShared = false
+  #hasKeepFailed = false
 
   private constructor(components: ClusterSecretComponents, init: ClusterSecretInit) {
     this.#components = components
@@ -102,6 +103,12 @@ export class ClusterSecret {
     )
   }
 
+  /** Whether the data directory lacks the secret, because it could not be written. */
+  get isUnstored(): boolean {
+    const stored = this.#stored ? allSecrets(this.#stored) : []
+    return this.#hasKeepFailed && this.value !== undefined && !stored.includes(this.value)
+  }
+
   isRetired(secret: string): boolean {
     return [this.#given, this.#stored].some((secrets) => secrets?.previous.includes(secret))
   }
@@ -138,6 +145,8 @@ export class ClusterSecret {
       const given = this.#given?.previous.filter((one) => one !== current) ?? []
       if (stored?.current === current && given.every((one) => stored.previous.includes(one))) return true
       if (stored !== undefined && other === 'stays') return false
+      if (other === 'replaced' && stored !== undefined && stored.current !== current)
+        await this.#saveReplaced(stored.current)
       // Retired secrets stay in the file: they open older backups, and expose a stale setting at the next start.
       const retired =
         other === 'retired' && stored?.current !== current ? [stored?.current, this.#given?.current] : []
@@ -148,12 +157,36 @@ export class ClusterSecret {
       const next = stored?.next === current ? undefined : stored?.next
       await dataDir.clusterSecret.write(formatSecrets({ current, next, previous: [...previous] }))
       await this.reload()
+      this.#hasKeepFailed = false
       return true
     } catch (error) {
       const fields = { file: `${dataDir.location}/cluster.secret`, error: errorMessage(error) }
-      logger.warn(fields, 'could not store the cluster secret; after a restart, this node may not have it')
+      if (!this.#hasKeepFailed)
+        logger.warn(fields, 'could not store the cluster secret; after a restart, this node may not have it')
+      this.#hasKeepFailed = true
       return false
     }
+  }
+
+  /** Earlier backups need it. It is not listed as retired, so that an operator can undo a mistaken setting. */
+  async #saveReplaced(secret: string): Promise<void> {
+    const { dataDir, logger } = this.#components
+    const text = (await dataDir.replacedSecrets.read())?.trim()
+    const previous = text ? allSecrets(parseSecrets(text)) : []
+    if (previous.includes(secret)) return
+    await dataDir.replacedSecrets.write(formatSecrets({ current: secret, next: undefined, previous }))
+    logger.warn(
+      { file: `${dataDir.location}/cluster.secret.replaced` },
+      'the configured cluster secret replaces the stored one; keep this file, which opens earlier backups',
+    )
+  }
+
+  /** The secret for a member, or ''. One that replaces another is withheld like a rotated one. */
+  async #shared(): Promise<string> {
+    const { value } = this
+    if (!this.#init.isKept || !this.#isShared || value === undefined) return ''
+    if (this.#stored !== undefined && this.#stored.current !== value) return ''
+    return (await this.#components.dataDir.replacedSecrets.read()) ? '' : value
   }
 
   /** Gives the secret to other members. If this node has none, asks them until one responds. */
@@ -161,9 +194,7 @@ export class ClusterSecret {
     { rpc }: { readonly rpc: Pick<RpcService, 'handle' | 'call'> },
     { selfId, members, signal }: ShareInit,
   ): Promise<void> {
-    rpc.handle(METHOD, 'member', async () =>
-      SecretResponse.encode({ secret: (this.#init.isKept && this.#isShared && this.value) || '' }),
-    )
+    rpc.handle(METHOD, 'member', async () => SecretResponse.encode({ secret: await this.#shared() }))
     let hasWarned = false
     while (this.#value === undefined && !signal.aborted) {
       const others = members().filter(({ id }) => id !== selfId)

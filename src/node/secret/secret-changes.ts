@@ -18,6 +18,7 @@ interface Fingerprints {
   readonly current?: string | undefined
   readonly configured?: string | undefined
   readonly next?: string | undefined
+  readonly isUnstored?: boolean
   readonly known?: readonly string[]
   /** The records that none of them decrypts. */
   readonly unreadable?: readonly string[]
@@ -75,7 +76,7 @@ export class SecretChanges {
       return {
         resealed: readable.length,
         discarded: change.kind === 'reset' ? unreadable : [],
-        pending: idsOf(after, ({ current }) => current !== fingerprint),
+        pending: idsOf(after, ({ current, isUnstored = false }) => current !== fingerprint || isUnstored),
         stale: idsOf(after, ({ configured = fingerprint }) => configured !== fingerprint),
       }
     }
@@ -169,7 +170,8 @@ export class SecretChanges {
     const unreadable = records
       .filter((record) => unsealRecord(secret.known, record) === undefined)
       .map(describe)
-    return { current, configured, next, unreadable, known: secret.known.map(fingerprintOf) }
+    const { known, isUnstored } = secret
+    return { current, configured, next, unreadable, isUnstored, known: known.map(fingerprintOf) }
   }
 }
 

@@ -11,6 +11,9 @@ const POLL_MS = 2_000
 const WRONG =
   "lacks the cluster's secret, so it serves no apps, accepts no joins and encrypts no backups. Give it the " +
   'cluster.secret of a healthy member; if no copy is left, see "debros cluster reset-secret"'
+const UNSTORED =
+  "cannot store the cluster's secret, so its cluster.secret does not open new backups. Free space, or make the " +
+  'file writable; the node keeps retrying'
 const STALE =
   "is configured with a secret that is not the cluster's, and ignores it. Update its secret's file or variable; " +
   'only "debros cluster rotate-secret" changes the secret'
@@ -31,6 +34,7 @@ export class SecretWatch extends BackgroundJob {
   /** Until then, the local state may be older than the node's secret. */
   #hasCaughtUp = false
   #checkedIndex = -1
+  #fingerprintVersion = 0
   #announced: string | undefined
   #kept: string | undefined
   #logged: string | undefined
@@ -70,8 +74,9 @@ export class SecretWatch extends BackgroundJob {
 
   /** What the operator must fix, worded to follow the node's name. */
   get problem(): string | undefined {
-    const { value, configured = value } = this.#components.secret
+    const { value, configured = value, isUnstored } = this.#components.secret
     if (value === undefined) return WRONG
+    if (isUnstored) return UNSTORED
     return configured === value ? undefined : STALE
   }
 
@@ -101,10 +106,14 @@ export class SecretWatch extends BackgroundJob {
 
   async #check(rereads: boolean): Promise<void> {
     const { secret, deployments, consensus, logger } = this.#components
-    const [{ applied }, isCurrent] = [consensus.status, this.#hasCaughtUp]
+    const [{ applied }, isCurrent] = [consensus.status, this.#hasCaughtUp && consensus.resumed]
     // If the file is unreadable, the problem stays, and is reported.
     if (rereads || this.problem !== undefined) await secret.reload().catch(() => {})
     const fingerprint = await deployments.fingerprint()
+    const version = fingerprint?.version ?? 0
+    // A repair replays the log from an older snapshot, which must not undo a rotation.
+    if (version < this.#fingerprintVersion) return
+    this.#fingerprintVersion = version
     const sealed = fingerprint ? undefined : await deployments.sealedState()
     // If a rotation came between the two reads, going on would share the new secret, and forget the old one.
     if (sealed?.fingerprint !== undefined) return await this.#check(rereads)
@@ -117,8 +126,8 @@ export class SecretWatch extends BackgroundJob {
     this.#checkedIndex = found === this.#announced ? applied : -1
     if (!isCurrent) return
     // Versions before the fingerprint cannot read a file with retired secrets.
-    if (found !== this.#kept) await secret.keep(fingerprint ? 'retired' : 'replaced')
-    this.#kept = found
+    const isKept = found === this.#kept || (await secret.keep(fingerprint ? 'retired' : 'replaced'))
+    this.#kept = isKept ? found : undefined
     const { problem } = this
     if (problem !== undefined && problem !== this.#logged) logger.warn({}, `this node ${problem}`)
     this.#logged = problem

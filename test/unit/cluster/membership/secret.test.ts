@@ -1,9 +1,10 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { silentLogger } from '../../../../src/base/index.ts'
 import { ClusterSecret } from '../../../../src/cluster/membership/secret.ts'
 import { SecretResponse } from '../../../../src/wire/index.ts'
 
 const MEMBERS = ['a', 'b', 'c', 'd'].map((id) => ({ id, peerId: `key of ${id}`, address: id, voter: true }))
+const file = (text?: string) => ({ read: async () => text, write: async () => {} })
 
 test('cluster secret - a member gets it from any other that has it, even if it cannot store it', async () => {
   const full = async (): Promise<never> => {
@@ -11,7 +12,11 @@ test('cluster secret - a member gets it from any other that has it, even if it c
   }
   const secret = await ClusterSecret.open(
     {
-      dataDir: { location: 'here', clusterSecret: { read: async () => undefined, write: full } },
+      dataDir: {
+        location: 'here',
+        clusterSecret: { read: async () => undefined, write: full },
+        replacedSecrets: file(),
+      },
       logger: silentLogger,
     },
     { given: undefined, isKept: true, hasOthers: true },
@@ -30,4 +35,19 @@ test('cluster secret - a member gets it from any other that has it, even if it c
   const { signal } = new AbortController()
   await secret.share({ rpc } as never, { selfId: 'a', members: () => MEMBERS, signal })
   expect(secret.value).toBe('known to d')
+})
+
+test.each([
+  ['the first one is shared', 'new', undefined, 'new'],
+  ['one that is about to replace another is not shared', 'old', undefined, ''],
+  ['one that has replaced another is not shared', 'new', 'old', ''],
+])('cluster secret - %s', async (_, stored, replaced, shared) => {
+  const dataDir = { location: 'here', clusterSecret: file(stored), replacedSecrets: file(replaced) }
+  const init = { given: 'new', isKept: true, hasOthers: true }
+  const secret = await ClusterSecret.open({ dataDir, logger: silentLogger }, init)
+  secret.use('new', { isShared: true })
+  const rpc = { handle: vi.fn() }
+  await secret.share({ rpc }, { selfId: 'a', members: () => MEMBERS, signal: new AbortController().signal })
+  const [, , respond] = rpc.handle.mock.calls[0]
+  expect(SecretResponse.decode(await respond()).secret).toBe(shared)
 })
