@@ -169,7 +169,7 @@ test('cluster secret - the old one is kept if the first rotation is applied duri
   onTestFinished(() => spy.mockRestore())
   duringRotation((store) => writeFirstRecord(store, OLD))
   await cluster.changeSecret({ kind: 'rotate' })
-  expect(await secretIn(dataDir)).toBe(`${NEXT}\nprevious:${OLD}`)
+  await expect.poll(() => secretIn(dataDir)).toBe(`${NEXT}\nprevious:${OLD}`)
 })
 
 test('cluster secret - a state that goes back during a repair does not revive the old one', async () => {
@@ -188,18 +188,23 @@ test('cluster secret - a state that goes back during a repair does not revive th
   expect(await secretIn(dataDir)).toBe(`${NEXT}\nprevious:${OLD}`)
 })
 
-test('cluster secret - a rotated one that cannot be stored is reported, and stored later', async () => {
-  const dataDir = await directory()
-  const { cluster } = await start('n1', { dataDir, clusterSecret: `${OLD} next:${NEXT}` })
-  const problem = async () => (await cluster.checkups())[0].found.secretProblem
-  const obstacle = join(dataDir, 'cluster.secret.new')
-  await mkdir(obstacle)
-  expect(await cluster.changeSecret({ kind: 'rotate' })).toMatchObject({ pending: ['n1'] })
-  expect(await problem()).toContain('cannot store')
-  await rm(obstacle, { recursive: true })
-  await expect.poll(() => secretIn(dataDir)).toBe(`${NEXT}\nprevious:${OLD}`)
-  await expect.poll(problem).not.toContain('cannot store')
-})
+test.each(['setting', 'file'])(
+  'cluster secret - a failure to store the next one of a %s is reported and retried',
+  async (source) => {
+    const dataDir = await directory()
+    const clusterSecret = `${OLD} next:${NEXT}`
+    if (source === 'file') await writeFile(join(dataDir, 'cluster.secret'), clusterSecret)
+    const { cluster } = await start('n1', source === 'file' ? { dataDir } : { dataDir, clusterSecret })
+    const problem = async () => (await cluster.checkups())[0].found.secretProblem ?? ''
+    const obstacle = join(dataDir, 'cluster.secret.new')
+    await mkdir(obstacle)
+    expect(await cluster.changeSecret({ kind: 'rotate' })).toMatchObject({ pending: ['n1'] })
+    expect(await problem()).toContain('cannot store')
+    await rm(obstacle, { recursive: true })
+    await expect.poll(() => secretIn(dataDir)).toBe(`${NEXT}\nprevious:${OLD}`)
+    await expect.poll(problem).not.toContain('cannot store')
+  },
+)
 
 test('cluster secret - those that are replaced without a rotation are saved as a key file', async () => {
   const dataDir = await directory()

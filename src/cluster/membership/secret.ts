@@ -103,10 +103,14 @@ export class ClusterSecret {
     )
   }
 
-  /** Whether the data directory lacks the secret, because it could not be written. */
+  /** Whether the data directory's file has yet to be rewritten with the secret in use. */
   get isUnstored(): boolean {
-    const stored = this.#stored ? allSecrets(this.#stored) : []
-    return this.#hasKeepFailed && this.value !== undefined && !stored.includes(this.value)
+    return this.#init.isKept && this.#stored?.current !== this.#value
+  }
+
+  /** Whether the last attempt to store the secret has failed. */
+  get hasKeepFailed(): boolean {
+    return this.#hasKeepFailed
   }
 
   isRetired(secret: string): boolean {
@@ -143,7 +147,10 @@ export class ClusterSecret {
       await this.#readStored()
       const stored = this.#stored
       const given = this.#given?.previous.filter((one) => one !== current) ?? []
-      if (stored?.current === current && given.every((one) => stored.previous.includes(one))) return true
+      if (stored?.current === current && given.every((one) => stored.previous.includes(one))) {
+        this.#hasKeepFailed = false
+        return true
+      }
       if (stored !== undefined && other === 'stays') return false
       if (other === 'replaced' && stored !== undefined && stored.current !== current)
         await this.#saveReplaced(stored.current)
@@ -226,7 +233,7 @@ export class ClusterSecret {
     logger.warn(
       {},
       'the cluster secret is missing, so this node cannot accept joins. Requesting it from the other members; if they ' +
-        `do not have it either, or it was rotated, copy cluster.secret from another node to ${dataDir.location}, and restart this one`,
+        `do not have it either, or it was ever changed, copy cluster.secret from another node to ${dataDir.location}, and restart this one`,
     )
   }
 

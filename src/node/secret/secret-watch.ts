@@ -12,8 +12,8 @@ const WRONG =
   "lacks the cluster's secret, so it serves no apps, accepts no joins and encrypts no backups. Give it the " +
   'cluster.secret of a healthy member; if no copy is left, see "debros cluster reset-secret"'
 const UNSTORED =
-  "cannot store the cluster's secret, so its cluster.secret does not open new backups. Free space, or make the " +
-  'file writable; the node keeps retrying'
+  "cannot store the cluster's secret in its cluster.secret, and keeps retrying. Free space, or make the file writable. " +
+  'If you edit it yourself, keep the old secret in a line "previous:OLD", which opens earlier backups'
 const STALE =
   "is configured with a secret that is not the cluster's, and ignores it. Update its secret's file or variable; " +
   'only "debros cluster rotate-secret" changes the secret'
@@ -74,9 +74,9 @@ export class SecretWatch extends BackgroundJob {
 
   /** What the operator must fix, worded to follow the node's name. */
   get problem(): string | undefined {
-    const { value, configured = value, isUnstored } = this.#components.secret
+    const { value, configured = value, isUnstored, hasKeepFailed } = this.#components.secret
     if (value === undefined) return WRONG
-    if (isUnstored) return UNSTORED
+    if (isUnstored && hasKeepFailed) return UNSTORED
     return configured === value ? undefined : STALE
   }
 

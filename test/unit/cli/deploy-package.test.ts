@@ -112,6 +112,7 @@ test('package - the project as the server leaves out secrets, tools and what is 
     '.git/config',
     '.tool/token',
     'data/dev/log',
+    'cluster.secret.replaced',
     'n1/cluster.secret',
     'n1/db',
     '../outside.txt',

@@ -3,7 +3,7 @@ import { existsSync, readFileSync, realpathSync } from 'node:fs'
 import { basename, dirname, isAbsolute, join, relative, sep } from 'node:path'
 import { CLUSTER_SECRET_FILE_NAME } from '../../../api/access/index.ts'
 
-const PRIVATE_NAME = /^(?:\.env(?:rc|[._-].*)?|\.dev\.vars|\.git|\.npmrc|\.ssh|cluster\.secret)$/
+const PRIVATE_NAME = /^(?:\.env(?:rc|[._-].*)?|\.dev\.vars|\.git|\.npmrc|\.ssh|cluster\.secret(?:\..*)?)$/
 /** Only in the project's own folder: packages and builds may need such files. */
 const PRIVATE_EXTENSION = /\.(?:env|key|pem|p12|pfx|(?:db|sqlite3?)(?:-wal|-shm)?)$/
 
