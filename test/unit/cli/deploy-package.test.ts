@@ -133,7 +133,9 @@ test('package - the project as the server leaves out secrets, tools and what is 
     },
   )
   expect(paths).toEqual(['data/towns.csv', 'debros.json', 'index.js', 'vite.config.js'])
-  expect(notes).toContain('.env, .git, .tool, away, data, deploy.key, lib/.env.local, n1')
+  expect(notes).toContain(
+    '.env, .git, .tool, away, cluster.secret.replaced, data, deploy.key, lib/.env.local, n1',
+  )
 })
 
 test('package - a build with its own packages is taken whole, with copies and without .env', async () => {
