@@ -68,6 +68,7 @@ export interface DebrosErrorOptions {
    * message.
    */
   readonly details?: SqlErrorDetails | undefined
+  readonly rolledBackAt?: number | undefined
 }
 
 /**
@@ -87,13 +88,16 @@ export class DebrosError extends Error {
   declare readonly sqliteExtendedCode?: number
   /** What the node reported about a failed statement. Nodes up to 0.2.0 send none. */
   declare readonly details?: SqlErrorDetails
+  /** The log index at which a write was rolled back for lack of disk space, if known. */
+  declare readonly rolledBackAt?: number
 
   constructor(code: string, message: string, options: DebrosErrorOptions = {}) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause })
     this.code = code
     this.retryable = options.retryable ?? false
     this.outcome = options.outcome ?? 'not-applied'
-    const { details } = options
+    const { details, rolledBackAt } = options
+    if (rolledBackAt !== undefined) this.rolledBackAt = rolledBackAt
     Object.assign(this, details && { details }, sqlCodesFor(code, message, details))
   }
 }

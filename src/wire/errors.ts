@@ -19,6 +19,7 @@ export function errorToWire(error: DebrosError): RpcError {
     retryable: error.retryable,
     outcome: OUTCOMES[error.outcome],
     details: details && errorDetailsToWire(details),
+    rolledBackAt: error.rolledBackAt,
   }
 }
 
@@ -30,6 +31,7 @@ export function errorFromWire(error: RpcError): DebrosError {
     retryable: error.retryable,
     outcome: outcomeFromWire(error.outcome),
     details: details && errorDetailsFromWire(details),
+    rolledBackAt: error.rolledBackAt,
   })
 }
 

@@ -50,7 +50,7 @@ const DELETIONS_ONLY = 1 / 2
 
 type GrowingRequest = Pick<SqlRequest, 'namespace'> & Partial<Pick<SqlRequest, 'statements' | 'device'>>
 
-type Applied = { readonly result: readonly SqlResult[] }
+type Applied = { readonly result: readonly SqlResult[]; readonly index: number }
 type Propose<T> = (space: SpaceLimits & { isProvisional?: boolean }, limits: CallLimits) => Promise<T>
 
 /**
@@ -213,7 +213,7 @@ export class Quotas extends BackgroundJob {
     const outcome = await (tenant === undefined ? run() : this.#growInQuota(request, tenant, payer, run))
     // The result may be that of an earlier attempt, under limits that have since changed.
     const exceeded = exceededSpace(outcome.result)
-    if (exceeded === 'disk') throw diskFull({ isRolledBack: true })
+    if (exceeded === 'disk') throw diskFull({ rolledBackAt: outcome.index })
     if (exceeded === 'quota')
       throw new DebrosError('LIMIT_EXCEEDED', 'an earlier attempt with this request id did not fit')
     return outcome
@@ -234,7 +234,7 @@ export class Quotas extends BackgroundJob {
       const diskMax = this.#diskBytesMax(request) ?? Infinity
       if (diskMax >= (databaseBytesMax ?? Infinity)) return await propose({ databaseBytesMax }, limits)
       const outcome = await propose({ databaseBytesMax: diskMax }, limits)
-      if (exceededSpace(outcome.result)) throw diskFull({ isRolledBack: true })
+      if (exceededSpace(outcome.result)) throw diskFull({ rolledBackAt: outcome.index })
       return outcome
     }
     const left = countdown(limits)

@@ -42,7 +42,6 @@ const FREEING_MS = 60_000
 
 interface LeaderRoom {
   readonly hasRoom: boolean
-  readonly commitIndex?: number
 }
 
 interface DiskReserveComponents {
@@ -154,8 +153,7 @@ export class DiskReserve extends BackgroundJob {
   }
 
   #ownRoom(): LeaderRoom {
-    const { isLeader, commitIndex } = this.#components.consensus
-    return { hasRoom: isLeader && !this.#hasLittleRoom, commitIndex }
+    return { hasRoom: this.#components.consensus.isLeader && !this.#hasLittleRoom }
   }
 
   get #hasLittleRoom(): boolean {
@@ -321,12 +319,18 @@ export class DiskReserve extends BackgroundJob {
 
 /**
  * The error for a write that does not fit on the leader's disk. Set `retryable` for sync clients, whose writes stay
- * pending instead of being rejected. `isRolledBack` says that this is the outcome that the log has recorded for the
+ * pending instead of being rejected. `rolledBackAt` is the index at which the log has recorded this outcome for the
  * request's id, so no earlier attempt was applied either.
  */
-export function diskFull({ retryable = false, isRolledBack = false } = {}): DebrosError {
+export function diskFull({
+  retryable = false,
+  rolledBackAt,
+}: {
+  retryable?: boolean
+  rolledBackAt?: number
+} = {}): DebrosError {
   const message =
     "the leader's disk is too full for this write. Enlarge the disk, drop a table, or delete keys or a range of rows; delete scattered rows in small batches"
-  const details = isRolledBack ? ({ reason: 'database-full', keptChanges: false } as const) : undefined
-  return new DebrosError('DISK_FULL', message, { retryable, details })
+  const details = rolledBackAt ? ({ reason: 'database-full', keptChanges: false } as const) : undefined
+  return new DebrosError('DISK_FULL', message, { retryable, details, rolledBackAt })
 }

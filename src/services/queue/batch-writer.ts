@@ -27,8 +27,6 @@ const ATTEMPT_TIMEOUT_MS = 10_000
 const RETRY_DELAY_MS = { first: 50, factor: 2, max: 1_000 }
 const SPACE_POLL_MS = 1_000
 const SPACE_POLLS_MAX = 30
-/** Late in the drain, a keyed write still needs the leader's commit index, but the writes behind it need the time. */
-const LAST_POLL_TIMEOUT_MS = 500
 /** A write that fails this many retries, each begun while the leader had room, is itself too large. */
 const SPACE_RETRIES_MAX = 2
 
@@ -72,7 +70,7 @@ export class BatchWriter {
   readonly #init: BatchWriterInit
   #isWaitingForSpace = false
   /** A keyed write runs again only if it begins after its rejection in the log, which a lagging node has not seen. */
-  #leaderCommitIndex = 0
+  #rolledBackAt = 0
 
   constructor(components: BatchWriterComponents, init: BatchWriterInit) {
     this.#components = components
@@ -155,9 +153,12 @@ export class BatchWriter {
       try {
         return await write.attempt({ timeoutMs: ATTEMPT_TIMEOUT_MS, signal })
       } catch (error) {
-        const outcome = error instanceof DebrosError ? error.outcome : undefined
+        const { outcome, rolledBackAt } = error instanceof DebrosError ? error : {}
         if (outcome === 'unknown') doubt = error
-        else if (isRolledBack(error)) doubt = undefined
+        else if (rolledBackAt !== undefined) {
+          doubt = undefined // the log's outcome settles all attempts under this id
+          this.#rolledBackAt = Math.max(this.#rolledBackAt, rolledBackAt)
+        }
         const needsSpace = mayWait && shouldWaitForSpace(batch, error, doubt)
         // Other rejections say nothing about earlier attempts, so the requests must not be sent again under other ids.
         if (signal.aborted || !(needsSpace || isRetryable(error)))
@@ -167,7 +168,7 @@ export class BatchWriter {
           if (await this.#waitForSpace(batch)) spaceRetries++
           // Under its old id, the write could get the recorded rejection forever.
           if (doubt === undefined)
-            write = database.repeatable(statements, options, counts, this.#leaderCommitIndex)
+            write = database.repeatable(statements, options, counts, this.#rolledBackAt)
           continue
         }
         const level = delayMs === RETRY_DELAY_MS.first ? 'warn' : 'debug'
@@ -184,21 +185,17 @@ export class BatchWriter {
    */
   async #waitForSpace(batch: readonly QueuedRequest[]): Promise<boolean> {
     const { disk, logger } = this.#components
-    const { signal, drainEnding } = this.#init
+    const { drainEnding } = this.#init
     let polls = batch.some(({ bytes }) => bytes > WRITE_BATCH_BYTES_MAX) ? Infinity : SPACE_POLLS_MAX
-    while (polls-- > 0) {
-      const isLast = !(await pause(SPACE_POLL_MS, drainEnding))
-      if (signal.aborted) break
-      const limit = isLast ? AbortSignal.timeout(LAST_POLL_TIMEOUT_MS) : drainEnding
-      const { hasRoom, commitIndex = 0 } = await disk.leaderRoom(limit)
-      this.#leaderCommitIndex = Math.max(this.#leaderCommitIndex, commitIndex)
+    while (polls-- > 0 && (await pause(SPACE_POLL_MS, drainEnding))) {
+      const { hasRoom } = await disk.leaderRoom(drainEnding)
       if (!hasRoom && !this.#isWaitingForSpace)
         logger.warn(
           {},
           "queued writes are waiting for space on the leader's disk; stopping this node may lose them",
         )
       this.#isWaitingForSpace = !hasRoom
-      if (hasRoom || isLast) return hasRoom
+      if (hasRoom) return true
     }
     return false
   }
@@ -269,13 +266,6 @@ function hasResult(statement: StatementInput): boolean {
 function shouldWaitForSpace(batch: readonly QueuedRequest[], error: unknown, doubt: unknown): boolean {
   if (!hasErrorCode(error, 'DISK_FULL') || (batch.length > 1 && doubt === undefined)) return false
   return batch.some(({ isAcknowledged }) => isAcknowledged)
-}
-
-/** Whether the log has recorded that the write did not fit, which settles all attempts under its id. */
-function isRolledBack(error: unknown): boolean {
-  return (
-    error instanceof DebrosError && error.code === 'DISK_FULL' && error.details?.reason === 'database-full'
-  )
 }
 
 /** Whether retrying the same write can still succeed. */

@@ -12,6 +12,8 @@ import { entryBytesOf } from '../../../../src/services/imports/large-requests.ts
 import { QueuedWrites } from '../../../../src/services/queue/queued-writes.ts'
 import { PARTLY_SKIPPED } from '../../../../src/sql/engine/entry-parts.ts'
 import { DEFAULT_SQL_LIMITS, type SqlResult } from '../../../../src/sql/index.ts'
+import { errorFromWire, errorToWire } from '../../../../src/wire/errors.ts'
+import { RpcError } from '../../../../src/wire/generated/rpc.ts'
 
 vi.mock('../../../../src/base/system/index.ts', async (original) => ({
   ...(await original()),
@@ -30,6 +32,7 @@ interface Attempt {
   readonly write: number
   readonly sql: readonly string[]
   readonly options: WriteOptions
+  readonly committed?: number
 }
 
 type Answer = (attempt: Attempt) => readonly SqlResult[] | Promise<readonly SqlResult[]>
@@ -41,14 +44,14 @@ function queue(init: Partial<ConstructorParameters<typeof QueuedWrites>[1]> = {}
   const state: { answer: Answer } = { answer: ({ sql }) => sql.map(() => OK) }
   const database = {
     authorizeWrite: () => {},
-    repeatable(statements: readonly StatementInput[], options: WriteOptions = {}) {
+    repeatable(statements: readonly StatementInput[], options: WriteOptions = {}, _counts, committed) {
       const write = ++writes
       const sql = statements.map((statement) => (typeof statement === 'string' ? statement : statement.sql))
       if (sql.includes('bad')) throw failure('SQL_DISALLOWED_PRAGMA', 'not-applied', false)
       return {
         attempt: async ({ signal }: { signal?: AbortSignal | undefined }): Promise<DatabaseResponse> => {
           signal?.throwIfAborted()
-          const attempt = { write, sql, options }
+          const attempt = { write, sql, options, committed }
           attempts.push(attempt)
           return { results: await state.answer(attempt), raftIndex: 1, servedBy: '' }
         },
@@ -134,6 +137,22 @@ describe('on a disk that fills up after the acknowledgment', () => {
     expect(batches().map(String)).toEqual([...'aab'])
   })
 
+  test('the last retry of a keyed write begins after its rejection, even if no poll gets a response', async () => {
+    const disk = { isTight: false }
+    const { put, queued, state } = queue({ batchSize: 1 }, disk)
+    const rejection = errorFromWire(
+      RpcError.decode(RpcError.encode(errorToWire(diskFull({ rolledBackAt: 7 })))),
+    )
+    state.answer = ({ committed }) => (committed === 7 ? [OK] : Promise.reject(rejection))
+    const polls = vi.spyOn(disk, 'leaderRoom').mockImplementation(async (signal) => {
+      if (!signal.aborted) await new Promise((resolve) => signal.addEventListener('abort', resolve))
+      return { hasRoom: false }
+    })
+    const { written } = await put('a', { requestId: 'key' })
+    await expect.poll(() => polls).toHaveBeenCalled()
+    await Promise.all([stopHalfway(queued), written])
+  })
+
   test('new writes are also rejected during a retry', async () => {
     const { put, state, attempts, written } = await filling([diskFull()], true)
     const retry = Promise.withResolvers()
@@ -178,7 +197,7 @@ describe('on a disk that fills up after the acknowledgment', () => {
   })
 
   test('a write whose rejection is recorded gets a new id, even after an unknown outcome', async () => {
-    const recorded = diskFull({ isRolledBack: true })
+    const recorded = diskFull({ rolledBackAt: 7 })
     const { attempts, batches, written } = await filling([lost, recorded, lost, recorded])
     await written
     expect(batches().map(String)).toEqual(['a,b', 'a,b', 'a', 'a', 'a', 'b'])
