@@ -75,6 +75,8 @@ export interface DataDir {
   readonly clusterSecret: PeerBookStore
   /** Earlier secrets that a setting has replaced, without a rotation. */
   readonly replacedSecrets: PeerBookStore
+  /** The fingerprint of the first secret that this node had as a member. */
+  readonly firstSecret: PeerBookStore
   /** Where snapshots are stored, for display. */
   readonly snapshotsLocation: string
   readIdentity(): Promise<NodeIdentity | undefined>
@@ -178,6 +180,7 @@ async function openDirectory(
       rejectedCopy: textFile(join(path, REJECTED_COPY_FILE_NAME)),
       clusterSecret: textFile(join(path, CLUSTER_SECRET_FILE_NAME)),
       replacedSecrets: textFile(join(path, `${CLUSTER_SECRET_FILE_NAME}.replaced`)),
+      firstSecret: textFile(join(path, `${CLUSTER_SECRET_FILE_NAME}.first`)),
       snapshotsLocation,
       ...logRecords,
       measureDisk: () => measureDisk(join(path, 'disk-test')),
@@ -238,6 +241,7 @@ async function openMemory(memory: MemoryDataDir): Promise<DataDir> {
     rejectedCopy: memoryStore(),
     clusterSecret: text('clusterSecret'),
     replacedSecrets: memoryStore(),
+    firstSecret: memoryStore(),
     snapshotsLocation: 'memory',
     ...records(log),
     measureDisk: async () => memory.diskMs,

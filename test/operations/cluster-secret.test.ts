@@ -7,6 +7,7 @@ import { fingerprintOf, seal } from '../../src/base/system/index.ts'
 import { createNode, type DebrosNode, MemoryDataDir } from '../../src/index.ts'
 import type { NodeInit } from '../../src/node/index.ts'
 import { DeploymentStore } from '../../src/services/index.ts'
+import { SecretResponse } from '../../src/wire/index.ts'
 
 const TIMEOUT_MS = 120_000
 const WAIT = { timeout: 60_000 }
@@ -217,3 +218,24 @@ test('cluster secret - those that are replaced without a rotation are saved as a
   expect(await readFile(file, 'utf8')).toBe(`${NEXT}\nprevious:${OLD}\n`)
   expect((await stat(file)).mode & 0o777).toBe(0o600)
 })
+
+test.each(['setting', 'file'])(
+  'cluster secret - one that was changed in a %s is sent by no member, not even by a later one',
+  { timeout: TIMEOUT_MS },
+  async (source) => {
+    const [dataDir, three] = [await directory(), await directory()]
+    await (await start('n1', { dataDir, clusterSecret: OLD })).stop()
+    if (source === 'file') await writeFile(join(dataDir, 'cluster.secret'), NEXT)
+    const first = await start('n1', source === 'file' ? { dataDir } : { dataDir, clusterSecret: NEXT })
+    const joining = { joinAddresses: [first.raftAddress], clusterSecret: NEXT }
+    await start('n2', { dataDir: await directory(), ...joining })
+    await (await start('n3', { dataDir: three, ...joining })).stop()
+    await rm(join(three, 'cluster.secret'))
+
+    const responses = vi.spyOn(SecretResponse, 'encode')
+    onTestFinished(() => responses.mockRestore())
+    await start('n3', { dataDir: three })
+    await expect.poll(() => responses.mock.calls.length, WAIT).toBeGreaterThanOrEqual(2)
+    expect(responses.mock.calls.map(([{ secret }]) => secret).join('')).toBe('')
+  },
+)

@@ -2,7 +2,7 @@
  * The cluster secret, which nodes need in order to join. Every member stores it in its data directory. So a member can
  * admit nodes whatever options it is restarted with, and the secret can be taken from any member. A member that lacks
  * the secret fetches it from the others. They can trust that member, because they know its key, and it proved knowledge
- * of the secret when it joined. A rotated secret is never sent, since a member's key may have leaked with the old one.
+ * of the secret when it joined. A changed secret is never sent, since a member's key may have leaked with the old one.
  *
  * This is the node's own copy. `SecretWatch` compares it with the replicated state.
  */
@@ -12,6 +12,7 @@ import {
   allSecrets,
   type ClusterSecrets,
   chooseSecret,
+  fingerprintOf,
   formatSecrets,
   parseSecrets,
   pause,
@@ -26,7 +27,7 @@ const ASK_TIMEOUT_MS = 2_000
 const PAUSE_MS = 5_000
 
 export interface ClusterSecretComponents {
-  readonly dataDir: Pick<DataDir, 'clusterSecret' | 'replacedSecrets' | 'location'>
+  readonly dataDir: Pick<DataDir, 'clusterSecret' | 'replacedSecrets' | 'firstSecret' | 'location'>
   readonly logger: Logger
 }
 
@@ -46,6 +47,7 @@ export class ClusterSecret {
   #given: ClusterSecrets | undefined
   #stored: ClusterSecrets | undefined
   #value: string | undefined
+  #firstFingerprint: string | undefined
   #isWrong = false
   #isShared = false
   #hasKeepFailed = false
@@ -188,12 +190,25 @@ export class ClusterSecret {
     )
   }
 
-  /** The secret for a member, or ''. One that replaces another is withheld like a rotated one. */
-  async #shared(): Promise<string> {
-    const { value } = this
-    if (!this.#init.isKept || !this.#isShared || value === undefined) return ''
-    if (this.#stored !== undefined && this.#stored.current !== value) return ''
-    return (await this.#components.dataDir.replacedSecrets.read()) ? '' : value
+  /**
+   * Whether this member has had another secret than this one, in its settings or in its file.
+   * The first call records the secret to compare with, so make it before the stored one is replaced.
+   */
+  async hasChangedTo(secret: string): Promise<boolean> {
+    if (!this.#init.isKept) return false
+    const { firstSecret } = this.#components.dataDir
+    this.#firstFingerprint ??= (await firstSecret.read())?.trim()
+    if (this.#firstFingerprint === undefined) {
+      const first = fingerprintOf(this.#stored?.current ?? secret)
+      await firstSecret.write(first)
+      this.#firstFingerprint = first
+    }
+    return this.#firstFingerprint !== fingerprintOf(secret)
+  }
+
+  /** The secret for a member, or ''. */
+  get #shared(): string {
+    return this.#init.isKept && this.#isShared ? (this.value ?? '') : ''
   }
 
   /** Gives the secret to other members. If this node has none, asks them until one responds. */
@@ -201,7 +216,7 @@ export class ClusterSecret {
     { rpc }: { readonly rpc: Pick<RpcService, 'handle' | 'call'> },
     { selfId, members, signal }: ShareInit,
   ): Promise<void> {
-    rpc.handle(METHOD, 'member', async () => SecretResponse.encode({ secret: await this.#shared() }))
+    rpc.handle(METHOD, 'member', async () => SecretResponse.encode({ secret: this.#shared }))
     let hasWarned = false
     while (this.#value === undefined && !signal.aborted) {
       const others = members().filter(({ id }) => id !== selfId)

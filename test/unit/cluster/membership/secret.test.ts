@@ -1,4 +1,4 @@
-import { expect, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import { silentLogger } from '../../../../src/base/index.ts'
 import { ClusterSecret } from '../../../../src/cluster/membership/secret.ts'
 import { SecretResponse } from '../../../../src/wire/index.ts'
@@ -38,16 +38,15 @@ test('cluster secret - a member gets it from any other that has it, even if it c
 })
 
 test.each([
-  ['the first one is shared', 'new', undefined, 'new'],
-  ['one that is about to replace another is not shared', 'old', undefined, ''],
-  ['one that has replaced another is not shared', 'new', 'old', ''],
-])('cluster secret - %s', async (_, stored, replaced, shared) => {
-  const dataDir = { location: 'here', clusterSecret: file(stored), replacedSecrets: file(replaced) }
-  const init = { given: 'new', isKept: true, hasOthers: true }
-  const secret = await ClusterSecret.open({ dataDir, logger: silentLogger }, init)
-  secret.use('new', { isShared: true })
-  const rpc = { handle: vi.fn() }
-  await secret.share({ rpc }, { selfId: 'a', members: () => MEMBERS, signal: new AbortController().signal })
-  const [, , respond] = rpc.handle.mock.calls[0]
-  expect(SecretResponse.decode(await respond()).secret).toBe(shared)
-})
+  [undefined, false],
+  ['new', false],
+  ['old', true],
+])(
+  'cluster secret - after an upgrade, the stored one counts as the first: %s',
+  async (stored, hasChanged) => {
+    const dataDir = { location: 'here', clusterSecret: file(stored), firstSecret: file() }
+    const init = { given: 'new', isKept: true, hasOthers: true }
+    const secret = await ClusterSecret.open({ dataDir, logger: silentLogger }, init)
+    expect(await secret.hasChangedTo('new')).toBe(hasChanged)
+  },
+)
