@@ -75,7 +75,7 @@ export interface DataDir {
   readonly clusterSecret: PeerBookStore
   /** Earlier secrets that a setting has replaced, without a rotation. */
   readonly replacedSecrets: PeerBookStore
-  /** The fingerprint of the first secret that this node had as a member. */
+  /** The fingerprint of the cluster's first secret, as far as this node knows. */
   readonly firstSecret: PeerBookStore
   /** Where snapshots are stored, for display. */
   readonly snapshotsLocation: string
@@ -158,11 +158,12 @@ async function openDirectory(
     const logRecords = records(raft.directory)
     const appliedFile = join(path, 'applied')
     const kvPath = join(path, 'kv')
+    const firstSecretFile = join(path, `${CLUSTER_SECRET_FILE_NAME}.first`)
     const failedEntryFile = join(path, FAILED_ENTRY_FILE_NAME)
     if ((await logRecords.readIdentity()) === undefined) {
       // The log is new, so these files are left over from a deleted log. Remove them, because the node may now join a
       // different cluster.
-      for (const one of [appliedFile, failedEntryFile, `${kvPath}.checkpoint`, kvPath])
+      for (const one of [appliedFile, failedEntryFile, firstSecretFile, `${kvPath}.checkpoint`, kvPath])
         await rm(one, { recursive: true, force: true })
     }
     return {
@@ -180,7 +181,7 @@ async function openDirectory(
       rejectedCopy: textFile(join(path, REJECTED_COPY_FILE_NAME)),
       clusterSecret: textFile(join(path, CLUSTER_SECRET_FILE_NAME)),
       replacedSecrets: textFile(join(path, `${CLUSTER_SECRET_FILE_NAME}.replaced`)),
-      firstSecret: textFile(join(path, `${CLUSTER_SECRET_FILE_NAME}.first`)),
+      firstSecret: textFile(firstSecretFile),
       snapshotsLocation,
       ...logRecords,
       measureDisk: () => measureDisk(join(path, 'disk-test')),

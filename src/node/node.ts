@@ -273,7 +273,10 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
       raft.driver.learnMembers(taken.members)
     }
     await secret.keep()
-    void secret.share(network, { selfId: nodeId, members: () => raft.driver.config.members, signal })
+    const membership = { selfId: nodeId, members: () => raft.driver.config.members, signal }
+    if (membership.members().length === 1) await secret.recordFirst(network, membership)
+    const sharing = secret.share(network, membership)
+    cleanup.add('cluster secret', () => sharing)
     logger.info(
       { id: nodeId, peerId, clusterId, address, dataDir: dataDir.location },
       bootstraps ? `node ${nodeId} bootstrapped a new cluster` : `node ${nodeId} started as a cluster member`,

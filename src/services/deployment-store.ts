@@ -30,8 +30,6 @@ const LIMITS = { timeoutMs: 30_000 }
 /** Selects the record that says which secret is the cluster's. Apps that start with a colon are not encrypted. */
 const IS_FINGERPRINT = "app = ':cluster' AND name = 'secret'"
 const HAS_OTHER_FINGERPRINT = `EXISTS (SELECT 1 FROM records WHERE ${IS_FINGERPRINT} AND value <> :fingerprint)`
-/** This empty record says that a member's secret has changed without a rotation. */
-const REPLACED = { app: ':replaced', name: 'secret' }
 
 interface Fingerprint {
   readonly value: string
@@ -97,10 +95,6 @@ export class DeploymentReader {
       `SELECT CAST(value AS TEXT), version FROM records WHERE ${IS_FINGERPRINT}`,
     )
     return row && { value: row[0], version: row[1], isRotated: row[1] > 1 }
-  }
-
-  async wasSecretReplaced(): Promise<boolean> {
-    return (await this.records(REPLACED.app)).length > 0
   }
 
   async sealedState(): Promise<SealedState> {
@@ -201,10 +195,6 @@ export class DeploymentStore extends DeploymentReader {
     if (version !== undefined) return true
     if (sealedBy === undefined || ((await this.fingerprint())?.value ?? sealedBy) === sealedBy) return false
     throw new DebrosError('DEPLOY_FAILED', 'the cluster secret has changed; retry')
-  }
-
-  async markSecretReplaced(): Promise<void> {
-    await this.swap({ ...REPLACED, version: 0, value: new Uint8Array() })
   }
 
   /**

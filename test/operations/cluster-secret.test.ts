@@ -223,12 +223,13 @@ test.each(['setting', 'file'])(
   'cluster secret - one that was changed in a %s is sent by no member, not even by a later one',
   { timeout: TIMEOUT_MS },
   async (source) => {
-    const [dataDir, three] = [await directory(), await directory()]
+    const [dataDir, two, three] = [await directory(), await directory(), await directory()]
     await (await start('n1', { dataDir, clusterSecret: OLD })).stop()
     if (source === 'file') await writeFile(join(dataDir, 'cluster.secret'), NEXT)
     const first = await start('n1', source === 'file' ? { dataDir } : { dataDir, clusterSecret: NEXT })
     const joining = { joinAddresses: [first.raftAddress], clusterSecret: NEXT }
-    await start('n2', { dataDir: await directory(), ...joining })
+    await start('n2', { dataDir: two, ...joining })
+    await expect.poll(() => readdir(two), WAIT).toContain('cluster.secret.first')
     await (await start('n3', { dataDir: three, ...joining })).stop()
     await rm(join(three, 'cluster.secret'))
 
@@ -237,5 +238,7 @@ test.each(['setting', 'file'])(
     await start('n3', { dataDir: three })
     await expect.poll(() => responses.mock.calls.length, WAIT).toBeGreaterThanOrEqual(2)
     expect(responses.mock.calls.map(([{ secret }]) => secret).join('')).toBe('')
+    // Otherwise, automatic backups of this empty cluster could replace those of a lost one.
+    expect((await first.cluster.status()).dbAppliedIndex).toBe(0)
   },
 )

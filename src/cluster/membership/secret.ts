@@ -2,12 +2,12 @@
  * The cluster secret, which nodes need in order to join. Every member stores it in its data directory. So a member can
  * admit nodes whatever options it is restarted with, and the secret can be taken from any member. A member that lacks
  * the secret fetches it from the others. They can trust that member, because they know its key, and it proved knowledge
- * of the secret when it joined. A changed secret is never sent, since a member's key may have leaked with the old one.
+ * of the secret when it joined. A secret that is known to have changed is not sent: a member's key may have leaked too.
  *
  * This is the node's own copy. `SecretWatch` compares it with the replicated state.
  */
 import { randomBytes } from 'node:crypto'
-import { assert, DebrosError, errorMessage, type Logger } from '../../base/index.ts'
+import { assert, DebrosError, errorMessage, hasErrorCode, type Logger } from '../../base/index.ts'
 import {
   allSecrets,
   type ClusterSecrets,
@@ -23,8 +23,13 @@ import { decodeFrame, SecretResponse } from '../../wire/index.ts'
 import type { DataDir } from '../data-dir.ts'
 
 const METHOD = 'member/secret'
+const HAS_CHANGED_METHOD = 'member/secret-changed'
+/** Stands for a first secret that this node never had. */
+const UNKNOWN_FINGERPRINT = 'unknown'
 const ASK_TIMEOUT_MS = 2_000
 const PAUSE_MS = 5_000
+
+type Rpc = Pick<RpcService, 'handle' | 'call'>
 
 export interface ClusterSecretComponents {
   readonly dataDir: Pick<DataDir, 'clusterSecret' | 'replacedSecrets' | 'firstSecret' | 'location'>
@@ -47,7 +52,6 @@ export class ClusterSecret {
   #given: ClusterSecrets | undefined
   #stored: ClusterSecrets | undefined
   #value: string | undefined
-  #firstFingerprint: string | undefined
   #isWrong = false
   #isShared = false
   #hasKeepFailed = false
@@ -190,33 +194,67 @@ export class ClusterSecret {
     )
   }
 
-  /**
-   * Whether this member has had another secret than this one, in its settings or in its file.
-   * The first call records the secret to compare with, so make it before the stored one is replaced.
-   */
-  async hasChangedTo(secret: string): Promise<boolean> {
-    if (!this.#init.isKept) return false
-    const { firstSecret } = this.#components.dataDir
-    this.#firstFingerprint ??= (await firstSecret.read())?.trim()
-    if (this.#firstFingerprint === undefined) {
-      const first = fingerprintOf(this.#stored?.current ?? secret)
-      await firstSecret.write(first)
-      this.#firstFingerprint = first
-    }
-    return this.#firstFingerprint !== fingerprintOf(secret)
+  /** The secret for a member, or ''. One that replaces another is withheld like a rotated one. */
+  async #shared(): Promise<string> {
+    const { value } = this
+    if (!this.#init.isKept || !this.#isShared || value === undefined) return ''
+    const knowsFirst = await this.#components.dataDir.firstSecret.read()
+    return knowsFirst && !(await this.#hasChanged(value)) ? value : ''
   }
 
-  /** The secret for a member, or ''. */
-  get #shared(): string {
-    return this.#init.isKept && this.#isShared ? (this.value ?? '') : ''
+  /** Whether this node knows that the cluster has had another secret than this one. */
+  async #hasChanged(value: string | undefined): Promise<boolean> {
+    const { firstSecret, replacedSecrets } = this.#components.dataDir
+    if (this.#stored !== undefined && this.#stored.current !== value) return true
+    if (await replacedSecrets.read()) return true
+    const first = await firstSecret.read()
+    if (!first) return false
+    return value === undefined ? first === UNKNOWN_FINGERPRINT : first !== fingerprintOf(value)
   }
 
   /** Gives the secret to other members. If this node has none, asks them until one responds. */
-  async share(
-    { rpc }: { readonly rpc: Pick<RpcService, 'handle' | 'call'> },
+  async share({ rpc }: { readonly rpc: Rpc }, init: ShareInit): Promise<void> {
+    rpc.handle(METHOD, 'member', async () => SecretResponse.encode({ secret: await this.#shared() }))
+    rpc.handle(HAS_CHANGED_METHOD, 'member', async () =>
+      Uint8Array.of(Number(await this.#hasChanged(this.#value))),
+    )
+    await this.#fetch(rpc, init)
+    while (!init.signal.aborted && !(await this.recordFirst({ rpc }, init)))
+      await pause(PAUSE_MS, init.signal)
+  }
+
+  /**
+   * Records the cluster's first secret, and resolves with whether that is done. Only the other members know of a change
+   * before this node joined. It is not in the log, where it would make an empty cluster look worth a backup.
+   */
+  async recordFirst(
+    { rpc }: { readonly rpc: Rpc },
     { selfId, members, signal }: ShareInit,
-  ): Promise<void> {
-    rpc.handle(METHOD, 'member', async () => SecretResponse.encode({ secret: this.#shared }))
+  ): Promise<boolean> {
+    const { dataDir, logger } = this.#components
+    const own = this.#stored?.current ?? this.#value
+    const ask = (member: Member): Promise<boolean | undefined> =>
+      rpc.call(member, HAS_CHANGED_METHOD, new Uint8Array(), { timeoutMs: ASK_TIMEOUT_MS, signal }).then(
+        ([hasChanged]) => hasChanged === 1,
+        // Nodes up to 0.3.0 do not track changes.
+        (error: unknown) => (hasErrorCode(error, 'RPC_METHOD_UNKNOWN') ? false : undefined),
+      )
+    try {
+      if (!this.#init.isKept || (await dataDir.firstSecret.read())) return true
+      if (own === undefined || !members().some(({ id }) => id === selfId)) return false
+      const others = members().filter(({ id }) => id !== selfId)
+      const responses = await Promise.all(others.map(ask))
+      const hasChanged = responses.includes(true)
+      if (!hasChanged && responses.includes(undefined)) return false
+      await dataDir.firstSecret.write(hasChanged ? UNKNOWN_FINGERPRINT : fingerprintOf(own))
+      return true
+    } catch (error) {
+      logger.debug({ error: errorMessage(error) }, "could not record the cluster's first secret; retrying")
+      return false
+    }
+  }
+
+  async #fetch(rpc: Rpc, { selfId, members, signal }: ShareInit): Promise<void> {
     let hasWarned = false
     while (this.#value === undefined && !signal.aborted) {
       const others = members().filter(({ id }) => id !== selfId)

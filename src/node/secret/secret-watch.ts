@@ -5,7 +5,7 @@
 import { DebrosError, errorMessage, type Logger } from '../../base/index.ts'
 import { abortable, BackgroundJob, fingerprintOf, repeat } from '../../base/system/index.ts'
 import type { ClusterSecret, Consensus } from '../../cluster/index.ts'
-import { type DeploymentStore, type StoredRecord, unsealRecord } from '../../services/index.ts'
+import { type DeploymentReader, type StoredRecord, unsealRecord } from '../../services/index.ts'
 
 const POLL_MS = 2_000
 const WRONG =
@@ -20,10 +20,7 @@ const STALE =
 
 export interface SecretWatchComponents {
   readonly secret: ClusterSecret
-  readonly deployments: Pick<
-    DeploymentStore,
-    'fingerprint' | 'sealedState' | 'wasSecretReplaced' | 'markSecretReplaced'
-  >
+  readonly deployments: Pick<DeploymentReader, 'fingerprint' | 'sealedState'>
   readonly consensus: Pick<Consensus, 'resumed' | 'status'>
   readonly logger: Logger
   readonly handOver: () => Promise<void>
@@ -124,9 +121,7 @@ export class SecretWatch extends BackgroundJob {
       ? this.#secretOfRecords(sealed.records)
       : secret.known.find((one) => fingerprintOf(one) === fingerprint?.value)
     if (!isCurrent && found !== undefined && secret.isRetired(found)) return
-    const isShared =
-      isCurrent && found !== undefined && !fingerprint?.isRotated && (await this.#isFirst(found))
-    secret.use(found, { isShared })
+    secret.use(found, { isShared: isCurrent && !fingerprint?.isRotated })
     if (found !== this.#announced) await this.#announce(found)
     this.#checkedIndex = found === this.#announced ? applied : -1
     if (!isCurrent) return
@@ -136,20 +131,6 @@ export class SecretWatch extends BackgroundJob {
     const { problem } = this
     if (problem !== undefined && problem !== this.#logged) logger.warn({}, `this node ${problem}`)
     this.#logged = problem
-  }
-
-  /** Whether this is the only secret that the cluster has had. Later members learn of a change from the log. */
-  async #isFirst(found: string): Promise<boolean> {
-    const { secret, deployments, logger } = this.#components
-    try {
-      if (await deployments.wasSecretReplaced()) return false
-      if (!(await secret.hasChangedTo(found))) return true
-      await abortable(deployments.markSecretReplaced(), this.signal)
-    } catch (error) {
-      // Retried after the next log entry, and every join makes one.
-      logger.debug({ error: errorMessage(error) }, 'could not record whether the cluster secret has changed')
-    }
-    return false
   }
 
   async #announce(secret: string | undefined): Promise<void> {
