@@ -75,7 +75,7 @@ export interface DataDir {
   readonly clusterSecret: PeerBookStore
   /** Earlier secrets that a setting has replaced, without a rotation. */
   readonly replacedSecrets: PeerBookStore
-  /** The fingerprint of the cluster's first secret, as far as this node knows. */
+  /** The digest of the secret that the cluster was bootstrapped with. */
   readonly firstSecret: PeerBookStore
   /** Where snapshots are stored, for display. */
   readonly snapshotsLocation: string
@@ -114,6 +114,8 @@ export class MemoryDataDir {
   olderSettings: string | undefined
   /** @internal @deprecated */
   clusterSecret: string | undefined
+  /** @internal */
+  firstSecret: string | undefined
   /** @internal @deprecated The disk latency to report, in milliseconds. Used by tests. */
   diskMs = 0
 }
@@ -213,7 +215,9 @@ async function openMemory(memory: MemoryDataDir): Promise<DataDir> {
   memory.identity ??= await createIdentity()
   const log = new SegmentDirectory({ files: createMemoryFiles({ disk: memory.disk }) }, { groupId: GROUP })
   if (!(await log.open())) await log.commitLog([])
-  const text = (name: 'seenNodes' | 'requestAges' | 'olderSettings' | 'clusterSecret'): PeerBookStore => ({
+  const text = (
+    name: 'seenNodes' | 'requestAges' | 'olderSettings' | 'clusterSecret' | 'firstSecret',
+  ): PeerBookStore => ({
     read: async () => memory[name],
     write: async (content) => {
       memory[name] = content
@@ -242,7 +246,7 @@ async function openMemory(memory: MemoryDataDir): Promise<DataDir> {
     rejectedCopy: memoryStore(),
     clusterSecret: text('clusterSecret'),
     replacedSecrets: memoryStore(),
-    firstSecret: memoryStore(),
+    firstSecret: text('firstSecret'),
     snapshotsLocation: 'memory',
     ...records(log),
     measureDisk: async () => memory.diskMs,

@@ -259,7 +259,10 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     })
     cleanup.add('apps', async () => await init.hosting?.stop())
 
-    if (bootstraps) await dataDir.writeIdentity({ nodeId, clusterId })
+    if (bootstraps) {
+      await secret.recordAsFirst()
+      await dataDir.writeIdentity({ nodeId, clusterId })
+    }
     // The stored consent to a bootstrap is obsolete once the node is a member.
     if (await dataDir.readBootstrap()) await dataDir.writeBootstrap(undefined)
     joinHandler.onBootstrap(async () => ({
@@ -268,14 +271,19 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
       foundingId: clusterId,
       member: true,
     }))
+    let taken = accepted
     if (raft.driver.config.members.length === 0) {
-      const taken = accepted ?? (await askToJoin(entering, init, { self, clusterId, signal }))
+      taken ??= await askToJoin(entering, init, { self, clusterId, signal })
       raft.driver.learnMembers(taken.members)
     }
     await secret.keep()
-    const membership = { selfId: nodeId, members: () => raft.driver.config.members, signal }
-    if (membership.members().length === 1) await secret.recordFirst(network, membership)
-    const sharing = secret.share(network, membership)
+    const sharing = secret.share(network, {
+      selfId: nodeId,
+      // A node that has just joined has the secret, but may not have the log yet.
+      members: () => taken?.members ?? raft.driver.config.members,
+      featureLevel: () => raft.stateMachine.featureLevel,
+      signal,
+    })
     cleanup.add('cluster secret', () => sharing)
     logger.info(
       { id: nodeId, peerId, clusterId, address, dataDir: dataDir.location },

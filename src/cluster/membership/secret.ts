@@ -2,12 +2,13 @@
  * The cluster secret, which nodes need in order to join. Every member stores it in its data directory. So a member can
  * admit nodes whatever options it is restarted with, and the secret can be taken from any member. A member that lacks
  * the secret fetches it from the others. They can trust that member, because they know its key, and it proved knowledge
- * of the secret when it joined. A secret that is known to have changed is not sent: a member's key may have leaked too.
+ * of the secret when it joined. Only the cluster's first secret is sent, since a member's key may have leaked with it.
+ * Its digest is a file that joiners copy. A log entry would make an empty cluster look worth a backup.
  *
  * This is the node's own copy. `SecretWatch` compares it with the replicated state.
  */
 import { randomBytes } from 'node:crypto'
-import { assert, DebrosError, errorMessage, hasErrorCode, type Logger } from '../../base/index.ts'
+import { assert, DETERMINISM_LEVEL, DebrosError, errorMessage, type Logger } from '../../base/index.ts'
 import {
   allSecrets,
   type ClusterSecrets,
@@ -23,9 +24,7 @@ import { decodeFrame, SecretResponse } from '../../wire/index.ts'
 import type { DataDir } from '../data-dir.ts'
 
 const METHOD = 'member/secret'
-const HAS_CHANGED_METHOD = 'member/secret-changed'
-/** Stands for a first secret that this node never had. */
-const UNKNOWN_FINGERPRINT = 'unknown'
+const FIRST_METHOD = 'member/secret-first'
 const ASK_TIMEOUT_MS = 2_000
 const PAUSE_MS = 5_000
 
@@ -194,63 +193,51 @@ export class ClusterSecret {
     )
   }
 
-  /** The secret for a member, or ''. One that replaces another is withheld like a rotated one. */
-  async #shared(): Promise<string> {
-    const { value } = this
-    if (!this.#init.isKept || !this.#isShared || value === undefined) return ''
-    const knowsFirst = await this.#components.dataDir.firstSecret.read()
-    return knowsFirst && !(await this.#hasChanged(value)) ? value : ''
+  /** Call this when bootstrapping a cluster. */
+  async recordAsFirst(): Promise<void> {
+    if (this.#init.isKept && this.#value !== undefined)
+      await this.#components.dataDir.firstSecret.write(digestOf(this.#value))
   }
 
-  /** Whether this node knows that the cluster has had another secret than this one. */
-  async #hasChanged(value: string | undefined): Promise<boolean> {
-    const { firstSecret, replacedSecrets } = this.#components.dataDir
-    if (this.#stored !== undefined && this.#stored.current !== value) return true
-    if (await replacedSecrets.read()) return true
-    const first = await firstSecret.read()
-    if (!first) return false
-    return value === undefined ? first === UNKNOWN_FINGERPRINT : first !== fingerprintOf(value)
+  /** The secret for a member, or ''. */
+  async #shared(featureLevel: number): Promise<string> {
+    const { value } = this
+    if (!this.#init.isKept || !this.#isShared || value === undefined) return ''
+    const first = await this.#components.dataDir.firstSecret.read()
+    if (first) return first === digestOf(value) ? value : ''
+    // Older clusters have no digest. They share until finalized, because the earliest versions stored no secret.
+    if (featureLevel >= DETERMINISM_LEVEL) return ''
+    if (this.#stored !== undefined && this.#stored.current !== value) return ''
+    return (await this.#components.dataDir.replacedSecrets.read()) ? '' : value
   }
 
   /** Gives the secret to other members. If this node has none, asks them until one responds. */
   async share({ rpc }: { readonly rpc: Rpc }, init: ShareInit): Promise<void> {
-    rpc.handle(METHOD, 'member', async () => SecretResponse.encode({ secret: await this.#shared() }))
-    rpc.handle(HAS_CHANGED_METHOD, 'member', async () =>
-      Uint8Array.of(Number(await this.#hasChanged(this.#value))),
+    const { firstSecret } = this.#components.dataDir
+    rpc.handle(METHOD, 'member', async () =>
+      SecretResponse.encode({ secret: await this.#shared(init.featureLevel()) }),
     )
-    await this.#fetch(rpc, init)
-    while (!init.signal.aborted && !(await this.recordFirst({ rpc }, init)))
-      await pause(PAUSE_MS, init.signal)
+    rpc.handle(FIRST_METHOD, 'member', async () => Buffer.from((await firstSecret.read()) ?? ''))
+    await Promise.all([this.#fetch(rpc, init), this.#copyFirst(rpc, init)])
   }
 
-  /**
-   * Records the cluster's first secret, and resolves with whether that is done. Only the other members know of a change
-   * before this node joined. It is not in the log, where it would make an empty cluster look worth a backup.
-   */
-  async recordFirst(
-    { rpc }: { readonly rpc: Rpc },
-    { selfId, members, signal }: ShareInit,
-  ): Promise<boolean> {
+  /** If this fails, the node leaves sharing to the others until its next start. */
+  async #copyFirst(rpc: Rpc, { selfId, members, signal }: ShareInit): Promise<void> {
     const { dataDir, logger } = this.#components
-    const own = this.#stored?.current ?? this.#value
-    const ask = (member: Member): Promise<boolean | undefined> =>
-      rpc.call(member, HAS_CHANGED_METHOD, new Uint8Array(), { timeoutMs: ASK_TIMEOUT_MS, signal }).then(
-        ([hasChanged]) => hasChanged === 1,
-        // Nodes up to 0.3.0 do not track changes.
-        (error: unknown) => (hasErrorCode(error, 'RPC_METHOD_UNKNOWN') ? false : undefined),
-      )
-    try {
-      if (!this.#init.isKept || (await dataDir.firstSecret.read())) return true
-      if (own === undefined || !members().some(({ id }) => id === selfId)) return false
-      const others = members().filter(({ id }) => id !== selfId)
-      const responses = await Promise.all(others.map(ask))
-      const hasChanged = responses.includes(true)
-      if (!hasChanged && responses.includes(undefined)) return false
-      await dataDir.firstSecret.write(hasChanged ? UNKNOWN_FINGERPRINT : fingerprintOf(own))
-      return true
-    } catch (error) {
-      logger.debug({ error: errorMessage(error) }, "could not record the cluster's first secret; retrying")
-      return false
+    for (const member of members().filter(({ id }) => id !== selfId)) {
+      try {
+        if (signal.aborted || !this.#init.isKept || (await dataDir.firstSecret.read())) return
+        const first = await rpc.call(member, FIRST_METHOD, new Uint8Array(), {
+          timeoutMs: ASK_TIMEOUT_MS,
+          signal,
+        })
+        if (first.length > 0) await dataDir.firstSecret.write(Buffer.from(first).toString())
+      } catch (error) {
+        logger.debug(
+          { from: member.id, error: errorMessage(error) },
+          "could not copy the first secret's digest",
+        )
+      }
     }
   }
 
@@ -286,7 +273,7 @@ export class ClusterSecret {
     logger.warn(
       {},
       'the cluster secret is missing, so this node cannot accept joins. Requesting it from the other members; if they ' +
-        `do not have it either, or it was ever changed, copy cluster.secret from another node to ${dataDir.location}, and restart this one`,
+        `do not send it, copy cluster.secret from another node to ${dataDir.location}, and restart this one`,
     )
   }
 
@@ -302,7 +289,13 @@ export class ClusterSecret {
   }
 }
 
+/** Differs from the fingerprint, which any member can ask for, and could then pass off as the first. */
+function digestOf(secret: string): string {
+  return fingerprintOf(`first:${secret}`)
+}
+
 export interface ShareInit {
+  readonly featureLevel: () => number
   readonly selfId: string
   readonly members: () => readonly Member[]
   readonly signal: AbortSignal

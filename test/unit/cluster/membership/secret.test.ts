@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { DebrosError, silentLogger } from '../../../../src/base/index.ts'
+import { silentLogger } from '../../../../src/base/index.ts'
 import { ClusterSecret } from '../../../../src/cluster/membership/secret.ts'
 import { SecretResponse } from '../../../../src/wire/index.ts'
 
@@ -43,25 +43,29 @@ test('cluster secret - a member gets it from any other that has it, even if it c
   expect(secret.value).toBe('known to d')
 })
 
-const fails = (code: string) => () => Promise.reject(new DebrosError(code, code))
-
 test.each([
-  ['the first one is shared', {}, 'new'],
-  ['it is shared beside older versions', { other: fails('RPC_METHOD_UNKNOWN') }, 'new'],
-  ['one that is about to replace another is not shared', { stored: 'old' }, ''],
-  ['one that has replaced another is not shared', { replaced: 'old' }, ''],
-  ['an overwritten one is not shared', { first: 'another fingerprint' }, ''],
-  ['one that changed before the join is not shared', { other: async () => Uint8Array.of(1) }, ''],
-  ['it is not shared until every member has responded', { other: fails('CALL_TIMEOUT') }, ''],
-])('cluster secret - %s', async (_, { stored = 'new', replaced, first, other }, shared) => {
-  const dataDir = { clusterSecret: file(stored), replacedSecrets: file(replaced), firstSecret: file(first) }
-  const init = { given: 'new', isKept: true, hasOthers: true }
-  const secret = await ClusterSecret.open({ dataDir, logger: silentLogger }, init)
+  ['the first one is shared', { first: 'new' }, 'new'],
+  ['a later one is not shared', { first: 'old' }, ''],
+  ['it is not shared if the first is unknown', {}, ''],
+  ['it is shared during an upgrade', { level: 6 }, 'new'],
+  ['one that is about to replace another is not shared', { level: 6, stored: 'old' }, ''],
+  ['one that has replaced another is not shared', { level: 6, replaced: 'old' }, ''],
+])('cluster secret - %s', async (_, { stored = 'new', replaced, first, level = 7 }, shared) => {
+  const open = (given, firstSecret) => {
+    const dataDir = { clusterSecret: file(stored), replacedSecrets: file(replaced), firstSecret }
+    return ClusterSecret.open({ dataDir, logger: silentLogger }, { given, isKept: true, hasOthers: true })
+  }
+  const atFounder = file()
+  if (first) await (await open(first, atFounder)).recordAsFirst()
+  const secret = await open('new', file())
   secret.use('new', { isShared: true })
-  const rpc = { handle: vi.fn(), call: async ({ id }) => (id === 'c' && other ? other() : Uint8Array.of(0)) }
-  const membership = { selfId: 'a', members: () => MEMBERS, signal: AbortSignal.abort() }
-  await secret.recordFirst({ rpc }, membership)
-  await secret.share({ rpc }, membership)
+  const call = async ({ id }) => {
+    if (id === 'b') throw new Error('down')
+    return Buffer.from((id === 'd' && (await atFounder.read())) || '')
+  }
+  const rpc = { handle: vi.fn(), call }
+  const { signal } = new AbortController()
+  await secret.share({ rpc }, { selfId: 'a', members: () => MEMBERS, featureLevel: () => level, signal })
   const [, , respond] = rpc.handle.mock.calls[0]
   expect(SecretResponse.decode(await respond()).secret).toBe(shared)
 })
