@@ -114,11 +114,12 @@ export class MemoryDataDir {
   olderSettings: string | undefined
   /** @internal @deprecated */
   clusterSecret: string | undefined
-  /** @internal */
-  firstSecret: string | undefined
   /** @internal @deprecated The disk latency to report, in milliseconds. Used by tests. */
   diskMs = 0
 }
+
+/** Not a field of `MemoryDataDir`, whose fields are public. */
+const firstSecrets = new WeakMap<MemoryDataDir, PeerBookStore>()
 
 export async function openDataDir(
   components: { readonly logger: Logger },
@@ -215,9 +216,9 @@ async function openMemory(memory: MemoryDataDir): Promise<DataDir> {
   memory.identity ??= await createIdentity()
   const log = new SegmentDirectory({ files: createMemoryFiles({ disk: memory.disk }) }, { groupId: GROUP })
   if (!(await log.open())) await log.commitLog([])
-  const text = (
-    name: 'seenNodes' | 'requestAges' | 'olderSettings' | 'clusterSecret' | 'firstSecret',
-  ): PeerBookStore => ({
+  const firstSecret = firstSecrets.get(memory) ?? memoryStore()
+  firstSecrets.set(memory, firstSecret)
+  const text = (name: 'seenNodes' | 'requestAges' | 'olderSettings' | 'clusterSecret'): PeerBookStore => ({
     read: async () => memory[name],
     write: async (content) => {
       memory[name] = content
@@ -246,7 +247,7 @@ async function openMemory(memory: MemoryDataDir): Promise<DataDir> {
     rejectedCopy: memoryStore(),
     clusterSecret: text('clusterSecret'),
     replacedSecrets: memoryStore(),
-    firstSecret: text('firstSecret'),
+    firstSecret,
     snapshotsLocation: 'memory',
     ...records(log),
     measureDisk: async () => memory.diskMs,

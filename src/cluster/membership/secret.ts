@@ -2,7 +2,7 @@
  * The cluster secret, which nodes need in order to join. Every member stores it in its data directory. So a member can
  * admit nodes whatever options it is restarted with, and the secret can be taken from any member. A member that lacks
  * the secret fetches it from the others. They can trust that member, because they know its key, and it proved knowledge
- * of the secret when it joined. Only the cluster's first secret is sent, since a member's key may have leaked with it.
+ * of the secret when it joined. From level 7, only the first secret is sent, since a member's key may have leaked with it.
  * Its digest is a file that joiners copy. A log entry would make an empty cluster look worth a backup.
  *
  * This is the node's own copy. `SecretWatch` compares it with the replicated state.
@@ -25,8 +25,11 @@ import type { DataDir } from '../data-dir.ts'
 
 const METHOD = 'member/secret'
 const FIRST_METHOD = 'member/secret-first'
+const DIGEST = /^[0-9a-f]{64}$/
 const ASK_TIMEOUT_MS = 2_000
 const PAUSE_MS = 5_000
+/** Bounded, because older clusters have no digest to copy. */
+const COPY_ROUNDS_MAX = 12
 
 type Rpc = Pick<RpcService, 'handle' | 'call'>
 
@@ -224,20 +227,20 @@ export class ClusterSecret {
   /** If this fails, the node leaves sharing to the others until its next start. */
   async #copyFirst(rpc: Rpc, { selfId, members, signal }: ShareInit): Promise<void> {
     const { dataDir, logger } = this.#components
-    for (const member of members().filter(({ id }) => id !== selfId)) {
-      try {
-        if (signal.aborted || !this.#init.isKept || (await dataDir.firstSecret.read())) return
-        const first = await rpc.call(member, FIRST_METHOD, new Uint8Array(), {
-          timeoutMs: ASK_TIMEOUT_MS,
-          signal,
-        })
-        if (first.length > 0) await dataDir.firstSecret.write(Buffer.from(first).toString())
-      } catch (error) {
-        logger.debug(
-          { from: member.id, error: errorMessage(error) },
-          "could not copy the first secret's digest",
-        )
+    const options = { timeoutMs: ASK_TIMEOUT_MS, signal }
+    for (let round = 0; round < COPY_ROUNDS_MAX && !signal.aborted; round++) {
+      for (const member of members().filter(({ id }) => id !== selfId)) {
+        try {
+          if (!this.#init.isKept || DIGEST.test((await dataDir.firstSecret.read()) ?? '')) return
+          const first = Buffer.from(
+            await rpc.call(member, FIRST_METHOD, new Uint8Array(), options),
+          ).toString()
+          if (DIGEST.test(first)) return await dataDir.firstSecret.write(first)
+        } catch (error) {
+          logger.debug({ from: member.id, error: errorMessage(error) }, "could not copy the secret's digest")
+        }
       }
+      await pause(PAUSE_MS, signal)
     }
   }
 

@@ -21,7 +21,7 @@ test('cluster secret - a member gets it from any other that has it, even if it c
         location: 'here',
         clusterSecret: { read: async () => undefined, write: full },
         replacedSecrets: file(),
-        firstSecret: file('recorded'),
+        firstSecret: file('0'.repeat(64)),
       },
       logger: silentLogger,
     },
@@ -59,12 +59,15 @@ test.each([
   if (first) await (await open(first, atFounder)).recordAsFirst()
   const secret = await open('new', file())
   secret.use('new', { isShared: true })
+  const stop = new AbortController()
   const call = async ({ id }) => {
     if (id === 'b') throw new Error('down')
-    return Buffer.from((id === 'd' && (await atFounder.read())) || '')
+    if (id === 'c') return Buffer.from('corrupt')
+    stop.abort() // after one round
+    return Buffer.from((await atFounder.read()) ?? '')
   }
   const rpc = { handle: vi.fn(), call }
-  const { signal } = new AbortController()
+  const { signal } = stop
   await secret.share({ rpc }, { selfId: 'a', members: () => MEMBERS, featureLevel: () => level, signal })
   const [, , respond] = rpc.handle.mock.calls[0]
   expect(SecretResponse.decode(await respond()).secret).toBe(shared)
