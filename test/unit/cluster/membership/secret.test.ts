@@ -72,3 +72,24 @@ test.each([
   const [, , respond] = rpc.handle.mock.calls[0]
   expect(SecretResponse.decode(await respond()).secret).toBe(shared)
 })
+
+test('cluster secret - the digest is requested again from a founder that was still starting', {
+  timeout: 60_000,
+}, async () => {
+  const dataDir = { clusterSecret: file('new'), firstSecret: file() }
+  const secret = await ClusterSecret.open(
+    { dataDir, logger: silentLogger },
+    { isKept: true, hasOthers: true },
+  )
+  const digest = 'a'.repeat(64)
+  const call = vi
+    .fn()
+    .mockRejectedValueOnce(new Error('no such method'))
+    .mockResolvedValue(Buffer.from(digest))
+  const { signal } = new AbortController()
+  await secret.share(
+    { rpc: { handle: vi.fn(), call } },
+    { selfId: 'a', members: () => MEMBERS.slice(0, 2), signal },
+  )
+  expect(await dataDir.firstSecret.read()).toBe(digest)
+})
