@@ -265,8 +265,14 @@ export function narrowQuery(w: World): string {
 export function deepQuery(w: World): string {
   const repeat = (times: number, wrap: (text: string, i: number) => string, innermost: string): string =>
     Array.from({ length: times }).reduce<string>((text, _, i) => wrap(text, i), innermost)
+  const chain = (): string => {
+    const operator = w.pick(['+', 'AND', 'OR', '||'])
+    // Concatenation takes quadratic time, and an owner's budget counts only instructions.
+    const length = w.pick(operator === '||' ? [1, 30] : [1, 30, 300, 900])
+    return `a${` ${operator} 1`.repeat(length)}`
+  }
   const tall = w.choose<string>(
-    [2, () => `a${` ${w.pick(['+', 'AND', 'OR', '||'])} 1`.repeat(w.pick([1, 30, 300, 900]))}`],
+    [2, chain],
     [1, () => repeat(w.pick([5, 90]), (text) => `coalesce(${text}, 1)`, 'a')],
   )
   const [levels, table] = [w.pick([3, 20, 60]), w.relation('table', 'view').name]

@@ -39,6 +39,9 @@ export class Stock implements Disposable {
     // It keeps using statistics that were rolled back, which changes the order of rows.
     const mayRollBack = request.transaction || request.statements.includes('SAVEPOINT x')
     if (mayRollBack && request.statements.some((sql) => sql.startsWith('ANALYZE'))) return false
+    // Statistics keep a renamed table's old name. It applies them to a new table of that name only once it is reopened.
+    const renames = request.statements.some((sql) => sql.includes('RENAME TO'))
+    if (renames && Array.isArray(this.#answer({ sql: 'SELECT 1 FROM sqlite_stat1', named: {} }))) return false
     // It has no budget, and rejects nothing as unfit for replication.
     if (
       results.some(
