@@ -133,7 +133,7 @@ describe('sql filter', () => {
         expect(settingsOf(engine)).toEqual(settings)
         expect(apply('SELECT 1', 'request', true)).toMatchObject([{ kind: 'rows' }])
       }),
-      { numRuns: runs(600) },
+      { numRuns: 1 + runs(600), examples: [['SELECT 1', 'request', true]] },
     )
     expect(ran).toBeGreaterThan(0)
   })
