@@ -39,9 +39,6 @@ export class Stock implements Disposable {
     // It keeps using statistics that were rolled back, which changes the order of rows.
     const mayRollBack = request.transaction || request.statements.includes('SAVEPOINT x')
     if (mayRollBack && request.statements.some((sql) => sql.startsWith('ANALYZE'))) return false
-    // Statistics keep a renamed table's old name. It applies them to a new table of that name only once it is reopened.
-    const renames = request.statements.some((sql) => sql.includes('RENAME TO'))
-    if (renames && Array.isArray(this.#answer({ sql: 'SELECT 1 FROM sqlite_stat1', named: {} }))) return false
     // It has no budget, and rejects nothing as unfit for replication.
     if (
       results.some(
@@ -61,6 +58,8 @@ export class Stock implements Disposable {
     const orphans = this.#answer({ sql: orphan, named: {} })
     if (Array.isArray(orphans) && orphans.length > 0) return false
     const answers = this.#run(request)
+    // Reload the schema: only then do a renamed table's statistics apply to a new table with its old name.
+    this.#db.exec('PRAGMA writable_schema = RESET')
     if (this.#hasRandomRowids()) return false
     // Of several mistakes in one statement, stock SQLite may report another.
     const found = results.map(answerOf).map((own, i) => {
