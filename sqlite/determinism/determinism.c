@@ -19,10 +19,10 @@ static __attribute__((noinline)) void nestingCheck(void){
   sqlite3OomFault(db);
 }
 
-/* If a statement that pParse has compiled on the side was too deep, undoes the fault that has ended it, and returns true. */
-static int forgiveNesting(Parse *pParse){
+/* If a statement that pParse has compiled on the side was too deep, undoes the fault that has ended it. */
+static void forgiveNesting(Parse *pParse){
   sqlite3 *db = pParse->db;
-  if( !nesting.isExceeded || nesting.used>DEPTH_WARM_MAX || pParse->pOuterParse ) return 0;
+  if( !nesting.isExceeded || nesting.used>DEPTH_WARM_MAX || pParse->pOuterParse ) return;
   nesting.isExceeded = 0;
   pParse->nErr = 0;
   pParse->rc = SQLITE_OK;
@@ -32,7 +32,6 @@ static int forgiveNesting(Parse *pParse){
     AtomicStore(&db->u1.isInterrupted, 0);
     EnableLookaside;
   }
-  return 1;
 }
 
 /* Called with the result of compiling or running a statement. Replaces the codes that would blame the replica. */
@@ -51,9 +50,12 @@ static int ordinaryError(sqlite3 *db, int rc){
   return rc;
 }
 
-/* Whether DELETE without WHERE may clear a table's b-trees. Rules and a sync client's filter must see each row. */
+/*
+** Whether DELETE without WHERE may clear a table's b-trees. Rules and a sync client's filter must see each row. A virtual
+** table keeps its statements for later requests, so they must not depend on the request that first needed them.
+*/
 static int mayTruncate(sqlite3 *db){
-  return db!=rls.db && dev.mode==DEV_OFF;
+  return db!=rls.db && (dev.mode==DEV_OFF || IN_EXTENSION(db));
 }
 
 /*

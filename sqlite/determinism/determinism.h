@@ -47,7 +47,7 @@ static inline void nestingLeave(const int *pUnits){
 #define NESTED(units) const int nestedUnits __attribute__((cleanup(nestingLeave))) = nestingEnter(units)
 
 static void nestingBegin(struct sqlite3*);
-static int forgiveNesting(struct Parse*);
+static void forgiveNesting(struct Parse*);
 static int ordinaryError(struct sqlite3*, int rc);
 
 /* WebAssembly leaves the sign of a computed NaN to the CPU. */

@@ -118,6 +118,69 @@ const BYPASSES: readonly Change[] = [
   start('sqlite3Fts5IndexReads', bypass('p->pConfig->db')),
 ]
 
+const BEGIN_QUOTES = 'const u64 quotesOff = ~db->flags & SQLITE_DqsDML; db->flags |= quotesOff;'
+const END_QUOTES = 'db->flags &= ~quotesOff;'
+
+/**
+ * A view's columns are resolved, and a virtual table is connected, by the first statement that needs them. The result is
+ * kept, so it must not depend on where that happens: a rule rejects double-quoted strings, a trigger has `new` and `old`,
+ * the statement's cursors and expressions count towards limits, and resolving a view suspends the authorizer.
+ */
+const FIRST_USE: readonly Change[] = [
+  after('  Table *pTriggerTab;  /* Table triggers are being coded for */', 'Table *pOuterTriggerTab;'),
+  before('    sqlite3SrcListAssignCursors(pParse, pSel->pSrc);\n    pTable->nCol = -1;', 'pParse->nTab = 0;'),
+  [
+    '    pSelTab = sqlite3ResultSetOfSelect(pParse, pSel, SQLITE_AFF_NONE);\n    db->xAuth = xAuth;',
+    `${BEGIN_QUOTES}
+    const int isInTrigger = pParse->pTriggerTab!=0, nHeight = pParse->nHeight;
+    pParse->nHeight = 0;
+    if( isInTrigger ) SWAP(Table*, pParse->pTriggerTab, pParse->pOuterTriggerTab);
+    pSelTab = sqlite3ResultSetOfSelect(pParse, pSel, SQLITE_AFF_NONE);
+    if( isInTrigger ) SWAP(Table*, pParse->pTriggerTab, pParse->pOuterTriggerTab);
+    pParse->nHeight = nHeight;
+    ${END_QUOTES}
+    db->xAuth = xAuth;`,
+  ],
+  // A view that does use the trigger's row works there, but its columns must not be kept.
+  before(
+    '  assert( pFJMatch==0 || cnt>0 );',
+    `if( cnt==0 && pParse->pOuterTriggerTab ){
+      db->bypassesCaches = 1;
+      SWAP(Table*, pParse->pTriggerTab, pParse->pOuterTriggerTab);
+      const int rc = lookupName(pParse, zDb, zTab, pRight, pTopNC, pExpr);
+      SWAP(Table*, pParse->pTriggerTab, pParse->pOuterTriggerTab);
+      return rc;
+    }`,
+  ),
+  // Otherwise a view with an unknown collation would fail only the first time.
+  after(
+    '  pTable->pSchema->schemaFlags |= DB_UnresetViews;',
+    'if( pParse->nErr ) sqlite3DeleteColumnNames(db, pTable);',
+  ),
+  // PRAGMA table_list would retry the first broken view, and never get to the others.
+  ['      while( initNCol-- ){', 'for(int nPassed=0, n=0; initNCol--; n=0){'],
+  [
+    '          if( pTab->nCol==0 ){\n            char *zSql',
+    'if( ++n>nPassed && pTab->nCol==0 ){\nnPassed = n;\nchar *zSql',
+  ],
+  // Error messages would spell a table-valued PRAGMA as its first statement did.
+  before(
+    '  return sqlite3VtabCreateModule(db, zName, &pragmaVtabModule, (void*)pName, 0);',
+    'char zLower[64];\nzName = sqlite3_snprintf(sizeof(zLower), zLower, "pragma_%s", pName->zName);',
+  ),
+  after('struct sqlite3 {', 'sqlite3_xauth xInstalledAuth;'),
+  after('  db->pAuthArg = pArg;', 'db->xInstalledAuth = db->xAuth;'),
+  [
+    '  rc = xConstruct(db, pMod->pAux, nArg, azArg, &pVTable->pVtab, &zErr);',
+    `${BEGIN_QUOTES}
+    const sqlite3_xauth xAuth = db->xAuth;
+    db->xAuth = db->xInstalledAuth;
+    rc = xConstruct(db, pMod->pAux, nArg, azArg, &pVTable->pVtab, &zErr);
+    db->xAuth = xAuth;
+    ${END_QUOTES}`,
+  ],
+]
+
 /** State that virtual tables would carry from one transaction to the next. */
 const VIRTUAL_TABLES: readonly Change[] = [
   // A cursor's number is the value of the column that has the table's name.
@@ -187,7 +250,7 @@ const NESTING: readonly Change[] = [
   before('  while( (rc = sqlite3Step(v))==SQLITE_SCHEMA', 'nestingBegin(db); NESTED(DEPTH_OF_CALL);'),
   after('    assert( v->expired==0 );\n  }', 'rc = ordinaryError(db, rc);'),
   // PRAGMA table_list compiles every view, and ignores those that are broken. Dumps and change capture depend on it.
-  after('              (void)sqlite3_finalize(pDummy);', 'if( forgiveNesting(pParse) ) initNCol = 0;'),
+  after('              (void)sqlite3_finalize(pDummy);', 'forgiveNesting(pParse);'),
   // An R*Tree node's chain of parents comes from a shadow table, and is released recursively.
   start('fixLeafParent', 'int nParent = 0;'),
   before(
@@ -204,6 +267,7 @@ export const DETERMINISM: readonly Change[] = [
   ...SPENT_METER,
   ...LONG_LOOPS,
   ...BYPASSES,
+  ...FIRST_USE,
   ...VIRTUAL_TABLES,
   ...EMPTIED_TABLES,
   ...NESTING,

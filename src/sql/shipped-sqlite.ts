@@ -47,7 +47,7 @@ const BUILDS = {
     areDrawsAlike: true,
   },
   'rules-7': {
-    sha256: 'a9221f9c0cb3dd69c00ce0d38b53fd1f89f6bb06056d5d960cc25a4faf0a5d5b',
+    sha256: 'ddc4648708184ff8a63e7eb1c773331aaf3dd61023d24e1ce92db7db4161649c',
     areDrawsAlike: true,
   },
 } as const satisfies Readonly<Record<string, BuildFacts>>

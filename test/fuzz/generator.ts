@@ -85,8 +85,11 @@ export class Generator {
       w.pick([`lower(${name()})`, `${name()} + ${name()}`, `coalesce(${name()}, 0)`, `${name()} IS NULL`]),
     )
     this.#w = w
+    const paths = new Set(w.some(PATH_NAMES, 2))
+    // The judge's own queries close a restricted caller's connection, so another replica has to keep it.
+    if (w.has('rules') && !paths.has('batched')) paths.add('unawaited')
     this.setup = {
-      paths: w.some(PATH_NAMES, 2),
+      paths: [...paths],
       foreignKeys: w.has('foreignKeys'),
       captures: w.oneIn(2),
       ...(reference && { reference }),

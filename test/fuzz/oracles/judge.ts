@@ -33,7 +33,7 @@ export class Judge implements Disposable {
   catalog: Catalog = { relations: [], indexes: [], triggers: [] }
   readonly #setup: Setup
   readonly #counts: Counts
-  /** It keeps its connection, and also serves the reads. */
+  /** It keeps the owner's connection, and also serves the reads. */
   readonly #warm: SqlEngine
   #others: readonly Replica[]
   readonly #outcomes: unknown[] = []

@@ -315,3 +315,38 @@ describe('sql files', () => {
     expect(snapshotOf(engine.engine).includes('very secret')).toBe(false)
   })
 })
+
+describe("a view's columns on a new connection", () => {
+  const DEEP = '+1'.repeat(600)
+  const CURSORS = Array(1_000).fill('(SELECT 1 FROM t)').join()
+
+  it.each([
+    ['cursors', 'WITH c AS (SELECT 1 a) SELECT * FROM c', `SELECT ${CURSORS}; INSERT INTO v VALUES (1)`],
+    [
+      'expressions',
+      `SELECT 1${DEEP} a`,
+      `UPDATE t SET a = (SELECT 1 WINDOW w AS (ORDER BY (SELECT a FROM v)))${DEEP}`,
+    ],
+  ])("do not count the outer statement's %s towards their limits", (_, view, steps) => {
+    const engine = new TestEngine()
+    engine.execute(
+      'CREATE TABLE t (a)',
+      `CREATE VIEW v AS ${view}`,
+      'CREATE TRIGGER instead INSTEAD OF INSERT ON v BEGIN SELECT 1; END',
+      `CREATE TRIGGER uses AFTER INSERT ON t BEGIN ${steps}; END`,
+    )
+    engine.apply(['INSERT INTO t VALUES (1)'])
+    expect(engine.value('SELECT count(*) FROM t')).toBe(1)
+  })
+
+  it('are listed although other views are broken', () => {
+    const engine = new TestEngine()
+    engine.execute(
+      'CREATE VIEW a AS SELECT * FROM gone',
+      'CREATE VIEW b AS SELECT 1, 2',
+      'CREATE VIEW c AS SELECT 1 COLLATE unknown',
+    )
+    const listed = engine.rows("SELECT ncol FROM pragma_table_list WHERE type = 'view' ORDER BY name")
+    expect(listed.flat()).toEqual([0, 2, 0])
+  })
+})
