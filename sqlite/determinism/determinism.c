@@ -50,6 +50,30 @@ static int ordinaryError(sqlite3 *db, int rc){
   return rc;
 }
 
+typedef struct RowEstimate {
+  Table *pView;
+  LogEst nBefore;
+} RowEstimate;
+
+static void restoreRowEstimate(sqlite3 *db, void *pArg){
+  RowEstimate *p = pArg;
+  p->pView->nRowLogEst = p->nBefore;
+  sqlite3DeleteTable(db, p->pView);
+  sqlite3DbFree(db, p);
+}
+
+/* Sets the estimated rows of a subquery. A view's Table belongs to the schema, where it would affect later plans. */
+static void setRowEstimate(Parse *pParse, Table *pTab, LogEst nRow){
+  if( !(pTab->tabFlags & TF_Ephemeral) && pTab->nRowLogEst!=nRow ){
+    RowEstimate *p = sqlite3DbMallocRawNN(pParse->db, sizeof(*p));
+    if( p==0 ) return;
+    *p = (RowEstimate){pTab, pTab->nRowLogEst};
+    pTab->nTabRef++;
+    if( sqlite3ParserAddCleanup(pParse, restoreRowEstimate, p)==0 ) return;
+  }
+  pTab->nRowLogEst = nRow;
+}
+
 /*
 ** Whether DELETE without WHERE may clear a table's b-trees. Rules and a sync client's filter must see each row. A virtual
 ** table keeps its statements for later requests, so they must not depend on the request that first needed them.

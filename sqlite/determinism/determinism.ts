@@ -38,6 +38,13 @@ const COMPILING: readonly Change[] = [
     '    }else if( pTrig->op==TK_RETURNING ){',
     '    }else if( pTrig->op==TK_RETURNING && pParse->bReturning ){',
   ],
+  after('typedef struct With With;', 'static void setRowEstimate(Parse*, Table*, LogEst);'),
+  ...['pItem->fg.viaCoroutine', 'if( onceAddr )'].map(
+    (next): Change => [
+      `pItem->pSTab->nRowLogEst = pSub->nSelectRow;\n      ${next}`,
+      `setRowEstimate(pParse, pItem->pSTab, pSub->nSelectRow);\n${next}`,
+    ],
+  ),
   // The results of EXPLAIN can be part of a deduplication record.
   ['sqlite3_str_appendf(&x, "vtab:%p", pVtab);', '(void)pVtab; sqlite3_str_appendall(&x, "vtab");'],
 ]

@@ -47,7 +47,7 @@ const BUILDS = {
     areDrawsAlike: true,
   },
   'rules-7': {
-    sha256: 'ddc4648708184ff8a63e7eb1c773331aaf3dd61023d24e1ce92db7db4161649c',
+    sha256: 'a47ea89724136084249613cedf08d64c30c9ebb2e31b3e167bdf6783bf370769',
     areDrawsAlike: true,
   },
 } as const satisfies Readonly<Record<string, BuildFacts>>
