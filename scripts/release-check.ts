@@ -1,7 +1,7 @@
 /**
  * Runs all checks for a release, one after the other: `npm run release:check`. It continues after a failed check, so
- * that the end lists all problems. On the same clean commit, it skips the checks that have passed, unless given `--fresh`.
- * `-- version binary` only runs these two.
+ * that the end lists all problems. It skips the checks that have passed on the same files, unless given `--fresh`.
+ * `-- version binary` only runs these two. `-- --save` runs none, and writes the passes to a file that can be committed.
  */
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
@@ -10,6 +10,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { reportPath, reportProblem } from './release-faults.ts'
 import { listingArguments, nodeProblem } from './release-node.ts'
+import { Passes, RECORD } from './release-passes.ts'
 import { type Check, runSteps, type Step } from './release-steps.ts'
 import { FIRST, releasedVersions, versionProblem } from './release-version.ts'
 
@@ -24,7 +25,11 @@ const STEPS: Readonly<Record<string, Step>> = {
   },
   node: { what: 'the pinned Node is the newest of its major version', check: checkNode, always: 'external' },
   data: { what: 'data of every earlier release is kept, for tests that open it', check: checkData },
-  faults: { what: 'an hour of faults on five nodes is recorded, without a violation', check: checkFaults },
+  faults: {
+    what: 'an hour of faults on five nodes is recorded, without a violation',
+    check: checkFaults,
+    always: 'external',
+  },
   lint: { what: 'formatting, lint rules, types, generated code', check: command('npm run --silent lint') },
   binary: { what: 'two builds of the executable are the same, byte for byte', check: checkBinary },
   deb: { what: 'the Debian package is made', check: command('make deb'), always: 'builds' },
@@ -129,6 +134,15 @@ function checkBinary(): string | undefined {
   return digests[0] === digests[1] ? undefined : 'they differ; are all files committed?'
 }
 
+if (process.argv.includes('--save')) {
+  if (process.argv.length > 3) {
+    console.error('--save takes no steps or other options: run the steps first')
+    process.exit(1)
+  }
+  const left = new Passes(root).save(Object.keys(STEPS).filter((name) => STEPS[name]?.always === undefined))
+  console.log(`Wrote ${RECORD}; commit it alone. Steps that have yet to pass: ${left.join(', ') || 'none'}`)
+  process.exit(0)
+}
 const fresh = process.argv.includes('--fresh')
 const asked = process.argv.slice(2).filter((word) => word !== '--fresh')
 const unknown = asked.filter((name) => !Object.hasOwn(STEPS, name))

@@ -3,19 +3,23 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { Passes } from '../../../scripts/release-passes.ts'
 import { type Check, runSteps } from '../../../scripts/release-steps.ts'
 
 const ALL = ['build', 'a', 'b']
 const pass = () => undefined
 const fail = () => 'failed'
 
-function checkout() {
+function checkout(origin?: string) {
   const root = mkdtempSync(join(tmpdir(), 'release-steps-'))
   onTestFinished(() => rmSync(root, { recursive: true }))
   const git = (line: string) => execFileSync('git', line.split(' '), { cwd: root, stdio: 'pipe' })
-  const commit = () => void git('-c user.name=a -c user.email=a@example.org commit --allow-empty -m a')
-  git('init')
-  commit()
+  const commit = () => {
+    git('add --all')
+    git('-c user.name=a -c user.email=a@example.org commit --allow-empty -m a')
+  }
+  git(origin === undefined ? 'init' : `clone ${origin} .`)
+  if (origin === undefined) commit()
   /** Returns the steps that ran. */
   const run = ({ build = pass, a = pass, b = pass }: Record<string, Check> = {}, options = {}) =>
     runSteps(
@@ -29,7 +33,14 @@ function checkout() {
       .filter(({ minutes }) => minutes !== undefined)
       .map(({ name }) => name)
   const file = join(root, 'new.ts')
-  return { run, commit, change: () => void writeFileSync(file, ''), revert: () => void rmSync(file) }
+  return {
+    run,
+    commit,
+    change: (text = '') => void writeFileSync(file, text),
+    revert: () => void rmSync(file),
+    save: () => new Passes(root).save(['a', 'b']),
+    clone: () => checkout(root),
+  }
 }
 
 test('release check - resumes after an interruption or a failure, and always builds', () => {
@@ -40,13 +51,16 @@ test('release check - resumes after an interruption or a failure, and always bui
   expect(run()).toEqual(['build'])
 })
 
-test('release check - skips nothing on request, on another commit, or with changes', () => {
+test('release check - skips nothing on request, with changes, or on a commit of other files', () => {
   const { run, commit, change } = checkout()
   run()
   expect(run({}, { fresh: true })).toEqual(ALL)
+  change()
+  expect(run()).toEqual(ALL)
   commit()
   expect(run()).toEqual(ALL)
-  change()
+  change('other content')
+  commit()
   expect(run()).toEqual(ALL)
 })
 
@@ -63,4 +77,37 @@ test('release check - a named step always runs, and its failure withdraws its pa
   run()
   expect(run({ a: fail }, { only: ['a'] })).toEqual(['a'])
   expect(run()).toEqual(['build', 'a'])
+})
+
+test('release check - a named step is recorded if the same run builds', () => {
+  const { run } = checkout()
+  run({}, { only: ['build', 'b'] })
+  expect(run()).toEqual(['build', 'a'])
+})
+
+test('release check - a clone resumes from the committed record, and adds to it', () => {
+  const first = checkout()
+  first.run({ b: fail })
+  expect(first.save()).toEqual(['b'])
+  first.commit()
+  const second = first.clone()
+  expect(second.run()).toEqual(['build', 'b'])
+  expect(second.save()).toEqual([])
+  second.commit()
+  expect(second.clone().run()).toEqual(['build'])
+})
+
+test('release check - a committed pass ends with a failure, --fresh, or any other change', () => {
+  const origin = checkout()
+  origin.run()
+  origin.save()
+  origin.commit()
+  const failed = origin.clone()
+  failed.run({ a: fail }, { only: ['a'] })
+  expect(failed.save()).toEqual(['a'])
+  expect(origin.clone().run({}, { fresh: true })).toEqual(ALL)
+  origin.change()
+  origin.commit()
+  expect(origin.clone().run()).toEqual(ALL)
+  expect(origin.save()).toEqual(['a', 'b'])
 })
