@@ -339,6 +339,21 @@ describe("a view's columns on a new connection", () => {
     expect(engine.value('SELECT count(*) FROM t')).toBe(1)
   })
 
+  it("may come from a trigger's row, but only inside that trigger", () => {
+    const engine = new TestEngine()
+    engine.execute(
+      'CREATE TABLE t (a)',
+      'CREATE TABLE log (a)',
+      'CREATE VIEW v AS SELECT new.a AS a',
+      'CREATE TRIGGER uses AFTER INSERT ON t BEGIN INSERT INTO log SELECT a FROM v; END',
+      'CREATE TRIGGER instead INSTEAD OF INSERT ON v BEGIN INSERT INTO log VALUES (7); END',
+    )
+    engine.execute('INSERT INTO t VALUES (1)')
+    expect(engine.apply(['INSERT INTO v VALUES (2)'])).toMatchObject([{ kind: 'error' }])
+    engine.execute('INSERT INTO t VALUES (3)')
+    expect(engine.rows('SELECT a FROM log')).toEqual([[1], [3]])
+  })
+
   it('are listed although other views are broken', () => {
     const engine = new TestEngine()
     engine.execute(
