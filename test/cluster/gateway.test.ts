@@ -553,6 +553,26 @@ describe.each(['/v1/rqlite', '/v1/db'])('gateway - SQL under %s', (mount) => {
     })
   })
 
+  test('the schema lists a broken view with its error, and all other columns', async () => {
+    const { as, keyOf } = await shopAndBank()
+    const ask = as(await keyOf(`views${table}`))
+    const statements = [
+      'CREATE TABLE gone (a)',
+      'CREATE TABLE kept (a NOT NULL)',
+      'CREATE VIEW broken AS SELECT a FROM gone',
+      'CREATE VIEW healthy AS SELECT a, 1 AS b FROM kept',
+      'DROP TABLE gone',
+    ]
+    await ask('POST', `${mount}/transaction`, { body: { statements } })
+    const { tables } = (await ask('GET', `${mount}/schema`)).json
+    expect(tables.map(({ name, columns, error }) => [name, columns.map((one) => one.name), error])).toEqual([
+      ['broken', [], 'no such table: main.gone'],
+      ['healthy', ['a', 'b'], undefined],
+      ['kept', ['a'], undefined],
+    ])
+    expect(tables[2].columns).toEqual([{ name: 'a', type: '', nullable: false, default: null }])
+  })
+
   test('a transaction happens completely or not at all', async () => {
     const { shop } = await shopAndBank()
     const ask = (body) => shop('POST', `${mount}/transaction`, { body })

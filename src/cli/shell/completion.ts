@@ -24,8 +24,9 @@ USING VACUUM VALUES VIEW VIRTUAL WHEN WHERE WITH WITHOUT
 const FETCH_TIMEOUT_MS = 2_000
 /** How long to cache the schema, which other clients may change. */
 const CACHE_TTL_MS = 30_000
-const SCHEMA =
-  "SELECT m.name, c.name FROM sqlite_master AS m, pragma_table_info(m.name) AS c WHERE m.type IN ('table', 'view')"
+/** SQLite lists a broken view with no columns, and asking for them would fail the whole query. */
+const SCHEMA = `SELECT l.name, c.name FROM pragma_table_list l, pragma_table_info(iif(l.ncol > 0, l.name, '')) c
+  WHERE l.schema = 'main' AND l.name <> 'sqlite_schema'`
 const CHANGES_SCHEMA = /\b(?:CREATE|ALTER|DROP)\b|^\s*\.(?:restore|boot|read|namespace)\b/i
 const PLAIN_NAME = /^[\p{L}_][\p{L}\p{N}_$]*$/u
 

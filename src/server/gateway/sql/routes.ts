@@ -67,7 +67,13 @@ const COLUMN = z.object({
 
 const SCHEMA = z.object({
   tables: z.array(
-    z.object({ name: z.string(), type: z.string(), sql: z.string(), columns: z.array(COLUMN) }),
+    z.object({
+      name: z.string(),
+      type: z.string(),
+      sql: z.string(),
+      columns: z.array(COLUMN),
+      error: z.string().optional().describe("Why a view's columns could not be read"),
+    }),
   ),
   count: z.int(),
 })
@@ -251,18 +257,43 @@ async function runTransaction(call: Call<z.output<typeof TRANSACTION>>): Promise
 const TABLES = `SELECT name, type, ifnull(sql, '') AS sql FROM sqlite_master
   WHERE type IN ('table', 'view') AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' ORDER BY name`
 
-const COLUMNS = `SELECT m.name AS "table", c.name, c.type, c."notnull" = 0 AND c.pk = 0 AS nullable, c.dflt_value AS "default"
-  FROM sqlite_master m JOIN pragma_table_info(m.name) c WHERE m.type IN ('table', 'view') ORDER BY m.name, c.cid`
+const COLUMN_FIELDS = 'c.name, c.type, c."notnull" = 0 AND c.pk = 0 AS nullable, c.dflt_value AS "default"'
+
+const TABLE_COLUMNS = `SELECT m.name AS "table", ${COLUMN_FIELDS}
+  FROM sqlite_master m JOIN pragma_table_info(m.name) c WHERE m.type = 'table' ORDER BY m.name, c.cid`
+
+const VIEW_COLUMNS = `SELECT ${COLUMN_FIELDS} FROM pragma_table_info(?) c ORDER BY c.cid`
 
 async function describeSchema(call: Call): Promise<HttpReply> {
-  const statements = [TABLES, COLUMNS].map((sql) => statementOf({ sql }))
-  const [tables, columns] = await runAll(call, statements, { transaction: true })
+  const statements = [TABLES, TABLE_COLUMNS].map((sql) => statementOf({ sql }))
+  const [listed, columns] = await runAll(call, statements, { transaction: true })
+  const tables = rowsOf(listed).items
   const byTable = Map.groupBy(rowsOf(columns).items, ({ table }) => table)
-  const described = rowsOf(tables).items.map((table) => ({
-    ...table,
-    columns: (byTable.get(table.name) ?? []).map(({ table: _table, nullable, ...column }) => {
-      return { ...column, nullable: nullable === 1 }
-    }),
-  }))
+  const views = tables.filter(({ type }) => type === 'view').map(({ name }) => String(name))
+  const byView = await readViews(call, views)
+  const described = tables.map((table) => {
+    const view = byView.get(String(table.name))
+    if (view?.kind === 'error') return { ...table, columns: [], error: view.message }
+    const rows = view === undefined ? (byTable.get(table.name) ?? []) : rowsOf(view).items
+    return {
+      ...table,
+      columns: rows.map(({ table: _table, nullable, ...column }) => ({
+        ...column,
+        nullable: nullable === 1,
+      })),
+    }
+  })
   return answer({ tables: described, count: described.length })
+}
+
+/** Each view gets its own statement, because reading the columns of a broken one fails. */
+async function readViews(call: Call, names: readonly string[]): Promise<Map<string, SqlResult | undefined>> {
+  if (names.length === 0) return new Map()
+  const statements = names.map((name) => statementOf({ sql: VIEW_COLUMNS, args: [name] }))
+  try {
+    const { results } = await call.services.database.request(statements, { ...call.options, wholeText: true })
+    return new Map(names.map((name, i) => [name, results[i]]))
+  } catch (error) {
+    throw asSqlError(error)
+  }
 }

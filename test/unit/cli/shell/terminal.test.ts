@@ -5,6 +5,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { Completion } from '../../../../src/cli/shell/completion.ts'
 import { Endpoint } from '../../../../src/cli/shell/endpoint.ts'
 import { addToHistory, readHistory } from '../../../../src/cli/shell/line-source.ts'
+import { TestEngine } from '../../sql/support.ts'
 import { temporaryDirectory } from '../temporary-directory.ts'
 import { DEBROS_STATUS, fakeServer, type Handler } from './fake-server.ts'
 import { Person } from './person.ts'
@@ -311,6 +312,21 @@ describe('completion', () => {
     ])
     expect((await one.complete(`.restore ${dir}/`))[0]).toEqual([`${dir}/backups/`, `${dir}/base.db`])
     expect(await one.complete('.restore /nowhere/x')).toEqual([[], '.restore /nowhere/x'])
+  })
+
+  test('names - a broken view hides no others', async () => {
+    const engine = new TestEngine()
+    engine.execute('CREATE VIEW broken AS SELECT * FROM gone', 'CREATE VIEW healthy AS SELECT 1 AS one')
+    const { port } = await fakeServer(({ url }) => [
+      { values: engine.rows(url.split('q=')[1].replaceAll('+', ' ')) },
+    ])
+    const endpoint = new Endpoint({
+      scheme: 'http',
+      hosts: [`127.0.0.1:${port}`],
+      prefix: '/',
+      timeoutMs: 10_000,
+    })
+    expect(await new Completion(endpoint).complete('SELECT healthy.')).toEqual([['one'], ''])
   })
 
   test('without a server - keywords are still completed', async () => {
