@@ -127,6 +127,7 @@ export const BUILDS: readonly Build[] = [
     functions: [
       ...RULES_6.functions,
       'debros_bypasses_caches',
+      'debros_list_without_columns',
       'debros_page_budget',
       'debros_failed_key',
       'debros_keep_children',

@@ -50,6 +50,41 @@ static int ordinaryError(sqlite3 *db, int rc){
   return rc;
 }
 
+/*
+** Resolves a view's columns with a parser of its own, so that nothing in the statement that first needs them can change them,
+** and that statement compiles as if they had been known.
+*/
+static __attribute__((noinline)) int resolveViewApart(Parse *pParse, Table *pView){
+  NESTED(DEPTH_OF_SELECT);
+  sqlite3 *db = pParse->db;
+  Parse apart;
+  int nErr;
+  db->hasViewCaches = 1;
+  sqlite3ParseObjectInit(&apart, db);
+  /* Only for names that the view cannot resolve by itself, which is a bypass. */
+  if( !pParse->bReturning ){
+    apart.pOuterTriggerTab = pParse->pTriggerTab ? pParse->pTriggerTab : pParse->pOuterTriggerTab;
+    apart.eTriggerOp = pParse->eTriggerOp;
+    apart.oldmask = apart.newmask = 0;
+  }
+  BEGIN_QUOTES(db);
+  nErr = viewGetColumnNames(&apart, pView);
+  END_QUOTES(db);
+  assert( apart.pVdbe==0 && apart.cookieMask==0 );
+  if( apart.nErr ){
+    transferParseError(pParse, &apart);
+    pParse->checkSchema |= apart.checkSchema;
+    pParse->pWith = 0;                /* as sqlite3ErrorMsg() does */
+  }
+  sqlite3ParseObjectReset(&apart);
+  return nErr;
+}
+
+/* Hides that these views are being expanded. A second call undoes that. */
+static void swapColumnCounts(Expansion *p){
+  for(; p; p=p->pOuter) SWAP(i16, p->pTab->nCol, p->nCol);
+}
+
 typedef struct RowEstimate {
   Table *pView;
   LogEst nBefore;
@@ -108,4 +143,9 @@ static void reportTruncation(Parse *pParse, Table *pTab, int iDb){
 */
 int debros_bypasses_caches(sqlite3 *db){
   return db->bypassesCaches;
+}
+
+/* While this is on, PRAGMA table_list resolves no view and connects no virtual table, so it leaves their `ncol` at 0. */
+void debros_list_without_columns(sqlite3 *db, int isOn){
+  db->listsWithoutColumns = isOn!=0;
 }

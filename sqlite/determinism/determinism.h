@@ -12,7 +12,7 @@
 #define DEPTH_MAX 8000
 /*
 ** A new connection goes deeper than a warm one, because it has yet to resolve views and to compile the statements of
-** virtual tables. Up to this depth, it stays below DEPTH_MAX, and below SQLite's limit of 1000 nested views.
+** virtual tables. Up to this depth, it stays below DEPTH_MAX.
 */
 #define DEPTH_WARM_MAX 2500
 
@@ -49,6 +49,19 @@ static inline void nestingLeave(const int *pUnits){
 static void nestingBegin(struct sqlite3*);
 static void forgiveNesting(struct Parse*);
 static int ordinaryError(struct sqlite3*, int rc);
+
+/* A view that a statement is expanding. Meanwhile, SQLite sets its number of columns to -1, to detect a cycle. */
+typedef struct Expansion {
+  struct Table *pTab;
+  short nCol;
+  struct Expansion *pOuter;
+} Expansion;
+
+static void swapColumnCounts(Expansion*);
+
+/* Accepts double-quoted strings in between, even inside a rule. */
+#define BEGIN_QUOTES(db) const u64 quotesOff = ~(db)->flags & SQLITE_DqsDML; (db)->flags |= quotesOff
+#define END_QUOTES(db) (db)->flags &= ~quotesOff
 
 /* WebAssembly leaves the sign of a computed NaN to the CPU. */
 #define PLAIN_NAN(x) if( isnan(x) ) (x) = NAN

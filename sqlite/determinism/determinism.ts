@@ -59,6 +59,8 @@ const CHANGE_HOOK: readonly Change[] = [
     'typedef struct With With;',
     'static int mayTruncate(sqlite3*);\nstatic void reportTruncation(Parse*, Table*, int iDb);',
   ),
+  after('struct sqlite3 {', 'u8 listsWithoutColumns;'),
+  after('      initNCol = sqliteHashCount(pHash);', 'if( db->listsWithoutColumns ) initNCol = 0;'),
   // Statistics are never captured.
   ['      }else if( db->xPreUpdateCallback ){', '      }else if( 0 ){'],
   ['  if( db->xPreUpdateCallback ){\n    pStat1 =', '  if( 0 ){\n    pStat1 ='],
@@ -71,6 +73,11 @@ const UPSTREAM: readonly Change[] = [
     'sqlite3VdbeAddOp2(v, OP_Next, iTab, addrTop+1);',
     'sqlite3VdbeAddOp2(v, eType==IN_INDEX_INDEX_DESC ? OP_Prev : OP_Next, iTab, addrTop+1);',
   ],
+  // A view kept the affinities of its columns when DROP TABLE had reset those. Too many of them overran the registers.
+  after(
+    '      pTable->aCol = 0;\n      pTable->nCol = 0;',
+    'if( IsView(pTable) ){ sqlite3DbFree(db, pTable->zColAff); pTable->zColAff = 0; }',
+  ),
 ]
 
 /** Corrections to meter.ts, for what happens after the meter is spent. */
@@ -85,14 +92,20 @@ const SPENT_METER: readonly Change[] = [
 ]
 
 const bypass = (db: string, condition = '1'): string => `if( ${condition} ) ${db}->bypassesCaches = 1;`
-/** Virtual tables stay connected, with their statements and R*Tree's row estimate. A constructor knows its own changes. */
-const SCHEMA_CHANGE = bypass('pParse->db', 'pParse->db->hasVtabCaches && pParse->db->pVtabCtx==0')
+/**
+ * Views keep their columns, and virtual tables stay connected, with their statements and R*Tree's row estimate. A
+ * constructor knows its own changes.
+ */
+const SCHEMA_CHANGE = bypass(
+  'pParse->db',
+  '(pParse->db->hasViewCaches || pParse->db->hasVtabCaches) && pParse->db->pVtabCtx==0',
+)
 
 /** Where `debros_bypasses_caches` becomes true. Also see `nestingCheck`. */
 const BYPASSES: readonly Change[] = [
   after(
     'struct sqlite3 {',
-    'u8 bypassesCaches, hasVtabCaches;\n#define IN_EXTENSION(db) ((db)->nVdbeExec || (db)->pVtabCtx || sqlite3VtabInSync(db))',
+    'u8 bypassesCaches, hasViewCaches, hasVtabCaches;\n#define IN_EXTENSION(db) ((db)->nVdbeExec || (db)->pVtabCtx || sqlite3VtabInSync(db))',
   ),
   after('      pTab->u.vtab.p = pVTable;', 'if( !(pTab->tabFlags & TF_Eponymous) ) db->hasVtabCaches = 1;'),
   // Called with the table of each INSERT, UPDATE and DELETE, including those of triggers and foreign keys.
@@ -125,29 +138,18 @@ const BYPASSES: readonly Change[] = [
   start('sqlite3Fts5IndexReads', bypass('p->pConfig->db')),
 ]
 
-const BEGIN_QUOTES = 'const u64 quotesOff = ~db->flags & SQLITE_DqsDML; db->flags |= quotesOff;'
-const END_QUOTES = 'db->flags &= ~quotesOff;'
-
 /**
- * A view's columns are resolved, and a virtual table is connected, by the first statement that needs them. The result is
- * kept, so it must not depend on where that happens: a rule rejects double-quoted strings, a trigger has `new` and `old`,
- * the statement's cursors and expressions count towards limits, and resolving a view suspends the authorizer.
+ * The first statement that needs them resolves a view's columns, builds a foreign key's action, or connects a virtual table.
+ * The result is kept, so it must not depend on that statement, and must leave no trace in it. That includes the
+ * connection's settings: a rule rejects double-quoted strings, and resolving a view suspends the authorizer.
  */
 const FIRST_USE: readonly Change[] = [
   after('  Table *pTriggerTab;  /* Table triggers are being coded for */', 'Table *pOuterTriggerTab;'),
-  before('    sqlite3SrcListAssignCursors(pParse, pSel->pSrc);\n    pTable->nCol = -1;', 'pParse->nTab = 0;'),
-  [
-    '    pSelTab = sqlite3ResultSetOfSelect(pParse, pSel, SQLITE_AFF_NONE);\n    db->xAuth = xAuth;',
-    `${BEGIN_QUOTES}
-    const int isInTrigger = pParse->pTriggerTab!=0, nHeight = pParse->nHeight;
-    pParse->nHeight = 0;
-    if( isInTrigger ) SWAP(Table*, pParse->pTriggerTab, pParse->pOuterTriggerTab);
-    pSelTab = sqlite3ResultSetOfSelect(pParse, pSel, SQLITE_AFF_NONE);
-    if( isInTrigger ) SWAP(Table*, pParse->pTriggerTab, pParse->pOuterTriggerTab);
-    pParse->nHeight = nHeight;
-    ${END_QUOTES}
-    db->xAuth = xAuth;`,
-  ],
+  after('typedef struct With With;', 'static int resolveViewApart(Parse*, Table*);'),
+  before(
+    '  return viewGetColumnNames(pParse, pTable);',
+    'if( IsView(pTable) ) return resolveViewApart(pParse, pTable);',
+  ),
   // A view that does use the trigger's row works there, but its columns must not be kept.
   before(
     '  assert( pFJMatch==0 || cnt>0 );',
@@ -164,6 +166,17 @@ const FIRST_USE: readonly Change[] = [
     '  pTable->pSchema->schemaFlags |= DB_UnresetViews;',
     'if( pParse->nErr ) sqlite3DeleteColumnNames(db, pTable);',
   ),
+  // The action authorizes its functions whenever it is compiled.
+  [
+    'pDflt = sqlite3ColumnExprAuth(pFKey->pFrom, pCol, pParse);',
+    'pDflt = sqlite3ColumnExpr(pFKey->pFrom, pCol);',
+  ],
+  // The numbers of subqueries appear in plans and error messages.
+  before(
+    '      pSelect = sqlite3SelectNew(pParse,\n          sqlite3ExprListAppend(pParse, 0, pRaise),',
+    'const int nSelect = pParse->nSelect;\npParse->nSelect = 0;',
+  ),
+  after('          0, 0, 0, 0, 0\n      );\n      pWhere = 0;', 'pParse->nSelect = nSelect;'),
   // PRAGMA table_list would retry the first broken view, and never get to the others.
   ['      while( initNCol-- ){', 'for(int nPassed=0, n=0; initNCol--; n=0){'],
   [
@@ -175,16 +188,28 @@ const FIRST_USE: readonly Change[] = [
     '  return sqlite3VtabCreateModule(db, zName, &pragmaVtabModule, (void*)pName, 0);',
     'char zLower[64];\nzName = sqlite3_snprintf(sizeof(zLower), zLower, "pragma_%s", pName->zName);',
   ),
+  // A view's rule may connect a virtual table in the middle of other views, which its constructor would find circular.
+  after('struct sqlite3 {', 'Expansion *pExpansion;'),
+  before(
+    '        pTab->nCol = -1;\n        pWalker->eCode = 1;',
+    'Expansion expansion = {pTab, nCol, db->pExpansion};\ndb->pExpansion = &expansion;',
+  ),
+  after('        pWalker->eCode = eCodeOrig;', 'db->pExpansion = expansion.pOuter;'),
   after('struct sqlite3 {', 'sqlite3_xauth xInstalledAuth;'),
   after('  db->pAuthArg = pArg;', 'db->xInstalledAuth = db->xAuth;'),
   [
     '  rc = xConstruct(db, pMod->pAux, nArg, azArg, &pVTable->pVtab, &zErr);',
-    `${BEGIN_QUOTES}
+    `BEGIN_QUOTES(db);
     const sqlite3_xauth xAuth = db->xAuth;
     db->xAuth = db->xInstalledAuth;
+    Expansion *pExpansion = db->pExpansion;
+    db->pExpansion = 0;
+    swapColumnCounts(pExpansion);
     rc = xConstruct(db, pMod->pAux, nArg, azArg, &pVTable->pVtab, &zErr);
+    swapColumnCounts(pExpansion);
+    db->pExpansion = pExpansion;
     db->xAuth = xAuth;
-    ${END_QUOTES}`,
+    END_QUOTES(db);`,
   ],
 ]
 

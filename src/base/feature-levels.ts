@@ -45,7 +45,7 @@ export const NEWEST_LEVEL = 7
  * A replica reaches a level only by applying the entry that raises it, or by restoring a snapshot. Both record the
  * revision, so a build detects a mismatch before it applies any entry of a different revision.
  */
-export const REVISION = 20
+export const REVISION = 21
 
 /**
  * The revision of each feature level. Released levels must stay listed, because their releases reject a level unless it

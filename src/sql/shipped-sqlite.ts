@@ -47,7 +47,7 @@ const BUILDS = {
     areDrawsAlike: true,
   },
   'rules-7': {
-    sha256: 'a47ea89724136084249613cedf08d64c30c9ebb2e31b3e167bdf6783bf370769',
+    sha256: '62e4b6a499c6204dee6a610ca58ed61f267593cb2a4a244c63119ec4b7689983',
     areDrawsAlike: true,
   },
 } as const satisfies Readonly<Record<string, BuildFacts>>

@@ -30,11 +30,20 @@ export function tableNames(connection: Connection): string[] {
 }
 
 export function tableList(connection: Connection): { name: string; type: unknown; withoutRowId: boolean }[] {
-  return internalRows(connection, 'PRAGMA main.table_list').map(([, name, type, , withoutRowId]) => ({
+  return listed(connection).map(([, name, type, , withoutRowId]) => ({
     name: String(name),
     type,
     withoutRowId: withoutRowId === 1,
   }))
+}
+
+/**
+ * The rows of `PRAGMA table_list`. It would resolve every view and connect every virtual table, which a transaction's
+ * draft has not done, because it captures nothing. After a change of the schema, the commit could then differ from it.
+ */
+function listed(connection: Connection, name?: string): unknown[][] {
+  const argument = name === undefined ? '' : `(${quoteString(name)})`
+  return connection.withoutListedColumns(() => internalRows(connection, `PRAGMA main.table_list${argument}`))
 }
 
 export function internalRows(connection: Connection, sql: string): unknown[][] {
@@ -96,10 +105,7 @@ export function isWithRowIds(connection: Connection, name: string): boolean {
 }
 
 function describe(connection: Connection, name: string): { type: unknown; withoutRowId: unknown } {
-  const [[, , type, , withoutRowId] = []] = internalRows(
-    connection,
-    `PRAGMA main.table_list(${quoteString(name)})`,
-  )
+  const [[, , type, , withoutRowId] = []] = listed(connection, name)
   return { type, withoutRowId }
 }
 

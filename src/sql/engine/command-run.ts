@@ -72,8 +72,7 @@ export class CommandRun {
       const isExact = start === 'cold' || !canEstimate(command, session)
       // Caches affect an exact count: the cached schema makes statements that compile other statements cheaper, and
       // virtual tables keep their own compiled statements.
-      const isCold =
-        isExact || traits.usesSession || traits.inspectsConnection || this.#wouldBypassCaches(session)
+      const isCold = isExact || traits.usesSession || traits.inspectsConnection || this.#wouldBypassCaches()
       if (isCold) session.reopen(session.connection.sticky)
       session.vfs.begin(command.timeMs, 'write')
       const guard = guardFor(session, command, isExact ? 'steps' : 'steps-estimate')
@@ -95,10 +94,10 @@ export class CommandRun {
     }
   }
 
-  /** A change of the schema bypasses the caches of virtual tables. Starting cold saves running a migration twice. */
-  #wouldBypassCaches({ connection }: SqliteSession): boolean {
+  /** After a change of the schema, whatever the connection has derived from it may be stale for the rest of the command. */
+  #wouldBypassCaches(): boolean {
     const { featureLevel } = this.#database.components.analyses
-    return featureLevel >= DETERMINISM_LEVEL && this.#init.traits.reshapes && connection.hasVirtualTables()
+    return featureLevel >= DETERMINISM_LEVEL && this.#init.traits.reshapes
   }
 
   /** Reverts an attempt. Returns whether its instance is kept for the next one. */

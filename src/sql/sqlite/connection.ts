@@ -318,6 +318,17 @@ export class Connection extends RawConnection {
     return Boolean(this.instance.api._debros_bypasses_caches?.(this.handle))
   }
 
+  /** During `run`, `PRAGMA table_list` does not look for missing columns. No effect before feature level 7. */
+  withoutListedColumns<T>(run: () => T): T {
+    const { api } = this.instance
+    api._debros_list_without_columns?.(this.handle, 1)
+    try {
+      return run()
+    } finally {
+      api._debros_list_without_columns?.(this.handle, 0)
+    }
+  }
+
   /** Limits the pages that statements change from now on, or ends that limit. Returns whether the previous one was exceeded. */
   limitPages(bytesMax = Infinity): boolean {
     return Boolean(this.instance.api._debros_page_budget?.(bytesMax < Infinity ? Math.max(1, bytesMax) : 0))

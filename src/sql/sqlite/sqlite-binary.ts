@@ -168,6 +168,7 @@ export interface SqliteApi {
   _debros_bypasses_caches?(db: Handle): number
   _debros_failed_key?(db: Handle): number
   _debros_keep_children?(db: Handle, isOn: number): void
+  _debros_list_without_columns?(db: Handle, isOn: number): void
   _debros_page_budget?(bytesMax: number): number
   /** Makes `callback` callable from WebAssembly. */
   addFunction(callback: WasmCallback, signature: Signature): Pointer

@@ -242,15 +242,6 @@ it('a computed NaN has the same bits on every CPU', () => {
   expect(onBoth([sql])).toEqual([[['0000C07F']]])
 })
 
-it('a long chain of views has the same result if some are resolved already', { tags: 'ci' }, () => {
-  const views = times(1100, (i) => `CREATE VIEW v${i + 1} AS SELECT a FROM v${i}`)
-  onBoth([
-    ['CREATE TABLE v0 (a)', views.join(';')],
-    'SELECT * FROM v550',
-    'INSERT INTO v0 SELECT * FROM v1100',
-  ])
-})
-
 describe('a connection says whether it has bypassed its caches', () => {
   const SCHEMA = [
     'CREATE VIRTUAL TABLE f5 USING fts5 (a)',

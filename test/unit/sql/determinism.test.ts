@@ -354,6 +354,22 @@ describe("a view's columns on a new connection", () => {
     expect(engine.rows('SELECT a FROM log')).toEqual([[1], [3]])
   })
 
+  it('follow a table that the same request replaces with a narrower one', () => {
+    const engine = new TestEngine()
+    engine.execute(
+      `CREATE TABLE t (${Array.from({ length: 1_500 }, (_, i) => `c${i} TEXT`)})`,
+      'CREATE TABLE log (a)',
+      'CREATE VIEW v AS SELECT * FROM t',
+      'CREATE TRIGGER instead INSTEAD OF UPDATE ON v BEGIN INSERT INTO log VALUES (new.c0); END',
+      'UPDATE v SET c0 = 5',
+      'DROP TABLE t',
+      'CREATE TABLE t (c0 INTEGER)',
+      'INSERT INTO t VALUES (1)',
+      "UPDATE v SET c0 = '6'",
+    )
+    expect(engine.rows('SELECT a FROM log')).toEqual([[6]])
+  })
+
   it('are listed although other views are broken', () => {
     const engine = new TestEngine()
     engine.execute(
@@ -364,4 +380,19 @@ describe("a view's columns on a new connection", () => {
     const listed = engine.rows("SELECT ncol FROM pragma_table_list WHERE type = 'view' ORDER BY name")
     expect(listed.flat()).toEqual([0, 2, 0])
   })
+})
+
+it("building a foreign key's action renumbers no subquery of the first statement", () => {
+  const engine = new TestEngine({ foreignKeys: true })
+  engine.execute(
+    'CREATE TABLE p (id INTEGER PRIMARY KEY)',
+    'CREATE TABLE c (p REFERENCES p ON DELETE RESTRICT)',
+    'CREATE VIEW v AS SELECT (SELECT max(p) FROM c) AS m',
+  )
+  const [first, second] = engine.apply(
+    [1, 2].map((id) => `EXPLAIN QUERY PLAN DELETE FROM p WHERE id = ${id} RETURNING (SELECT m FROM v)`),
+    { mode: 'request' },
+  )
+  expect(JSON.stringify(first)).toContain('SCALAR SUBQUERY')
+  expect(second.values).toEqual(first.values)
 })

@@ -49,6 +49,16 @@ describe('nesting', { tags: 'ci' }, () => {
         chain(100, (a, b) => `CREATE VIEW ${b} AS SELECT (SELECT a FROM ${a})${TALL} AS a`).join(';'),
         'SELECT * FROM c100',
       ],
+      'plain views': [
+        chain(1_100, (a, b) => `CREATE VIEW ${b} AS SELECT a FROM ${a}`).join(';'),
+        'SELECT * FROM c1100',
+      ],
+      'views, of which some are resolved already': [
+        chain(1_100, (a, b) => `CREATE VIEW ${b} AS SELECT a FROM ${a}`).join(';'),
+        'SELECT * FROM c550',
+        'SELECT * FROM c250',
+        'INSERT INTO c0 SELECT * FROM c1100',
+      ],
       'full-text tables with external content': [
         chain(100, (a, b) => `CREATE VIRTUAL TABLE ${b} USING fts4 (a, content=${a})`).join(';'),
         'SELECT * FROM c100',
