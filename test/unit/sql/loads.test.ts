@@ -427,6 +427,20 @@ describe('loading text', () => {
     }
   })
 
+  test('forbidden functions - never run as the default of a foreign key action in a file', () => {
+    const engine = new TestEngine({ foreignKeys: true })
+    const file = stockFile(`
+      CREATE TABLE p (x PRIMARY KEY);
+      CREATE TABLE t (x DEFAULT (fts3_tokenizer('simple')) REFERENCES p ON DELETE SET DEFAULT);
+      INSERT INTO p VALUES (1);
+      INSERT INTO t VALUES (1)`)
+    expect(results(engine, commit('file', 0, file))).toEqual([])
+    const denied = [error('unsafe use of fts3_tokenizer()')]
+    expect(engine.apply(['DELETE FROM p'])).toEqual(denied)
+    expect(engine.apply(['DELETE FROM p']), 'with the action cached').toEqual(denied)
+    expect(engine.rows('SELECT * FROM t')).toEqual([[1]])
+  })
+
   test('a failed text leaves no setting behind except that of foreign keys', () => {
     const engine = new TestEngine()
     const [result] = results(engine, text('PRAGMA user_version = 7 /* foreign_keys */; nonsense'))

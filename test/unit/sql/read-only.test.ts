@@ -184,6 +184,16 @@ describe('sql reads', () => {
     expect(tell()).toEqual(before)
   })
 
+  it.each(['fts3_tokenizer', '"fts3_tokenizer"', '[FTS3_tokenizer] /**/'])(
+    'a default cannot call %s, so that no foreign key action does',
+    (name) => {
+      const engine = new TestEngine()
+      expect(
+        engine.apply([`CREATE TABLE t (x DEFAULT (${name}('simple')) REFERENCES p ON DELETE SET DEFAULT)`]),
+      ).toEqual([error('load_extension() and fts3_tokenizer() are not supported')])
+    },
+  )
+
   it('the build has no function that reaches outside the database', () => {
     const engine = new TestEngine()
     const functions = engine.rows('SELECT DISTINCT name FROM pragma_function_list').flat()
