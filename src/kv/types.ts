@@ -167,7 +167,13 @@ export interface KvMachine {
    * Rewrites the database's files without deleted keys and old values, while later calls run. Checkpoints are not
    * rewritten.
    */
-  rewrite?(signal: AbortSignal, forSpace?: boolean): Promise<void>
+  rewrite?(signal: AbortSignal): Promise<void>
+  /**
+   * Frees the space of what was deleted before `deletedMs`, a time of `performance.now()`. Does nothing and returns false
+   * while an older snapshot or scan is open: a compaction would copy the deleted values for it, which takes more space,
+   * into files that later compactions skip.
+   */
+  freeSpace?(deletedMs: number): Promise<boolean>
   /** Hashes the whole database at a throttled pace, without blocking later calls. */
   digest(): Promise<KvDigest>
 }

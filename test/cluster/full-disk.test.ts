@@ -199,8 +199,10 @@ describe.skipIf(spawnSync('unshare', mount()).status !== 0)('full disk (needs un
     expect(keys.length).toBeLessThan(400)
     expect(existsSync(`${disk.path}/data/ballast`)).toBe(true)
     for (const key of keys) await node.storage.delete(key)
-    disk.leave(40 * MIB)
-    const tables = () => readdirSync(`${disk.path}/data/kv`).filter((name) => name.endsWith('.ldb'))
+    const tables = () => {
+      disk.leave(40 * MIB) // each time, because a node that frees its archive or checkpoints has no need to compact
+      return readdirSync(`${disk.path}/data/kv`).filter((name) => name.endsWith('.ldb'))
+    }
     await expect.poll(() => tables().length, SLOWLY).toBeLessThan(15)
   })
 

@@ -193,7 +193,7 @@ export class DiskReserve extends BackgroundJob {
       await this.#measure(this.roomBytes < Infinity || performance.now() - sinceMs > BALLAST_AFTER_MS)
       this.#announceTight()
       if (this.roomBytes < Infinity)
-        this.#keys.update(this.isBelow(2) ? this.#freeBytes : 0, this.signal).then(
+        this.#keys.update(this.isBelow(2) ? this.#freeBytes : 0).then(
           (isCompacted) => isCompacted && this.spend(0),
           (error: unknown) => this.#logFailure(error),
         )

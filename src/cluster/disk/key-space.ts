@@ -11,13 +11,14 @@ const SHRUNK = 0.8
 const SPARE_BYTES = 16 * 1024 * 1024
 
 export class KeySpace {
-  readonly #kv: Pick<KvMachine, 'sizes' | 'rewrite'>
+  readonly #kv: Pick<KvMachine, 'sizes' | 'freeSpace'>
   #bytes: number | undefined
   /** Since the last compaction. It is unknown what an earlier process has deleted. */
   #peakBytes = Infinity
+  #shrankMs = -Infinity
   #isBusy = false
 
-  constructor(kv: Pick<KvMachine, 'sizes' | 'rewrite'>) {
+  constructor(kv: Pick<KvMachine, 'sizes' | 'freeSpace'>) {
     this.#kv = kv
   }
 
@@ -27,7 +28,7 @@ export class KeySpace {
   }
 
   /** Measures the keys, and compacts them if that is worthwhile and fits into `usableBytes`. Returns whether it has. */
-  async update(usableBytes: number, signal: AbortSignal): Promise<boolean> {
+  async update(usableBytes: number): Promise<boolean> {
     if (this.#isBusy) return false
     this.#isBusy = true
     try {
@@ -37,14 +38,15 @@ export class KeySpace {
       this.#bytes = bytes
       this.#peakBytes = Math.max(this.#peakBytes, bytes)
       const isShrinking = before === undefined || bytes < before
+      if (isShrinking) this.#shrankMs = performance.now()
       if (
         isShrinking ||
         bytes + SPARE_BYTES / 4 > SHRUNK * this.#peakBytes ||
         2 * bytes + SPARE_BYTES > usableBytes
       )
         return false
+      if (!(await this.#kv.freeSpace?.(this.#shrankMs))) return false
       this.#peakBytes = bytes
-      await this.#kv.rewrite?.(signal, true)
       return true
     } finally {
       this.#isBusy = false

@@ -52,7 +52,9 @@ export interface KvDatabase {
    * Rewrites the files without deleted data (see `KvMachine.rewrite`). Implemented with `reopen` and `compact`;
    * `reopen` needs the database to be idle.
    */
-  rewrite?(signal: AbortSignal, forSpace?: boolean): Promise<void>
+  rewrite?(signal: AbortSignal): Promise<void>
+  /** See `KvMachine.freeSpace`. Implemented with `compact`. */
+  freeSpace?(deletedMs: number): Promise<boolean>
   reopen?(): Promise<void>
   compact?(first: Uint8Array, last: Uint8Array): Promise<void>
   /** Deletes the files of a closed database, whatever they contain. @default its keys are deleted */

@@ -48,10 +48,10 @@ export function buffered(database: () => KvDatabase): () => KvDatabase {
 class BufferedSnapshot implements KvDatabaseSnapshot {
   readonly taken: Promise<KvDatabaseSnapshot>
 
-  readonly #users: Set<object>
+  readonly #users: Map<object, number>
 
-  constructor(taken: Promise<KvDatabaseSnapshot>, users: Set<object>) {
-    this.#users = users.add(this)
+  constructor(taken: Promise<KvDatabaseSnapshot>, users: Map<object, number>) {
+    this.#users = users.set(this, performance.now())
     this.taken = taken
     taken.catch(() => {}) // readers of the snapshot get the error
   }
@@ -74,8 +74,8 @@ class BufferedDatabase implements KvDatabase {
   #copying = 0
   /** The error of a failed write, after which no write is attempted. */
   #failure: unknown
-  /** The open snapshots and iterators, which would not survive reopening. */
-  readonly #users = new Set<object>()
+  /** The open snapshots and iterators, and when each was opened. They would not survive reopening. */
+  readonly #users = new Map<object, number>()
   #reopening: Promise<unknown> | undefined
 
   readonly #keys = new KeyFilter()
@@ -116,13 +116,9 @@ class BufferedDatabase implements KvDatabase {
    * Forces LevelDB to rewrite every file. A compaction only rewrites a file if a file in the level above overlaps its
    * key range. So this writes the sentinel keys in {@link BOUNDS} and reopens the database, which flushes them into a
    * top-level file that overlaps all others. It does so for two compactions: the first merges all levels, and the
-   * second rewrites the whole last level. `forSpace` settles for one ordinary compaction.
+   * second rewrites the whole last level.
    */
-  async rewrite(signal: AbortSignal, forSpace = false): Promise<void> {
-    if (forSpace) {
-      await this.#flush() // the latest deletions are still in the buffer
-      return await this.#db.compact?.(...BOUNDS)
-    }
+  async rewrite(signal: AbortSignal): Promise<void> {
     for (const type of ['put', 'put', 'del'] as const) {
       await this.batch(
         BOUNDS.map((key) => ({ type, key, value: key })),
@@ -135,6 +131,13 @@ class BufferedDatabase implements KvDatabase {
       this.#reopening = undefined
       if (type === 'put') await this.#db.compact?.(...BOUNDS)
     }
+  }
+
+  async freeSpace(deletedMs: number): Promise<boolean> {
+    if ([...this.#users.values()].some((openedMs) => openedMs <= deletedMs)) return false
+    await this.#flush() // the latest deletions are still in the buffer
+    await this.#db.compact?.(...BOUNDS)
+    return true
   }
 
   get checkpoints(): KvCheckpoints | undefined {
@@ -282,7 +285,7 @@ class BufferedDatabase implements KvDatabase {
     const learns = isFullScan && limit === undefined && !this.#knowsKeys
     let opened: Promise<ReturnType<KvDatabase['iterator']>> | undefined
     const user = {}
-    this.#users.add(user)
+    this.#users.set(user, performance.now())
     return {
       nextv: async (size) => {
         opened ??= this.#iterate(options)

@@ -254,8 +254,12 @@ class LevelKvMachine implements KvMachine {
     return appliedIndex
   }
 
-  async rewrite(signal: AbortSignal, forSpace?: boolean): Promise<void> {
-    await this.#database.running().rewrite?.(signal, forSpace)
+  async rewrite(signal: AbortSignal): Promise<void> {
+    await this.#database.running().rewrite?.(signal)
+  }
+
+  async freeSpace(deletedMs: number): Promise<boolean> {
+    return (await this.#database.running().freeSpace?.(deletedMs)) ?? false
   }
 
   async digest(): Promise<KvDigest> {

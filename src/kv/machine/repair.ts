@@ -159,8 +159,12 @@ export class RepairingKvMachine implements KvMachine {
     return await this.#read(() => this.#machine.sizes(maySave))
   }
 
-  async rewrite(signal: AbortSignal, forSpace?: boolean): Promise<void> {
-    await this.#read(async () => await this.#machine.rewrite?.(signal, forSpace))
+  async rewrite(signal: AbortSignal): Promise<void> {
+    await this.#read(async () => await this.#machine.rewrite?.(signal))
+  }
+
+  async freeSpace(deletedMs: number): Promise<boolean> {
+    return await this.#read(async () => (await this.#machine.freeSpace?.(deletedMs)) ?? false)
   }
 
   async digest(): Promise<KvDigest> {

@@ -1,0 +1,60 @@
+import { randomBytes } from 'node:crypto'
+import { readdirSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { silentLogger } from '../../../src/base/index.ts'
+import { KeySpace } from '../../../src/cluster/disk/key-space.ts'
+import { buffered, createKvMachine, levelDatabase } from '../../../src/kv/index.ts'
+import { temporaryDirectory } from '../cli/temporary-directory.ts'
+
+const MIB = 2 ** 20
+
+async function storeWithKeys() {
+  const path = temporaryDirectory()
+  const kv = createKvMachine(
+    { database: buffered(levelDatabase(path)), logger: silentLogger },
+    { location: path },
+  )
+  await kv.start()
+  onTestFinished(() => kv.stop())
+  const keys = Array.from({ length: 24 }, () => randomBytes(16))
+  const forEachKey = async (operation) => {
+    for (const key of keys)
+      await kv.apply([
+        { index: kv.appliedIndex + 1, command: { namespace: 'a', operations: [operation(key)] } },
+      ])
+  }
+  await forEachKey((key) => ({ kind: 'put', key, value: randomBytes(MIB / 2) }))
+  const space = new KeySpace(kv)
+  await space.update(0)
+  return {
+    kv,
+    deleteAll: () => forEachKey((key) => ({ kind: 'delete', key })),
+    /** The first measurement only notices that the keys have shrunk. */
+    compacts: async () => (await space.update(Infinity)) || (await space.update(Infinity)),
+    diskBytes: () => readdirSync(path).reduce((sum, name) => sum + statSync(join(path, name)).size, 0),
+  }
+}
+
+test('key space - is freed once a backup that began before the deletion has ended', async () => {
+  const { kv, deleteAll, compacts, diskBytes } = await storeWithKeys()
+  const backup = await kv.snapshot()
+  await deleteAll()
+  expect(await compacts()).toBe(false)
+  backup.release()
+  await expect.poll(compacts).toBe(true)
+  expect(diskBytes()).toBeLessThan(MIB)
+  expect(await compacts()).toBe(false)
+})
+
+test('key space - is freed during a backup that began after the deletion', async () => {
+  const { kv, deleteAll, compacts, diskBytes } = await storeWithKeys()
+  const earlier = await kv.snapshot()
+  await deleteAll()
+  expect(await compacts()).toBe(false)
+  const later = await kv.snapshot()
+  earlier.release()
+  await expect.poll(compacts).toBe(true)
+  expect(diskBytes()).toBeLessThan(MIB)
+  later.release()
+})
