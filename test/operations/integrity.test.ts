@@ -52,7 +52,10 @@ async function stoppedCluster(nodes: number) {
   const directory = await mkdtemp(join(tmpdir(), 'debros-integrity-'))
   /** Who was named by an alarm, in any node's log. */
   const named = new Set<string>()
-  const error = ({ diverged = [], unchecked = [] }: Partial<Report>): void => {
+  const fatal: object[] = []
+  const error = (fields: Partial<Report>, message: string): void => {
+    if (message.startsWith('fatal error')) fatal.push(fields)
+    const { diverged = [], unchecked = [] } = fields
     // Two members alone cannot tell which one is right.
     if (unchecked.length === 0) for (const id of diverged) named.add(id)
   }
@@ -69,6 +72,8 @@ async function stoppedCluster(nodes: number) {
   onTestFinished(async () => {
     await cluster[Symbol.asyncDispose]()
     await rm(directory, { recursive: true, force: true })
+    // Otherwise a node that has shut down would only show as a timeout.
+    expect(fatal).toEqual([])
   })
   const { storage, database } = nodeAt(cluster, 0)
   await database.execute(['CREATE TABLE t (v)', `INSERT INTO t VALUES ('${VALUE}')`])
@@ -115,6 +120,26 @@ test('integrity - a replica with another value is named, and repaired', { timeou
     value: bytes('another'),
   })
   await restart()
+  await nextReport(nodeAt(cluster, 1), allAgree)
+  expect([...named]).toEqual(['node1'])
+  expect(await contents()).toEqual([INTACT, INTACT, INTACT])
+})
+
+test('integrity - a replica is repaired although the leader has a snapshot from before its last writes', {
+  timeout: TIMEOUT_MS,
+}, async () => {
+  const { cluster, directory, named, restart, contents } = await stoppedCluster(3)
+  const diverge = (id: string) =>
+    applyAlone(join(directory, id, 'kv'), { kind: 'put', key: bytes('key'), value: bytes('another') })
+  await diverge('node1')
+  await restart()
+  await nextReport(nodeAt(cluster, 0), allAgree)
+  // The leader keeps the full snapshot of that repair for a while.
+  await nodeAt(cluster, 0).storage.put(bytes('other'), bytes('value'))
+  await nextReport(nodeAt(cluster, 0), allAgree)
+  await cluster.stop(0)
+  await diverge('node1')
+  await cluster.restart(0)
   await nextReport(nodeAt(cluster, 1), allAgree)
   expect([...named]).toEqual(['node1'])
   expect(await contents()).toEqual([INTACT, INTACT, INTACT])
