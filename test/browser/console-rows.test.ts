@@ -34,7 +34,7 @@ beforeAll(async () => {
   await waitFor('the node is ready', () => node.ready(), { servers: [node] })
   const browser = await playwright.launch({ executablePath: await chromium.executablePath() })
   page = await browser.newPage({ timezoneId: 'Asia/Tokyo', locale: 'en-US' })
-  page.setDefaultTimeout(15_000)
+  page.setDefaultTimeout(Number(process.env.PATIENCE_MS))
   page.on('pageerror', (error) => errors.push(error.message))
   return async () => {
     await browser.close()
