@@ -169,14 +169,21 @@ export interface KvMachine {
    */
   rewrite?(signal: AbortSignal): Promise<void>
   /**
-   * Frees the space of what was deleted before `deletedMs`, a time of `performance.now()`. Does nothing and returns false
-   * while an older snapshot or scan is open: a compaction would copy the deleted values for it, which takes more space,
-   * into files that later compactions skip.
+   * Takes a step to free disk space. Does nothing and returns false while a snapshot or scan is open that began before
+   * `sinceMs`, a time of `performance.now()`.
    */
-  freeSpace?(deletedMs: number): Promise<boolean>
+  freeSpace?(step: FreeSpaceStep, sinceMs: number): Promise<boolean>
   /** Hashes the whole database at a throttled pace, without blocking later calls. */
   digest(): Promise<KvDigest>
 }
+
+/**
+ * - `compact` rewrites the files without what was deleted. For a reader from before the deletion, it would copy the
+ *   deleted values, which takes more space, into files that later compactions skip.
+ * - `sweep` deletes the files that a compaction has replaced. LevelDB keeps them for a scan from before its end, and
+ *   does not look at them again when that scan closes.
+ */
+export type FreeSpaceStep = 'compact' | 'sweep'
 
 /** The size of a namespace's keys and durable topics, in bytes. See machine/sizes.ts. */
 export interface KvSizes {

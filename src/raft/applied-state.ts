@@ -179,9 +179,7 @@ export class AppliedState {
   #failed(error: Error): void {
     const { proposals, isStopped, wake, fail } = this.#driver
     if (isStopped()) return
-    // The key-value store persists across restarts, so during a replay it is ahead of the last batch.
-    const reached = Math.max(this.#resumeIndex, this.applier.lastStarted)
-    const fatal = this.loss.begin(error, this.#core.config, reached)
+    const fatal = this.loss.begin(error, this.#core.config)
     if (fatal !== undefined) {
       fail(fatal)
       return

@@ -45,7 +45,6 @@ export class Applier {
   #dueFailure: Error | undefined
   /** The index of the last committed entry that this applier knows of. */
   #lastAdded = 0
-  #lastStarted = 0
   #idle: (() => void) | undefined
 
   constructor(stateMachine: StateMachine, init: ApplierInit) {
@@ -83,11 +82,6 @@ export class Applier {
 
   get lastAdded(): number {
     return this.#lastAdded
-  }
-
-  /** The index of the last entry passed to the state machine. If its batch failed, it may be applied in part. */
-  get lastStarted(): number {
-    return this.#lastStarted
   }
 
   /**
@@ -183,7 +177,6 @@ export class Applier {
 
   #apply(batch: Entry[]): void {
     this.#applying = batch
-    this.#lastStarted = (batch.at(-1) as Entry).index // a batch has at least one entry
     this.#run<readonly unknown[]>(
       (done) => this.#stateMachine.apply(batch, done),
       (results) => {

@@ -163,7 +163,7 @@ export class RaftDriver {
       entries: stored?.entries ?? [],
       committed: this.#components.appliedNote?.left,
     })
-    const fatal = lostBy && this.#state.loss.begin(lostBy, core.config, core.commitIndex)
+    const fatal = lostBy && this.#state.loss.begin(lostBy, core.config)
     if (fatal !== undefined) {
       done(fatal)
       return

@@ -6,9 +6,6 @@
  * log, which have their own checksums on disk. The log is not compacted during recovery, because it must reach back to
  * the new snapshot. A leader transfers leadership, because it cannot serve requests.
  *
- * The snapshot must include every entry that the lost state may have seen. A running node's state must never go back:
- * subscribers have seen it, and the key-value store rejects a restore to an earlier index.
- *
  * The leader's snapshot first becomes the base of the log, and then replaces the state. So after a crash, the node
  * starts from the old snapshot or the new one, or detects the loss again.
  */
@@ -24,8 +21,6 @@ export class StateLoss {
   readonly #components: RaftDriverComponents
   readonly #id: NodeId
   #isLost = false
-  /** The last entry that the lost state may have seen. */
-  #reached = 0
   /** The snapshot received for the recovery. */
   #received: SnapshotMeta | undefined
   /** Whether a received snapshot is replacing the state. */
@@ -40,11 +35,8 @@ export class StateLoss {
     return this.#isLost
   }
 
-  /**
-   * Starts recovery from state loss, with a snapshot at `reached` or later. Returns a fatal error instead if no other
-   * member can replace the state.
-   */
-  begin(error: Error, { voters }: ClusterConfig, reached: number): Error | undefined {
+  /** Starts recovery from state loss. Returns a fatal error instead if no other member can replace the state. */
+  begin(error: Error, { voters }: ClusterConfig): Error | undefined {
     if (!this.#components.stateMachine.isReplaceable?.(error)) return error
     if (voters.every((voter) => voter === this.#id)) return withoutOthers(error)
     if (!this.#isLost) {
@@ -54,7 +46,6 @@ export class StateLoss {
       )
     }
     this.#isLost = true
-    this.#reached = reached
     this.#received = undefined
     this.#isTaken = false
     return undefined
@@ -73,13 +64,13 @@ export class StateLoss {
   withRequest(message: Message, core: RaftCore): Message {
     if (!this.#isLost || message.type !== 'heartbeat-response') return message
     if (this.#received !== undefined || this.#isTaken) return message
-    return { ...message, lacksStateAfter: Math.max(core.status().snapshot?.index ?? 0, this.#reached) }
+    const { stuck } = this.#components.stateMachine
+    return { ...message, lacksStateAfter: Math.max(core.status().snapshot?.index ?? 0, stuck?.index ?? 0) }
   }
 
   /** Call this when a snapshot from the leader has arrived and is durable. */
   received(snapshot: SnapshotMeta): void {
-    if (!this.#isLost || snapshot.index < this.#reached) return
-    if (snapshot.index > (this.#received?.index ?? 0)) this.#received = snapshot
+    if (this.#isLost && snapshot.index > (this.#received?.index ?? 0)) this.#received = snapshot
   }
 
   /**

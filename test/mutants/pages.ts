@@ -54,18 +54,6 @@ export const PAGES: readonly Bug[] = [
         caughtBy: [unit(LOSS_TESTS, GOES_ON)],
       },
       {
-        what: 'a repair takes the state back to before entries that the node had applied',
-        edits: [
-          edit(APPLIED_STATE, 'Math.max(this.#resumeIndex, this.applier.lastStarted)', 'this.#resumeIndex'),
-        ],
-        caughtBy: [
-          unit(
-            LOSS_TESTS,
-            'state loss - a snapshot from before the entries that it has applied is of no use',
-          ),
-        ],
-      },
-      {
         what: 'a snapshot counts although the log begins with a later one, which is damaged',
         edits: [edit('src/raft/state-loss.ts', 'snapshot.index > (begin?.index ?? 0) && ', '')],
         caughtBy: [

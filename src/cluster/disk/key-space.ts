@@ -16,6 +16,8 @@ export class KeySpace {
   /** Since the last compaction. It is unknown what an earlier process has deleted. */
   #peakBytes = Infinity
   #shrankMs = -Infinity
+  /** When the last compaction ended, until the files that it replaced are deleted. */
+  #compactedMs: number | undefined
   #isBusy = false
 
   constructor(kv: Pick<KvMachine, 'sizes' | 'freeSpace'>) {
@@ -27,29 +29,42 @@ export class KeySpace {
     return Math.min(this.#bytes ?? 0, RESERVE_BYTES_MAX)
   }
 
-  /** Measures the keys, and compacts them if that is worthwhile and fits into `usableBytes`. Returns whether it has. */
+  /** Measures the keys, and compacts them if that is worthwhile and fits into `usableBytes`. Returns whether files changed. */
   async update(usableBytes: number): Promise<boolean> {
     if (this.#isBusy) return false
     this.#isBusy = true
     try {
-      const before = this.#bytes
-      let bytes = 0
-      for (const { keys, topics } of (await this.#kv.sizes(false)).values()) bytes += keys + topics
-      this.#bytes = bytes
-      this.#peakBytes = Math.max(this.#peakBytes, bytes)
-      const isShrinking = before === undefined || bytes < before
-      if (isShrinking) this.#shrankMs = performance.now()
-      if (
-        isShrinking ||
-        bytes + SPARE_BYTES / 4 > SHRUNK * this.#peakBytes ||
-        2 * bytes + SPARE_BYTES > usableBytes
-      )
-        return false
-      if (!(await this.#kv.freeSpace?.(this.#shrankMs))) return false
-      this.#peakBytes = bytes
-      return true
+      const isCompacted = await this.#compact(usableBytes)
+      return (await this.#sweep()) || isCompacted
     } finally {
       this.#isBusy = false
     }
+  }
+
+  async #compact(usableBytes: number): Promise<boolean> {
+    const before = this.#bytes
+    let bytes = 0
+    for (const { keys, topics } of (await this.#kv.sizes(false)).values()) bytes += keys + topics
+    this.#bytes = bytes
+    this.#peakBytes = Math.max(this.#peakBytes, bytes)
+    const isShrinking = before === undefined || bytes < before
+    if (isShrinking) this.#shrankMs = performance.now()
+    if (
+      isShrinking ||
+      bytes + SPARE_BYTES / 4 > SHRUNK * this.#peakBytes ||
+      2 * bytes + SPARE_BYTES > usableBytes
+    )
+      return false
+    if (!(await this.#kv.freeSpace?.('compact', this.#shrankMs))) return false
+    this.#peakBytes = bytes
+    this.#compactedMs = performance.now()
+    return true
+  }
+
+  async #sweep(): Promise<boolean> {
+    if (this.#compactedMs === undefined) return false
+    if (!(await this.#kv.freeSpace?.('sweep', this.#compactedMs))) return false
+    this.#compactedMs = undefined
+    return true
   }
 }

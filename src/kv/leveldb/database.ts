@@ -4,6 +4,7 @@ import { MemoryLevel } from 'memory-level'
 import { DebrosError, errorMessage, hasErrorCode } from '../../base/index.ts'
 import { EVERYTHING, type KeyRange } from '../keys.ts'
 import { Damage } from '../record.ts'
+import type { FreeSpaceStep } from '../types.ts'
 
 export interface KvDatabasePut {
   readonly type: 'put'
@@ -54,7 +55,7 @@ export interface KvDatabase {
    */
   rewrite?(signal: AbortSignal): Promise<void>
   /** See `KvMachine.freeSpace`. Implemented with `compact`. */
-  freeSpace?(deletedMs: number): Promise<boolean>
+  freeSpace?(step: FreeSpaceStep, sinceMs: number): Promise<boolean>
   reopen?(): Promise<void>
   compact?(first: Uint8Array, last: Uint8Array): Promise<void>
   /** Deletes the files of a closed database, whatever they contain. @default its keys are deleted */

@@ -9,6 +9,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { assert } from '../../base/index.ts'
 import { ALL_NAMESPACES, isInRange, type KeyRange, keyText } from '../keys.ts'
+import type { FreeSpaceStep } from '../types.ts'
 import {
   eraseDatabase,
   type KvCheckpoint,
@@ -133,10 +134,11 @@ class BufferedDatabase implements KvDatabase {
     }
   }
 
-  async freeSpace(deletedMs: number): Promise<boolean> {
-    if ([...this.#users.values()].some((openedMs) => openedMs <= deletedMs)) return false
+  async freeSpace(step: FreeSpaceStep, sinceMs: number): Promise<boolean> {
+    if ([...this.#users.values()].some((openedMs) => openedMs <= sinceMs)) return false
     await this.#flush() // the latest deletions are still in the buffer
-    await this.#db.compact?.(...BOUNDS)
+    // Every compaction ends by deleting unused files, even one of an empty range.
+    await this.#db.compact?.(BOUNDS[0], BOUNDS[step === 'compact' ? 1 : 0])
     return true
   }
 

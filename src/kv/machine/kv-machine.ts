@@ -11,6 +11,7 @@ import { readBootId } from '../leveldb/level-files.ts'
 import { decodeStored } from '../record.ts'
 import { readHeads } from '../streams/read-stream.ts'
 import type {
+  FreeSpaceStep,
   KvApplyItem,
   KvDigest,
   KvEntry,
@@ -258,8 +259,8 @@ class LevelKvMachine implements KvMachine {
     await this.#database.running().rewrite?.(signal)
   }
 
-  async freeSpace(deletedMs: number): Promise<boolean> {
-    return (await this.#database.running().freeSpace?.(deletedMs)) ?? false
+  async freeSpace(step: FreeSpaceStep, sinceMs: number): Promise<boolean> {
+    return (await this.#database.running().freeSpace?.(step, sinceMs)) ?? false
   }
 
   async digest(): Promise<KvDigest> {

@@ -11,6 +11,7 @@
 import { assert, DebrosError, errorMessage, hasErrorCode, type Logger } from '../../base/index.ts'
 import { eraseDatabase, type KvDatabase } from '../leveldb/database.ts'
 import type {
+  FreeSpaceStep,
   KvApplyItem,
   KvDigest,
   KvEntry,
@@ -163,8 +164,8 @@ export class RepairingKvMachine implements KvMachine {
     await this.#read(async () => await this.#machine.rewrite?.(signal))
   }
 
-  async freeSpace(deletedMs: number): Promise<boolean> {
-    return await this.#read(async () => (await this.#machine.freeSpace?.(deletedMs)) ?? false)
+  async freeSpace(step: FreeSpaceStep, sinceMs: number): Promise<boolean> {
+    return await this.#read(async () => (await this.#machine.freeSpace?.(step, sinceMs)) ?? false)
   }
 
   async digest(): Promise<KvDigest> {

@@ -31,7 +31,8 @@ async function storeWithKeys() {
     kv,
     deleteAll: () => forEachKey((key) => ({ kind: 'delete', key })),
     /** The first measurement only notices that the keys have shrunk. */
-    compacts: async () => (await space.update(Infinity)) || (await space.update(Infinity)),
+    compacts: async (usableBytes = Infinity) =>
+      (await space.update(usableBytes)) || (await space.update(usableBytes)),
     diskBytes: () => readdirSync(path).reduce((sum, name) => sum + statSync(join(path, name)).size, 0),
   }
 }
@@ -57,4 +58,27 @@ test('key space - is freed during a backup that began after the deletion', async
   await expect.poll(compacts).toBe(true)
   expect(diskBytes()).toBeLessThan(MIB)
   later.release()
+})
+
+test('key space - is freed once a backup that was reading during the compaction has ended', async () => {
+  const { kv, deleteAll, compacts, diskBytes } = await storeWithKeys()
+  await deleteAll()
+  const operations = Array.from({ length: 8 }, () => ({
+    kind: 'put',
+    key: randomBytes(16),
+    value: randomBytes(MIB / 2),
+  }))
+  for (const operation of operations)
+    await kv.apply([{ index: kv.appliedIndex + 1, command: { namespace: 'a', operations: [operation] } }])
+  await compacts(0)
+  const backup = await kv.snapshot()
+  const chunks = backup.chunks()[Symbol.asyncIterator]()
+  for (let bytes = 0; bytes < MIB; ) bytes += (await chunks.next()).value.length
+  expect(await compacts()).toBe(true)
+  expect(diskBytes()).toBeGreaterThan(12 * MIB)
+  await chunks.return()
+  backup.release()
+  await expect.poll(compacts).toBe(true)
+  expect(diskBytes()).toBeLessThan(5 * MIB)
+  expect(await compacts()).toBe(false)
 })
