@@ -196,8 +196,9 @@ export class AppliedState {
     if (snapshot === undefined) return
     if (snapshot.index > core.appliedIndex) core.applied(snapshot.index)
     const isAdopted = this.#driver.keeper.adopt(snapshot, (error) => {
-      if (error !== undefined) return
       const { index } = snapshot
+      // A newer snapshot may have replaced the log meanwhile. It replaces the state, too.
+      if (error !== undefined || core.status().snapshot?.index !== index) return
       this.#driver.proposals.abandon((proposal) => proposal.index <= index, leadershipLost())
       const entries = core.entriesAfter(index).filter((entry) => entry.index <= this.applier.lastAdded)
       this.applier.continueFrom(snapshot, entries)

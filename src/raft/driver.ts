@@ -244,7 +244,7 @@ export class RaftDriver {
     // node.
     this.#state.proceed(core)
     if (this.#stopped) return
-    this.#retention.release(core)
+    this.#retention.release(() => this.#keeper.inUse(core))
     this.#catchUp?.release(core)
     this.#catchUp?.serve(core)
   }
@@ -508,7 +508,7 @@ export class RaftDriver {
 
   /** Snapshots that are being sent to followers, or may be sent again. */
   get snapshotsInUse(): readonly SnapshotMeta[] {
-    return this.#core?.snapshotsInUse ?? []
+    return this.#core === undefined ? [] : this.#keeper.inUse(this.#core)
   }
 
   /**

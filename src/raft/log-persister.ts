@@ -139,7 +139,7 @@ export class LogPersister {
       this.#ended(error, () => {
         this.#init.onCompacting(core, compaction.through)
         core.compact(compaction.snapshot, compaction.through)
-        retention.retain(compaction.snapshot, core.snapshotsInUse)
+        retention.retain(compaction.snapshot, keeper.inUse(core))
         keeper.compacted(compaction.isNew)
       })
     })

@@ -122,6 +122,8 @@ export class SnapshotKeeper {
   #checkedMs = 0
   #beganMs = 0
   taken = 0
+  /** The snapshots that are being sent, or have only just been, to followers that lost their state (see state-loss.ts). */
+  readonly shared = new Map<NodeId, SnapshotMeta>()
 
   constructor(components: RaftDriverComponents, init: SnapshotKeeperInit) {
     this.#components = components
@@ -207,11 +209,16 @@ export class SnapshotKeeper {
     return this.#exceeds(core, this.#init.settings) && this.#isWorthIt(core, this.#init.settings)
   }
 
+  /** The snapshots that followers need, which must not be deleted. */
+  inUse(core: RaftCore): SnapshotMeta[] {
+    return [...core.snapshotsInUse, ...this.shared.values()]
+  }
+
   /** Whether the last snapshot is a full one that no member needs any more. */
   #isUnused(core: RaftCore, nowMs: number): boolean {
     if (this.#idleSinceMs === undefined || this.#components.stateMachine.hasOwnSnapshots !== true)
       return false
-    if (this.#idleSinceMs === 0 || core.snapshotsInUse.length > 0) this.#idleSinceMs = nowMs
+    if (this.#idleSinceMs === 0 || this.inUse(core).length > 0) this.#idleSinceMs = nowMs
     return nowMs - this.#idleSinceMs >= OWN_AFTER_MS
   }
 

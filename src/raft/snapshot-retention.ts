@@ -2,7 +2,6 @@
  * Decides when replaced snapshots are deleted. Most go when the log records a newer one. Those that are being sent,
  * saved or received at that moment must not wait for the next snapshot, because an idle node never takes one.
  */
-import type { RaftCore } from './core/core.ts'
 import type { SnapshotMeta } from './core/types.ts'
 import type { SnapshotStore } from './types.ts'
 
@@ -30,9 +29,9 @@ export class SnapshotRetention {
   }
 
   /** Call this in every pass. Deletes the replaced snapshots that no follower needs any more. */
-  release(core: RaftCore): void {
+  release(findInUse: () => readonly SnapshotMeta[]): void {
     if (this.#base === undefined || this.#replaced.size === 0) return
-    const inUse = core.snapshotsInUse
+    const inUse = findInUse()
     const isInUse = (index: number): boolean => inUse.some((used) => used.index === index)
     if (![...this.#replaced].every(isInUse)) this.retain(this.#base, inUse)
   }

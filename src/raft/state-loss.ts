@@ -64,8 +64,8 @@ export class StateLoss {
   withRequest(message: Message, core: RaftCore): Message {
     if (!this.#isLost || message.type !== 'heartbeat-response') return message
     if (this.#received !== undefined || this.#isTaken) return message
-    const { stuck } = this.#components.stateMachine
-    return { ...message, lacksStateAfter: Math.max(core.status().snapshot?.index ?? 0, stuck?.index ?? 0) }
+    const { replaceableFrom = 0 } = this.#components.stateMachine
+    return { ...message, lacksStateAfter: Math.max(core.status().snapshot?.index ?? 0, replaceableFrom) }
   }
 
   /** Call this when a snapshot from the leader has arrived and is durable. */
@@ -105,8 +105,6 @@ export class StateShares {
   readonly #components: RaftDriverComponents
   readonly #keeper: SnapshotKeeper
   readonly #settings: RaftSettings
-  /** Followers with a snapshot transfer in flight or only just ended. */
-  readonly #served = new Set<NodeId>()
 
   constructor(components: RaftDriverComponents, keeper: SnapshotKeeper, settings: RaftSettings) {
     this.#components = components
@@ -116,11 +114,12 @@ export class StateShares {
 
   /** Handles a follower's request for a snapshot at `after` or later. The follower retries until it has one. */
   asked(core: RaftCore, to: NodeId, after: number): void {
-    if (core.role !== 'leader' || this.#served.has(to)) return
+    const { shared } = this.#keeper
+    if (core.role !== 'leader' || shared.has(to)) return
     const { clock, transport, logger } = this.#components
     const snapshot = this.#keeper.snapshotToSend(core, after)
     if (snapshot === undefined) return
-    this.#served.add(to)
+    shared.set(to, snapshot)
     const message = { type: 'snapshot', from: core.status().id, to, term: core.term, snapshot } as const
     transport.sendSnapshot(message, (error) => {
       if (error !== undefined) {
@@ -130,7 +129,7 @@ export class StateShares {
         )
         if (isUnreadable(error)) this.#keeper.replace(snapshot)
       }
-      clock.after(this.#settings.snapshotRetryMs, () => this.#served.delete(to))
+      clock.after(this.#settings.snapshotRetryMs, () => shared.delete(to))
     })
   }
 }

@@ -137,10 +137,9 @@ export interface StateMachine {
    * @default never
    */
   isReplaceable?(error: Error): boolean
-  /**
-   * Set while the state machine is stuck before an entry that it cannot apply. Only a snapshot
-   * that includes that entry can replace the state.
-   */
+  /** The lowest index of a snapshot that can replace the state once it is lost. @default 0 */
+  readonly replaceableFrom?: number
+  /** Set while the state machine is stuck before an entry that it cannot apply. */
   readonly stuck?: { readonly index: number } | undefined
 }
 

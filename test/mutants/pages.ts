@@ -54,6 +54,11 @@ export const PAGES: readonly Bug[] = [
         caughtBy: [unit(LOSS_TESTS, GOES_ON)],
       },
       {
+        what: 'the leader deletes a snapshot that it is sending for a repair',
+        edits: [edit('src/raft/log-persister.ts', 'keeper.inUse(core)', 'core.snapshotsInUse')],
+        caughtBy: [unit(LOSS_TESTS, 'state loss - the leader keeps a snapshot until its transfer has ended')],
+      },
+      {
         what: 'a snapshot counts although the log begins with a later one, which is damaged',
         edits: [edit('src/raft/state-loss.ts', 'snapshot.index > (begin?.index ?? 0) && ', '')],
         caughtBy: [

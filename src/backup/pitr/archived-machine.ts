@@ -1,5 +1,5 @@
 /** Feeds the archive from the node's state machine: applied entries, and base snapshots. */
-import { aboutFrame, framed, frameHeader, type NodeStateMachine } from '../../cluster/index.ts'
+import { aboutFrame, bothSnapshots, framed, frameHeader, type NodeStateMachine } from '../../cluster/index.ts'
 import type { KvMachine } from '../../kv/index.ts'
 import type { LogPosition, StateMachine, StoredLog } from '../../raft/index.ts'
 import type { SqlMachine } from '../../sql/index.ts'
@@ -36,6 +36,9 @@ export function archivedMachine(
       })
     },
     isReplaceable: (error) => machine.isReplaceable?.(error) ?? false,
+    get replaceableFrom() {
+      return machine.replaceableFrom ?? 0
+    },
   }
 }
 
@@ -65,7 +68,7 @@ interface FullStateComponents {
 /** Takes a copy-on-write snapshot of the whole state. Call this once the node has caught up. */
 export async function fullState({ stateMachine, sql, kv }: FullStateComponents): Promise<FullState> {
   return await stateMachine.withApplyPaused(async (index) => {
-    const [databases, keys] = await Promise.all([sql.snapshot(), kv.snapshot()])
+    const [databases, keys] = await bothSnapshots(sql.snapshot(), kv.snapshot())
     // Use the higher index. The key-value store's applied index can lag, because it may not see entries that do not
     // affect it.
     const about = stateMachine.about(Math.max(index, keys.appliedIndex))

@@ -156,6 +156,9 @@ export class FailedEntryGuard {
       get staleBytes() {
         return machine.staleBytes ?? 0
       },
+      get replaceableFrom() {
+        return Math.max(guard.stuck?.index ?? 0, machine.replaceableFrom ?? 0)
+      },
       get stuck() {
         return guard.stuck
       },

@@ -19,6 +19,7 @@ import type { Callback, Entry, SnapshotMeta, StateMachine, StateSnapshot } from 
 import type { SqlMachine, SqlResult } from '../../sql/index.ts'
 import { NamespaceAction } from '../../wire/index.ts'
 import { type Command, readCommand } from '../codec/command-codec.ts'
+import { bothSnapshots } from './both-snapshots.ts'
 import { type Effects, effectsOf, type LogCommand } from './effects.ts'
 import { MessageOutcomes } from './kv-origin.ts'
 import {
@@ -304,6 +305,8 @@ export class NodeStateMachine implements StateMachine {
     // SQL outcome.
     const applyingKv = items.length > 0 ? this.#kv.apply(items) : undefined
     if (inDatabases.length > 0) applyingKv?.then(this.#init.onKeysApplied, () => {}) // awaited below
+    // Wait for both even if one fails: a restore may follow the failure, and must not overlap the other.
+    await Promise.allSettled([applyingKv, applyingSql])
     const [outcomes = []] = await Promise.all([applyingKv, applyingSql])
     if (items.some(({ stamp }) => stamp !== undefined)) this.#init.onLogTime?.()
     for (const [i, step] of inStore.entries()) {
@@ -439,7 +442,7 @@ export class NodeStateMachine implements StateMachine {
 
   async #snapshotForAll(): Promise<StateSnapshot> {
     const index = this.#appliedIndex
-    const [sql, kv] = await Promise.all([this.#sql.snapshot(), this.#kv.snapshot()])
+    const [sql, kv] = await bothSnapshots(this.#sql.snapshot(), this.#kv.snapshot())
     // Record the key-value store's own applied index. The store persists across restarts, so it may be ahead of the
     // databases while the node replays its log.
     const about = this.about(kv.appliedIndex)
@@ -483,6 +486,11 @@ export class NodeStateMachine implements StateMachine {
     this.#isKvLost = true
   }
 
+  /** The key-value store never goes back. While it is intact, it stays ahead of an older snapshot instead. */
+  get replaceableFrom(): number {
+    return this.#isKvLost ? this.#kv.appliedIndex : 0
+  }
+
   restore(snapshot: SnapshotMeta, done: Callback): void {
     callBack(
       this.#change(() => this.#restore(snapshot)),
@@ -503,6 +511,8 @@ export class NodeStateMachine implements StateMachine {
       // skips the replayed entries that it has already applied.
       if (this.#kv.appliedIndex < kvAppliedIndex || this.#isKvLost) {
         if (isOwn) throw storeLost(this.#kv.appliedIndex, kvAppliedIndex)
+        // The snapshot may have been on its way before the store was lost. This error makes Raft request a newer one.
+        if (kvAppliedIndex < this.replaceableFrom) throw snapshotTooOld(this.replaceableFrom, kvAppliedIndex)
         await this.#kv.restore(reader.section('kv'), kvAppliedIndex)
         this.#isKvLost = false
       }
@@ -538,6 +548,11 @@ function storeLost(found: number, expected: number): DebrosError {
     `the key-value store is at index ${found}, and the snapshot needs it at ${expected}: its files are corrupt or ` +
       'missing',
   )
+}
+
+function snapshotTooOld(reached: number, found: number): DebrosError {
+  const message = `the key-value store had reached index ${reached}, so a snapshot at ${found} cannot replace it`
+  return new DebrosError('KV_DAMAGED', message, { retryable: true })
 }
 
 /** Adapts a state machine's promise to the Raft driver's callback style. */

@@ -90,6 +90,7 @@ export class Bench {
   readonly snapshots: string[] = []
   readonly started: Outcome<void> = { error: undefined, value: undefined, settled: false }
   readonly driver: RaftDriver
+  readonly stateMachine: StateMachine
   nowMs = 0
   /** Called when the driver reports that it leads. */
   onLeading = (): void => {}
@@ -137,6 +138,7 @@ export class Bench {
       restore: (snapshot, done) => this.restores.push({ snapshot, done }),
       isReplaceable: (error) => error === DAMAGED,
     }
+    this.stateMachine = stateMachine
     this.driver = new RaftDriver(
       {
         clock,

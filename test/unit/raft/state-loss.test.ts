@@ -229,3 +229,50 @@ test('state loss - is not missed when it is reported while entries are being app
   expect(bench.applies).toEqual([])
   expect(answer(bench)).toMatchObject({ lacksStateAfter: 0 })
 })
+
+test('state loss - asks for a snapshot that the state machine can use', () => {
+  const bench = damagedFollower()
+  bench.stateMachine.replaceableFrom = 5
+  append(bench, [command(6, 2)], 6)
+  expect(answer(bench, 6)).toMatchObject({ lacksStateAfter: 5 })
+})
+
+test('state loss - a newer snapshot may arrive while the log is made to begin with an older one', () => {
+  const bench = damagedFollower()
+  bench.receive({ ...fromLeader, type: 'snapshot', snapshot: snapshotAt(5) })
+  bench.receive({ ...fromLeader, type: 'snapshot', snapshot: snapshotAt(50) })
+  bench.finishCompaction()
+  bench.finishWrite()
+  expect(bench.fatal).toEqual([])
+  expect(bench.restores).toMatchObject([{ snapshot: { index: 50 } }])
+  bench.finishRestore()
+  expect(bench.driver.resumed).toBe(true)
+  expect(answer(bench, 50)).not.toHaveProperty('lacksStateAfter')
+})
+
+test('state loss - the leader keeps a snapshot until its transfer has ended', () => {
+  const bench = leaderOfThree()
+  const ask = (from: string, lacksStateAfter: number): void =>
+    bench.receive({ type: 'heartbeat-response', from, to: 'a', term: 2, round: 0, lacksStateAfter })
+  const finishSnapshot = (): void => {
+    bench.finishStateSnapshot()
+    bench.finishSave()
+    bench.finishCompaction()
+  }
+  ask('b', 2)
+  finishSnapshot()
+  ask('b', 2)
+  bench.propose(bytes(1))
+  bench.run()
+  bench.finishWrite()
+  acknowledge(bench, 'c', 3)
+  bench.finishAll()
+  ask('c', 3)
+  finishSnapshot()
+  expect([...bench.files]).toEqual([2, 3])
+  expect(bench.driver.snapshotsInUse).toMatchObject([{ index: 2 }])
+  bench.transfers[0].done(undefined)
+  for (const { run } of bench.timers.splice(0)) run()
+  bench.tick()
+  expect([...bench.files]).toEqual([3])
+})

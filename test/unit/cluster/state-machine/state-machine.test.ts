@@ -1,5 +1,5 @@
 import { MemoryLevel } from 'memory-level'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { FIRST_LEVEL, SQLITE_BUILD_LEVEL, silentLogger } from '../../../../src/base/index.ts'
 import { encodeCommand, NodeStateMachine } from '../../../../src/cluster/index.ts'
 import { createKvMachine } from '../../../../src/kv/index.ts'
@@ -108,6 +108,8 @@ async function replica(stored?: { readonly index: number; readonly chunks: reado
         machine.apply(entries, (error, results) => (error ? reject(error) : resolve(results))),
       ),
     machine,
+    kv,
+    sql,
     digest: () => sql.digest(),
     snapshot: async (index: number) => {
       const snapshot = await new Promise<StateSnapshot>((resolve, reject) =>
@@ -176,4 +178,53 @@ it('a snapshot that skips a digest entry ends the wait for that digest', async (
   const waiting = digestAt(5)
   await new Promise((resolve) => machine.restore({ index: 6, term: 1 }, resolve))
   expect(await Promise.all([waiting, digestAt(6)])).toEqual(['DIGEST_UNAVAILABLE', 'DIGEST_UNAVAILABLE'])
+})
+
+it('a lost key-value store - rejects a snapshot from before its index, and says which it needs', async () => {
+  const leader = await replica()
+  await leader.apply(write(1, { kind: 'increment', key, by: 1 }))
+  const { apply, machine, kv } = await replica(await leader.snapshot(1))
+  const restore = () => new Promise((resolve) => machine.restore({ index: 1, term: 1 }, resolve))
+  await apply(write(2, { kind: 'increment', key, by: 1 }))
+  expect(machine.replaceableFrom).toBe(0)
+  machine.kvLost()
+  expect(machine.isReplaceable(await restore())).toBe(true)
+  expect([machine.replaceableFrom, kv.appliedIndex]).toEqual([2, 2])
+})
+
+it('a failure of the databases - is reported once the key-value store has ended its part of the batch', async () => {
+  const { apply, kv, sql } = await replica()
+  const rebuild = Promise.withResolvers()
+  vi.spyOn(kv, 'apply').mockReturnValue(rebuild.promise)
+  vi.spyOn(sql, 'apply').mockRejectedValue(new Error('corrupt'))
+  const request = { id: 'sql'.padEnd(16, '.'), since: 0, timeMs: 0 }
+  const statements = [{ sql: 'CREATE TABLE t (x)', positional: [], named: {} }]
+  const command = {
+    namespace: 'default',
+    mode: 'execute',
+    transaction: false,
+    timeMs: 0,
+    seed: 1,
+    statements,
+  }
+  const failed = vi.fn()
+  const applying = apply(
+    write(1, { kind: 'increment', key, by: 1 }),
+    entry(2, encodeCommand({ kind: 'sql', request, sql: { ...command, featureLevel: FIRST_LEVEL } })),
+  ).catch(failed)
+  await new Promise((resolve) => setImmediate(resolve))
+  expect(sql.apply).toHaveBeenCalled()
+  expect(failed).not.toHaveBeenCalled()
+  rebuild.resolve([])
+  await applying
+  expect(failed).toHaveBeenCalledWith(new Error('corrupt'))
+})
+
+it.each(['sql', 'kv'])('a snapshot that fails in %s - releases its other part', async (failing) => {
+  const parts = await replica()
+  const release = vi.fn()
+  vi.spyOn(parts[failing], 'snapshot').mockRejectedValue(new Error('corrupt'))
+  vi.spyOn(parts[failing === 'sql' ? 'kv' : 'sql'], 'snapshot').mockResolvedValue({ release })
+  await expect(parts.snapshot(0)).rejects.toThrow('corrupt')
+  expect(release).toHaveBeenCalledOnce()
 })
