@@ -169,7 +169,7 @@ export interface KvMachine {
    */
   rewrite?(signal: AbortSignal): Promise<void>
   /**
-   * Takes a step to free disk space. Does nothing and returns false while a snapshot or scan is open that began before
+   * Takes a step to free disk space. Does nothing and returns false while a reader is in its way that began before
    * `sinceMs`, a time of `performance.now()`.
    */
   freeSpace?(step: FreeSpaceStep, sinceMs: number): Promise<boolean>

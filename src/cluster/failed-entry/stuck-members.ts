@@ -255,7 +255,7 @@ function obstacleTo(
   if (!standings.some(({ state }) => state === EntryState.STUCK))
     return `no node is waiting at entry ${index}`
   if (behind !== '')
-    return `entry ${index} may yet be applied by ${behind}. Retry when each waits at that entry. One whose data is corrupt never will: stop it, and name it with --lost`
+    return `entry ${index} may yet be applied by ${behind}. Retry when each waits at that entry. If one has corrupt data and does not recover, stop it, and name it with --lost`
   if (silent !== '')
     return `entry ${index} may have been applied by ${silent}. Start each until it waits at that entry. If one is lost for good, name it with --lost, and never start it with its data again`
   if (replaying !== '' && !force)

@@ -222,14 +222,14 @@ export class NodeStateMachine implements StateMachine {
   /**
    * Pauses applying and calls `look` with the applied index, so that everything it reads is as of that index. `look`
    * must be quick, because it blocks the log. Call this only after the node has applied everything that was committed
-   * at its startup.
+   * at its startup. Rejects if the last change of the state has failed.
    */
   async withApplyPaused<T>(look: (index: number) => Promise<T>): Promise<T> {
     while (this.#paused !== undefined) await this.#paused
     const { promise, resolve } = Promise.withResolvers<void>()
     this.#paused = promise
     try {
-      await this.#changing.catch(() => {}) // a failed change stops the node anyway
+      await this.#changing // after a failure, the state belongs to no index until a snapshot has replaced it
       const index = this.#appliedIndex
       const found = await look(index)
       assert(this.#appliedIndex === index, 'nothing is applied during a pause')
@@ -504,6 +504,7 @@ export class NodeStateMachine implements StateMachine {
     try {
       const about = await reader.about()
       const { dbAppliedIndex, kvAppliedIndex, integrity, featureLevel, isOwn = false } = about
+      if (!isOwn) this.#checkReplaces(kvAppliedIndex)
       await this.#sql.restore(reader.section('sql'))
       this.#loggedForeignKeys = about.foreignKeys
       await this.#useFeatureLevel(featureLevel)
@@ -511,8 +512,7 @@ export class NodeStateMachine implements StateMachine {
       // skips the replayed entries that it has already applied.
       if (this.#kv.appliedIndex < kvAppliedIndex || this.#isKvLost) {
         if (isOwn) throw storeLost(this.#kv.appliedIndex, kvAppliedIndex)
-        // The snapshot may have been on its way before the store was lost. This error makes Raft request a newer one.
-        if (kvAppliedIndex < this.replaceableFrom) throw snapshotTooOld(this.replaceableFrom, kvAppliedIndex)
+        this.#checkReplaces(kvAppliedIndex) // again, because the store may have been lost meanwhile
         await this.#kv.restore(reader.section('kv'), kvAppliedIndex)
         this.#isKvLost = false
       }
@@ -534,6 +534,13 @@ export class NodeStateMachine implements StateMachine {
       await reader.close()
     }
   }
+
+  /** A snapshot may have been on its way before the store was lost. This error makes Raft request a newer one. */
+  #checkReplaces(kvAppliedIndex: number): void {
+    if (kvAppliedIndex >= this.replaceableFrom) return
+    const message = `the key-value store had reached index ${this.replaceableFrom}, so a snapshot at ${kvAppliedIndex} cannot replace it`
+    throw new DebrosError('KV_DAMAGED', message, { retryable: true })
+  }
 }
 
 /** Whether the request was applied without errors by the entry at `index`, rather than by an earlier attempt. */
@@ -548,11 +555,6 @@ function storeLost(found: number, expected: number): DebrosError {
     `the key-value store is at index ${found}, and the snapshot needs it at ${expected}: its files are corrupt or ` +
       'missing',
   )
-}
-
-function snapshotTooOld(reached: number, found: number): DebrosError {
-  const message = `the key-value store had reached index ${reached}, so a snapshot at ${found} cannot replace it`
-  return new DebrosError('KV_DAMAGED', message, { retryable: true })
 }
 
 /** Adapts a state machine's promise to the Raft driver's callback style. */

@@ -135,7 +135,11 @@ class BufferedDatabase implements KvDatabase {
   }
 
   async freeSpace(step: FreeSpaceStep, sinceMs: number): Promise<boolean> {
-    if ([...this.#users.values()].some((openedMs) => openedMs <= sinceMs)) return false
+    // A snapshot holds values, but no files.
+    const users = [...this.#users].filter(
+      ([user]) => step === 'compact' || !(user instanceof BufferedSnapshot),
+    )
+    if (users.some(([, openedMs]) => openedMs <= sinceMs)) return false
     await this.#flush() // the latest deletions are still in the buffer
     // Every compaction ends by deleting unused files, even one of an empty range.
     await this.#db.compact?.(BOUNDS[0], BOUNDS[step === 'compact' ? 1 : 0])

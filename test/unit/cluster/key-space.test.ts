@@ -74,6 +74,8 @@ test('key space - is freed once a backup that was reading during the compaction 
   const backup = await kv.snapshot()
   const chunks = backup.chunks()[Symbol.asyncIterator]()
   for (let bytes = 0; bytes < MIB; ) bytes += (await chunks.next()).value.length
+  const idle = await kv.view('a', new Uint8Array())
+  onTestFinished(() => idle.release())
   expect(await compacts()).toBe(true)
   expect(diskBytes()).toBeGreaterThan(12 * MIB)
   await chunks.return()

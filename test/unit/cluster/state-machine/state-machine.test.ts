@@ -183,13 +183,26 @@ it('a snapshot that skips a digest entry ends the wait for that digest', async (
 it('a lost key-value store - rejects a snapshot from before its index, and says which it needs', async () => {
   const leader = await replica()
   await leader.apply(write(1, { kind: 'increment', key, by: 1 }))
-  const { apply, machine, kv } = await replica(await leader.snapshot(1))
+  const { apply, machine, kv, sql } = await replica(await leader.snapshot(1))
   const restore = () => new Promise((resolve) => machine.restore({ index: 1, term: 1 }, resolve))
   await apply(write(2, { kind: 'increment', key, by: 1 }))
   expect(machine.replaceableFrom).toBe(0)
   machine.kvLost()
+  vi.spyOn(sql, 'restore')
   expect(machine.isReplaceable(await restore())).toBe(true)
   expect([machine.replaceableFrom, kv.appliedIndex]).toEqual([2, 2])
+  expect(sql.restore).not.toHaveBeenCalled()
+})
+
+it('state as a whole - is not backed up after a failed restore, until one has succeeded', async () => {
+  const { apply, machine, sql } = await replica(await (await replica()).snapshot(0))
+  const restore = () => new Promise((resolve) => machine.restore({ index: 0, term: 1 }, resolve))
+  await apply(write(1, { kind: 'increment', key, by: 1 }))
+  vi.spyOn(sql, 'restore').mockRejectedValueOnce(new Error('corrupt'))
+  await restore()
+  await expect(machine.withApplyPaused(async (index) => index)).rejects.toThrow('corrupt')
+  expect(await restore()).toBeUndefined()
+  expect(await machine.withApplyPaused(async (index) => index)).toBe(0)
 })
 
 it('a failure of the databases - is reported once the key-value store has ended its part of the batch', async () => {
