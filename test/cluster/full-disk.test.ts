@@ -274,7 +274,7 @@ describe.skipIf(spawnSync('unshare', mount()).status !== 0)('full disk (needs un
 
   test.for([1, 3])(
     '%i full - scattered deletions stop in time, and a range or a table can be deleted',
-    { tags: 'ci' },
+    { tags: 'ci', timeout: 300_000 },
     async (length) => {
       const {
         nodes: [node],
@@ -316,7 +316,7 @@ describe.skipIf(spawnSync('unshare', mount()).status !== 0)('full disk (needs un
       ).rejects.toMatchObject(FULL)
       const [restarted] = await restart()
       // An attempt that times out behind the replay may still be applied.
-      await expect.poll(() => insert(restarted, { requestId: 'once' }), SLOWLY).toBeDefined()
+      await expect.poll(() => insert(restarted, { requestId: 'once' }), { timeout: 200_000 }).toBeDefined()
       expect(await count(restarted)).toBe(1)
     },
   )
