@@ -74,14 +74,15 @@ export async function retryDuringRepair<T>(
 ): Promise<T> {
   const { timeoutMs, signal } = limits
   const begunMs = performance.now()
-  for (let delayMs = RETRY_DELAY_MS.first; ; delayMs *= RETRY_DELAY_MS.factor) {
+  for (let delayMs = RETRY_DELAY_MS.first; ; ) {
     const leftMs = timeoutMs - (performance.now() - begunMs)
     try {
       return await read({ timeoutMs: Math.max(1, Math.ceil(leftMs)), signal })
     } catch (error) {
       if (!isUnderRepair(error) || performance.now() - begunMs + delayMs >= timeoutMs) throw error
     }
-    await sleep(Math.min(delayMs, RETRY_DELAY_MS.max), undefined, { signal }).catch(() => {})
+    await sleep(delayMs, undefined, { signal }).catch(() => {})
+    delayMs = Math.min(delayMs * RETRY_DELAY_MS.factor, RETRY_DELAY_MS.max)
     if (signal?.aborted === true) throw callAborted('not-applied', signal.reason)
   }
 }

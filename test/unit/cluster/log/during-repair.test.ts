@@ -22,6 +22,15 @@ describe('a read while the store is repaired', () => {
     },
   )
 
+  it('is repeated for as long as the caller waits, however many attempts that takes', async () => {
+    let attempts = 0
+    const read = async () => {
+      if (++attempts <= 14) throw damaged(true)
+      return 'value'
+    }
+    expect(await retryDuringRepair(read, { timeoutMs: 60_000 })).toBe('value')
+  })
+
   it('ends with its time, and says what is wrong', async () => {
     const read = () => Promise.reject(damaged(true))
     await expect(retryDuringRepair(read, { timeoutMs: 30 })).rejects.toMatchObject({ code: 'KV_DAMAGED' })
