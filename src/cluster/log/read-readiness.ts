@@ -11,7 +11,7 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { DebrosError, hasErrorCode } from '../../base/index.ts'
+import { Backoff, DebrosError, hasErrorCode } from '../../base/index.ts'
 import type { ReadScope } from '../../raft/index.ts'
 import { type CallLimits, type Consensus, callAborted } from '../consensus.ts'
 import { notLeader } from './router.ts'
@@ -60,7 +60,7 @@ async function caughtUp(
   }
 }
 
-const RETRY_DELAY_MS = { first: 10, factor: 2, max: 200 }
+const REPAIR_BACKOFF = { delayMs: 10, delayMaxMs: 200, jitter: false }
 
 const UNDER_REPAIR = ['KV_DAMAGED', 'SQL_DATABASE_DAMAGED']
 
@@ -74,7 +74,8 @@ export async function retryDuringRepair<T>(
 ): Promise<T> {
   const { timeoutMs, signal } = limits
   const begunMs = performance.now()
-  for (let delayMs = RETRY_DELAY_MS.first; ; ) {
+  for (const backoff = new Backoff(REPAIR_BACKOFF); ; ) {
+    const delayMs = backoff.next()
     const leftMs = timeoutMs - (performance.now() - begunMs)
     try {
       return await read({ timeoutMs: Math.max(1, Math.ceil(leftMs)), signal })
@@ -82,7 +83,6 @@ export async function retryDuringRepair<T>(
       if (!isUnderRepair(error) || performance.now() - begunMs + delayMs >= timeoutMs) throw error
     }
     await sleep(delayMs, undefined, { signal }).catch(() => {})
-    delayMs = Math.min(delayMs * RETRY_DELAY_MS.factor, RETRY_DELAY_MS.max)
     if (signal?.aborted === true) throw callAborted('not-applied', signal.reason)
   }
 }
