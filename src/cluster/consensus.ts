@@ -47,6 +47,10 @@ export class Consensus {
     return this.#driver.role === 'leader'
   }
 
+  get isStateLost(): boolean {
+    return this.#driver.isStateLost
+  }
+
   /**
    * On the leader, whether the member has responded within the last one to two election timeouts. Always true for this
    * node itself.

@@ -409,6 +409,11 @@ export class RaftDriver {
     return this.#components.stateMachine.stuck !== undefined
   }
 
+  /** Whether this node applies nothing until a snapshot has replaced its state. */
+  get isStateLost(): boolean {
+    return this.#state.loss.isLost
+  }
+
   #reject<T>(error: Error, done: Callback<T>): void {
     this.#components.clock.defer(() => done(error, undefined as never))
   }

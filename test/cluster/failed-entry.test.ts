@@ -1,13 +1,15 @@
 /** A key-value write at which the state machine throws. `test/operations/failed-entry.test.ts` has SQLite's traps. */
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { createAuthorizer } from '../../src/api/access/users.ts'
+import { DebrosError } from '../../src/base/index.ts'
 import { newClient } from '../../src/client/index.ts'
 import { skipsOf } from '../../src/cluster/failed-entry/skipped-entry.ts'
 import { FailedEntryGuard, NodeStateMachine } from '../../src/cluster/index.ts'
 import { TouchedKey } from '../../src/kv/machine/touched-key.ts'
+import { StateLoss } from '../../src/raft/state-loss.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { debros } from '../unit/cli/fake-io.ts'
 
@@ -136,6 +138,113 @@ test('a member that needs a snapshot does not block the skip, but one that is do
   await put(cluster.nodes[await cluster.leader()], 'after')
   await cluster.converged()
   for (const node of cluster.nodes) expect(await keysOf(node)).toEqual(['after', 'before'])
+})
+
+/** Two members are stuck at a key-value write. The third has it in its log, and has found corrupt data instead. */
+async function stuckWithCorruptMember({ appliesIt = false } = {}) {
+  const directory = temporaryDirectory()
+  const cluster = await startCluster({ nodes: 3, directory })
+  onTestFinished(() => cluster[Symbol.asyncDispose]())
+  const leader = await cluster.leader()
+  const [corrupt, other] = [(leader + 1) % 3, (leader + 2) % 3]
+  await put(cluster.nodes[leader], 'early')
+  await cluster.converged()
+  await cluster.stop(corrupt)
+  await put(cluster.nodes[leader], 'before')
+  const index = (await appliedBy(cluster.nodes[leader])) + 1
+  const repair = failAtIndex(index)
+  const stuck = Promise.all([leader, other].map((position) => untilStuck(cluster, position)))
+  await put(cluster.nodes[leader], 'poison').catch(() => {})
+  await stuck
+  repair()
+
+  // The others apply nothing now. After the skip, the state machine works again.
+  const { apply } = NodeStateMachine.prototype
+  const damage = { isPresent: true, appliesIt }
+  const spy = vi.spyOn(NodeStateMachine.prototype, 'apply').mockImplementation(function (
+    this: NodeStateMachine,
+    entries,
+    done,
+  ) {
+    const fail = () => done(new DebrosError('SQL_DATABASE_DAMAGED', 'a corrupt page'), [])
+    const from = damage.appliesIt ? index : index - 1
+    const isSkipped = entries.some((entry) => skipsOf(entry).length > 0)
+    if (isSkipped) damage.isPresent = false
+    if (!damage.isPresent || entries.at(-1).index < from) apply.call(this, entries, done)
+    else if (damage.appliesIt) apply.call(this, entries, fail)
+    else fail()
+  })
+  onTestFinished(() => spy.mockRestore())
+  using loss = vi.spyOn(StateLoss.prototype, 'begin')
+  await cluster.restart(corrupt)
+  await vi.waitFor(async () => {
+    expect(loss).toHaveBeenCalled()
+    expect((await cluster.nodes[corrupt].node.cluster.status()).raft.lastLogIndex).toBeGreaterThanOrEqual(
+      index,
+    )
+  })
+  const home = join(directory, cluster.nodes[corrupt].id)
+  return {
+    ...{ cluster, corrupt, index, home, damage },
+    skip: (options = {}) => cluster.nodes[leader].node.cluster.skipEntry(index, options),
+    async expectRepaired() {
+      await put(cluster.nodes[await cluster.leader()], 'after')
+      await cluster.converged()
+      for (const node of cluster.nodes) expect(await keysOf(node)).toEqual(['after', 'before', 'early'])
+      // Without this note, it would archive or send the original after a restart.
+      const notes = JSON.parse(readFileSync(join(home, 'raft/skipped-entries.json'), 'utf8'))
+      expect(notes.skipped).toMatchObject([{ index }])
+    },
+  }
+}
+
+test('a member with corrupt data does not block the skip, and is repaired after it', {
+  tags: 'ci',
+}, async () => {
+  const { skip, expectRepaired } = await stuckWithCorruptMember()
+  await vi.waitFor(() => skip())
+  await expectRepaired()
+})
+
+test('a member with corrupt data is only repaired once it has learnt of the skip, also after a crash', {
+  tags: 'ci',
+}, async () => {
+  const { cluster, corrupt, home, skip, expectRepaired } = await stuckWithCorruptMember()
+  const { noteSkip } = FailedEntryGuard.prototype
+  const deaf = vi.spyOn(FailedEntryGuard.prototype, 'noteSkip').mockImplementation(function (
+    this: FailedEntryGuard,
+    ...args
+  ) {
+    return this.stuck === undefined ? Promise.reject(new Error('interrupted')) : noteSkip.apply(this, args)
+  })
+  onTestFinished(() => deaf.mockRestore())
+  using received = vi.spyOn(StateLoss.prototype, 'received')
+  await vi.waitFor(() => skip())
+  await vi.waitFor(() => expect(received).toHaveBeenCalled())
+  deaf.mockClear()
+  await vi.waitFor(() => expect(deaf.mock.calls.length).toBeGreaterThan(1))
+  expect(JSON.parse(readFileSync(join(home, 'raft/skipped-entries.json'), 'utf8')).promised).toHaveLength(1)
+
+  await cluster.kill(corrupt)
+  deaf.mockRestore()
+  await cluster.restart(corrupt)
+  await expectRepaired()
+})
+
+test('a member with corrupt data does not keep a skipped write in its key-value store', {
+  tags: 'ci',
+}, async () => {
+  const { cluster, corrupt, home, damage, skip, expectRepaired } = await stuckWithCorruptMember({
+    appliesIt: true,
+  })
+  await vi.waitFor(() => expect(skip()).rejects.toThrow('delete only kv/'))
+  await cluster.kill(corrupt)
+  rmSync(join(home, 'kv'), { recursive: true })
+  damage.appliesIt = false
+  await cluster.restart(corrupt)
+  await vi.waitFor(() => expect(skip()).rejects.toThrow('may have been acknowledged'))
+  await vi.waitFor(() => skip({ force: true }))
+  await expectRepaired()
 })
 
 test.each([0, 2])(

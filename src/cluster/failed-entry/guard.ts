@@ -87,6 +87,8 @@ export class FailedEntryGuard {
   /** Ends the wait: resolves with the entry to apply instead, or rejects. */
   #waiting: (PromiseWithResolvers<Entry> & { readonly entry: Entry }) | undefined
   #isSkipping = false
+  /** The entry that the leader has applied, so that nobody will skip it. */
+  #abandonedAt: number | undefined
   #stopped: Error | undefined
 
   constructor(notes: Notes, init: GuardInit) {
@@ -130,6 +132,18 @@ export class FailedEntryGuard {
     return this.#promised.find((one) => one.index === index && one.term === term)?.skips[skips.length]
   }
 
+  /** The promise of which this node has yet to learn whether the entry was skipped. */
+  get openPromise(): SkippedPosition | undefined {
+    return this.#promised.find(
+      ({ index, skips }) => index !== this.#abandonedAt && this.skipsAt(index).length < skips.length,
+    )
+  }
+
+  /** Whether an earlier process may have acknowledged the entry, and no operator has accepted that yet. */
+  wasReplay(entry: Entry): boolean {
+    return entry.index <= this.#replaysThrough && !this.#promised.some((one) => isAt(entry, one))
+  }
+
   /** Replaces skipped entries in a log that is being loaded, so that they are never applied, archived or sent. */
   withoutSkipped(stored: StoredLog | undefined): StoredLog | undefined {
     return stored && { ...stored, entries: withoutSkipped(stored.entries, this.#notes.skipped) }
@@ -158,6 +172,10 @@ export class FailedEntryGuard {
       },
       get replaceableFrom() {
         return Math.max(guard.stuck?.index ?? 0, machine.replaceableFrom ?? 0)
+      },
+      // A repair would jump over the entry. Its original would stay in the log, to be archived or sent.
+      get unsettledIndex() {
+        return guard.openPromise?.index
       },
       get stuck() {
         return guard.stuck
@@ -248,7 +266,7 @@ export class FailedEntryGuard {
       hasParts: hasParts(entry),
       nextSkip: problem === undefined ? undefined : failed?.nextSkip,
       error,
-      wasReplay: !isPromised && index <= this.#replaysThrough,
+      wasReplay: this.wasReplay(entry),
     }
     this.#waiting = { entry, ...Promise.withResolvers<Entry>() }
     this.#init.onStuck?.(this.stuck)
@@ -274,8 +292,8 @@ export class FailedEntryGuard {
   }
 
   /**
-   * Promises never to try an entry, even after a restart. This node must be stuck at it, or not have received it.
-   * Concurrent commands may intend different skips. The lowest wins, unless this node has begun another.
+   * Promises never to try an entry, even after a restart. This node must be stuck at it, not have received it, or have
+   * lost its state. Concurrent commands may intend different skips. The lowest wins, unless this node has begun another.
    */
   async promise({ index, term, skips }: Required<SkippedPosition>, nextSkip: number): Promise<void> {
     const promised = this.promisedAfter({ index, term, skips }) ?? Number.POSITIVE_INFINITY
@@ -298,13 +316,10 @@ export class FailedEntryGuard {
     try {
       const { index, term } = waiting.entry
       const position = { index, term, skips }
-      const skipped = [...this.#notes.skipped, position]
-      const [replacement] = withoutSkipped([waiting.entry], skipped) as [Entry]
       // After a crash in between, the promise keeps this node from applying what it has already replaced elsewhere.
       this.#setPromise(position)
       await this.#save({ promised: this.#promised })
-      await replace(replacement)
-      await this.#save({ skipped, failed: undefined })
+      const [replacement] = (await this.noteSkip(position, [waiting.entry], replace)) as [Entry]
       this.stuck = undefined
       waiting.resolve(replacement)
     } catch (error) {
@@ -315,8 +330,21 @@ export class FailedEntryGuard {
     }
   }
 
-  /** Gives up this node's state, so that Raft fetches the leader's. */
-  abandonState(): void {
+  /** Records a promised skip, and returns the replacement of the entry. `held` is empty if the log lacks the entry. */
+  async noteSkip(
+    position: SkippedPosition,
+    held: readonly Entry[],
+    replace: (entry: Entry) => Promise<void>,
+  ): Promise<readonly Entry[]> {
+    const replacements = withoutSkipped(held, [...this.#notes.skipped, position])
+    for (const replacement of replacements) await replace(replacement)
+    await this.#save({ skipped: [...this.#notes.skipped, position], failed: undefined })
+    return replacements
+  }
+
+  /** Gives up this node's state, so that Raft fetches that of the leader, which has applied the entry at `index`. */
+  abandonState(index: number): void {
+    this.#abandonedAt = index
     this.#waiting?.reject(this.stuck?.error)
     this.#waiting = undefined
   }

@@ -63,6 +63,11 @@ export function hasMessages({ kind, data }: Entry): boolean {
   return kind === 'command' && decodeCommand(data).kind === 'sql-with-messages'
 }
 
+/** Whether the entry changes nothing but databases. */
+export function isOnlySql({ kind, data }: Entry): boolean {
+  return kind === 'command' && ['sql', 'load'].includes(decodeCommand(data).kind)
+}
+
 /** Undefined if this version cannot read the entry. It then comes from a later version, and must not be skipped. */
 export function describeEntry({ kind, data }: Entry, part?: number): string | undefined {
   try {

@@ -4,6 +4,9 @@
  * an operator can skip the entry. All members first promise durably never to try it again, so that none applies it
  * after another has skipped it, and they agree on the part to skip.
  * Then one skips it, and the others follow at their next poll.
+ *
+ * A member that has lost its state promises and follows too, without reaching the entry. Its repair needs a snapshot,
+ * which a stuck leader cannot take.
  */
 import type { SkipEntryOptions } from '../../api/index.ts'
 import { DebrosError, errorMessage, type Logger } from '../../base/index.ts'
@@ -14,7 +17,16 @@ import { EntryQuery, EntryStanding, EntryState } from '../../wire/index.ts'
 import type { Consensus } from '../consensus.ts'
 import { DEFAULT_TIMEOUT_MS, NODE_INFO_TIMEOUT_MS } from '../defaults.ts'
 import type { FailedEntryGuard, Stuck } from './guard.ts'
-import { describeSkip, hasMessages, type Skips, SPLIT, WHOLE } from './skipped-entry.ts'
+import {
+  describeSkip,
+  hasMessages,
+  isOnlySql,
+  type SkippedPosition,
+  type Skips,
+  SPLIT,
+  skipsOf,
+  WHOLE,
+} from './skipped-entry.ts'
 
 const METHOD = 'cluster/failed-entry'
 const POLL_MS = 500
@@ -25,8 +37,10 @@ interface StuckMembersComponents {
   readonly consensus: Consensus
   readonly rpc: Rpc
   readonly replaceEntry: (entry: Entry) => Promise<void>
-  /** The entries of the log that the key-value store has applied. It keeps them across a restart, unlike the databases. */
-  readonly appliedByKv: () => readonly Entry[]
+  /** The entries after the last snapshot. */
+  readonly entries: () => readonly Entry[]
+  /** The key-value store keeps its state across a restart and a repair of the databases. */
+  readonly kv: { readonly appliedIndex: number }
   /** Called when a stuck member learns that this node has applied its entry. */
   readonly onAhead: (index: number) => void
   readonly onSkipped: () => void
@@ -57,7 +71,7 @@ export class StuckMembers {
     )
   }
 
-  /** Call this at startup, and whenever the node gets stuck. */
+  /** Call this at startup, and whenever the node gets stuck or makes a promise. */
   watch(): void {
     this.#watching = this.#watching?.then(() => this.#watch()) ?? this.#watch()
   }
@@ -70,8 +84,11 @@ export class StuckMembers {
   async #watch(): Promise<void> {
     const { guard, logger } = this.#components
     const { signal } = this.#lifetime
-    while (guard.stuck !== undefined && guard.isWaiting && !signal.aborted) {
-      await this.#poll(guard.stuck).catch((error: unknown) =>
+    while (!signal.aborted) {
+      const { stuck, isWaiting, openPromise } = guard
+      const polling = stuck && isWaiting ? this.#poll(stuck) : openPromise && this.#follow(openPromise)
+      if (polling === undefined) return
+      await polling.catch((error: unknown) =>
         logger.warn({ error: errorMessage(error) }, 'could not get past the failed log entry; retrying'),
       )
       await pause(POLL_MS, signal)
@@ -86,12 +103,31 @@ export class StuckMembers {
     if (made !== undefined) return await this.#skip(stuck, made)
     const ahead = standings.filter(({ state }) => state === EntryState.APPLIED).map(({ id }) => id)
     const successor = ahead.find((id) => consensus.config.voters.includes(id))
-    if (ahead.some((id) => id === consensus.leaderId)) guard.abandonState()
+    if (ahead.some((id) => id === consensus.leaderId)) guard.abandonState(stuck.index)
     else if (consensus.isLeader && successor !== undefined)
       await consensus.transferLeadership(successor, {
         timeoutMs: DEFAULT_TIMEOUT_MS,
         signal: this.#lifetime.signal,
       })
+  }
+
+  /** Finds out what has become of a promised entry, which this node will not reach if it has lost its state. */
+  async #follow({ index, term = 0 }: SkippedPosition): Promise<void> {
+    const { guard, consensus, entries, replaceEntry } = this.#components
+    if (!consensus.isStateLost || !this.#hasReceived(index, term)) return
+    const standings = await this.#ask({ index, term, skips: guard.skipsAt(index) })
+    if (!consensus.isStateLost) return
+    const skips = skipsMade(standings)
+    if (skips !== undefined) {
+      const held = entries().filter((entry) => entry.index === index && entry.term === term)
+      await guard.noteSkip({ index, term, skips }, held, replaceEntry)
+    } else if (standings.some(({ id, state }) => id === consensus.leaderId && state === EntryState.APPLIED))
+      guard.abandonState(index)
+  }
+
+  #hasReceived(index: number, term: number): boolean {
+    const { lastIndex, lastTerm } = this.#components.consensus.status
+    return lastIndex >= index && lastTerm >= term
   }
 
   /** See `ClusterService.skipEntry`. */
@@ -201,30 +237,39 @@ export class StuckMembers {
   }
 
   async #standing(query: EntryQuery): Promise<EntryStanding> {
-    const { guard, consensus, onAhead, appliedByKv } = this.#components
+    const { guard, consensus, onAhead, entries, kv } = this.#components
     const { index, term, skips, promise } = query
-    const { applied, lastIndex, lastTerm } = consensus.status
+    const { applied } = consensus.status
     const stuck = guard.stuck?.index === index ? guard.stuck : undefined
     const plain = { wasReplay: false, hasMessages: false, skips: [...guard.skipsAt(index)] }
     const nextSkip = async (): Promise<Pick<EntryStanding, 'nextSkip'>> => {
-      if (promise !== undefined) await guard.promise(query, promise)
+      if (promise !== undefined) await guard.promise(query, promise).finally(() => this.watch())
       const next = guard.skipsAt(index)[skips.length] ?? guard.promisedAfter(query) ?? stuck?.nextSkip
       return next === undefined ? {} : { nextSkip: next }
     }
+    const appliedByKv = (): readonly Entry[] =>
+      entries().filter((entry) => entry.index >= index && entry.index <= kv.appliedIndex)
     if (plain.skips.length > skips.length) return { ...plain, state: EntryState.SKIPPED }
     if (stuck?.skips.length === skips.length) {
       const { wasReplay } = stuck
-      const isAffected =
-        wasReplay && appliedByKv().some((entry) => entry.index >= index && hasMessages(entry))
+      const isAffected = wasReplay && appliedByKv().some(hasMessages)
       return { ...plain, ...(await nextSkip()), state: EntryState.STUCK, wasReplay, hasMessages: isAffected }
     }
     if (applied >= index) {
+      if (consensus.isStateLost) return { ...plain, state: EntryState.BEHIND } // it has no state to send
       onAhead(index)
       return { ...plain, state: EntryState.APPLIED }
     }
-    if (lastIndex >= index && lastTerm >= term) return { ...plain, state: EntryState.BEHIND }
     // It may need a snapshot, which a stuck leader cannot take. So the others must not wait for it.
-    return { ...plain, ...(await nextSkip()), state: EntryState.LACKING }
+    if (!this.#hasReceived(index, term)) return { ...plain, ...(await nextSkip()), state: EntryState.LACKING }
+    const held = consensus.isStateLost ? entries().find((entry) => entry.index === index) : undefined
+    if (held?.term !== term || skipsOf(held).length !== skips.length)
+      return { ...plain, state: EntryState.BEHIND }
+    const wasReplay = guard.wasReplay(held)
+    const isAffected = appliedByKv().some((entry) =>
+      entry === held ? !isOnlySql(entry) : hasMessages(entry),
+    )
+    return { ...plain, ...(await nextSkip()), state: EntryState.LACKING, wasReplay, hasMessages: isAffected }
   }
 }
 
@@ -255,12 +300,12 @@ function obstacleTo(
   if (!standings.some(({ state }) => state === EntryState.STUCK))
     return `no node is waiting at entry ${index}`
   if (behind !== '')
-    return `entry ${index} may yet be applied by ${behind}. Retry when each waits at that entry. If one has corrupt data and does not recover, stop it, and name it with --lost`
+    return `entry ${index} may yet be applied by ${behind}. Restart each until it waits at that entry, and retry. If one never does, stop it, and name it with --lost`
   if (silent !== '')
     return `entry ${index} may have been applied by ${silent}. Start each until it waits at that entry. If one is lost for good, name it with --lost, and never start it with its data again`
   if (replaying !== '' && !force)
     return `entry ${index} may have been acknowledged before a restart of ${replaying}. If an earlier version has applied it, go back to that version. If it stopped that version too, or to lose it, add --force`
   if (withMessages !== '')
-    return `outbox messages that may depend on entry ${index} are stored by ${withMessages}. Stop each, delete only kv/ in its data directory, and start it until it waits again`
+    return `keys or outbox messages that may depend on entry ${index} are stored by ${withMessages}. Stop each, delete only kv/ in its data directory, start it, and retry`
   return undefined
 }

@@ -237,6 +237,17 @@ test('state loss - asks for a snapshot that the state machine can use', () => {
   expect(answer(bench, 6)).toMatchObject({ lacksStateAfter: 5 })
 })
 
+test('state loss - a snapshot waits while an entry that it covers may yet be replaced', () => {
+  const bench = damagedFollower()
+  bench.stateMachine.unsettledIndex = 4
+  bench.receive({ ...fromLeader, type: 'snapshot', snapshot: snapshotAt(4) })
+  bench.tick()
+  expect(bench.compactions).toEqual([])
+  bench.stateMachine.unsettledIndex = undefined
+  bench.tick()
+  expect(bench.compactions).toMatchObject([{ snapshot: { index: 4 } }])
+})
+
 test('state loss - a newer snapshot may arrive while the log is made to begin with an older one', () => {
   const bench = damagedFollower()
   bench.receive({ ...fromLeader, type: 'snapshot', snapshot: snapshotAt(5) })
