@@ -148,6 +148,7 @@ export async function openRaft(
     version: init.version,
     replaysThrough: appliedNote.left?.index ?? 0,
     advice: stuckAdvice,
+    discardFrom: (index) => archive?.truncate(index),
     onStuck: ({ index, error }) => {
       logger.error(
         { error: error.message },

@@ -160,8 +160,7 @@ function createLogParts(
         await raft.archive?.replace(entry)
         raft.driver.replaceEntry(entry)
       },
-      entries: () => raft.driver.log().entries,
-      kv: raft.kv,
+      appliedByKv: () => raft.driver.log().entries.filter(({ index }) => index <= raft.kv.appliedIndex),
       // A replay of the archive may fail at that entry too, so later restore points need a later base snapshot.
       onAhead: (index) =>
         void raft.archive

@@ -195,7 +195,9 @@ export class AppliedState {
     const snapshot = this.loss.take(core, this.applier.lastAdded)
     if (snapshot === undefined) return
     if (snapshot.index > core.appliedIndex) core.applied(snapshot.index)
-    const isAdopted = this.#driver.keeper.adopt(snapshot, (error) => {
+    const { unsettledIndex = Number.POSITIVE_INFINITY } = this.#components.stateMachine
+    const dropsAll = unsettledIndex <= snapshot.index
+    const isAdopted = this.#driver.keeper.adopt(snapshot, { dropsAll }, (error) => {
       const { index } = snapshot
       // A newer snapshot may have replaced the log meanwhile. It replaces the state, too.
       if (error !== undefined || core.status().snapshot?.index !== index) return

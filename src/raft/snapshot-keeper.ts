@@ -80,6 +80,7 @@ interface SavedSnapshot {
   readonly snapshot: SnapshotMeta
   /** False if the log already records this snapshot, and only needs further compaction. */
   readonly isNew: boolean
+  readonly dropsAll?: boolean
 }
 
 export class SnapshotKeeper {
@@ -316,12 +317,17 @@ export class SnapshotKeeper {
 
   /**
    * Makes a received snapshot the base of the log, even though the log already has its entries. Calls `done` when that
-   * is durable or has failed. Returns false while another snapshot is being taken.
+   * is durable or has failed. Returns false while another snapshot is being taken. With `dropsAll`, no entry that the
+   * snapshot covers stays in the log.
    */
-  adopt(snapshot: SnapshotMeta, done: Callback<boolean>): boolean {
+  adopt(
+    snapshot: SnapshotMeta,
+    { dropsAll }: { readonly dropsAll: boolean },
+    done: Callback<boolean>,
+  ): boolean {
     if (this.#occupied) return false
     this.#activeRequests = [{ trailingEntries: undefined, done }]
-    this.#saved = { snapshot, isNew: true }
+    this.#saved = { snapshot, isNew: true, dropsAll }
     this.#init.onSaved()
     return true
   }
@@ -386,7 +392,7 @@ export class SnapshotKeeper {
       this.compacted(isNew)
       return undefined
     }
-    const through = this.#dropThrough(core, snapshot.index)
+    const through = saved.dropsAll ? snapshot.index : this.#dropThrough(core, snapshot.index)
     this.#keptBytes = core.bytesBetween(through, snapshot.index)
     this.#compacting = true
     return { snapshot, through, isNew }

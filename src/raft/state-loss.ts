@@ -81,8 +81,6 @@ export class StateLoss {
     const snapshot = this.#received
     const begin = core.status().snapshot
     if (snapshot === undefined || snapshot.index > Math.max(through, begin?.index ?? 0)) return undefined
-    if (snapshot.index >= (this.#components.stateMachine.unsettledIndex ?? Number.POSITIVE_INFINITY))
-      return undefined
     this.#received = undefined
     this.#isTaken =
       snapshot.index === begin?.index ||

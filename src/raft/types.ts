@@ -139,7 +139,7 @@ export interface StateMachine {
   isReplaceable?(error: Error): boolean
   /** The lowest index of a snapshot that can replace the state once it is lost. @default 0 */
   readonly replaceableFrom?: number
-  /** A snapshot at this index or later must wait, because the log's entry at this index may yet be replaced. */
+  /** Other members may have replaced the log's entry at this index. A repair past it keeps no trailing entries. */
   readonly unsettledIndex?: number | undefined
   /** Set while the state machine is stuck before an entry that it cannot apply. */
   readonly stuck?: { readonly index: number } | undefined

@@ -1,15 +1,16 @@
 /** A key-value write at which the state machine throws. `test/operations/failed-entry.test.ts` has SQLite's traps. */
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { createAuthorizer } from '../../src/api/access/users.ts'
+import { entriesIn } from '../../src/backup/pitr/archive-log.ts'
 import { DebrosError } from '../../src/base/index.ts'
 import { newClient } from '../../src/client/index.ts'
 import { skipsOf } from '../../src/cluster/failed-entry/skipped-entry.ts'
 import { FailedEntryGuard, NodeStateMachine } from '../../src/cluster/index.ts'
 import { TouchedKey } from '../../src/kv/machine/touched-key.ts'
-import { StateLoss } from '../../src/raft/state-loss.ts'
+import { StateLoss, StateShares } from '../../src/raft/state-loss.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { debros } from '../unit/cli/fake-io.ts'
 
@@ -49,6 +50,21 @@ function temporaryDirectory(): string {
 
 const put = ({ node }, key: string) => node.storage.put(Buffer.from(key), Buffer.from('1'))
 const appliedBy = async ({ node }): Promise<number> => (await node.cluster.status()).raft.appliedIndex
+
+async function firstIndexOf({ node }): Promise<number> {
+  const { lastLogIndex, logEntries } = (await node.cluster.status()).raft
+  return lastLogIndex - logEntries + 1
+}
+
+async function archivedIn(dataDir: string): Promise<number[]> {
+  const indexes: number[] = []
+  for (const name of readdirSync(join(dataDir, 'archive')).filter((one) => /^log-\d+$/.test(one))) {
+    const path = join(dataDir, 'archive', name)
+    for await (const entries of entriesIn(path, statSync(path).size))
+      indexes.push(...entries.map(({ index }) => index))
+  }
+  return indexes
+}
 
 async function keysOf({ node }): Promise<string[]> {
   const { entries } = await node.storage.list({ level: 'none' })
@@ -158,9 +174,9 @@ async function stuckWithCorruptMember({ appliesIt = false } = {}) {
   await stuck
   repair()
 
-  // The others apply nothing now. After the skip, the state machine works again.
+  // The others have applied the entry before, and will only apply the replacement.
   const { apply } = NodeStateMachine.prototype
-  const damage = { isPresent: true, appliesIt }
+  const damage = { appliesIt }
   const spy = vi.spyOn(NodeStateMachine.prototype, 'apply').mockImplementation(function (
     this: NodeStateMachine,
     entries,
@@ -168,9 +184,8 @@ async function stuckWithCorruptMember({ appliesIt = false } = {}) {
   ) {
     const fail = () => done(new DebrosError('SQL_DATABASE_DAMAGED', 'a corrupt page'), [])
     const from = damage.appliesIt ? index : index - 1
-    const isSkipped = entries.some((entry) => skipsOf(entry).length > 0)
-    if (isSkipped) damage.isPresent = false
-    if (!damage.isPresent || entries.at(-1).index < from) apply.call(this, entries, done)
+    if (!entries.some((entry) => entry.index === from && skipsOf(entry).length === 0))
+      apply.call(this, entries, done)
     else if (damage.appliesIt) apply.call(this, entries, fail)
     else fail()
   })
@@ -191,9 +206,7 @@ async function stuckWithCorruptMember({ appliesIt = false } = {}) {
       await put(cluster.nodes[await cluster.leader()], 'after')
       await cluster.converged()
       for (const node of cluster.nodes) expect(await keysOf(node)).toEqual(['after', 'before', 'early'])
-      // Without this note, it would archive or send the original after a restart.
-      const notes = JSON.parse(readFileSync(join(home, 'raft/skipped-entries.json'), 'utf8'))
-      expect(notes.skipped).toMatchObject([{ index }])
+      expect(await firstIndexOf(cluster.nodes[corrupt])).toBeGreaterThan(index)
     },
   }
 }
@@ -201,34 +214,66 @@ async function stuckWithCorruptMember({ appliesIt = false } = {}) {
 test('a member with corrupt data does not block the skip, and is repaired after it', {
   tags: 'ci',
 }, async () => {
-  const { skip, expectRepaired } = await stuckWithCorruptMember()
+  const { cluster, corrupt, index, skip, expectRepaired } = await stuckWithCorruptMember()
+  await vi.waitFor(() =>
+    expect(cluster.nodes[corrupt].node.cluster.skipEntry(index)).rejects.toThrow('use another node'),
+  )
   await vi.waitFor(() => skip())
   await expectRepaired()
 })
 
-test('a member with corrupt data is only repaired once it has learnt of the skip, also after a crash', {
+test('a member with corrupt data archives no skipped entry, even if it crashes before its repair', {
   tags: 'ci',
 }, async () => {
-  const { cluster, corrupt, home, skip, expectRepaired } = await stuckWithCorruptMember()
-  const { noteSkip } = FailedEntryGuard.prototype
-  const deaf = vi.spyOn(FailedEntryGuard.prototype, 'noteSkip').mockImplementation(function (
-    this: FailedEntryGuard,
-    ...args
-  ) {
-    return this.stuck === undefined ? Promise.reject(new Error('interrupted')) : noteSkip.apply(this, args)
-  })
-  onTestFinished(() => deaf.mockRestore())
-  using received = vi.spyOn(StateLoss.prototype, 'received')
+  const { cluster, corrupt, home, index, skip, expectRepaired } = await stuckWithCorruptMember()
+  const unanswered = vi.spyOn(StateShares.prototype, 'asked').mockImplementation(() => {})
+  onTestFinished(() => unanswered.mockRestore())
   await vi.waitFor(() => skip())
-  await vi.waitFor(() => expect(received).toHaveBeenCalled())
-  deaf.mockClear()
-  await vi.waitFor(() => expect(deaf.mock.calls.length).toBeGreaterThan(1))
-  expect(JSON.parse(readFileSync(join(home, 'raft/skipped-entries.json'), 'utf8')).promised).toHaveLength(1)
-
+  // A start archives every entry that the node had begun to apply.
   await cluster.kill(corrupt)
-  deaf.mockRestore()
   await cluster.restart(corrupt)
+  await expect.poll(() => archivedIn(home)).toContain(index)
+  unanswered.mockRestore()
   await expectRepaired()
+  await cluster.restart(corrupt)
+  await cluster.converged()
+  expect(await archivedIn(home)).toContain(index - 1)
+  expect(await archivedIn(home)).not.toContain(index)
+})
+
+test('members that waited for the state of a lost member skip its entry, and keep no copy', {
+  tags: 'ci',
+}, async () => {
+  await using cluster = await startCluster({ nodes: 3, directory: temporaryDirectory() })
+  const leader = await cluster.leader()
+  const [ahead, other] = [(leader + 1) % 3, (leader + 2) % 3]
+  await put(cluster.nodes[leader], 'before')
+  await cluster.converged()
+  await cluster.stop(ahead)
+  const index = (await appliedBy(cluster.nodes[leader])) + 1
+  const repair = failAtIndex(index)
+  const stuck = Promise.all([leader, other].map((position) => untilStuck(cluster, position)))
+  await put(cluster.nodes[leader], 'poison').catch(() => {})
+  await stuck
+  repair()
+  {
+    using _ = vi.spyOn(StateShares.prototype, 'asked').mockImplementation(() => {})
+    using abandoned = vi.spyOn(FailedEntryGuard.prototype, 'abandonState')
+    await cluster.restart(ahead)
+    await vi.waitFor(() => expect(new Set(abandoned.mock.contexts).size).toBe(2))
+    await cluster.kill(ahead)
+  }
+  const skip = () => cluster.nodes[leader].node.cluster.skipEntry(index, { lost: [cluster.nodes[ahead].id] })
+  await expect(skip()).rejects.toThrow('If that member is lost, restart')
+
+  failAtIndex(index)
+  await cluster.kill(leader)
+  await untilStuck(cluster, leader, true)
+  await vi.waitFor(skip)
+  await put(cluster.nodes[leader], 'after')
+  await cluster.converged()
+  expect(await keysOf(cluster.nodes[other])).toEqual(['after', 'before'])
+  expect(await firstIndexOf(cluster.nodes[other])).toBeGreaterThan(index)
 })
 
 test('a member with corrupt data does not keep a skipped write in its key-value store', {

@@ -34,6 +34,9 @@ const FILE_FRAMES_MAX = 1_000
 /** A file is repacked if its frames are smaller than this on average. */
 const SMALL_FRAME_BYTES = 64 * 1024
 
+/** Returns what to store instead of an entry. It may drop the last entries of a file, but not the first. */
+export type EntryChange = (entry: Entry) => Entry | undefined
+
 export class ArchiveLog {
   readonly #directory: string
   readonly #about: ArchiveAbout
@@ -91,25 +94,26 @@ export class ArchiveLog {
     return { file, handle }
   }
 
-  async replace(entry: Entry): Promise<void> {
+  /** Rewrites the file that has the entry at `index`. */
+  async rewrite(index: number, change: EntryChange): Promise<void> {
     await this.close()
-    const file = this.files.find(({ from, to }) => from <= entry.index && entry.index <= to)
-    if (file !== undefined) await this.#repack(file, entry)
+    const file = this.files.find(({ from, to }) => from <= index && index <= to)
+    if (file !== undefined) await this.#repack(file, change)
   }
 
-  async #repack(file: ArchiveLogFile, replacement?: Entry): Promise<void> {
+  async #repack(file: ArchiveLogFile, change: EntryChange = (entry) => entry): Promise<void> {
     const path = join(this.#directory, file.name)
-    let count = 0
+    const packed = emptyLog(file.name, file.from)
     const frames = async function* () {
       for await (const group of regrouped(entriesIn(path, file.bytes))) {
-        count++
-        yield await packInSteps(
-          group.map((entry) => (entry.index === replacement?.index ? replacement : entry)),
-        )
+        const entries = group.flatMap((entry) => change(entry) ?? [])
+        if (entries.length === 0) return
+        const frame = await packInSteps(entries)
+        extend(packed, frame.header, 0)
+        yield frame
       }
     }
-    const bytes = await writeWhole(this.#directory, file.name, this.#about, frames())
-    const packed = { ...file, bytes, frames: count }
+    packed.bytes = await writeWhole(this.#directory, file.name, this.#about, frames())
     this.files = this.files.map((one) => (one === file ? packed : one))
   }
 

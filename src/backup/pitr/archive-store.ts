@@ -13,7 +13,7 @@ import {
   readArchiveFile,
   writeWhole,
 } from './archive-file.ts'
-import { ArchiveLog, entriesIn } from './archive-log.ts'
+import { ArchiveLog, type EntryChange, entriesIn } from './archive-log.ts'
 import {
   type ArchiveFiles,
   baseSnapshotFor,
@@ -147,13 +147,25 @@ export class ArchiveStore {
     await this.#log.append(added)
   }
 
-  /** Rewrites an archived entry. If that fails, the archive ends before the entry's file, rather than keep the old data. */
   async replace(entry: Entry): Promise<void> {
-    const { index } = entry
+    await this.#rewrite(entry.index, (one) => (one.index === entry.index ? entry : one))
+  }
+
+  /** Removes everything from this index on. */
+  async truncate(index: number): Promise<void> {
+    await this.#rewrite(index, (one) => (one.index < index ? one : undefined), index)
+  }
+
+  /**
+   * Rewrites the file with the entry at `index`, and removes the files that begin at `removesFrom` or later. If that
+   * fails, the archive ends before the entry's file, rather than keep the old data.
+   */
+  async #rewrite(index: number, change: EntryChange, removesFrom = Number.POSITIVE_INFINITY): Promise<void> {
     if (index > lastIndexIn(this.files)) return
     this.resets++
     await this.#remove(this.#bases.filter((base) => base.index >= index))
-    await this.#log.replace(entry).catch(async (error: unknown) => {
+    await this.#remove(this.#log.files.filter(({ from }) => from >= removesFrom))
+    await this.#log.rewrite(index, change).catch(async (error: unknown) => {
       await this.#remove(this.#log.files.filter(({ to }) => to >= index))
       throw error
     })

@@ -138,6 +138,11 @@ export class Archive {
     await this.#afterFlush((store) => store.replace(entry)).catch((error: unknown) => this.#failed(error))
   }
 
+  /** Drops all restore points from this log index on. `status` says if that fails. */
+  async truncate(index: number): Promise<void> {
+    await this.#afterFlush((store) => store.truncate(index)).catch((error: unknown) => this.#failed(error))
+  }
+
   /** Drops all restore points before this log index. The node must already have applied the entry at that index. */
   async erase(index: number): Promise<void> {
     const base = await this.#afterFlush((store) => store.erase(index))

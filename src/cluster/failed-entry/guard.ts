@@ -9,7 +9,13 @@
  */
 import { DebrosError, errorMessage, failedPartOf, isSystemError, toError } from '../../base/index.ts'
 import type { PeerBookStore } from '../../p2p/index.ts'
-import { type Entry, promised, type StateMachine, type StoredLog } from '../../raft/index.ts'
+import {
+  type Entry,
+  promised,
+  type SnapshotMeta,
+  type StateMachine,
+  type StoredLog,
+} from '../../raft/index.ts'
 import { FAILED_ENTRY_FILE_NAME } from '../data-dir.ts'
 import {
   describeEntry,
@@ -54,6 +60,8 @@ interface GuardInit {
   /** What to do about an entry that has failed twice. */
   readonly advice: (index: number, nextSkip: number | undefined) => string
   readonly onStuck?: (stuck: Stuck) => void
+  /** Drops the entries from this index on wherever this node keeps them outside the log. */
+  readonly discardFrom?: (index: number) => Promise<void> | undefined
 }
 
 export interface Stuck extends Required<SkippedPosition>, Pick<Failed, 'nextSkip'> {
@@ -86,9 +94,7 @@ export class FailedEntryGuard {
   #saving: Promise<unknown> = Promise.resolve()
   /** Ends the wait: resolves with the entry to apply instead, or rejects. */
   #waiting: (PromiseWithResolvers<Entry> & { readonly entry: Entry }) | undefined
-  #isSkipping = false
-  /** The entry that the leader has applied, so that nobody will skip it. */
-  #abandonedAt: number | undefined
+  #skipping: Promise<void> | undefined
   #stopped: Error | undefined
 
   constructor(notes: Notes, init: GuardInit) {
@@ -132,16 +138,17 @@ export class FailedEntryGuard {
     return this.#promised.find((one) => one.index === index && one.term === term)?.skips[skips.length]
   }
 
-  /** The promise of which this node has yet to learn whether the entry was skipped. */
-  get openPromise(): SkippedPosition | undefined {
-    return this.#promised.find(
-      ({ index, skips }) => index !== this.#abandonedAt && this.skipsAt(index).length < skips.length,
-    )
+  /**
+   * The first entry that this node has promised not to try. If a snapshot takes the node past it, the node never learns
+   * whether it was skipped. It then discards its copy, which it would otherwise archive or send.
+   */
+  get #firstPromised(): number {
+    return Math.min(...this.#promised.map(({ index }) => index))
   }
 
   /** Whether an earlier process may have acknowledged the entry, and no operator has accepted that yet. */
-  wasReplay(entry: Entry): boolean {
-    return entry.index <= this.#replaysThrough && !this.#promised.some((one) => isAt(entry, one))
+  wasReplay(index: number): boolean {
+    return index <= this.#replaysThrough && !this.#promised.some((one) => one.index === index)
   }
 
   /** Replaces skipped entries in a log that is being loaded, so that they are never applied, archived or sent. */
@@ -159,11 +166,9 @@ export class FailedEntryGuard {
         )
       },
       snapshot: (isForAll, done) => machine.snapshot(isForAll, done),
-      restore: (snapshot, done) =>
-        machine.restore(snapshot, (error) => {
-          if (error !== undefined) return done(error)
-          this.#passed(snapshot.index).then(() => done(undefined), done)
-        }),
+      restore: (snapshot, done) => {
+        this.#restore(machine, snapshot).then(() => done(undefined), done)
+      },
       get hasOwnSnapshots() {
         return machine.hasOwnSnapshots ?? false
       },
@@ -173,9 +178,8 @@ export class FailedEntryGuard {
       get replaceableFrom() {
         return Math.max(guard.stuck?.index ?? 0, machine.replaceableFrom ?? 0)
       },
-      // A repair would jump over the entry. Its original would stay in the log, to be archived or sent.
       get unsettledIndex() {
-        return guard.openPromise?.index
+        return guard.#firstPromised
       },
       get stuck() {
         return guard.stuck
@@ -183,6 +187,12 @@ export class FailedEntryGuard {
       isOwn: (snapshot) => machine.isOwn?.(snapshot) ?? false,
       isReplaceable: (error) => error === this.stuck?.error || (machine.isReplaceable?.(error) ?? false),
     }
+  }
+
+  async #restore(machine: StateMachine, snapshot: SnapshotMeta): Promise<void> {
+    if (this.#firstPromised <= snapshot.index) await this.#init.discardFrom?.(this.#firstPromised)
+    await promised<void>((done) => machine.restore(snapshot, done))
+    await this.#passed(snapshot.index)
   }
 
   async #apply(machine: StateMachine, entries: readonly Entry[]): Promise<readonly unknown[]> {
@@ -266,11 +276,11 @@ export class FailedEntryGuard {
       hasParts: hasParts(entry),
       nextSkip: problem === undefined ? undefined : failed?.nextSkip,
       error,
-      wasReplay: this.wasReplay(entry),
+      wasReplay: !isPromised && index <= this.#replaysThrough,
     }
     this.#waiting = { entry, ...Promise.withResolvers<Entry>() }
     this.#init.onStuck?.(this.stuck)
-    return await this.#waiting.promise
+    return await this.#admit(await this.#waiting.promise) // this node may have promised a further skip
   }
 
   /** Forgets failures up to this index. That must be durable before the entries are acknowledged. */
@@ -291,6 +301,11 @@ export class FailedEntryGuard {
     return this.#waiting !== undefined
   }
 
+  /** Whether the node waits for a snapshot, see {@link abandonState}. */
+  get hasAbandoned(): boolean {
+    return this.stuck !== undefined && !this.isWaiting && this.#skipping === undefined
+  }
+
   /**
    * Promises never to try an entry, even after a restart. This node must be stuck at it, not have received it, or have
    * lost its state. Concurrent commands may intend different skips. The lowest wins, unless this node has begun another.
@@ -298,7 +313,7 @@ export class FailedEntryGuard {
   async promise({ index, term, skips }: Required<SkippedPosition>, nextSkip: number): Promise<void> {
     const promised = this.promisedAfter({ index, term, skips }) ?? Number.POSITIVE_INFINITY
     const isLate = this.promisedAfter({ index, term, skips: [...skips, promised] }) !== undefined
-    if (nextSkip < promised && !isLate && !this.#isSkipping)
+    if (nextSkip < promised && !isLate && this.#skipping === undefined)
       this.#setPromise({ index, term, skips: [...skips, nextSkip] })
     await this.#save({ promised: this.#promised })
   }
@@ -307,44 +322,43 @@ export class FailedEntryGuard {
     this.#promised = [...this.#promised.filter(({ index }) => index !== position.index), position]
   }
 
-  /** Continues with a replacement of the stuck entry. `replace` puts that wherever else this node keeps the entry. */
-  async skip(skips: Skips, replace: (entry: Entry) => Promise<void>): Promise<void> {
+  /**
+   * Continues with a replacement of the stuck entry. `replace` puts that wherever else this node keeps the entry.
+   * Returns false if the node no longer waits, once any other skip has ended.
+   */
+  async skip(skips: Skips, replace: (entry: Entry) => Promise<void>): Promise<boolean> {
     const waiting = this.#waiting
-    if (waiting === undefined) return
+    if (waiting === undefined) {
+      await this.#skipping
+      return false
+    }
     this.#waiting = undefined
-    this.#isSkipping = true
+    const skipping = Promise.withResolvers<void>()
+    this.#skipping = skipping.promise
     try {
       const { index, term } = waiting.entry
       const position = { index, term, skips }
+      const skipped = [...this.#notes.skipped, position]
+      const [replacement] = withoutSkipped([waiting.entry], skipped) as [Entry]
       // After a crash in between, the promise keeps this node from applying what it has already replaced elsewhere.
-      this.#setPromise(position)
+      if (this.promisedAfter(position) === undefined) this.#setPromise(position)
       await this.#save({ promised: this.#promised })
-      const [replacement] = (await this.noteSkip(position, [waiting.entry], replace)) as [Entry]
+      await replace(replacement)
+      await this.#save({ skipped, failed: undefined })
       this.stuck = undefined
       waiting.resolve(replacement)
+      return true
     } catch (error) {
       waiting.reject(error)
       throw error
     } finally {
-      this.#isSkipping = false
+      this.#skipping = undefined
+      skipping.resolve()
     }
   }
 
-  /** Records a promised skip, and returns the replacement of the entry. `held` is empty if the log lacks the entry. */
-  async noteSkip(
-    position: SkippedPosition,
-    held: readonly Entry[],
-    replace: (entry: Entry) => Promise<void>,
-  ): Promise<readonly Entry[]> {
-    const replacements = withoutSkipped(held, [...this.#notes.skipped, position])
-    for (const replacement of replacements) await replace(replacement)
-    await this.#save({ skipped: [...this.#notes.skipped, position], failed: undefined })
-    return replacements
-  }
-
-  /** Gives up this node's state, so that Raft fetches that of the leader, which has applied the entry at `index`. */
-  abandonState(index: number): void {
-    this.#abandonedAt = index
+  /** Gives up this node's state, so that Raft fetches the leader's. */
+  abandonState(): void {
     this.#waiting?.reject(this.stuck?.error)
     this.#waiting = undefined
   }

@@ -3,10 +3,8 @@
  * applied the entry, a caller may have its result, so that member becomes the leader and sends its state. If none has,
  * an operator can skip the entry. All members first promise durably never to try it again, so that none applies it
  * after another has skipped it, and they agree on the part to skip.
- * Then one skips it, and the others follow at their next poll.
- *
- * A member that has lost its state promises and follows too, without reaching the entry. Its repair needs a snapshot,
- * which a stuck leader cannot take.
+ * Then one skips it, and the others follow at their next poll. A member that has lost its state promises too, and gets
+ * past the entry by its repair.
  */
 import type { SkipEntryOptions } from '../../api/index.ts'
 import { DebrosError, errorMessage, type Logger } from '../../base/index.ts'
@@ -17,16 +15,7 @@ import { EntryQuery, EntryStanding, EntryState } from '../../wire/index.ts'
 import type { Consensus } from '../consensus.ts'
 import { DEFAULT_TIMEOUT_MS, NODE_INFO_TIMEOUT_MS } from '../defaults.ts'
 import type { FailedEntryGuard, Stuck } from './guard.ts'
-import {
-  describeSkip,
-  hasMessages,
-  isOnlySql,
-  type SkippedPosition,
-  type Skips,
-  SPLIT,
-  skipsOf,
-  WHOLE,
-} from './skipped-entry.ts'
+import { describeSkip, hasMessages, isOnlySql, type Skips, SPLIT, WHOLE } from './skipped-entry.ts'
 
 const METHOD = 'cluster/failed-entry'
 const POLL_MS = 500
@@ -37,10 +26,8 @@ interface StuckMembersComponents {
   readonly consensus: Consensus
   readonly rpc: Rpc
   readonly replaceEntry: (entry: Entry) => Promise<void>
-  /** The entries after the last snapshot. */
-  readonly entries: () => readonly Entry[]
-  /** The key-value store keeps its state across a restart and a repair of the databases. */
-  readonly kv: { readonly appliedIndex: number }
+  /** The entries of the log that the key-value store has applied. It keeps them across a restart or a repair of databases. */
+  readonly appliedByKv: () => readonly Entry[]
   /** Called when a stuck member learns that this node has applied its entry. */
   readonly onAhead: (index: number) => void
   readonly onSkipped: () => void
@@ -71,7 +58,7 @@ export class StuckMembers {
     )
   }
 
-  /** Call this at startup, and whenever the node gets stuck or makes a promise. */
+  /** Call this at startup, and whenever the node gets stuck. */
   watch(): void {
     this.#watching = this.#watching?.then(() => this.#watch()) ?? this.#watch()
   }
@@ -84,11 +71,8 @@ export class StuckMembers {
   async #watch(): Promise<void> {
     const { guard, logger } = this.#components
     const { signal } = this.#lifetime
-    while (!signal.aborted) {
-      const { stuck, isWaiting, openPromise } = guard
-      const polling = stuck && isWaiting ? this.#poll(stuck) : openPromise && this.#follow(openPromise)
-      if (polling === undefined) return
-      await polling.catch((error: unknown) =>
+    while (guard.stuck !== undefined && guard.isWaiting && !signal.aborted) {
+      await this.#poll(guard.stuck).catch((error: unknown) =>
         logger.warn({ error: errorMessage(error) }, 'could not get past the failed log entry; retrying'),
       )
       await pause(POLL_MS, signal)
@@ -103,31 +87,12 @@ export class StuckMembers {
     if (made !== undefined) return await this.#skip(stuck, made)
     const ahead = standings.filter(({ state }) => state === EntryState.APPLIED).map(({ id }) => id)
     const successor = ahead.find((id) => consensus.config.voters.includes(id))
-    if (ahead.some((id) => id === consensus.leaderId)) guard.abandonState(stuck.index)
+    if (ahead.some((id) => id === consensus.leaderId)) guard.abandonState()
     else if (consensus.isLeader && successor !== undefined)
       await consensus.transferLeadership(successor, {
         timeoutMs: DEFAULT_TIMEOUT_MS,
         signal: this.#lifetime.signal,
       })
-  }
-
-  /** Finds out what has become of a promised entry, which this node will not reach if it has lost its state. */
-  async #follow({ index, term = 0 }: SkippedPosition): Promise<void> {
-    const { guard, consensus, entries, replaceEntry } = this.#components
-    if (!consensus.isStateLost || !this.#hasReceived(index, term)) return
-    const standings = await this.#ask({ index, term, skips: guard.skipsAt(index) })
-    if (!consensus.isStateLost) return
-    const skips = skipsMade(standings)
-    if (skips !== undefined) {
-      const held = entries().filter((entry) => entry.index === index && entry.term === term)
-      await guard.noteSkip({ index, term, skips }, held, replaceEntry)
-    } else if (standings.some(({ id, state }) => id === consensus.leaderId && state === EntryState.APPLIED))
-      guard.abandonState(index)
-  }
-
-  #hasReceived(index: number, term: number): boolean {
-    const { lastIndex, lastTerm } = this.#components.consensus.status
-    return lastIndex >= index && lastTerm >= term
   }
 
   /** See `ClusterService.skipEntry`. */
@@ -144,9 +109,11 @@ export class StuckMembers {
           `${this.#selfId} is not waiting at entry ${index}: use another node`,
       )
     }
-    await this.#agreeAndSkip(stuck, options)
-    if (guard.stuck !== stuck && guard.skipsAt(index).length <= stuck.skips.length)
-      throw refused(`${this.#selfId} has taken the state of another member`)
+    if (!guard.hasAbandoned) await this.#agreeAndSkip(stuck, options)
+    if (guard.skipsAt(index).length <= stuck.skips.length)
+      throw refused(
+        `${this.#selfId} is taking the state of a member that has applied entry ${index}. If that member is lost, restart ${this.#selfId} until it waits at that entry`,
+      )
     this.#checkSkipped(index, options)
     // The others follow meanwhile, so that the caller's next request succeeds.
     if (!(await pause(2 * POLL_MS, this.#lifetime.signal)) || guard.remedy !== undefined)
@@ -197,7 +164,7 @@ export class StuckMembers {
 
   async #skip({ index }: Stuck, skips: Skips): Promise<void> {
     const { guard, replaceEntry, onSkipped, logger } = this.#components
-    await guard.skip(skips, replaceEntry)
+    if (!(await guard.skip(skips, replaceEntry))) return
     onSkipped()
     logger.warn(
       { index, ...(!skips.includes(WHOLE) && { onlyWrites: skips.filter((one) => one !== SPLIT) }) },
@@ -237,22 +204,22 @@ export class StuckMembers {
   }
 
   async #standing(query: EntryQuery): Promise<EntryStanding> {
-    const { guard, consensus, onAhead, entries, kv } = this.#components
+    const { guard, consensus, onAhead, appliedByKv } = this.#components
     const { index, term, skips, promise } = query
-    const { applied } = consensus.status
+    const { applied, lastIndex, lastTerm } = consensus.status
     const stuck = guard.stuck?.index === index ? guard.stuck : undefined
     const plain = { wasReplay: false, hasMessages: false, skips: [...guard.skipsAt(index)] }
     const nextSkip = async (): Promise<Pick<EntryStanding, 'nextSkip'>> => {
-      if (promise !== undefined) await guard.promise(query, promise).finally(() => this.watch())
+      if (promise !== undefined) await guard.promise(query, promise)
       const next = guard.skipsAt(index)[skips.length] ?? guard.promisedAfter(query) ?? stuck?.nextSkip
       return next === undefined ? {} : { nextSkip: next }
     }
-    const appliedByKv = (): readonly Entry[] =>
-      entries().filter((entry) => entry.index >= index && entry.index <= kv.appliedIndex)
     if (plain.skips.length > skips.length) return { ...plain, state: EntryState.SKIPPED }
-    if (stuck?.skips.length === skips.length) {
+    // With `applied` past the entry, it is installing a snapshot.
+    if (stuck?.skips.length === skips.length && applied < index) {
       const { wasReplay } = stuck
-      const isAffected = wasReplay && appliedByKv().some(hasMessages)
+      const isAffected =
+        wasReplay && appliedByKv().some((entry) => entry.index >= index && hasMessages(entry))
       return { ...plain, ...(await nextSkip()), state: EntryState.STUCK, wasReplay, hasMessages: isAffected }
     }
     if (applied >= index) {
@@ -260,14 +227,12 @@ export class StuckMembers {
       onAhead(index)
       return { ...plain, state: EntryState.APPLIED }
     }
-    // It may need a snapshot, which a stuck leader cannot take. So the others must not wait for it.
-    if (!this.#hasReceived(index, term)) return { ...plain, ...(await nextSkip()), state: EntryState.LACKING }
-    const held = consensus.isStateLost ? entries().find((entry) => entry.index === index) : undefined
-    if (held?.term !== term || skipsOf(held).length !== skips.length)
+    if (lastIndex >= index && lastTerm >= term && !consensus.isStateLost)
       return { ...plain, state: EntryState.BEHIND }
-    const wasReplay = guard.wasReplay(held)
+    // It may need a snapshot, which a stuck leader cannot take. So the others must not wait for it.
+    const wasReplay = guard.wasReplay(index)
     const isAffected = appliedByKv().some((entry) =>
-      entry === held ? !isOnlySql(entry) : hasMessages(entry),
+      entry.index === index ? !isOnlySql(entry) : entry.index > index && hasMessages(entry),
     )
     return { ...plain, ...(await nextSkip()), state: EntryState.LACKING, wasReplay, hasMessages: isAffected }
   }

@@ -237,15 +237,14 @@ test('state loss - asks for a snapshot that the state machine can use', () => {
   expect(answer(bench, 6)).toMatchObject({ lacksStateAfter: 5 })
 })
 
-test('state loss - a snapshot waits while an entry that it covers may yet be replaced', () => {
+test.each([
+  [4, 4],
+  [5, 0],
+])('state loss - with an unsettled entry at %i, a repair at 4 drops the log through %i', (index, through) => {
   const bench = damagedFollower()
-  bench.stateMachine.unsettledIndex = 4
+  bench.stateMachine.unsettledIndex = index
   bench.receive({ ...fromLeader, type: 'snapshot', snapshot: snapshotAt(4) })
-  bench.tick()
-  expect(bench.compactions).toEqual([])
-  bench.stateMachine.unsettledIndex = undefined
-  bench.tick()
-  expect(bench.compactions).toMatchObject([{ snapshot: { index: 4 } }])
+  expect(bench.compactions).toMatchObject([{ snapshot: { index: 4 }, through }])
 })
 
 test('state loss - a newer snapshot may arrive while the log is made to begin with an older one', () => {

@@ -55,6 +55,27 @@ test('archive - has everything since the first entry, also after a restart that 
   for (const name of readdirSync(directory)) expect(statSync(join(directory, name)).mode & 0o777).toBe(0o600)
 })
 
+test.each([3, 6, 7, 10])('archive - can be truncated at %i, and continues from there', async (index) => {
+  const directory = temporary()
+  const first = archiveIn({ directory })
+  first.applied(entriesFrom(1, 5))
+  await first.stop()
+  const second = archiveIn({ directory })
+  second.applied(entriesFrom(6, 9))
+  await second.truncate(index)
+  const expectEnd = async (archive: Archive): Promise<void> => {
+    expect(await wayTo(archive, index - 1)).toEqual({ state: '', indexes: range(1, index - 1) })
+    expect(await wayTo(archive, index)).toBeUndefined()
+    expect(archive.status.spans).toMatchObject([{ to: { timeMs: START_MS + (index - 1) * 1_000 } }])
+  }
+  await expectEnd(second)
+  await second.stop()
+  const third = archiveIn({ directory })
+  await expectEnd(third)
+  third.applied(entriesFrom(index, 12))
+  expect(await wayTo(third, 12)).toEqual({ state: '', indexes: range(1, 12) })
+})
+
 test('archive - lets other work run while it packs many entries, which still are one frame', async () => {
   let isInterrupted = false
   const entries = entriesFrom(1, 5_000)

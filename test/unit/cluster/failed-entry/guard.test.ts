@@ -148,6 +148,18 @@ describe('the guard against failed entries', () => {
     })
   })
 
+  it('does not try a replacement that it has promised to skip too', async () => {
+    const node = new Node()
+    await node.failTwice()
+    await node.guard.promise({ index: 3, term: 1, skips: [WHOLE] }, WHOLE)
+    const { applying } = await node.getStuck()
+    await node.guard.skip([WHOLE], async () => {})
+    await vi.waitFor(() => expect(node.guard.stuck?.skips).toEqual([WHOLE]))
+    expect(node.applied).toEqual([1, 2])
+    await node.guard.skip([WHOLE, WHOLE], async () => {})
+    expect(await applying).toEqual([1, 2, 3, 4])
+  })
+
   it('keeps a promise against a late query, and does not count one of another term', async () => {
     const node = new Node()
     await node.failTwice()
