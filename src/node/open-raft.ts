@@ -143,10 +143,12 @@ export async function openRaft(
   const foreignKeys = await olderForeignKeys(dataDir, init)
   const archive = openArchive(dataDir, { ...init, foreignKeys }, { id: clusterId, ancestors })
   if (archive !== undefined) cleanup.add('archive', () => archive.stop())
+  let loadedThrough = 0
   const guard = new FailedEntryGuard(await readNotes(dataDir.failedEntry), {
     store: dataDir.failedEntry,
     version: init.version,
-    replaysThrough: appliedNote.left?.index ?? 0,
+    // After a power failure, the applied index on disk is too low. So any stored entry may have been applied.
+    replaysThrough: () => Math.max(loadedThrough, appliedNote.left?.index ?? 0),
     advice: stuckAdvice,
     discardFrom: (index) => archive?.truncate(index),
     onStuck: ({ index, error }) => {
@@ -162,6 +164,7 @@ export async function openRaft(
     const config = loaded?.entries.findLast((entry) => entry.config)?.config ?? loaded?.snapshot?.config
     await admit(config?.members ?? [])
     if (loaded !== undefined) await snapshots.dropUnrecorded?.(loaded.snapshot)
+    loadedThrough = loaded?.entries.at(-1)?.index ?? 0
     const stored = guard.withoutSkipped(loaded)
     if (archive !== undefined) archiveStored(archive, stored, appliedNote.left, guard.suspectFrom)
     return stored

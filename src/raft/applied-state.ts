@@ -195,8 +195,10 @@ export class AppliedState {
     const snapshot = this.loss.take(core, this.applier.lastAdded)
     if (snapshot === undefined) return
     if (snapshot.index > core.appliedIndex) core.applied(snapshot.index)
-    const { unsettledIndex = Number.POSITIVE_INFINITY } = this.#components.stateMachine
-    const dropsAll = unsettledIndex <= snapshot.index
+    const covered = core
+      .entriesAfter(core.status().firstIndex - 1)
+      .filter(({ index }) => index <= snapshot.index)
+    const dropsAll = this.#components.stateMachine.hasUnsettled?.(covered) ?? false
     const isAdopted = this.#driver.keeper.adopt(snapshot, { dropsAll }, (error) => {
       const { index } = snapshot
       // A newer snapshot may have replaced the log meanwhile. It replaces the state, too.

@@ -260,6 +260,7 @@ export class RaftDriver {
 
   #send(messages: readonly Message[]): void {
     for (const message of messages) {
+      if (message.type === 'append' && this.#components.stateMachine.hasUnsettled?.(message.entries)) continue
       if (message.type === 'snapshot') this.#sends.request(message.to)
       else this.#components.transport.send(this.#state.loss.withRequest(message, this.#core as RaftCore))
     }

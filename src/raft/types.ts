@@ -139,8 +139,11 @@ export interface StateMachine {
   isReplaceable?(error: Error): boolean
   /** The lowest index of a snapshot that can replace the state once it is lost. @default 0 */
   readonly replaceableFrom?: number
-  /** Other members may have replaced the log's entry at this index. A repair past it keeps no trailing entries. */
-  readonly unsettledIndex?: number | undefined
+  /**
+   * Whether other members may have replaced one of these entries. Such an entry is not sent, and does not stay in the log
+   * after a repair. @default false
+   */
+  hasUnsettled?(entries: readonly Entry[]): boolean
   /** Set while the state machine is stuck before an entry that it cannot apply. */
   readonly stuck?: { readonly index: number } | undefined
 }

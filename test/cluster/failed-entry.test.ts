@@ -10,6 +10,7 @@ import { newClient } from '../../src/client/index.ts'
 import { skipsOf } from '../../src/cluster/failed-entry/skipped-entry.ts'
 import { FailedEntryGuard, NodeStateMachine } from '../../src/cluster/index.ts'
 import { TouchedKey } from '../../src/kv/machine/touched-key.ts'
+import { RaftDriver } from '../../src/raft/index.ts'
 import { StateLoss, StateShares } from '../../src/raft/state-loss.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { debros } from '../unit/cli/fake-io.ts'
@@ -200,7 +201,7 @@ async function stuckWithCorruptMember({ appliesIt = false } = {}) {
   })
   const home = join(directory, cluster.nodes[corrupt].id)
   return {
-    ...{ cluster, corrupt, index, home, damage },
+    ...{ cluster, corrupt, index, home, damage, spy },
     skip: (options = {}) => cluster.nodes[leader].node.cluster.skipEntry(index, options),
     async expectRepaired() {
       await put(cluster.nodes[await cluster.leader()], 'after')
@@ -220,6 +221,55 @@ test('a member with corrupt data does not block the skip, and is repaired after 
   )
   await vi.waitFor(() => skip())
   await expectRepaired()
+  await cluster.nodes[corrupt].node.cluster.skipEntry(index) // as after an unknown outcome
+})
+
+test('a member with corrupt data may have acknowledged an entry, even if a power failure made it forget that', {
+  tags: 'ci',
+}, async () => {
+  const { cluster, corrupt, home, skip } = await stuckWithCorruptMember()
+  await cluster.kill(corrupt)
+  rmSync(join(home, 'applied'))
+  await cluster.restart(corrupt)
+  await vi.waitFor(() => expect(skip()).rejects.toThrow('may have been acknowledged'))
+})
+
+test('a leader with corrupt data does not send the original of a skipped entry to a new member', {
+  tags: 'ci',
+}, async () => {
+  const { cluster, corrupt, spy, skip, expectRepaired } = await stuckWithCorruptMember()
+  using unanswered = vi.spyOn(StateShares.prototype, 'asked').mockImplementation(() => {})
+  await vi.waitFor(() => skip())
+  spy.mockRestore()
+  // The new member hears only from the corrupt one, which does not hand over.
+  const { id } = cluster.nodes[corrupt]
+  const known = cluster.nodes.map((node) => node.id)
+  const { receive, transferLeadership } = RaftDriver.prototype
+  let heartbeats = 0
+  using deaf = vi.spyOn(RaftDriver.prototype, 'receive').mockImplementation(function (
+    this: RaftDriver,
+    message,
+  ) {
+    const isToNew = !known.includes(message.to)
+    if (isToNew && message.from === id && message.type === 'heartbeat') heartbeats++
+    if (!isToNew || message.from === id) receive.call(this, message)
+  })
+  using stubborn = vi.spyOn(RaftDriver.prototype, 'transferLeadership').mockImplementation(function (
+    this: RaftDriver,
+    to,
+    done,
+  ) {
+    if (this.isStateLost) setTimeout(done, 50)
+    else transferLeadership.call(this, to, done)
+  })
+  const { node } = cluster.nodes[await cluster.leader()]
+  const joining = cluster.add()
+  await vi.waitFor(() => expect(deaf.mock.calls.some(([{ to }]) => !known.includes(to))).toBe(true))
+  await node.cluster.transferLeadership({ to: id })
+  await expect.poll(() => heartbeats).toBeGreaterThan(10)
+  for (const one of [unanswered, deaf, stubborn]) one.mockRestore()
+  await joining
+  await expectRepaired()
 })
 
 test('a member with corrupt data archives no skipped entry, even if it crashes before its repair', {
@@ -228,11 +278,12 @@ test('a member with corrupt data archives no skipped entry, even if it crashes b
   const { cluster, corrupt, home, index, skip, expectRepaired } = await stuckWithCorruptMember()
   const unanswered = vi.spyOn(StateShares.prototype, 'asked').mockImplementation(() => {})
   onTestFinished(() => unanswered.mockRestore())
-  await vi.waitFor(() => skip())
   // A start archives every entry that the node had begun to apply.
-  await cluster.kill(corrupt)
   await cluster.restart(corrupt)
   await expect.poll(() => archivedIn(home)).toContain(index)
+  await vi.waitFor(() => skip({ force: true }))
+  await cluster.kill(corrupt)
+  await cluster.restart(corrupt)
   unanswered.mockRestore()
   await expectRepaired()
   await cluster.restart(corrupt)

@@ -68,7 +68,7 @@ export function replayGuard(): FailedEntryGuard {
     'write; a later restore point, or the archive of another node, may have it'
   return new FailedEntryGuard(
     { skipped: [] },
-    { store: memoryStore(), version: '', replaysThrough: 0, advice },
+    { store: memoryStore(), version: '', replaysThrough: () => 0, advice },
   )
 }
 

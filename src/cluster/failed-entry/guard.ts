@@ -55,8 +55,8 @@ interface GuardInit {
   readonly store: PeerBookStore
   /** The version of debros. After an upgrade, a failed entry is tried again. */
   readonly version: string
-  /** The last entry that an earlier process began to apply. */
-  readonly replaysThrough: number
+  /** The last entry that an earlier process may have applied. Not called before the log is loaded. */
+  readonly replaysThrough: () => number
   /** What to do about an entry that has failed twice. */
   readonly advice: (index: number, nextSkip: number | undefined) => string
   readonly onStuck?: (stuck: Stuck) => void
@@ -86,8 +86,7 @@ export async function readNotes(store: Pick<PeerBookStore, 'read'>): Promise<Not
 export class FailedEntryGuard {
   stuck: Stuck | undefined
   readonly #init: GuardInit
-  /** The last entry that an earlier process may have acknowledged. */
-  readonly #replaysThrough: number
+  readonly #suspectAtStart: Notes['suspect']
   #notes: Notes
   /** Unlike other notes, a promise takes effect before it is durable. */
   #promised: readonly SkippedPosition[]
@@ -101,14 +100,19 @@ export class FailedEntryGuard {
     this.#notes = notes
     this.#init = init
     this.#promised = notes.promised ?? []
-    // Since a failure, processes have begun later entries, but acknowledged none.
-    const { suspect } = notes
-    this.#replaysThrough = suspect ? Math.max(suspect.replaysThrough, suspect.from - 1) : init.replaysThrough
+    this.#suspectAtStart = notes.suspect
   }
 
-  /** The first entry that may not have been applied because of a failure. */
+  /** The last entry that an earlier process may have acknowledged. */
+  get #replaysThrough(): number {
+    // Since a failure, processes have begun later entries, but acknowledged none.
+    const suspect = this.#suspectAtStart
+    return suspect ? Math.max(suspect.replaysThrough, suspect.from - 1) : this.#init.replaysThrough()
+  }
+
+  /** The first entry that may not have been applied because of a failure or a promise. */
   get suspectFrom(): number {
-    return this.#notes.suspect?.from ?? Number.POSITIVE_INFINITY
+    return Math.min(this.#notes.suspect?.from ?? Number.POSITIVE_INFINITY, this.#firstPromised)
   }
 
   /** What a replay must skip to get past the entry that has failed twice. Undefined if nothing is left of that. */
@@ -178,9 +182,7 @@ export class FailedEntryGuard {
       get replaceableFrom() {
         return Math.max(guard.stuck?.index ?? 0, machine.replaceableFrom ?? 0)
       },
-      get unsettledIndex() {
-        return guard.#firstPromised
-      },
+      hasUnsettled: (entries) => this.#promised.some((one) => entries.some((entry) => isAt(entry, one))),
       get stuck() {
         return guard.stuck
       },

@@ -100,10 +100,12 @@ export class StuckMembers {
     const { guard } = this.#components
     const { stuck } = guard
     if (stuck?.index !== index) {
-      if (guard.skipsAt(index).length > 0) return this.#checkSkipped(index, options)
+      if (guard.skipsAt(index).length > 0) return checkSkipped(index, guard.skipsAt(index), options)
       if (stuck !== undefined)
         throw refused(`${this.#selfId} is waiting at entry ${stuck.index}, not ${index}`)
       const standings = await this.#ask({ index, term: 0, skips: [] })
+      const made = skipsMade(standings)
+      if (made !== undefined) return checkSkipped(index, made, options)
       throw refused(
         obstacleTo(index, standings, options) ??
           `${this.#selfId} is not waiting at entry ${index}: use another node`,
@@ -114,21 +116,13 @@ export class StuckMembers {
       throw refused(
         `${this.#selfId} is taking the state of a member that has applied entry ${index}. If that member is lost, restart ${this.#selfId} until it waits at that entry`,
       )
-    this.#checkSkipped(index, options)
+    checkSkipped(index, guard.skipsAt(index), options)
     // The others follow meanwhile, so that the caller's next request succeeds.
     if (!(await pause(2 * POLL_MS, this.#lifetime.signal)) || guard.remedy !== undefined)
       throw new DebrosError(
         'CALL_ABORTED',
         `${this.#selfId} has skipped entry ${index}, but has stopped again: see its log`,
         { outcome: 'unknown' },
-      )
-  }
-
-  #checkSkipped(index: number, { whole }: SkipEntryOptions): void {
-    if (whole && !this.#components.guard.skipsAt(index).includes(WHOLE))
-      throw new DebrosError(
-        'SKIP_REFUSED',
-        `another command has skipped only the failed writes of entry ${index}`,
       )
   }
 
@@ -207,7 +201,8 @@ export class StuckMembers {
     const { guard, consensus, onAhead, appliedByKv } = this.#components
     const { index, term, skips, promise } = query
     const { applied, lastIndex, lastTerm } = consensus.status
-    const stuck = guard.stuck?.index === index ? guard.stuck : undefined
+    const stuck =
+      guard.stuck?.index === index && guard.stuck.skips.length === skips.length ? guard.stuck : undefined
     const plain = { wasReplay: false, hasMessages: false, skips: [...guard.skipsAt(index)] }
     const nextSkip = async (): Promise<Pick<EntryStanding, 'nextSkip'>> => {
       if (promise !== undefined) await guard.promise(query, promise)
@@ -216,7 +211,7 @@ export class StuckMembers {
     }
     if (plain.skips.length > skips.length) return { ...plain, state: EntryState.SKIPPED }
     // With `applied` past the entry, it is installing a snapshot.
-    if (stuck?.skips.length === skips.length && applied < index) {
+    if (stuck !== undefined && applied < index) {
       const { wasReplay } = stuck
       const isAffected =
         wasReplay && appliedByKv().some((entry) => entry.index >= index && hasMessages(entry))
@@ -240,6 +235,14 @@ export class StuckMembers {
 
 function refused(why: string): DebrosError {
   return new DebrosError('SKIP_REFUSED', `${why}. Nothing was skipped`)
+}
+
+function checkSkipped(index: number, skips: Skips, { whole }: SkipEntryOptions): void {
+  if (whole && !skips.includes(WHOLE))
+    throw new DebrosError(
+      'SKIP_REFUSED',
+      `another command has skipped only the failed writes of entry ${index}`,
+    )
 }
 
 /** The skips of the member that has made the most, if that is ahead of this node. */

@@ -242,9 +242,24 @@ test.each([
   [5, 0],
 ])('state loss - with an unsettled entry at %i, a repair at 4 drops the log through %i', (index, through) => {
   const bench = damagedFollower()
-  bench.stateMachine.unsettledIndex = index
+  bench.stateMachine.hasUnsettled = (entries) => entries.some((entry) => entry.index === index)
   bench.receive({ ...fromLeader, type: 'snapshot', snapshot: snapshotAt(4) })
   expect(bench.compactions).toMatchObject([{ snapshot: { index: 4 }, through }])
+})
+
+test('an entry that other members may have replaced is not sent', () => {
+  const bench = leaderOfThree()
+  const sent = () => bench.sent.flatMap(({ entries = [] }) => entries.map(({ index }) => index))
+  bench.stateMachine.hasUnsettled = (entries) => entries.some(({ index }) => index === 4)
+  for (const index of [3, 4]) {
+    bench.propose(bytes(1))
+    bench.run()
+    bench.finishWrite()
+    if (index === 3) for (const id of ['b', 'c']) acknowledge(bench, id, 3)
+  }
+  expect(bench.driver.status().lastIndex).toBe(4)
+  expect(sent()).toContain(3)
+  expect(sent()).not.toContain(4)
 })
 
 test('state loss - a newer snapshot may arrive while the log is made to begin with an older one', () => {

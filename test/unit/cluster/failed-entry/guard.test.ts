@@ -42,7 +42,12 @@ class Node {
 
   async start({ version = '1', replaysThrough = 0 } = {}) {
     this.applied = []
-    const init = { store: this.store, version, replaysThrough, advice: (index) => `Skip ${index}` }
+    const init = {
+      store: this.store,
+      version,
+      replaysThrough: () => replaysThrough,
+      advice: (index) => `Skip ${index}`,
+    }
     this.guard = new FailedEntryGuard(await readNotes(this.store), init)
     const apply: StateMachine['apply'] = (entries, done) => {
       const fails = entries.some((entry) => this.failsAt.includes(entry.index) && skipsOf(entry).length === 0)
