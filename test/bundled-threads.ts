@@ -47,12 +47,12 @@ async function bundle(input: string): Promise<Bundle> {
   return { url: pathToFileURL(file).href, sources: moduleIds }
 }
 
-/** Removes bundles of other sources, unless they were used within the last hour. */
+/** Removes bundles of other sources, unless a run has begun with them within a day. A run can take hours. */
 function removeOld(): void {
   mkdirSync(CACHE, { recursive: true })
   for (const name of readdirSync(CACHE)) {
     const file = join(CACHE, name)
-    if (Date.now() - statSync(file).mtimeMs > 3_600_000) rmSync(file, { force: true })
+    if (Date.now() - statSync(file).mtimeMs > 24 * 3_600_000) rmSync(file, { force: true })
   }
 }
 
