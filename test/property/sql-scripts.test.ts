@@ -64,6 +64,12 @@ const SET_UP: Request = { script: SCHEMA.map((sql) => [sql]), ...ALONE }
 /** Runs before and after each script, and must not notice it. */
 const PLAIN: Request = { script: [["INSERT INTO log VALUES ('plain', 0)"]], ...ALONE }
 
+const DEFERRED: Request = {
+  ...ALONE,
+  mode: 'request',
+  script: [['PRAGMA defer_foreign_keys = ON'], ['ALTER TABLE u RENAME TO w'], ['PRAGMA defer_foreign_keys']],
+}
+
 function itemsOf(requests: readonly Request[]): SqlApplyItem[] {
   return requests.map((each, i) => ({ index: i + 1, command: commandOf(each, i), wantResults: true }))
 }
@@ -129,7 +135,7 @@ describe('sql scripts', () => {
         expect(contentOf((sql) => rowsIn(engine, sql))).toEqual(contentOf((sql) => model.rows(sql)))
         expect(snapshotOf(otherReplica(requests, sizes, foreignKeys)).equals(snapshotOf(engine))).toBe(true)
       }),
-      { numRuns: runs(50) },
+      { numRuns: runs(50), examples: [[[DEFERRED], false, [1]]] },
     )
   })
 

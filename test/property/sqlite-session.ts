@@ -74,6 +74,8 @@ export class SqliteSession implements Disposable {
       try {
         answer = this.#step(sql, mode)
       } catch (error) {
+        // debros reads the schema before it compiles these. Outside a transaction, any read ends the deferral.
+        if (/^(ALTER|DROP) TABLE/.test(sql)) this.rows('SELECT count(*) FROM main.sqlite_schema')
         return { error: (error as Error).message }
       }
     }
