@@ -69,10 +69,11 @@ export class SqliteSession implements Disposable {
 
   #answer(string: readonly string[], mode: Request['mode'], isWhole: boolean): Answer {
     let answer: Answer = { error: 'nothing ran' }
-    for (const sql of string) {
+    for (const [i, sql] of string.entries()) {
       if (isWhole && this.#isOpen() && REFUSED_IN_WHOLE.test(sql)) return { error: WHOLE }
       try {
-        answer = this.#step(sql, mode)
+        // The separator is part of the error of an incomplete statement.
+        answer = this.#step(i < string.length - 1 ? `${sql};` : sql, mode)
       } catch (error) {
         // debros reads the schema before it compiles these. Outside a transaction, any read ends the deferral.
         if (/^(ALTER|DROP) TABLE/.test(sql)) this.rows('SELECT count(*) FROM main.sqlite_schema')
