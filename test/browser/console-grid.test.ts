@@ -21,7 +21,11 @@ async function sql(...texts: string[]) {
   expect(results.filter(({ kind }) => kind === 'error')).toEqual([])
   return results.at(-1).rows
 }
-const holds = (query: string, rows) => expect.poll(() => sql(query), POLL).toEqual(rows)
+/** Waits for the page too, which gets its response later, and does not edit a cell until then. */
+async function holds(query: string, rows) {
+  await expect.poll(() => sql(query), POLL).toEqual(rows)
+  await expect.poll(() => page.locator('td[aria-busy=true]').count(), POLL).toBe(0)
+}
 const shows = (text: string | RegExp) =>
   expect.poll(() => page.locator('body').innerText(), POLL).toMatch(text)
 const button = (name: string) => page.getByRole('button', { name, exact: true })
