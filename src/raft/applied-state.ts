@@ -198,8 +198,8 @@ export class AppliedState {
     const covered = core
       .entriesAfter(core.status().firstIndex - 1)
       .filter(({ index }) => index <= snapshot.index)
-    const dropsAll = this.#components.stateMachine.hasUnsettled?.(covered) ?? false
-    const isAdopted = this.#driver.keeper.adopt(snapshot, { dropsAll }, (error) => {
+    const keepsNoEntries = this.#components.stateMachine.hasUnsettled?.(covered) ?? false
+    const isAdopted = this.#driver.keeper.adopt(snapshot, { keepsNoEntries }, (error) => {
       const { index } = snapshot
       // A newer snapshot may have replaced the log meanwhile. It replaces the state, too.
       if (error !== undefined || core.status().snapshot?.index !== index) return

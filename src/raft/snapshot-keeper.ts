@@ -80,7 +80,7 @@ interface SavedSnapshot {
   readonly snapshot: SnapshotMeta
   /** False if the log already records this snapshot, and only needs further compaction. */
   readonly isNew: boolean
-  readonly dropsAll?: boolean
+  readonly keepsNoEntries?: boolean
 }
 
 export class SnapshotKeeper {
@@ -317,17 +317,17 @@ export class SnapshotKeeper {
 
   /**
    * Makes a received snapshot the base of the log, even though the log already has its entries. Calls `done` when that
-   * is durable or has failed. Returns false while another snapshot is being taken. With `dropsAll`, no entry that the
-   * snapshot covers stays in the log.
+   * is durable or has failed. Returns false while another snapshot is being taken. With `keepsNoEntries`, no entry
+   * that the snapshot covers stays in the log.
    */
   adopt(
     snapshot: SnapshotMeta,
-    { dropsAll }: { readonly dropsAll: boolean },
+    { keepsNoEntries }: { readonly keepsNoEntries: boolean },
     done: Callback<boolean>,
   ): boolean {
     if (this.#occupied) return false
     this.#activeRequests = [{ trailingEntries: undefined, done }]
-    this.#saved = { snapshot, isNew: true, dropsAll }
+    this.#saved = { snapshot, isNew: true, keepsNoEntries }
     this.#init.onSaved()
     return true
   }
@@ -392,7 +392,7 @@ export class SnapshotKeeper {
       this.compacted(isNew)
       return undefined
     }
-    const through = saved.dropsAll ? snapshot.index : this.#dropThrough(core, snapshot.index)
+    const through = saved.keepsNoEntries ? snapshot.index : this.#dropThrough(core, snapshot.index)
     this.#keptBytes = core.bytesBetween(through, snapshot.index)
     this.#compacting = true
     return { snapshot, through, isNew }

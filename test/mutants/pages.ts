@@ -47,8 +47,8 @@ export const PAGES: readonly Bug[] = [
         edits: [
           edit(
             APPLIED_STATE,
-            'const isAdopted = this.#driver.keeper.adopt(snapshot, { dropsAll }, (error) => {',
-            'this.applier.continueFrom(snapshot, core.entriesAfter(snapshot.index))\n    const isAdopted = this.#driver.keeper.adopt(snapshot, { dropsAll }, (error) => {',
+            'const isAdopted = this.#driver.keeper.adopt(snapshot, { keepsNoEntries }, (error) => {',
+            'this.applier.continueFrom(snapshot, core.entriesAfter(snapshot.index))\n    const isAdopted = this.#driver.keeper.adopt(snapshot, { keepsNoEntries }, (error) => {',
           ),
         ],
         caughtBy: [unit(LOSS_TESTS, GOES_ON)],
