@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { createAuthorizer } from '../../src/api/access/users.ts'
 import { entriesIn } from '../../src/backup/pitr/archive-log.ts'
+import { ArchiveStore } from '../../src/backup/pitr/archive-store.ts'
 import { DebrosError } from '../../src/base/index.ts'
 import { newClient } from '../../src/client/index.ts'
 import { skipsOf } from '../../src/cluster/failed-entry/skipped-entry.ts'
@@ -157,6 +158,17 @@ test('a member that needs a snapshot does not block the skip, but one that is do
   for (const node of cluster.nodes) expect(await keysOf(node)).toEqual(['after', 'before'])
 })
 
+/** Gets the two running members stuck at the next write. Returns its index. Any later attempt to apply it succeeds. */
+async function stuckAtNextWrite(cluster: TestCluster, leader: number, other: number): Promise<number> {
+  const index = (await appliedBy(cluster.nodes[leader])) + 1
+  const repair = failAtIndex(index)
+  const stuck = Promise.all([leader, other].map((position) => untilStuck(cluster, position)))
+  await put(cluster.nodes[leader], 'poison').catch(() => {})
+  await stuck
+  repair()
+  return index
+}
+
 /** Two members are stuck at a key-value write. The third has it in its log, and has found corrupt data instead. */
 async function stuckWithCorruptMember({ appliesIt = false } = {}) {
   const directory = temporaryDirectory()
@@ -168,12 +180,7 @@ async function stuckWithCorruptMember({ appliesIt = false } = {}) {
   await cluster.converged()
   await cluster.stop(corrupt)
   await put(cluster.nodes[leader], 'before')
-  const index = (await appliedBy(cluster.nodes[leader])) + 1
-  const repair = failAtIndex(index)
-  const stuck = Promise.all([leader, other].map((position) => untilStuck(cluster, position)))
-  await put(cluster.nodes[leader], 'poison').catch(() => {})
-  await stuck
-  repair()
+  const index = await stuckAtNextWrite(cluster, leader, other)
 
   // The others have applied the entry before, and will only apply the replacement.
   const { apply } = NodeStateMachine.prototype
@@ -292,6 +299,23 @@ test('a member with corrupt data archives no skipped entry, even if it crashes b
   expect(await archivedIn(home)).not.toContain(index)
 })
 
+test('a member that cannot remove a skipped entry from its archive stops, and removes it at its next start', {
+  tags: 'ci',
+}, async () => {
+  const { cluster, corrupt, home, index, skip, expectRepaired } = await stuckWithCorruptMember()
+  await cluster.restart(corrupt)
+  await expect.poll(() => archivedIn(home)).toContain(index)
+  {
+    using _ = vi.spyOn(ArchiveStore.prototype, 'truncate').mockRejectedValue(new Error('EROFS'))
+    const stopped = cluster.nodes[corrupt].node.stopped.catch((error) => error)
+    await vi.waitFor(() => skip({ force: true }))
+    expect((await stopped).message).toContain(`cannot remove log entry ${index} from the PITR archive: EROFS`)
+  }
+  await cluster.restart(corrupt)
+  await expectRepaired()
+  expect(await archivedIn(home)).not.toContain(index)
+})
+
 test('members that waited for the state of a lost member skip its entry, and keep no copy', {
   tags: 'ci',
 }, async () => {
@@ -301,12 +325,7 @@ test('members that waited for the state of a lost member skip its entry, and kee
   await put(cluster.nodes[leader], 'before')
   await cluster.converged()
   await cluster.stop(ahead)
-  const index = (await appliedBy(cluster.nodes[leader])) + 1
-  const repair = failAtIndex(index)
-  const stuck = Promise.all([leader, other].map((position) => untilStuck(cluster, position)))
-  await put(cluster.nodes[leader], 'poison').catch(() => {})
-  await stuck
-  repair()
+  const index = await stuckAtNextWrite(cluster, leader, other)
   {
     using _ = vi.spyOn(StateShares.prototype, 'asked').mockImplementation(() => {})
     using abandoned = vi.spyOn(FailedEntryGuard.prototype, 'abandonState')
@@ -379,6 +398,25 @@ test.each([0, 2])(
     }
   },
 )
+
+test('an entry is not skipped while the archive cannot replace it', { tags: 'ci' }, async () => {
+  await using cluster = await startCluster({ nodes: 1, directory: temporaryDirectory() })
+  await put(cluster.nodes[0], 'before')
+  const index = (await appliedBy(cluster.nodes[0])) + 1
+  const repair = failAtIndex(index)
+  const stuck = untilStuck(cluster, 0)
+  await put(cluster.nodes[0], 'poison').catch(() => {})
+  await stuck
+  repair()
+  using _ = vi.spyOn(ArchiveStore.prototype, 'replace').mockRejectedValueOnce(new Error('EROFS'))
+  await expect(cluster.nodes[0].node.cluster.skipEntry(index)).rejects.toMatchObject({ outcome: 'unknown' })
+  await expect(cluster.nodes[0].node.stopped).rejects.toThrow('Repair or delete')
+
+  await untilStuck(cluster, 0, true)
+  await cluster.nodes[0].node.cluster.skipEntry(index)
+  await put(cluster.nodes[await cluster.leader()], 'after')
+  expect(await keysOf(cluster.nodes[0])).toEqual(['after', 'before'])
+})
 
 test('a replacement that fails too is skipped by a second command, and a user can ask the doctor meanwhile', {
   tags: 'ci',

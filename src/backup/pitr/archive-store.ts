@@ -2,7 +2,7 @@
 import { type FileHandle, mkdir, open, readdir, rm, stat, truncate } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { FoundMoment } from '../../api/index.ts'
-import { assert, hasErrorCode, paced, syncDirectory } from '../../base/index.ts'
+import { assert, hasErrorCode, paced, syncDirectory, toError } from '../../base/index.ts'
 import type { Entry } from '../../raft/index.ts'
 import {
   type ArchiveFile,
@@ -147,29 +147,32 @@ export class ArchiveStore {
     await this.#log.append(added)
   }
 
-  async replace(entry: Entry): Promise<void> {
-    await this.#rewrite(entry.index, (one) => (one.index === entry.index ? entry : one))
+  async replace(entry: Entry): Promise<Error | undefined> {
+    return await this.#rewrite(entry.index, (one) => (one.index === entry.index ? entry : one))
   }
 
   /** Removes everything from this index on. */
-  async truncate(index: number): Promise<void> {
-    await this.#rewrite(index, (one) => (one.index < index ? one : undefined), index)
+  async truncate(index: number): Promise<Error | undefined> {
+    return await this.#rewrite(index, (one) => (one.index < index ? one : undefined), index)
   }
 
   /**
-   * Rewrites the file with the entry at `index`, and removes the files that begin at `removesFrom` or later. If that
-   * fails, the archive ends before the entry's file, rather than keep the old data.
+   * Rewrites the file with the entry at `index`, and removes the files that begin at `removesFrom` or later. If the
+   * rewrite fails, as on a full disk, this removes the file too, and returns the error. Rejects if the old data may remain.
    */
-  async #rewrite(index: number, change: EntryChange, removesFrom = Number.POSITIVE_INFINITY): Promise<void> {
-    if (index > lastIndexIn(this.files)) return
+  async #rewrite(
+    index: number,
+    change: EntryChange,
+    removesFrom = Number.POSITIVE_INFINITY,
+  ): Promise<Error | undefined> {
+    if (index > lastIndexIn(this.files)) return undefined
     this.resets++
     await this.#remove(this.#bases.filter((base) => base.index >= index))
     await this.#remove(this.#log.files.filter(({ from }) => from >= removesFrom))
-    await this.#log.rewrite(index, change).catch(async (error: unknown) => {
-      await this.#remove(this.#log.files.filter(({ to }) => to >= index))
-      throw error
-    })
+    const error = await this.#log.rewrite(index, change).then(() => undefined, toError)
+    if (error !== undefined) await this.#remove(this.#log.files.filter(({ to }) => to >= index))
     await syncDirectory(this.#init.directory)
+    return error
   }
 
   /**

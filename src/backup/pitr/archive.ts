@@ -7,7 +7,7 @@
  * the Raft log meanwhile, or arrived in a snapshot, are missing from this archive; other nodes have them.
  */
 import type { ArchiveStatus, FoundMoment } from '../../api/index.ts'
-import { assert, Backoff, errorMessage, type Logger, paced } from '../../base/index.ts'
+import { assert, Backoff, DebrosError, errorMessage, type Logger, paced } from '../../base/index.ts'
 import { diskSpaceOf } from '../../base/system/index.ts'
 import type { Entry } from '../../raft/index.ts'
 import { ArchiveStore, type FullState, type OpenFiles } from './archive-store.ts'
@@ -133,14 +133,24 @@ export class Archive {
     await this.#baseInProgress
   }
 
-  /** Gives an entry that may be archived already the data of its replacement. `status` says if that fails. */
+  /** Gives an entry that may be archived already the data of its replacement. */
   async replace(entry: Entry): Promise<void> {
-    await this.#afterFlush((store) => store.replace(entry)).catch((error: unknown) => this.#failed(error))
+    await this.#withdraw(entry.index, (store) => store.replace(entry))
   }
 
-  /** Drops all restore points from this log index on. `status` says if that fails. */
+  /** Drops all restore points from this log index on. */
   async truncate(index: number): Promise<void> {
-    await this.#afterFlush((store) => store.truncate(index)).catch((error: unknown) => this.#failed(error))
+    await this.#withdraw(index, (store) => store.truncate(index))
+  }
+
+  /** Unlike other updates, this rejects if it fails: a restore would otherwise bring back a skipped write. */
+  async #withdraw(index: number, change: (store: ArchiveStore) => Promise<Error | undefined>): Promise<void> {
+    const gap = await this.#afterFlush(change).catch((cause: unknown) => {
+      const problem = `cannot remove log entry ${index} from the PITR archive: ${errorMessage(cause)}`
+      const advice = `Repair or delete ${this.#init.directory}, and restart the node`
+      throw new DebrosError('RAFT_STORAGE_FAILED', `${problem}. ${advice}`, { cause, outcome: 'unknown' })
+    })
+    if (gap !== undefined) this.#failed(gap)
   }
 
   /** Drops all restore points before this log index. The node must already have applied the entry at that index. */

@@ -60,7 +60,7 @@ interface GuardInit {
   /** What to do about an entry that has failed twice. */
   readonly advice: (index: number, nextSkip: number | undefined) => string
   readonly onStuck?: (stuck: Stuck) => void
-  /** Drops the entries from this index on wherever this node keeps them outside the log. */
+  /** Drops the entries from this index on wherever this node keeps them outside the log. If it rejects, the node stops. */
   readonly discardFrom?: (index: number) => Promise<void> | undefined
 }
 
@@ -144,15 +144,16 @@ export class FailedEntryGuard {
 
   /**
    * The first entry that this node has promised not to try. If a snapshot takes the node past it, the node never learns
-   * whether it was skipped. It then discards its copy, which it would otherwise archive or send.
+   * whether it was skipped. It then discards its copy, which it would otherwise archive or send. The term does
+   * not matter: had the node applied any entry at that index since, the promise would be gone.
    */
   get #firstPromised(): number {
     return Math.min(...this.#promised.map(({ index }) => index))
   }
 
-  /** Whether an earlier process may have acknowledged the entry, and no operator has accepted that yet. */
-  wasReplay(index: number): boolean {
-    return index <= this.#replaysThrough && !this.#promised.some((one) => one.index === index)
+  /** Whether an earlier process may have acknowledged the entry, and no operator has accepted its next skip yet. */
+  wasReplay(position: Required<SkippedPosition>): boolean {
+    return position.index <= this.#replaysThrough && this.promisedAfter(position) === undefined
   }
 
   /** Replaces skipped entries in a log that is being loaded, so that they are never applied, archived or sent. */
@@ -271,14 +272,13 @@ export class FailedEntryGuard {
     if (this.#stopped !== undefined) throw this.#stopped
     const message = problem ?? `an operator has begun to skip log entry ${index}`
     const error = new DebrosError('ENTRY_FAILED', message, { retryable: true })
+    const position = { index, term, skips: skipsOf(entry) }
     this.stuck = {
-      index,
-      term,
-      skips: skipsOf(entry),
+      ...position,
       hasParts: hasParts(entry),
       nextSkip: problem === undefined ? undefined : failed?.nextSkip,
       error,
-      wasReplay: !isPromised && index <= this.#replaysThrough,
+      wasReplay: this.wasReplay(position),
     }
     this.#waiting = { entry, ...Promise.withResolvers<Entry>() }
     this.#init.onStuck?.(this.stuck)

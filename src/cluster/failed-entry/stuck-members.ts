@@ -225,7 +225,7 @@ export class StuckMembers {
     if (lastIndex >= index && lastTerm >= term && !consensus.isStateLost)
       return { ...plain, state: EntryState.BEHIND }
     // It may need a snapshot, which a stuck leader cannot take. So the others must not wait for it.
-    const wasReplay = guard.wasReplay(index)
+    const wasReplay = guard.wasReplay(query)
     const isAffected = appliedByKv().some((entry) =>
       entry.index === index ? !isOnlySql(entry) : entry.index > index && hasMessages(entry),
     )

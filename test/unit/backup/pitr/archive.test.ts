@@ -2,9 +2,9 @@ import { randomBytes } from 'node:crypto'
 import { appendFileSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import type { Archive } from '../../../../src/backup/pitr/archive.ts'
-import { encodeEntries } from '../../../../src/backup/pitr/archive-log.ts'
+import { ArchiveLog, encodeEntries } from '../../../../src/backup/pitr/archive-log.ts'
 import { archivedMachine, archiveStored } from '../../../../src/backup/pitr/archived-machine.ts'
 import { contentOf, readFrames, unpackEntries } from '../../../../src/backup/pitr/frames.ts'
 import type { Entry } from '../../../../src/raft/index.ts'
@@ -74,6 +74,23 @@ test.each([3, 6, 7, 10])('archive - can be truncated at %i, and continues from t
   await expectEnd(third)
   third.applied(entriesFrom(index, 12))
   expect(await wayTo(third, 12)).toEqual({ state: '', indexes: range(1, 12) })
+})
+
+test('archive - drops the file that a full disk does not let it truncate, and says so', async () => {
+  const directory = temporary()
+  const archive = archiveIn({ directory })
+  archive.applied(entriesFrom(1, 5))
+  using _ = vi.spyOn(ArchiveLog.prototype, 'rewrite').mockRejectedValue(new Error('ENOSPC'))
+  await archive.truncate(3)
+  expect([readdirSync(directory), archive.status.problem]).toEqual([[], 'ENOSPC'])
+})
+
+test('archive - rejects a truncation or replacement if it cannot read its files', async () => {
+  const directory = join(temporary(), 'file')
+  writeFileSync(directory, '')
+  const archive = archiveIn({ directory })
+  await expect(archive.truncate(3)).rejects.toThrow('cannot remove log entry 3')
+  await expect(archive.replace(entryOf(3))).rejects.toThrow(`Repair or delete ${directory}`)
 })
 
 test('archive - lets other work run while it packs many entries, which still are one frame', async () => {

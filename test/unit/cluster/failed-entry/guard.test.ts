@@ -87,6 +87,18 @@ describe('the guard against failed entries', () => {
     expect(await node.start()).toEqual([1, 2, 3, 4])
   })
 
+  it('keeps a promised entry out of the archive, and takes the promise as consent to that skip only', async () => {
+    const node = new Node()
+    node.failure = undefined
+    await node.start({ replaysThrough: 4 })
+    const position = { index: 3, term: 1, skips: [] }
+    await node.guard.promise(position, SPLIT)
+    await node.getStuck({ replaysThrough: 4 })
+    expect(node.guard.suspectFrom).toBe(3)
+    const positions = [position, { ...position, skips: [SPLIT] }, { ...position, term: 2 }]
+    expect(positions.map((one) => node.guard.wasReplay(one))).toEqual([false, true, true])
+  })
+
   it('tries the entry again after a restart of the stuck node, and after an upgrade', async () => {
     const [restarted, upgraded] = [new Node(), new Node()]
     for (const node of [restarted, upgraded]) await node.failTwice()
