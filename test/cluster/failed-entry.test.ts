@@ -6,6 +6,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { createAuthorizer } from '../../src/api/access/users.ts'
 import { entriesIn } from '../../src/backup/pitr/archive-log.ts'
 import { ArchiveStore } from '../../src/backup/pitr/archive-store.ts'
+import { openLocalArchive } from '../../src/backup/pitr/local-archive.ts'
 import { DebrosError } from '../../src/base/index.ts'
 import { newClient } from '../../src/client/index.ts'
 import { skipsOf } from '../../src/cluster/failed-entry/skipped-entry.ts'
@@ -305,12 +306,18 @@ test('a member that cannot remove a skipped entry from its archive stops, and re
   const { cluster, corrupt, home, index, skip, expectRepaired } = await stuckWithCorruptMember()
   await cluster.restart(corrupt)
   await expect.poll(() => archivedIn(home)).toContain(index)
+  await vi.waitFor(() =>
+    expect(cluster.nodes[corrupt].node.cluster.skipEntry(index)).rejects.toThrow('use another node'),
+  )
   {
     using _ = vi.spyOn(ArchiveStore.prototype, 'truncate').mockRejectedValue(new Error('EROFS'))
     const stopped = cluster.nodes[corrupt].node.stopped.catch((error) => error)
     await vi.waitFor(() => skip({ force: true }))
     expect((await stopped).message).toContain(`cannot remove log entry ${index} from the PITR archive: EROFS`)
   }
+  const left = await openLocalArchive(home)
+  await expect(left.openThrough(index)).rejects.toThrow(`whether log entry ${index} was skipped`)
+  await (await left.openThrough(index - 1)).close()
   await cluster.restart(corrupt)
   await expectRepaired()
   expect(await archivedIn(home)).not.toContain(index)

@@ -80,8 +80,8 @@ export class ArchiveStore {
   readonly #log: ArchiveLog
   #bases: readonly BaseFile[] = []
   /**
-   * The highest log index covered by any log file found to be corrupt. Entries up to this index are known to have
-   * existed, even if the archived log now ends earlier.
+   * The highest log index covered by any log file that was corrupt or could not be rewritten. Entries up to this index are
+   * known to have existed, even if the archived log now ends earlier.
    */
   lostThrough = 0
   /** How many times the archive was emptied or rewritten because it conflicted with the node's log. */
@@ -170,7 +170,10 @@ export class ArchiveStore {
     await this.#remove(this.#bases.filter((base) => base.index >= index))
     await this.#remove(this.#log.files.filter(({ from }) => from >= removesFrom))
     const error = await this.#log.rewrite(index, change).then(() => undefined, toError)
-    if (error !== undefined) await this.#remove(this.#log.files.filter(({ to }) => to >= index))
+    if (error !== undefined) {
+      this.lostThrough = Math.max(this.lostThrough, Math.min(lastIndexIn(this.files), removesFrom - 1))
+      await this.#remove(this.#log.files.filter(({ to }) => to >= index))
+    }
     await syncDirectory(this.#init.directory)
     return error
   }

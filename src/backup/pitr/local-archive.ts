@@ -5,6 +5,7 @@
 import { existsSync } from 'node:fs'
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { basename, join, resolve } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import type { FoundMoment } from '../../api/index.ts'
 import { DebrosError, errorMessage, ifExists } from '../../base/index.ts'
 import { FAILED_ENTRY_FILE_NAME, GROUP, readNotes, withoutSkipped } from '../../cluster/index.ts'
@@ -15,8 +16,13 @@ import { ArchiveStore, type OpenFiles } from './archive-store.ts'
 import { lastIndexIn, spansOf } from './base-snapshots.ts'
 import { archiveAbout } from './frames.ts'
 
-/** The tail of the Raft log. If the last writes may be missing, `doubt` says why, as a fragment of an error message. */
-type Tail = PeekedLog & { readonly doubt?: string }
+/** The tail of the Raft log. */
+interface Tail extends PeekedLog {
+  /** Why the last writes may be missing, as a fragment of an error message. */
+  readonly doubt?: string
+  /** The first entry that other members may have skipped, while this node still has the original. */
+  readonly unsettledFrom?: number
+}
 
 const NO_LOG: Tail = { entries: [], committed: 0 }
 
@@ -41,7 +47,7 @@ export async function openLocalArchive(source: string): Promise<LocalArchive | u
 async function logBeside(archive: string): Promise<Tail | undefined> {
   const [raft, applied] = [join(archive, '..', 'raft'), join(archive, '..', 'applied')]
   if (basename(resolve(archive)) !== 'archive' || ![raft, applied].some(existsSync)) return undefined
-  const { skipped } = await readNotes({
+  const { skipped, promised = [] } = await readNotes({
     read: () => ifExists(readFile(join(archive, '..', FAILED_ENTRY_FILE_NAME), 'utf8')),
   })
   const tail: Tail = await peekLog(raft, applied, GROUP).catch((error: unknown) => {
@@ -49,7 +55,9 @@ async function logBeside(archive: string): Promise<Tail | undefined> {
     const doubt = `a readable Raft log next to it, so the last writes may be missing (${reason})`
     return { ...NO_LOG, doubt }
   })
-  return { ...tail, entries: withoutSkipped(tail.entries, skipped) }
+  const unsettled = promised.filter((one) => !skipped.some((made) => isDeepStrictEqual(made, one)))
+  const unsettledFrom = Math.min(...unsettled.map(({ index }) => index))
+  return { ...tail, entries: withoutSkipped(tail.entries, skipped), unsettledFrom }
 }
 
 export class LocalArchive {
@@ -92,6 +100,12 @@ export class LocalArchive {
   }
 
   async openThrough(index: number): Promise<OpenFiles> {
+    const { unsettledFrom = Number.POSITIVE_INFINITY } = this.#tail
+    if (index >= unsettledFrom)
+      throw new DebrosError(
+        'ARCHIVE_MOMENT_MISSING',
+        `this node did not learn whether log entry ${unsettledFrom} was skipped. Use another member's data directory, start the cluster and finish the skip, or omit it and later writes with --at ${unsettledFrom - 1}`,
+      )
     const end = Math.min(index, lastIndexIn(this.#store.files))
     const rest = this.#tail.entries.filter((entry) => entry.index > end && entry.index <= index)
     const opened = rest.length === index - end ? await this.#store.openThrough(end) : undefined

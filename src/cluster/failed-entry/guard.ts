@@ -93,6 +93,7 @@ export class FailedEntryGuard {
   #saving: Promise<unknown> = Promise.resolve()
   /** Ends the wait: resolves with the entry to apply instead, or rejects. */
   #waiting: (PromiseWithResolvers<Entry> & { readonly entry: Entry }) | undefined
+  /** The skip in progress. One that has failed stays, so that later commands get its error until the node has stopped. */
   #skipping: Promise<void> | undefined
   #stopped: Error | undefined
 
@@ -337,6 +338,7 @@ export class FailedEntryGuard {
     this.#waiting = undefined
     const skipping = Promise.withResolvers<void>()
     this.#skipping = skipping.promise
+    skipping.promise.catch(() => {})
     try {
       const { index, term } = waiting.entry
       const position = { index, term, skips }
@@ -348,14 +350,14 @@ export class FailedEntryGuard {
       await replace(replacement)
       await this.#save({ skipped, failed: undefined })
       this.stuck = undefined
+      this.#skipping = undefined
       waiting.resolve(replacement)
+      skipping.resolve()
       return true
     } catch (error) {
       waiting.reject(error)
+      skipping.reject(error)
       throw error
-    } finally {
-      this.#skipping = undefined
-      skipping.resolve()
     }
   }
 

@@ -106,8 +106,9 @@ export class StuckMembers {
       const standings = await this.#ask({ index, term: 0, skips: [] })
       const made = skipsMade(standings)
       if (made !== undefined) return checkSkipped(index, made, options)
+      // Without the entry's term, members cannot tell whether `force` is needed. A waiting node will say so.
       throw refused(
-        obstacleTo(index, standings, options) ??
+        obstacleTo(index, standings, { ...options, force: true }) ??
           `${this.#selfId} is not waiting at entry ${index}: use another node`,
       )
     }

@@ -78,11 +78,15 @@ test.each([3, 6, 7, 10])('archive - can be truncated at %i, and continues from t
 
 test('archive - drops the file that a full disk does not let it truncate, and says so', async () => {
   const directory = temporary()
+  const first = archiveIn({ directory })
+  first.applied(entriesFrom(1, 5))
+  await first.stop()
   const archive = archiveIn({ directory })
-  archive.applied(entriesFrom(1, 5))
+  archive.applied(entriesFrom(6, 9))
   using _ = vi.spyOn(ArchiveLog.prototype, 'rewrite').mockRejectedValue(new Error('ENOSPC'))
-  await archive.truncate(3)
-  expect([readdirSync(directory), archive.status.problem]).toEqual([[], 'ENOSPC'])
+  await archive.truncate(8)
+  expect(archive.status).toMatchObject({ spans: [{ to: { index: 5 } }], problem: 'ENOSPC' })
+  expect(await archive.restorePointAt(START_MS + 7_000)).toBeUndefined()
 })
 
 test('archive - rejects a truncation or replacement if it cannot read its files', async () => {

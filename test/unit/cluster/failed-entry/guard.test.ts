@@ -87,6 +87,15 @@ describe('the guard against failed entries', () => {
     expect(await node.start()).toEqual([1, 2, 3, 4])
   })
 
+  it('gives the error of a failed skip to later commands too', async () => {
+    const node = new Node()
+    await node.failTwice()
+    await node.getStuck()
+    await expect(node.guard.skip([WHOLE], () => Promise.reject(new Error('EROFS')))).rejects.toThrow('EROFS')
+    expect(node.guard.hasAbandoned).toBe(false)
+    await expect(node.guard.skip([WHOLE], async () => {})).rejects.toThrow('EROFS')
+  })
+
   it('keeps a promised entry out of the archive, and takes the promise as consent to that skip only', async () => {
     const node = new Node()
     node.failure = undefined
