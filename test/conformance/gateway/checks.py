@@ -25,4 +25,7 @@ def document_allows_nothing_malformed(ctx, response, case):
     # Whether a statement names its SQL correctly depends on what its Hrana stream has stored.
     if "sql_id" in answer["error"]:
         return
+    # Nor can a schema say what is a valid regular expression.
+    if answer["error"].startswith("invalid 'match': Invalid regular expression"):
+        return
     assert answer["code"] != "GATEWAY_REQUEST_INVALID", f"the document allows it: {answer['error']}"
