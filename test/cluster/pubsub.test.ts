@@ -161,6 +161,16 @@ test('pubsub - subscribers learn what they missed while their node was cut off',
   expect(accounted).toBe(6)
 })
 
+test('pubsub - a node that was down when the subscription began causes no gap', { tags: 'ci' }, async () => {
+  const three = await wholeCluster()
+  await three.stop(1)
+  const subscription = await at(three, 0).subscribe('down')
+  await three.restart(1)
+  await at(three, 1).subscribe('other') // waits until the nodes know each other's subscriptions
+  await at(three, 1).publish('down', bytes('first'))
+  expect(await take(subscription, 1)).toEqual(['first'])
+})
+
 test('pubsub - only when a publisher dies may some of its messages not have arrived', {
   tags: 'ci',
 }, async () => {

@@ -217,17 +217,29 @@ export class Gossip {
       // This also verifies the member's certificate, if certificates are in use.
       const verified = await this.#components.host.connect(member, { signal })
       const stream = await verified.newStream(protocols, { ...options, signal })
-      this.#opened(remotePeer.toString(), stream)
+      this.#opened(observed, stream)
       return stream
     }
     // Gossipsub uses only these fields.
-    return { status, direction, remotePeer, remoteAddr, newStream } as Connection
+    const observed = { status, direction, remotePeer, remoteAddr, newStream } as Connection
+    return observed
   }
 
-  #opened(peerId: string, stream: Stream): void {
+  #opened(connection: Connection, stream: Stream): void {
+    const peerId = connection.remotePeer.toString()
+    // Gossipsub forgets a member whenever an inbound stream is reset. If that happens while this stream is being opened,
+    // it keeps the stream, but neither announces subscriptions on it nor drops it on a disconnect.
+    const remind = (): void => {
+      const { remotePeer } = connection
+      if (!this.#gossip.getPeers().some((one) => one.equals(remotePeer)))
+        this.#topology?.onConnect?.(remotePeer, connection)
+    }
+    remind()
     // The peer never writes to this stream, so a FIN from it means that it has stopped reading. Abort the stream,
     // because libp2p would otherwise keep sending.
-    stream.addEventListener('remoteCloseWrite', () => stream.abort(new Error('the member ended its side')))
+    const abort = (): void => stream.abort(new Error('the member ended its side'))
+    stream.addEventListener('remoteCloseWrite', abort)
+    if (stream.remoteWriteStatus === 'closed') abort()
     stream.addEventListener('close', () => {
       if (this.#links.get(peerId) !== stream) return
       this.#links.delete(peerId)
@@ -237,6 +249,7 @@ export class Gossip {
     })
     // Deferred until gossipsub has started using the stream.
     setImmediate(() => {
+      remind()
       if (stream.status !== 'open') {
         // The stream has already closed. Report a disconnect, because gossipsub would not notice and would keep the
         // dead stream.

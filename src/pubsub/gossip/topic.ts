@@ -41,6 +41,8 @@ export class Topic {
   /** Subscriptions that receive presence events. */
   readonly #watchers = new Set<Subscription>()
   readonly #positions = new Map<string, Position>()
+  /** For each node, the `run` with which it last acknowledged our subscription. */
+  readonly #acknowledgedRuns = new Map<string, number>()
 
   constructor(name: string) {
     this.name = name
@@ -83,6 +85,8 @@ export class Topic {
     let message = messages - posts
     let change = changes - (items.length - posts)
     if (known !== undefined && message > known.messages) this.lose(message - known.messages)
+    // The node was unreachable when the topic went live, so its earlier messages may be from before or after that.
+    if (known === undefined && message > 0 && this.isLive) this.lose(undefined)
     const isComplete = known === undefined || change <= known.changes
     let arrived: TopicMessage[] = []
     for (const { post, member, left } of items) {
@@ -120,17 +124,17 @@ export class Topic {
   /**
    * Call this when a node has acknowledged our subscription, and will send everything after the position in `reply`.
    * Returns false if the reply's presence list is stale, because newer presence changes overtook it.
-   * - `wasLive`: the subscription was already live, so missing earlier messages are reported as lost.
-   * - `isSameStream`: the stream was not interrupted, so messages sent before the reply will still arrive.
+   * If the topic is live already, missing earlier messages are reported as lost. `isSameStream` means that the stream
+   * was not interrupted, so messages sent before the reply will still arrive.
    */
-  registered(
-    from: string,
-    reply: Reply,
-    { wasLive, isSameStream }: { readonly wasLive: boolean; readonly isSameStream: boolean },
-  ): boolean {
+  registered(from: string, reply: Reply, { isSameStream }: { readonly isSameStream: boolean }): boolean {
     const known = this.#known(from, reply.run)
     const missing = reply.messages - (known?.messages ?? 0)
-    if (wasLive && missing > 0) this.lose(known === undefined ? undefined : missing)
+    if (this.isLive) {
+      if (reply.hasUncounted && this.#acknowledgedRuns.get(from) !== reply.run) this.lose(undefined)
+      else if (missing > 0 && !isSameStream) this.lose(known === undefined ? undefined : missing)
+    }
+    this.#acknowledgedRuns.set(from, reply.run)
     const isCurrent = reply.changes >= (known?.changes ?? 0)
     if (isCurrent) this.announce(this.presence.replace(from, reply.members.map(presenceFromWire)))
     this.#positions.set(from, {
@@ -163,6 +167,7 @@ export class Topic {
   forget(from: string): void {
     this.announce(this.presence.replace(from, []))
     this.#positions.delete(from)
+    this.#acknowledgedRuns.delete(from)
     this.registrations.delete(from)
   }
 

@@ -65,6 +65,8 @@ export class Topics {
   /** Topics being unsubscribed: they have no local subscriber, but other nodes still send us their messages. */
   readonly #leaving = new Map<string, Promise<void>>()
   readonly #unread = { bytes: 0 }
+  /** Whether this node has published messages that no sender counts. A subscriber that was unreachable may have missed them. */
+  #hasUncounted = false
   #unsentBytes = 0
   #subscriptions = 0
   #stopped = false
@@ -128,6 +130,7 @@ export class Topics {
     const publishedMs = Date.now()
     const topic = this.#topics.get(name)
     if (!this.#mayHaveSubscribers(name)) {
+      this.#hasUncounted = true
       topic?.deliver(messages.map((data) => ({ type: 'message', data, publishedMs })))
       return undefined
     }
@@ -252,14 +255,12 @@ export class Topics {
     topics: readonly Topic[],
     { introduction, signal }: { readonly introduction: boolean; readonly signal?: AbortSignal },
   ): Promise<void> {
-    const wereLive = topics.map(({ isLive }) => introduction && isLive)
     const request = { topics: topics.map(({ name }) => name), ended: false, introduction }
     const { positions } = TopicPositions.decode(await this.#call(peerId, request, signal))
     for (const [i, topic] of topics.entries()) {
       const reply = positions[i]
       if (reply === undefined || topic.closing.signal.aborted) continue
-      const how = { wasLive: wereLive[i] === true, isSameStream: !introduction }
-      if (!topic.registered(peerId, reply, how)) this.#subscribeAt(topic, peerId)
+      if (!topic.registered(peerId, reply, { isSameStream: !introduction })) this.#subscribeAt(topic, peerId)
     }
   }
 
@@ -312,6 +313,7 @@ export class Topics {
     }
     const positions = topics.map((name) => ({
       ...this.#senderOf(name).position,
+      hasUncounted: this.#hasUncounted,
       members: this.#ownMembers(name).map(presenceToWire),
     }))
     return TopicPositions.encode({ positions })
@@ -324,7 +326,12 @@ export class Topics {
   #forgetUnused(name: string): void {
     const isComplete = [...this.#neighbours.keys()].every((peerId) => this.#gossip.isLinked(peerId))
     const isUnused = this.#senders.get(name)?.isIdle === true && !this.#gossip.hasSubscribers(name)
-    if (isComplete && isUnused) this.#senders.delete(name)
+    if (isComplete && isUnused) this.#dropSender(name)
+  }
+
+  #dropSender(name: string): void {
+    if (this.#senders.get(name)?.position.messages) this.#hasUncounted = true
+    this.#senders.delete(name)
   }
 
   #received(name: string, from: string, data: Uint8Array): void {
@@ -428,7 +435,7 @@ export class Topics {
     const idleSinceMs = performance.now() - IDLE_MS
     for (const [name, sender] of this.#senders) {
       if (sender.usedMs > idleSinceMs || !sender.isIdle) continue
-      if (!this.#topics.has(name) && !this.#gossip.hasSubscribers(name)) this.#senders.delete(name)
+      if (!this.#topics.has(name) && !this.#gossip.hasSubscribers(name)) this.#dropSender(name)
     }
   }
 

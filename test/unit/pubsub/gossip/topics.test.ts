@@ -1,4 +1,5 @@
 /** Topics between real peers on loopback, whose streams are broken on purpose. */
+import { setImmediate } from 'node:timers/promises'
 import type { Stream } from '@libp2p/interface'
 import { expect, test, vi } from 'vitest'
 import { silentLogger } from '../../../../src/base/index.ts'
@@ -88,15 +89,14 @@ test.each([
   },
 )
 
-/** Ends streams for gossip before anybody can listen for that, as if the other side had refused them. */
-function refuseStreams({ host }: TestNode, count: number): void {
-  let left = count
+/** Gets each stream that the node opens for gossip, before the node can listen to it. */
+function interceptStreams({ host }: TestNode, intercept: (stream: Stream) => unknown): void {
   const connect = host.connect.bind(host)
   host.connect = async (...args) => {
     const connection = await connect(...args)
     const newStream: typeof connection.newStream = async (protocols, options) => {
       const stream = await connection.newStream(protocols, options)
-      if (stream.protocol.includes('meshsub') && left-- > 0) stream.abort(new Error('refused on purpose'))
+      if (stream.protocol.includes('meshsub')) await intercept(stream)
       return stream
     }
     return new Proxy(connection, {
@@ -107,11 +107,89 @@ function refuseStreams({ host }: TestNode, count: number): void {
 
 test('topics - a member that refuses the first streams, as it does before it knows its members, gets all messages', async () => {
   await using cleanup = new Cleanup()
-  const nodes = await startNodes(cleanup, 2, (node) => refuseStreams(node, 2))
+  const nodes = await startNodes(cleanup, 2, (node) => {
+    let left = 2
+    interceptStreams(node, (stream) => left-- > 0 && stream.abort(new Error('refused on purpose')))
+  })
   const [publisher, reader] = nodes as [TopicNode, TopicNode]
   const subscription = await reader.topics.subscribe('a', subscriber)
   await publisher.topics.publish('a', [numbered(1)])
   expect((await account(subscription, 1)).lost).toBe(0)
+})
+
+function resetOutbound(node: TestNode): void {
+  for (const stream of gossipStreams(node, 'outbound')) stream.abort(new Error('broken on purpose'))
+}
+
+/** Publishes until a message arrives. */
+async function expectDelivery({ topics }: TopicNode, topic: string, subscription: Subscription) {
+  const timer = setInterval(() => topics.publish(topic, [numbered(1)]), 50)
+  try {
+    for await (const { type } of subscription) if (type === 'message') return
+    expect.fail('the subscription has ended')
+  } finally {
+    clearInterval(timer)
+  }
+}
+
+test('topics - a stream that the member ends while it is being opened is replaced', async () => {
+  await using cleanup = new Cleanup()
+  const [publisher, reader] = (await startNodes(cleanup, 2)) as [TopicNode, TopicNode]
+  const subscription = await reader.topics.subscribe('a', subscriber)
+  let ended: Stream | undefined
+  interceptStreams(publisher, async (stream) => {
+    if (ended !== undefined) return
+    ended = stream
+    const otherEnd = () => gossipStreams(reader, 'inbound').find(({ id }) => id === stream.id)
+    await until(() => otherEnd() !== undefined)
+    otherEnd().pause()
+    await otherEnd().close()
+    await until(() => stream.remoteWriteStatus === 'closed')
+  })
+  resetOutbound(publisher)
+  await expectDelivery(publisher, 'a', subscription)
+  expect(ended.status).not.toBe('open')
+})
+
+test('topics - a member that gossipsub forgets while a stream to it is being opened learns of subscriptions', async () => {
+  await using cleanup = new Cleanup()
+  const [publisher, reader] = (await startNodes(cleanup, 2)) as [TopicNode, TopicNode]
+  await reader.topics.subscribe('first', subscriber)
+  const [opened, forgotten, subscribed] = Array.from({ length: 3 }, () => Promise.withResolvers<void>())
+  interceptStreams(reader, () => {
+    opened.resolve()
+    return forgotten.promise
+  })
+  resetOutbound(reader)
+  await opened.promise
+  await until(
+    () => gossipStreams(reader, 'inbound').length > 0 && gossipStreams(publisher, 'outbound').length > 0,
+  )
+  // The reset makes the reader forget the publisher, which stays silent until the reader has subscribed.
+  const connect = publisher.host.connect.bind(publisher.host)
+  publisher.host.connect = (...args) => subscribed.promise.then(() => connect(...args))
+  resetOutbound(publisher)
+  await until(() => gossipStreams(reader, 'inbound').length === 0)
+  forgotten.resolve()
+  await setImmediate()
+  const subscribing = reader.topics.subscribe('a', subscriber)
+  await setImmediate()
+  subscribed.resolve()
+  await expectDelivery(publisher, 'a', await subscribing)
+})
+
+test('topics - a subscriber learns of a gap, although the publisher was unreachable when it subscribed', async () => {
+  await using cleanup = new Cleanup()
+  const [publisher, reader] = (await startNodes(cleanup, 2)) as [TopicNode, TopicNode]
+  await Promise.all([publisher, reader].map(({ topics }) => topics.subscribe('first', subscriber)))
+  const cuts = [publisher, reader].map(({ host }) => vi.spyOn(host, 'allows').mockReturnValue(false))
+  reader.host.disconnect(publisher.host.peerId)
+  await until(() => publisher.host.connection(reader.host.peerId) === undefined)
+  const subscription = await reader.topics.subscribe('a', subscriber)
+  await publisher.topics.publish('a', [numbered(1)])
+  for (const cut of cuts) cut.mockRestore()
+  await reader.host.connect(publisher.member, { signal: subscriber.signal })
+  expect(await subscription.read()).toEqual([{ type: 'lost', messages: undefined }])
 })
 
 test('topics - a node that reads nothing delays publishers only briefly, and learns what it missed', async () => {
@@ -164,7 +242,7 @@ test('topics - subscribing while a connection is restored loses nothing yet', as
     const topic = `topic ${round}`
     await other.topics.subscribe(topic, subscriber)
     await publisher.topics.publish(topic, [numbered(1)])
-    for (const stream of gossipStreams(reader, 'outbound')) stream.abort(new Error('broken on purpose'))
+    resetOutbound(reader)
     const subscription = await reader.topics.subscribe(topic, subscriber)
     await until(() => gossipStreams(reader, 'outbound').length === 2)
     await reader.topics.subscribe(topic, subscriber)
