@@ -166,7 +166,6 @@ test('pubsub - a node that was down when the subscription began causes no gap', 
   await three.stop(1)
   const subscription = await at(three, 0).subscribe('down')
   await three.restart(1)
-  await at(three, 1).subscribe('other') // waits until the nodes know each other's subscriptions
   await at(three, 1).publish('down', bytes('first'))
   expect(await take(subscription, 1)).toEqual(['first'])
 })

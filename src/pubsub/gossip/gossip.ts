@@ -60,6 +60,8 @@ export class Gossip {
   readonly #links = new Map<string, Stream>()
   /** Members that closed their last stream to us gracefully, which means that everything they sent has arrived. */
   readonly #finished = new Set<string>()
+  /** The wait for each full stream, which all topics share. */
+  readonly #draining = new WeakMap<Stream, Promise<void>>()
   /** Streams that are stalled by backpressure. */
   readonly #stalled = new WeakSet<Stream>()
   /** Callbacks that run after every change to connections or subscriptions. */
@@ -159,14 +161,19 @@ export class Gossip {
 
   async #drained(stream: Stream | undefined): Promise<void> {
     if (stream === undefined || !stream.writableNeedsDrain || this.#stalled.has(stream)) return
-    try {
-      await stream.onDrain({ signal: AbortSignal.timeout(STALL_MS) })
-    } catch {
-      // Mark the stream as stalled, so that publishers stop waiting for it to drain. If its buffer exceeds
-      // `maxOutboundBufferSize`, libp2p resets it, and a new stream is opened.
-      this.#stalled.add(stream)
-      stream.addEventListener('drain', () => this.#stalled.delete(stream), { once: true })
-    }
+    const draining = this.#draining.get(stream) ?? this.#drainOrStall(stream)
+    this.#draining.set(stream, draining)
+    await draining
+  }
+
+  async #drainOrStall(stream: Stream): Promise<void> {
+    const hasDrained = await drainsInTime(stream)
+    this.#draining.delete(stream)
+    if (hasDrained) return
+    // Mark the stream as stalled, so that publishers stop waiting for it to drain. If its buffer exceeds
+    // `maxOutboundBufferSize`, libp2p resets it, and a new stream is opened.
+    this.#stalled.add(stream)
+    stream.addEventListener('drain', () => this.#stalled.delete(stream), { once: true })
   }
 
   #received({ propagationSource, msg }: GossipsubMessage): void {
@@ -320,6 +327,22 @@ export class Gossip {
       connectionManager: {} as GossipSubComponents['connectionManager'],
     }
   }
+}
+
+/** Replaces libp2p's `onDrain`, which only waits the first time that a stream is full. */
+async function drainsInTime(stream: Stream): Promise<boolean> {
+  const { promise, resolve } = Promise.withResolvers<boolean>()
+  const timer = setTimeout(resolve, STALL_MS, false)
+  // Deferred, because libp2p first sends from its buffer, which may fill the stream again.
+  const check = (): void =>
+    queueMicrotask(() => {
+      if (!stream.writableNeedsDrain || stream.status !== 'open') resolve(true)
+    })
+  for (const event of ['drain', 'close'] as const) stream.addEventListener(event, check)
+  const hasDrained = await promise
+  for (const event of ['drain', 'close'] as const) stream.removeEventListener(event, check)
+  clearTimeout(timer)
+  return hasDrained
 }
 
 async function closed(stream: Stream): Promise<void> {

@@ -16,6 +16,10 @@ interface Batch {
 }
 
 export interface TopicSenderInit {
+  /** See `TopicBatch`. */
+  readonly hasUncounted: boolean
+  /** Resolves once the subscribers are known. */
+  readonly untilReady: () => Promise<unknown>
   /** Sends a batch to all subscribers of the topic. Encodes it only if there are any. */
   readonly send: (encode: () => Uint8Array) => Promise<void>
   /** Called with each increase or decrease in the number of queued bytes. */
@@ -28,7 +32,9 @@ export interface TopicSenderInit {
  */
 export class TopicSender {
   readonly run = randomInt(1, 2 ** 47)
-  #messages = 0
+  /** The number of messages added so far. */
+  messages = 0
+  #sentMessages = 0
   #changes = 0
   usedMs = performance.now()
   readonly #init: TopicSenderInit
@@ -39,8 +45,10 @@ export class TopicSender {
     this.#init = init
   }
 
-  get position(): { readonly run: number; readonly messages: number; readonly changes: number } {
-    return { run: this.run, messages: this.#messages, changes: this.#changes }
+  /** Omits queued messages, because a node that subscribes now will still get them. */
+  get position(): Omit<TopicBatch, 'items'> {
+    const { hasUncounted } = this.#init
+    return { run: this.run, messages: this.#sentMessages, changes: this.#changes, hasUncounted }
   }
 
   get isIdle(): boolean {
@@ -54,14 +62,14 @@ export class TopicSender {
     const batches = new Set<Batch>()
     for (const item of items) {
       if (item.post === undefined) this.#changes += 1
-      else this.#messages += 1
+      else this.messages += 1
       const bytes = ITEM_BYTES + (item.post?.data.length ?? item.member?.meta.length ?? 0)
       this.#init.onWaiting(bytes)
       if (batch === undefined || batch.bytes + bytes > BATCH_BYTES) batch = this.#newBatch()
       batches.add(batch)
       batch.items.push(item)
       batch.bytes += bytes
-      batch.messages = this.#messages
+      batch.messages = this.messages
       batch.changes = this.#changes
     }
     if (!this.#isSending) void this.#send()
@@ -85,7 +93,9 @@ export class TopicSender {
     for (let batch = this.#batches.shift(); batch !== undefined; batch = this.#batches.shift()) {
       const { items, bytes, messages, changes, sent } = batch
       try {
-        await this.#init.send(() => TopicBatch.encode({ run: this.run, messages, changes, items }))
+        await this.#init.untilReady()
+        this.#sentMessages = messages
+        await this.#init.send(() => TopicBatch.encode({ ...this.position, changes, items }))
         sent.resolve()
       } catch (error) {
         sent.reject(error)

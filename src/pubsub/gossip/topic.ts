@@ -41,8 +41,6 @@ export class Topic {
   /** Subscriptions that receive presence events. */
   readonly #watchers = new Set<Subscription>()
   readonly #positions = new Map<string, Position>()
-  /** For each node, the `run` with which it last acknowledged our subscription. */
-  readonly #acknowledgedRuns = new Map<string, number>()
 
   constructor(name: string) {
     this.name = name
@@ -79,14 +77,13 @@ export class Topic {
    * Handles a batch from another node. Returns false if presence changes were lost, in which case the caller must
    * refetch that node's presence members.
    */
-  receive(from: string, { run, messages, changes, items }: TopicBatch): boolean {
+  receive(from: string, { run, messages, changes, items, hasUncounted }: TopicBatch): boolean {
     const known = this.#known(from, run)
     const posts = items.filter(({ post }) => post !== undefined).length
     let message = messages - posts
     let change = changes - (items.length - posts)
-    if (known !== undefined && message > known.messages) this.lose(message - known.messages)
-    // The node was unreachable when the topic went live, so its earlier messages may be from before or after that.
-    if (known === undefined && message > 0 && this.isLive) this.lose(undefined)
+    if (this.#hasUnknownGap(from, { run, messages: message, hasUncounted })) this.lose(undefined)
+    else if (known !== undefined && message > known.messages) this.lose(message - known.messages)
     const isComplete = known === undefined || change <= known.changes
     let arrived: TopicMessage[] = []
     for (const { post, member, left } of items) {
@@ -122,6 +119,16 @@ export class Topic {
   }
 
   /**
+   * Whether subscribers may have missed messages before this position, without a way to count them. If the node was
+   * unreachable when the topic went live, its earlier messages may be from before or after that.
+   */
+  #hasUnknownGap(from: string, next: Pick<Reply, 'run' | 'messages' | 'hasUncounted'>): boolean {
+    const position = this.#positions.get(from)
+    if (!this.isLive || position?.run === next.run) return false
+    return next.hasUncounted || (position === undefined && next.messages > 0)
+  }
+
+  /**
    * Call this when a node has acknowledged our subscription, and will send everything after the position in `reply`.
    * Returns false if the reply's presence list is stale, because newer presence changes overtook it.
    * If the topic is live already, missing earlier messages are reported as lost. `isSameStream` means that the stream
@@ -130,11 +137,8 @@ export class Topic {
   registered(from: string, reply: Reply, { isSameStream }: { readonly isSameStream: boolean }): boolean {
     const known = this.#known(from, reply.run)
     const missing = reply.messages - (known?.messages ?? 0)
-    if (this.isLive) {
-      if (reply.hasUncounted && this.#acknowledgedRuns.get(from) !== reply.run) this.lose(undefined)
-      else if (missing > 0 && !isSameStream) this.lose(known === undefined ? undefined : missing)
-    }
-    this.#acknowledgedRuns.set(from, reply.run)
+    if (this.#hasUnknownGap(from, reply)) this.lose(undefined)
+    else if (this.isLive && missing > 0 && !isSameStream) this.lose(missing)
     const isCurrent = reply.changes >= (known?.changes ?? 0)
     if (isCurrent) this.announce(this.presence.replace(from, reply.members.map(presenceFromWire)))
     this.#positions.set(from, {
@@ -167,7 +171,6 @@ export class Topic {
   forget(from: string): void {
     this.announce(this.presence.replace(from, []))
     this.#positions.delete(from)
-    this.#acknowledgedRuns.delete(from)
     this.registrations.delete(from)
   }
 

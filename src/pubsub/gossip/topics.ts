@@ -15,6 +15,7 @@
  * connection, a node asks again for all topics that it subscribes to, and learns what it has missed meanwhile.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { crc32 } from 'node:zlib'
 import { assert, DebrosError, errorMessage, type Logger } from '../../base/index.ts'
 import { abortable } from '../../base/system/index.ts'
 import type { MemberTable, PeerHost, PeerIdentity, Rpc, RpcContext } from '../../p2p/index.ts'
@@ -65,8 +66,8 @@ export class Topics {
   /** Topics being unsubscribed: they have no local subscriber, but other nodes still send us their messages. */
   readonly #leaving = new Map<string, Promise<void>>()
   readonly #unread = { bytes: 0 }
-  /** Whether this node has published messages that no sender counts. A subscriber that was unreachable may have missed them. */
-  #hasUncounted = false
+  /** The `bucketOf` each topic with messages that no sender counts. An unreachable subscriber may have missed them. */
+  readonly #uncounted = new Set<number>()
   #unsentBytes = 0
   #subscriptions = 0
   #stopped = false
@@ -130,12 +131,12 @@ export class Topics {
     const publishedMs = Date.now()
     const topic = this.#topics.get(name)
     if (!this.#mayHaveSubscribers(name)) {
-      this.#hasUncounted = true
+      this.#uncounted.add(bucketOf(name))
       topic?.deliver(messages.map((data) => ({ type: 'message', data, publishedMs })))
       return undefined
     }
     const sender = this.#senderOf(name)
-    const { run, messages: before } = sender.position
+    const { run, messages: before } = sender
     const sent = sender.add(messages.map((data) => ({ post: { data, publishedMs } })))
     topic?.deliver(
       messages.map((data, i) => {
@@ -313,7 +314,6 @@ export class Topics {
     }
     const positions = topics.map((name) => ({
       ...this.#senderOf(name).position,
-      hasUncounted: this.#hasUncounted,
       members: this.#ownMembers(name).map(presenceToWire),
     }))
     return TopicPositions.encode({ positions })
@@ -330,7 +330,7 @@ export class Topics {
   }
 
   #dropSender(name: string): void {
-    if (this.#senders.get(name)?.position.messages) this.#hasUncounted = true
+    if (this.#senders.get(name)?.messages) this.#uncounted.add(bucketOf(name))
     this.#senders.delete(name)
   }
 
@@ -345,8 +345,9 @@ export class Topics {
     const existing = this.#senders.get(name)
     if (existing !== undefined) return existing
     const sender = new TopicSender({
+      hasUncounted: this.#uncounted.has(bucketOf(name)),
+      untilReady: () => Promise.all([...this.#neighbours.values()].map(({ met }) => met)),
       send: async (encode) => {
-        if (!this.#hasMetAll()) await Promise.all([...this.#neighbours.values()].map(({ met }) => met))
         if (this.#gossip.hasSubscribers(name)) await this.#gossip.publish(name, encode())
       },
       onWaiting: (bytes) => {
@@ -478,6 +479,11 @@ export class Topics {
     const answers = await Promise.allSettled(asked)
     return answers.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : []))
   }
+}
+
+/** Bounds the memory for any number of topics. A collision only causes a needless `lost` event. */
+function bucketOf(name: string): number {
+  return crc32(name) & 0xffff
 }
 
 function stopped(): DebrosError {

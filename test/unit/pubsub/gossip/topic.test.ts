@@ -56,9 +56,17 @@ test('topic - messages that a node has not counted are a gap only where no posit
   topic.registered('early', reply, { isSameStream: true })
   topic.isLive = true
   topic.registered('early', reply, { isSameStream: false })
-  topic.receive('late', batch(1))
+  topic.receive('late', { ...batch(1), hasUncounted: true })
   topic.registered('late', { ...reply, messages: 1 }, { isSameStream: false })
   topic.receive('late', batch(2))
   topic.registered('early', { ...reply, run: RUN + 1 }, { isSameStream: false })
-  expect(whatArrived(await subscription.read())).toEqual([1, 'lost undefined', 2, 'lost undefined'])
+  expect(whatArrived(await subscription.read())).toEqual(['lost undefined', 1, 2, 'lost undefined'])
+})
+
+test('topic - a first reply that arrives after the topic went live reveals earlier messages', async () => {
+  const { topic, subscription } = subscribed()
+  topic.isLive = true
+  topic.registered('node', { run: RUN, messages: 3, changes: 0, members: [] }, { isSameStream: true })
+  topic.receive('node', batch(4))
+  expect(whatArrived(await subscription.read())).toEqual(['lost undefined', 4])
 })

@@ -4,7 +4,7 @@ import type { Stream } from '@libp2p/interface'
 import { expect, test, vi } from 'vitest'
 import { silentLogger } from '../../../../src/base/index.ts'
 import { createIdentity, type PeerIdentity, RpcService } from '../../../../src/p2p/index.ts'
-import { MEETING_MS } from '../../../../src/pubsub/gossip/limits.ts'
+import { MEETING_MS, STALL_MS } from '../../../../src/pubsub/gossip/limits.ts'
 import type { Subscription } from '../../../../src/pubsub/gossip/subscription.ts'
 import { Topics } from '../../../../src/pubsub/index.ts'
 import { holdTimeouts } from '../../../clocks.ts'
@@ -186,10 +186,25 @@ test('topics - a subscriber learns of a gap, although the publisher was unreacha
   reader.host.disconnect(publisher.host.peerId)
   await until(() => publisher.host.connection(reader.host.peerId) === undefined)
   const subscription = await reader.topics.subscribe('a', subscriber)
+  const unused = await reader.topics.subscribe('b', subscriber)
   await publisher.topics.publish('a', [numbered(1)])
   for (const cut of cuts) cut.mockRestore()
   await reader.host.connect(publisher.member, { signal: subscriber.signal })
   expect(await subscription.read()).toEqual([{ type: 'lost', messages: undefined }])
+  await publisher.topics.publish('b', [numbered(1)])
+  expect(await unused.read()).toMatchObject([{ type: 'message' }])
+})
+
+test('topics - bursts that exceed the buffer of a stream wait for a healthy node', async () => {
+  await using cleanup = new Cleanup()
+  const [publisher, reader] = (await startNodes(cleanup, 2)) as [TopicNode, TopicNode]
+  const accounted = account(await reader.topics.subscribe('a', subscriber), 120)
+  holdTimeouts(STALL_MS) // a busy machine must not make the reader seem stuck
+  for (let first = 0; first < 120; first += 30) {
+    const burst = Array.from({ length: 30 }, (_, i) => numbered(first + i, 250_000))
+    await publisher.topics.publish('a', burst)
+  }
+  expect((await accounted).lost).toBe(0)
 })
 
 test('topics - a node that reads nothing delays publishers only briefly, and learns what it missed', async () => {
@@ -204,21 +219,16 @@ test('topics - a node that reads nothing delays publishers only briefly, and lea
   }
   const count = 200
   const accounted = account(subscription, count)
-  const [toReader, toStuck] = [reader, stuck].map(({ host }) =>
-    publisher.host.libp2p
-      .getConnections(host.libp2p.peerId)
-      .flatMap(({ streams }) => streams)
-      .find((stream) => gossipStreams(publisher, 'outbound').includes(stream)),
-  )
-  // A busy machine must not make the healthy node seem stuck, too.
-  const drained = toReader.onDrain.bind(toReader)
-  toReader.onDrain = () => drained()
-  const waits = vi.spyOn(toStuck, 'onDrain')
+  const toStuck = publisher.host.libp2p
+    .getConnections(stuck.host.libp2p.peerId)
+    .flatMap(({ streams }) => streams)
+    .find((stream) => gossipStreams(publisher, 'outbound').includes(stream))
+  const listening = vi.spyOn(toStuck, 'addEventListener')
   // 12 MB in total.
   for (let number = 0; number < count; number++)
     await publisher.topics.publish('a', [numbered(number, 60_000)])
   expect((await accounted).lost).toBe(0)
-  expect(waits.mock.settledResults.filter(({ type }) => type === 'rejected').length).toBeLessThan(5)
+  expect(listening.mock.calls.filter(([event]) => event === 'drain').length).toBeLessThan(5)
   expect((await account(late, count)).lost).toBeGreaterThan(0)
 })
 
