@@ -62,8 +62,6 @@ export class Gossip {
   readonly #finished = new Set<string>()
   /** The wait for each full stream, which all topics share. */
   readonly #draining = new WeakMap<Stream, Promise<void>>()
-  /** Streams that are stalled by backpressure. */
-  readonly #stalled = new WeakSet<Stream>()
   /** Callbacks that run after every change to connections or subscriptions. */
   readonly #waiting = new Set<() => void>()
   readonly #gossip: GossipSub & Startable
@@ -159,21 +157,23 @@ export class Gossip {
     await Promise.all(recipients.map((peer) => this.#drained(this.#links.get(peer.toString()))))
   }
 
-  async #drained(stream: Stream | undefined): Promise<void> {
-    if (stream === undefined || !stream.writableNeedsDrain || this.#stalled.has(stream)) return
-    const draining = this.#draining.get(stream) ?? this.#drainOrStall(stream)
-    this.#draining.set(stream, draining)
-    await draining
-  }
-
-  async #drainOrStall(stream: Stream): Promise<void> {
-    const hasDrained = await drainsInTime(stream)
-    this.#draining.delete(stream)
-    if (hasDrained) return
-    // Mark the stream as stalled, so that publishers stop waiting for it to drain. If its buffer exceeds
-    // `maxOutboundBufferSize`, libp2p resets it, and a new stream is opened.
-    this.#stalled.add(stream)
-    stream.addEventListener('drain', () => this.#stalled.delete(stream), { once: true })
+  /**
+   * Publishers share one deadline for a full stream. Once that has passed, they do not wait again until it has drained.
+   * If its buffer exceeds `maxOutboundBufferSize` meanwhile, libp2p resets it, and a new stream is opened.
+   */
+  #drained(stream: Stream | undefined): Promise<void> | undefined {
+    if (stream === undefined || !isFull(stream)) return undefined
+    if (!this.#draining.has(stream)) {
+      const { promise, resolve } = Promise.withResolvers<void>()
+      const timer = setTimeout(resolve, STALL_MS)
+      this.#draining.set(stream, promise)
+      onDrained(stream, () => {
+        clearTimeout(timer)
+        this.#draining.delete(stream)
+        resolve()
+      })
+    }
+    return this.#draining.get(stream)
   }
 
   #received({ propagationSource, msg }: GossipsubMessage): void {
@@ -329,20 +329,22 @@ export class Gossip {
   }
 }
 
-/** Replaces libp2p's `onDrain`, which only waits the first time that a stream is full. */
-async function drainsInTime(stream: Stream): Promise<boolean> {
-  const { promise, resolve } = Promise.withResolvers<boolean>()
-  const timer = setTimeout(resolve, STALL_MS, false)
+function isFull(stream: Stream): boolean {
+  return stream.writableNeedsDrain && stream.status === 'open'
+}
+
+/** Replaces libp2p's `onDrain`, which only waits the first time that a stream is full. Calls `done` once. */
+function onDrained(stream: Stream, done: () => void): void {
+  let isDone = false
   // Deferred, because libp2p first sends from its buffer, which may fill the stream again.
   const check = (): void =>
     queueMicrotask(() => {
-      if (!stream.writableNeedsDrain || stream.status !== 'open') resolve(true)
+      if (isDone || isFull(stream)) return
+      isDone = true
+      for (const event of ['drain', 'close'] as const) stream.removeEventListener(event, check)
+      done()
     })
   for (const event of ['drain', 'close'] as const) stream.addEventListener(event, check)
-  const hasDrained = await promise
-  for (const event of ['drain', 'close'] as const) stream.removeEventListener(event, check)
-  clearTimeout(timer)
-  return hasDrained
 }
 
 async function closed(stream: Stream): Promise<void> {

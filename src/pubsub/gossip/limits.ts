@@ -5,6 +5,9 @@ export { PUBSUB_LIMITS } from '../../api/index.ts'
 /** Maximum total size of the messages in one batch. */
 export const BATCH_BYTES = 256 * 1024
 
+/** No further batch is written while this much is in flight. With the largest batch, it must fit in a stream's buffer. */
+export const IN_FLIGHT_BYTES = 2 * BATCH_BYTES
+
 /**
  * How long publishers wait for the stream to another node to drain. After that, they stop waiting for that node until
  * its stream has drained. The node later learns how many messages it has missed.

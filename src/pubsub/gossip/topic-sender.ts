@@ -18,8 +18,8 @@ interface Batch {
 export interface TopicSenderInit {
   /** See `TopicBatch`. */
   readonly hasUncounted: boolean
-  /** Resolves once the subscribers are known. */
-  readonly untilReady: () => Promise<unknown>
+  /** Resolves once a batch of this size may be sent, with the function to call afterwards. */
+  readonly acquire: (bytes: number) => Promise<() => void>
   /** Sends a batch to all subscribers of the topic. Encodes it only if there are any. */
   readonly send: (encode: () => Uint8Array) => Promise<void>
   /** Called with each increase or decrease in the number of queued bytes. */
@@ -92,14 +92,15 @@ export class TopicSender {
     await new Promise((resolve) => setImmediate(resolve))
     for (let batch = this.#batches.shift(); batch !== undefined; batch = this.#batches.shift()) {
       const { items, bytes, messages, changes, sent } = batch
+      const release = await this.#init.acquire(bytes)
+      this.#sentMessages = messages
       try {
-        await this.#init.untilReady()
-        this.#sentMessages = messages
         await this.#init.send(() => TopicBatch.encode({ ...this.position, changes, items }))
         sent.resolve()
       } catch (error) {
         sent.reject(error)
       }
+      release()
       this.#init.onWaiting(-bytes)
     }
     this.#isSending = false

@@ -33,6 +33,7 @@ import { Gossip } from './gossip.ts'
 import { ABSENCE_MS, IDLE_MS, MEETING_MS, PUBSUB_LIMITS } from './limits.ts'
 import { Neighbour } from './neighbour.ts'
 import { mergeMembers, type PresentMember, presenceFromWire, presenceToWire } from './presence.ts'
+import { SendWindow } from './send-window.ts'
 import { Subscription } from './subscription.ts'
 import { Topic } from './topic.ts'
 import { TopicSender } from './topic-sender.ts'
@@ -62,6 +63,7 @@ export class Topics {
   readonly #gossip: Gossip
   readonly #topics = new Map<string, Topic>()
   readonly #senders = new Map<string, TopicSender>()
+  readonly #window = new SendWindow()
   readonly #neighbours = new Map<string, Neighbour>()
   /** Topics being unsubscribed: they have no local subscriber, but other nodes still send us their messages. */
   readonly #leaving = new Map<string, Promise<void>>()
@@ -346,7 +348,10 @@ export class Topics {
     if (existing !== undefined) return existing
     const sender = new TopicSender({
       hasUncounted: this.#uncounted.has(bucketOf(name)),
-      untilReady: () => Promise.all([...this.#neighbours.values()].map(({ met }) => met)),
+      acquire: async (bytes) => {
+        if (!this.#hasMetAll()) await Promise.all([...this.#neighbours.values()].map(({ met }) => met))
+        return await this.#window.acquire(bytes)
+      },
       send: async (encode) => {
         if (this.#gossip.hasSubscribers(name)) await this.#gossip.publish(name, encode())
       },

@@ -207,6 +207,16 @@ test('topics - bursts that exceed the buffer of a stream wait for a healthy node
   expect((await accounted).lost).toBe(0)
 })
 
+test('topics - a burst on many topics waits for a healthy node', async () => {
+  await using cleanup = new Cleanup()
+  const [publisher, reader] = (await startNodes(cleanup, 2)) as [TopicNode, TopicNode]
+  const names = Array.from({ length: 40 }, (_, i) => `topic ${i}`)
+  const subscriptions = await Promise.all(names.map((name) => reader.topics.subscribe(name, subscriber)))
+  holdTimeouts(STALL_MS)
+  await Promise.all(names.map((name) => publisher.topics.publish(name, [numbered(1, 250_000)])))
+  for (const subscription of subscriptions) expect((await account(subscription, 1)).lost).toBe(0)
+})
+
 test('topics - a node that reads nothing delays publishers only briefly, and learns what it missed', async () => {
   await using cleanup = new Cleanup()
   const [publisher, reader, stuck] = (await startNodes(cleanup, 3)) as [TopicNode, TopicNode, TopicNode]
