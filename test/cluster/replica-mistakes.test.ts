@@ -117,8 +117,10 @@ test('live - waits for a column that the updated app has added to its tables', a
 })
 
 test('a misspelt table - fails without waiting for the timeout', async () => {
-  const { open } = await device()
-  await expect(open('tags', 'taks')).rejects.toThrow('there is no table taks')
+  const client = cluster.client({ namespace: 'misspelt', timeoutMs: 600_000 })
+  await client.database().query('CREATE TABLE tags (tag TEXT PRIMARY KEY)')
+  const opening = client.replica({ tables: ['tags', 'taks'], owner: 'anna', inMemory: true })
+  await expect(opening).rejects.toThrow('there is no table taks')
 })
 
 test('a NULL primary key - is rejected on the device', async () => {
