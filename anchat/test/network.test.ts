@@ -53,7 +53,7 @@ async function person({ nick, node, wallet = newWallet() }: PersonInit) {
   return { session, wallet, lines, heard, type: (text: string) => session.type(text) }
 }
 
-test('people on different nodes talk, and keep talking when a node dies', async () => {
+test('people on different nodes talk, and keep talking when a node dies', { tags: 'ci' }, async () => {
   const anna = await person({ nick: 'anna', node: 0 })
   await anna.type('/create tea Everything about tea')
   const bert = await person({ nick: 'bert', node: 1 })

@@ -40,7 +40,9 @@ async function start() {
   return { person, operator: connect({ credentials: { username: 'ops', password: 'secret' } }) }
 }
 
-test('setup keeps the rooms of 0.3.0, and ends the rights that its first wallet gave out', async () => {
+test('setup keeps the rooms of 0.3.0, and ends the rights that its first wallet gave out', {
+  tags: 'ci',
+}, async () => {
   const { person, operator } = await start()
   const [anna, bert, carl] = [person(1), person(2), person(3)]
   await expect(anna.session.start()).rejects.toThrow('anchat --setup')
@@ -68,7 +70,7 @@ test('setup keeps the rooms of 0.3.0, and ends the rights that its first wallet 
   }
 })
 
-test('wallets join open rooms by themselves, and private ones by invitation', async () => {
+test('wallets join open rooms by themselves, and private ones by invitation', { tags: 'ci' }, async () => {
   const { person, operator } = await start()
   await setUp(operator)
   const [anna, bert] = [person(1), person(2)]

@@ -51,7 +51,9 @@ const said = (room: string, n: number): Line => {
   return { kind: 'message', room, place: [n, 0], text: `secret ${n}`, timeMs: n }
 }
 
-test('a wallet has its last lines on each device, and nobody else can read them', async () => {
+test('a wallet has its last lines on each device, and nobody else can read them', {
+  tags: 'ci',
+}, async () => {
   const [anna, bert] = [await device(), await device()]
   for (let n = 1; n <= 230; n++) bert.transcript.add(said('tea', n), '#tea')
   bert.transcript.add({ kind: 'notice', room: 'tea', text: 'not kept', timeMs: 0 }, '#tea')

@@ -8,7 +8,7 @@ import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
 
 const SOON = { timeout: 60_000 }
 
-test('backups - say what they leave out, once there is something', async () => {
+test('backups - say what they leave out, once there is something', { tags: 'ci' }, async () => {
   const backups = temporaryDirectory()
   const autoBackup = {
     ...{ directory: backups, name: 'db.sqlite', intervalMs: 100 },

@@ -13,7 +13,9 @@ async function valuesIn(node: DebrosNode, namespace: string): Promise<unknown> {
   return results[0]?.kind === 'rows' ? results[0].values.flat() : results[0]
 }
 
-test('a branch - has what its original had, and neither sees what changes in the other', async () => {
+test('a branch - has what its original had, and neither sees what changes in the other', {
+  tags: 'ci',
+}, async () => {
   const directory = temporaryDirectory()
   await using cluster = await startCluster({ nodes: 3, http: true, directory })
   const [{ node }, { node: other }] = cluster.nodes as [{ node: DebrosNode }, { node: DebrosNode }]

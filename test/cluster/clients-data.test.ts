@@ -186,7 +186,7 @@ test('client database - reads and refused calls create nothing', async () => {
   )
 })
 
-test('client health - is measured', async () => {
+test('client health - is measured', { tags: 'ci' }, async () => {
   await using two = await startCluster({ nodes: 2 })
   const one = two.client({ bootstrapPeers: two.nodes[0].node.multiaddrs, timing: PATIENT_CONNECTS })
   const { status, responseTimeMs } = await one.health()

@@ -49,7 +49,7 @@ test.each([
   ['a later parent among many rows', TREE, `1,2\n${MANY}2,\n`, /^9,999 rows imported/],
   ['a later parent in a large file', TREE, `1,2\n${LONG}2,\n`, /move it above its children.*line 2\)/],
   ['a missing parent', TREE, '1,9\n2,\n', /FOREIGN KEY.*t\.csv\)/],
-])('.import - %s', async (_, schema, rows, expected) => {
+])('.import - %s', { tags: 'ci' }, async (_, schema, rows, expected) => {
   const file = join(temporaryDirectory(), 't.csv')
   writeFileSync(file, `a,b\n${rows}`)
   expect(await shell(schema, `.import ${file} t\n`)).toMatch(expected)

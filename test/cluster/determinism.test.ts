@@ -32,7 +32,9 @@ async function post(cluster: TestCluster, position: number, path: string, body: 
   return await response.text()
 }
 
-test('time and randomness - are the same on all nodes, with and without rewriting', async () => {
+test('time and randomness - are the same on all nodes, with and without rewriting', {
+  tags: 'ci',
+}, async () => {
   await using cluster = await startCluster({ http: true, integrityIntervalMs: 200 })
   expect(await post(cluster, 0, '/db/execute', SCHEMA)).toBe('{"results":[{},{},{}]}')
   const options = [

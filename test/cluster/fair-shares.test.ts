@@ -63,7 +63,7 @@ test('fair shares - an offline write that exceeds its trial is not refused', asy
   expect(new Set(sharers())).toEqual(new Set(['default anna']))
 })
 
-test('fair shares - a request in pieces takes turns for each', async () => {
+test('fair shares - a request in pieces takes turns for each', { tags: 'ci' }, async () => {
   const statement = { sql: 'INSERT INTO notes VALUES (?)', positional: [new Uint8Array(9_000_000)] }
   await follower.database.execute([statement], { ...ANNA, timeoutMs: 60_000 })
   expect(sharers().length).toBeGreaterThan(1)

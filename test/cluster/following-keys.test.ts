@@ -75,7 +75,7 @@ describe('the service', () => {
   })
 })
 
-test('a client continues by itself when its node fails', async () => {
+test('a client continues by itself when its node fails', { tags: 'ci' }, async () => {
   const client = cluster.client()
   const feed = await client.storage().watch('k/', { namespace: 'default' })
   const writer = cluster.nodes[2].node

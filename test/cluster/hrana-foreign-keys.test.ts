@@ -173,7 +173,9 @@ test('the error names the foreign key, through every node', async () => {
     ])
 })
 
-test('through a pool, no child is lost that a local file keeps, and none is adopted after a reset', async () => {
+test('through a pool, no child is lost that a local file keeps, and none is adopted after a reset', {
+  tags: 'ci',
+}, async () => {
   const { run, stream } = await client()
   const AUTOMATIC = 'INSERT INTO p DEFAULT VALUES'
   const id = fc.integer({ min: 1, max: 5 })

@@ -59,7 +59,9 @@ beforeAll(async () => {
   return () => shared.close()
 })
 
-test('cluster - the minority of a partition neither writes nor serves stale reads; it catches up when healed', async () => {
+test('cluster - the minority of a partition neither writes nor serves stale reads; it catches up when healed', {
+  tags: 'ci',
+}, async () => {
   const cluster = shared
   const old = await cluster.leader()
   await run(databaseAt(cluster, old), 'CREATE TABLE t (v INTEGER PRIMARY KEY)')
@@ -119,7 +121,7 @@ test('cluster - a leader that stops cleanly hands over; nobody waits for an elec
   expect(await valuesAt(cluster, old)).toEqual([7])
 })
 
-test('cluster - a node can be added, and a wiped one replaced under its name', async () => {
+test('cluster - a node can be added, and a wiped one replaced under its name', { tags: 'ci' }, async () => {
   await using cluster = await startCluster({ raft: { snapshotEntries: 20, trailingEntries: 5 } })
   await run(databaseAt(cluster, 0), 'CREATE TABLE t (v INTEGER PRIMARY KEY)')
   for (let value = 0; value < 40; value++) await insertOnce(databaseAt(cluster, 0), value)

@@ -179,7 +179,9 @@ describe('locks', () => {
     expect(next.token).toBeGreaterThan(lock.token)
   })
 
-  test('expiry - a holder that is cut off knows before the next one gets the lock', async () => {
+  test('expiry - a holder that is cut off knows before the next one gets the lock', {
+    tags: 'ci',
+  }, async () => {
     const lock = await client.locks().acquire('leader', { ttlMs: 6_000 })
     const lost = new Promise<number>((resolve) => {
       lock.signal.addEventListener('abort', () => resolve(performance.now()))

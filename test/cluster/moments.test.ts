@@ -32,7 +32,7 @@ const textOf = async (key: string, namespace: string) => {
   return entry && Buffer.from(entry.value).toString()
 }
 
-test('a moment - comes back in place, is undone, or stands next to the present', async () => {
+test('a moment - comes back in place, is undone, or stands next to the present', { tags: 'ci' }, async () => {
   const namespace = 'shop'
   await node.database.execute(['CREATE TABLE items (id INTEGER PRIMARY KEY, name)'], { namespace })
   await node.database.execute(["INSERT INTO items (name) VALUES ('tea'), ('cup')"], { namespace })

@@ -80,7 +80,9 @@ async function expectAgreement() {
   expect(errors).toEqual([])
 }
 
-test('deleting - takes data and access, ends feeds, spares branches, and is undone by a restore', async () => {
+test('deleting - takes data and access, ends feeds, spares branches, and is undone by a restore', {
+  tags: 'ci',
+}, async () => {
   const namespace = 'shop'
   const wallet = ethereumWallet()
   const login = await logIn(namespace, wallet)

@@ -175,7 +175,7 @@ test('the provider - replaces its keys, and may be down for a while', async () =
   expect(await authenticate(unknown)).toMatchObject(anna)
 })
 
-test('a token that ends - closes WebSockets, and ends feeds of clients', async () => {
+test('a token that ends - closes WebSockets, and ends feeds of clients', { tags: 'ci' }, async () => {
   const { url } = await startGateway(node)
   // The token cannot expire until both have connected.
   const nowMs = Date.now()

@@ -121,7 +121,9 @@ test('pubsub - a slow subscriber learns how much it lost, and delays nobody', as
   expect(await take(slow, 1)).toEqual(['again'])
 })
 
-test('pubsub - presence shows who is there, who comes and goes, and forgets a dead node', async () => {
+test('pubsub - presence shows who is there, who comes and goes, and forgets a dead node', {
+  tags: 'ci',
+}, async () => {
   const three = await wholeCluster()
   const anna = await at(three, 0).subscribe('room', { member: { id: 'anna', meta: { age: 7 } } })
   const watcher = await at(three, 1).subscribe('room', { presence: true })

@@ -53,7 +53,9 @@ async function restrictedIn(namespace: string) {
   return { namespace, principal: await node().identity.authenticate({ kind: 'key', text }, '127.0.0.1') }
 }
 
-test('quotas - every way to store is rejected in a full namespace, and changes nothing', async () => {
+test('quotas - every way to store is rejected in a full namespace, and changes nothing', {
+  tags: 'ci',
+}, async () => {
   const at = await create('full', { storedBytes: MIB })
   const source = await create('large')
   const { database, storage, pubsub, queuedWrites } = node()

@@ -9,6 +9,11 @@ import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 let cluster: TestCluster
 beforeAll(async () => {
   cluster = await startCluster()
+  const database = cluster.client({ appName: 'notes' }).database()
+  await database.createTable(
+    "CREATE TABLE notes (id INTEGER PRIMARY KEY, text TEXT NOT NULL, made INTEGER DEFAULT (unixepoch('subsec') * 1000))",
+  )
+  await database.createTable('CREATE TABLE seats (seat TEXT PRIMARY KEY, taken TEXT)')
 })
 afterAll(() => cluster.close())
 
@@ -28,12 +33,10 @@ async function until(replica: LocalReplica, isReached: (status: ReplicaStatus) =
 
 const NOTES = 'SELECT id, text, made FROM notes ORDER BY id'
 
-test('replicas - devices write while nodes fail; rows keep their keys and values, and all copies are equal', async () => {
+test('replicas - devices write while nodes fail; rows keep their keys and values, and all copies are equal', {
+  tags: 'ci',
+}, async () => {
   const database = cluster.client({ appName: 'notes' }).database()
-  await database.createTable(
-    "CREATE TABLE notes (id INTEGER PRIMARY KEY, text TEXT NOT NULL, made INTEGER DEFAULT (unixepoch('subsec') * 1000))",
-  )
-  await database.createTable('CREATE TABLE seats (seat TEXT PRIMARY KEY, taken TEXT)')
   const [ann, bob] = await Promise.all([open('ann'), open('bob')])
   const guesses = new Map<unknown, unknown>()
   const outcomes: Promise<unknown>[] = []

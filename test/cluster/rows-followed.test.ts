@@ -30,7 +30,9 @@ function replay(rows: RowValues[], changes: readonly LiveChange[]): void {
   }
 }
 
-test('rows - followers on any node hear of every transaction, even after the leader has gone', async () => {
+test('rows - followers on any node hear of every transaction, even after the leader has gone', {
+  tags: 'ci',
+}, async () => {
   await using cluster = await startCluster()
   const leader = await cluster.leader()
   const [here, there] = [0, 1, 2].filter((position) => position !== leader) as [number, number]

@@ -108,7 +108,7 @@ test('scoped reads - authentication does not wait for a slow write', async () =>
   await written
 })
 
-test('a follower serves weak reads itself, and forwards them while it lags', async () => {
+test('a follower serves weak reads itself, and forwards them while it lags', { tags: 'ci' }, async () => {
   const { node } = cluster.nodes[((await cluster.leader()) + 1) % 3]!
   const read = (level = 'weak') => node.database.query(['SELECT v FROM t'], { namespace: 'a', level })
   const { servedBy: itself } = await read('none')

@@ -21,7 +21,7 @@ async function countAt(node: DebrosNode): Promise<unknown> {
   return results[0]?.kind === 'rows' ? results[0].values[0]?.[0] : results
 }
 
-test('snapshot - a node that joins late receives one, and restarts from it', async () => {
+test('snapshot - a node that joins late receives one, and restarts from it', { tags: 'ci' }, async () => {
   const directory = await mkdtemp(join(tmpdir(), 'debros-snapshots-'))
   onTestFinished(() => rm(directory, { recursive: true }))
   await using cluster = await startCluster({ nodes: 1, directory })

@@ -81,7 +81,9 @@ test('all namespaces share one slice per turn, and the backlog goes to the pool'
   expect(pooled).toHaveBeenCalledTimes(50 - 2 * TURNS_MAX)
 })
 
-test('a schema that is slow to parse is interrupted, and only its namespace stays in the pool', async () => {
+test('a schema that is slow to parse is interrupted, and only its namespace stays in the pool', {
+  tags: 'ci',
+}, async () => {
   const columns = Array.from({ length: 50 }, (_, i) => `c${i}`)
   await write(
     `CREATE TABLE wide (${columns}, ${columns.flatMap((a) => columns.map((b) => `UNIQUE (${a}, ${b})`))})`,

@@ -461,7 +461,7 @@ test('archive copy - files whose deletion was refused are deleted later', async 
   expect(copy.status?.cannotDelete).toBeUndefined()
 })
 
-test('archive copy - a restore from a bucket names a corrupt object, too', async () => {
+test('archive copy - a restore from a bucket names a corrupt object, too', { tags: 'ci' }, async () => {
   const { source, store } = await bucket()
   for (const last of [5, 8]) await copyOf(nodeWith(entriesFrom(1, last)), store()).look()
   const catalog = new Catalog(store())

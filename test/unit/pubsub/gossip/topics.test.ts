@@ -217,7 +217,9 @@ test('topics - a burst on many topics waits for a healthy node', async () => {
   for (const subscription of subscriptions) expect((await account(subscription, 1)).lost).toBe(0)
 })
 
-test('topics - a node that reads nothing delays publishers only briefly, and learns what it missed', async () => {
+test('topics - a node that reads nothing delays publishers only briefly, and learns what it missed', {
+  tags: 'ci',
+}, async () => {
   await using cleanup = new Cleanup()
   const [publisher, reader, stuck] = (await startNodes(cleanup, 3)) as [TopicNode, TopicNode, TopicNode]
   const subscription = await reader.topics.subscribe('a', subscriber)
@@ -242,7 +244,7 @@ test('topics - a node that reads nothing delays publishers only briefly, and lea
   expect((await account(late, count)).lost).toBeGreaterThan(0)
 })
 
-test('topics - a member that is not running delays the first subscription only', async () => {
+test('topics - a member that is not running delays the first subscription only', { tags: 'ci' }, async () => {
   await using cleanup = new Cleanup()
   const nodes = await startNodes(cleanup, 2)
   const absent = { id: 'absent', peerId: (await createIdentity()).peerId, address: '127.0.0.1:1' }

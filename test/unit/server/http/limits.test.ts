@@ -305,7 +305,7 @@ describe('large responses', () => {
     return response
   }
 
-  test('are made at the pace of the caller, while others are served', async () => {
+  test('are made at the pace of the caller, while others are served', { tags: 'ci' }, async () => {
     const { port, node, ask } = await serve()
     const { result, encoded } = largeResult()
     node.answers(result)

@@ -54,7 +54,7 @@ describe('POST /db/load', () => {
     })
   })
 
-  test('a body larger than others may be - up to its own limit', async () => {
+  test('a body larger than others may be - up to its own limit', { tags: 'ci' }, async () => {
     const { ask, node } = await serve({ limits: { bodyBytesMax: 1_000, loadBytesMax: 600_000 } })
     expect((await ask('POST', '/db/load', { body: file })).status).toBe(200)
     const large = Buffer.concat([file, file])
@@ -95,7 +95,9 @@ describe('POST /db/load', () => {
     expect(await ask('POST', '/db/load', { body: file })).toMatchObject({ status, body })
   })
 
-  test('a failure before the end of the body - is answered, and ends the connection', async () => {
+  test('a failure before the end of the body - is answered, and ends the connection', {
+    tags: 'ci',
+  }, async () => {
     const { ask, node } = await serve()
     node.load = async ({ source }) => {
       for await (const _ of source) throw new DebrosError('SCRATCH_BUSY', 'busy', { retryable: true })

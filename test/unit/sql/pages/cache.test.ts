@@ -32,7 +32,7 @@ function engineOn(disk: TestDisk): TestEngine {
   return new TestEngine({}, { disk: { file: disk, cacheBytes: 1024 * 1024 } })
 }
 
-test('an engine with little memory has the same results, snapshots and digests', () => {
+test('an engine with little memory has the same results, snapshots and digests', { tags: 'ci' }, () => {
   const disk = new TestDisk()
   const small = engineOn(disk)
   const large = new TestEngine()

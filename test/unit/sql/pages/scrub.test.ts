@@ -78,7 +78,9 @@ test('scrub - a rewrite that finds the disk full is no corruption, and the next 
   expect(pass(restarted())).toEqual({ rewritten: 0, corrupt: [] })
 })
 
-test('scrub - raises no false alarm while databases change, shrink and are replaced between its steps', async () => {
+test('scrub - raises no false alarm while databases change, shrink and are replaced between its steps', {
+  tags: 'ci',
+}, async () => {
   const engine = engineOn(new TestDisk(), 1024 * 1024)
   engine.execute('CREATE TABLE t (id INTEGER PRIMARY KEY, x)', FILL)
   const changes = [
