@@ -12,6 +12,7 @@
  *    applied        how far the log was applied
  *    nodes.json     where other nodes were last seen
  *    requests.json  ages of deduplicated requests
+ *    topics         pub/sub topics on which this node has published
  *    settings.json  settings for entries below feature level 5
  *    raft/skipped-entries.json  entries that made the node fail, or were skipped, see failed-entry/guard.ts
  *    raft/rejected-copy  marks a copy of a running member's directory, see membership/duplicates.ts
@@ -66,6 +67,8 @@ export interface DataDir {
   readonly seenNodes: PeerBookStore
   /** The ages of deduplicated requests, see `outcome-expiry.ts`. */
   readonly requestAges: PeerBookStore
+  /** See `pubsub/gossip/published-topics.ts`. */
+  readonly publishedTopics: PeerBookStore
   /** The settings for replaying entries below feature level 5, see `node/legacy/older-settings.ts`. */
   readonly olderSettings: PeerBookStore
   readonly failedEntry: PeerBookStore
@@ -118,8 +121,11 @@ export class MemoryDataDir {
   diskMs = 0
 }
 
-/** Not a field of `MemoryDataDir`, whose fields are public. */
-const firstSecrets = new WeakMap<MemoryDataDir, PeerBookStore>()
+/** Kept outside `MemoryDataDir`, whose fields are public. */
+const memoryStores = new WeakMap<
+  MemoryDataDir,
+  Pick<DataDir, 'failedEntry' | 'firstSecret' | 'publishedTopics'>
+>()
 
 export async function openDataDir(
   components: { readonly logger: Logger },
@@ -179,6 +185,7 @@ async function openDirectory(
       openAppliedNote: (clusterId) => openAppliedFile({ path: appliedFile, clusterId }),
       seenNodes: textFile(join(path, 'nodes.json')),
       requestAges: textFile(join(path, 'requests.json')),
+      publishedTopics: textFile(join(path, 'topics')),
       olderSettings: textFile(join(path, 'settings.json')),
       failedEntry: textFile(failedEntryFile),
       rejectedCopy: textFile(join(path, REJECTED_COPY_FILE_NAME)),
@@ -201,9 +208,6 @@ async function openDirectory(
   }
 }
 
-/** Kept outside `MemoryDataDir`, whose members are public. */
-const memoryFailures = new WeakMap<MemoryDataDir, PeerBookStore>()
-
 export function memoryStore(): PeerBookStore {
   let stored: string | undefined
   const write = async (text: string): Promise<void> => {
@@ -216,16 +220,18 @@ async function openMemory(memory: MemoryDataDir): Promise<DataDir> {
   memory.identity ??= await createIdentity()
   const log = new SegmentDirectory({ files: createMemoryFiles({ disk: memory.disk }) }, { groupId: GROUP })
   if (!(await log.open())) await log.commitLog([])
-  const firstSecret = firstSecrets.get(memory) ?? memoryStore()
-  firstSecrets.set(memory, firstSecret)
+  const stores = memoryStores.get(memory) ?? {
+    failedEntry: memoryStore(),
+    firstSecret: memoryStore(),
+    publishedTopics: memoryStore(),
+  }
+  memoryStores.set(memory, stores)
   const text = (name: 'seenNodes' | 'requestAges' | 'olderSettings' | 'clusterSecret'): PeerBookStore => ({
     read: async () => memory[name],
     write: async (content) => {
       memory[name] = content
     },
   })
-  const failedEntry = memoryFailures.get(memory) ?? memoryStore()
-  memoryFailures.set(memory, failedEntry)
   return {
     kind: 'memory',
     location: 'memory',
@@ -243,11 +249,10 @@ async function openMemory(memory: MemoryDataDir): Promise<DataDir> {
     seenNodes: text('seenNodes'),
     requestAges: text('requestAges'),
     olderSettings: text('olderSettings'),
-    failedEntry,
     rejectedCopy: memoryStore(),
     clusterSecret: text('clusterSecret'),
     replacedSecrets: memoryStore(),
-    firstSecret,
+    ...stores,
     snapshotsLocation: 'memory',
     ...records(log),
     measureDisk: async () => memory.diskMs,

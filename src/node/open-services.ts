@@ -43,7 +43,14 @@ import {
 } from '../cluster/index.ts'
 import { Feeds, KeyFeeds, ReplicaFeeds, RowFeeds, TableHistories } from '../feeds/index.ts'
 import { Discovery, PeerBook } from '../p2p/index.ts'
-import { DurableTopics, PubSub, TopicAccess, Topics, TransactionMessages } from '../pubsub/index.ts'
+import {
+  DurableTopics,
+  PubSub,
+  parseScopedName,
+  TopicAccess,
+  Topics,
+  TransactionMessages,
+} from '../pubsub/index.ts'
 import {
   Activity,
   Batches,
@@ -291,7 +298,12 @@ function createData(
   const lookups = new Lookups({ ...core, followerReads }, servedBy)
   const queuedWrites = new QueuedWrites({ database, disk: core.disk, counters, logger }, init.writeQueue)
   const storage = new KvService({ ...core, followed: keyFeeds, shedders: openShedders(counters, 'kv') })
-  const topics = new Topics({ ...network, identity: dataDir.identity })
+  const topics = new Topics({
+    ...network,
+    identity: dataDir.identity,
+    store: dataDir.publishedTopics,
+    isDurable: (name) => durable.has(parseScopedName(name)),
+  })
   const pubsub = new PubSub({ ...core, topics, durable, access })
   // Variants of these services for calls made within the node's own process.
   const embedded = {

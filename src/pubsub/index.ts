@@ -4,5 +4,5 @@ export { DurableTopics, type OldMessage, TransactionMessages } from './durable/d
 export type { TopicOrigin } from './durable/topic-cursor.ts'
 export { checkTopic } from './gossip/checks.ts'
 export { Topics } from './gossip/topics.ts'
-export { PubSub } from './pubsub-service.ts'
+export { PubSub, parseScopedName } from './pubsub-service.ts'
 export { TopicAccess } from './topic-access.ts'

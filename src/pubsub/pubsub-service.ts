@@ -264,6 +264,12 @@ function prefixOf(namespace: string): string {
   return `ns::${namespace}::`
 }
 
+/** The inverse of {@link prefixOf} followed by a topic. */
+export function parseScopedName(name: string): TopicName {
+  const [, namespace = '', ...topic] = name.split('::')
+  return { namespace, topic: topic.join('::') }
+}
+
 /** Applies the call's timeout and signal to `sent`. Like {@link within}, but cheap enough to run for every message. */
 function sentInTime(
   sent: Promise<void>,

@@ -172,6 +172,43 @@ test('pubsub - a node that was down when the subscription began causes no gap', 
   expect(await take(subscription, 1)).toEqual(['first'])
 })
 
+test.each(['kill', 'stop'] as const)(
+  'pubsub - a gap is reported although its publisher restarted twice during the partition (%s)',
+  { tags: 'ci' },
+  async (end) => {
+    const three = await wholeCluster()
+    const [used, unused] = [
+      await at(three, 0).subscribe(`used ${end}`),
+      await at(three, 0).subscribe('unused'),
+    ]
+    three.isolate(1)
+    await at(three, 1).publish(`used ${end}`, bytes('missed'))
+    for (let i = 0; i < 2; i++) {
+      await three[end](1)
+      await three.restart(1)
+    }
+    three.heal()
+    expect(await take(used, 1)).toEqual(['lost undefined'])
+    await at(three, 1).subscribe('reconnected')
+    await at(three, 2).publish('unused', bytes('first'))
+    expect(await take(unused, 1)).toEqual(['first'])
+  },
+)
+
+test('pubsub - a rolling restart of publishers causes no gap', { tags: 'ci' }, async () => {
+  const three = await wholeCluster()
+  const subscription = await at(three, 0).subscribe('rolling')
+  for (const node of [1, 2, 1]) {
+    await at(three, node).publish('rolling', bytes('before'))
+    expect(await take(subscription, 1)).toEqual(['before'])
+    await three.stop(node)
+    await three.restart(node)
+    await three.converged()
+    await at(three, node).publish('rolling', bytes('after'))
+    expect(await take(subscription, 1)).toEqual(['after'])
+  }
+})
+
 test('pubsub - only when a publisher dies may some of its messages not have arrived', {
   tags: 'ci',
 }, async () => {

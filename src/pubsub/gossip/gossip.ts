@@ -14,6 +14,7 @@
  * - It sends regardless of how much the other side accepts.
  */
 import { createPrivateKey, type JsonWebKey, sign } from 'node:crypto'
+import { once } from 'node:events'
 import {
   type GossipSub,
   type GossipSubComponents,
@@ -58,8 +59,12 @@ export class Gossip {
   readonly #init: GossipInit
   /** The streams to members. */
   readonly #links = new Map<string, Stream>()
+  /** The latest stream from each member. */
+  readonly #inbound = new Map<string, Stream>()
   /** Members that closed their last stream to us gracefully, which means that everything they sent has arrived. */
   readonly #finished = new Set<string>()
+  /** Our streams that the member closed after we did, which means that it has received everything on them. */
+  readonly #delivered = new WeakSet<Stream>()
   /** The wait for each full stream, which all topics share. */
   readonly #draining = new WeakMap<Stream, Promise<void>>()
   /** Callbacks that run after every change to connections or subscriptions. */
@@ -104,6 +109,17 @@ export class Gossip {
 
   isLinked(peerId: string): boolean {
     return this.#links.has(peerId)
+  }
+
+  linkTo(peerId: string): Stream | undefined {
+    return this.#links.get(peerId)
+  }
+
+  /** Call this before {@link stop}. Resolves to whether this is the stream to the member, and all of it arrives. */
+  async confirmsEnd(peerId: string, stream: Stream, signal: AbortSignal): Promise<boolean> {
+    if (this.#links.get(peerId) !== stream) return false
+    await once(stream, 'close', { signal }).catch(() => {})
+    return this.#delivered.has(stream)
   }
 
   /** Whether a member's messages all arrived before it disconnected. */
@@ -177,11 +193,11 @@ export class Gossip {
   }
 
   #received({ propagationSource, msg }: GossipsubMessage): void {
-    const { host, members, logger } = this.#components
+    const { members, logger } = this.#components
     const from = propagationSource.toString()
     // Messages must come directly from their publisher.
     if (msg.type !== 'signed' || !msg.from.equals(propagationSource) || !members.has(from)) return
-    if (!host.allows(from, 'inbound')) return
+    if (this.#resetIfCut(from)) return
     try {
       this.#init.onMessage(msg.topic, from, msg.data)
     } catch (error) {
@@ -190,6 +206,13 @@ export class Gossip {
         'dropped a malformed batch of pub/sub messages from a member',
       )
     }
+  }
+
+  /** A simulated partition must break the stream, as a real one does. Otherwise its end would confirm dropped messages. */
+  #resetIfCut(peerId: string): boolean {
+    if (this.#components.host.allows(peerId, 'inbound')) return false
+    this.#inbound.get(peerId)?.abort(new Error('the link is cut'))
+    return true
   }
 
   /** Informs gossipsub which members are connected, and which peers are no longer members. */
@@ -244,7 +267,10 @@ export class Gossip {
     remind()
     // The peer never writes to this stream, so a FIN from it means that it has stopped reading. Abort the stream,
     // because libp2p would otherwise keep sending.
-    const abort = (): void => stream.abort(new Error('the member ended its side'))
+    const abort = (): void => {
+      if (stream.writeStatus === 'closed') this.#delivered.add(stream)
+      stream.abort(new Error('the member ended its side'))
+    }
     stream.addEventListener('remoteCloseWrite', abort)
     if (stream.remoteWriteStatus === 'closed') abort()
     stream.addEventListener('close', () => {
@@ -291,11 +317,16 @@ export class Gossip {
           // Close the stream when it ends: gossipsub would leave it half open, and libp2p limits the number of open
           // streams.
           const onEnd = (): void => {
+            if (this.#resetIfCut(peerId)) return
             this.#finished.add(peerId)
             void closed(stream)
           }
           stream.addEventListener('remoteCloseWrite', onEnd)
           this.#finished.delete(peerId)
+          this.#inbound.set(peerId, stream)
+          stream.addEventListener('close', () => {
+            if (this.#inbound.get(peerId) === stream) this.#inbound.delete(peerId)
+          })
           handler(stream, this.#observed(connection))
           // The stream may have ended already. Deferred, so that gossipsub receives the data first.
           if (stream.remoteWriteStatus === 'closed') queueMicrotask(onEnd)

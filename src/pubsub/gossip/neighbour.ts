@@ -1,4 +1,5 @@
 /** The pub/sub state for one other cluster member. */
+import type { Stream } from '@libp2p/interface'
 import { MEETING_MS } from './limits.ts'
 
 export class Neighbour {
@@ -10,6 +11,8 @@ export class Neighbour {
   hasMet = false
   /** Incremented for every new stream to the peer. */
   link = 0
+  /** Our stream to the peer when it last asked for all its topics, and so learned of its gaps. */
+  informedOn: Stream | undefined
   readonly #end: () => void
   #told = false
   #heard = false
@@ -32,7 +35,8 @@ export class Neighbour {
   }
 
   /** Call this when the other node has reported what it subscribes to. */
-  heard(): void {
+  heard(stream: Stream | undefined): void {
+    this.informedOn = stream
     this.#heard = true
     if (this.#told) this.#end()
   }

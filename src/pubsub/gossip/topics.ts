@@ -15,8 +15,7 @@
  * connection, a node asks again for all topics that it subscribes to, and learns what it has missed meanwhile.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { crc32 } from 'node:zlib'
-import { assert, DebrosError, errorMessage, type Logger } from '../../base/index.ts'
+import { assert, DebrosError, errorMessage } from '../../base/index.ts'
 import { abortable } from '../../base/system/index.ts'
 import type { MemberTable, PeerHost, PeerIdentity, Rpc, RpcContext } from '../../p2p/index.ts'
 import {
@@ -33,6 +32,7 @@ import { Gossip } from './gossip.ts'
 import { ABSENCE_MS, IDLE_MS, MEETING_MS, PUBSUB_LIMITS } from './limits.ts'
 import { Neighbour } from './neighbour.ts'
 import { mergeMembers, type PresentMember, presenceFromWire, presenceToWire } from './presence.ts'
+import { PublishedTopics, type PublishedTopicsComponents } from './published-topics.ts'
 import { SendWindow } from './send-window.ts'
 import { Subscription } from './subscription.ts'
 import { Topic } from './topic.ts'
@@ -43,13 +43,12 @@ const RETRY_MS = 500
 const SWEEP_MS = 60_000
 const STOP_TIMEOUT_MS = 1_000
 
-export interface TopicsComponents {
+export interface TopicsComponents extends PublishedTopicsComponents {
   /** The peer host, which must already be started. */
   readonly host: PeerHost
   readonly identity: PeerIdentity
   readonly members: Pick<MemberTable, 'has' | 'list' | 'watch' | 'byPeerId'>
   readonly rpc: Rpc
-  readonly logger: Logger
 }
 
 export interface TopicSubscriber {
@@ -68,8 +67,7 @@ export class Topics {
   /** Topics being unsubscribed: they have no local subscriber, but other nodes still send us their messages. */
   readonly #leaving = new Map<string, Promise<void>>()
   readonly #unread = { bytes: 0 }
-  /** The `bucketOf` each topic with messages that no sender counts. An unreachable subscriber may have missed them. */
-  readonly #uncounted = new Set<number>()
+  readonly #published: PublishedTopics
   #unsentBytes = 0
   #subscriptions = 0
   #stopped = false
@@ -77,6 +75,7 @@ export class Topics {
 
   constructor(components: TopicsComponents) {
     this.#components = components
+    this.#published = new PublishedTopics(components)
     this.#gossip = new Gossip(components, {
       onMessage: (topic, from, data) => this.#received(topic, from, data),
       onLink: (peerId, isUp) => (isUp ? void this.#introduce(peerId) : void this.#linkLost(peerId)),
@@ -85,6 +84,7 @@ export class Topics {
 
   async start(): Promise<void> {
     const { rpc, members } = this.#components
+    await this.#published.load()
     rpc.handle('pubsub/follow', 'member', (bytes, context) => this.#register(bytes, context))
     rpc.handle('pubsub/topics', 'member', async (bytes) => {
       const { prefix } = decodeFrame('topic query', () => TopicQuery.decode(bytes))
@@ -115,11 +115,24 @@ export class Topics {
     const deadlineMs = performance.now() + STOP_TIMEOUT_MS
     while (this.#unsentBytes > 0 && performance.now() < deadlineMs) await sleep(5)
     for (const neighbour of this.#neighbours.values()) neighbour.forget()
+    // A node that has published nothing need not wait for the others.
+    const isAccountedFor = !this.#published.isEmpty && this.#unsentBytes === 0 && this.#confirmDelivery()
     await this.#gossip.stop()
+    await this.#published.close({ isAccountedFor: await isAccountedFor })
+  }
+
+  /** Whether every member has learned of its earlier gaps, and reads our current stream to its end. */
+  async #confirmDelivery(): Promise<boolean> {
+    const signal = AbortSignal.timeout(STOP_TIMEOUT_MS)
+    const confirmations = [...this.#neighbours].map(
+      ([peerId, { informedOn }]) =>
+        informedOn !== undefined && this.#gossip.confirmsEnd(peerId, informedOn, signal),
+    )
+    return (await Promise.all(confirmations)).every(Boolean)
   }
 
   /**
-   * Publishes messages. Returns a promise for their delivery to other nodes, or undefined if no other node subscribes.
+   * Publishes messages. Returns a promise for their delivery to other nodes, or undefined if there is nothing to wait for.
    * Throws `PUBSUB_BUSY` or `NODE_STOPPED` without publishing any.
    */
   publish(name: string, messages: readonly Uint8Array[]): Promise<void> | undefined {
@@ -130,10 +143,16 @@ export class Topics {
         retryable: true,
       })
     }
+    const sent = this.#deliver(name, messages)
+    this.#published.add(name)
+    const recorded = this.#neighbours.size === 0 ? undefined : this.#published.record(name)
+    return recorded === undefined ? sent : Promise.all([sent, recorded]).then(() => {})
+  }
+
+  #deliver(name: string, messages: readonly Uint8Array[]): Promise<void> | undefined {
     const publishedMs = Date.now()
     const topic = this.#topics.get(name)
     if (!this.#mayHaveSubscribers(name)) {
-      this.#uncounted.add(bucketOf(name))
       topic?.deliver(messages.map((data) => ({ type: 'message', data, publishedMs })))
       return undefined
     }
@@ -309,7 +328,7 @@ export class Topics {
       const message = 'there is no stream for topics between the nodes yet'
       throw new DebrosError('PEER_UNREACHABLE', message, { retryable: true, cause })
     }
-    if (introduction) this.#neighbours.get(peerId)?.heard()
+    if (introduction) this.#neighbours.get(peerId)?.heard(this.#gossip.linkTo(peerId))
     if (ended) {
       for (const name of topics) this.#forgetUnused(name)
       return TopicPositions.encode({ positions: [] })
@@ -328,12 +347,7 @@ export class Topics {
   #forgetUnused(name: string): void {
     const isComplete = [...this.#neighbours.keys()].every((peerId) => this.#gossip.isLinked(peerId))
     const isUnused = this.#senders.get(name)?.isIdle === true && !this.#gossip.hasSubscribers(name)
-    if (isComplete && isUnused) this.#dropSender(name)
-  }
-
-  #dropSender(name: string): void {
-    if (this.#senders.get(name)?.messages) this.#uncounted.add(bucketOf(name))
-    this.#senders.delete(name)
+    if (isComplete && isUnused) this.#senders.delete(name)
   }
 
   #received(name: string, from: string, data: Uint8Array): void {
@@ -347,7 +361,7 @@ export class Topics {
     const existing = this.#senders.get(name)
     if (existing !== undefined) return existing
     const sender = new TopicSender({
-      hasUncounted: this.#uncounted.has(bucketOf(name)),
+      hasUncounted: this.#published.has(name),
       acquire: async (bytes) => {
         if (!this.#hasMetAll()) await Promise.all([...this.#neighbours.values()].map(({ met }) => met))
         return await this.#window.acquire(bytes)
@@ -420,7 +434,12 @@ export class Topics {
       if (members.has(peerId)) continue
       neighbour.forget()
       this.#neighbours.delete(peerId)
-      for (const topic of this.#topics.values()) topic.forget(peerId)
+      const isReachable = this.#gossip.isLinked(peerId)
+      for (const topic of this.#topics.values()) {
+        // It will never tell us what it published meanwhile.
+        if (!isReachable && topic.isLive && !this.#components.isDurable(topic.name)) topic.lose(undefined)
+        topic.forget(peerId)
+      }
     }
   }
 
@@ -441,7 +460,7 @@ export class Topics {
     const idleSinceMs = performance.now() - IDLE_MS
     for (const [name, sender] of this.#senders) {
       if (sender.usedMs > idleSinceMs || !sender.isIdle) continue
-      if (!this.#topics.has(name) && !this.#gossip.hasSubscribers(name)) this.#dropSender(name)
+      if (!this.#topics.has(name) && !this.#gossip.hasSubscribers(name)) this.#senders.delete(name)
     }
   }
 
@@ -484,11 +503,6 @@ export class Topics {
     const answers = await Promise.allSettled(asked)
     return answers.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : []))
   }
-}
-
-/** Bounds the memory for any number of topics. A collision only causes a needless `lost` event. */
-function bucketOf(name: string): number {
-  return crc32(name) & 0xffff
 }
 
 function stopped(): DebrosError {

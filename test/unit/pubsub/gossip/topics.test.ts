@@ -3,7 +3,13 @@ import { setImmediate } from 'node:timers/promises'
 import type { Stream } from '@libp2p/interface'
 import { expect, test, vi } from 'vitest'
 import { silentLogger } from '../../../../src/base/index.ts'
-import { createIdentity, type PeerIdentity, RpcService } from '../../../../src/p2p/index.ts'
+import { memoryStore } from '../../../../src/cluster/data-dir.ts'
+import {
+  createIdentity,
+  type PeerBookStore,
+  type PeerIdentity,
+  RpcService,
+} from '../../../../src/p2p/index.ts'
 import { MEETING_MS, STALL_MS } from '../../../../src/pubsub/gossip/limits.ts'
 import type { Subscription } from '../../../../src/pubsub/gossip/subscription.ts'
 import { Topics } from '../../../../src/pubsub/index.ts'
@@ -13,6 +19,7 @@ import { Cleanup, connect, linked, startNode, type TestNode, until } from '../..
 interface TopicNode extends TestNode {
   readonly topics: Topics
   readonly identity: PeerIdentity
+  readonly store: PeerBookStore
 }
 
 async function startNodes(
@@ -28,10 +35,11 @@ async function startNodes(
     const rpc = new RpcService({ ...node, logger: silentLogger })
     await rpc.start()
     cleanup.add(() => rpc.stop())
-    const topics = new Topics({ ...node, identity, rpc, logger: silentLogger })
+    const store = memoryStore()
+    const topics = new Topics({ ...node, identity, rpc, store, isDurable: () => false, logger: silentLogger })
     await topics.start()
     cleanup.add(() => topics.stop())
-    nodes.push({ ...node, topics, identity })
+    nodes.push({ ...node, topics, identity, store })
   }
   connect(...nodes)
   await linked(...nodes)
@@ -242,6 +250,61 @@ test('topics - a node that reads nothing delays publishers only briefly, and lea
   expect((await accounted).lost).toBe(0)
   expect(listening.mock.calls.filter(([event]) => event === 'drain').length).toBeLessThan(5)
   expect((await account(late, count)).lost).toBeGreaterThan(0)
+})
+
+test('topics - a stalled node is waited for only once', async () => {
+  await using cleanup = new Cleanup()
+  const [publisher, stalled] = (await startNodes(cleanup, 2)) as [TopicNode, TopicNode]
+  await stalled.topics.subscribe('a', subscriber)
+  for (const stream of gossipStreams(stalled, 'inbound')) stream.pause()
+  const [stream] = gossipStreams(publisher, 'outbound')
+  while (!stream.writableNeedsDrain) await publisher.topics.publish('a', [numbered(1, 250_000)])
+  holdTimeouts(STALL_MS) // waiting for it again would hang
+  await publisher.topics.publish('a', [numbered(2)])
+  expect(stream).toMatchObject({ status: 'open', writableNeedsDrain: true })
+  cleanup.add(() => stream.abort(new Error('the test is over')))
+})
+
+test('topics - the first publish on a topic waits until the topic is recorded', async () => {
+  await using cleanup = new Cleanup()
+  const [publisher, reader] = (await startNodes(cleanup, 2)) as [TopicNode, TopicNode]
+  const subscription = await reader.topics.subscribe('a', subscriber)
+  const written = Promise.withResolvers<void>()
+  const write = vi.spyOn(publisher.store, 'write').mockReturnValueOnce(written.promise)
+  const acknowledged = vi.fn()
+  const publishing = publisher.topics.publish('a', [numbered(1)]).then(acknowledged)
+  await account(subscription, 1)
+  expect(acknowledged).not.toHaveBeenCalled()
+  written.resolve()
+  await publishing
+  await publisher.topics.publish('a', [numbered(2)])
+  expect(write).toHaveBeenCalledOnce()
+})
+
+test.each([
+  ['clears the record if the members confirm it', true],
+  ['keeps the record if a member does not confirm it', false],
+])('topics - a stop %s', async (_what, confirms) => {
+  await using cleanup = new Cleanup()
+  const [publisher, reader] = (await startNodes(cleanup, 2)) as [TopicNode, TopicNode]
+  await reader.topics.subscribe('a', subscriber)
+  await publisher.topics.publish('a', [numbered(1)])
+  // As in a partition that neither node has noticed yet.
+  if (!confirms) vi.spyOn(gossipStreams(reader, 'inbound')[0], 'close').mockResolvedValue()
+  await publisher.topics.stop()
+  expect((await publisher.store.read()) === '').toBe(confirms)
+})
+
+test('topics - a subscriber learns of a possible gap when an unreachable member is removed', async () => {
+  await using cleanup = new Cleanup()
+  const [publisher, reader] = (await startNodes(cleanup, 2)) as [TopicNode, TopicNode]
+  const subscription = await reader.topics.subscribe('a', subscriber)
+  for (const { host } of [publisher, reader]) vi.spyOn(host, 'allows').mockReturnValue(false)
+  reader.host.disconnect(publisher.host.peerId)
+  await until(() => gossipStreams(reader, 'outbound').length === 0)
+  await publisher.topics.publish('a', [numbered(1)])
+  reader.transport.setMembers([reader.member])
+  expect(await subscription.read()).toEqual([{ type: 'lost', messages: undefined }])
 })
 
 test('topics - a member that is not running delays the first subscription only', { tags: 'ci' }, async () => {
