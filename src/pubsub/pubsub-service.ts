@@ -37,6 +37,7 @@ import type { Topics } from './gossip/topics.ts'
 import type { TopicAccess, TopicRight } from './topic-access.ts'
 
 export interface PubSubComponents {
+  readonly consensus: { readonly retired: boolean }
   readonly topics: Topics
   readonly durable: DurableTopics
   readonly quotas: Quotas
@@ -52,6 +53,7 @@ export interface PubSubComponents {
 const IDLE_CHECK_MS = 10_000
 
 export class PubSub implements NodePubSub {
+  readonly #consensus: PubSubComponents['consensus']
   readonly #topics: Topics
   readonly #durable: DurableTopics
   readonly #identity: PubSubComponents['identity']
@@ -59,7 +61,8 @@ export class PubSub implements NodePubSub {
   readonly #access: TopicAccess
   readonly #router: PubSubComponents['router']
 
-  constructor({ topics, durable, identity, quotas, access, router }: PubSubComponents) {
+  constructor({ consensus, topics, durable, identity, quotas, access, router }: PubSubComponents) {
+    this.#consensus = consensus
     this.#router = router
     this.#access = access
     this.#quotas = quotas
@@ -91,6 +94,10 @@ export class PubSub implements NodePubSub {
     }
     if (options.mustBeKept === true) {
       throw new DebrosError('PUBSUB_NOT_KEPT', 'the topic is not durable; nothing was published')
+    }
+    if (this.#consensus.retired) {
+      const message = 'this node is no longer a member of its cluster; publish through another one'
+      throw new DebrosError('RAFT_NO_LEADER', message, { retryable: true })
     }
     const sent = this.#topics.publish(name, ownCopies(messages))
     if (sent !== undefined) await sentInTime(sent, options)

@@ -225,6 +225,24 @@ test('pubsub - only when a publisher dies may some of its messages not have arri
   expect(await take(subscription, 2)).toEqual(['leave 2', 'lost undefined'])
 })
 
+test('pubsub - removing a node reports a possible gap except on durable topics, and ends its publishing', {
+  tags: 'ci',
+}, async () => {
+  await using three = await startCluster()
+  const leader = await three.leader()
+  const other = (leader + 1) % 3
+  await at(three, leader).keep('durable', { count: 10 })
+  const [plain, durable] = await Promise.all(
+    ['plain', 'durable'].map((name) => at(three, leader).subscribe(name)),
+  )
+  await three.nodes[leader].node.cluster.removeNode(three.nodes[other].id)
+  expect(await take(plain, 1)).toEqual(['lost undefined'])
+  await at(three, leader).publish('durable', bytes('first'))
+  expect(await take(durable, 1)).toEqual(['first'])
+  await vi.waitUntil(() => three.nodes[other].node.cluster.detached, { timeout: 60_000 })
+  await expect(at(three, other).publish('plain', bytes(''))).rejects.toMatchObject({ code: 'RAFT_NO_LEADER' })
+})
+
 test('pubsub - subscriptions end when the key is revoked, or the node stops', async () => {
   const three = await wholeCluster()
   const { identity } = (three.nodes[0] as TestCluster['nodes'][number]).node

@@ -25,7 +25,7 @@ import {
 import type { Connection, PrivateKey, Startable, Stream, Topology } from '@libp2p/interface'
 import { DebrosError, errorMessage, type Logger, toError } from '../../base/index.ts'
 import type { MemberTable, PeerHost, PeerIdentity } from '../../p2p/index.ts'
-import { PUBSUB_LIMITS, STALL_MS } from './limits.ts'
+import { PUBSUB_LIMITS, STALL_MS, STOP_TIMEOUT_MS } from './limits.ts'
 import { trustConnections } from './proven-messages.ts'
 
 const STREAMS_MAX = 4
@@ -265,6 +265,9 @@ export class Gossip {
         this.#topology?.onConnect?.(remotePeer, connection)
     }
     remind()
+    // Gossipsub closes streams without a deadline. Closing a full one would hang, even if it is aborted meanwhile.
+    const close = stream.close.bind(stream)
+    stream.close = (options) => close({ signal: AbortSignal.timeout(STOP_TIMEOUT_MS), ...options })
     // The peer never writes to this stream, so a FIN from it means that it has stopped reading. Abort the stream,
     // because libp2p would otherwise keep sending.
     const abort = (): void => {

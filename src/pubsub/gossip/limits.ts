@@ -20,5 +20,8 @@ export const MEETING_MS = 2_000
 /** How long presence members on an unreachable node are kept, in case it comes back. */
 export const ABSENCE_MS = 2_000
 
+/** How long a stopping node waits for its queued messages to be sent, and then for its streams to end. */
+export const STOP_TIMEOUT_MS = 1_000
+
 /** How long a topic without subscribers may be idle before its sender state is evicted. */
 export const IDLE_MS = 600_000

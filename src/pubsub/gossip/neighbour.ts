@@ -11,8 +11,9 @@ export class Neighbour {
   hasMet = false
   /** Incremented for every new stream to the peer. */
   link = 0
-  /** Our stream to the peer when it last asked for all its topics, and so learned of its gaps. */
+  /** The stream to the peer before which it knows of all its gaps. */
   informedOn: Stream | undefined
+  #heardOn: Stream | undefined
   readonly #end: () => void
   #told = false
   #heard = false
@@ -34,11 +35,16 @@ export class Neighbour {
     if (this.#heard) this.#end()
   }
 
-  /** Call this when the other node has reported what it subscribes to. */
+  /** Call this when the other node has reported what it subscribes to. `stream` is our current one to it. */
   heard(stream: Stream | undefined): void {
-    this.informedOn = stream
+    this.#heardOn = stream
     this.#heard = true
     if (this.#told) this.#end()
+  }
+
+  /** Call this when the other node has received our response to that report. */
+  informed(): void {
+    this.informedOn = this.#heardOn
   }
 
   forget(): void {

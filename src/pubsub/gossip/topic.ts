@@ -167,9 +167,9 @@ export class Topic {
     return this.#positions.get(from)?.heardMs ?? Number.NEGATIVE_INFINITY
   }
 
-  /** Call this when the node is no longer a member. Its messages in flight are dropped. */
+  /** Call this when the node is no longer a member. */
   forget(from: string): void {
-    this.lost(from, { sinceMs: performance.now(), hasFinished: false })
+    this.announce(this.presence.replace(from, []))
     this.#positions.delete(from)
     this.registrations.delete(from)
   }

@@ -29,7 +29,7 @@ import {
   TopicQuery,
 } from '../../wire/index.ts'
 import { Gossip } from './gossip.ts'
-import { ABSENCE_MS, IDLE_MS, MEETING_MS, PUBSUB_LIMITS } from './limits.ts'
+import { ABSENCE_MS, IDLE_MS, MEETING_MS, PUBSUB_LIMITS, STOP_TIMEOUT_MS } from './limits.ts'
 import { Neighbour } from './neighbour.ts'
 import { mergeMembers, type PresentMember, presenceFromWire, presenceToWire } from './presence.ts'
 import { PublishedTopics, type PublishedTopicsComponents } from './published-topics.ts'
@@ -41,7 +41,6 @@ import { TopicSender } from './topic-sender.ts'
 const CALL_TIMEOUT_MS = 3_000
 const RETRY_MS = 500
 const SWEEP_MS = 60_000
-const STOP_TIMEOUT_MS = 1_000
 
 export interface TopicsComponents extends PublishedTopicsComponents {
   /** The peer host, which must already be started. */
@@ -113,12 +112,19 @@ export class Topics {
     this.end()
     for (const undo of this.#undo.splice(0)) undo()
     const deadlineMs = performance.now() + STOP_TIMEOUT_MS
-    while (this.#unsentBytes > 0 && performance.now() < deadlineMs) await sleep(5)
+    while (this.#isOwing() && performance.now() < deadlineMs) await sleep(5)
     for (const neighbour of this.#neighbours.values()) neighbour.forget()
     // A node that has published nothing need not wait for the others.
     const isAccountedFor = !this.#published.isEmpty && this.#unsentBytes === 0 && this.#confirmDelivery()
     await this.#gossip.stop()
     await this.#published.close({ isAccountedFor: await isAccountedFor })
+  }
+
+  /** Whether messages are queued, or a connected member has yet to learn of its gaps. */
+  #isOwing(): boolean {
+    const isUninformed = ([peerId, { informedOn }]: [string, Neighbour]): boolean =>
+      this.#gossip.isLinked(peerId) && this.#gossip.linkTo(peerId) !== informedOn
+    return this.#unsentBytes > 0 || (!this.#published.isEmpty && [...this.#neighbours].some(isUninformed))
   }
 
   /** Whether every member has learned of its earlier gaps, and reads our current stream to its end. */
@@ -277,7 +283,7 @@ export class Topics {
     topics: readonly Topic[],
     { introduction, signal }: { readonly introduction: boolean; readonly signal?: AbortSignal },
   ): Promise<void> {
-    const request = { topics: topics.map(({ name }) => name), ended: false, introduction }
+    const request = { topics: topics.map(({ name }) => name), introduction }
     const { positions } = TopicPositions.decode(await this.#call(peerId, request, signal))
     for (const [i, topic] of topics.entries()) {
       const reply = positions[i]
@@ -286,7 +292,7 @@ export class Topics {
     }
   }
 
-  async #call(peerId: string, request: TopicFollow, signal?: AbortSignal): Promise<Uint8Array> {
+  async #call(peerId: string, request: Partial<TopicFollow>, signal?: AbortSignal): Promise<Uint8Array> {
     const peer = this.#components.members.byPeerId(peerId)
     if (peer === undefined) {
       throw new DebrosError('PEER_UNREACHABLE', `${peerId} is no longer a member`, { retryable: true })
@@ -309,6 +315,8 @@ export class Topics {
       try {
         await asked
         neighbour.told()
+        // If this fails, the member only keeps its record of published topics.
+        if (neighbour.link === link) await this.#call(peerId, { informed: true }).catch(() => {})
         return
       } catch (error) {
         const fields = { peerId, error: errorMessage(error) }
@@ -320,7 +328,8 @@ export class Topics {
 
   /** Called when another member subscribes to topics, or unsubscribes. */
   async #register(bytes: Uint8Array, { peerId, signal }: RpcContext): Promise<Uint8Array> {
-    const { topics, ended, introduction } = decodeFrame('topics', () => TopicFollow.decode(bytes))
+    const { topics, ended, introduction, informed } = decodeFrame('topics', () => TopicFollow.decode(bytes))
+    if (informed) this.#neighbours.get(peerId)?.informed()
     const limit = AbortSignal.any([signal, AbortSignal.timeout(MEETING_MS)])
     try {
       await this.#gossip.untilSubscribed(peerId, topics, { wanted: !ended, signal: limit })
@@ -415,7 +424,7 @@ export class Topics {
     topic.closing.abort(new Error('the topic has no more subscribers'))
     if (!topic.isOpen || this.#stopped) return
     this.#gossip.unsubscribe(topic.name)
-    const request = { topics: [topic.name], ended: true, introduction: false }
+    const request = { topics: [topic.name], ended: true }
     const linked = [...this.#neighbours.keys()].filter((peerId) => this.#gossip.isLinked(peerId))
     const left = Promise.allSettled(linked.map((peerId) => this.#call(peerId, request))).then(() => {
       this.#leaving.delete(topic.name)
@@ -434,11 +443,10 @@ export class Topics {
       if (members.has(peerId)) continue
       neighbour.forget()
       this.#neighbours.delete(peerId)
-      const isReachable = this.#gossip.isLinked(peerId)
       for (const topic of this.#topics.values()) {
-        // It will never tell us what it published meanwhile.
-        if (!isReachable && topic.isLive && !this.#components.isDurable(topic.name)) topic.lose(undefined)
         topic.forget(peerId)
+        // It will never tell us what it has published. Even an open stream may hide a partition.
+        if (topic.isLive && !this.#components.isDurable(topic.name)) topic.lose(undefined)
       }
     }
   }

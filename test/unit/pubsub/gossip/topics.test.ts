@@ -20,6 +20,7 @@ interface TopicNode extends TestNode {
   readonly topics: Topics
   readonly identity: PeerIdentity
   readonly store: PeerBookStore
+  readonly rpc: RpcService
 }
 
 async function startNodes(
@@ -39,7 +40,7 @@ async function startNodes(
     const topics = new Topics({ ...node, identity, rpc, store, isDurable: () => false, logger: silentLogger })
     await topics.start()
     cleanup.add(() => topics.stop())
-    nodes.push({ ...node, topics, identity, store })
+    nodes.push({ ...node, topics, identity, store, rpc })
   }
   connect(...nodes)
   await linked(...nodes)
@@ -252,7 +253,7 @@ test('topics - a node that reads nothing delays publishers only briefly, and lea
   expect((await account(late, count)).lost).toBeGreaterThan(0)
 })
 
-test('topics - a stalled node is waited for only once', async () => {
+test('topics - a stalled node is waited for only once, and does not block a stop', async () => {
   await using cleanup = new Cleanup()
   const [publisher, stalled] = (await startNodes(cleanup, 2)) as [TopicNode, TopicNode]
   await stalled.topics.subscribe('a', subscriber)
@@ -262,7 +263,8 @@ test('topics - a stalled node is waited for only once', async () => {
   holdTimeouts(STALL_MS) // waiting for it again would hang
   await publisher.topics.publish('a', [numbered(2)])
   expect(stream).toMatchObject({ status: 'open', writableNeedsDrain: true })
-  cleanup.add(() => stream.abort(new Error('the test is over')))
+  await publisher.topics.stop()
+  expect(await publisher.store.read()).not.toBe('')
 })
 
 test('topics - the first publish on a topic waits until the topic is recorded', async () => {
@@ -295,13 +297,29 @@ test.each([
   expect((await publisher.store.read()) === '').toBe(confirms)
 })
 
-test('topics - a subscriber learns of a possible gap when an unreachable member is removed', async () => {
+test('topics - a stop keeps the record if the response that reports a gap has not arrived', async () => {
+  await using cleanup = new Cleanup()
+  const [publisher, reader] = (await startNodes(cleanup, 2)) as [TopicNode, TopicNode]
+  await reader.topics.subscribe('a', subscriber)
+  const dropped = Promise.withResolvers<void>()
+  vi.spyOn(reader.rpc, 'call').mockImplementation(async (...args) => {
+    await RpcService.prototype.call.apply(reader.rpc, args)
+    dropped.resolve()
+    throw new Error('the response is dropped on purpose')
+  })
+  resetOutbound(publisher)
+  await publisher.topics.publish('a', [numbered(1)])
+  await dropped.promise
+  await until(() => gossipStreams(publisher, 'outbound').length > 0)
+  await publisher.topics.stop()
+  expect(await publisher.store.read()).not.toBe('')
+})
+
+test('topics - a subscriber learns of a possible gap when a member is removed before its partition is noticed', async () => {
   await using cleanup = new Cleanup()
   const [publisher, reader] = (await startNodes(cleanup, 2)) as [TopicNode, TopicNode]
   const subscription = await reader.topics.subscribe('a', subscriber)
-  for (const { host } of [publisher, reader]) vi.spyOn(host, 'allows').mockReturnValue(false)
-  reader.host.disconnect(publisher.host.peerId)
-  await until(() => gossipStreams(reader, 'outbound').length === 0)
+  for (const stream of gossipStreams(reader, 'inbound')) stream.pause()
   await publisher.topics.publish('a', [numbered(1)])
   reader.transport.setMembers([reader.member])
   expect(await subscription.read()).toEqual([{ type: 'lost', messages: undefined }])
