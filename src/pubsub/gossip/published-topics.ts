@@ -3,7 +3,7 @@
  * process knows where an unreachable subscriber may have a gap. A stop at which nobody can have one clears it.
  */
 import { crc32 } from 'node:zlib'
-import { errorMessage, type Logger } from '../../base/index.ts'
+import { DebrosError, errorMessage, type Logger } from '../../base/index.ts'
 import type { PeerBookStore } from '../../p2p/index.ts'
 
 /** A new topic costs an fsync. Beyond this many, the record names all topics, which needs no further writes. */
@@ -51,7 +51,10 @@ export class PublishedTopics {
     this.#buckets.add(bucketOf(name))
   }
 
-  /** Resolves once an added topic is on disk, or the write has failed. Undefined if it is there already. */
+  /**
+   * Resolves once an added topic is on disk. Undefined if it is there already. Rejects with `RAFT_STORAGE_FAILED`, because
+   * a crash could then hide the loss of an acknowledged message.
+   */
   record(name: string): Promise<void> | undefined {
     if (this.#recorded === ALL || this.#recorded.has(bucketOf(name))) return undefined
     return this.#scheduleWrite()
@@ -65,12 +68,13 @@ export class PublishedTopics {
     }
     await this.#lastWrite
     const hasRecord = this.#recorded === ALL || this.#recorded.size > 0
-    if (isAccountedFor ? hasRecord : this.#isFailing) await this.#scheduleWrite()
+    // After a failure, the earlier record remains, and it covers every acknowledged message.
+    if (isAccountedFor ? hasRecord : this.#isFailing) await this.#scheduleWrite().catch(() => {})
   }
 
   #scheduleWrite(): Promise<void> {
     this.#nextWrite ??= this.#lastWrite.then(() => this.#write())
-    this.#lastWrite = this.#nextWrite
+    this.#lastWrite = this.#nextWrite.catch(() => {})
     return this.#nextWrite
   }
 
@@ -81,15 +85,12 @@ export class PublishedTopics {
       await this.#components.store.write(record === ALL ? ALL : [...record].join(' '))
       this.#recorded = record
       this.#isFailing = false
-    } catch (error) {
-      // The messages have been sent, so `publish` must not fail. The next one retries the write.
-      if (!this.#isFailing) {
-        this.#components.logger.warn(
-          { error: errorMessage(error) },
-          'could not record the topics that this node publishes on; after a crash, a gap may go unreported',
-        )
-      }
+    } catch (cause) {
+      const message = 'could not record the topics that this node publishes on; check its disk'
+      if (!this.#isFailing) this.#components.logger.warn({ error: errorMessage(cause) }, message)
       this.#isFailing = true
+      // The messages are already on their way.
+      throw new DebrosError('RAFT_STORAGE_FAILED', message, { cause, outcome: 'unknown' })
     }
   }
 }

@@ -139,7 +139,7 @@ export class Topics {
 
   /**
    * Publishes messages. Returns a promise for their delivery to other nodes, or undefined if there is nothing to wait for.
-   * Throws `PUBSUB_BUSY` or `NODE_STOPPED` without publishing any.
+   * Throws `PUBSUB_BUSY` or `NODE_STOPPED` without publishing any. The promise may reject with `RAFT_STORAGE_FAILED`.
    */
   publish(name: string, messages: readonly Uint8Array[]): Promise<void> | undefined {
     if (this.#stopped) throw stopped()

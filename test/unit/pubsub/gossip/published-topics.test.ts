@@ -59,13 +59,14 @@ test.each([
   expect((await open({ ...memoryStore(), read })).has('a')).toBe(true)
 })
 
-test('published topics - a failed write is logged once, and retried by the next publish and at the stop', async () => {
+test('published topics - a failed write rejects, is logged once, and is retried by the next publish and at the stop', async () => {
   const store = memoryStore()
   const warn = vi.fn()
   const topics = await open(store, { warn })
   const writes = vi.spyOn(store, 'write').mockRejectedValue(new Error('ENOSPC'))
-  await publish(topics, 'a')
-  await publish(topics, 'a')
+  for (let i = 0; i < 2; i++) {
+    await expect(publish(topics, 'a')).rejects.toMatchObject({ code: 'RAFT_STORAGE_FAILED' })
+  }
   expect([writes.mock.calls.length, warn.mock.calls.length]).toEqual([2, 1])
   writes.mockRestore()
   await topics.close({ isAccountedFor: false })

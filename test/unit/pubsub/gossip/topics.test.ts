@@ -297,6 +297,24 @@ test.each([
   expect((await publisher.store.read()) === '').toBe(confirms)
 })
 
+test('topics - while its disk fails, a node acknowledges only messages on recorded topics, and can stop', async () => {
+  await using cleanup = new Cleanup()
+  const [publisher, reader] = (await startNodes(cleanup, 2)) as [TopicNode, TopicNode]
+  const subscription = await reader.topics.subscribe('new', subscriber)
+  await publisher.topics.publish('recorded', [numbered(0)])
+  const writes = vi.spyOn(publisher.store, 'write').mockRejectedValue(new Error('ENOSPC'))
+  await expect(publisher.topics.publish('new', [numbered(1)])).rejects.toMatchObject({
+    code: 'RAFT_STORAGE_FAILED',
+    outcome: 'unknown',
+    retryable: false,
+  })
+  await publisher.topics.publish('recorded', [numbered(2)])
+  writes.mockResolvedValueOnce()
+  await publisher.topics.publish('new', [numbered(3)])
+  expect(await account(subscription, 2)).toEqual({ lost: 0 })
+  await publisher.topics.stop()
+})
+
 test('topics - a stop keeps the record if the response that reports a gap has not arrived', async () => {
   await using cleanup = new Cleanup()
   const [publisher, reader] = (await startNodes(cleanup, 2)) as [TopicNode, TopicNode]
