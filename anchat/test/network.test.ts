@@ -82,7 +82,7 @@ test('people on different nodes talk, and keep talking when a node dies', { tags
   await cluster.restart(0)
 })
 
-test('a message for one person arrives, even if that person comes later', async () => {
+test('a message for one person arrives, even if that person comes later', { tags: 'ci' }, async () => {
   const carl = await person({ nick: 'carl', node: 0 })
   const dora = newWallet()
   await carl.type(`/msg ${dora.address} psst`)

@@ -140,7 +140,7 @@ describe('a room', () => {
     await expect(Room.open({ ...initOf(forged, anna), bookmark })).rejects.toThrow('was changed')
   })
 
-  test('several people with several devices each talk at once', async () => {
+  test('several people with several devices each talk at once', { tags: 'ci' }, async () => {
     const log = new MemoryLog()
     await Room.create(initOf(log, anna))
     const rooms = await Promise.all([anna, bert, carl, bert].map((one) => Room.open(initOf(log, one))))

@@ -88,7 +88,7 @@ test('wallets join open rooms by themselves, and private ones by invitation', { 
   await expect.poll(() => anna.heard.toSorted(), WAIT).toEqual(['both', 'both', 'hello'])
 })
 
-test('a chat of 0.3.0 that was closed stays closed', async () => {
+test('a chat of 0.3.0 that was closed stays closed', { tags: 'ci' }, async () => {
   const { person, operator } = await start()
   await operator.storage().put('heads/den', '1/0')
   await setUp(operator)

@@ -69,7 +69,7 @@ test('a wallet has its last lines on each device, and nobody else can read them'
   expect(await bert.texts()).toEqual([])
 })
 
-test('rows that somebody has moved or made up are left out', async () => {
+test('rows that somebody has moved or made up are left out', { tags: 'ci' }, async () => {
   const [anna, db] = [await device(), operator().database()]
   for (const n of [1, 2, 3, 4]) anna.transcript.add(said('cake', n), '#cake')
   const count = "SELECT count(*) FROM transcripts WHERE room = 'cake'"

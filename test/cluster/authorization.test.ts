@@ -70,7 +70,7 @@ function ask(
 }
 
 // Row 56 of the checklist.
-test('forwarded requests - the leader checks the caller again', async () => {
+test('forwarded requests - the leader checks the caller again', { tags: 'ci' }, async () => {
   await using nodes = await twoNodes()
   const { leader, follower } = nodes
   const create = '["CREATE TABLE IF NOT EXISTS t (v)"]'
@@ -201,7 +201,7 @@ test("a node's own requests - are trusted, as the node is", async () => {
 })
 
 // Rows 57 and 67 of the checklist: the scheme is that of the node in the URL.
-test('HTTPS - nodes tell each other and their callers that they use it', async () => {
+test('HTTPS - nodes tell each other and their callers that they use it', { tags: 'ci' }, async () => {
   const fixture = (name: string) => new URL(`../fixtures/tls/${name}`, import.meta.url).pathname
   const tls = { certFile: fixture('server.pem'), keyFile: fixture('server.key.pem') }
   await using nodes = await twoNodes({ http: { tls } })

@@ -12,7 +12,7 @@ import { stockCheck, stockFile, stockRows } from '../stock-sqlite.ts'
 import { debros } from '../unit/cli/fake-io.ts'
 import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
 
-test('backup and restore - to a file and back, without losing existing data', async () => {
+test('backup and restore - to a file and back, without losing existing data', { tags: 'ci' }, async () => {
   await using cluster = await startCluster({ nodes: 1, http: true })
   const node = cluster.nodes[0]!.node
   const api = ['--api', node.apiUrl!]

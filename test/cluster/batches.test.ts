@@ -76,7 +76,7 @@ describe('batches', () => {
       await expect(run(steps)).rejects.toMatchObject({ code: 'REQUEST_INVALID' })
   })
 
-  test('errors have their details at every node, and in transactions', async () => {
+  test('errors have their details at every node, and in transactions', { tags: 'ci' }, async () => {
     const { namespace } = await database()
     const duplicate = 'INSERT INTO t VALUES (1, 1)'
     const details = { extendedCode: 1555, keptChanges: false }

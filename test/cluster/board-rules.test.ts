@@ -79,7 +79,9 @@ test('board - tasks cannot be forged, or written into other teams', async () => 
     await expect(as('eve', sql), sql).rejects.toMatchObject(DENIED)
 })
 
-test("board - oversized and malformed values never reach other people's devices", async () => {
+test("board - oversized and malformed values never reach other people's devices", {
+  tags: 'ci',
+}, async () => {
   const long = "'a' || char(0) || hex(zeroblob(500000))"
   const good = { id: "'new'", title: "'Title'", status: "'todo'", created: 0, hasPhoto: 0, photo: 'NULL' }
   const insert = (row) =>

@@ -97,7 +97,7 @@ test('storage import - names the bad line, and reports what was stored', async (
   expect(await d('storage import', lines)).toMatchObject({ out: 'Stored 2 keys' })
 })
 
-test('query and exec - bind parameters, and show tables and JSON', async () => {
+test('query and exec - bind parameters, and show tables and JSON', { tags: 'ci' }, async () => {
   expect(await debros(['exec', 'CREATE TABLE people (id INTEGER PRIMARY KEY, name TEXT)'])).toMatchObject({
     out: 'Done',
   })
@@ -306,7 +306,7 @@ test('grant - shows and sets what others may do, and says which rights there are
   expect((await d('grant *')).error).toContain('which rights? Any of read, write')
 })
 
-test('rules - shows what a caller can see and do, and which rules are wrong', async () => {
+test('rules - shows what a caller can see and do, and which rules are wrong', { tags: 'ci' }, async () => {
   const namespace = '--namespace rules'.split(' ')
   const exec = (sql: string) => debros(['exec', sql, ...namespace])
   const check = (...args: readonly string[]) => debros(['rules', 'check', ...args, ...namespace])

@@ -19,6 +19,7 @@ async function signIn(node, namespace: string, { address: wallet, sign } = ether
 
 test.each(['default', 'shop'])(
   'a new wallet gets into %s only by the command that its rejection names',
+  { tags: 'ci' },
   async (namespace) => {
     await using node = await createNode({ dataDir: new MemoryDataDir() })
     const wallet = ethereumWallet()
@@ -43,7 +44,9 @@ test('a standalone gateway cannot open a namespace either', async () => {
   ).rejects.toThrow('debros grant')
 })
 
-test('a namespace that was opened stays open, and is reported until an administrator decides', async () => {
+test('a namespace that was opened stays open, and is reported until an administrator decides', {
+  tags: 'ci',
+}, async () => {
   const dataDir = new MemoryDataDir()
   const doctor = async (node) => (await debros(['doctor', '--peers', node.multiaddrs[0]])).out
   {
@@ -86,35 +89,44 @@ async function gatewayOf(node, kind: string) {
 }
 const KINDS = ['standalone', 'embedded']
 
-test.each(KINDS)('the %s gateway reserves its namespace on nodes that do not know it', async (kind) => {
-  await using node = await createNode({ dataDir: new MemoryDataDir(), openToWallets: true })
-  expect((await (await gatewayOf(node, kind)).ask('GET', '/v1/storage/list')).status).toBe(200)
-  await using client = newClient({ appName: 'shop', bootstrapPeers: [node.multiaddrs[0]] })
-  expect((await client.logIn(ethereumWallet())).apiKey).toBeUndefined()
-  expect([...(await node.login.grants({ namespace: 'shop' }))]).toEqual([])
-  expect((await signIn(node, 'shop')).json.api_key).toBeTruthy()
-})
+test.each(KINDS)(
+  'the %s gateway reserves its namespace on nodes that do not know it',
+  { tags: 'ci' },
+  async (kind) => {
+    await using node = await createNode({ dataDir: new MemoryDataDir(), openToWallets: true })
+    expect((await (await gatewayOf(node, kind)).ask('GET', '/v1/storage/list')).status).toBe(200)
+    await using client = newClient({ appName: 'shop', bootstrapPeers: [node.multiaddrs[0]] })
+    expect((await client.logIn(ethereumWallet())).apiKey).toBeUndefined()
+    expect([...(await node.login.grants({ namespace: 'shop' }))]).toEqual([])
+    expect((await signIn(node, 'shop')).json.api_key).toBeTruthy()
+  },
+)
 
-test.each(KINDS)("the %s gateway stores none of the operator's data in a claimed namespace", async (kind) => {
-  await using node = await createNode({ dataDir: new MemoryDataDir() })
-  const peers = ['--peers', node.multiaddrs[0]]
-  await using stranger = newClient({ appName: 'shop', bootstrapPeers: [node.multiaddrs[0]] })
-  const { apiKey } = await stranger.logIn(ethereumWallet())
-  const issued = await debros(['key', 'issue', '--namespace', 'shop', ...peers])
-  expect(issued.error).toContain('has claimed')
-  const gateway = await gatewayOf(node, kind)
-  const put = (key?: string) =>
-    gateway.ask('POST', '/v1/storage/put?key=k', { body: 'v', headers: key ? { 'x-api-key': key } : {} })
+test.each(KINDS)(
+  "the %s gateway stores none of the operator's data in a claimed namespace",
+  { tags: 'ci' },
+  async (kind) => {
+    await using node = await createNode({ dataDir: new MemoryDataDir() })
+    const peers = ['--peers', node.multiaddrs[0]]
+    await using stranger = newClient({ appName: 'shop', bootstrapPeers: [node.multiaddrs[0]] })
+    const { apiKey } = await stranger.logIn(ethereumWallet())
+    const issued = await debros(['key', 'issue', '--namespace', 'shop', ...peers])
+    expect(issued.error).toContain('has claimed')
+    const gateway = await gatewayOf(node, kind)
+    const put = (key?: string) =>
+      gateway.ask('POST', '/v1/storage/put?key=k', { body: 'v', headers: key ? { 'x-api-key': key } : {} })
 
-  for (const own of [apiKey, (await stranger.keys().issue()).text]) expect((await put(own)).status).toBe(201)
-  expect((await put(issued.out.trim())).status).toBe(409)
-  const { code, error } = (await put()).json
-  expect(code).toBe('NAMESPACE_CLAIMED')
-  await debros([.../"debros (grant .*?)"/.exec(error)[1].split(' '), ...peers])
-  expect((await put()).status).toBe(201)
-})
+    for (const own of [apiKey, (await stranger.keys().issue()).text])
+      expect((await put(own)).status).toBe(201)
+    expect((await put(issued.out.trim())).status).toBe(409)
+    const { code, error } = (await put()).json
+    expect(code).toBe('NAMESPACE_CLAIMED')
+    await debros([.../"debros (grant .*?)"/.exec(error)[1].split(' '), ...peers])
+    expect((await put()).status).toBe(201)
+  },
+)
 
-test("nor does the client library, through the gateway's URL", async () => {
+test("nor does the client library, through the gateway's URL", { tags: 'ci' }, async () => {
   const dataDir = new MemoryDataDir()
   {
     await using node = await createNode({ dataDir })
@@ -127,7 +139,7 @@ test("nor does the client library, through the gateway's URL", async () => {
   await expect(client.storage().put('k', 'v')).rejects.toMatchObject({ code: 'NAMESPACE_CLAIMED' })
 })
 
-test('a configured API key is not registered in a claimed namespace', async () => {
+test('a configured API key is not registered in a claimed namespace', { tags: 'ci' }, async () => {
   await using node = await createNode({ dataDir: new MemoryDataDir() })
   await signIn(node, 'other')
   const apiKeys = ['other', 'unused'].map((namespace) => ({ text: `key-${namespace}`, namespace }))

@@ -17,7 +17,7 @@ async function* once(file: Uint8Array): AsyncGenerator<Uint8Array> {
 
 const backupOf = async (node, options = {}) => bytesOf((await node.cluster.backup(options)).chunks)
 
-test('cluster backup - brings everything back into another cluster', async () => {
+test('cluster backup - brings everything back into another cluster', { tags: 'ci' }, async () => {
   await using cluster = await startCluster({ nodes: 1 })
   const { node } = cluster.nodes[0]!
   await node.database.execute(['CREATE TABLE t (v)', 'INSERT INTO t VALUES (1)'])
@@ -182,7 +182,9 @@ test('cluster backup - an interrupted restore says so, and can be repeated', { t
   expect(await next.cluster.restore(once(file), { replace: true })).toMatchObject({ keys: 10_000 })
 })
 
-test('cluster backup - keys that another cluster took over stay ended there, too', async () => {
+test('cluster backup - keys that another cluster took over stay ended there, too', {
+  tags: 'ci',
+}, async () => {
   await using cluster = await startCluster({ nodes: 1 })
   const { node } = cluster.nodes[0]!
   const { id, text } = await node.identity.issue({}, { namespace: 'shop' })

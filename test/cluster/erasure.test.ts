@@ -76,7 +76,7 @@ async function found(markers: readonly string[]): Promise<string[]> {
   return places
 }
 
-test('erasing - leaves deleted rows, keys and namespaces in no file', async () => {
+test('erasing - leaves deleted rows, keys and namespaces in no file', { tags: 'ci' }, async () => {
   const namespace = 'app'
   const [row, term, key, value, message, table, live] = Array.from({ length: 7 }, marker) as string[]
   const markers = [row!, term!, key!, value!, message!, table!]

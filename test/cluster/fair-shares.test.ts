@@ -50,7 +50,7 @@ test('fair shares - a write that exceeds its trial is applied once, also when it
   expect(sharers()).toEqual(['default anna', 'default anna'])
 })
 
-test('fair shares - an offline write that exceeds its trial is not refused', async () => {
+test('fair shares - an offline write that exceeds its trial is not refused', { tags: 'ci' }, async () => {
   const writes = [[], ["INSERT INTO notes VALUES ('device')"], [slowInsert('device')]].map((texts, i) => ({
     ...{ number: i + 1, timeMs: Date.now(), seed: randomBytes(16) },
     statements: texts.map((sql) => ({ sql, positional: [], named: {} })),
@@ -79,7 +79,9 @@ test('fair shares - the time of a statement that was stopped is counted', async 
   sharers()
 })
 
-test('fair shares - logins have a share, and so have the keys and databases of all wallets together', async () => {
+test('fair shares - logins have a share, and so have the keys and databases of all wallets together', {
+  tags: 'ci',
+}, async () => {
   for (const namespace of ['one', 'two']) {
     await using client = newClient({ appName: namespace, bootstrapPeers: follower.multiaddrs })
     await client.logIn(ethereumWallet())

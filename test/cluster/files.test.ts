@@ -65,7 +65,7 @@ async function newUser() {
   }
 }
 
-test('files - the library reads them under the rule of their row', async () => {
+test('files - the library reads them under the rule of their row', { tags: 'ci' }, async () => {
   const [ann, bob] = [await newUser(), await newUser()]
   const database = ann.client.database()
   const key = await ann.add('GIF89a')
@@ -190,7 +190,9 @@ test('files - a cached file is current online, available offline, and leaves wit
   expect(readdirSync(ann.directory, { recursive: true }).join()).not.toContain('pages')
 })
 
-test('files - offline writes show immediately and after a restart, and only confirmed ones are cached', async () => {
+test('files - offline writes show immediately and after a restart, and only confirmed ones are cached', {
+  tags: 'ci',
+}, async () => {
   const ann = await newUser()
   const keys = [await ann.add('a'), await ann.add('b'), await ann.add('c'), 'new']
   let local = await ann.open()

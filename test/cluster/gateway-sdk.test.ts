@@ -55,7 +55,7 @@ test('cache - maps and namespaces are separate, and rights apply', async () => {
   expect(await cache('put', entry, { 'x-api-key': text })).toBe(403)
 })
 
-test('cache - a scan covers all pages, and survives any pattern', async () => {
+test('cache - a scan covers all pages, and survives any pattern', { tags: 'ci' }, async () => {
   const keys = Array.from({ length: 200 }, (_, i) => Buffer.from(`cache/big/${'a'.repeat(8_000)}-${i}`))
   await node.storage.batch(keys.map((key) => ({ kind: 'put', key, value: Buffer.from('1') })))
   const scan = (match) => cache('scan', { dmap: 'big', match })

@@ -100,7 +100,7 @@ describe('gateway - topics', () => {
     expect([...sockets, other].flatMap(({ frames }) => frames)).toEqual([])
   })
 
-  test('kept topics - history, and sockets that continue where they were', async () => {
+  test('kept topics - history, and sockets that continue where they were', { tags: 'ci' }, async () => {
     const { ask, url } = await startGateway(() => node(1), { namespace })
     const post = (path, body) => ask('POST', `/v1/${path}`, { body })
     expect(
@@ -241,7 +241,9 @@ describe('gateway - topics', () => {
   })
 })
 
-test('gateway - a gateway without its own node closes sockets whose key was revoked, even silent ones', async () => {
+test('gateway - a gateway without its own node closes sockets whose key was revoked, even silent ones', {
+  tags: 'ci',
+}, async () => {
   const services = new CallerServices({ appName: namespace, bootstrapPeers: node().multiaddrs.slice(0, 1) })
   onTestFinished(() => services.close())
   const { url } = await startGateway(node, { namespace }, services)
@@ -311,7 +313,7 @@ describe('gateway - one socket for many subscriptions', () => {
     expect(await read()).toEqual({ type: 'pong' })
   })
 
-  test('a credential is renewed without losing or repeating a message', async () => {
+  test('a credential is renewed without losing or repeating a message', { tags: 'ci' }, async () => {
     const { url, ask: rest } = await startGateway(node, { requireAuth: true })
     const old = await node().identity.issue({ lifetimeMs: 50_000 }, { namespace: SHOP })
     const { ask, read, closed } = await open(`${url}/v1/ws?api_key=${old.text}`)

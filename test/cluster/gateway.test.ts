@@ -351,7 +351,7 @@ describe('gateway - storage', () => {
     expect(await shop('PUT', '/v1/storage/put?key=a&ttl=soon', { body: 'x' })).toMatchObject({ status: 400 })
   })
 
-  test('a lock has one holder, in the order of the queue', async () => {
+  test('a lock has one holder, in the order of the queue', { tags: 'ci' }, async () => {
     const { shop } = await shopAndBank()
     const lock = (action: string, body: object) => shop('POST', `/v1/lock/${action}`, { body })
     const first = await lock('acquire', { name: 'job' })

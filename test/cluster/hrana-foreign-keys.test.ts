@@ -40,7 +40,7 @@ async function client() {
   return { key, issue, next, stream, run }
 }
 
-test('a lost OFF keeps children for its credential and address, until ON', async () => {
+test('a lost OFF keeps children for its credential and address, until ON', { tags: 'ci' }, async () => {
   const { run, stream, issue } = await client()
   expect([await run(OFF), await run(remove(1)), await run('REPLACE INTO p VALUES (4)')]).toEqual([
     'ok',

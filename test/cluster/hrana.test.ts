@@ -453,7 +453,7 @@ describe('hrana elsewhere', () => {
     expect([...results, await run('SELECT a FROM t')].flat()).toEqual([...Array(5).fill('ok'), 2])
   }
 
-  test('in an I/O worker', async () => {
+  test('in an I/O worker', { tags: 'ci' }, async () => {
     const pool = openIoWorkers()
     let bridged = 0
     const ioWorkers = (data, listener) => {

@@ -11,7 +11,7 @@ const ADDRESS = '127.0.0.1'
 test.each([
   ['a snapshot', true],
   ['the log', false],
-])('identity - after a restart with %s, owners are never refused', async (_, isSnapshot) => {
+])('identity - after a restart with %s, owners are never refused', { tags: 'ci' }, async (_, isSnapshot) => {
   const options: NodeOptions = { dataDir: new MemoryDataDir(), authorizer }
   const first = await createNode(options)
   await first.identity.claim({ namespace: 'of-a-user', credentials: OWNER })

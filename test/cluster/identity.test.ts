@@ -93,7 +93,7 @@ test('identity - keys are revoked while the leader dies, and survive restarts', 
   expect(names(await back.list(own))).toEqual(['kept false', 'lost true'])
 })
 
-test('identity - a node that receives a snapshot knows the keys in it', async () => {
+test('identity - a node that receives a snapshot knows the keys in it', { tags: 'ci' }, async () => {
   const one = await oneNode()
   const { text, id } = await identityAt(one, 0).issue()
   await (one.nodes[0] as TestCluster['nodes'][number]).node.cluster.snapshot({ trailingEntries: 0 })

@@ -382,7 +382,7 @@ test('isolation - another client cannot use the id of a subscription', async () 
   await events[Symbol.asyncIterator]().return?.()
 })
 
-test('isolation - every gateway route that belongs to a namespace', async () => {
+test('isolation - every gateway route that belongs to a namespace', { tags: 'ci' }, async () => {
   const { ask } = await startGateway(() => cluster.nodes[0].node, { requireAuth: true })
   const routes = ROUTES.filter(({ access }) => access === 'owner')
   expect(routes.length).toBeGreaterThan(20)

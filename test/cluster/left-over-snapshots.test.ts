@@ -8,6 +8,7 @@ import { startCluster } from '../../src/testing/index.ts'
 
 test.each(['stop', 'kill'] as const)(
   'snapshot - one that the log had not recorded before a %s is deleted at the start',
+  { tags: 'ci' },
   async (how) => {
     const directory = await mkdtemp(join(tmpdir(), 'debros-snapshots-'))
     onTestFinished(() => rm(directory, { recursive: true }))

@@ -55,7 +55,9 @@ test("login - a new cluster's first nonces are valid everywhere, even if all nod
   expect(await login(0).tokenKeys()).toHaveLength(1)
 })
 
-test('login - a nonce from one node logs in on another, and its tokens work on the third', async () => {
+test('login - a nonce from one node logs in on another, and its tokens work on the third', {
+  tags: 'ci',
+}, async () => {
   const wallet = ethereumWallet()
   const namespace = 'shop'
   const { nonce, expiresMs, issuedMs } = await login(0).challenge({ wallet: wallet.address }, { namespace })

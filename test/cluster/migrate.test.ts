@@ -88,7 +88,7 @@ const rebuild = (select = 'SELECT "id", "name" FROM users') => `PRAGMA foreign_k
 const LOG = 'CREATE TABLE log (n);\n'
 const ADD = 'INSERT INTO log VALUES (1);\n'
 
-test('migrate - applies files in order and once, however they were saved', async () => {
+test('migrate - applies files in order and once, however they were saved', { tags: 'ci' }, async () => {
   write({
     '1_a.sql': '\ufeffPRAGMA journal_mode=WAL;\r\nBEGIN;\r\nCREATE TABLE log (n);\r\nCOMMIT;\r\nVACUUM;',
     '2_b.up.sql': Buffer.from("\ufeffINSERT INTO log VALUES ('é;--> statement-breakpoint')", 'utf16le'),
@@ -113,7 +113,9 @@ test('migrate - rebuilds never cascade, even after PRAGMA foreign_keys=ON', asyn
   )
 })
 
-test('migrate - views, triggers and foreign keys survive rebuilds, and follow renames', async () => {
+test('migrate - views, triggers and foreign keys survive rebuilds, and follow renames', {
+  tags: 'ci',
+}, async () => {
   await migrate({
     '1.sql': `${BLOG} CREATE VIEW names AS SELECT name FROM users;
       CREATE TRIGGER mark AFTER INSERT ON posts BEGIN UPDATE users SET name = 'x' WHERE id = new.author; END`,
@@ -175,7 +177,7 @@ test('migrate - finds lost indexes, and views and triggers that no longer compil
   }
 })
 
-test('migrate - stops if a rebuild loses a vector index', async () => {
+test('migrate - stops if a rebuild loses a vector index', { tags: 'ci' }, async () => {
   const create = 'CREATE TABLE t (v F32_BLOB(2), w F32_BLOB(2));'
   const index = (name, on = 'v') => `CREATE INDEX ${name} ON t (libsql_vector_idx(${on}));`
   await values(create + index('Near'))

@@ -84,7 +84,7 @@ test('a moment - comes back in place, is undone, or stands next to the present',
   expect([await names(namespace), await textOf('open', namespace)]).toEqual([[], 'no'])
 })
 
-test('a moment - of the whole cluster goes into a file', async () => {
+test('a moment - of the whole cluster goes into a file', { tags: 'ci' }, async () => {
   const namespace = 'files'
   await node.database.execute(['CREATE TABLE items (id INTEGER PRIMARY KEY, name)'], { namespace })
   const { raftIndex } = await node.database.execute(["INSERT INTO items (name) VALUES ('x')"], { namespace })

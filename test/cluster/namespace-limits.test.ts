@@ -301,7 +301,9 @@ test('an upgrade - exempts existing namespaces from the defaults, and doctor say
   expect(await commands()).toHaveLength(1)
 })
 
-test('default limits - stop an endless write in any namespace, and never raise those of wallets', async () => {
+test('default limits - stop an endless write in any namespace, and never raise those of wallets', {
+  tags: 'ci',
+}, async () => {
   await using own = await createNode({ dataDir: new MemoryDataDir() })
   await own.namespaces.limit('*', { writeTimeMs: 150, storedBytes: 2 ** 20 })
   const endless = 'CREATE TABLE t AS WITH n(i) AS (SELECT 1 UNION ALL SELECT 1 FROM n) SELECT count(*) FROM n'

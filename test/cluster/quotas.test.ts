@@ -257,7 +257,7 @@ test('quotas - large concurrent writes of wallets do not each get the free space
   expect(Math.floor((await stored('_wallets')) / MIB)).toBe(10)
 })
 
-test('quotas - a sync client learns that its write was rejected, and continues', async () => {
+test('quotas - a sync client learns that its write was rejected, and continues', { tags: 'ci' }, async () => {
   await node().database.execute(
     ['CREATE TABLE t (id INTEGER PRIMARY KEY, v)', 'INSERT INTO t VALUES (1, 1)'],
     { namespace: 'offline' },

@@ -34,18 +34,22 @@ async function expectCount(options) {
   expect(results).toMatchObject([{ values: [[0]] }])
 }
 
-test.for(['rows', 'read'] as const)('reader shares - 8 endless reads with the right %s', async (right) => {
-  const hostile = await callerIn('app', right)
-  const ended = vi.fn()
-  for (let i = 0; i < 8; i++)
-    node()
-      .database.query([`${ENDLESS} max(x) FROM r`], hostile)
-      .then(ended, ended)
-  await expectCount(await callerIn('other'))
-  await expectCount(await callerIn('other', 'read'))
-  await expectCount(await callerIn('app'))
-  expect(ended).not.toHaveBeenCalled()
-})
+test.for(['rows', 'read'] as const)(
+  'reader shares - 8 endless reads with the right %s',
+  { tags: 'ci' },
+  async (right) => {
+    const hostile = await callerIn('app', right)
+    const ended = vi.fn()
+    for (let i = 0; i < 8; i++)
+      node()
+        .database.query([`${ENDLESS} max(x) FROM r`], hostile)
+        .then(ended, ended)
+    await expectCount(await callerIn('other'))
+    await expectCount(await callerIn('other', 'read'))
+    await expectCount(await callerIn('app'))
+    expect(ended).not.toHaveBeenCalled()
+  },
+)
 
 test('reader shares - unread results', { tags: 'ci' }, async () => {
   const begin = (options) =>

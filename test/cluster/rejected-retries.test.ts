@@ -5,7 +5,9 @@ import { createNode, MemoryDataDir } from '../../src/index.ts'
 
 const INSERT = 'INSERT INTO t VALUES (1)'
 
-test('a caller who may no longer write is not told that its request was never applied', async () => {
+test('a caller who may no longer write is not told that its request was never applied', {
+  tags: 'ci',
+}, async () => {
   await using node = await createNode({ dataDir: new MemoryDataDir(), gateway: {} })
   await node.database.execute(['CREATE TABLE t (x UNIQUE)', INSERT])
   const { text: apiKey } = await node.identity.issue({ rights: ['read'] })

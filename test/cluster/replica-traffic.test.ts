@@ -52,7 +52,9 @@ test('a compressed event - may not inflate beyond its limit', async () => {
   ).rejects.toMatchObject({ code: 'RPC_RESPONSE_TOO_LARGE' })
 })
 
-test('a write - takes parameters, and gets its outcome while another table is still loading', async () => {
+test('a write - takes parameters, and gets its outcome while another table is still loading', {
+  tags: 'ci',
+}, async () => {
   const stalled = Promise.withResolvers<void>()
   const { follow } = RemoteReplicas.prototype
   vi.spyOn(RemoteReplicas.prototype, 'follow').mockImplementation(async function* (...args) {

@@ -72,7 +72,9 @@ function device() {
   return { link, open: (options: ReplicaOptions) => openReplica(init, { directory, ...options }) }
 }
 
-test('a first download - resumes after a lost connection and after a restart, and reports its progress', async () => {
+test('a first download - resumes after a lost connection and after a restart, and reports its progress', {
+  tags: 'ci',
+}, async () => {
   const { link, open } = device()
   let cuts = 0
   link.afterRows = async () => {

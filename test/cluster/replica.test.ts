@@ -83,7 +83,7 @@ test('replicas - of two devices that take the same seat, one learns that it was 
   expect(a).toEqual(b)
 })
 
-test('replicas - after a long time, only the parts of tables come that differ', async () => {
+test('replicas - after a long time, only the parts of tables come that differ', { tags: 'ci' }, async () => {
   const client = cluster.client({ appName: 'values' })
   onTestFinished(() => client.disconnect())
   const database = client.database()

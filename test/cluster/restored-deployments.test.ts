@@ -16,7 +16,7 @@ vi.mock('../../src/cluster/state-machine/feature-level.ts', async (original) => 
   }
 })
 
-test('deployments are not restored below the feature level of their backup', async () => {
+test('deployments are not restored below the feature level of their backup', { tags: 'ci' }, async () => {
   using _capture = vi
     .spyOn(DeploymentReader.prototype, 'capture')
     .mockImplementation(async () => Readable.from([{ app: 'shop', kind: 'chunk', data: Buffer.of(1) }]))

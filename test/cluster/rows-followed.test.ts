@@ -84,7 +84,7 @@ test('rows - followers on any node hear of every transaction, even after the lea
   expect(changesIn(await until(feed, isDeletion)).map(({ kind }) => kind)).toEqual(['delete'])
 })
 
-test('rows - a followed query has the rows that running it again would give', async () => {
+test('rows - a followed query has the rows that running it again would give', { tags: 'ci' }, async () => {
   await using cluster = await startCluster({ nodes: 1 })
   const database = databaseAt(cluster, 0)
   await database.execute([

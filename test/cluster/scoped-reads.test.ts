@@ -122,7 +122,7 @@ test('a follower serves weak reads itself, and forwards them while it lags', { t
   expect((await read()).results).toMatchObject([{ values: [['newest']] }])
 })
 
-test("a follower's weak read ends at its timeout", async () => {
+test("a follower's weak read ends at its timeout", { tags: 'ci' }, async () => {
   const { node } = cluster.nodes[((await cluster.leader()) + 1) % 3]!
   const endless = 'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT max(i) FROM n'
   await expect(node.database.query([endless], { timeoutMs: 1_100 })).rejects.toMatchObject({

@@ -43,7 +43,9 @@ test('sessions - through every node and every kind of request', async () => {
   for (const node of nodes) expect(await countAt(node, 'none')).toBe(4)
 })
 
-test('sessions - a transaction that would need another request is an error, whoever receives its beginning', async () => {
+test('sessions - a transaction that would need another request is an error, whoever receives its beginning', {
+  tags: 'ci',
+}, async () => {
   const unfinished = /still open at the end of the request/
   const levels: ReadLevel[] = ['none', 'weak', 'linearizable', 'strong', 'auto']
   for (const { database, apiUrl } of nodesOf(cluster)) {
@@ -87,7 +89,7 @@ test('sessions - unsupported statements are refused before anything runs', async
   expect(await countAt(nodesOf(cluster)[0] as DebrosNode)).toBe(3)
 })
 
-test('sessions - survive a restart, with the rules that they need', async () => {
+test('sessions - survive a restart, with the rules that they need', { tags: 'ci' }, async () => {
   await using cluster = await startCluster({ nodes: 1 })
   const node = (): DebrosNode => nodesOf(cluster)[0] as DebrosNode
   await node().database.execute(['CREATE TABLE t (a)', 'INSERT INTO t VALUES (1)'])

@@ -94,7 +94,9 @@ describe.each([
   })
 })
 
-test('a write through the database inside the callback does not deadlock, and causes a rerun', async () => {
+test('a write through the database inside the callback does not deadlock, and causes a rerun', {
+  tags: 'ci',
+}, async () => {
   let runs = 0
   await embedded().transaction(async (tx) => {
     const [{ n }] = (await tx.query('SELECT count(*) AS n FROM t')).rows
@@ -104,7 +106,9 @@ test('a write through the database inside the callback does not deadlock, and ca
   expect([runs, await stored()]).toEqual([2, [1, 5]])
 })
 
-test('the shell shows results as they are typed, and rolls back when it is left', async () => {
+test('the shell shows results as they are typed, and rolls back when it is left', {
+  tags: 'ci',
+}, async () => {
   const { port } = new URL(cluster.nodes[2].node.apiUrl)
   const user = new Person(Number(port)).start()
   await user.enters('PRAGMA case_sensitive_like = on;')

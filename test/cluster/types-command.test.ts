@@ -55,7 +55,10 @@ function literal(value) {
   return typeof value === 'bigint' ? `${value}n` : JSON.stringify(value)
 }
 
-test('types - compile, and describe the rows that are returned', { timeout: 120_000 }, async () => {
+test('types - compile, and describe the rows that are returned', {
+  tags: 'ci',
+  timeout: 120_000,
+}, async () => {
   const cwd = temporaryDirectory()
   expect(await types('--out', join(cwd, 'tables.ts'))).toMatchObject({ code: 0 })
   writeFileSync(join(cwd, 'db.ts'), (await types('--kysely')).out)

@@ -44,7 +44,9 @@ function page(node: DebrosNode, headers: Record<string, string>, apiKey?: string
   return client
 }
 
-test('web pages - trusted origins are treated like programs on this machine; others need a key', async () => {
+test('web pages - trusted origins are treated like programs on this machine; others need a key', {
+  tags: 'ci',
+}, async () => {
   const node = await start()
   const trusted = page(node, { origin: SHOP }).storage()
   const large = new Uint8Array(1024 * 1024).fill(7)

@@ -81,15 +81,19 @@ async function inWorker(namespace: string, { services } = first) {
   return { write, query, read, batches, grants, lease, local: () => counters.get('http', 'lookups') }
 }
 
-test.each(['none', 'weak'])('%s reads ask the main thread only after a write, and see it', async (level) => {
-  const { write, read, grants, local } = await inWorker(level)
-  for (let v = 1; v <= 5; v++) {
-    await write(`UPDATE t SET v = ${v}`)
-    for (let i = 0; i < 20; i++) expect(await read({ level })).toBe(v)
-  }
-  expect(local()).toBe(100)
-  expect(grants.mock.calls.length).toBeLessThan(20)
-})
+test.each(['none', 'weak'])(
+  '%s reads ask the main thread only after a write, and see it',
+  { tags: 'ci' },
+  async (level) => {
+    const { write, read, grants, local } = await inWorker(level)
+    for (let v = 1; v <= 5; v++) {
+      await write(`UPDATE t SET v = ${v}`)
+      for (let i = 0; i < 20; i++) expect(await read({ level })).toBe(v)
+    }
+    expect(local()).toBe(100)
+    expect(grants.mock.calls.length).toBeLessThan(20)
+  },
+)
 
 test('every linearizable read asks, and those of one turn together', async () => {
   const { read, grants } = await inWorker('linearizable')
@@ -176,7 +180,9 @@ test("a request's second attempt has only the rest of its timeout", async () => 
   expect(timeouts[1]).toBeLessThan(timeouts[0])
 })
 
-test('a follower that cannot catch up forwards weak reads without trying again for each', async () => {
+test('a follower that cannot catch up forwards weak reads without trying again for each', {
+  tags: 'ci',
+}, async () => {
   const share = second.services.lookups.share()
   onTestFinished(() => share.close())
   const probe = Promise.withResolvers<number>()
@@ -242,7 +248,7 @@ test("rqlite's permissions apply", async () => {
   expect(local()).toBe(1)
 })
 
-test('restricted callers use the pool while another share is active', async () => {
+test('restricted callers use the pool while another share is active', { tags: 'ci' }, async () => {
   const { write, read, local } = await inWorker('shares')
   await write("INSERT INTO debros_rules VALUES ('t', 'read', 'true')")
   const restricted = { caller: { id: 'anna' } }

@@ -210,7 +210,7 @@ test('rows by rules - at every index, followers have what a filter of all rows f
   )
 })
 
-test('live queries by rules - the filter misses no change of the result', async () => {
+test('live queries by rules - the filter misses no change of the result', { tags: 'ci' }, async () => {
   const steps = fc.array(
     fc.array(
       step.filter((sql) => !sql.startsWith('DELETE FROM debros')),

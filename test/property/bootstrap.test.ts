@@ -256,7 +256,9 @@ function plan(world: World): void {
   }
 }
 
-test(`founding - ${SEEDS} starts with faults never found two clusters, and end in one`, async () => {
+test(`founding - ${SEEDS} starts with faults never found two clusters, and end in one`, {
+  tags: 'ci',
+}, async () => {
   for (let seed = 1; seed <= SEEDS; seed++) {
     const world = new World(seed)
     plan(world)

@@ -71,7 +71,7 @@ function restarted({ engine }: TestEngine): TestEngine {
   return next
 }
 
-test('device writes - are applied once and in order, on all replicas alike', () => {
+test('device writes - are applied once and in order, on all replicas alike', { tags: 'ci' }, () => {
   fc.assert(
     fc.property(fc.array(sending, { minLength: 1, maxLength: 12 }), (sendings) => {
       const devices: Device[] = [0, 1, 2].map((i) => ({ id: String(i).repeat(32), made: 0, known: 0 }))

@@ -14,7 +14,7 @@ const KEYS = 6
 const STEPS = 60
 const LIMITS = { count: 1_000, bytes: 1e6 }
 
-test('the history of keys reports every change', async () => {
+test('the history of keys reports every change', { tags: 'ci' }, async () => {
   for (let seed = 1; seed <= runs(200); seed++) await follow(seed)
 })
 

@@ -115,6 +115,7 @@ function start(first = setUp) {
 }
 
 test('live queries - they equal the query run afresh, at every index that they report', {
+  tags: 'ci',
   timeout: 240_000,
 }, async () => {
   const steps = fc.array(fc.record({ item: command, isTold: fc.boolean(), isRead: fc.boolean() }), {

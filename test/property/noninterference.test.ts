@@ -43,11 +43,15 @@ test('noninterference - hidden rows affect nothing that a restricted caller obse
   expect(REACHED.filter((what) => counts.get(what) === 0)).toEqual([])
 })
 
-test('noninterference - an automatic index computes no generated column of a hidden row', async () => {
+test('noninterference - an automatic index computes no generated column of a hidden row', {
+  tags: 'ci',
+}, async () => {
   expect((await runSeed(29))?.problem).toBeUndefined()
 })
 
-test('noninterference - vector_top_k gives the results and errors of a table with only the visible rows', () => {
+test('noninterference - vector_top_k gives the results and errors of a table with only the visible rows', {
+  tags: 'ci',
+}, () => {
   for (let seed = FIRST; seed < FIRST + 20; seed++) {
     const { restricted, expected } = searchBoth(seed)
     expect(restricted, `seed ${seed}`).toEqual(expected)

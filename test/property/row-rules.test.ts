@@ -142,7 +142,9 @@ function visible(content: Rows, [, allows]: Rule, me: string): Rows {
 
 const callerOf = (me: string) => ({ id: me, claims: { name: me } })
 
-test('row rules - what a caller reads, or fails to read, does not depend on hidden rows', () => {
+test('row rules - what a caller reads, or fails to read, does not depend on hidden rows', {
+  tags: 'ci',
+}, () => {
   fc.assert(
     fc.property(
       rows,
@@ -178,7 +180,9 @@ test('row rules - what a caller reads, or fails to read, does not depend on hidd
   )
 })
 
-test('row rules - what a caller writes only depends on rows that it may read, and leaves the others alone', () => {
+test('row rules - what a caller writes only depends on rows that it may read, and leaves the others alone', {
+  tags: 'ci',
+}, () => {
   const rules = fc.record({
     read: rule(PLAIN),
     insert: rule(PLAIN),

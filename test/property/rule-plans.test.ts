@@ -116,6 +116,7 @@ function statementOf(dice: Dice): string {
 }
 
 test('rule plans - derived forms equal plain evaluation, for alternating callers', {
+  tags: 'ci',
   timeout: 60_000 + SEEDS * 200,
 }, () => {
   const kinds = new Set()

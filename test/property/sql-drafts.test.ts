@@ -38,7 +38,9 @@ const statement = fc
     ),
   )
 
-test('a draft behaves like SQLite, also after a rebase, and its commit makes the same changes', async () => {
+test('a draft behaves like SQLite, also after a rebase, and its commit makes the same changes', {
+  tags: 'ci',
+}, async () => {
   const engine = new TestEngine()
   const state = { ...NEW_SESSION, settings: { foreign_keys: 1 } }
   const steps = fc.array(fc.record({ sql: statement, rebases: fc.boolean() }), { maxLength: 25, size: 'max' })

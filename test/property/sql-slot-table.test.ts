@@ -25,7 +25,7 @@ const step = fc.oneof(
   fc.record({ kind: fc.constant('share') }),
 )
 
-test('slot table - every thread keeps its own version, whatever the others change', () => {
+test('slot table - every thread keeps its own version, whatever the others change', { tags: 'ci' }, () => {
   fc.assert(
     fc.property(fc.nat(30_000), fc.array(fc.tuple(fc.nat(), step), { maxLength: 20 }), (count, steps) => {
       const base = newBase(count).fill(1)

@@ -159,7 +159,9 @@ async function simulateArchive(seed: number, happened: (what: string) => void): 
   }
 }
 
-test('archive - every restore is true, and no crash at any wait loses what was synced', async () => {
+test('archive - every restore is true, and no crash at any wait loses what was synced', {
+  tags: 'ci',
+}, async () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval', 'performance'] })
   const happened = await simulate(seedsOf(runs(40)), simulateArchive)
   if (process.env.SEEDS !== undefined) return

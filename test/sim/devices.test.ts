@@ -51,10 +51,13 @@ async function simulate(setbacks: Setbacks, rare?: string): Promise<void> {
   }
 }
 
-test('devices - each write does what its user meant, once, or is listed', () => simulate('none'))
+test('devices - each write does what its user meant, once, or is listed', { tags: 'ci' }, () =>
+  simulate('none'),
+)
 
-test('devices - no device undoes a restore, and each lists what the restore undid', () =>
-  simulate('restores'))
+test('devices - no device undoes a restore, and each lists what the restore undid', { tags: 'ci' }, () =>
+  simulate('restores'),
+)
 
 test('devices - a new cluster gets lost writes again, and nothing is applied twice', { tags: 'ci' }, () =>
   simulate('disasters', 'applied again in a new cluster'),

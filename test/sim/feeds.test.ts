@@ -24,15 +24,21 @@ function worlds(count: number, machines: MachineKind, seedOf: (i: number) => num
   return Array.from({ length: runs(count) }, (_, i) => ({ seed: seedOf(i), nodes: 3 + (i % 3), machines }))
 }
 
-test('simulation - followers of keys and topics hear of every change once and in order', async () => {
+test('simulation - followers of keys and topics hear of every change once and in order', {
+  tags: 'ci',
+  timeout: 240_000,
+}, async () => {
   const happened = await runWorlds(worlds(24, 'kv', (i) => 5 * (i + 1)))
   expectFeeds(happened, 'keys')
   expectFeeds(happened, 'topic')
-}, 240_000)
+})
 
-test('simulation - followers of rows hear of every change once and in order', async () => {
+test('simulation - followers of rows hear of every change once and in order', {
+  tags: 'ci',
+  timeout: 240_000,
+}, async () => {
   expectFeeds(await runWorlds(worlds(12, 'sql', (i) => 2 * (i + 1))), 'rows')
-}, 240_000)
+})
 
 test('simulation - messages of transactions are delivered if these succeed, and only then', async () => {
   const happened = await runWorlds(worlds(4, 'sql', (i) => 10 * i + 5))

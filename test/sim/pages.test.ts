@@ -3,7 +3,9 @@ import { runs } from '../runs.ts'
 import { simulatePages } from './storage/pages.ts'
 import { seedsOf, simulate } from './storage/scheduler.ts'
 
-test('pages - every row survives checkpoints, space return and crashes at any wait', async () => {
+test('pages - every row survives checkpoints, space return and crashes at any wait', {
+  tags: 'ci',
+}, async () => {
   const happened = await simulate(seedsOf(runs(16, 8)), simulatePages)
   if (process.env.SEEDS !== undefined) return
   expect(Object.keys(happened).sort()).toEqual([

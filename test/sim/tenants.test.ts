@@ -7,7 +7,9 @@ const CROWDED = { nodes: 3, machines: 'tenants', clients: 16, faultPhaseMs: 6_00
 /** Without outages, more reads race with writes. */
 const MILD = ['delay', 'transfer'] as const
 
-test('simulation - with limits and deletions, replicas agree and scoped reads are linearizable', async () => {
+test('simulation - with limits and deletions, replicas agree and scoped reads are linearizable', {
+  tags: 'ci',
+}, async () => {
   const happened = new Set<string>()
   for (let seed = 1; seed <= 3; seed++) {
     const report = await new World({ seed, ...CROWDED, ...(seed < 3 && { faults: MILD }) }).run()

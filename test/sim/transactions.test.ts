@@ -6,7 +6,7 @@ const INIT = { nodes: 3, machines: 'transactions', clients: 6, faultPhaseMs: 6_0
 /** Without outages, more transactions race with each other. */
 const MILD = ['delay', 'transfer'] as const
 
-test('simulation - interactive transactions are strictly serializable', async () => {
+test('simulation - interactive transactions are strictly serializable', { tags: 'ci' }, async () => {
   const happened = new Set<string>()
   for (let seed = 1; seed <= 3; seed++) {
     const report = await new World({ seed, ...INIT, ...(seed < 3 && { faults: MILD }) }).run()

@@ -58,7 +58,7 @@ describe('the checks themselves', () => {
   })
 })
 
-test('mutants - their catchers run in "make test", except those of syncs in a whole cluster', () => {
+test('mutants - the files of their catchers are in the first tier, except those of syncs in a whole cluster', () => {
   const files = new Set(MUTANTS.flatMap(({ caughtBy }) => caughtBy.flatMap(({ file = [] }) => file)))
   const later = [...PROCESSES, ...RELEASE, ...EXTERNAL]
   expect([...files].filter((file) => later.some((pattern) => matchesGlob(file, pattern)))).toEqual([

@@ -80,7 +80,9 @@ test.for(Object.entries(WAYS))('%s waits long enough for each address of a name'
   expect(Math.min(...waits)).toBeGreaterThan(FAR_MS)
 })
 
-test('programs wait long enough in everything they do, and longer if they are told to', () => {
+test('programs wait long enough in everything they do, and longer if they are told to', {
+  tags: 'ci',
+}, () => {
   const main = fileURLToPath(new URL('../../../src/cli/main.ts', import.meta.url))
   const report = `import net from 'node:net'
     process.on('exit', () => console.log(net.getDefaultAutoSelectFamilyAttemptTimeout()))`

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { liveResults } from '../../../src/client/live-rows.ts'
 
-test('drizzle - rejects unsupported versions of drizzle-orm', async () => {
+test('drizzle - rejects unsupported versions of drizzle-orm', { tags: 'ci' }, async () => {
   const installed = { npmVersion: '' }
   vi.doMock('drizzle-orm/version', () => installed)
   onTestFinished(() => void vi.doUnmock('drizzle-orm/version'))

@@ -30,7 +30,7 @@ test('data directory - keys without their log are not taken for those of the nex
   await use(async (kv) => expect(kv.appliedIndex).toBe(0))
 })
 
-test('data directory - its size is known while directories in it come and go', async () => {
+test('data directory - its size is known while directories in it come and go', { tags: 'ci' }, async () => {
   const dataDir = await mkdtemp(join(tmpdir(), 'debros-data-'))
   onTestFinished(() => rm(dataDir, { recursive: true }))
   const dir = await openDataDir({ logger: silentLogger }, { dataDir, keyFile: undefined })

@@ -143,7 +143,7 @@ test('snapshot transfer - arrives whole, in chunks of at most 64 KiB, and is the
   }
 })
 
-test('snapshot transfer - heartbeats pass while 20 MB are in transit', async () => {
+test('snapshot transfer - heartbeats pass while 20 MB are in transit', { tags: 'ci' }, async () => {
   await using cleanup = new Cleanup()
   const { a, b, from, to } = await startPair(cleanup)
   const sizeBytes = 20_000_000

@@ -105,7 +105,7 @@ test('a mapping - may leave columns out, and must name each column at most once'
   await expect(mapped('a', 'A')).rejects.toThrow('named twice')
 })
 
-test("the console's export - is imported unchanged, and holds no formula", async () => {
+test("the console's export - is imported unchanged, and holds no formula", { tags: 'ci' }, async () => {
   const unit = fc.constantFrom(...'\'=+-@",; \t\r\n05ä\ufeff\ufffd', '0x', 'ff', 'NULL', 'Infinity', 'b')
   const value = fc.oneof(
     fc.string({ unit, maxLength: 3 }),

@@ -54,7 +54,7 @@ test('a result has any size', { tags: 'ci', timeout: 60_000 }, async () => {
   await expect(machine.query(NAMESPACE, [stmt(sql)])).resolves.toMatchObject([{ kind: 'error' }])
 })
 
-test('every row comes once, in order, with the columns even if there is none', async () => {
+test('every row comes once, in order, with the columns even if there is none', { tags: 'ci' }, async () => {
   const machine = await started()
   const read = async (sql: string) => {
     const parts = []

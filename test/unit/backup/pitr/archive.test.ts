@@ -168,7 +168,9 @@ test('archive - finds the last entry of a time, and says if clocks went back', a
   expect(await archive.restorePointAt(START_MS + DAY_MS)).toEqual({ index: 8, timeMs: START_MS + 3_500 })
 })
 
-test('archive - drops what is older than wanted, once a newer state leads to the rest', async () => {
+test('archive - drops what is older than wanted, once a newer state leads to the rest', {
+  tags: 'ci',
+}, async () => {
   let nowMs = START_MS
   const directory = temporary()
   const archive = archiveIn({ directory, now: () => nowMs })
@@ -214,7 +216,7 @@ test('archive - stays within its share of the disk if a state does not fit, and 
   expect(await wayTo(archive, 18)).toMatchObject({ indexes: [18] })
 })
 
-test('archive - small parts are put together when a file is complete', async () => {
+test('archive - small parts are put together when a file is complete', { tags: 'ci' }, async () => {
   const directory = temporary()
   const archive = archiveIn({ directory })
   for (let index = 1; index <= 1_002; index++) {

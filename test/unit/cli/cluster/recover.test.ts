@@ -69,7 +69,9 @@ describe('recover', () => {
     expect(await inspect()).toEqual(before)
   })
 
-  test('confirmed - it is done, and the node starts with its data in the new cluster', async () => {
+  test('confirmed - it is done, and the node starts with its data in the new cluster', {
+    tags: 'ci',
+  }, async () => {
     const peers = await peersFile(MOVED)
     const preview = JSON.parse((await recover('--peers', peers, '--json')).out) as { clusterId: string }
     const { code, out, error } = await recover('--peers', peers, '--confirm', dir.clusterId)
@@ -113,7 +115,7 @@ describe('recover', () => {
     expect(jsonFiles(await readdir(join(dir.dataDir, 'raft')))).toEqual(jsonFiles(names))
   })
 
-  test('refused - while the node runs', async () => {
+  test('refused - while the node runs', { tags: 'ci' }, async () => {
     const node = await start(dir.dataDir)
     onTestFinished(() => node.stop())
     for (const args of [[], ['--peers', await peersFile(MOVED), '--confirm', dir.clusterId]]) {

@@ -4,7 +4,9 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { StartTurn } from '../../../../src/cli/node/auto-node.ts'
 
-test('start turn - a node that has to wait for long says so once, and then has its turn', async () => {
+test('start turn - a node that has to wait for long says so once, and then has its turn', {
+  tags: 'ci',
+}, async () => {
   const directory = await mkdtemp(join(tmpdir(), 'debros-turn-'))
   onTestFinished(() => rm(directory, { recursive: true }))
   const first = await StartTurn.take(directory, expect.unreachable)

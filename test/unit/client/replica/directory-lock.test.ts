@@ -51,7 +51,9 @@ async function expectExclusive({ hasSqlite }) {
   await (await openNodeStorage(link)).close()
 }
 
-test('a second attempt in the same process - is rejected, and leaves the directory locked', async () => {
+test('a second attempt in the same process - is rejected, and leaves the directory locked', {
+  tags: 'ci',
+}, async () => {
   await expectExclusive({ hasSqlite: true })
 })
 

@@ -57,7 +57,7 @@ test('retry - a crash at any flush leaves exactly one of the two writes', () =>
     expect([...survivors]).toEqual([id, retry.id])
   }))
 
-test('retry - keeps the original if it cannot be stored', () =>
+test('retry - keeps the original if it cannot be stored', { tags: 'ci' }, () =>
   run(async () => {
     const { replica, id } = await rejected()
     await replica.ask('retryable', id)
@@ -68,7 +68,8 @@ test('retry - keeps the original if it cannot be stored', () =>
     expect([await texts(replica), await replica.refused()]).toMatchObject([[], [{ id }]])
     for (const spy of full) spy.mockRestore()
     expect(await (await replica.retry(id)).outcome).toMatchObject({ kind: 'done' })
-  }))
+  }),
+)
 
 test('retry - waits for the write that it depends on, through all of its attempts', () =>
   run(async ({ cluster }) => {

@@ -74,6 +74,7 @@ test.each([
 })
 
 test('cluster secret - the digest is requested again from a founder that was still starting', {
+  tags: 'ci',
   timeout: 60_000,
 }, async () => {
   const dataDir = { clusterSecret: file('new'), firstSecret: file() }

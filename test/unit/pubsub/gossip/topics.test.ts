@@ -80,6 +80,7 @@ test.each([
   ['the receiver', 'inbound'],
 ] as const)(
   'topics - when %s resets its stream, another one is opened, and every message is accounted for',
+  { tags: 'ci' },
   async (_who, direction) => {
     await using cleanup = new Cleanup()
     const [publisher, reader] = (await startNodes(cleanup, 2)) as [TopicNode, TopicNode]
@@ -204,7 +205,9 @@ test('topics - a subscriber learns of a gap, although the publisher was unreacha
   expect(await unused.read()).toMatchObject([{ type: 'message' }])
 })
 
-test('topics - bursts that exceed the buffer of a stream wait for a healthy node', async () => {
+test('topics - bursts that exceed the buffer of a stream wait for a healthy node', {
+  tags: 'ci',
+}, async () => {
   await using cleanup = new Cleanup()
   const [publisher, reader] = (await startNodes(cleanup, 2)) as [TopicNode, TopicNode]
   const accounted = account(await reader.topics.subscribe('a', subscriber), 120)
@@ -253,7 +256,9 @@ test('topics - a node that reads nothing delays publishers only briefly, and lea
   expect((await account(late, count)).lost).toBeGreaterThan(0)
 })
 
-test('topics - a stalled node is waited for only once, and does not block a stop', async () => {
+test('topics - a stalled node is waited for only once, and does not block a stop', {
+  tags: 'ci',
+}, async () => {
   await using cleanup = new Cleanup()
   const [publisher, stalled] = (await startNodes(cleanup, 2)) as [TopicNode, TopicNode]
   await stalled.topics.subscribe('a', subscriber)
@@ -315,7 +320,9 @@ test('topics - while its disk fails, a node acknowledges only messages on record
   await publisher.topics.stop()
 })
 
-test('topics - a stop keeps the record if the response that reports a gap has not arrived', async () => {
+test('topics - a stop keeps the record if the response that reports a gap has not arrived', {
+  tags: 'ci',
+}, async () => {
   await using cleanup = new Cleanup()
   const [publisher, reader] = (await startNodes(cleanup, 2)) as [TopicNode, TopicNode]
   await reader.topics.subscribe('a', subscriber)
@@ -356,7 +363,7 @@ test('topics - a member that is not running delays the first subscription only',
   expect(await subscription.read()).toHaveLength(1)
 })
 
-test('topics - subscribing while a connection is restored loses nothing yet', async () => {
+test('topics - subscribing while a connection is restored loses nothing yet', { tags: 'ci' }, async () => {
   await using cleanup = new Cleanup()
   const [publisher, reader, other] = (await startNodes(cleanup, 3)) as [TopicNode, TopicNode, TopicNode]
   for (let round = 0; round < 5; round++) {

@@ -152,7 +152,9 @@ describe('outcome history', () => {
     )
   })
 
-  test('thousands of large and small outcomes are those of a plain list, whatever is tried and taken back', () => {
+  test('thousands of large and small outcomes are those of a plain list, whatever is tried and taken back', {
+    tags: 'ci',
+  }, () => {
     const limits: OutcomeLimits = {
       countMax: 1_500,
       bytesMax: 500_000,

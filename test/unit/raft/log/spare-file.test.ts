@@ -151,7 +151,7 @@ describe('snapshots', () => {
     await snapshots.start()
   })
 
-  test('snapshots - copies made with hard links do not change', async () => {
+  test('snapshots - copies made with hard links do not change', { tags: 'ci' }, async () => {
     const copies = join(root, 'copies')
     await mkdir(copies)
     const content = [payload(1, 9), payload(2, 9), payload(3, 9)] as const

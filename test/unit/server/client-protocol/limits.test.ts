@@ -199,7 +199,7 @@ test('client limits - calls in progress, and the size of requests', async () => 
   await Promise.all(calls)
 })
 
-test('client limits - time without a valid credential', async () => {
+test('client limits - time without a valid credential', { tags: 'ci' }, async () => {
   using clock = vi.spyOn(performance, 'now').mockReturnValue(0)
   const { connect } = await serve({ greetingMs: 100 })
   const stranger = connect({ greeting: { apiKey: 'guess' } })

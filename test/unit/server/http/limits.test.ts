@@ -162,7 +162,9 @@ describe('connections', () => {
     await vi.waitFor(async () => expect((await ask('GET', url)).status).toBe(200))
   })
 
-  test('incomplete lines and headers - are bounded together, the longest are dropped', async () => {
+  test('incomplete lines and headers - are bounded together, the longest are dropped', {
+    tags: 'ci',
+  }, async () => {
     const { port } = await serve({ limits: { partialHeadBytesMax: 600_000 } })
     const send = (text: string): net.Socket => {
       const socket = net.connect(port, '127.0.0.1')
@@ -466,7 +468,7 @@ describe('answers', () => {
     return socket
   }
 
-  test('large answers in transit - are bounded, except those to writes', async () => {
+  test('large answers in transit - are bounded, except those to writes', { tags: 'ci' }, async () => {
     const { ask, post, port, node } = await serve({ limits: { answerBytesInFlightMax: 30_000_000 } })
     node.answers(rows)
     const slow = await askSlowly(port)

@@ -330,7 +330,7 @@ describe('pretty', () => {
   })
 })
 
-test('values are encoded alike, whether or not the result also has a BLOB', () => {
+test('values are encoded alike, whether or not the result also has a BLOB', { tags: 'ci' }, () => {
   const any = fc.oneof(
     fc.double(),
     fc.integer(),

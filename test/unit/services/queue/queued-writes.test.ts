@@ -503,7 +503,7 @@ describe('room', () => {
     expect(batches().map(([sql = '']) => sql[0])).toEqual(['a', 'b', 'c', 's'])
   })
 
-  test('full in bytes - many small statements take more memory than their text', async () => {
+  test('full in bytes - many small statements take more memory than their text', { tags: 'ci' }, async () => {
     const { queued, open } = blocked({ capacity: 1_000 })
     const many = Array(10_000).fill(';')
     const writes = Array.from({ length: 50 }, () => queued.enqueue(many))

@@ -42,7 +42,7 @@ test("a mark survives a snapshot, and expires by its entries' time", () => {
   expect(children(restored)).toBe('1,3,4,5,6')
 })
 
-test('a namespace has a limited number of marks', () => {
+test('a namespace has a limited number of marks', { tags: 'ci' }, () => {
   const db = family()
   const mark = (client, options) =>
     resultsOf(db.engine.apply([db.item(markRequest(client, 'keeps_children', true), options)])[0])[0].kind

@@ -284,7 +284,7 @@ describe('entries', () => {
     ['RETURNING', [insert('b'), 'DELETE FROM t RETURNING zeroblob(7e7)']],
     ['column names', Array(140).fill('SELECT * FROM long')],
     ['errors', Array(140).fill('INSERT INTO long VALUES (0)')],
-  ])('too many bytes of %s undo the batch', (_, texts) => {
+  ])('too many bytes of %s undo the batch', { tags: 'ci' }, (_, texts) => {
     db.execute(`CREATE TABLE long (${LONG} CHECK (${LONG}))`)
     const outcome = db.batch([insert('a'), 'BEGIN', ...texts, 'COMMIT'])
     expect(new Set(outcome.results.map((result) => result.code))).toEqual(new Set(['RESPONSE_TOO_LARGE']))

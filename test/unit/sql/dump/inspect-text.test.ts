@@ -73,7 +73,7 @@ describe('text to be loaded', () => {
     expect(engine.rows('SELECT * FROM posts, users')).toEqual([[1, 1]])
   })
 
-  test('is unchanged if it has no problems', () => {
+  test('is unchanged if it has no problems', { tags: 'ci' }, () => {
     for (const text of [
       "CREATE TABLE t (v); INSERT INTO t VALUES ('trigger');\n-- the end",
       'DELETE FROM t;PRAGMA defer_foreign_keys=TRUE;',

@@ -50,7 +50,7 @@ test('an engine with little memory has the same results, snapshots and digests',
   expect(small.digest()).toBe(large.digest())
 })
 
-test('the cache gives up to half of its memory to the tables of a large file', () => {
+test('the cache gives up to half of its memory to the tables of a large file', { tags: 'ci' }, () => {
   const forgetful = Object.assign(new TestDisk(), { write: () => {} })
   const store = new PageStore({ disk: { file: forgetful, cacheBytes: 8 * SLAB_BYTES } })
   const slabsInMemory = (more: number) => {

@@ -69,7 +69,9 @@ test('scrub - rewrites corrupt pages that are intact in memory', async () => {
   expect(pass(restarted())).toEqual({ rewritten: 0, corrupt: [] })
 })
 
-test('scrub - a rewrite that finds the disk full is no corruption, and the next pass retries it', async () => {
+test('scrub - a rewrite that finds the disk full is no corruption, and the next pass retries it', {
+  tags: 'ci',
+}, async () => {
   const { disk, running, restarted } = await stored()
   disk.spoil(disk.size)
   disk.faults = ['full']

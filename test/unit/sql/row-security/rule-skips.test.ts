@@ -46,21 +46,25 @@ function tableOf(options: string, where: string) {
   return db
 }
 
-test.each(['', 'WITHOUT ROWID'])('rule skips - results equal those without hidden rows %s', (options) => {
-  const engines = [tableOf(options, '1'), tableOf(options, 'i % 199 IN (7, 8)')]
-  for (const text of RULES) {
-    for (const db of engines) {
-      if (text !== RULES[0]) db.execute('DELETE FROM debros_rules')
-      db.execute(rule('t', 'read', text))
-    }
-    for (const sql of QUERIES)
-      for (const id of ['a', 'b']) {
-        const [crowded, alone] = engines.map((db) => db.read([sql], { caller: { id } })[0])
-        expect(crowded.message, sql).toBeUndefined()
-        expect(crowded.values, `${sql} under ${text}`).toEqual(alone.values)
+test.each(['', 'WITHOUT ROWID'])(
+  'rule skips - results equal those without hidden rows %s',
+  { tags: 'ci' },
+  (options) => {
+    const engines = [tableOf(options, '1'), tableOf(options, 'i % 199 IN (7, 8)')]
+    for (const text of RULES) {
+      for (const db of engines) {
+        if (text !== RULES[0]) db.execute('DELETE FROM debros_rules')
+        db.execute(rule('t', 'read', text))
       }
-  }
-})
+      for (const sql of QUERIES)
+        for (const id of ['a', 'b']) {
+          const [crowded, alone] = engines.map((db) => db.read([sql], { caller: { id } })[0])
+          expect(crowded.message, sql).toBeUndefined()
+          expect(crowded.values, `${sql} under ${text}`).toEqual(alone.values)
+        }
+    }
+  },
+)
 
 const OPEN = "SELECT id FROM t INDEXED BY by_status WHERE status = 'open'"
 const caller = { id: 'a', claims: { json: 'malformed' } }
