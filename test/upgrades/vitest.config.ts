@@ -6,7 +6,7 @@ import { PREVIOUS } from './released-program.ts'
 const selection =
   process.env.UPGRADES === 'previous'
     ? {
-        include: ['test/upgrades/{there-and-back,stuck-cluster,local-replicas}.test.ts'],
+        include: ['test/upgrades/{there-and-back,stuck-cluster,local-replicas,topics}.test.ts'],
         testNamePattern: PREVIOUS,
       }
     : { include: ['test/upgrades/*.test.ts'], globalSetup: ['test/upgrades/released-program.ts'] }
