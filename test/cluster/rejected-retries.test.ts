@@ -28,6 +28,7 @@ test('a caller who may no longer write is not told that its request was never ap
     body: JSON.stringify({ sql: INSERT }),
   })
   expect(headers.get('x-debros-outcome')).toBe('unknown')
+  expect(headers.get('access-control-expose-headers')).toBe('x-debros-outcome')
   await expect(node.database.transaction([INSERT], { requestId: 'final' })).rejects.toMatchObject({
     sqlCode: 'unique',
     outcome: 'not-applied',

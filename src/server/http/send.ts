@@ -20,6 +20,8 @@ const CONTENT_TYPES = {
 
 const TYPES = Object.keys(CONTENT_TYPES) as (keyof typeof CONTENT_TYPES)[]
 
+const EXPOSED_HEADERS = 'access-control-expose-headers'
+
 /** The maximum number of bytes drained from a rejected body. */
 const LINGER_BYTES_MAX = 16 * 2 ** 20
 
@@ -128,10 +130,17 @@ export class Sender {
     const headers: OutgoingHttpHeaders = { ...this.#headersOf.get(answer.type), ...answer.headers }
     if (length !== undefined && answer.status !== 204 && answer.status !== 304)
       headers['content-length'] = length
-    // A 400 with an outcome is a failed statement, which is final.
-    const isRejection = answer.status > 400 || (answer.status === 400 && !headers[OUTCOME_HEADER])
+    // A 400 with an outcome is a failed statement, which is final. rqlite's API sends some rejections with status 200.
+    const outcome = headers[OUTCOME_HEADER]
+    const isRejection =
+      answer.status === 400 ? outcome === undefined : answer.status > 400 || outcome === 'not-applied'
     if (isRejection && req.headers['idempotency-key'] !== undefined)
       headers[OUTCOME_HEADER] = REJECTED_OUTCOME
+    if (headers[OUTCOME_HEADER] !== undefined) {
+      // Browsers hide any other header from a page of another origin.
+      const exposed = headers[EXPOSED_HEADERS]
+      headers[EXPOSED_HEADERS] = exposed === undefined ? OUTCOME_HEADER : `${exposed}, ${OUTCOME_HEADER}`
+    }
     if (close) headers.connection = 'close'
     return headers
   }

@@ -89,23 +89,24 @@ const MAPPINGS: Readonly<Record<string, Mapping>> = {
   RAFT_TRANSFER_FAILED: { status: 500 },
 }
 
-/** Distinguishes a rejection from an unknown outcome, since rqlite's API uses status 500 for both. */
-const NOT_APPLIED = { [OUTCOME_HEADER]: 'not-applied' }
-
 /** Converts an error to a response, and rethrows unexpected errors. `prefix` is prepended to the message of a 500. */
 export function failureReply(error: unknown, kind: RequestKind, prefix = ''): HttpReply {
   if (!(error instanceof DebrosError)) throw error
   const mapping = MAPPINGS[error.code] ?? {}
   const isSettled = kind === 'read' || error.outcome === 'not-applied'
   const text = (isSettled ? mapping.text : mapping.unknownText) ?? error.message
-  if (!isSettled) return kind === 'write' ? documentFailure(text) : errorReply(500, prefix + text)
-  if (error.code === 'DISK_FULL') return errorReply(507, text, NOT_APPLIED)
+  // rqlite's API uses the statuses 200 and 500 for both rejections and unknown outcomes.
+  const outcome = { [OUTCOME_HEADER]: isSettled ? 'not-applied' : error.outcome }
+  if (!isSettled) {
+    return kind === 'write' ? documentFailure(text, outcome) : errorReply(500, prefix + text, outcome)
+  }
+  if (error.code === 'DISK_FULL') return errorReply(507, text, outcome)
   if (error.code === 'LIMIT_EXCEEDED') {
     return error.retryable ? errorReply(429, text, { 'retry-after': '1' }) : errorReply(422, text)
   }
   const status = mapping.status ?? (error.retryable ? 503 : 500)
-  if (status === 200) return documentFailure(text)
-  return status === 500 ? errorReply(500, prefix + text, NOT_APPLIED) : errorReply(status, text)
+  if (status === 200) return documentFailure(text, outcome)
+  return status === 500 ? errorReply(500, prefix + text, outcome) : errorReply(status, text)
 }
 
 /** Turns the errors of a handler into responses. Not for the hot path, because it adds a promise. */
@@ -120,8 +121,8 @@ export function failing(kind: RequestKind, handle: Handler): Handler {
 }
 
 /** Builds a 200 response whose JSON body has no results and a top-level `error`. */
-function documentFailure(message: string): HttpReply {
-  return { status: 200, type: 'json', body: encodeFailure(message) }
+function documentFailure(message: string, headers: Readonly<Record<string, string>>): HttpReply {
+  return { status: 200, type: 'json', body: encodeFailure(message), headers }
 }
 
 const TICK_MS = 5

@@ -210,6 +210,29 @@ describe('failures', () => {
   const document = (message: string) => `{"results":[],"error":"${message}"}`
   const unknown = { outcome: 'unknown' } as const
 
+  test.each([
+    ['RAFT_LEADERSHIP_LOST', 'unknown', 'unknown'],
+    ['CALL_TIMEOUT', 'unknown', 'unknown'],
+    ['REQUEST_ANSWER_LOST', 'applied', 'applied'],
+    ['SQL_REFUSED', 'not-applied', 'unknown'],
+    ['SQL_SCRATCH_FAILED', 'not-applied', 'unknown'],
+  ] as const)('%s - a header tells the outcome, also to a web page', async (code, outcome, underOwnId) => {
+    const { ask, node } = await serve()
+    node.fails(new DebrosError(code, 'x', { outcome }))
+    for (const path of ['/db/execute', '/db/request']) {
+      for (const [own, expected] of [
+        [{}, outcome],
+        [{ 'idempotency-key': 'mine' }, underOwnId],
+      ] as const) {
+        const headers = { 'content-type': 'application/json', ...own }
+        expect((await ask('POST', path, { body: '["x"]', headers })).headers).toMatchObject({
+          'x-debros-outcome': expected,
+          'access-control-expose-headers': 'x-debros-outcome',
+        })
+      }
+    }
+  })
+
   // Row 50 of the checklist and similar ones: the answers to a write and a read.
   const noLeader: [number, string] = [503, 'leader not found\n']
   const retryable = { retryable: true } as const
