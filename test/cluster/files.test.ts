@@ -137,6 +137,8 @@ test.each(['in a node', 'standalone'])(
         ...missing.headers.keys(),
       ])
     }
+    const { headers } = await get('tasks/photo?key=none', { 'idempotency-key': 'mine' })
+    expect(headers.get('access-control-expose-headers')).toMatch(/^ETag, .+, x-debros-outcome$/)
     expect(`${(await get("it's/a%20%22b?key.team=1&key.name=a%2Fb")).bytes}`).toBe('one')
     for (const wrong of [
       'tasks/photo',

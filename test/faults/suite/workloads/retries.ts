@@ -65,7 +65,8 @@ async function post(url: string, body: unknown, requestId: string, caller?: Call
     .then(async (response) => ({ response, text: await response.text() }))
     .catch((error) => Promise.reject(failure(String(error), 'unknown')))
   if (!response.ok || text.includes('"error"'))
-    throw failure(text, response.headers.get('x-debros-outcome') ?? 'not-applied')
+    // Stricter than the manual, which says to assume `unknown`, so that a missing header is found.
+    throw failure(`${response.status} ${text}`, response.headers.get('x-debros-outcome') ?? 'not-applied')
 }
 
 const PROTOCOLS: Readonly<Record<string, (attempt: Attempt) => Promise<unknown>>> = {
@@ -102,6 +103,8 @@ export const retries: WorkloadKind = {
     const clients = new NetworkClients(NAMESPACE)
     /** The newest first. */
     const callers: Caller[] = []
+    /** The error of each element's retry. The history keeps it, to explain a wrong outcome. */
+    const errors = new Map<string, string>()
     let elements = 0
 
     const rotateKey = async (): Promise<void> => {
@@ -138,7 +141,10 @@ export const retries: WorkloadKind = {
         await settle(recorder.invoke(client, { type: 'add', element }), 'writes', async () => {
           await send({ ...request, node: turn.node }).catch(() => {})
           await sleep(prng.between(0, 1_500))
-          await send({ ...request, node: prng.pick(cluster.nodes) })
+          await send({ ...request, node: prng.pick(cluster.nodes) }).catch((error) => {
+            errors.set(element, String(error))
+            throw error
+          })
           return null
         })
       },
@@ -157,7 +163,13 @@ export const retries: WorkloadKind = {
           return found
         })
       },
-      histories: () => [{ name: 'retries', checker: 'set', operations: recorder.history() }],
+      histories() {
+        const operations = recorder.history().map((operation) => {
+          const { input } = operation
+          return { ...operation, error: input.type === 'add' ? errors.get(input.element) : undefined }
+        })
+        return [{ name: 'retries', checker: 'set', operations }]
+      },
       async close() {
         await Promise.all([clients.close(), ...callers.map(({ client }) => client.disconnect())])
       },
