@@ -109,16 +109,20 @@ describe.skipIf(spawnSync('unshare', mount()).status !== 0)('full disk (needs un
     }
     await expect(fill()).rejects.toMatchObject(FULL)
     expect(await findings(node)).toMatch(/the disk of \S+ is (nearly )?full/)
-    await node.cluster.snapshot()
-    disk.leave(40 * MIB)
-    await expect.poll(() => findings(node)).toMatch(/the disk of \S+ is full/)
+    await node.cluster.snapshot().catch(() => {}) // there may be nothing new
+    // Unlike the doctor, which also counts unsaved writes, this shows that the node has measured the filler.
+    const readiness = () => {
+      disk.leave(40 * MIB)
+      return disk.get('/readyz')
+    }
+    await expect.poll(readiness).toContain('disk full')
+    expect(await findings(node)).toMatch(/the disk of \S+ is full/)
     await expect(node.storage.put(randomBytes(8), randomBytes(100))).rejects.toMatchObject(FULL)
     await retried()
     await expect(node.database.transaction(['UPDATE t SET x = randomblob(length(x))'])).rejects.toMatchObject(
       FULL,
     )
     await expect(node.database.execute(['VACUUM'])).rejects.toMatchObject(FULL)
-    expect(await disk.get('/readyz')).toContain('disk full')
     expect(await disk.get('/metrics')).toMatch(/^debros_disk_available_bytes\S* \d+/m)
 
     await node.stop()
