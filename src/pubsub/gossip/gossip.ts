@@ -54,6 +54,11 @@ export interface GossipInit {
   readonly onLink: (peerId: string, isUp: boolean) => void
 }
 
+interface InboundState {
+  /** Whether the member closed the stream gracefully, which means that everything it sent on it has arrived. */
+  hasFinished: boolean
+}
+
 export class Gossip {
   readonly #components: GossipComponents
   readonly #init: GossipInit
@@ -61,8 +66,8 @@ export class Gossip {
   readonly #links = new Map<string, Stream>()
   /** The latest stream from each member. */
   readonly #inbound = new Map<string, Stream>()
-  /** Members that closed their last stream to us gracefully, which means that everything they sent has arrived. */
-  readonly #finished = new Set<string>()
+  /** The state of that stream, which outlives it. */
+  readonly #lastInbound = new Map<string, InboundState>()
   /** Our streams that the member closed after we did, which means that it has received everything on them. */
   readonly #delivered = new WeakSet<Stream>()
   /** The wait for each full stream, which all topics share. */
@@ -122,9 +127,9 @@ export class Gossip {
     return this.#delivered.has(stream)
   }
 
-  /** Whether a member's messages all arrived before it disconnected. */
-  hasFinished(peerId: string): boolean {
-    return this.#finished.has(peerId)
+  /** The live state of the member's latest stream to us. It stays with that stream when the member opens another. */
+  lastInbound(peerId: string): Readonly<InboundState> | undefined {
+    return this.#lastInbound.get(peerId)
   }
 
   subscribe(topic: string): void {
@@ -317,15 +322,16 @@ export class Gossip {
             stream.abort(new Error('only members of the cluster gossip'))
             return
           }
+          const state: InboundState = { hasFinished: false }
           // Close the stream when it ends: gossipsub would leave it half open, and libp2p limits the number of open
           // streams.
           const onEnd = (): void => {
             if (this.#resetIfCut(peerId)) return
-            this.#finished.add(peerId)
+            state.hasFinished = true
             void closed(stream)
           }
           stream.addEventListener('remoteCloseWrite', onEnd)
-          this.#finished.delete(peerId)
+          this.#lastInbound.set(peerId, state)
           this.#inbound.set(peerId, stream)
           stream.addEventListener('close', () => {
             if (this.#inbound.get(peerId) === stream) this.#inbound.delete(peerId)

@@ -456,11 +456,16 @@ export class Topics {
    * {@link ABSENCE_MS}.
    */
   async #linkLost(peerId: string): Promise<void> {
+    const neighbour = this.#neighbours.get(peerId)
+    if (neighbour === undefined) return
+    const { link } = neighbour
     const sinceMs = performance.now()
+    const inbound = this.#gossip.lastInbound(peerId)
     for (const topic of this.#topics.values()) topic.registrations.delete(peerId)
     await sleep(ABSENCE_MS, undefined, { ref: false })
-    if (this.#stopped || this.#gossip.isLinked(peerId)) return
-    const hasFinished = this.#gossip.hasFinished(peerId)
+    // If the node has returned and left again, that absence has its own timer.
+    if (this.#stopped || neighbour.link !== link) return
+    const hasFinished = inbound?.hasFinished ?? false
     for (const topic of this.#topics.values()) topic.lost(peerId, { sinceMs, hasFinished })
   }
 

@@ -1,5 +1,5 @@
 /** Topics between real peers on loopback, whose streams are broken on purpose. */
-import { setImmediate } from 'node:timers/promises'
+import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
 import type { Stream } from '@libp2p/interface'
 import { expect, test, vi } from 'vitest'
 import { silentLogger } from '../../../../src/base/index.ts'
@@ -10,7 +10,7 @@ import {
   type PeerIdentity,
   RpcService,
 } from '../../../../src/p2p/index.ts'
-import { MEETING_MS, STALL_MS } from '../../../../src/pubsub/gossip/limits.ts'
+import { ABSENCE_MS, MEETING_MS, STALL_MS } from '../../../../src/pubsub/gossip/limits.ts'
 import type { Subscription } from '../../../../src/pubsub/gossip/subscription.ts'
 import { Topics } from '../../../../src/pubsub/index.ts'
 import { holdTimeouts } from '../../../clocks.ts'
@@ -348,6 +348,42 @@ test('topics - a subscriber learns of a possible gap when a member is removed be
   await publisher.topics.publish('a', [numbered(1)])
   reader.transport.setMembers([reader.member])
   expect(await subscription.read()).toEqual([{ type: 'lost', messages: undefined }])
+})
+
+test('topics - a clean stop causes no gap, although the node is only half reconnected when its absence is reported', {
+  tags: 'ci',
+}, async () => {
+  await using cleanup = new Cleanup()
+  const [publisher, reader] = (await startNodes(cleanup, 2)) as [TopicNode, TopicNode]
+  const subscription = await reader.topics.subscribe('a', subscriber)
+  await publisher.topics.publish('a', [numbered(1)])
+  await account(subscription, 1)
+  const [{ protocol }] = gossipStreams(publisher, 'outbound')
+  await publisher.topics.stop()
+  await until(() => gossipStreams(reader, 'outbound').length === 0)
+  await publisher.host.connection(reader.host.peerId).newStream(protocol)
+  await sleep(ABSENCE_MS)
+  await reader.topics.publish('a', [numbered(2)])
+  expect(await subscription.read()).toMatchObject([{ type: 'message' }])
+})
+
+test('topics - an earlier absence does not shorten the wait for a node to return', {
+  tags: 'ci',
+}, async () => {
+  await using cleanup = new Cleanup()
+  const [publisher, reader] = (await startNodes(cleanup, 2)) as [TopicNode, TopicNode]
+  await publisher.topics.subscribe('a', { ...subscriber, member: { id: 'ann', meta: null } })
+  const subscription = await reader.topics.subscribe('a', { ...subscriber, presence: true })
+  expect(await subscription.read()).toMatchObject([{ type: 'join' }])
+  resetOutbound(reader)
+  await reader.topics.subscribe('reconnected', subscriber)
+  await sleep(ABSENCE_MS / 2)
+  interceptStreams(reader, (stream) => stream.abort(new Error('refused on purpose')))
+  const almostOver = sleep(0.75 * ABSENCE_MS, 'still present')
+  resetOutbound(reader)
+  const events = subscription.read()
+  expect(await Promise.race([almostOver, events])).toBe('still present')
+  expect(await events).toMatchObject([{ type: 'leave' }])
 })
 
 test('topics - a member that is not running delays the first subscription only', { tags: 'ci' }, async () => {
