@@ -1,6 +1,6 @@
 /** The pub/sub state for one other cluster member. */
 import type { Stream } from '@libp2p/interface'
-import { MEETING_MS } from './limits.ts'
+import { ABSENCE_MS, MEETING_MS } from './limits.ts'
 
 export class Neighbour {
   /**
@@ -15,6 +15,7 @@ export class Neighbour {
   informedOn: Stream | undefined
   #heardOn: Stream | undefined
   readonly #end: () => void
+  #absence: NodeJS.Timeout | undefined
   #told = false
   #heard = false
 
@@ -47,7 +48,18 @@ export class Neighbour {
     this.informedOn = this.#heardOn
   }
 
+  /** Call this when our stream to the other node is lost. Calls `onAbsent` unless it returns within {@link ABSENCE_MS}. */
+  left(onAbsent: () => void): void {
+    this.#absence = setTimeout(onAbsent, ABSENCE_MS).unref()
+  }
+
+  /** Call this when there is a stream to the other node again. */
+  returned(): void {
+    clearTimeout(this.#absence)
+  }
+
   forget(): void {
+    clearTimeout(this.#absence)
     this.#end()
   }
 }

@@ -29,7 +29,7 @@ import {
   TopicQuery,
 } from '../../wire/index.ts'
 import { Gossip } from './gossip.ts'
-import { ABSENCE_MS, IDLE_MS, MEETING_MS, PUBSUB_LIMITS, STOP_TIMEOUT_MS } from './limits.ts'
+import { IDLE_MS, MEETING_MS, PUBSUB_LIMITS, STOP_TIMEOUT_MS } from './limits.ts'
 import { Neighbour } from './neighbour.ts'
 import { mergeMembers, type PresentMember, presenceFromWire, presenceToWire } from './presence.ts'
 import { PublishedTopics, type PublishedTopicsComponents } from './published-topics.ts'
@@ -77,7 +77,7 @@ export class Topics {
     this.#published = new PublishedTopics(components)
     this.#gossip = new Gossip(components, {
       onMessage: (topic, from, data) => this.#received(topic, from, data),
-      onLink: (peerId, isUp) => (isUp ? void this.#introduce(peerId) : void this.#linkLost(peerId)),
+      onLink: (peerId, isUp) => (isUp ? this.#linkOpened(peerId) : this.#linkLost(peerId)),
     })
   }
 
@@ -451,22 +451,21 @@ export class Topics {
     }
   }
 
-  /**
-   * Call this when a node becomes unreachable. Removes its presence members from all topics, unless it returns within
-   * {@link ABSENCE_MS}.
-   */
-  async #linkLost(peerId: string): Promise<void> {
-    const neighbour = this.#neighbours.get(peerId)
-    if (neighbour === undefined) return
-    const { link } = neighbour
+  #linkOpened(peerId: string): void {
+    this.#neighbours.get(peerId)?.returned()
+    void this.#introduce(peerId)
+  }
+
+  /** Call this when a node becomes unreachable. Removes its presence members from all topics, unless it returns soon. */
+  #linkLost(peerId: string): void {
     const sinceMs = performance.now()
     const inbound = this.#gossip.lastInbound(peerId)
     for (const topic of this.#topics.values()) topic.registrations.delete(peerId)
-    await sleep(ABSENCE_MS, undefined, { ref: false })
-    // If the node has returned and left again, that absence has its own timer.
-    if (this.#stopped || neighbour.link !== link) return
-    const hasFinished = inbound?.hasFinished ?? false
-    for (const topic of this.#topics.values()) topic.lost(peerId, { sinceMs, hasFinished })
+    this.#neighbours.get(peerId)?.left(() => {
+      if (this.#stopped) return
+      const hasFinished = inbound?.hasFinished ?? false
+      for (const topic of this.#topics.values()) topic.lost(peerId, { sinceMs, hasFinished })
+    })
   }
 
   #sweep(): void {

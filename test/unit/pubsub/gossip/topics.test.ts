@@ -386,6 +386,24 @@ test('topics - an earlier absence does not shorten the wait for a node to return
   expect(await events).toMatchObject([{ type: 'leave' }])
 })
 
+test('topics - an absence is reported, although a subscription at that node was in flight', {
+  tags: 'ci',
+}, async () => {
+  await using cleanup = new Cleanup()
+  const [publisher, reader] = (await startNodes(cleanup, 2)) as [TopicNode, TopicNode]
+  await publisher.topics.subscribe('a', { ...subscriber, member: { id: 'ann', meta: null } })
+  const subscription = await reader.topics.subscribe('a', { ...subscriber, presence: true })
+  expect(await subscription.read()).toMatchObject([{ type: 'join' }])
+  interceptStreams(reader, (stream) => stream.abort(new Error('refused on purpose')))
+  vi.spyOn(reader.rpc, 'call').mockImplementation(async () => {
+    resetOutbound(reader)
+    await setImmediate()
+    throw new Error('failed on purpose')
+  })
+  await reader.topics.subscribe('b', subscriber)
+  expect(await Promise.race([subscription.read(), sleep(2 * ABSENCE_MS)])).toMatchObject([{ type: 'leave' }])
+})
+
 test('topics - a member that is not running delays the first subscription only', { tags: 'ci' }, async () => {
   await using cleanup = new Cleanup()
   const nodes = await startNodes(cleanup, 2)
