@@ -187,7 +187,8 @@ function partition<T>(items: readonly T[], isFirst: (item: T) => boolean): [T[],
 
 /**
  * Whether some subset of the vectors sums to `target`, by a meet-in-the-middle search that merges equal sums. Returns
- * undefined if either half has more than `sumsMax` sums.
+ * undefined if either half has more than `sumsMax` sums. Small subsets come first, because a long outage leaves too many
+ * unknown transfers to try all subsets, but few of them have happened.
  */
 function isSumOfSome(
   target: readonly number[],
@@ -195,26 +196,36 @@ function isSumOfSome(
   sumsMax: number,
 ): boolean | undefined {
   const middle = vectors.length >> 1
-  const first = sumsOf(vectors.slice(0, middle), target.length, sumsMax)
-  const second = sumsOf(vectors.slice(middle), target.length, sumsMax)
-  if (first === undefined || second === undefined) return undefined
-  for (const sum of first.values()) {
-    if (second.has(keyOf(target.map((goal, i) => goal - (sum[i] ?? 0))))) return true
+  const halves = [vectors.slice(0, middle), vectors.slice(middle)]
+  for (let termsMax = 1; ; termsMax *= 2) {
+    const [first, second] = halves.map((half) => sumsOf(half, target.length, { sumsMax, termsMax }))
+    if (first === undefined || second === undefined) return undefined
+    for (const { values } of first.values()) {
+      if (second.has(keyOf(target.map((goal, i) => goal - (values[i] ?? 0))))) return true
+    }
+    if (halves.every((half) => half.length <= termsMax)) return false
   }
-  return false
 }
 
+interface Sum {
+  readonly values: readonly number[]
+  /** The fewest vectors that have this sum. */
+  readonly terms: number
+}
+
+/** The sums of all subsets of at most `termsMax` vectors. */
 function sumsOf(
   vectors: readonly (readonly number[])[],
   length: number,
-  sumsMax: number,
-): Map<string, readonly number[]> | undefined {
+  { sumsMax, termsMax }: { readonly sumsMax: number; readonly termsMax: number },
+): Map<string, Sum> | undefined {
   const zero = new Array<number>(length).fill(0)
-  const sums = new Map<string, readonly number[]>([[keyOf(zero), zero]])
+  const sums = new Map<string, Sum>([[keyOf(zero), { values: zero, terms: 0 }]])
   for (const vector of vectors) {
-    for (const sum of [...sums.values()]) {
-      const next = sum.map((value, i) => value + (vector[i] ?? 0))
-      sums.set(keyOf(next), next)
+    for (const sum of [...sums.values()].filter(({ terms }) => terms < termsMax)) {
+      const values = sum.values.map((value, i) => value + (vector[i] ?? 0))
+      const key = keyOf(values)
+      sums.set(key, { values, terms: Math.min(sum.terms + 1, sums.get(key)?.terms ?? Infinity) })
       if (sums.size > sumsMax) return undefined
     }
   }

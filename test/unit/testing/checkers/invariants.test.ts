@@ -68,6 +68,11 @@ describe('bank', () => {
     expect(check(many, { sumsMax: 100 })).toBe('wrong-end')
   })
 
+  test('bank - many unknown transfers are decided if few of them have happened', () => {
+    const moves = Array.from({ length: 40 }, (_, i) => `[move ${['a b', 'b c', 'c a'][i % 3]} ${i + 1}?`)
+    expect(check(`x: ${moves.join(' ')} [all a 9 b 9 c 2]`, { sumsMax: 300 })).toBe('ok')
+  })
+
   test('bank - a transfer between unknown accounts is an invalid workload', () => {
     expect(() => check('x: [move a z 1] [all a 10 b 10 c 0]')).toThrow('not an account')
   })
