@@ -109,7 +109,7 @@ describe.skipIf(spawnSync('unshare', mount()).status !== 0)('full disk (needs un
     }
     await expect(fill()).rejects.toMatchObject(FULL)
     expect(await findings(node)).toMatch(/the disk of \S+ is (nearly )?full/)
-    await node.cluster.snapshot().catch(() => {}) // there may be nothing new
+    await node.cluster.snapshot()
     // Unlike the doctor, which also counts unsaved writes, this shows that the node has measured the filler.
     const readiness = () => {
       disk.leave(40 * MIB)

@@ -367,14 +367,19 @@ test('topics - a clean stop causes no gap, although the node is only half reconn
   expect(await subscription.read()).toMatchObject([{ type: 'message' }])
 })
 
-test('topics - an earlier absence does not shorten the wait for a node to return', {
-  tags: 'ci',
-}, async () => {
-  await using cleanup = new Cleanup()
+async function watchRemoteMember(cleanup: Cleanup) {
   const [publisher, reader] = (await startNodes(cleanup, 2)) as [TopicNode, TopicNode]
   await publisher.topics.subscribe('a', { ...subscriber, member: { id: 'ann', meta: null } })
   const subscription = await reader.topics.subscribe('a', { ...subscriber, presence: true })
   expect(await subscription.read()).toMatchObject([{ type: 'join' }])
+  return { reader, subscription }
+}
+
+test('topics - an earlier absence does not shorten the wait for a node to return', {
+  tags: 'ci',
+}, async () => {
+  await using cleanup = new Cleanup()
+  const { reader, subscription } = await watchRemoteMember(cleanup)
   resetOutbound(reader)
   await reader.topics.subscribe('reconnected', subscriber)
   await sleep(ABSENCE_MS / 2)
@@ -390,10 +395,7 @@ test('topics - an absence is reported, although a subscription at that node was 
   tags: 'ci',
 }, async () => {
   await using cleanup = new Cleanup()
-  const [publisher, reader] = (await startNodes(cleanup, 2)) as [TopicNode, TopicNode]
-  await publisher.topics.subscribe('a', { ...subscriber, member: { id: 'ann', meta: null } })
-  const subscription = await reader.topics.subscribe('a', { ...subscriber, presence: true })
-  expect(await subscription.read()).toMatchObject([{ type: 'join' }])
+  const { reader, subscription } = await watchRemoteMember(cleanup)
   interceptStreams(reader, (stream) => stream.abort(new Error('refused on purpose')))
   vi.spyOn(reader.rpc, 'call').mockImplementation(async () => {
     resetOutbound(reader)
