@@ -50,8 +50,8 @@ const TEST_FLAGS = [
   '--reporter=json',
   '--outputFile=.report.json',
   '--maxWorkers=1',
-  // A tag must not take a catcher out of `make test`.
-  '--tagsFilter=!ci && !release',
+  // A slow catcher may be left to CI, but a tag must not take it out of CI as well.
+  '--tagsFilter=!release',
   `--testTimeout=${TEST_TIMEOUT_MS}`,
   // The dependencies are shared, so nothing may be written there.
   '--cache=false',
