@@ -3,6 +3,7 @@
  * per request would be the most expensive part of a small request.
  */
 
+import { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
 import { assert, DebrosError, Linked, LinkedList } from '../../base/index.ts'
 import type { HttpCounts } from './counts.ts'
@@ -59,13 +60,8 @@ export class HttpConnection {
   readonly #requests = new LinkedList<Served>()
   /** Number of requests so far. */
   #begun = 0
-  /** Whether a request has begun since the last call of {@link partialHeadBytes}. */
-  #hasBegun = false
-  /**
-   * The baseline for {@link partialHeadBytes}: bytes received up to this count are not attributed to an incomplete
-   * request head.
-   */
-  #receivedBytes: number
+  /** The socket's `bytesRead` when the parser began to expect a request head. Undefined while it reads a body. */
+  headStart: number | undefined
   readonly remoteAddress: string
   readonly id = ++lastId
   readonly sinceMs = performance.now()
@@ -85,7 +81,7 @@ export class HttpConnection {
 
   constructor({ remoteAddress = '', bytesRead }: Pick<Socket, 'remoteAddress' | 'bytesRead'>) {
     this.remoteAddress = remoteAddress
-    this.#receivedBytes = bytesRead
+    this.headStart = bytesRead
   }
 
   /** Aborted when the client disconnects or the server stops. */
@@ -101,7 +97,6 @@ export class HttpConnection {
     assert(!request.isLinked, 'a request begins once')
     this.#requests.add(request)
     this.#begun++
-    this.#hasBegun = true
   }
 
   /** Counts a front's request, or an HTTP/2 stream, as in progress until its response closes. */
@@ -148,15 +143,10 @@ export class HttpConnection {
     return first.isAnswered ? 'begun' : 'owed'
   }
 
-  /**
-   * Estimates how many bytes of an incomplete request head have arrived. This is a lower bound: if another request
-   * began since the last call, all bytes received so far are attributed to that other request.
-   */
+  /** How many bytes of an incomplete request head have arrived, apart from those in the previous request's last read. */
   partialHeadBytes(bytesRead: number): number {
-    if (this.isUpgraded || this.isMultiplexed) return 0
-    if (this.#hasBegun || this.#requests.last?.isComplete === false) this.#receivedBytes = bytesRead
-    this.#hasBegun = false
-    return bytesRead - this.#receivedBytes
+    if (this.isUpgraded || this.isMultiplexed || this.headStart === undefined) return 0
+    return bytesRead - this.headStart
   }
 
   abort(reason: Error): void {
@@ -236,6 +226,31 @@ export class Connections {
 
   abort(reason: Error): void {
     for (const connection of this.#connections.values()) connection.abort(reason)
+  }
+}
+
+/**
+ * Returns the class for a server's requests, which tells each connection where its parser is. Node's parser constructs
+ * a request at the end of its head, and pushes null at the end of its body. The `end` event would be too late, because
+ * it waits until the body has been consumed.
+ */
+export function createRequestClass(connections: Connections): typeof IncomingMessage {
+  return class Request extends IncomingMessage {
+    /** `socket` is no substitute: `pipeline` and `for await` set it to null when they destroy a request. */
+    readonly #socket: Socket
+    readonly #connection: HttpConnection
+
+    constructor(socket: Socket) {
+      super(socket)
+      this.#socket = socket
+      this.#connection = connections.of(socket)
+      this.#connection.headStart = undefined
+    }
+
+    override push(chunk: unknown, encoding?: BufferEncoding): boolean {
+      if (chunk === null) this.#connection.headStart = this.#socket.bytesRead
+      return super.push(chunk, encoding)
+    }
   }
 }
 

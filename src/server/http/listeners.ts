@@ -22,6 +22,7 @@ const BACKLOG = 4_096
 
 interface ListenersComponents {
   readonly logger: Logger
+  readonly requestClass: typeof http.IncomingMessage
   readonly onRequest: http.RequestListener
   /** Handles WebSocket upgrades. If undefined, they are treated as ordinary requests. */
   readonly onUpgrade: UpgradeListener | undefined
@@ -114,6 +115,7 @@ export class Listeners {
   #createServer(): http.Server {
     const { limits, secureContextOf, tls = secureContextOf && {} } = this.#init
     const options = {
+      IncomingMessage: this.#components.requestClass,
       maxHeaderSize: limits.headerBytesMax,
       headersTimeout: Math.min(limits.headersTimeoutMs, limits.requestTimeoutMs),
       requestTimeout: Math.max(limits.requestTimeoutMs, limits.loadTimeoutMs), // bodies have separate timeouts

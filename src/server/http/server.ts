@@ -9,7 +9,7 @@ import {
 } from '../../base/index.ts'
 import { CertificateFiles, SharedCounts, sharePort } from '../../base/system/index.ts'
 import { answerBrokenRequest, HEAD_CHECK_MS, limitPartialHeads, type RefusalInit } from './broken-requests.ts'
-import { Connections, requestAborted } from './connections.ts'
+import { Connections, createRequestClass, requestAborted } from './connections.ts'
 import { HTTP_COUNTED, type HttpCounts, SharedBudget } from './counts.ts'
 import { DEFAULT_LIMITS } from './defaults.ts'
 import { createRequestListener } from './exchange.ts'
@@ -276,6 +276,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
     return new Listeners(
       {
         logger: this.#components.logger,
+        requestClass: createRequestClass(this.#connections),
         onRequest: (request, response) => {
           const { socket } = request
           if (front !== undefined && this.#stopping) response.shouldKeepAlive = false

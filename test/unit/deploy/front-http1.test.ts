@@ -42,7 +42,8 @@ test("front - a steady upload is subject to neither the gateway's timeout nor th
 }, async () => {
   const limits = { ...SMALL_HEADS.limits, requestTimeoutMs: 500 }
   const { dial } = await startFront(
-    async (request, response) => response.end(`${(await text(request)).length}`),
+    // The delay lets the check of heads run between the body's end and the response.
+    async (request, response) => response.end(await sleep(600, `${(await text(request)).length}`)),
     { limits },
   )
   const socket = dial()
