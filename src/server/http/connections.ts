@@ -60,8 +60,10 @@ export class HttpConnection {
   readonly #requests = new LinkedList<Served>()
   /** Number of requests so far. */
   #begun = 0
-  /** The socket's `bytesRead` when the parser began to expect a request head. Undefined while it reads a body. */
-  headStart: number | undefined
+  /** The socket's `bytesRead` when the parser last delivered something: a head, a part of a body, or a request's end. */
+  deliveredBytes: number
+  /** The request whose end the parser has yet to reach. */
+  arriving: IncomingMessage | undefined
   readonly remoteAddress: string
   readonly id = ++lastId
   readonly sinceMs = performance.now()
@@ -81,7 +83,7 @@ export class HttpConnection {
 
   constructor({ remoteAddress = '', bytesRead }: Pick<Socket, 'remoteAddress' | 'bytesRead'>) {
     this.remoteAddress = remoteAddress
-    this.headStart = bytesRead
+    this.deliveredBytes = bytesRead
   }
 
   /** Aborted when the client disconnects or the server stops. */
@@ -143,10 +145,14 @@ export class HttpConnection {
     return first.isAnswered ? 'begun' : 'owed'
   }
 
-  /** How many bytes of an incomplete request head have arrived, apart from those in the previous request's last read. */
+  /**
+   * How many bytes of an incomplete head or of incomplete trailers the parser holds, apart from those of one read. A
+   * chunked body that Node discards after its response counts too, because it cannot be told from its trailers.
+   */
   partialHeadBytes(bytesRead: number): number {
-    if (this.isUpgraded || this.isMultiplexed || this.headStart === undefined) return 0
-    return bytesRead - this.headStart
+    if (this.isUpgraded || this.isMultiplexed) return 0
+    const isPlainBody = this.arriving?.headers['content-length'] !== undefined
+    return isPlainBody ? 0 : bytesRead - this.deliveredBytes
   }
 
   abort(reason: Error): void {
@@ -231,8 +237,8 @@ export class Connections {
 
 /**
  * Returns the class for a server's requests, which tells each connection where its parser is. Node's parser constructs
- * a request at the end of its head, and pushes null at the end of its body. The `end` event would be too late, because
- * it waits until the body has been consumed.
+ * a request at the end of its head, and then pushes its body and null. The `data` and `end` events would be too late,
+ * because they wait for a reader.
  */
 export function createRequestClass(connections: Connections): typeof IncomingMessage {
   return class Request extends IncomingMessage {
@@ -244,11 +250,13 @@ export function createRequestClass(connections: Connections): typeof IncomingMes
       super(socket)
       this.#socket = socket
       this.#connection = connections.of(socket)
-      this.#connection.headStart = undefined
+      this.#connection.arriving = this
+      this.#connection.deliveredBytes = socket.bytesRead
     }
 
     override push(chunk: unknown, encoding?: BufferEncoding): boolean {
-      if (chunk === null) this.#connection.headStart = this.#socket.bytesRead
+      this.#connection.deliveredBytes = this.#socket.bytesRead
+      if (chunk === null) this.#connection.arriving = undefined
       return super.push(chunk, encoding)
     }
   }

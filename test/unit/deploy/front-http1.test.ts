@@ -52,6 +52,42 @@ test("front - a steady upload is subject to neither the gateway's timeout nor th
   expect(await text(socket)).toMatch(/^HTTP\/1.1 100 Continue\s+HTTP\/1.1 200.*1000000$/s)
 })
 
+test.each([
+  ['/pending', /^HTTP\/1.1 503 /],
+  ['/early', /^HTTP\/1.1 200 .*HTTP\/1.1 503 /s],
+])('front - unfinished trailers of %s count as a head', { tags: ['ci'] }, async (path, expected) => {
+  const { dial, code } = await startFront(
+    ({ url }, response) => url === '/early' && response.end(),
+    SMALL_HEADS,
+  )
+  const socket = dial()
+  socket.write(`${head(`POST ${path}`, 'transfer-encoding: chunked')}1\r\nx\r\n`)
+  await (path === '/early' ? once(socket, 'readable') : once(code, 'request'))
+  socket.write(`0\r\nlarge: ${'x'.repeat(400_000)}`)
+  expect(await text(socket)).toMatch(expected)
+})
+
+test.each([
+  ['/', 'content-length: 1000000', 'x'.repeat(500_000), ''],
+  ['/', 'transfer-encoding: chunked', `7a120\r\n${'x'.repeat(500_000)}\r\n`, '0\r\n\r\n'],
+  ['/console', 'content-length: 1000000', 'x'.repeat(500_000), ''],
+])(
+  'front - a body to %s with %s does not count as a head',
+  { tags: ['ci'] },
+  async (path, framing, half, end) => {
+    const { dial } = await startFront(
+      async (request, response) => response.end(`${(await text(request)).length} bytes`),
+      SMALL_HEADS,
+    )
+    const socket = dial()
+    socket.write(head(`POST ${path}`, framing) + half)
+    await sleep(600)
+    socket.write(half + end + head('GET /', 'connection: close'))
+    const first = path === '/' ? '200 .*1000000 bytes' : '404 '
+    expect(await text(socket)).toMatch(new RegExp(`^HTTP/1.1 ${first}.*HTTP/1.1 200 .*0 bytes$`, 's'))
+  },
+)
+
 async function withSockets() {
   const front = await startFront(() => {}, SMALL_HEADS)
   const sockets = new WebSocketServer({ server: front.code }).on('connection', (socket, { headers }) => {
