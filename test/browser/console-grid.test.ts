@@ -225,6 +225,26 @@ describe('console grid', { tags: 'ci', timeout: 90_000 }, () => {
     expect(downloads).toBe(0)
   })
 
+  test.for(['sql', 'export'])(
+    "reports a cancellation between the head and body of %s's response",
+    async (call) => {
+      await page.evaluate((call) => {
+        const { fetch } = window
+        window.fetch = async (...request) => {
+          const response = await fetch(...request)
+          if (response.url.endsWith(`/api/${call}`))
+            [...document.querySelectorAll('button')]
+              .find(({ textContent }) => textContent === 'Cancel')
+              ?.click()
+          return response
+        }
+      }, call)
+      await button('Export all as CSV').click()
+      await shows('Nothing was exported: the export was cancelled')
+      expect(downloads).toBe(0)
+    },
+  )
+
   test('exports nothing to a restricted key, and runs no write', async () => {
     const post = (name, body, headers = {}) =>
       fetch(`${url}api/${name}`, { method: 'POST', headers, body: JSON.stringify(body) })

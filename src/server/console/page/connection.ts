@@ -145,6 +145,7 @@ export class Connection {
   async call<Answer>(name: string, body: object = {}, options: CallOptions = {}): Promise<Answer> {
     const response = await this.#send(name, JSON.stringify(body), options)
     return (await response.json().catch((error) => {
+      options.signal?.throwIfAborted()
       if (READS.has(name)) throw error
       throw new CallFailed({ error: 'the connection was lost', code: SILENT, outcome: 'unknown' })
     })) as Answer
