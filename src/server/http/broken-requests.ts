@@ -5,7 +5,7 @@ import type { Connections } from './connections.ts'
 import type { HttpCounts } from './counts.ts'
 import { LARGE_HEAD_BYTES } from './defaults.ts'
 import type { ParseError } from './raw-url.ts'
-import type { HttpServerInit } from './types.ts'
+import type { HttpLimits, HttpServerInit } from './types.ts'
 
 export interface RefusalInit {
   readonly connections: Connections
@@ -13,6 +13,8 @@ export interface RefusalInit {
   readonly headers: Readonly<Record<string, string>>
   /** Formats an error body as JSON. If undefined, errors are sent as plain text. */
   readonly errorBody: HttpServerInit['errorBody']
+  /** How long a rejected client has to read the response and close the connection. */
+  readonly lingerMs: number
 }
 
 export function answerBrokenRequest(error: ParseError, socket: Socket, init: RefusalInit): void {
@@ -50,7 +52,7 @@ function refuseConnection(
   socket: Socket,
   status: string,
   message: string,
-  { connections, headers, errorBody }: RefusalInit,
+  { connections, headers, errorBody, lingerMs }: RefusalInit,
 ): void {
   if (!socket.writable || !connections.of(socket).canRefuse) {
     socket.destroy()
@@ -63,20 +65,22 @@ function refuseConnection(
     `HTTP/1.1 ${status}\r\nContent-Type: ${type}; charset=utf-8\r\nX-Content-Type-Options: nosniff\r\n` +
       `${added.join('')}Content-Length: ${Buffer.byteLength(body)}\r\nConnection: close\r\n\r\n${body}`,
   )
+  setTimeout(() => socket.destroy(), lingerMs).unref()
 }
 
 export const HEAD_CHECK_MS = 250
 
 /**
- * Limits the memory held by incomplete request heads, which Node buffers before any authentication, up to
- * `headerBytesMax` per connection. Call this periodically. If the heads total more than `bytesMax`, it closes the
- * connections with the largest heads.
+ * Limits the memory held by request heads, which Node buffers before any authentication. Call this periodically. If the
+ * incomplete heads total more than `partialHeadBytesMax`, it closes the connections with the largest.
  */
-export function limitPartialHeads(bytesMax: number, shared: HttpCounts, init: RefusalInit): void {
+export function limitHeads(limits: HttpLimits, shared: HttpCounts, init: RefusalInit): void {
   let bytes = 0
   const holding: { readonly socket: Socket; readonly bytes: number }[] = []
   for (const [socket, connection] of init.connections.all()) {
-    const held = connection.partialHeadBytes(socket.bytesRead)
+    // Large trailers arrive too late for the response to close the connection.
+    if (connection.hadLargeHead && connection.answer === 'done' && !connection.isUpgraded) socket.destroy()
+    const held = Math.min(connection.partialHeadBytes(socket.bytesRead), limits.headerBytesMax)
     if (held <= LARGE_HEAD_BYTES) continue
     bytes += held
     holding.push({ socket, bytes: held })
@@ -87,8 +91,10 @@ export function limitPartialHeads(bytesMax: number, shared: HttpCounts, init: Re
   bytes += shared.others('partialHeadBytes')
   for (const most of holding) {
     // Stop if another thread holds a larger incomplete head: that thread should close its connection first.
-    if (bytes <= bytesMax || most.bytes < shared.highest('longestHeadBytes')) return
+    if (bytes <= limits.partialHeadBytesMax || most.bytes < shared.highest('longestHeadBytes')) return
     bytes -= most.bytes
-    refuseConnection(most.socket, '503 Service Unavailable', TOO_MUCH_DATA, init)
+    // A 503 says that nothing was applied, which is not known once a handler has the request.
+    if (init.connections.of(most.socket).arriving !== undefined) most.socket.destroy()
+    else refuseConnection(most.socket, '503 Service Unavailable', TOO_MUCH_DATA, init)
   }
 }

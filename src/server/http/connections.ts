@@ -3,10 +3,12 @@
  * per request would be the most expensive part of a small request.
  */
 
-import { IncomingMessage } from 'node:http'
+import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
 import { assert, DebrosError, Linked, LinkedList } from '../../base/index.ts'
+import { clearFreedParser } from './clear-parser.ts'
 import type { HttpCounts } from './counts.ts'
+import { LARGE_HEAD_BYTES } from './defaults.ts'
 import type { OutgoingResponse } from './messages.ts'
 
 /** A request that is being served. */
@@ -64,6 +66,10 @@ export class HttpConnection {
   deliveredBytes: number
   /** The request whose end the parser has yet to reach. */
   arriving: IncomingMessage | undefined
+  /** Whether a large head or large trailers have arrived. The parser keeps them in memory, so the connection must end. */
+  hadLargeHead = false
+  /** Whether an earlier response will close the connection, so that a later request must not run. */
+  isClosing = false
   readonly remoteAddress: string
   readonly id = ++lastId
   readonly sinceMs = performance.now()
@@ -155,6 +161,12 @@ export class HttpConnection {
     return isPlainBody ? 0 : bytesRead - this.deliveredBytes
   }
 
+  /** Called when a head or trailers end, because they are complete or the connection has closed. */
+  endHead(bytesRead: number): void {
+    this.hadLargeHead ||= this.partialHeadBytes(bytesRead) > LARGE_HEAD_BYTES
+    this.deliveredBytes = bytesRead
+  }
+
   abort(reason: Error): void {
     if (this.#requests.first !== undefined) this.#controller.abort(reason)
   }
@@ -188,6 +200,9 @@ export class Connections {
     socket.once('end', () => probeCaller(socket, connection))
     socket.once('close', () => {
       this.forget(socket)
+      connection.endHead(socket.bytesRead)
+      // Node's listener was added before this one, so it has just freed the parser.
+      if (connection.hadLargeHead) clearFreedParser()
       connection.close()
     })
     return connection
@@ -232,33 +247,6 @@ export class Connections {
 
   abort(reason: Error): void {
     for (const connection of this.#connections.values()) connection.abort(reason)
-  }
-}
-
-/**
- * Returns the class for a server's requests, which tells each connection where its parser is. Node's parser constructs
- * a request at the end of its head, and then pushes its body and null. The `data` and `end` events would be too late,
- * because they wait for a reader.
- */
-export function createRequestClass(connections: Connections): typeof IncomingMessage {
-  return class Request extends IncomingMessage {
-    /** `socket` is no substitute: `pipeline` and `for await` set it to null when they destroy a request. */
-    readonly #socket: Socket
-    readonly #connection: HttpConnection
-
-    constructor(socket: Socket) {
-      super(socket)
-      this.#socket = socket
-      this.#connection = connections.of(socket)
-      this.#connection.arriving = this
-      this.#connection.deliveredBytes = socket.bytesRead
-    }
-
-    override push(chunk: unknown, encoding?: BufferEncoding): boolean {
-      this.#connection.deliveredBytes = this.#socket.bytesRead
-      if (chunk === null) this.#connection.arriving = undefined
-      return super.push(chunk, encoding)
-    }
   }
 }
 

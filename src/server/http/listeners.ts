@@ -12,7 +12,7 @@ import { errorMessage, formatHostPort, type Logger } from '../../base/index.ts'
 import type { TlsMaterial } from '../../base/system/index.ts'
 import { continueOnRead } from './body.ts'
 import type { HttpFront, HttpLimits, HttpTlsInit } from './types.ts'
-import { asksForWebSocket, type UpgradeListener } from './upgrade.ts'
+import type { UpgradeListener } from './upgrade.ts'
 
 /**
  * The accept queue's length. Larger than Node's default of 511, because a busy thread accepts slowly, and a client that
@@ -123,7 +123,6 @@ export class Listeners {
       connectionsCheckingInterval: Math.min(5_000, limits.headersTimeoutMs),
       // `Exchange` checks the Host header instead, so that the error has the application's format.
       requireHostHeader: false,
-      shouldUpgradeCallback: asksForWebSocket,
     }
     const { onRequest, onUpgrade, onClientError, onConnection, onDropped } = this.#components
     const server =

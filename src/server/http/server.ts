@@ -8,8 +8,9 @@ import {
   withDefaults,
 } from '../../base/index.ts'
 import { CertificateFiles, SharedCounts, sharePort } from '../../base/system/index.ts'
-import { answerBrokenRequest, HEAD_CHECK_MS, limitPartialHeads, type RefusalInit } from './broken-requests.ts'
-import { Connections, createRequestClass, requestAborted } from './connections.ts'
+import { answerBrokenRequest, HEAD_CHECK_MS, limitHeads, type RefusalInit } from './broken-requests.ts'
+import { clearFreedParser } from './clear-parser.ts'
+import { Connections, requestAborted } from './connections.ts'
 import { HTTP_COUNTED, type HttpCounts, SharedBudget } from './counts.ts'
 import { DEFAULT_LIMITS } from './defaults.ts'
 import { createRequestListener } from './exchange.ts'
@@ -18,6 +19,7 @@ import { Http2Sessions } from './http2.ts'
 import { addressesOf, Listeners, type ListenersInit } from './listeners.ts'
 import type { RequestHandler } from './messages.ts'
 import { RawUrls } from './raw-url.ts'
+import { createRequestClass } from './request-class.ts'
 import type {
   HttpAddress,
   HttpApplication,
@@ -87,6 +89,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
       connections: this.#connections,
       headers: init.refusalHeaders ?? {},
       errorBody: init.errorBody,
+      lingerMs: this.limits.lingerMs,
     }
     this.metrics = new HttpMetrics({
       counters: components.counters,
@@ -191,7 +194,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
       certificate.onChange = (material) => listeners.replaceCertificate(material)
       certificate.watch()
     }
-    const checkHeads = () => limitPartialHeads(this.limits.partialHeadBytesMax, this.#counts, this.#refusing)
+    const checkHeads = () => limitHeads(this.limits, this.#counts, this.#refusing)
     const headCheck = setInterval(checkHeads, HEAD_CHECK_MS).unref()
     this.#running = { listeners, certificate, application, headCheck }
     if (sharesPort && !this.#isWorker) this.#openWorkers(application, this.#address)
@@ -279,9 +282,14 @@ export class ApplicationServer implements HttpServer, HttpHost {
         requestClass: createRequestClass(this.#connections),
         onRequest: (request, response) => {
           const { socket } = request
-          if (front !== undefined && this.#stopping) response.shouldKeepAlive = false
-          if (!socket.writableEnded && front?.handle(request, response))
-            this.#connections.of(socket).track(response)
+          const connection = this.#connections.of(socket)
+          // The front would not wait for earlier responses, as the application does before it sees the closed socket.
+          const mayRun = !socket.writableEnded && !connection.isClosing
+          if (connection.hadLargeHead || (front !== undefined && this.#stopping)) {
+            response.shouldKeepAlive = false
+            connection.isClosing = true
+          }
+          if (mayRun && front?.handle(request, response)) connection.track(response)
           else toApplication(request, response)
         },
         onHttp2:
@@ -296,6 +304,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
           ((request, socket, head) => {
             const connection = this.#connections.of(socket as Socket) // a real socket, accepted by this thread
             connection.isUpgraded = true
+            if (connection.hadLargeHead) clearFreedParser()
             if (front !== undefined && !this.#stopping && offerUpgrade(front, request, socket, head))
               connection.dismiss = () => socket.destroy()
             else onUpgrade(request, socket, head)

@@ -24,7 +24,7 @@ export async function startFront(
   listener: RequestListener,
   { limits = {}, isPlain = false, answer = async (_): Promise<object> => ({ status: 404 }) } = {},
 ) {
-  const code = createServer(listener).listen(0, '127.0.0.1')
+  const code = createServer({ maxHeaderSize: 256 * 1024 }, listener).listen(0, '127.0.0.1')
   await once(code, 'listening')
   const connections = new Pool(`http://127.0.0.1:${Object(code.address()).port}`, {
     maxHeaderSize: 256 * 1024,

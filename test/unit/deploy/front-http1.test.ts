@@ -53,8 +53,9 @@ test("front - a steady upload is subject to neither the gateway's timeout nor th
 })
 
 test.each([
-  ['/pending', /^HTTP\/1.1 503 /],
-  ['/early', /^HTTP\/1.1 200 .*HTTP\/1.1 503 /s],
+  // A 503 would be false, because the app has the request.
+  ['/pending', /^$/],
+  ['/early', /^HTTP\/1.1 200 (?!.*HTTP)/s],
 ])('front - unfinished trailers of %s count as a head', { tags: ['ci'] }, async (path, expected) => {
   const { dial, code } = await startFront(
     ({ url }, response) => url === '/early' && response.end(),
@@ -87,6 +88,35 @@ test.each([
     expect(await text(socket)).toMatch(new RegExp(`^HTTP/1.1 ${first}.*HTTP/1.1 200 .*0 bytes$`, 's'))
   },
 )
+
+test('front - a discarded chunked upload counts as one head at most', { tags: ['ci'] }, async () => {
+  const { dial } = await startFront((_, response) => response.end(), {
+    limits: { partialHeadBytesMax: 1_200_000 },
+  })
+  const socket = dial()
+  socket.write(`${head('POST /console', 'transfer-encoding: chunked')}1e8480\r\n${'x'.repeat(2e6)}\r\n`)
+  await sleep(600)
+  socket.write(`0\r\n\r\n${head('GET /', 'connection: close')}`)
+  expect(await text(socket)).toMatch(/^HTTP\/1.1 404 .*HTTP\/1.1 200 /s)
+})
+
+test('front - a large head ends its connection, and no later request runs', async () => {
+  const seen: unknown[] = []
+  const { dial } = await startFront(async ({ url }, response) =>
+    response.end(await sleep(100, `${seen.push(url)}`)),
+  )
+  const socket = dial()
+  socket.write(head('GET /', `large: ${'x'.repeat(200_000)}`) + head('POST /next', 'content-length: 0'))
+  expect(await text(socket)).toMatch(/^HTTP\/1.1 200 .*connection: close\r\n.*1$/is)
+  expect(seen).toEqual(['/'])
+})
+
+test('front - ignores an offer of h2c', async () => {
+  const { dial } = await startFront(async (request, response) => response.end(await text(request)))
+  const socket = dial()
+  socket.write(`${head('POST /', 'connection: upgrade, close', 'upgrade: h2c', 'content-length: 4')}body`)
+  expect(await text(socket)).toMatch(/^HTTP\/1.1 200 .*body$/s)
+})
 
 async function withSockets() {
   const front = await startFront(() => {}, SMALL_HEADS)

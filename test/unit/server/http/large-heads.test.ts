@@ -1,0 +1,101 @@
+import { execFile } from 'node:child_process'
+import { once } from 'node:events'
+import { connect } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { promisify } from 'node:util'
+import { expect, onTestFinished, test } from 'vitest'
+import { Counters, silentLogger } from '../../../../src/base/index.ts'
+import { createHttpServer } from '../../../../src/server/http/index.ts'
+
+const CHUNKED = 'POST / HTTP/1.1\r\nhost: x\r\ntransfer-encoding: chunked\r\n\r\n1\r\nx\r\n'
+
+/** Connects to a server that records each body that it has read to its end. The client never closes. */
+async function connectToServer(limits) {
+  const bodies: string[] = []
+  async function answer({ body }) {
+    let text = ''
+    for await (const chunk of body.stream()) text += chunk
+    bodies.push(text)
+    return { status: 200 }
+  }
+  const server = createHttpServer(
+    { logger: silentLogger, counters: new Counters(), createApplication: () => ({ headers: {}, answer }) },
+    {
+      host: '127.0.0.1',
+      port: 0,
+      build: { version: '', commit: '' },
+      limits: { stopGraceMs: 10, ...limits },
+    },
+  )
+  await server.start()
+  onTestFinished(() => server.stop())
+  const socket = connect({ host: '127.0.0.1', port: server.address!.port, allowHalfOpen: true })
+  onTestFinished(() => void socket.destroy())
+  return { server, bodies, socket: socket.on('error', () => {}) }
+}
+
+test('a request that was rejected as too slow does not run when its rest arrives', async () => {
+  const { socket, bodies } = await connectToServer({
+    requestTimeoutMs: 50,
+    loadTimeoutMs: 50,
+    headersTimeoutMs: 50,
+  })
+  socket.write(CHUNKED)
+  expect(String(await once(socket, 'data'))).toMatch(/^HTTP\/1.1 408 /)
+  socket.write('0\r\n\r\n')
+  await sleep(200)
+  expect(bodies).toEqual([])
+})
+
+test('a rejected connection is closed even if its client keeps it open', async () => {
+  const { socket, server } = await connectToServer({ headersTimeoutMs: 50, lingerMs: 20 })
+  socket.write('GET /')
+  expect(String(await once(socket, 'data'))).toMatch(/^HTTP\/1.1 408 /)
+  await expect.poll(() => server.openConnections).toEqual([])
+})
+
+test('large trailers end their connection after the response', async () => {
+  const { socket, bodies } = await connectToServer({})
+  socket.write(`${CHUNKED}0\r\nlarge: ${'x'.repeat(400_000)}\r\n\r\n`)
+  expect(String(await once(socket, 'data'))).toMatch(/^HTTP\/1.1 200 /)
+  await once(socket, 'end')
+  expect(bodies).toEqual(['x'])
+})
+
+// The memory is native, so only the size of a separate process shows it.
+test.each([
+  ['complete', '\r\n\r\n'],
+  ['abandoned', ''],
+  ['upgrade', '\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n'],
+])('a large head does not stay in memory: %s', { tags: ['ci'], timeout: 60_000 }, async (_, end) => {
+  const source = new URL('../../../../src', import.meta.url).href
+  const program = `
+    import { once } from 'node:events'
+    import { connect } from 'node:net'
+    import { Counters, silentLogger } from '${source}/base/index.ts'
+    import { createHttpServer } from '${source}/server/http/index.ts'
+    const application = { headers: {}, answer: () => ({ status: 200 }), upgrade: async () => ({ status: 403 }) }
+    const server = createHttpServer(
+      { logger: silentLogger, counters: new Counters(), createApplication: () => application },
+      { host: '127.0.0.1', port: 0, build: { version: '', commit: '' } },
+    )
+    await server.start()
+    const dial = () => connect(server.address.port, '127.0.0.1').resume()
+    const [small, end] = ['GET / HTTP/1.1\\r\\nhost: x\\r\\n', ${JSON.stringify(end)}]
+    const large = Buffer.from(small + 'a: b\\r\\nlarge: ' + 'x'.repeat(1e6) + end)
+    let before
+    for (let i = 1; i <= 150; i++) {
+      await once(dial().end(large), 'close')
+      // This connection stays open, with the parser of the one before.
+      const idle = dial()
+      idle.write(small + '\\r\\n')
+      await once(idle, 'data')
+      if (i % 5 === 0) gc()
+      if (i === 30) before = process.memoryUsage.rss()
+    }
+    console.log((process.memoryUsage.rss() - before) / 1e6)
+    process.exit()`
+  const flags = ['--no-warnings', '--expose-gc', '--input-type=module']
+  const { stdout } = await promisify(execFile)(process.execPath, [...flags, '-e', program])
+  expect(Number.parseFloat(stdout)).toBeLessThan(60) // all heads would take 120 MB
+})
