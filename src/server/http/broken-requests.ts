@@ -5,6 +5,7 @@ import type { Connections } from './connections.ts'
 import type { HttpCounts } from './counts.ts'
 import { LARGE_HEAD_BYTES } from './defaults.ts'
 import type { ParseError } from './raw-url.ts'
+import { closeLingering } from './send.ts'
 import type { HttpLimits, HttpServerInit } from './types.ts'
 
 export interface RefusalInit {
@@ -61,11 +62,11 @@ function refuseConnection(
   const added = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`)
   const type = errorBody === undefined ? 'text/plain' : 'application/json'
   const body = errorBody?.(Number.parseInt(status, 10), message) ?? `${message}\n`
-  socket.end(
+  socket.write(
     `HTTP/1.1 ${status}\r\nContent-Type: ${type}; charset=utf-8\r\nX-Content-Type-Options: nosniff\r\n` +
       `${added.join('')}Content-Length: ${Buffer.byteLength(body)}\r\nConnection: close\r\n\r\n${body}`,
   )
-  setTimeout(() => socket.destroy(), lingerMs).unref()
+  closeLingering(socket, lingerMs)
 }
 
 export const HEAD_CHECK_MS = 250
@@ -79,7 +80,13 @@ export function limitHeads(limits: HttpLimits, shared: HttpCounts, init: Refusal
   const holding: { readonly socket: Socket; readonly bytes: number }[] = []
   for (const [socket, connection] of init.connections.all()) {
     // Large trailers arrive too late for the response to close the connection.
-    if (connection.hadLargeHead && connection.answer === 'done' && !connection.isUpgraded) socket.destroy()
+    if (
+      connection.holdsLargeHeads &&
+      connection.answer === 'done' &&
+      !connection.isUpgraded &&
+      socket.writable
+    )
+      closeLingering(socket, limits.lingerMs)
     const held = Math.min(connection.partialHeadBytes(socket.bytesRead), limits.headerBytesMax)
     if (held <= LARGE_HEAD_BYTES) continue
     bytes += held

@@ -8,7 +8,7 @@ import type { Socket } from 'node:net'
 import { assert, DebrosError, Linked, LinkedList } from '../../base/index.ts'
 import { clearFreedParser } from './clear-parser.ts'
 import type { HttpCounts } from './counts.ts'
-import { LARGE_HEAD_BYTES } from './defaults.ts'
+import { LARGE_HEAD_BYTES, ORDINARY_HEAD_BYTES } from './defaults.ts'
 import type { OutgoingResponse } from './messages.ts'
 
 /** A request that is being served. */
@@ -53,6 +53,8 @@ class Tracked extends Served {
 const EVICT_THRESHOLD = 0.9
 const EVICT_FRACTION = 0.1
 const IDLE_MS_MIN = 1_000
+/** The most that Node reads from a socket at once. */
+const READ_BYTES = 64 * 1024
 
 let lastId = 0
 
@@ -64,10 +66,12 @@ export class HttpConnection {
   #begun = 0
   /** The socket's `bytesRead` when the parser last delivered something: a head, a part of a body, or a request's end. */
   deliveredBytes: number
+  /** The bytes read for the latest head; see `countHead`. */
+  headWireBytes = 0
   /** The request whose end the parser has yet to reach. */
   arriving: IncomingMessage | undefined
-  /** Whether a large head or large trailers have arrived. The parser keeps them in memory, so the connection must end. */
-  hadLargeHead = false
+  /** By how much all heads and trailers so far exceeded the ordinary size. The parser may still hold them. */
+  #excessHeadBytes = 0
   /** Whether an earlier response will close the connection, so that a later request must not run. */
   isClosing = false
   readonly remoteAddress: string
@@ -161,10 +165,19 @@ export class HttpConnection {
     return isPlainBody ? 0 : bytesRead - this.deliveredBytes
   }
 
-  /** Called when a head or trailers end, because they are complete or the connection has closed. */
-  endHead(bytesRead: number): void {
-    this.hadLargeHead ||= this.partialHeadBytes(bytesRead) > LARGE_HEAD_BYTES
-    this.deliveredBytes = bytesRead
+  /**
+   * Counts a complete head or complete trailers. `wireBytes` includes padding that `fields` lack, but also whatever
+   * followed in the same read.
+   */
+  countHead(fields: readonly string[], wireBytes: number, url = ''): void {
+    let bytes = url.length
+    for (const field of fields) bytes += field.length
+    this.#excessHeadBytes += Math.max(0, Math.max(bytes, wireBytes - READ_BYTES) - ORDINARY_HEAD_BYTES)
+  }
+
+  /** Whether the connection must end, because only that frees the heads in its parser (see clear-parser.ts). */
+  get holdsLargeHeads(): boolean {
+    return this.#excessHeadBytes > LARGE_HEAD_BYTES - ORDINARY_HEAD_BYTES
   }
 
   abort(reason: Error): void {
@@ -200,9 +213,8 @@ export class Connections {
     socket.once('end', () => probeCaller(socket, connection))
     socket.once('close', () => {
       this.forget(socket)
-      connection.endHead(socket.bytesRead)
       // Node's listener was added before this one, so it has just freed the parser.
-      if (connection.hadLargeHead) clearFreedParser()
+      if (!connection.isUpgraded && !connection.isMultiplexed) clearFreedParser(socket)
       connection.close()
     })
     return connection

@@ -29,6 +29,9 @@ export const LARGE_ANSWER_BYTES = 64 * 1024
  */
 export const LARGE_HEAD_BYTES = 64 * 1024
 
+/** Node's default limit for a head. Up to this size, its parser keeps no more memory than that of any Node server. */
+export const ORDINARY_HEAD_BYTES = 16 * 1024
+
 export const HTTP2_LIMITS = {
   streamsPerSession: 128,
   headBytesMax: LARGE_HEAD_BYTES,

@@ -135,6 +135,8 @@ export class Listeners {
       continueOnRead(request, response)
       onRequest(request, response)
     })
+    // Node's own 417 would keep the connection open, with a head that nothing has counted.
+    server.on('checkExpectation', (_, response) => response.writeHead(417, { connection: 'close' }).end())
     if (onUpgrade !== undefined) server.on('upgrade', onUpgrade)
     const connected = tls === undefined ? 'connection' : 'secureConnection'
     const begin = (socket: Socket): void => void server.emit(connected, socket)

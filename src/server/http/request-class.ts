@@ -20,18 +20,22 @@ export function createRequestClass(connections: Connections): typeof IncomingMes
       super(socket)
       this.#socket = socket
       this.#connection = connections.of(socket)
-      this.#connection.endHead(socket.bytesRead)
+      this.#connection.headWireBytes = this.#connection.partialHeadBytes(socket.bytesRead)
+      this.#connection.deliveredBytes = socket.bytesRead
       this.#connection.arriving = this
     }
 
     override push(chunk: unknown, encoding?: BufferEncoding): boolean {
       const [socket, connection] = [this.#socket, this.#connection]
+      if (chunk === null) {
+        const { rawTrailers } = this
+        if (rawTrailers.length > 0)
+          connection.countHead(rawTrailers, connection.partialHeadBytes(socket.bytesRead))
+        connection.arriving = undefined
+      }
+      connection.deliveredBytes = socket.bytesRead
       // A client that was sent a rejection may retry, so the rest of its request must not reach the handler.
-      if (socket.writableEnded) return true
-      if (chunk === null && this.rawTrailers.length > 0) connection.endHead(socket.bytesRead)
-      else connection.deliveredBytes = socket.bytesRead
-      if (chunk === null) connection.arriving = undefined
-      return super.push(chunk, encoding)
+      return socket.writableEnded || super.push(chunk, encoding)
     }
 
     /** Makes Node ignore an offer of another protocol, such as h2c. Node 22.12 lacks `shouldUpgradeCallback`. */

@@ -156,6 +156,12 @@ export function cutOff(response: OutgoingResponse): void {
   else resetConnection(socket)
 }
 
+/** Closes a connection, but gives the client time to read. Closing at once would send a TCP reset if it still writes. */
+export function closeLingering(socket: Socket, lingerMs: number): void {
+  const timer = setTimeout(() => socket.destroy(), lingerMs).unref()
+  socket.end().once('close', () => clearTimeout(timer))
+}
+
 /** Sends a TCP reset. Many clients do not miss TLS's close_notify, so its absence is not enough. */
 export function resetConnection(socket: Socket): void {
   // Node has no public way from a TLS socket to the TCP socket below it.

@@ -1,3 +1,4 @@
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import {
   DebrosError,
@@ -10,7 +11,7 @@ import {
 import { CertificateFiles, SharedCounts, sharePort } from '../../base/system/index.ts'
 import { answerBrokenRequest, HEAD_CHECK_MS, limitHeads, type RefusalInit } from './broken-requests.ts'
 import { clearFreedParser } from './clear-parser.ts'
-import { Connections, requestAborted } from './connections.ts'
+import { Connections, type HttpConnection, requestAborted } from './connections.ts'
 import { HTTP_COUNTED, type HttpCounts, SharedBudget } from './counts.ts'
 import { DEFAULT_LIMITS } from './defaults.ts'
 import { createRequestListener } from './exchange.ts'
@@ -20,6 +21,7 @@ import { addressesOf, Listeners, type ListenersInit } from './listeners.ts'
 import type { RequestHandler } from './messages.ts'
 import { RawUrls } from './raw-url.ts'
 import { createRequestClass } from './request-class.ts'
+import { closeLingering } from './send.ts'
 import type {
   HttpAddress,
   HttpApplication,
@@ -281,15 +283,9 @@ export class ApplicationServer implements HttpServer, HttpHost {
         logger: this.#components.logger,
         requestClass: createRequestClass(this.#connections),
         onRequest: (request, response) => {
-          const { socket } = request
-          const connection = this.#connections.of(socket)
-          // The front would not wait for earlier responses, as the application does before it sees the closed socket.
-          const mayRun = !socket.writableEnded && !connection.isClosing
-          if (connection.hadLargeHead || (front !== undefined && this.#stopping)) {
-            response.shouldKeepAlive = false
-            connection.isClosing = true
-          }
-          if (mayRun && front?.handle(request, response)) connection.track(response)
+          const connection = this.#connections.of(request.socket)
+          if (!this.#admit(request, response, connection)) return
+          if (front?.handle(request, response)) connection.track(response)
           else toApplication(request, response)
         },
         onHttp2:
@@ -304,8 +300,9 @@ export class ApplicationServer implements HttpServer, HttpHost {
           ((request, socket, head) => {
             const connection = this.#connections.of(socket as Socket) // a real socket, accepted by this thread
             connection.isUpgraded = true
-            if (connection.hadLargeHead) clearFreedParser()
-            if (front !== undefined && !this.#stopping && offerUpgrade(front, request, socket, head))
+            clearFreedParser(request.socket)
+            if (socket.writableEnded || connection.isClosing) socket.destroy()
+            else if (front !== undefined && !this.#stopping && offerUpgrade(front, request, socket, head))
               connection.dismiss = () => socket.destroy()
             else onUpgrade(request, socket, head)
           }),
@@ -327,6 +324,24 @@ export class ApplicationServer implements HttpServer, HttpHost {
       },
       { limits: this.limits, secureContextOf: front?.secureContextOf, ...init },
     )
+  }
+
+  /** Decides whether an HTTP/1 request may run, and whether it is the last of its connection. */
+  #admit(request: IncomingMessage, response: ServerResponse, connection: HttpConnection): boolean {
+    const { socket } = request
+    if (socket.writableEnded || connection.isClosing) {
+      request.resume()
+      // This response is never sent, but it makes Node stop reading once too many are queued.
+      if (!socket.writableEnded) response.writeHead(503).end()
+      return false
+    }
+    connection.countHead(request.rawHeaders, connection.headWireBytes, request.url)
+    // Node calls this after the last response, which may be sent while the body is still arriving.
+    if (connection.holdsLargeHeads) socket.destroySoon = () => closeLingering(socket, this.limits.lingerMs)
+    connection.isClosing =
+      connection.holdsLargeHeads || (this.#components.front !== undefined && this.#stopping)
+    if (connection.isClosing) response.shouldKeepAlive = false
+    return true
   }
 
   async #openCertificate({ certFile, keyFile, caFile }: HttpTlsInit): Promise<CertificateFiles> {

@@ -102,11 +102,13 @@ test('front - a discarded chunked upload counts as one head at most', { tags: ['
 
 test('front - a large head ends its connection, and no later request runs', async () => {
   const seen: unknown[] = []
-  const { dial } = await startFront(async ({ url }, response) =>
-    response.end(await sleep(100, `${seen.push(url)}`)),
+  const { dial } = await startFront(
+    async ({ url }, response) => response.end(await sleep(100, `${seen.push(url)}`)),
+    { answer: async ({ url }) => ({ status: 200, body: `${seen.push(url)}` }) },
   )
   const socket = dial()
-  socket.write(head('GET /', `large: ${'x'.repeat(200_000)}`) + head('POST /next', 'content-length: 0'))
+  const later = head('GET /next') + head('POST /next', 'content-length: 0')
+  socket.write(head('GET /', `large: ${'x'.repeat(200_000)}`) + later)
   expect(await text(socket)).toMatch(/^HTTP\/1.1 200 .*connection: close\r\n.*1$/is)
   expect(seen).toEqual(['/'])
 })

@@ -12,14 +12,23 @@ const CHUNKED = 'POST / HTTP/1.1\r\nhost: x\r\ntransfer-encoding: chunked\r\n\r\
 /** Connects to a server that records each body that it has read to its end. The client never closes. */
 async function connectToServer(limits) {
   const bodies: string[] = []
-  async function answer({ body }) {
+  async function upgrade() {
+    bodies.push('upgrade')
+    return { status: 403 }
+  }
+  async function answer({ url, body }) {
+    if (url === '/early') return { status: 401 }
     let text = ''
     for await (const chunk of body.stream()) text += chunk
     bodies.push(text)
     return { status: 200 }
   }
   const server = createHttpServer(
-    { logger: silentLogger, counters: new Counters(), createApplication: () => ({ headers: {}, answer }) },
+    {
+      logger: silentLogger,
+      counters: new Counters(),
+      createApplication: () => ({ headers: {}, answer, upgrade }),
+    },
     {
       host: '127.0.0.1',
       port: 0,
@@ -34,17 +43,48 @@ async function connectToServer(limits) {
   return { server, bodies, socket: socket.on('error', () => {}) }
 }
 
-test('a request that was rejected as too slow does not run when its rest arrives', async () => {
+test.each([
+  ['a body', CHUNKED, '0\r\n\r\n'],
+  ['an upgrade', 'GET / HTTP/1.1\r\nhost: x\r\n', 'connection: upgrade\r\nupgrade: websocket\r\n\r\n'],
+])('%s that was rejected as too slow does not run when its rest arrives', async (_, start, rest) => {
   const { socket, bodies } = await connectToServer({
     requestTimeoutMs: 50,
     loadTimeoutMs: 50,
     headersTimeoutMs: 50,
   })
-  socket.write(CHUNKED)
+  socket.write(start)
   expect(String(await once(socket, 'data'))).toMatch(/^HTTP\/1.1 408 /)
-  socket.write('0\r\n\r\n')
+  socket.write(rest)
   await sleep(200)
   expect(bodies).toEqual([])
+})
+
+test.each([
+  ['keep-alive', 10],
+  ['close', 100_000],
+])('an early response reaches a client that is still uploading: %s', async (connection, size) => {
+  const { socket } = await connectToServer({ lingerMs: 60_000 })
+  const write = promisify<string>(socket.write.bind(socket))
+  await write(`POST /early HTTP/1.1\r\nhost: x\r\ncontent-length: 250000\r\nlarge: ${'x'.repeat(size)}`)
+  await sleep(50)
+  await write(`\r\n\r\n${'x'.repeat(100_000)}`)
+  for (let i = 0; i < 3; i++) await write(await sleep(50, 'x'.repeat(50_000)))
+  expect(String(await once(socket, 'data'))).toMatch(
+    new RegExp(`^HTTP/1.1 401 .*Connection: ${connection}`, 's'),
+  )
+})
+
+test.each([
+  ['ordinary', 'x'.repeat(16_000), 20],
+  ['unusual', 'x'.repeat(30_000), 4],
+  ['padded', 'x'.padEnd(200_000), 1],
+])('%s heads add up until their connection ends', async (_, value, expected) => {
+  const { socket, bodies } = await connectToServer({})
+  for (let i = 0; i < 20; i++) {
+    socket.write(`GET / HTTP/1.1\r\nhost: x\r\nlarge: ${value}\r\n\r\n`)
+    if (String(await once(socket, 'data')).includes('Connection: close')) break
+  }
+  expect(bodies).toHaveLength(expected)
 })
 
 test('a rejected connection is closed even if its client keeps it open', async () => {
