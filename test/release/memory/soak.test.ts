@@ -11,8 +11,8 @@ import { prepareVisits } from './visits.ts'
 const DURATION_MS = Number(process.env.SOAK_MINUTES ?? 30) * 60_000
 const PAUSE_MS = 1_000 / Number(process.env.SOAK_CLIENTS_PER_SECOND ?? 8)
 const SAMPLES = 60
-/** The peaks of this many samples are compared, because the log and the number of threads rise and fall. */
-const WINDOW = 9
+/** The peaks of this many samples are compared. They span a cycle of log compaction, in which memory rises and falls. */
+const WINDOW = 10
 
 const growth = (values) =>
   Math.max(...values.slice(-WINDOW)) / Math.max(...values.slice((SAMPLES - WINDOW) >> 1).slice(0, WINDOW)) - 1

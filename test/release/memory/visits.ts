@@ -7,6 +7,8 @@ import { type MeasuredNode, ROOT } from './measured-node.ts'
 
 const { newClient }: typeof Library = await import(join(ROOT, 'dist/client/index.js'))
 const ROWS = 200
+/** Long enough to fill the history of row changes, which is limited by size, in the first half of the soak test. */
+const BODY_LENGTH = 2_000
 
 /** Returns a function that makes the visit with a given number. */
 export async function prepareVisits(node: MeasuredNode) {
@@ -35,7 +37,7 @@ export async function prepareVisits(node: MeasuredNode) {
   return async (n: number) => {
     const client = newClient({ ...config, ...(n % 2 === 0 && { apiKey }) })
     const [database, storage, pubsub] = [client.database(), client.storage(), client.pubsub()]
-    const [id, body] = [n % ROWS, `${n}`.padEnd(200, '.')]
+    const [id, body] = [n % ROWS, `${n}`.padEnd(BODY_LENGTH, '.')]
     try {
       // The node has to end these subscriptions when the client leaves.
       await database.live('SELECT * FROM notes WHERE id = ? AND body <> ?', [id, body])
