@@ -60,7 +60,7 @@ describe('pipelining', () => {
     expect(events.join('')).toBe('<a><b><c><d><e>')
   })
 
-  test('more than can be served at a time - are refused, on one connection or many', async () => {
+  onOneThread('more than can be served at a time - are refused, on one connection or many', async () => {
     const { port, node } = await serve({ limits: { requestsInFlightMax: 10 } })
     const { promise, resolve } = Promise.withResolvers<void>()
     node.answer = async () => {
@@ -82,7 +82,7 @@ describe('pipelining', () => {
     expect(count(answer, 'HTTP/1.1 503')).toBe(501 - node.calls.length)
   })
 
-  test('a refusal - spares the requests behind it, and its small body is skipped', async () => {
+  onOneThread('a refusal - spares the requests behind it, and its small body is skipped', async () => {
     const { port } = await serve({ authorizer: AUTHORIZER })
     const refused = `POST /db/execute HTTP/1.1\r\nHost: x\r\nContent-Length: ${BODY.length}\r\n\r\n${BODY}`
     const good = `POST /db/execute HTTP/1.1\r\nHost: x\r\nConnection: close\r\n${BOB}Content-Length: ${BODY.length}\r\n\r\n${BODY}`

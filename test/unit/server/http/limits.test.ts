@@ -192,23 +192,27 @@ describe('connections', () => {
     expect(String((await once(slow, 'data'))[0])).toMatch(/^HTTP\/1\.1 503 /)
   })
 
-  test('incomplete lines and headers - count from the end of the previous request', {
-    tags: 'ci',
-  }, async () => {
-    const { port } = await serve({ limits: { partialHeadBytesMax: 100_000 } })
-    const uploader = net.connect(port, '127.0.0.1')
-    onTestFinished(() => void uploader.destroy())
-    uploader.write('POST /db/execute HTTP/1.1\r\nHost: x\r\nContent-Length: 700004\r\n\r\n')
-    await sleep(600)
-    uploader.write(`["${'x'.repeat(700_000)}"]`)
-    expect(String((await once(uploader, 'data'))[0])).toMatch(/^HTTP\/1\.1 200 /)
-    await sleep(600)
-    uploader.write('GET /readyz HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n')
-    expect(await text(uploader)).toMatch(/^HTTP\/1\.1 200 /)
+  onOneThread(
+    'incomplete lines and headers - count from the end of the previous request',
+    {
+      tags: 'ci',
+    },
+    async () => {
+      const { port } = await serve({ limits: { partialHeadBytesMax: 100_000 } })
+      const uploader = net.connect(port, '127.0.0.1')
+      onTestFinished(() => void uploader.destroy())
+      uploader.write('POST /db/execute HTTP/1.1\r\nHost: x\r\nContent-Length: 700004\r\n\r\n')
+      await sleep(600)
+      uploader.write(`["${'x'.repeat(700_000)}"]`)
+      expect(String((await once(uploader, 'data'))[0])).toMatch(/^HTTP\/1\.1 200 /)
+      await sleep(600)
+      uploader.write('GET /readyz HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n')
+      expect(await text(uploader)).toMatch(/^HTTP\/1\.1 200 /)
 
-    const pipelined = `GET /readyz HTTP/1.1\r\nHost: x\r\n\r\nGET /db/query?q=${'x'.repeat(400_000)}`
-    expect(await exchange(port, pipelined)).toMatch(/^HTTP\/1\.1 200 .*HTTP\/1\.1 503 /s)
-  })
+      const pipelined = `GET /readyz HTTP/1.1\r\nHost: x\r\n\r\nGET /db/query?q=${'x'.repeat(400_000)}`
+      expect(await exchange(port, pipelined)).toMatch(/^HTTP\/1\.1 200 .*HTTP\/1\.1 503 /s)
+    },
+  )
 
   test('headers that never end - 408', async () => {
     const { port } = await serve({ limits: { headersTimeoutMs: 50 } })
