@@ -24,6 +24,8 @@ interface ListenersComponents {
   readonly logger: Logger
   readonly requestClass: typeof http.IncomingMessage
   readonly onRequest: http.RequestListener
+  /** Handles a request whose Expect header is not `100-continue`. */
+  readonly onUnknownExpectation: http.RequestListener
   /** Handles WebSocket upgrades. If undefined, they are treated as ordinary requests. */
   readonly onUpgrade: UpgradeListener | undefined
   /** Called when a connection is ready for requests, after any TLS handshake. */
@@ -135,8 +137,7 @@ export class Listeners {
       continueOnRead(request, response)
       onRequest(request, response)
     })
-    // Node's own 417 would keep the connection open, with a head that nothing has counted.
-    server.on('checkExpectation', (_, response) => response.writeHead(417, { connection: 'close' }).end())
+    server.on('checkExpectation', this.#components.onUnknownExpectation)
     if (onUpgrade !== undefined) server.on('upgrade', onUpgrade)
     const connected = tls === undefined ? 'connection' : 'secureConnection'
     const begin = (socket: Socket): void => void server.emit(connected, socket)

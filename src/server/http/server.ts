@@ -288,6 +288,11 @@ export class ApplicationServer implements HttpServer, HttpHost {
           if (front?.handle(request, response)) connection.track(response)
           else toApplication(request, response)
         },
+        // Node would send the 417 itself, but then nothing would count the head.
+        onUnknownExpectation: (request, response) => {
+          if (this.#admit(request, response, this.#connections.of(request.socket)))
+            response.writeHead(417).end()
+        },
         onHttp2:
           sessions &&
           ((socket) => {

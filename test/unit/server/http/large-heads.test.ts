@@ -87,6 +87,21 @@ test.each([
   expect(bodies).toHaveLength(expected)
 })
 
+test.each([
+  [10, ['417', '200'], ['x']],
+  [100_000, ['417'], []],
+])(
+  'a request behind a 417 runs only if it gets a response: a header of %i bytes',
+  async (size, statuses, ran) => {
+    const { socket, bodies } = await connectToServer({})
+    socket.end(
+      `GET / HTTP/1.1\r\nhost: x\r\nexpect: x\r\nlarge: ${'x'.repeat(size)}\r\n\r\n${CHUNKED}0\r\n\r\n`,
+    )
+    const received = Buffer.concat(await socket.toArray()).toString()
+    expect([received.match(/(?<=HTTP\/1.1 )\d+/g), bodies]).toEqual([statuses, ran])
+  },
+)
+
 test('a rejected connection is closed even if its client keeps it open', async () => {
   const { socket, server } = await connectToServer({ headersTimeoutMs: 50, lingerMs: 20 })
   socket.write('GET /')
