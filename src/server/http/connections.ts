@@ -5,6 +5,7 @@
 
 import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
+import type { Writable } from 'node:stream'
 import { assert, DebrosError, Linked, LinkedList } from '../../base/index.ts'
 import { clearFreedParser } from './clear-parser.ts'
 import type { HttpCounts } from './counts.ts'
@@ -72,7 +73,7 @@ export class HttpConnection {
   arriving: IncomingMessage | undefined
   /** By how much all heads and trailers so far exceeded the ordinary size. The parser may still hold them. */
   #excessHeadBytes = 0
-  /** Whether an earlier response will close the connection, so that a later request must not run. */
+  /** Whether an earlier response will close the connection. */
   isClosing = false
   readonly remoteAddress: string
   readonly id = ++lastId
@@ -178,6 +179,11 @@ export class HttpConnection {
   /** Whether the connection must end, because only that frees the heads in its parser (see clear-parser.ts). */
   get holdsLargeHeads(): boolean {
     return this.#excessHeadBytes > LARGE_HEAD_BYTES - ORDINARY_HEAD_BYTES
+  }
+
+  /** Whether a new request could get no response, and therefore must not run. */
+  isEnding(socket: Writable): boolean {
+    return this.isClosing || socket.writableEnded
   }
 
   abort(reason: Error): void {

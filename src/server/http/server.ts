@@ -306,7 +306,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
             const connection = this.#connections.of(socket as Socket) // a real socket, accepted by this thread
             connection.isUpgraded = true
             clearFreedParser(request.socket)
-            if (socket.writableEnded || connection.isClosing) socket.destroy()
+            if (connection.isEnding(socket)) socket.destroy()
             else if (front !== undefined && !this.#stopping && offerUpgrade(front, request, socket, head))
               connection.dismiss = () => socket.destroy()
             else onUpgrade(request, socket, head)
@@ -314,7 +314,8 @@ export class ApplicationServer implements HttpServer, HttpHost {
         onClientError: (error, socket, begin) => {
           if (this.#rawUrls.isLeftBehind(socket)) return
           const connections = this.#connections
-          const isIdle = connections.of(socket).answer === 'done'
+          const connection = connections.of(socket)
+          const isIdle = connection.answer === 'done' && !connection.isEnding(socket)
           if (isIdle && this.#rawUrls.accept(error, socket, begin)) connections.forget(socket)
           else answerBrokenRequest(error, socket, this.#refusing)
         },
@@ -334,10 +335,10 @@ export class ApplicationServer implements HttpServer, HttpHost {
   /** Decides whether an HTTP/1 request may run, and whether it is the last of its connection. */
   #admit(request: IncomingMessage, response: ServerResponse, connection: HttpConnection): boolean {
     const { socket } = request
-    if (socket.writableEnded || connection.isClosing) {
+    if (connection.isEnding(socket)) {
       request.resume()
       // This response is never sent, but it makes Node stop reading once too many are queued.
-      if (!socket.writableEnded) response.writeHead(503).end()
+      response.writeHead(503).end()
       return false
     }
     connection.countHead(request.rawHeaders, connection.headWireBytes, request.url)

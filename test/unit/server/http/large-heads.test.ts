@@ -1,4 +1,5 @@
 import { execFile } from 'node:child_process'
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -101,6 +102,36 @@ test.each([
     expect([received.match(/(?<=HTTP\/1.1 )\d+/g), bodies]).toEqual([statuses, ran])
   },
 )
+
+const LAST_RESPONSES = [
+  ['a 408', '', { headersTimeoutMs: 200 }],
+  ['a large head', `GET /early HTTP/1.1\r\nhost: x\r\nlarge: ${'x'.repeat(70_000)}\r\n\r\n`, {}],
+] as const
+
+test.each(LAST_RESPONSES)(
+  'a request with a non-ASCII URL does not run after %s',
+  async (_, first, limits) => {
+    const { socket, bodies } = await connectToServer(limits)
+    socket.write(first)
+    await once(socket.resume(), 'end')
+    socket.write('POST /ä HTTP/1.1\r\nhost: x\r\ncontent-length: 1\r\n\r\nx')
+    await sleep(200)
+    expect(bodies).toEqual([])
+  },
+)
+
+test.each(LAST_RESPONSES)('requests do not pile up after %s', async (_, first, limits) => {
+  const { socket } = await connectToServer({ ...limits, lingerMs: 60_000 })
+  socket.write(first)
+  await once(socket.resume(), 'end')
+  let parsed = 0
+  const count = () => parsed++
+  subscribe('http.server.request.start', count)
+  onTestFinished(() => void unsubscribe('http.server.request.start', count))
+  socket.write('GET / HTTP/1.1\r\nhost: x\r\n\r\n'.repeat(20_000))
+  await sleep(300)
+  expect(parsed).toBeLessThan(5_000) // Node parses the whole of a 64 KiB read before it pauses
+})
 
 test('a rejected connection is closed even if its client keeps it open', async () => {
   const { socket, server } = await connectToServer({ headersTimeoutMs: 50, lingerMs: 20 })
