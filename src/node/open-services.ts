@@ -157,7 +157,7 @@ function createLogParts(
   const writeLeases = new WriteLeases({ consensus, router, rpc }, timing.leaseMs)
   const writing = { consensus, router, rpc, admission: new Admission(), writeLeases, featureLevel, logTime }
   const disk = new DiskReserve(
-    { consensus, dataDir, kv: raft.kv, rpc, logger: nodeLogger },
+    { consensus, dataDir, kv: raft.kv, archive: raft.archive, rpc, logger: nodeLogger },
     { cacheBytes: resolveCacheBytes(init.cacheBytes) },
   )
   const stuckMembers = new StuckMembers(

@@ -59,6 +59,7 @@ export class Archive {
   readonly #now: () => number
   #waiting: (readonly Entry[])[] = []
   #waitingBytes = 0
+  #writingBytes = 0
   /** The arrival times of the oldest buffered entry, and of the oldest entry being written. */
   #waitingSinceMs = 0
   #writingSinceMs: number | undefined
@@ -173,6 +174,7 @@ export class Archive {
     const entries = this.#waiting.flat()
     if (entries.length === 0) return
     assert(this.#writingSinceMs === undefined, 'the archive appends one batch at a time')
+    this.#writingBytes = this.#waitingBytes
     this.#waiting = []
     this.#waitingBytes = 0
     this.#writingSinceMs = this.#waitingSinceMs
@@ -180,6 +182,7 @@ export class Archive {
       await store.append(entries)
     } finally {
       this.#writingSinceMs = undefined
+      this.#writingBytes = 0
     }
     this.#problem = undefined
     await this.#reclaimSpace(store)
@@ -378,6 +381,11 @@ export class Archive {
       ...files,
       resets: resets + this.#distrustCount,
     }))
+  }
+
+  /** The uncompressed size of the entries that have yet to reach the disk. */
+  get backlogBytes(): number {
+    return this.#waitingBytes + this.#writingBytes
   }
 
   get newestBase(): ReturnType<ArchiveStore['newestBase']> {

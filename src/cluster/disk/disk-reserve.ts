@@ -48,6 +48,7 @@ interface DiskReserveComponents {
   readonly consensus: Consensus
   readonly dataDir: Pick<DataDir, 'kind' | 'location'>
   readonly kv: KvMachine
+  readonly archive: { readonly backlogBytes: number } | undefined
   readonly rpc: Rpc
   readonly logger: Logger
 }
@@ -71,6 +72,8 @@ export class DiskReserve extends BackgroundJob {
    */
   #unsavedBytes = 0
   #saving = { index: 0, bytes: 0, pageBytes: 0 }
+  /** The archive's backlog at the last measurement. It can exceed the reserve of a small disk. */
+  #backlogBytes = 0
   /** The size of all SQL pages, and how much of that the last measurement includes. */
   readonly #pages = { bytes: 0, measured: Infinity }
   /** The most that SQL pages can wait in memory. */
@@ -109,7 +112,7 @@ export class DiskReserve extends BackgroundJob {
   }
 
   get #freeBytes(): number {
-    return (this.space?.availableBytes ?? Infinity) - this.#pendingBytes
+    return (this.space?.availableBytes ?? Infinity) - this.#pendingBytes - this.#backlogBytes
   }
 
   /** By how much the data may grow; Infinity if that is plenty. */
@@ -216,9 +219,10 @@ export class DiskReserve extends BackgroundJob {
   }
 
   async #measure(mayCreate: boolean): Promise<void> {
-    const { consensus, dataDir, logger } = this.#components
+    const { archive, consensus, dataDir, logger } = this.#components
     const { snapshot, applied } = consensus.status
     const pageBytes = this.#pages.bytes
+    const backlogBytes = archive?.backlogBytes ?? 0
     const [wasLow, wasFull] = [this.isBelow(2), this.isBelow(1)]
     await adjustBallast(dataDir.location, { mayCreate }).catch((error: unknown) => this.#logFailure(error))
     const found = await diskSpaceOf(dataDir.location).catch((error: unknown) => this.#logFailure(error))
@@ -227,6 +231,7 @@ export class DiskReserve extends BackgroundJob {
       availableBytes: found.availableBytes,
       reserveBytes: found.reserveBytes + this.#keys.reserveBytes,
     }
+    this.#backlogBytes = backlogBytes
     let onDisk = pageBytes - this.#cacheBytes
     if ((snapshot?.index ?? 0) >= this.#saving.index) {
       onDisk = Math.max(onDisk, this.#saving.pageBytes)

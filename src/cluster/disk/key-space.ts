@@ -6,6 +6,8 @@ import type { KvMachine } from '../../kv/index.ts'
 
 /** More than LevelDB rewrites between the snapshots of a node that is short of space. */
 const RESERVE_BYTES_MAX = 512 * 1024 * 1024
+/** Each of the last two checkpoints may retain its own copy of files that have since been rewritten. */
+const RETAINED_COPIES = 2
 /** Compaction is repeated once the keys have shrunk to this share of their peak. */
 const SHRUNK = 0.8
 const SPARE_BYTES = 16 * 1024 * 1024
@@ -26,7 +28,7 @@ export class KeySpace {
 
   /** By how much the disk's reserve must be larger. */
   get reserveBytes(): number {
-    return Math.min(this.#bytes ?? 0, RESERVE_BYTES_MAX)
+    return Math.min(RETAINED_COPIES * (this.#bytes ?? 0), RESERVE_BYTES_MAX)
   }
 
   /** Measures the keys, and compacts them if that is worthwhile and fits into `usableBytes`. Returns whether files changed. */

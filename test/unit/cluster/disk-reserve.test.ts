@@ -17,7 +17,7 @@ vi.mock('../../../src/cluster/disk/key-space.ts', () => ({
   },
 }))
 
-async function diskWith(freeMib: number) {
+async function diskWith(freeMib: number, archive?) {
   vi.useFakeTimers()
   onTestFinished(() => void vi.useRealTimers())
   space.availableBytes = freeMib * MIB
@@ -29,7 +29,10 @@ async function diskWith(freeMib: number) {
     takeSnapshot,
   }
   const logger = { debug() {}, warn() {}, error() {} }
-  const disk = new DiskReserve({ consensus, logger, dataDir: {}, rpc: { handle() {} } }, { cacheBytes: 0 })
+  const disk = new DiskReserve(
+    { consensus, logger, archive, dataDir: {}, rpc: { handle() {} } },
+    { cacheBytes: 0 },
+  )
   await disk.watch({ touch })
   return { disk, takeSnapshot, touch }
 }
@@ -41,6 +44,15 @@ test('disk reserve - doctor and health agree while writes are not on disk yet', 
   const found = { disk: disk.remainingSpace, connected: [] }
   const [{ problem }] = diagnose([{ id: 'a', address: 'a:1', voter: true, leader: true, found }])
   expect(problem).toContain('the disk of a is full: 50 MiB')
+})
+
+test("disk reserve - keeps room for the archive's backlog", async () => {
+  const archive = { backlogBytes: 60 * MIB }
+  const { disk } = await diskWith(110, archive)
+  expect(() => disk.take(10 * MIB)).toThrow('too full')
+  archive.backlogBytes = 0
+  await vi.advanceTimersByTimeAsync(100)
+  expect(disk.roomBytes).toBe(62 * MIB)
 })
 
 test('disk reserve - backs off while snapshots fail', async () => {

@@ -10,7 +10,7 @@ import { temporaryDirectory } from '../cli/temporary-directory.ts'
 const MIB = 2 ** 20
 
 async function storeWithKeys() {
-  const path = temporaryDirectory()
+  const path = join(temporaryDirectory(), 'kv')
   const kv = createKvMachine(
     { database: buffered(levelDatabase(path)), logger: silentLogger },
     { location: path },
@@ -29,13 +29,44 @@ async function storeWithKeys() {
   await space.update(0)
   return {
     kv,
+    space,
     deleteAll: () => forEachKey((key) => ({ kind: 'delete', key })),
     /** The first measurement only notices that the keys have shrunk. */
     compacts: async (usableBytes = Infinity) =>
       (await space.update(usableBytes)) || (await space.update(usableBytes)),
     diskBytes: () => readdirSync(path).reduce((sum, name) => sum + statSync(join(path, name)).size, 0),
+    /** Counts a file once, however many checkpoints link to it. */
+    bytesWithCheckpoints: () => {
+      const files = [path, `${path}.checkpoint`].flatMap((directory) =>
+        readdirSync(directory, { recursive: true }).map((name) => statSync(join(directory, name))),
+      )
+      return [...new Map(files.map(({ ino, size }) => [ino, size])).values()].reduce((a, b) => a + b)
+    },
   }
 }
+
+test('key space - reserves room for the files that both checkpoints retain after compactions', async () => {
+  const { kv, space, bytesWithCheckpoints } = await storeWithKeys()
+  const compactAll = async () => {
+    // The lowest and the highest key make a table that overlaps all others.
+    const operations = [0, 255].map((byte) => ({
+      kind: 'put',
+      key: Buffer.alloc(17, byte),
+      value: randomBytes(1),
+    }))
+    await kv.apply([{ index: kv.appliedIndex + 1, command: { namespace: 'a', operations } }])
+    expect(await kv.freeSpace('compact', performance.now())).toBe(true)
+  }
+  await compactAll()
+  await kv.checkpoint()
+  const before = bytesWithCheckpoints()
+  await compactAll()
+  await kv.checkpoint()
+  await compactAll()
+  const growth = bytesWithCheckpoints() - before
+  expect(growth).toBeGreaterThan(20 * MIB)
+  expect(growth).toBeLessThan(space.reserveBytes + MIB)
+})
 
 test('key space - is freed once a backup that began before the deletion has ended', async () => {
   const { kv, deleteAll, compacts, diskBytes } = await storeWithKeys()

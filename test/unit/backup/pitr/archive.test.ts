@@ -5,6 +5,7 @@ import { Readable } from 'node:stream'
 import { expect, test, vi } from 'vitest'
 import type { Archive } from '../../../../src/backup/pitr/archive.ts'
 import { ArchiveLog, encodeEntries } from '../../../../src/backup/pitr/archive-log.ts'
+import { ArchiveStore } from '../../../../src/backup/pitr/archive-store.ts'
 import { archivedMachine, archiveStored } from '../../../../src/backup/pitr/archived-machine.ts'
 import { contentOf, readFrames, unpackEntries } from '../../../../src/backup/pitr/frames.ts'
 import type { Entry } from '../../../../src/raft/index.ts'
@@ -378,4 +379,20 @@ test('archive - takes no base of a wrong state until a snapshot has replaced it,
   expect(await base()).toBeUndefined()
   isDiverged = false
   expect(await base()).toBe(9)
+})
+
+test('archive - counts entries as its backlog until they are written', async () => {
+  const archive = archiveIn()
+  const entries = entriesFrom(1, 3, { size: 1_000 })
+  const bytes = entries.reduce((sum, { data }) => sum + data.byteLength, 0)
+  const { append } = ArchiveStore.prototype
+  let whileWriting = 0
+  vi.spyOn(ArchiveStore.prototype, 'append').mockImplementationOnce(function (batch) {
+    whileWriting = archive.backlogBytes
+    return append.call(this, batch)
+  })
+  archive.applied(entries)
+  const before = archive.backlogBytes
+  await archive.sync()
+  expect([before, whileWriting, archive.backlogBytes]).toEqual([bytes, bytes, 0])
 })
