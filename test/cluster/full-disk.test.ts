@@ -200,7 +200,7 @@ describe.skipIf(spawnSync('unshare', mount()).status !== 0)('full disk (needs un
       await node.cluster.snapshot().catch(() => {})
       await sleep(500)
     }
-    expect(keys.length).toBeLessThan(400)
+    expect(keys.length).toBeLessThan(220) // with two more copies of them, and the reserve
     expect(existsSync(`${disk.path}/data/ballast`)).toBe(true)
     for (const key of keys) await node.storage.delete(key)
     const tables = () => {

@@ -45,8 +45,6 @@ const INTERVAL_MS = 1_000
  */
 const DELETION_SLACK = 1 / 4
 const DEVICES_SLACK_BYTES = 1024 * 1024
-/** The fraction of the disk's reserve that only deletions may use. */
-const DELETIONS_ONLY = 1 / 2
 
 type GrowingRequest = Pick<SqlRequest, 'namespace'> & Partial<Pick<SqlRequest, 'statements' | 'device'>>
 
@@ -156,8 +154,7 @@ export class Quotas extends BackgroundJob {
     // Changes to a topic's retention (`keep`) skip the disk check, because lowering the retention frees space.
     if (this.#diskRoom < Infinity && command.operations.some(({ kind }) => kind !== 'keep')) {
       const { disk, kv } = this.#components
-      const growth =
-        bytes <= disk.roomBytes || disk.isBelow(DELETIONS_ONLY) ? bytes : await growthOf(command, kv)
+      const growth = bytes <= disk.roomBytes || disk.allowsOnlyDeletions ? bytes : await growthOf(command, kv)
       if (!this.#inFlight.has(id) && !kv.hasApplied(id)) disk.take(growth)
       if (tenant === undefined) return await this.#whileInFlight(id, propose)
     }
@@ -272,7 +269,7 @@ export class Quotas extends BackgroundJob {
     if (request.statements?.length === 0) return
     const has = (pattern: RegExp): boolean => statements.some((statement) => pattern.test(statement.sql))
     const deletes = statements.some(onlyDeletes) || has(/(?:^|;)\s*(?:delete|drop)\b/i)
-    if (disk.isBelow(DELETIONS_ONLY) && !deletes) throw diskFull()
+    if (disk.allowsOnlyDeletions && !deletes) throw diskFull()
     const isLarge = sql.usedBytes(namespace) > (disk.space?.availableBytes ?? 0) / 2
     if (featureLevel.inForce < DETERMINISM_LEVEL && isLarge && has(/(?:^|;)\s*update\b/i)) throw diskFull()
   }

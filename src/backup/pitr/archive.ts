@@ -383,9 +383,9 @@ export class Archive {
     }))
   }
 
-  /** The uncompressed size of the entries that have yet to reach the disk. */
+  /** The uncompressed size of the entries that have yet to reach the disk. None will while the archive cannot be opened. */
   get backlogBytes(): number {
-    return this.#waitingBytes + this.#writingBytes
+    return this.#store === undefined ? 0 : this.#waitingBytes + this.#writingBytes
   }
 
   get newestBase(): ReturnType<ArchiveStore['newestBase']> {

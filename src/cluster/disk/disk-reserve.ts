@@ -23,6 +23,8 @@ const BALLAST_AFTER_MS = 10 * 60_000
 /** Within the reserve, one write may change pages worth this share of the free space beyond {@link SPARE_BYTES}. */
 const RESERVE_SHARE = 1 / 4
 const SPARE_BYTES = 16 * 1024 * 1024
+/** The share of the reserve that writes may use if they only replace data. It excludes the part for LevelDB. */
+const OVERWRITE_SHARE = 1 / 2
 /** A leader that has little room says so to the others, who remember it for this long. */
 const TIGHT = { method: 'cluster/disk-tight', timeoutMs: 3_000 }
 const HAS_ROOM = { method: 'cluster/disk-has-room', timeoutMs: 3_000 }
@@ -135,6 +137,14 @@ export class DiskReserve extends BackgroundJob {
   get isFull(): boolean {
     const space = this.remainingSpace
     return space !== undefined && countsAsFull(space)
+  }
+
+  /** Whether even an overwrite does not fit. It adds no data, but fills the log and the archive, and causes compactions. */
+  get allowsOnlyDeletions(): boolean {
+    if (this.space === undefined) return false
+    const { availableBytes, reserveBytes } = this.space
+    const usableBytes = (reserveBytes - this.#keys.reserveBytes) * OVERWRITE_SHARE
+    return availableBytes - this.#backlogBytes < reserveBytes - usableBytes
   }
 
   /** Whether this node's disk or the leader's may reject a write soon. */

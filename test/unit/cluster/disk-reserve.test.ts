@@ -4,6 +4,7 @@ import { diagnose } from '../../../src/cluster/doctor/index.ts'
 
 const MIB = 2 ** 20
 const space = vi.hoisted(() => ({ totalBytes: 2 ** 28, reserveBytes: 48 * 2 ** 20, availableBytes: 0 }))
+const keys = vi.hoisted(() => ({ reserveBytes: 0 }))
 vi.mock('../../../src/base/system/index.ts', async (original) => ({
   ...(await original()),
   diskSpaceOf: async () => space,
@@ -12,12 +13,13 @@ vi.mock('../../../src/base/system/index.ts', async (original) => ({
 vi.mock('../../../src/cluster/disk/ballast.ts', () => ({ adjustBallast: async () => {} }))
 vi.mock('../../../src/cluster/disk/key-space.ts', () => ({
   KeySpace: class {
-    reserveBytes = 0
+    reserveBytes = keys.reserveBytes
     update = async () => false
   },
 }))
 
-async function diskWith(freeMib: number, archive?) {
+async function diskWith(freeMib: number, { archive = undefined, keysMib = 0 } = {}) {
+  keys.reserveBytes = keysMib * MIB
   vi.useFakeTimers()
   onTestFinished(() => void vi.useRealTimers())
   space.availableBytes = freeMib * MIB
@@ -48,11 +50,23 @@ test('disk reserve - doctor and health agree while writes are not on disk yet', 
 
 test("disk reserve - keeps room for the archive's backlog", async () => {
   const archive = { backlogBytes: 60 * MIB }
-  const { disk } = await diskWith(110, archive)
+  const { disk } = await diskWith(110, { archive })
   expect(() => disk.take(10 * MIB)).toThrow('too full')
   archive.backlogBytes = 0
   await vi.advanceTimersByTimeAsync(100)
   expect(disk.roomBytes).toBe(62 * MIB)
+})
+
+test.each([
+  { freeMib: 25, keysMib: 0, backlogMib: 0, onlyDeletions: false },
+  { freeMib: 23, keysMib: 0, backlogMib: 0, onlyDeletions: true },
+  { freeMib: 125, keysMib: 100, backlogMib: 0, onlyDeletions: false },
+  { freeMib: 123, keysMib: 100, backlogMib: 0, onlyDeletions: true },
+  { freeMib: 45, keysMib: 0, backlogMib: 22, onlyDeletions: true },
+])('disk reserve - overwrites leave the room for compactions and the archive: %o', async (one) => {
+  const archive = { backlogBytes: one.backlogMib * MIB }
+  const { disk } = await diskWith(one.freeMib, { archive, keysMib: one.keysMib })
+  expect(disk.allowsOnlyDeletions).toBe(one.onlyDeletions)
 })
 
 test('disk reserve - backs off while snapshots fail', async () => {

@@ -383,6 +383,7 @@ test('archive - takes no base of a wrong state until a snapshot has replaced it,
 
 test('archive - counts entries as its backlog until they are written', async () => {
   const archive = archiveIn()
+  await archive.sync()
   const entries = entriesFrom(1, 3, { size: 1_000 })
   const bytes = entries.reduce((sum, { data }) => sum + data.byteLength, 0)
   const { append } = ArchiveStore.prototype
@@ -395,4 +396,14 @@ test('archive - counts entries as its backlog until they are written', async () 
   const before = archive.backlogBytes
   await archive.sync()
   expect([before, whileWriting, archive.backlogBytes]).toEqual([bytes, bytes, 0])
+})
+
+test('archive - has no backlog while it cannot be opened', async () => {
+  const directory = join(temporary(), 'file')
+  writeFileSync(directory, '')
+  const archive = archiveIn({ directory })
+  archive.applied(entriesFrom(1, 3))
+  await archive.sync()
+  expect(archive.status.problem).toBeDefined()
+  expect(archive.backlogBytes).toBe(0)
 })
