@@ -7,6 +7,7 @@ const COMMITS: Readonly<Record<string, string>> = {
   [FIRST.version]: FIRST.commit,
   '0.2.0': '9d54f52c',
   '0.3.0': 'ea887dd8',
+  '0.4.0': 'ca9e0fd5',
 }
 
 export interface ReleaseState {

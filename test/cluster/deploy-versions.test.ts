@@ -7,11 +7,11 @@ import { deployKeyOf } from '../../src/deploy/format/index.ts'
 import { freePorts } from '../../src/testing/free-ports.ts'
 import { removeDirectory, temporaryDirectory } from '../processes/children.ts'
 import { ProcessNode } from '../processes/node.ts'
-import { releasedProgram } from '../upgrades/released-program.ts'
+import { RELEASE_0_3, releasedProgram } from '../upgrades/released-program.ts'
 
 const SECRET = 'the secret of this test cluster'
 const CURRENT = join(import.meta.dirname, '../..')
-const { root: OLD } = await releasedProgram('ea887dd8')
+const { root: OLD } = await releasedProgram(RELEASE_0_3)
 const OPTIONS = { skip: OLD === undefined, timeout: 400_000, tags: ['ci'] }
 const WITH_CHUNK = 'export default { fetch: async () => new Response((await import("./chunk.js")).default) }'
 

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { expect, test } from 'vitest'
 import { HOST, httpsCluster } from '../processes/https-cluster.ts'
-import { PREVIOUS, releasedProgram } from '../upgrades/released-program.ts'
+import { RELEASE_0_3, releasedProgram } from '../upgrades/released-program.ts'
 import { getAs, soon, userOf, WITH_PEBBLE, writeProject } from './hosted-app.ts'
 
 const WWW = `www.${HOST}`
@@ -75,11 +75,11 @@ test('app hosts - each name has a certificate, and serves or redirects', {
   expect(ca.issued()).toBe(5)
 })
 
-test('app hosts - a node of the previous release keeps serving the first name', {
+test('app hosts - a node of 0.3.0 keeps serving the first name', {
   ...WITH_PEBBLE,
   tags: ['ci'],
 }, async ({ skip }) => {
-  const { root, missing } = await releasedProgram(PREVIOUS)
+  const { root, missing } = await releasedProgram(RELEASE_0_3)
   if (root === undefined) return skip(missing)
   const { startCa, startNode, inDns } = await httpsCluster()
   const ca = await startCa()

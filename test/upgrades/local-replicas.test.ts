@@ -1,14 +1,14 @@
-/** The last release's client stores pending writes. Either it or this version sends them to the upgraded cluster. */
+/** A client of 0.3.0 stores pending writes. Either it or this version sends them to the upgraded cluster. */
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { newClient } from '../../src/client/index.ts'
 import { createNode } from '../../src/index.ts'
 import { debros } from '../unit/cli/fake-io.ts'
 import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
-import { PREVIOUS, releasedProgram } from './released-program.ts'
+import { RELEASE_0_3, releasedProgram } from './released-program.ts'
 
-test(`upgrades - clients and pending writes of ${PREVIOUS}`, { timeout: 300_000 }, async ({ skip }) => {
-  const released = await releasedProgram(PREVIOUS)
+test(`upgrades - clients and pending writes of ${RELEASE_0_3}`, { timeout: 300_000 }, async ({ skip }) => {
+  const released = await releasedProgram(RELEASE_0_3)
   if (released.missing !== undefined) return skip(released.missing)
   const old = {
     ...(await import(join(released.root, 'dist/index.js'))),

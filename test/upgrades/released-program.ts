@@ -1,4 +1,4 @@
-/** Builds released versions from the git history. Run as a program, it builds the last release in advance. */
+/** Builds released versions from the git history. Run as a program, it builds those that CI needs in advance. */
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { mkdtemp, rename, rm } from 'node:fs/promises'
@@ -7,7 +7,11 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 
 /** The last release. */
-export const PREVIOUS = 'ea887dd8'
+export const PREVIOUS = 'ca9e0fd5'
+/** For tests of what 0.3.0 does differently from later versions. */
+export const RELEASE_0_3 = 'ea887dd8'
+/** `.ci/run` builds no other release. */
+export const IN_CI = [RELEASE_0_3, PREVIOUS]
 /** Oldest first. These are commits, because a clone may lack the tags. */
 export const RELEASES = [
   '5bd3c95',
@@ -15,6 +19,7 @@ export const RELEASES = [
   '0719c321',
   '9d54f52c', // 0.2.0
   'ea887dd8', // 0.3.0
+  'ca9e0fd5', // 0.4.0
 ]
 
 const ROOT = join(import.meta.dirname, '../..')
@@ -74,4 +79,4 @@ async function build(commit: string, root: string): Promise<void> {
   }
 }
 
-if (import.meta.main) await releasedProgram(PREVIOUS)
+if (import.meta.main) for (const commit of IN_CI) await releasedProgram(commit)

@@ -5,17 +5,16 @@ import { rowsOf } from '../cluster/replicas.ts'
 import { ProcessCluster } from '../processes/cluster.ts'
 import { debros } from '../unit/cli/fake-io.ts'
 import { EXECUTABLE } from './loaded-cluster.ts'
-import { releasedProgram } from './released-program.ts'
+import { RELEASE_0_3, releasedProgram } from './released-program.ts'
 
-const RELEASED = 'ea887dd8'
 const ALLOW =
   "claim('role') = 'admin' OR (deleted = 0 AND org IN (SELECT org FROM members WHERE id = caller()))"
 const UPDATE = "UPDATE tickets SET subject = 'x' WHERE org = 1"
 
-test(`upgrades - a cluster that ${RELEASED} has left stuck starts again`, { timeout: 600_000 }, async ({
+test(`upgrades - a cluster that ${RELEASE_0_3} has left stuck starts again`, { timeout: 600_000 }, async ({
   skip,
 }) => {
-  const released = await releasedProgram(RELEASED)
+  const released = await releasedProgram(RELEASE_0_3)
   if (released.missing !== undefined) return skip(released.missing)
   await using cluster = await ProcessCluster.start({ root: released.root })
   const { nodes } = cluster

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { newClient } from '../../src/client/index.ts'
 import { ProcessCluster } from '../processes/cluster.ts'
 import { EXECUTABLE } from './loaded-cluster.ts'
-import { PREVIOUS, releasedProgram } from './released-program.ts'
+import { RELEASE_0_3, releasedProgram } from './released-program.ts'
 
 const PATIENCE = { timeout: 60_000 }
 
@@ -21,10 +21,10 @@ async function publishAt(node, message) {
   await client.pubsub().publish('news', message)
 }
 
-test(`upgrades - topics between nodes of ${PREVIOUS} and of this version`, { timeout: 300_000 }, async ({
+test(`upgrades - topics between nodes of ${RELEASE_0_3} and of this version`, { timeout: 300_000 }, async ({
   skip,
 }) => {
-  const released = await releasedProgram(PREVIOUS)
+  const released = await releasedProgram(RELEASE_0_3)
   if (released.missing !== undefined) return skip(released.missing)
   await using cluster = await ProcessCluster.start({ root: released.root })
   const [old, upgraded, publisher] = cluster.nodes

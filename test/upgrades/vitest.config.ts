@@ -1,13 +1,12 @@
 import { defineConfig } from 'vitest/config'
 import { summary } from '../summary.ts'
-import { PREVIOUS } from './released-program.ts'
+import { IN_CI } from './released-program.ts'
 
-/** `.ci/run` only upgrades from the last release, and so builds no other. */
 const selection =
   process.env.UPGRADES === 'previous'
     ? {
         include: ['test/upgrades/{there-and-back,stuck-cluster,local-replicas,topics}.test.ts'],
-        testNamePattern: PREVIOUS,
+        testNamePattern: IN_CI.join('|'),
       }
     : { include: ['test/upgrades/*.test.ts'], globalSetup: ['test/upgrades/released-program.ts'] }
 

@@ -37,7 +37,11 @@ test('release version - the changelog has the first release', () => {
   expect(releasedVersions(changelog)).toContain('0.1.0')
 })
 
-test('release version - 0.2.0 is released, even in a clone without tags', () => {
-  const state = { ...STATE, version: '0.2.0', lockVersion: '0.2.0', changelog: '## 0.2.0 - 2026-12-28\n' }
-  expect(versionProblem(state)).toContain('released already, as commit 9d54f52c')
+test.each([
+  ['0.2.0', '9d54f52c'],
+  ['0.3.0', 'ea887dd8'],
+  ['0.4.0', 'ca9e0fd5'],
+])('release version - %s is released, even in a clone without tags', (version, commit) => {
+  const state = { ...STATE, version, lockVersion: version, changelog: `## ${version} - 2026-12-28\n` }
+  expect(versionProblem(state)).toContain(`released already, as commit ${commit}`)
 })
