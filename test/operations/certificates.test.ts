@@ -3,7 +3,7 @@ import { appendFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { HAS_PEBBLE, HOST, httpsCluster } from '../processes/https-cluster.ts'
-import { RELEASE_0_3, releasedProgram } from '../upgrades/released-program.ts'
+import { IN_CI, releasedProgram } from '../upgrades/released-program.ts'
 
 const OPTIONS = { skip: !HAS_PEBBLE, timeout: 300_000 }
 const SLOWLY = { interval: 500 }
@@ -68,8 +68,8 @@ test('certificates - correcting the CA takes effect at the next start', OPTIONS,
   expect([await node.serial(production), production.issued(), staging.issued()]).toEqual([serial, 1, 1])
 })
 
-test('certificates - are shared with a node of 0.3.0', OPTIONS, async ({ skip }) => {
-  const { root, missing } = await releasedProgram(RELEASE_0_3)
+test.for(IN_CI)('certificates - are shared with a node of %s', OPTIONS, async (commit, { skip }) => {
+  const { root, missing } = await releasedProgram(commit)
   if (root === undefined) return skip(missing)
   const { startCa, startNode, debros } = await httpsCluster()
   const ca = await startCa()
