@@ -15,7 +15,7 @@
  *    topics         pub/sub topics on which this node has published
  *    settings.json  settings for entries below feature level 5
  *    raft/skipped-entries.json  entries that made the node fail, or were skipped, see failed-entry/guard.ts
- *    raft/rejected-copy  marks a copy of a running member's directory, see membership/duplicates.ts
+ *    raft/rejected-copy  marks a stale copy of a member's directory, see membership/duplicates.ts
  *    cluster.secret the secret for joining
  *    transfers/     a backup on its way to or from an object store
  */
@@ -72,7 +72,7 @@ export interface DataDir {
   /** The settings for replaying entries below feature level 5, see `node/legacy/older-settings.ts`. */
   readonly olderSettings: PeerBookStore
   readonly failedEntry: PeerBookStore
-  /** Why the cluster has rejected this directory as a copy, if it has. */
+  /** Why this directory was found to be a stale copy, if it was. */
   readonly rejectedCopy: PeerBookStore
   /** This node's copy of the secret for joining. */
   readonly clusterSecret: PeerBookStore
@@ -124,7 +124,7 @@ export class MemoryDataDir {
 /** Kept outside `MemoryDataDir`, whose fields are public. */
 const memoryStores = new WeakMap<
   MemoryDataDir,
-  Pick<DataDir, 'failedEntry' | 'firstSecret' | 'publishedTopics'>
+  Pick<DataDir, 'failedEntry' | 'firstSecret' | 'publishedTopics' | 'rejectedCopy'>
 >()
 
 export async function openDataDir(
@@ -224,6 +224,7 @@ async function openMemory(memory: MemoryDataDir): Promise<DataDir> {
     failedEntry: memoryStore(),
     firstSecret: memoryStore(),
     publishedTopics: memoryStore(),
+    rejectedCopy: memoryStore(),
   }
   memoryStores.set(memory, stores)
   const text = (name: 'seenNodes' | 'requestAges' | 'olderSettings' | 'clusterSecret'): PeerBookStore => ({
@@ -249,7 +250,6 @@ async function openMemory(memory: MemoryDataDir): Promise<DataDir> {
     seenNodes: text('seenNodes'),
     requestAges: text('requestAges'),
     olderSettings: text('olderSettings'),
-    rejectedCopy: memoryStore(),
     clusterSecret: text('clusterSecret'),
     replacedSecrets: memoryStore(),
     ...stores,

@@ -55,7 +55,7 @@ export {
 } from './membership/bootstrap.ts'
 export { ClusterChanges, leaveCluster } from './membership/cluster-changes.ts'
 export { Contact, type ContactComponents, type ContactInit, untilReady } from './membership/contact.ts'
-export { Duplicates, untilMoveAllowed } from './membership/duplicates.ts'
+export { CopyMark, Duplicates, untilMoveAllowed } from './membership/duplicates.ts'
 export {
   type Accepted,
   checkNotAlone,

@@ -10,6 +10,7 @@ import {
   Contact,
   type ContactComponents,
   type ContactInit,
+  CopyMark,
   checkNotAlone,
   type DataDir,
   JoinAddresses,
@@ -113,6 +114,7 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
   readonly #knownAddresses: JoinAddresses
   readonly #servers: Servers
   readonly #gateway: Servers
+  #copyMark: CopyMark | undefined
   #network: Network | undefined
   #clients: ClientServer | undefined
   #raft: Raft | undefined
@@ -152,6 +154,7 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
       await this.#start()
       this.#lifetime.signal.throwIfAborted()
     } catch (error) {
+      this.#copyMark?.failed(error)
       // Ignore errors from `stop`: they have been logged, and the caller needs the error that made the start fail.
       await this.stop().catch(() => {})
       // A fatal error during startup closes the node while some components are still opening. Clean up again to close
@@ -174,6 +177,10 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
 
     const dataDir = await openDataDir({ logger }, init)
     cleanup.add('data directory', () => dataDir.close())
+    const copyMark = new CopyMark(dataDir, logger)
+    this.#copyMark = copyMark
+    cleanup.add('mark of a stale copy', () => copyMark.flush())
+    await copyMark.check()
     const { stored, ancestors } = await this.#readStored(dataDir)
     const { peerId } = dataDir.identity
     const nodeId = init.nodeId ?? stored?.nodeId ?? init.firstNodeId ?? `node-${peerId.slice(-8)}`
@@ -223,7 +230,7 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     const onFatal = (error: Error): void => this.#failed(error)
     const move = { ...place, secret: secret.value, joinAddresses: () => this.#joinAddresses.now(), signal }
     const admit = (members: readonly Member[]) =>
-      untilMoveAllowed({ ...network, dataDir, logger }, { ...move, members })
+      untilMoveAllowed({ ...network, logger }, { ...move, members })
     const raft = await openRaft({ dataDir, network, sql, cleanup }, init, { ...place, admit, onFatal })
     this.#raft = raft
     const opened = { dataDir, network, raft, clusterSecret: secret, cleanup, logger }
@@ -378,6 +385,7 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
 
   #failed(error: Error): void {
     this.#fatal ??= error
+    this.#copyMark?.failed(error)
     void this.stop()
   }
 

@@ -1,4 +1,5 @@
 export { type ConfigChange, initialConfig, MEMBERS_MAX } from './core/config.ts'
+export { StaleCopyError } from './core/stale-copy.ts'
 export type {
   ClusterConfig,
   Entry,

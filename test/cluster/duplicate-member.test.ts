@@ -2,7 +2,7 @@
 
 import { cp } from 'node:fs/promises'
 import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { diagnose } from '../../src/cluster/doctor/index.ts'
 import { createNode } from '../../src/index.ts'
 import { startCluster } from '../../src/testing/index.ts'
@@ -39,7 +39,7 @@ async function copied() {
       .map(({ problem }) => problem)
       .join()
   const address = async () => (await node(1).cluster.nodes()).find(({ id }) => id === 'node3').address
-  return { cluster, node, start, problems, address }
+  return { cluster, node, start, problems, address, directory }
 }
 
 test.for([0, 2])(
@@ -61,13 +61,46 @@ test.for([0, 2])(
   },
 )
 
-test('a copy that replaces a stopped member stops, because it lacks acknowledged entries', SLOW, async () => {
+test('a copy that replaces a stopped member stops, because it lacks acknowledged entries', async () => {
   const { cluster, start } = await copied()
   await cluster.kill(2)
   await expect(start('copy').then(({ stopped }) => stopped)).rejects.toMatchObject({
     code: 'RAFT_LOG_DAMAGED',
     message: expect.stringContaining('as after a disk loss'),
   })
+  // Only that leader knew what the member had acknowledged.
+  await cluster.kill(0)
+  await cluster.kill(1)
+  await expect(start('copy')).rejects.toMatchObject({
+    code: 'JOIN_DUPLICATE',
+    message: expect.stringMatching(/its log ends at .* with an empty directory .* raft\/rejected-copy$/),
+  })
+})
+
+test('the old directory of a moved member, once rejected, cannot elect a leader that lacks a write', async () => {
+  const { cluster, node, start, address, directory } = await copied()
+  const { raftAddress } = node(2)
+  await cluster.stop(2)
+  await cp(join(directory, 'node3'), join(directory, 'moved'), { recursive: true })
+  const moved = await start('moved')
+  await expect.poll(address, SOON).toBe(moved.raftAddress)
+  const movedAddress = moved.raftAddress
+  const startOld = () => start('node3', { raftAddress })
+  await expect(startOld().then(({ stopped }) => stopped)).rejects.toThrow(
+    'Do not use this data directory again',
+  )
+
+  // Only node1 and the moved node store this write. Then both fail, and node2 looks for a vote.
+  await cluster.stop(1)
+  await vi.waitFor(() => node(0).storage.put(Buffer.from('on two nodes'), Buffer.of(1)))
+  await moved.kill()
+  await cluster.kill(0)
+  await cluster.restart(1)
+  await expect(startOld()).rejects.toMatchObject({ code: 'JOIN_DUPLICATE' })
+
+  // The member itself is not marked.
+  await start('moved', { raftAddress: movedAddress })
+  await vi.waitFor(async () => expect(await node(1).storage.get(Buffer.from('on two nodes'))).toBeDefined())
 })
 
 test('a member can move, and a copy that returns at its old address stops', SLOW, async () => {

@@ -1,5 +1,8 @@
 import { type Bug, edit, script, unit } from './mutant.ts'
 
+const COPY_TESTS = 'cluster/duplicate-member'
+const DUPLICATES = 'src/cluster/membership/duplicates.ts'
+const DUPLICATES_TESTS = 'unit/cluster/membership/duplicates'
 const CORE = 'src/raft/core/core.ts'
 const STATE = 'src/raft/core/state.ts'
 const ELECTION = 'src/raft/core/election.ts'
@@ -94,6 +97,52 @@ export const VOTES: readonly Bug[] = [
           ),
         ],
         caughtBy: [script('election-vote-durable'), script('election-split-vote')],
+      },
+      {
+        what: 'a stale copy that is detected after its start is not marked, and starts again',
+        edits: [
+          edit(
+            'src/node/node.ts',
+            'this.#fatal ??= error\n    this.#copyMark?.failed(error)',
+            'this.#fatal ??= error',
+          ),
+        ],
+        caughtBy: [
+          unit(
+            COPY_TESTS,
+            'a copy that replaces a stopped member stops, because it lacks acknowledged entries',
+          ),
+          unit(
+            COPY_TESTS,
+            'the old directory of a moved member, once rejected, cannot elect a leader that lacks a write',
+          ),
+        ],
+      },
+      {
+        what: 'a stale copy exits before its mark is durable',
+        edits: [edit(DUPLICATES, 'await this.#written', 'void this.#written')],
+        caughtBy: [
+          unit(
+            DUPLICATES_TESTS,
+            'copy mark - only a stale copy is marked, and closing waits until the mark is durable',
+          ),
+        ],
+      },
+      {
+        what: 'a deposed leader rejects a moved member, and leaves its vote to the copy at the old address',
+        edits: [
+          edit(
+            DUPLICATES,
+            'one.id === id && one.address === address)',
+            'one.id === id || one.address === address)',
+          ),
+        ],
+        caughtBy: [
+          unit(
+            DUPLICATES_TESTS,
+            'duplicates - a deposed leader that has missed a move does not call the member a copy',
+          ),
+        ],
       },
     ],
   },

@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Credentials } from '../../api/access/index.ts'
 import type { Detached } from '../../api/index.ts'
-import { DebrosError, errorMessage, hasErrorCode, type Logger, toError } from '../../base/index.ts'
+import { DebrosError, errorMessage, hasErrorCode, type Logger } from '../../base/index.ts'
 import { pause } from '../../base/system/index.ts'
 import { type JoinClientComponents, requestJoin } from '../../p2p/index.ts'
-import type { Member, RaftDriver } from '../../raft/index.ts'
+import { type Member, type RaftDriver, StaleCopyError } from '../../raft/index.ts'
 import type { Consensus } from '../consensus.ts'
 import { type Accepted, askOnce, isHopeless, type JoinAddresses } from './join-cluster.ts'
 import type { Reach } from './reach.ts'
@@ -41,7 +41,7 @@ export interface ContactInit {
   /** Where this node keeps its data, for messages. */
   readonly dataDir: string
   /** Called if this node turns out to be a copy of a running member. It must stop. */
-  readonly onDuplicate: (error: Error) => void
+  readonly onDuplicate: (error: StaleCopyError) => void
   readonly signal: AbortSignal
 }
 
@@ -321,7 +321,8 @@ export class Contact {
       })
     } catch (error) {
       // Errors carry no proof of the secret, so only a member is believed.
-      if (isMember && hasErrorCode(error, 'JOIN_DUPLICATE')) this.#init.onDuplicate(toError(error))
+      if (isMember && hasErrorCode(error, 'JOIN_DUPLICATE'))
+        this.#init.onDuplicate(new StaleCopyError('JOIN_DUPLICATE', errorMessage(error)))
       throw error
     }
   }

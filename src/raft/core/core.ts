@@ -53,6 +53,7 @@ import {
   snapshotsInUse,
   tellCommit,
 } from './replication.ts'
+import { StaleCopyError } from './stale-copy.ts'
 import { type CoreInit, CoreState } from './state.ts'
 import type { ClusterConfig, Entry, Member, Message, NodeId, Ready, Role, SnapshotMeta } from './types.ts'
 
@@ -255,11 +256,10 @@ export class RaftCore {
     const state = this.#state
     // A heartbeat's commit index never exceeds what this node has acknowledged to that leader.
     if (message.commit > state.log.lastIndex) {
-      throw new DebrosError(
+      throw new StaleCopyError(
         'RAFT_LOG_DAMAGED',
         `this node has acknowledged log entry ${message.commit}, but its log ends at ${state.log.lastIndex}: its data ` +
-          'directory is an older copy, or its disk has lost writes. Do not start it again. Replace the member as ' +
-          'after a disk loss, with an empty directory (docs/operating/recovery.md#corrupt-data)',
+          'directory is an older copy, or its disk has lost writes',
       )
     }
     state.log.commitTo(message.commit)

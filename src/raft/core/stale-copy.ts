@@ -1,0 +1,17 @@
+import { DebrosError } from '../../base/index.ts'
+
+/**
+ * The data directory lacks votes or entries that its member has acknowledged. A node that fails with this error marks its
+ * directory, and never starts from it again, because the next leader may have no way to notice.
+ */
+export class StaleCopyError extends DebrosError {
+  readonly reason: string
+
+  constructor(code: 'JOIN_DUPLICATE' | 'RAFT_LOG_DAMAGED', reason: string) {
+    const advice =
+      'Do not use this data directory again. If the member runs elsewhere, delete it. Otherwise replace the member as ' +
+      'after a disk loss, with an empty directory (docs/operating/recovery.md#replace-a-member)'
+    super(code, `${reason}. ${advice}`)
+    this.reason = reason
+  }
+}
