@@ -1,4 +1,5 @@
 /** The timeout and abort signal of a call, and the errors that they cause. */
+import { timerMs } from './duration.ts'
 import { DebrosError } from './errors.ts'
 
 /** How long a caller is willing to wait. */
@@ -25,7 +26,7 @@ export function withinLimits<T>(
     const timer = setTimeout(() => {
       cleanUp()
       reject(callTimeout(timeoutMs, outcome))
-    }, timeoutMs)
+    }, timerMs(timeoutMs))
     if (signal?.aborted === true) {
       abort()
       return

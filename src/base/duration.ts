@@ -52,3 +52,11 @@ function decimal(value: number): string {
 
 /** The longest delay of a JavaScript timer, in milliseconds: about 25 days. A timer with a longer one fires immediately. */
 export const TIMER_MS_MAX = 2 ** 31 - 1
+
+/**
+ * Converts a caller's or operator's duration to a delay that every kind of timer accepts: whole, not negative, and at most
+ * {@link TIMER_MS_MAX}. `test/tidy/timers.test.ts` finds the timers that lack it.
+ */
+export function timerMs(ms: number): number {
+  return Math.min(Math.max(0, Math.ceil(ms)), TIMER_MS_MAX)
+}

@@ -27,7 +27,7 @@ export { errorOfAttempt, isRejection, OUTCOME_HEADER, REJECTED_OUTCOME, withChos
 export { ChunkReader } from './chunk-reader.ts'
 export { Counters } from './counters.ts'
 export { decodeKeyFile, decodeText } from './decode-text.ts'
-export { formatDuration, parseDuration, TIMER_MS_MAX } from './duration.ts'
+export { formatDuration, parseDuration, TIMER_MS_MAX, timerMs } from './duration.ts'
 export { embeddedFile, isSingleExecutable } from './embedded-file.ts'
 export {
   DebrosError,

@@ -6,7 +6,7 @@ import { MAINTAINER } from '../api/access/index.ts'
 import { type CallOptions, ERASE_TIMEOUT_MS, type Erased, type GuardedDatabase } from '../api/index.ts'
 import type { CatchUp, NamespaceChanges, SystemDatabase } from '../auth/index.ts'
 import type { OffSiteWriter } from '../backup/index.ts'
-import { DebrosError, errorMessage } from '../base/index.ts'
+import { DebrosError, errorMessage, timerMs } from '../base/index.ts'
 import { pause } from '../base/system/index.ts'
 import { type CallLimits, type DataDir, limitsOf } from '../cluster/index.ts'
 import type { Rpc } from '../p2p/index.ts'
@@ -104,7 +104,7 @@ export class Erasure {
   }
 
   #enqueue({ index, timeoutMs }: MemberErasure, aborted: AbortSignal | undefined): Promise<MemberErased> {
-    const signal = AbortSignal.any([AbortSignal.timeout(timeoutMs), ...(aborted ? [aborted] : [])])
+    const signal = AbortSignal.any([AbortSignal.timeout(timerMs(timeoutMs)), ...(aborted ? [aborted] : [])])
     const erased = this.#queue.then(() => this.#eraseFiles(index, { timeoutMs, signal }))
     this.#queue = erased.catch(() => {})
     return erased

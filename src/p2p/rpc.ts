@@ -1,6 +1,6 @@
 /** Calls between nodes: the client side, with one stream for each peer, and the server side. */
 import type { Connection, Stream, StreamHandler } from '@libp2p/interface'
-import { DebrosError, type Logger } from '../base/index.ts'
+import { DebrosError, type Logger, timerMs } from '../base/index.ts'
 import {
   RPC_FRAME_BYTES_MAX,
   RPC_MEMBER_CALLS_MAX,
@@ -98,7 +98,7 @@ export class RpcService implements Rpc {
     options: RpcCallOptions,
   ): Promise<{ readonly peerId: string; readonly response: Uint8Array }> {
     const deadlineMs = performance.now() + options.timeoutMs
-    const timeout = AbortSignal.timeout(options.timeoutMs)
+    const timeout = AbortSignal.timeout(timerMs(options.timeoutMs))
     const signal = options.signal === undefined ? timeout : AbortSignal.any([options.signal, timeout])
     const connection = await this.#components.host
       .connectAddress(address, { signal })

@@ -6,10 +6,12 @@ import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
 import { newClient } from '../../src/client/index.ts'
+import { startCluster } from '../../src/testing/index.ts'
 import { removeDirectory, spawnTracked, temporaryDirectory } from '../processes/children.ts'
 import { ProcessCluster } from '../processes/cluster.ts'
 import { runs } from '../runs.ts'
@@ -116,3 +118,12 @@ test("lock command - its holder's node is paused: the job keeps running", async 
   await cluster.until(60_000, 'the job to go on', async () => written > before)
   first?.resume()
 }, 240_000)
+
+test.each(['2160h', '87600h'])('lock command - a job runs to its end under a TTL of %s', async (ttl) => {
+  await using cluster = await startCluster({ nodes: 1 })
+  const peers = cluster.nodes[0].node.multiaddrs.join(',')
+  const args = ['lock', 'job', '--ttl', ttl, '--peers', peers, '--', 'sh', '-c', 'sleep 0.3']
+  const child = spawnTracked(process.execPath, [PROGRAM, ...args], { stdio: 'pipe' })
+  const [errors, [code]] = await Promise.all([text(child.stderr), once(child, 'close')])
+  expect({ code, errors }).toEqual({ code: 0, errors: '' })
+})

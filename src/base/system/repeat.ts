@@ -1,10 +1,11 @@
 /** Helpers for sleeps, loops and background jobs that end when a signal aborts. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { TIMER_MS_MAX } from '../duration.ts'
+import { TIMER_MS_MAX, timerMs } from '../duration.ts'
 
 /** Sleeps for `ms` and resolves with true, or with false as soon as the signal aborts. Never rejects. */
-export function pause(ms: number, signal: AbortSignal): Promise<boolean> {
-  return sleep(Math.min(ms, TIMER_MS_MAX), true, { signal }).catch(() => false)
+export async function pause(ms: number, signal: AbortSignal): Promise<boolean> {
+  const hasElapsed = await sleep(timerMs(ms), true, { signal }).catch(() => false)
+  return hasElapsed && ms > TIMER_MS_MAX ? await pause(ms - TIMER_MS_MAX, signal) : hasElapsed
 }
 
 /** Runs a job after each interval until the signal aborts. The job must not reject. */

@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises'
 import { z } from 'zod'
 import { decodeText } from '../decode-text.ts'
-import { parseDuration, TIMER_MS_MAX } from '../duration.ts'
+import { parseDuration, timerMs } from '../duration.ts'
 import { DebrosError, errorMessage } from '../errors.ts'
 import { parseWrittenJson } from '../json-reader.ts'
 
@@ -18,7 +18,7 @@ const NANOSECONDS_PER_MS = 1e6
 export const duration = () =>
   z.union([z.string(), z.number()], { error: DURATION_WANTED }).transform((value, context) => {
     const ms = typeof value === 'number' ? value / NANOSECONDS_PER_MS : parseDuration(value)
-    if (ms !== undefined && ms >= 0) return Math.min(Math.ceil(ms), TIMER_MS_MAX)
+    if (ms !== undefined && ms >= 0) return timerMs(ms)
     context.addIssue({ code: 'custom', message: DURATION_WANTED })
     return z.NEVER
   })

@@ -1,7 +1,7 @@
 /** Shows the members for `debros cluster`, and waits for them to change. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { stripVTControlCharacters } from 'node:util'
-import { DebrosError, suggest } from '../../base/index.ts'
+import { DebrosError, suggest, timerMs } from '../../base/index.ts'
 import type { ClusterClient, ClusterClientInit, ClusterMember, ConnectionInit } from '../../client/index.ts'
 import { askAnyNode } from '../connect/any-node.ts'
 import { asOperator } from '../connect/operator.ts'
@@ -89,7 +89,7 @@ export async function operatedNodeId(
 ): Promise<unknown> {
   const status = new URL('/status?key=store.node_id', url)
   if (credentials !== undefined || asOperator(status).user === undefined) return undefined
-  const response = await fetch?.(status.href, { signal: AbortSignal.timeout(timeoutMs) })
+  const response = await fetch?.(status.href, { signal: AbortSignal.timeout(timerMs(timeoutMs)) })
   return response?.ok ? await response.json() : undefined
 }
 

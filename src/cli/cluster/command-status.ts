@@ -1,5 +1,5 @@
 /** `debros status`: shows a node and its cluster, through the HTTP API. */
-import { DebrosError, describeFeatureLevel } from '../../base/index.ts'
+import { DebrosError, describeFeatureLevel, timerMs } from '../../base/index.ts'
 import type { ClusterMember, ConnectionInit } from '../../client/index.ts'
 import type { CommandContext } from '../commands.ts'
 import { askAnyNode } from '../connect/any-node.ts'
@@ -57,7 +57,7 @@ async function fetchStatus(
   const fetch = connectionOf(connection)
   const base = url.replace(/\/+$/, '')
   const ask = async (path: string) => {
-    const response = await fetch(base + path, { signal: AbortSignal.timeout(timeoutMs) })
+    const response = await fetch(base + path, { signal: AbortSignal.timeout(timerMs(timeoutMs)) })
     return { ok: response.ok, status: response.status, text: await response.text() }
   }
   // Give the node half of our timeout for querying the other members, so that it still responds in time if one of them

@@ -6,7 +6,7 @@
 import { hostname } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { DebrosNode } from '../../api/index.ts'
-import { DebrosError, errorMessage, type Logger, parseHostPort } from '../../base/index.ts'
+import { DebrosError, errorMessage, type Logger, parseHostPort, timerMs } from '../../base/index.ts'
 import { isLoopbackHost } from '../../node/config/index.ts'
 import type { JoinDiscovery } from './discovery.ts'
 import type { LeaderRecord, LeaderStore } from './leader-stores.ts'
@@ -58,7 +58,7 @@ export class LeaderDiscovery implements JoinDiscovery {
           { error: errorMessage(error) },
           'leader lookup in the discovery store failed; retrying',
         )
-        await sleep(intervalMs)
+        await sleep(timerMs(intervalMs))
       }
     }
   }

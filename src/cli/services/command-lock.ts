@@ -27,6 +27,8 @@ const END_EARLY = 1 / 4
 const KILL_EARLY = 1 / 20
 /** How many times per TTL to tell the guard process (the command's watchdog) that the lock is still held. */
 const REPORTS = 12
+/** Each report restarts the guard's timers, which cannot span a TTL of months. */
+const REPORT_MS_MAX = 60_000
 
 const HELP = `
 The command receives a fencing token in DEBROS_LOCK_TOKEN, a number that grows
@@ -160,7 +162,8 @@ async function runGuarded(
     return { endMs: untilMs - ttlMs * END_EARLY, killMs: untilMs - ttlMs * KILL_EARLY }
   }
   tell({ kind: 'start', ...start, until: until() })
-  const reports = setInterval(() => tell({ kind: 'held', until: until() }), ttlMs / REPORTS)
+  const report = (): void => tell({ kind: 'held', until: until() })
+  const reports = setInterval(report, Math.min(ttlMs / REPORTS, REPORT_MS_MAX))
   signals.passOn = (signal) => {
     // On a terminal, do not forward SIGINT, because Ctrl-C has already sent it to the command.
     if (signal !== 'SIGINT' || process.stdin.isTTY !== true) tell({ kind: 'signal', signal })

@@ -6,8 +6,10 @@
  * The command can outlive the lock only if both the guard and `debros lock` stop, for example when the whole machine is
  * suspended. The fencing token covers that case.
  */
+
 import { type ChildProcess, spawn } from 'node:child_process'
 import { constants } from 'node:os'
+import { timerMs } from '../../base/index.ts'
 import { EXIT_FAILURE, EXIT_OK } from '../exit-codes.ts'
 
 /** The hidden `debros` command that runs the guard. */
@@ -109,7 +111,7 @@ class Guard {
         this.#isLate = true
         this.#signal(signal)
       }
-      return setTimeout(end, Math.max(0, ms - systemMonotonicMs()))
+      return setTimeout(end, timerMs(ms - systemMonotonicMs()))
     }
     this.#timers = [at(until.endMs, 'SIGTERM'), at(until.killMs, 'SIGKILL')]
   }

@@ -13,6 +13,7 @@ import {
   Failover,
   formatDuration,
   permissionFor,
+  timerMs,
   toError,
 } from '../../base/index.ts'
 import { environmentProxy, throughProxy } from '../../base/proxy/index.ts'
@@ -197,7 +198,7 @@ export class Endpoint {
     const { timeoutMs, credentials } = this.#init
     const { url, user } = credentials === undefined ? asOperator(given) : { url: given, user: credentials }
     const { body, timeout = 'whole' } = call
-    const limit = timeoutMs > 0 && timeout === 'whole' ? AbortSignal.timeout(timeoutMs) : undefined
+    const limit = timeoutMs > 0 && timeout === 'whole' ? AbortSignal.timeout(timerMs(timeoutMs)) : undefined
     const secure = url.protocol === 'https:'
     const { promise, resolve, reject } = Promise.withResolvers<NodeResponse>()
     let outcome: AttemptFailure['outcome'] = 'not-applied'
@@ -218,7 +219,7 @@ export class Endpoint {
       },
     })
     if (timeoutMs > 0 && timeout === 'silence')
-      request.setTimeout(timeoutMs, () => {
+      request.setTimeout(timerMs(timeoutMs), () => {
         silence = true
         request.destroy(new Error('silence'))
       })

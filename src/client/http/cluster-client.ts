@@ -1,7 +1,7 @@
 /** A client for managing a cluster, over the HTTP API of any of its nodes. Runs in browsers as well. */
 
 import type { SecretChange, SecretChanged, SkipEntryOptions } from '../../api/index.ts'
-import { DebrosError, errorMessage, Failover, permissionFor } from '../../base/index.ts'
+import { DebrosError, errorMessage, Failover, permissionFor, timerMs } from '../../base/index.ts'
 import { type ConnectionInit, connectionOf, type Fetch, fetchText, unwrapped } from './connection.ts'
 
 /** A member as `/nodes` describes it. */
@@ -111,7 +111,7 @@ class HttpClusterClient implements ClusterClient {
   async #call({ method, path, body }: Call): Promise<string> {
     const init = {
       method,
-      signal: AbortSignal.timeout(this.#timeoutMs + RESPONSE_SLACK_MS),
+      signal: AbortSignal.timeout(timerMs(this.#timeoutMs + RESPONSE_SLACK_MS)),
       ...(body !== undefined && {
         body: JSON.stringify(body),
         headers: { 'Content-Type': 'application/json' },

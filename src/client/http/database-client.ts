@@ -19,6 +19,7 @@ import {
   type SqlCode,
   type SqlErrorDetails,
   sqlCodesFor,
+  timerMs,
 } from '../../base/index.ts'
 import type { SqlParameter, SqlResult, SqlStatement, SqlValue } from '../../sql/index.ts'
 import { checkParameters } from '../../sql/portable/index.ts'
@@ -260,7 +261,7 @@ class HttpDatabaseClient implements DatabaseClient {
     return this.#failover.send({
       kind: requestId === undefined ? 'read' : 'keyed-write',
       attempt: async (url, isInDoubt) => {
-        const timeout = AbortSignal.timeout(this.#timeoutMs)
+        const timeout = AbortSignal.timeout(timerMs(this.#timeoutMs))
         const init = {
           ...request,
           signal: signal === undefined ? timeout : AbortSignal.any([timeout, signal]),

@@ -2,7 +2,7 @@
  * Limits the calls in flight to what a node accepts from one connection. Further calls wait in a FIFO queue, so an
  * application can start any number of calls concurrently.
  */
-import { DebrosError, TIMER_MS_MAX } from '../../base/index.ts'
+import { DebrosError, timerMs } from '../../base/index.ts'
 
 /**
  * The most calls in flight. This is half of a node's per-connection limit, to leave room for long polls and
@@ -53,7 +53,7 @@ export class CallWindow {
           resolve()
         },
       }
-      const timer = setTimeout(() => giveUp(busy()), Math.min(timeoutMs, TIMER_MS_MAX))
+      const timer = setTimeout(() => giveUp(busy()), timerMs(timeoutMs))
       signal?.addEventListener('abort', onAbort)
       this.#waiting.add(waiting)
     })

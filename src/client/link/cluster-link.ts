@@ -2,7 +2,7 @@
  * Calls to a cluster through whichever of its nodes responds. When a node fails, its calls are retried at the next one:
  * reads change nothing, and writes have an id, so that the cluster applies each of them once.
  */
-import { Backoff, countdown, DebrosError, errorMessage, TIMER_MS_MAX } from '../../base/index.ts'
+import { Backoff, countdown, DebrosError, errorMessage, timerMs } from '../../base/index.ts'
 import { ClientWelcome } from '../../wire/index.ts'
 import { type CallHead, RpcCaller } from '../../wire/rpc/index.ts'
 import { type ClientStatus, isUrl } from '../config.ts'
@@ -238,7 +238,7 @@ export class ClusterLink {
     const { promise: late, reject } = Promise.withResolvers<never>()
     const message = 'the application did not return an access token in time'
     const tooLate = (): void => reject(new DebrosError('AUTH_REQUIRED', message, { cause: 'timeout' }))
-    const timer = setTimeout(tooLate, Math.min(timeoutMs, TIMER_MS_MAX))
+    const timer = setTimeout(tooLate, timerMs(timeoutMs))
     const abort = (): void => reject(signal?.reason)
     signal?.addEventListener('abort', abort)
     return Promise.race([ready, late]).finally(() => {

@@ -17,7 +17,7 @@ import {
   statementOf,
   toStatements,
 } from '../../api/index.ts'
-import { type ArgsOf, DebrosError, type ResultOf, sqlCodesFor } from '../../base/index.ts'
+import { type ArgsOf, DebrosError, type ResultOf, sqlCodesFor, timerMs } from '../../base/index.ts'
 import type { SqlParameter, SqlResult, SqlStatement, SqlValue } from '../../sql/index.ts'
 import { checkParameters } from '../../sql/portable/index.ts'
 import { rowFileOf } from '../row-file.ts'
@@ -372,7 +372,7 @@ export class ChannelReplica implements LocalReplica {
   }
 
   async synced({ timeoutMs, signal }: ReplicaWaitOptions = {}): Promise<void> {
-    const late = timeoutMs === undefined ? undefined : AbortSignal.timeout(timeoutMs)
+    const late = timeoutMs === undefined ? undefined : AbortSignal.timeout(timerMs(timeoutMs))
     const signals = [late, signal, this.#lifetime.signal].filter((one) => one !== undefined)
     try {
       this.#status = await this.ask('synced', undefined, { signal: AbortSignal.any(signals) })
@@ -425,7 +425,7 @@ export class ChannelReplica implements LocalReplica {
   async ready(options: ReplicaWaitOptions): Promise<ReplicaStatus> {
     const { timeoutMs = this.#init.timeoutMs ?? 10_000, signal } = options
     const late = new AbortController()
-    let timer = setTimeout(() => late.abort(), timeoutMs)
+    let timer = setTimeout(() => late.abort(), timerMs(timeoutMs))
     const any = AbortSignal.any([late.signal, this.#lifetime.signal, ...(signal ? [signal] : [])])
     let known: ReplicaStatus | undefined
     try {
@@ -445,7 +445,7 @@ export class ChannelReplica implements LocalReplica {
         if (isUnknown && options.timeoutMs === undefined) throw noReplica(problem)
         if (progress?.receivedMs === before?.progress?.receivedMs) continue
         clearTimeout(timer)
-        timer = setTimeout(() => late.abort(), timeoutMs)
+        timer = setTimeout(() => late.abort(), timerMs(timeoutMs))
       }
     } catch (error) {
       if (error !== late.signal.reason) throw error

@@ -6,7 +6,7 @@
  * A ticket's revision is its fencing token. Tickets are served in revision order, so each holder's token is larger than
  * those of all earlier holders.
  */
-import { DebrosError, hasErrorCode, randomRequestId } from '../../base/index.ts'
+import { DebrosError, hasErrorCode, randomRequestId, timerMs } from '../../base/index.ts'
 import { type NetworkEntry, StreamStorage } from './network-storage.ts'
 import type { NetworkCallOptions, ServiceContext } from './service-call.ts'
 
@@ -206,7 +206,7 @@ export class Ticket implements NetworkLock {
 
   #wait(ms: number): void {
     if (this.#ended.signal.aborted) return
-    this.#timer = setTimeout(() => void this.#renew(), Math.max(0, Math.min(ms, this.leftMs)))
+    this.#timer = setTimeout(() => void this.#renew(), timerMs(Math.min(ms, this.leftMs)))
     if (typeof this.#timer === 'object') this.#timer.unref() // a forgotten lock does not keep a program running
   }
 
@@ -219,7 +219,7 @@ export class Ticket implements NetworkLock {
       this.#lose('its holder did not reach the cluster in time')
       return
     }
-    const expiry = setTimeout(() => this.#lose('no node responded in time'), leftMs)
+    const expiry = setTimeout(() => this.#lose('no node responded in time'), timerMs(leftMs))
     try {
       const touch = { touch: key, revision: this.token, ttlMs }
       const { swapped } = await keeper.batch([touch], { timeoutMs: leftMs, signal: this.signal })

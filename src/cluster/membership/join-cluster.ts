@@ -1,7 +1,7 @@
 /** The client side of joining a cluster: sends join requests, and retries them. */
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { DebrosError, errorMessage, type Logger, silentLogger } from '../../base/index.ts'
+import { DebrosError, errorMessage, type Logger, silentLogger, timerMs } from '../../base/index.ts'
 import { environmentProxy, type SocksProxy } from '../../base/proxy/index.ts'
 import {
   createIdentity,
@@ -60,7 +60,7 @@ export async function joinCluster(
   let last: unknown
   let addresses: readonly string[] = []
   for (let attempt = 1; attempt <= attempts; attempt++) {
-    if (attempt > 1) await sleep(intervalMs, undefined, { signal })
+    if (attempt > 1) await sleep(timerMs(intervalMs), undefined, { signal })
     addresses = await init.addresses()
     for (const address of addresses) {
       try {

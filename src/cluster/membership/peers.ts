@@ -1,6 +1,6 @@
 import { type Authorizer, type Permission, permits } from '../../api/access/index.ts'
 import type { CallOptions, PeerService } from '../../api/index.ts'
-import { DebrosError } from '../../base/index.ts'
+import { DebrosError, timerMs } from '../../base/index.ts'
 import { type Discovery, isPeerId, type MemberTable, nodeAddressOf, type PeerHost } from '../../p2p/index.ts'
 import { limitsOf } from '../consensus.ts'
 import { principalIn } from '../log/forwarded.ts'
@@ -23,7 +23,7 @@ export class Peers implements PeerService {
     const { discovery, authorizer } = this.#components
     check(authorizer, options, 'join')
     const { timeoutMs, signal } = limitsOf(options)
-    const timeout = AbortSignal.timeout(timeoutMs)
+    const timeout = AbortSignal.timeout(timerMs(timeoutMs))
     return await discovery.connect(
       nodeAddressOf(address),
       signal === undefined ? timeout : AbortSignal.any([signal, timeout]),

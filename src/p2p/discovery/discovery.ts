@@ -13,6 +13,7 @@ import {
   errorMessage,
   type Logger,
   parseHostPort,
+  timerMs,
   toError,
   Waker,
 } from '../../base/index.ts'
@@ -154,7 +155,7 @@ export class Discovery {
         )
       }
       if (signal.aborted) return
-      const timer = setTimeout(() => this.#waker.wake(), this.#pauseMs())
+      const timer = setTimeout(() => this.#waker.wake(), timerMs(this.#pauseMs()))
       await woken
       clearTimeout(timer)
       // Debounce, because several connections often end together.
@@ -165,7 +166,7 @@ export class Discovery {
   #pauseMs(): number {
     const intervalMs = this.#init.intervalMs * (0.8 + 0.4 * Math.random())
     const retryMs = Math.min(...[...this.#retries.values()].map(({ dueMs }) => dueMs)) - performance.now()
-    return Math.max(0, Math.min(intervalMs, retryMs))
+    return Math.min(intervalMs, retryMs)
   }
 
   async #round(signal: AbortSignal): Promise<void> {

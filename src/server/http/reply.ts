@@ -1,6 +1,6 @@
 /** A handler's response, independent of the server that sends it. */
 
-import type { Events } from '../../base/index.ts'
+import { type Events, timerMs } from '../../base/index.ts'
 
 export interface HttpReply {
   readonly status: number
@@ -122,7 +122,7 @@ export async function* eventTexts<Event>(
 /** Resolves with undefined if the promise does not settle within `ms`. */
 export async function unlessLate<T>(promise: Promise<T>, ms: number): Promise<T | undefined> {
   const { promise: late, resolve } = Promise.withResolvers<undefined>()
-  const timer = setTimeout(() => resolve(undefined), ms)
+  const timer = setTimeout(() => resolve(undefined), timerMs(ms))
   try {
     return await Promise.race([promise, late])
   } finally {

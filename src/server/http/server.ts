@@ -6,6 +6,7 @@ import {
   formatHostPort,
   hasErrorCode,
   PacedWarning,
+  timerMs,
   withDefaults,
 } from '../../base/index.ts'
 import { CertificateFiles, SharedCounts, sharePort } from '../../base/system/index.ts'
@@ -76,7 +77,10 @@ export class ApplicationServer implements HttpServer, HttpHost {
   constructor(components: HttpServerComponents, init: HttpServerInit, counts?: HttpCounts) {
     this.#components = components
     this.#init = init
-    this.limits = withDefaults(DEFAULT_LIMITS, init.limits)
+    // Durations are limited here, because Node's own server also makes timers of them.
+    const limits = Object.entries(withDefaults(DEFAULT_LIMITS, init.limits))
+    const limited = limits.map(([name, value]) => [name, name.endsWith('Ms') ? timerMs(value) : value])
+    this.limits = Object.fromEntries(limited)
     this.#isWorker = counts !== undefined
     this.#counts = counts ?? SharedCounts.create(HTTP_COUNTED, init.threads?.count ?? 0)
     this.#connections = new Connections(this.#counts)

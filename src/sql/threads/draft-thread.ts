@@ -3,7 +3,7 @@
  * one SQLite connection per transaction, and runs one call at a time.
  */
 import type { Worker } from 'node:worker_threads'
-import type { Remote } from '../../base/index.ts'
+import { type Remote, timerMs } from '../../base/index.ts'
 import { DraftSession, type DraftSessionInit } from '../drafts/draft-session.ts'
 import { dryRun } from '../drafts/dry-run.ts'
 import type { Publication } from '../engine/publication.ts'
@@ -104,7 +104,7 @@ export class DraftThread {
     work: () => Promise<T>,
   ): Promise<T> {
     const { promise: done, resolve } = Promise.withResolvers<void>()
-    const timers = budgetMs > 0 ? [setTimeout(() => this.end(readTooLong(budgetMs)), budgetMs)] : []
+    const timers = budgetMs > 0 ? [setTimeout(() => this.end(readTooLong(budgetMs)), timerMs(budgetMs))] : []
     const abandon = (): number => timers.push(setTimeout(() => this.end(readAbandoned()), GRACE_MS))
     signal.addEventListener('abort', abandon)
     this.#follow()

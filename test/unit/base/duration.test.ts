@@ -1,6 +1,6 @@
 import fc from 'fast-check'
-import { describe, expect, test } from 'vitest'
-import { formatDuration, parseDuration } from '../../../src/base/index.ts'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { formatDuration, parseDuration, TIMER_MS_MAX, timerMs, waitWithin } from '../../../src/base/index.ts'
 
 describe('parse', () => {
   test.each([
@@ -68,5 +68,26 @@ describe('format', () => {
         expect(parseDuration(formatDuration(ms))).toBeCloseTo(ms, 6)
       }),
     )
+  })
+})
+
+describe('timers', () => {
+  test.each([
+    [-5, 0],
+    [1.5, 2],
+    [TIMER_MS_MAX, TIMER_MS_MAX],
+    [TIMER_MS_MAX + 1, TIMER_MS_MAX],
+    [Infinity, TIMER_MS_MAX],
+  ])('a duration of %d ms is a delay of %d ms', (ms, delayMs) => {
+    expect(timerMs(ms)).toBe(delayMs)
+  })
+
+  test('a call with a timeout of 90 days does not time out immediately', async () => {
+    vi.useFakeTimers()
+    onTestFinished(() => void vi.useRealTimers())
+    const work = new Promise((resolve) => setTimeout(resolve, 1_000, 'done'))
+    const waiting = waitWithin({ timeoutMs: 90 * 86_400_000 }, work).catch((error) => error)
+    await vi.advanceTimersByTimeAsync(1_000)
+    expect(await waiting).toBe('done')
   })
 })

@@ -1,7 +1,7 @@
 /** Routes that run statements: /db/execute, /db/query, /db/request and /db/sql. */
 
 import type { DatabaseResponse, GuardedDatabase, QueuedWrite } from '../../../api/index.ts'
-import { DebrosError, hasErrorCode } from '../../../base/index.ts'
+import { DebrosError, hasErrorCode, timerMs } from '../../../base/index.ts'
 import type { SqlRows, SqlStatement } from '../../../sql/index.ts'
 import { badRequest, errorReply, type HttpReply, jsonReply, STREAM_HEADERS } from '../../http/index.ts'
 import { resultBytes } from '../../sql-values.ts'
@@ -176,7 +176,7 @@ async function isWritten(
 ): Promise<boolean> {
   const givenUp = Promise.withResolvers<false>()
   const giveUp = (): void => givenUp.resolve(false)
-  const timer = setTimeout(giveUp, Math.max(0, deadlineMs - performance.now()))
+  const timer = setTimeout(giveUp, timerMs(deadlineMs - performance.now()))
   signal.addEventListener('abort', giveUp)
   try {
     return await Promise.race([written.then(() => true), givenUp.promise])

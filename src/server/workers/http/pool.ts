@@ -11,7 +11,7 @@
  */
 
 import { performance } from 'node:perf_hooks'
-import { assert, CallServer } from '../../../base/index.ts'
+import { assert, CallServer, timerMs } from '../../../base/index.ts'
 import {
   type IoWorkerPlan,
   type OpenIoWorker,
@@ -164,9 +164,12 @@ export class HttpWorkerPool implements HttpWorkers {
       if (isListening) post({ kind: 'stop' })
       else link.close() // this worker has no connections to drain
     }
-    const late = setTimeout(() => {
-      for (const { link } of this.#workers.values()) link.terminate()
-    }, graceMs + STOP_MS)
+    const late = setTimeout(
+      () => {
+        for (const { link } of this.#workers.values()) link.terminate()
+      },
+      timerMs(graceMs + STOP_MS),
+    )
     await Promise.all(workers.map(({ ended }) => ended.promise))
     clearTimeout(late)
   }

@@ -4,6 +4,7 @@ import { StreamLocks, Ticket } from '../../../../src/client/services/network-loc
 import type { StreamStorage } from '../../../../src/client/services/network-storage.ts'
 import type { ServiceContext } from '../../../../src/client/services/service-call.ts'
 
+const DAY_MS = 86_400_000
 const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
 
 test('locks - a ticket that arrives expired is lost, without a warning from Node', async () => {
@@ -44,6 +45,20 @@ test('locks - the time that is left counts from the question, because the answer
   expect(ticket.leftMs).toBe(2_800)
   await vi.advanceTimersByTimeAsync(1_000 + 200) // a third of its lifetime later, it is renewed
   expect(ticket.leftMs).toBe(2_800)
+  await ticket.release()
+})
+
+test('locks - a lock with a TTL of 90 days is held for a year, and renewed only every few weeks', async () => {
+  vi.useFakeTimers()
+  onTestFinished(() => void vi.useRealTimers())
+  const batch = vi.fn(() => sleep(200).then(() => ({ swapped: true })))
+  const storage = { set: async () => ({ revision: 1 }), batch, delete: async () => true }
+  const init = { storage, keeper: storage, name: 'a', key: 'lock/a/1', ttlMs: 90 * DAY_MS }
+  const ticket = new Ticket(init, new Set())
+  await ticket.take(undefined)
+  await vi.advanceTimersByTimeAsync(365 * DAY_MS)
+  expect(ticket.signal.reason).toBeUndefined()
+  expect(batch).toHaveBeenCalledTimes(14)
   await ticket.release()
 })
 

@@ -460,6 +460,18 @@ describe('start and stop', () => {
     expect(node.calls).toHaveLength(1)
   })
 
+  test('stop - a grace time of 90 days lets a request finish', async () => {
+    const { server, post, node } = await serve({ limits: { stopGraceMs: 90 * 86_400_000 } })
+    const { release } = hold(node)
+    const running = post('/db/execute', ['x'])
+    await vi.waitFor(() => expect(node.calls).toHaveLength(1))
+    const stopped = server.stop()
+    await sleep(20) // a timer that overflows fires after 1 ms
+    release()
+    expect((await running).status).toBe(200)
+    await stopped
+  })
+
   test('stop - aborts what does not finish within the grace time', async () => {
     const { server, post, node } = await serve({ limits: { stopGraceMs: 20 } })
     const { release } = hold(node)
