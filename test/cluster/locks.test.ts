@@ -54,6 +54,21 @@ describe('lifetimes', () => {
     expect(await storage.batch([{ touch: 'none' }])).toEqual({ swapped: false, actual: undefined })
   })
 
+  test('outage - time without a leader counts toward a TTL', { tags: 'ci' }, async () => {
+    await using cluster = await startCluster()
+    const storage = cluster.client().storage()
+    const [ttlMs, outageMs] = [3_600_000, 3_000]
+    await storage.put('session', 'anna', { ttlMs })
+    await cluster.converged()
+    cluster.partition()
+    await until(() => cluster.nodes.every(({ node }) => node.cluster.leader() === undefined))
+    await sleep(outageMs)
+    cluster.heal()
+    await storage.put('other', 'x', { ttlMs }) // advances log time
+    const { entries } = await storage.page({ prefix: 'session' })
+    expect(entries[0].ttlMs).toBeLessThanOrEqual(ttlMs - outageMs)
+  })
+
   test('replicas - are identical after keys have expired', async () => {
     await until(() => cluster.nodes.every(({ node }) => node.cluster.ready))
     const storage = client.storage()

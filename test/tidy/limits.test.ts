@@ -8,6 +8,7 @@ import * as node from '../../src/cluster/defaults.ts'
 import * as following from '../../src/feeds/limits.ts'
 import * as liveQueries from '../../src/feeds/limits.ts'
 import * as kv from '../../src/kv/limits.ts'
+import { KV_ADVANCE_MS_MAX } from '../../src/kv/machine/log-clock.ts'
 import * as topics from '../../src/pubsub/gossip/limits.ts'
 import * as raft from '../../src/raft/settings.ts'
 import * as clients from '../../src/server/client-protocol/limits.ts'
@@ -21,7 +22,7 @@ import { documentText } from './sources.ts'
 /** Section of the document to the modules that it is about. */
 const MODULES: Readonly<Record<string, object>> = {
   SQL: sql,
-  'Key-value store': kv,
+  'Key-value store': { ...kv, KV_ADVANCE_MS_MAX },
   Topics: topics,
   'Change feeds': { ...following, ...liveQueries, ...sql.ROW_HISTORY_LIMITS },
   'HTTP API': { ...http, ...rqlite, DEFAULT_LOGIN_LIMITS },
@@ -60,7 +61,7 @@ const UNITS: Readonly<Record<string, number>> = {
 /** Whether a number of this name can have this unit. */
 function isUnitOf(name: string, unit: string): boolean {
   if (/bytes/i.test(name)) return ['B', 'KiB', 'MiB', 'GiB'].includes(unit)
-  if (/ms$/i.test(name)) return ['ms', 's', 'min', 'day', 'days'].includes(unit)
+  if (/ms$|_MS_MAX$/i.test(name)) return ['ms', 's', 'min', 'day', 'days'].includes(unit)
   return unit === ''
 }
 

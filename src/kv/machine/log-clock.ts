@@ -2,8 +2,11 @@
  * Log time: the replicated clock by which keys expire. It uses no wall clock, because a wrong one would expire all
  * leases simultaneously. Instead, the node that proposes an entry reads its monotonic clock, and log time advances by
  * the time elapsed on that clock since an earlier entry. These intervals never overlap, so log time never runs faster
- * than real time, and no key expires before its TTL. While no node can measure (there is no leader, or all nodes
- * restarted), log time stands still.
+ * than real time, and no key expires before its TTL.
+ *
+ * Time without a leader counts, as far as the next leader has measured it. In etcd, a new leader restarts all leases
+ * instead. That would revive sessions, and would not save a lock: its holder cannot tell an outage from being cut off,
+ * and gives up after the TTL on its own clock.
  */
 import { readUint64, writeUint64 } from '../bytes.ts'
 
@@ -32,7 +35,7 @@ export interface KvClock {
 
 /**
  * The most that one entry can advance log time. While anything can expire, the leader stamps entries at shorter
- * intervals than this, so the cap only limits the harm of a broken clock.
+ * intervals than this, so the cap only limits the harm of a broken clock, and how much of an outage counts.
  */
 export const KV_ADVANCE_MS_MAX = 60_000
 

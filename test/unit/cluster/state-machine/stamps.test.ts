@@ -50,3 +50,20 @@ test('stamps - log time is never faster than real time, whatever the clocks show
     { numRuns: runs(500) },
   )
 })
+
+test.each([
+  ['the same node', 15_000, 15_000],
+  ['another node', 15_000, 15_000],
+  ['another node', 3_600_000, 60_000],
+  ['a restarted node', 15_000, 0],
+])('stamps - if %s leads after an outage of %i ms, %i ms count toward TTLs', (next, outageMs, countedMs) => {
+  let nowMs = 1_000
+  const kv = { clock: undefined, nextExpiryMs: undefined }
+  const start = (source: number) => new Stamps({ kv, now: () => nowMs, source })
+  const [leader, follower] = [start(1), start(2)]
+  kv.clock = advance(undefined, 1, leader.next())
+  for (const node of [leader, follower]) node.applied()
+  nowMs += outageMs
+  const stamps = { 'the same node': leader, 'another node': follower, 'a restarted node': start(3) }[next]
+  expect(advance(kv.clock, 2, stamps.next()).timeMs).toBe(countedMs)
+})
