@@ -8,6 +8,7 @@ export {
   checkKvKey,
   KV_KEY_BYTES_MAX,
   KV_LIST_LIMIT_DEFAULT,
+  KV_OPERATIONS_MAX,
   KV_WAITS_MAX,
   KvLimitError,
 } from './limits.ts'

@@ -2,10 +2,13 @@
 import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { PassThrough, Readable } from 'node:stream'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { Replay } from '../../src/backup/index.ts'
+import { run } from '../../src/cli/program.ts'
+import { newClient } from '../../src/client/index.ts'
 import { createNode, type DebrosNode } from '../../src/index.ts'
-import { debros, debrosWith } from '../unit/cli/fake-io.ts'
+import { debros, debrosWith, fakeIo } from '../unit/cli/fake-io.ts'
 import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
 
 let node: DebrosNode
@@ -259,4 +262,21 @@ test('a temporary directory that is full or missing is named, with the remedy', 
         error: expect.stringContaining(`the temporary directory ${path} ${problem}`),
       })
   }
+})
+
+test('restore --at - names what it revives, and the holder of a lock learns of its loss', async () => {
+  const namespace = 'locked'
+  const client = newClient({ appName: namespace, bootstrapPeers: node.multiaddrs })
+  onTestFinished(() => client.disconnect())
+  const { raftIndex } = await node.database.execute(['CREATE TABLE items (name)'], { namespace })
+  const lock = await client.locks().acquire('job', { ttlMs: 90 * 86_400_000 })
+
+  const input = Object.assign(Readable.from(['y\n']), { isTTY: true })
+  const streams = { input, output: new PassThrough(), error: new PassThrough() }
+  const args = ['restore', '--at', String(raftIndex), '--namespace', namespace, '--api', node.apiUrl!]
+  expect(await run(args, { ...fakeIo(), streams })).toBe(0)
+  await expect.poll(() => lock.signal.reason).toMatchObject({ code: 'LOCK_LOST' })
+  expect(String(streams.error.read())).toContain(
+    "revives an app's ended sessions, deleted accounts and old passwords",
+  )
 })

@@ -49,6 +49,7 @@ test('console - restores a namespace through a follower, in a browser far from U
   await page.getByText('does not have that time').waitFor()
   await find(atMs)
   await page.getByText(/UTC \(.*GMT\+5:30\)\. All later writes will be dropped/).waitFor()
+  await page.getByText('ended sessions, deleted accounts and old passwords will be revived').waitFor()
   const restore = page.getByRole('button', { name: 'Restore and drop later writes' })
   expect(await restore.isDisabled()).toBe(true)
   await page.getByLabel('type the namespace').fill('default')

@@ -6,6 +6,7 @@ import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
@@ -126,4 +127,21 @@ test.each(['2160h', '87600h'])('lock command - a job runs to its end under a TTL
   const child = spawnTracked(process.execPath, [PROGRAM, ...args], { stdio: 'pipe' })
   const [errors, [code]] = await Promise.all([text(child.stderr), once(child, 'close')])
   expect({ code, errors }).toEqual({ code: 0, errors: '' })
+})
+
+test('lock command - a restore ends the job, long before the next renewal', async () => {
+  await using cluster = await startCluster({ nodes: 1 })
+  const { node } = cluster.nodes[0]
+  await node.storage.put(Buffer.from('a'), Buffer.of(1))
+  const backup = await Array.fromAsync((await node.cluster.backup()).chunks)
+  const args = ['lock', 'job', '--ttl', '24h', '--peers', node.multiaddrs.join(',')]
+  const job = ['sh', '-c', 'echo started; sleep 3600']
+  const child = spawnTracked(process.execPath, [PROGRAM, ...args, '--', ...job], { stdio: 'pipe' })
+  onTestFinished(() => void child.kill('SIGKILL'))
+  const ended = Promise.all([text(child.stderr), once(child, 'exit')])
+  await once(child.stdout, 'data')
+  await node.cluster.restore(Readable.from(backup), { replace: true })
+  const [errors, [code]] = await ended
+  expect(errors).toContain('revoked by a restore; the command was terminated')
+  expect(code).not.toBe(0)
 })

@@ -3,7 +3,7 @@
  * and topics.
  */
 import { MAINTAINER } from '../../api/access/index.ts'
-import type { DatabaseService, StorageService } from '../../api/index.ts'
+import type { CallOptions, DatabaseService, StorageService } from '../../api/index.ts'
 import type { AccessCopy, NamespaceChanges } from '../../auth/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import type { CallLimits } from '../../cluster/index.ts'
@@ -13,6 +13,8 @@ import type { DurableTopics, OldMessage, TopicOrigin } from '../../pubsub/index.
 import type { DeploymentStore } from '../../services/index.ts'
 import { emptyDatabase, type SqlMachine } from '../../sql/index.ts'
 import { asAsync, type BackupFile, linesIn, type OpenedBackup, partOf } from '../format/index.ts'
+import { listEntries } from './entries.ts'
+import { lockOf, revokeLocks } from './locks.ts'
 import {
   type BackupTopicLine,
   deploymentItemOf,
@@ -30,7 +32,7 @@ const BATCH_MESSAGE_BYTES = 640 * 1024
 
 export interface RestorationComponents {
   readonly database: Pick<DatabaseService, 'load'>
-  readonly storage: Pick<StorageService, 'list' | 'batch'>
+  readonly storage: Pick<StorageService, 'get' | 'list' | 'batch'>
   readonly kept: Pick<DurableTopics, 'pages' | 'replace' | 'addOld' | 'noteOrigins'>
   readonly sql: Pick<SqlMachine, 'stats'>
   readonly access: AccessCopy
@@ -80,6 +82,9 @@ export class Restoration {
     }
     for (const [name, origins] of this.#origins)
       await this.#components.kept.noteOrigins(name, origins, this.#limits)
+    // Last, so that every holder that may have read replaced data loses its lock.
+    for (const name of this.#plan.namespaces.keys())
+      await revokeLocks(this.#components.storage, asMaintainer(name, this.#limits))
   }
 
   async restoreDeployments({ files }: OpenedBackup): Promise<void> {
@@ -131,14 +136,7 @@ export class Restoration {
   }
 
   async #load(namespace: string, chunks: BackupFile['chunks'], bytes: number): Promise<void> {
-    const { timeoutMs, signal } = this.#limits
-    const options = {
-      namespace,
-      timeoutMs,
-      principal: MAINTAINER,
-      bytesMax: bytes,
-      ...(signal && { signal }),
-    }
+    const options = { ...asMaintainer(namespace, this.#limits), bytesMax: bytes }
     const { results } = await this.#components.database.load(asAsync(chunks), options)
     const failure = results.find((result) => result.kind === 'error')
     if (failure !== undefined) throw new DebrosError('LOAD_FAILED', failure.message)
@@ -180,6 +178,10 @@ export class Restoration {
     }
     await write()
   }
+}
+
+function asMaintainer(namespace: string, { timeoutMs, signal }: CallLimits): CallOptions {
+  return { namespace, timeoutMs, principal: MAINTAINER, ...(signal && { signal }) }
 }
 
 const PART_NAMES = { sql: 'SQL', keys: 'keys', topics: 'topics' } as const
@@ -246,7 +248,6 @@ class Groups implements AsyncIterable<Group> {
   }
 }
 
-const PAGE_KEYS = 5_000
 const BATCH_OPERATIONS = 1_000
 const BATCH_BYTES = 640 * 1024
 
@@ -255,11 +256,11 @@ const BATCH_BYTES = 640 * 1024
  * memory. A key in both lists is overwritten, and never temporarily missing.
  */
 async function replaceKeys(
-  storage: Pick<StorageService, 'list' | 'batch'>,
+  storage: RestorationComponents['storage'],
   { namespace, puts }: { readonly namespace: string; readonly puts: AsyncIterable<Put> },
-  { timeoutMs, signal }: CallLimits,
+  limits: CallLimits,
 ): Promise<number> {
-  const options = { namespace, timeoutMs, principal: MAINTAINER, ...(signal && { signal }) }
+  const options = asMaintainer(namespace, limits)
   const existing = keysOf(storage, options)
   let batch: KvOperation[] = []
   let batchBytes = 0
@@ -277,6 +278,7 @@ async function replaceKeys(
   let old = await existing.next()
   let count = 0
   for await (const put of puts) {
+    if (lockOf(put) !== undefined) continue
     for (; old.done !== true && Buffer.compare(old.value, put.key) < 0; old = await existing.next())
       await add({ kind: 'delete', key: old.value })
     if (old.done !== true && Buffer.compare(old.value, put.key) === 0) old = await existing.next()
@@ -288,14 +290,13 @@ async function replaceKeys(
   return count
 }
 
+/** Lists the keys to replace: all but the tickets of locks. */
 async function* keysOf(
-  storage: Pick<StorageService, 'list'>,
-  options: Parameters<StorageService['list']>[0],
+  storage: RestorationComponents['storage'],
+  options: CallOptions,
 ): AsyncGenerator<Uint8Array, void> {
-  let cursor: Uint8Array | undefined
-  do {
-    const page = await storage.list({ ...options, keysOnly: true, limit: PAGE_KEYS, cursor })
-    for (const { key } of page.entries) yield key
-    cursor = page.cursor
-  } while (cursor !== undefined)
+  for await (const entry of listEntries(storage, { ...options, keysOnly: true })) {
+    // The listing omits values, and only an empty one makes a ticket.
+    if (lockOf(entry) === undefined || (await storage.get(entry.key, options))?.value.length) yield entry.key
+  }
 }

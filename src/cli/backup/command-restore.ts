@@ -24,7 +24,8 @@ import { atOption, parseIndex } from './restore-point.ts'
 
 const RESTORE_HELP = `
 A cluster backup replaces the namespaces it contains and leaves the others unchanged. A SQLite file replaces one
-database. A SQL dump runs against the existing tables; --replace drops them first.
+database. A SQL dump runs against the existing tables; --replace drops them first. Any restore revives the ended
+sessions, deleted accounts and old passwords that an app had stored.
 
 Point-in-time recovery (--at, --before) needs no file: every node archives the last few days. --before takes a log
 index from "debros history".

@@ -112,7 +112,7 @@ async function restoreNamespace(
   if (as === undefined && !yes)
     await confirm(
       io,
-      `After ${when}, the namespace ${namespace} had ${content}. Restoring replaces all of its current data. Continue?`,
+      `After ${when}, the namespace ${namespace} had ${content}. Restoring replaces all of its current data, which revives an app's ended sessions, deleted accounts and old passwords. Holders of locks lose them. Continue?`,
       { signal: call.signal },
     )
   const beforeIndex = await restoreFile(replayed.file, { replace: replace || as === undefined })

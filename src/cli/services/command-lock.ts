@@ -164,6 +164,7 @@ async function runGuarded(
   tell({ kind: 'start', ...start, until: until() })
   const report = (): void => tell({ kind: 'held', until: until() })
   const reports = setInterval(report, Math.min(ttlMs / REPORTS, REPORT_MS_MAX))
+  lock.signal.addEventListener('abort', report)
   signals.passOn = (signal) => {
     // On a terminal, do not forward SIGINT, because Ctrl-C has already sent it to the command.
     if (signal !== 'SIGINT' || process.stdin.isTTY !== true) tell({ kind: 'signal', signal })

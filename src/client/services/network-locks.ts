@@ -47,6 +47,7 @@ export interface NetworkLocks {
  * suffix.
  */
 const PREFIX = 'lock/'
+const GONE = 'it has expired, or was revoked by a restore'
 const TTL_MS = 15_000
 const TTL_MS_MIN = 1_000
 /** The maximum length of one lock's queue, including the holder. */
@@ -62,6 +63,8 @@ const BEATS = 3
  * node must be abandoned quickly, because `debros lock` stops its command when only a quarter of the TTL is left.
  */
 const ATTEMPTS_PER_TTL = 6
+/** How often a holder checks that its ticket has not been revoked. */
+const CHECK_MS = 1_000
 /** How long one call waits for a change before the queue is read again. */
 const WATCH_MS = 30_000
 
@@ -111,12 +114,15 @@ export class StreamLocks implements NetworkLocks {
       )
       try {
         await ticket.take(signal)
-        if (await this.#isFirst(ticket, { storage, prefix, deadlineMs, signal })) return ticket
+        if (await this.#isFirst(ticket, { storage, prefix, deadlineMs, signal })) {
+          ticket.watch()
+          return ticket
+        }
       } catch (error) {
         void ticket.release()
         throw error
       }
-      // The ticket has expired, for example while this process was paused.
+      // The ticket has expired, for example while this process was paused, or a restore has revoked it.
       void ticket.release()
     }
   }
@@ -128,7 +134,7 @@ export class StreamLocks implements NetworkLocks {
       const options = { prefix, keysOnly: true, ...(signal && { signal }) }
       for await (const entry of storage.entries(options)) queue.push(entry)
       queue.sort((a, b) => a.revision - b.revision)
-      const place = queue.findIndex(({ key }) => key === ticket.key)
+      const place = queue.findIndex(({ key, revision }) => key === ticket.key && revision === ticket.token)
       if (place === -1 || ticket.signal.aborted) return false
       const before = queue[place - 1]
       if (before === undefined) return true
@@ -177,6 +183,7 @@ export class Ticket implements NetworkLock {
   /** The earliest time at which the ticket could expire. To be safe, its TTL is counted from when the request was sent. */
   #untilMs = 0
   #timer: ReturnType<typeof setTimeout> | undefined
+  #checkTimer: ReturnType<typeof setTimeout> | undefined
   #released: Promise<void> | undefined
 
   constructor(init: TicketInit, tickets: Set<Ticket>) {
@@ -206,8 +213,24 @@ export class Ticket implements NetworkLock {
 
   #wait(ms: number): void {
     if (this.#ended.signal.aborted) return
-    this.#timer = setTimeout(() => void this.#renew(), timerMs(Math.min(ms, this.leftMs)))
-    if (typeof this.#timer === 'object') this.#timer.unref() // a forgotten lock does not keep a program running
+    this.#timer = inBackground(() => void this.#renew(), Math.min(ms, this.leftMs))
+  }
+
+  /**
+   * Notices a revoked ticket sooner than the next renewal, which may be weeks away. It polls, because a pending call to
+   * `changed` would keep the process running.
+   */
+  watch(): void {
+    const check = async (): Promise<void> => {
+      try {
+        const entry = await this.#init.storage.entry(this.key, { signal: this.signal })
+        if (entry?.revision !== this.token) this.#lose(GONE)
+      } catch {
+        // The renewals decide whether an unreachable cluster costs the lock.
+      }
+      this.watch()
+    }
+    if (!this.signal.aborted) this.#checkTimer = inBackground(() => void check(), CHECK_MS)
   }
 
   /** Renews the ticket periodically. The lock is lost if no renewal succeeds before the ticket expires. */
@@ -223,7 +246,7 @@ export class Ticket implements NetworkLock {
     try {
       const touch = { touch: key, revision: this.token, ttlMs }
       const { swapped } = await keeper.batch([touch], { timeoutMs: leftMs, signal: this.signal })
-      if (!swapped) this.#lose('it has expired')
+      if (!swapped) this.#lose(GONE)
       else this.#untilMs = askedMs + ttlMs
     } catch {
       // The renewal is retried until the ticket expires.
@@ -247,6 +270,7 @@ export class Ticket implements NetworkLock {
 
   async #end(): Promise<void> {
     clearTimeout(this.#timer)
+    clearTimeout(this.#checkTimer)
     this.#ended.abort(new DebrosError('LOCK_RELEASED', `the lock "${this.name}" was released`))
     const { storage, key, ttlMs } = this.#init
     await storage.delete(key, { timeoutMs: ttlMs }).catch(() => {})
@@ -256,6 +280,12 @@ export class Ticket implements NetworkLock {
   [Symbol.asyncDispose](): Promise<void> {
     return this.release()
   }
+}
+
+/** Starts a timer that does not keep the process running, so that a forgotten lock does not either. */
+function inBackground(run: () => void, ms: number): ReturnType<typeof setTimeout> {
+  const timer = setTimeout(run, timerMs(ms))
+  return typeof timer === 'object' ? timer.unref() : timer
 }
 
 /** Releases all tickets when the client disconnects. If the cluster is unreachable, they are left to expire. */

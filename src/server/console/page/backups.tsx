@@ -274,7 +274,7 @@ function Loss({ kind, tables, present, namespace }: Examined & { readonly namesp
         The file is valid. It will replace the whole database <b>{namespace}</b> on every node.{' '}
         {present.length === 0
           ? 'The database is currently empty.'
-          : `All writes since this backup will be lost${lost.length > 0 ? `, including ${lost.length === 1 ? 'one table' : `${lost.length} tables`}` : ''}. Only another backup can undo this restore.`}
+          : `All writes since this backup will be lost${lost.length > 0 ? `, including ${lost.length === 1 ? 'one table' : `${lost.length} tables`}` : ''}. An app's ended sessions, deleted accounts and old passwords will be revived. Only another backup can undo this restore.`}
       </p>
       <table class="narrow">
         <thead>

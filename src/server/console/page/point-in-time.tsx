@@ -56,7 +56,8 @@ export function PointInTime(): JSX.Element {
           <p class="notice warning">
             The tables, keys and durable topics of <b>{session.namespace}</b> will return to the last write by
             that time: log entry {point.index}, of {utc(point.timeMs)} ({local(point.timeMs)}).{' '}
-            <b>All later writes will be dropped.</b> Stop the namespace's applications first.
+            <b>All later writes will be dropped.</b> Stop the namespace's applications first. An app's ended
+            sessions, deleted accounts and old passwords will be revived, and holders of locks will lose them.
             {point.laterBefore && ' Clocks were set back around then: check the entry with "debros history".'}
           </p>
           <Field label={`To drop later writes, type the namespace: ${session.namespace}`}>
