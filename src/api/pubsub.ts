@@ -78,8 +78,16 @@ export interface TopicPost {
 }
 
 export interface PublishOptions extends CallOptions, RequestOptions {
-  /** If the topic is not durable, publish nothing and reject with `PUBSUB_NOT_KEPT`. @default false */
+  /**
+   * Store the message, or reject: with `PUBSUB_NOT_KEPT` if the topic is not durable. Without this option, a node that
+   * has not learned of `keep` yet delivers the message without storing it. @default false
+   */
   readonly mustBeKept?: boolean
+}
+
+export interface PublishReceipt {
+  /** Whether the message was stored in a durable topic. Undefined if the node, up to version 0.4.0, does not say. */
+  readonly stored: boolean | undefined
 }
 
 export interface HistoryOptions extends CallOptions {
@@ -134,6 +142,11 @@ export interface TopicSubscription<Event = TopicEvent> extends Events<Event> {
   readonly cursor?: Cursor | 'start' | undefined
   /** Changes the member's `meta`. Only with the option `member`. */
   update(meta: unknown): void
+  /**
+   * Stops taking new messages, but still delivers those that have arrived, and then ends. `close` drops them instead.
+   * On a durable topic, it delivers all that were stored before this call.
+   */
+  drain(): Promise<void>
 }
 
 /**
@@ -155,6 +168,8 @@ export interface PubSubService {
    * is applied once.
    */
   publish(topic: string, data: Uint8Array, options?: PublishOptions): Promise<void>
+  /** Like {@link publish}, and says whether the message was stored. */
+  publishWithReceipt(topic: string, data: Uint8Array, options?: PublishOptions): Promise<PublishReceipt>
   /**
    * Makes a topic durable, or changes its retention. If `memory` is undefined, deletes the topic's messages and makes
    * it non-durable.
@@ -177,6 +192,12 @@ export interface PubSubService {
 export interface NodePubSub extends PubSubService {
   /** Publishes messages in order, as one batch with one outcome. Do not modify the buffers afterwards. */
   publishAll(topic: string, messages: readonly Uint8Array[], options?: PublishOptions): Promise<void>
+  /** Like {@link publishAll}, and says whether the messages were stored. */
+  publishAllWithReceipt(
+    topic: string,
+    messages: readonly Uint8Array[],
+    options?: PublishOptions,
+  ): Promise<PublishReceipt>
 }
 
 /**

@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import {
   ANONYMOUS,
+  type Authorization,
   type Authorizer,
   admitStranger,
   type BoundPrincipal,
@@ -18,6 +19,7 @@ import {
   type Principal,
   principalOf,
   type Resource,
+  RIGHTS,
   type Right,
   recognizes,
   rowCallerOf,
@@ -34,6 +36,7 @@ import {
 import {
   DEFAULT_NAMESPACE,
   DebrosError,
+  detailsOf,
   errorMessage,
   type Holder,
   hasErrorCode,
@@ -43,7 +46,6 @@ import {
   waitWithin,
 } from '../base/index.ts'
 import {
-  type CallLimits,
   type Consensus,
   type FeatureLevel,
   type LogSharer,
@@ -63,7 +65,7 @@ import type { NamespaceChanges } from './namespace-changes.ts'
 import type { EndUsers } from './oidc/end-users.ts'
 import { RuledNamespaces } from './ruled-namespaces.ts'
 import { noteUses, READ_ALL } from './statements.ts'
-import type { SystemDatabase, SystemStatement } from './system-database.ts'
+import type { SystemDatabase, SystemLimits, SystemStatement } from './system-database.ts'
 import { Tenants } from './tenants/tenants.ts'
 import { LoginRights } from './users/login-rights.ts'
 import type { Secrets } from './users/secrets.ts'
@@ -150,8 +152,9 @@ export class Identity extends KeyAdministration implements IdentityService {
     })
   }
 
-  start(): void {
-    this.restored()
+  /** `restoring` is a restore that may be in progress. */
+  start(restoring?: Promise<void>): void {
+    this.reload(restoring)
     this.#freshness.start()
     this.#uses.start()
     this.#components.endUsers.start()
@@ -183,11 +186,11 @@ export class Identity extends KeyAdministration implements IdentityService {
     }
   }
 
-  /** Call this when the databases have been replaced. */
-  restored(): void {
+  /** Call this before the databases are replaced. Loads the stored keys and grants once `replaced` has settled. */
+  reload(replaced?: Promise<void>): void {
     this.#revise()
     this.#loadsPending++
-    this.#loading = this.#loading.then(() => this.#load())
+    this.#loading = Promise.allSettled([this.#loading, replaced]).then(() => this.#load())
   }
 
   /** Call this when a namespace was deleted or reopened. */
@@ -234,9 +237,17 @@ export class Identity extends KeyAdministration implements IdentityService {
     while (!this.#isStopped) {
       try {
         const changes = this.#tombstoneChanges
-        const results = await this.#components.system.read(READ_ALL)
+        const cached = this.ring.keyIds
+        const results = (await this.#components.system.read(READ_ALL)) ?? []
         if (changes !== this.#tombstoneChanges) continue
-        this.applied(results ?? [])
+        // An unreadable table must not pass for an empty one, because it may hold a withdrawal.
+        for (const result of results)
+          if (result.kind === 'error' && detailsOf(result).reason !== 'no-such-table')
+            throw new Error(result.message)
+        // Revoked keys are deleted in time, so a snapshot may lack a key that is still cached as valid.
+        this.ring.forgetMissing(cached, results)
+        this.applied(results)
+        this.#watch.lookAtAll()
         await this.ruled.settle()
         this.#loadsPending--
         return
@@ -381,6 +392,37 @@ export class Identity extends KeyAdministration implements IdentityService {
     return isOther ? decision : this.#decide(next, right, resource)
   }
 
+  settling(): Promise<void> | undefined {
+    return this.#untilLoaded()?.then(() => this.ruled.settle()) ?? this.ruled.settle()
+  }
+
+  /**
+   * Throws `AUTH_INVALID`, `NAMESPACE_DELETED` or `NOT_AUTHORIZED` if the call's credential or one of its rights was
+   * withdrawn. The last is retryable if other rights remain, because a new attempt may be allowed under those.
+   */
+  recheck({ principal, needs }: Authorization): void {
+    if (!isBound(principal)) return
+    if (this.#loadsPending > 0)
+      throw new DebrosError('NODE_CATCHING_UP', 'this node is installing a snapshot', { retryable: true })
+    const denied = needs.filter(({ right, resource }) => !this.decide(principal, right, resource).allowed)
+    if (denied.length === 0 && needs.length > 0) return
+    // An expiry withdraws nothing, so a call that began with a valid token may finish.
+    const holder = { ...principal, expiresMs: Number.MAX_SAFE_INTEGER }
+    const ended = holder.kind === 'wallet' ? this.#endOfWallet(holder) : this.#endOfKey(holder)
+    if (ended !== undefined) throw ended
+    for (const { right, resource } of denied) {
+      const decision = this.#decide(holder, right, resource)
+      if (decision.allowed) continue
+      if (this.#isDeleted(resource)) throw namespaceDeleted()
+      const retryable = RIGHTS.some((other) => this.#decide(holder, other, resource).allowed)
+      throw new DebrosError('NOT_AUTHORIZED', decision.reason, { retryable })
+    }
+  }
+
+  providerRightsOf(principal: Principal): readonly Right[] {
+    return principal.kind === 'person' ? this.#components.endUsers.rightsOf(principal.name) : []
+  }
+
   /** Wraps `Tenants.admit`, so that the key-value and topic services need not work out whether the caller is restricted. */
   admit(principal: Principal, namespace: string): void {
     this.tenants.admit(principal, namespace, this.isRestricted(principal, namespace))
@@ -435,8 +477,8 @@ export class Identity extends KeyAdministration implements IdentityService {
   }
 
   /**
-   * Throws `AUTH_INVALID` unless the caller's key or token is valid. The member that forwards a request has checked
-   * what the caller may do.
+   * Throws `AUTH_INVALID` unless the caller's key or token is valid. Catches up if the key may be new. Its rights are
+   * left to {@link recheck}.
    */
   async checkForwarded(principal: BoundPrincipal): Promise<void> {
     if (principal.kind === 'person') {
@@ -551,10 +593,11 @@ export class Identity extends KeyAdministration implements IdentityService {
    * Writes to `_system`. Once this resolves, the in-memory state reflects the write, even if this node applies its log
    * entry later.
    */
-  async write(statements: readonly SystemStatement[], limits: CallLimits): Promise<readonly SqlResult[]> {
+  async write(statements: readonly SystemStatement[], limits: SystemLimits): Promise<readonly SqlResult[]> {
     const changes = this.#tombstoneChanges
     const results = await this.#components.system.write(statements, limits)
-    if (changes === this.#tombstoneChanges) this.applied(results) // otherwise rely on the log's order
+    // Otherwise the results may be from before the namespace was deleted, so rely on the log's order.
+    if (changes === this.#tombstoneChanges && limits.requestId === undefined) this.applied(results)
     await this.ruled.settle()
     return results
   }

@@ -7,7 +7,7 @@ import { type KvMachine, PURGING } from '../kv/index.ts'
 import { NamespaceAction, type NamespaceChange } from '../wire/index.ts'
 import { type AccessRow, ALL_SCHEMAS, insertionOf } from './access-copy.ts'
 import { addAuditEntry, KEY_COLUMNS, LOGIN_CLAIM, NOW } from './statements.ts'
-import type { SystemDatabase, SystemStatement } from './system-database.ts'
+import type { SystemDatabase, SystemLimits, SystemStatement } from './system-database.ts'
 import { LIMITS_SCHEMA } from './tenants/stored-limits.ts'
 
 const PURGE_POLL_MS = 20
@@ -68,7 +68,7 @@ export class NamespaceChanges {
   }
 
   /** Deletes the namespace unless it already has a tombstone. This node must have caught up with the log first. */
-  async delete(namespace: string, principal: Principal, limits: CallLimits): Promise<void> {
+  async delete(namespace: string, principal: Principal, limits: SystemLimits): Promise<void> {
     if (this.deletedMs(namespace) !== undefined) return
     const entry = addAuditEntry({ principal, namespace, what: 'namespace deleted', about: namespace })
     const statements = [...ALL_SCHEMAS, LIMITS_SCHEMA, ...SCHEMA, ...bound(DELETE, namespace), ...entry]
@@ -102,7 +102,7 @@ export class NamespaceChanges {
   async #write(
     change: Omit<NamespaceChange, 'seen'>,
     statements: readonly SystemStatement[],
-    limits: CallLimits,
+    limits: SystemLimits,
   ) {
     const { system, featureLevel, stateMachine, kv } = this.#components
     const seen = stateMachine.tombstones.records.get(change.namespace)?.index ?? 0

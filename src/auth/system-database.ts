@@ -4,6 +4,7 @@
  * members-only RPC.
  */
 
+import { type Authorization, OWN_WORK } from '../api/access/index.ts'
 import {
   type CallOptions,
   type SqlRequest,
@@ -21,23 +22,28 @@ import {
 } from '../base/index.ts'
 import { randomUint32 } from '../base/system/index.ts'
 import {
-  type Admission,
   type CallLimits,
-  type Consensus,
   commit,
   encodeCommand,
   type FeatureLevel,
+  type LeaderCall,
   type LogTime,
   limitsOf,
+  namedRequestId,
   namespaceDeleted,
   Proposer,
+  type ProposerComponents,
   type RequestName,
-  type Router,
   WORK_MS,
 } from '../cluster/index.ts'
-import type { Rpc } from '../p2p/index.ts'
 import type { SqlMachine, SqlParameter, SqlResult } from '../sql/index.ts'
-import { DatabaseRequest, DatabaseResponse, NamespaceAction, type NamespaceChange } from '../wire/index.ts'
+import {
+  DatabaseRequest,
+  DatabaseResponse,
+  NamespaceAction,
+  type NamespaceChange,
+  SqlRequest as WireRequest,
+} from '../wire/index.ts'
 
 /** The settings for `_system`. The same class also serves the deployments database, with different settings. */
 const SYSTEM = {
@@ -56,6 +62,10 @@ type SystemWrite = SqlRequest & { readonly change?: NamespaceChange | undefined 
 
 export interface SystemLimits extends CallLimits {
   readonly sharer?: Sharer | undefined
+  /** Required for a write on a caller's behalf. @default the node's own write */
+  readonly authorization?: Authorization
+  /** The caller's idempotency key. A retry must have the same statements. */
+  readonly requestId?: string | undefined
 }
 
 /**
@@ -66,11 +76,7 @@ export function loginLimits(options: CallOptions, caller: string): SystemLimits 
   return { ...limitsOf(options), sharer: { share: SYSTEM_NAMESPACE, caller } }
 }
 
-export interface SystemDatabaseComponents {
-  readonly consensus: Consensus
-  readonly router: Router
-  readonly rpc: Rpc
-  readonly admission: Admission
+export interface SystemDatabaseComponents extends ProposerComponents {
   readonly featureLevel: Pick<FeatureLevel, 'inForce' | 'require'>
   readonly logTime: Pick<LogTime, 'stamp'>
   readonly sql: Pick<SqlMachine, 'query' | 'stats'>
@@ -87,6 +93,7 @@ export class SystemDatabase {
     this.#writer = new Proposer(components, {
       method: init.method,
       runOnLeader: (...write) => this.#propose(...write),
+      changesRights: true,
       cost: ({ change }) => ({ workMs: change === undefined ? WORK_MS.trial : WORK_MS.full }),
       encode: (request, head) => {
         const sql = sqlRequestToWire(request)
@@ -129,7 +136,12 @@ export class SystemDatabase {
     }
     const left = countdown(limits)
     await this.#requireLevel(limits)
-    const results = await this.#writer.submit(request, { sharer: limits.sharer }, left())
+    const { sharer, authorization = OWN_WORK, requestId: name } = limits
+    const requestId =
+      name === undefined
+        ? undefined
+        : namedRequestId(name, request.namespace, WireRequest.encode(sqlRequestToWire(request)))
+    const results = await this.#writer.submit(request, { sharer, authorization, requestId }, left())
     if (!consensus.isLeader) {
       // Ignore a failure to catch up, because the write is already committed.
       await consensus.readIndex(left()).catch(() => {})
@@ -156,15 +168,16 @@ export class SystemDatabase {
     { change, ...request }: SystemWrite,
     name: RequestName,
     limits: CallLimits,
+    { log }: LeaderCall,
   ): Promise<readonly SqlResult[]> {
-    const { consensus, featureLevel, logTime } = this.#components
+    const { featureLevel, logTime } = this.#components
     await this.#requireLevel(limits)
     const timeMs = Date.now()
     const sql = { ...request, featureLevel: featureLevel.inForce, timeMs, seed: randomUint32() }
     const command = { kind: 'sql', request: { ...name, timeMs }, sql } as const
     const entry = encodeCommand(command)
     const whole = change && encodeCommand({ kind: 'namespace', change, entry, stamp: logTime.stamp() })
-    return (await commit<readonly SqlResult[]>(consensus, whole ?? entry, limits)).result
+    return (await commit<readonly SqlResult[]>(log, whole ?? entry, limits)).result
   }
 }
 

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { CallOptions } from '../api/index.ts'
-import { type CallLimits, TIMER_MS_MAX, withinLimits } from '../base/index.ts'
+import { type CallLimits, TIMER_MS_MAX, toError, withinLimits } from '../base/index.ts'
 import type {
   Applied,
   ClusterConfig,
@@ -137,10 +137,18 @@ export class Consensus {
 
   /**
    * Proposes a log entry, and resolves once it is applied. Rejects as {@link RaftDriver.propose} does, or with
-   * `CALL_TIMEOUT` or the signal's reason. In the last two cases the outcome is unknown.
+   * `CALL_TIMEOUT` or the signal's reason. In the last two cases the outcome is unknown. `check` runs in the same tick as
+   * the append, and prevents it by throwing.
    */
-  propose(data: Uint8Array, limits: CallLimits): Promise<Applied> {
-    return this.#inTurn(limits, 'unknown', (resolve) => this.#driver.propose(data, resolve))
+  propose(data: Uint8Array, limits: CallLimits, check?: () => void): Promise<Applied> {
+    return this.#inTurn(limits, 'unknown', (resolve) => {
+      try {
+        check?.()
+      } catch (error) {
+        return resolve(toError(error), undefined as never)
+      }
+      this.#driver.propose(data, resolve)
+    })
   }
 
   changeMembership(changes: readonly ConfigChange[], limits: CallLimits): Promise<Applied> {

@@ -10,8 +10,10 @@ export {
   streamsToWire,
 } from './codec/command-codec.ts'
 export {
-  holderToWire,
+  authorizationFromWire,
+  authorizationToWire,
   type PrincipalFields,
+  type ProviderRights,
   principalFromWire,
   principalToWire,
 } from './codec/principal-codec.ts'
@@ -41,8 +43,22 @@ export { StuckMembers, stuckAdvice } from './failed-entry/stuck-members.ts'
 export { Admission, type Cost, type LogSharer, overShare, type Turn, WORK_MS } from './log/admission.ts'
 export { type CallerChecks, checkClient, checkKey, NEEDED, principalIn } from './log/forwarded.ts'
 export { type LoadShedders, openShedders } from './log/load-shedder.ts'
-export { checkRestricted, inspect, type Prepared, prepare, stepsIn } from './log/prepare-request.ts'
-export { type LeaderHandler, Proposer, type RequestName, type WriteHead } from './log/proposer.ts'
+export {
+  authorizationOf,
+  checkRestricted,
+  inspect,
+  type Prepared,
+  prepare,
+  stepsIn,
+} from './log/prepare-request.ts'
+export {
+  type LeaderCall,
+  type LeaderHandler,
+  Proposer,
+  type ProposerComponents,
+  type RequestName,
+  type WriteHead,
+} from './log/proposer.ts'
 export { isUnderRepair, retryDuringRepair, untilLeading, untilResumed } from './log/read-readiness.ts'
 export { commit, freshRequestId, namedRequestId, namespaceDeleted, sinceFirst } from './log/requests.ts'
 export { leaderNotFound, Router } from './log/router.ts'

@@ -45,8 +45,9 @@ export class RowFeeds implements DatabaseFeeds {
     const { feeds, tables } = this.#components
     const selection = selectionOf(filter, () => tables.schemaOf(namespace).current)
     const access = feeds.rowAccess(namespace, options)
-    if (access.caller !== undefined) return await this.#allowed({ filter, selection }, access, options)
-    return await feeds.subscribe(
+    if (access.caller !== undefined)
+      return await feeds.opened(access, options, this.#allowed({ filter, selection }, access, options))
+    const opening = feeds.subscribe(
       {
         ...tables.changes(namespace),
         check: async () => {
@@ -58,6 +59,7 @@ export class RowFeeds implements DatabaseFeeds {
       },
       options,
     )
+    return await feeds.opened(access, options, opening)
   }
 
   /** Opens the change feed for a caller who is restricted by row-level security. */
@@ -83,10 +85,18 @@ export class RowFeeds implements DatabaseFeeds {
 
   async live(statement: StatementInput, options: FollowOptions = {}): Promise<Feed<RowValues, LiveChange>> {
     rejectCaller(options)
+    const { feeds } = this.#components
+    const access = feeds.rowAccess(checkNamespace(options.namespace ?? DEFAULT_NAMESPACE), options)
+    return await feeds.opened(access, options, this.#openLive(statement, access, options))
+  }
+
+  async #openLive(
+    statement: StatementInput,
+    access: RowFeedAccess,
+    options: FollowOptions,
+  ): Promise<Feed<RowValues, LiveChange>> {
     const { feeds, tables } = this.#components
     const { from } = options
-    const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
-    const access = feeds.rowAccess(namespace, options)
     const since = await feeds.catchUp(options)
     const feed = await this.#live.subscribe({
       ...tables.visibleTo(access, options),

@@ -201,10 +201,8 @@ export async function openRaft(
       onLogTime: () => listeners.logTime?.changed(),
       onKeysApplied: () => driver.machineAdvanced(),
       onApplied: (index) => listeners.feeds?.applied(index),
-      onRestored: () => {
-        listeners.identity?.restored()
-        listeners.logTime?.changed()
-      },
+      onRestoring: (restored) => listeners.identity?.reload(restored),
+      onRestored: () => listeners.logTime?.changed(),
     },
   )
   await stateMachine.useOlderForeignKeys(foreignKeys)

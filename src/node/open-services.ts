@@ -223,13 +223,25 @@ function createLogParts(
 function createAccess({ network: { proxy } }: OpenServicesComponents, init: ResolvedNodeInit, core: Core) {
   const { stateMachine, sql, kv, logger } = core
   const clock = systemClock
-  const system = new SystemDatabase(core)
+  // `Identity` is built on this database, but also checks the callers of its writes.
+  const system = new SystemDatabase({
+    ...core,
+    identity: {
+      recheck: (authorization) => identity.recheck(authorization),
+      settling: () => identity.settling(),
+      providerRightsOf: (principal) => identity.providerRightsOf(principal),
+    },
+  })
   const catchUp = new CatchUp(core)
   const secrets = new Secrets({ system, catchUp })
   const endUsers = new EndUsers({ logger, clock, fetch: fetchThrough(proxy) }, init.loginProviders)
   const namespaceChanges = new NamespaceChanges({ ...core, system })
   const shared = { ...core, system, catchUp, namespaceChanges, secrets, endUsers }
-  const identity = new Identity({ ...shared, clock, logTimeMs: () => stateMachine.lastCommandTimeMs })
+  const identity: Identity = new Identity({
+    ...shared,
+    clock,
+    logTimeMs: () => stateMachine.lastCommandTimeMs,
+  })
   sql.holderOf = (namespace, caller) =>
     namespace === SYSTEM_NAMESPACE || namespace === DEPLOYMENTS_NAMESPACE
       ? undefined
@@ -349,7 +361,7 @@ function createCluster(
   const stagingDirectory = transfersDirectory(dataDir)
   const access = new AccessCopy(system, { id: clusterId, ancestors })
   const staging = { servedBy, version, stagingDirectory }
-  const deployments = new DeploymentStore(core)
+  const deployments = new DeploymentStore({ ...core, identity })
   const sealing = { ...core, deployments, secret: clusterSecret }
   const secretWatch = new SecretWatch({
     ...sealing,
@@ -546,7 +558,7 @@ async function startServices(
   cleanup.add('integrity', () => integrity.stop())
   featureLevel.roleChanged()
   cleanup.add('feature level', () => featureLevel.stop())
-  identity.start()
+  identity.start(stateMachine.lastRestore)
   cleanup.add('identity', () => identity.stop())
   await parts.disk.watch({
     checkups: () => parts.cluster.checkups(),

@@ -1,12 +1,21 @@
 /** The service for topics. Checks requests and the caller's rights. */
 
-import { type Decision, isBound, type Principal } from '../api/access/index.ts'
+import {
+  type Authorization,
+  authorize,
+  type Decision,
+  isBound,
+  type Need,
+  type Principal,
+  reauthorize,
+} from '../api/access/index.ts'
 import {
   type CallOptions,
   type HistoryOptions,
   type HistoryPage,
   type NodePubSub,
   type PublishOptions,
+  type PublishReceipt,
   type ReplayEvent,
   type ReplayOptions,
   type RequestOptions,
@@ -43,7 +52,7 @@ export interface PubSubComponents {
   readonly quotas: Quotas
   readonly access: TopicAccess
   readonly router: Pick<Router, 'onLeaderLost'>
-  readonly identity: Pick<Identity, 'admit' | 'watch' | 'watchRight'>
+  readonly identity: Pick<Identity, 'admit' | 'decide' | 'recheck' | 'settling' | 'watch' | 'watchRight'>
 }
 
 /**
@@ -51,6 +60,8 @@ export interface PubSubComponents {
  * idle topic would stay in its presence list.
  */
 const IDLE_CHECK_MS = 10_000
+
+type Start = Pick<DurableSubscriptionInit, 'from' | 'liveAt' | 'reset'>
 
 export class PubSub implements NodePubSub {
   readonly #consensus: PubSubComponents['consensus']
@@ -72,25 +83,40 @@ export class PubSub implements NodePubSub {
   }
 
   async publish(topic: string, data: Uint8Array, options?: PublishOptions): Promise<void> {
-    // Copied because the caller may reuse its buffer.
-    await this.publishAll(topic, [new Uint8Array(data)], options)
+    await this.publishWithReceipt(topic, data, options)
   }
 
-  async publishAll(
+  async publishWithReceipt(
+    topic: string,
+    data: Uint8Array,
+    options?: PublishOptions,
+  ): Promise<PublishReceipt> {
+    // Copied because the caller may reuse its buffer.
+    return await this.publishAllWithReceipt(topic, [new Uint8Array(data)], options)
+  }
+
+  async publishAll(topic: string, messages: readonly Uint8Array[], options?: PublishOptions): Promise<void> {
+    await this.publishAllWithReceipt(topic, messages, options)
+  }
+
+  async publishAllWithReceipt(
     topic: string,
     messages: readonly Uint8Array[],
     options: PublishOptions = {},
-  ): Promise<void> {
-    const { name, namespace, principal, needsRule } = this.#check('publish', topic, options)
+  ): Promise<PublishReceipt> {
+    const { name, namespace, principal, needsRule, authorization } = this.#check('publish', topic, options)
     for (const data of messages) checkMessage(data)
     if (needsRule) {
       const verdict = this.#access.leased(principal, 'publish', { namespace, topic })
       await within(options, (signal) => abortable(verdict, signal))
     }
     const payer = this.#quotas.check(principal, namespace, messages)
+    // Another node may have made the topic durable. Only catch up on request, because plain topics need no quorum.
+    if (options.mustBeKept === true && !this.#durable.has({ namespace, topic }))
+      await this.#durable.catchUp(options)
     if (this.#durable.has({ namespace, topic })) {
-      await this.#durable.publish({ namespace, topic }, messages, options, payer)
-      return
+      await this.#durable.publish({ namespace, topic }, messages, options, { payer, authorization })
+      return { stored: true }
     }
     if (options.mustBeKept === true) {
       throw new DebrosError('PUBSUB_NOT_KEPT', 'the topic is not durable; nothing was published')
@@ -101,6 +127,7 @@ export class PubSub implements NodePubSub {
     }
     const sent = this.#topics.publish(name, ownCopies(messages))
     if (sent !== undefined) await sentInTime(sent, options)
+    return { stored: false }
   }
 
   async keep(
@@ -109,17 +136,25 @@ export class PubSub implements NodePubSub {
     options: CallOptions & RequestOptions = {},
   ): Promise<void> {
     const { namespace, principal } = this.#check('publish', topic, options)
+    const resource = { kind: 'topic', namespace, topic } as const
     // Changing retention requires the `publish` right itself; a topic rule is not enough.
-    enforce(this.#access.decide(principal, 'publish', { namespace, topic }))
-    const isLess = await this.#durable.isLess({ namespace, topic }, memory)
-    if (isLess) enforce(this.#access.decide(principal, 'admin', { namespace, topic }))
-    await this.#durable.keep({ namespace, topic }, memory, options)
+    const needs: Need[] = [{ right: 'publish', resource }]
+    authorize(this.#identity, principal, needs)
+    // A lagging node may not know the retention that the call would reduce.
+    await this.#durable.catchUp(options)
+    if (await this.#durable.isLess({ namespace, topic }, memory)) needs.push({ right: 'admin', resource })
+    await this.#durable.keep(
+      { namespace, topic },
+      memory,
+      options,
+      authorize(this.#identity, principal, needs),
+    )
   }
 
   async history(topic: string, options: HistoryOptions = {}): Promise<HistoryPage> {
-    const { namespace } = this.#check('subscribe', topic, options)
+    const { namespace, authorization } = this.#check('subscribe', topic, options)
     await this.#access.check('subscribe', namespace, [topic], options)
-    return await this.#durable.history({ namespace, topic }, options)
+    return await this.#durable.history({ namespace, topic }, options, authorization)
   }
 
   subscribe(topic: string, options: ReplayOptions): Promise<TopicSubscription<ReplayEvent>>
@@ -128,14 +163,14 @@ export class PubSub implements NodePubSub {
     topic: string,
     options: SubscribeOptions & Partial<ReplayOptions> & { readonly failsOver?: boolean } = {},
   ): Promise<TopicSubscription<never>> {
-    const { name, namespace, principal, needsRule } = this.#check('subscribe', topic, options)
+    const { name, namespace, principal, needsRule, authorization } = this.#check('subscribe', topic, options)
     if (needsRule) await this.#access.check('subscribe', namespace, [topic], options)
     const { presence = false, from } = options
     const position = from === undefined || from === 'start' ? undefined : parseTopicCursor(from)
     const member = options.member && checkMember(options.member)
     const { appliedIndex } = this.#durable.pages
     const live = await within(options, (signal) => this.#topics.subscribe(name, { presence, member, signal }))
-    let start: Omit<DurableSubscriptionInit, 'name'> = { from: { index: appliedIndex }, liveAt: undefined }
+    let start: Start = { from: { index: appliedIndex }, liveAt: undefined }
     if (from !== undefined) {
       try {
         start = await this.#replay({ namespace, topic }, position, options)
@@ -144,11 +179,13 @@ export class PubSub implements NodePubSub {
         throw error
       }
     }
-    const authorize = (): Promise<void> => this.#access.leased(principal, 'subscribe', { namespace, topic })
+    const checkRule = (): Promise<void> => this.#access.leased(principal, 'subscribe', { namespace, topic })
     const subscription = new DurableSubscription(this.#durable.pages, live, {
       name: { namespace, topic },
       ...start,
-      ...(needsRule && { authorize }),
+      catchUp: () => this.#durable.catchUp({}),
+      reauthorize: () => reauthorize(this.#identity, authorization),
+      ...(needsRule && { authorize: checkRule }),
     })
     const end = (reason: Error): void => subscription.revoke(reason)
     const resource = { kind: 'topic', namespace, topic } as const
@@ -166,7 +203,7 @@ export class PubSub implements NodePubSub {
     ]
     // The client library looks for a leader itself (`failsOver`), and meanwhile gets the messages that reach this node.
     if (principal.kind !== 'node' && !options.failsOver) unwatch.push(this.#router.onLeaderLost(end))
-    const recheck = needsRule ? setInterval(() => authorize().catch(end), IDLE_CHECK_MS).unref() : undefined
+    const recheck = needsRule ? setInterval(() => checkRule().catch(end), IDLE_CHECK_MS).unref() : undefined
     live.onClosed(() => {
       clearInterval(recheck)
       for (const stop of unwatch) stop()
@@ -176,11 +213,7 @@ export class PubSub implements NodePubSub {
   }
 
   /** Replays history, and goes live after delivering everything acknowledged before the call. */
-  async #replay(
-    name: TopicName,
-    from: TopicPosition | undefined,
-    options: CallOptions,
-  ): Promise<Omit<DurableSubscriptionInit, 'name'>> {
+  async #replay(name: TopicName, from: TopicPosition | undefined, options: CallOptions): Promise<Start> {
     const index = await this.#durable.catchUp(options)
     const liveAt = this.#durable.pages.appliedIndex
     const restored = from && (await this.#durable.restoredPosition(name, from, options))
@@ -204,6 +237,7 @@ export class PubSub implements NodePubSub {
     const names = await within(options, (signal) => abortable(this.#topics.names(prefix), signal))
     const used = names.map((name) => name.slice(prefix.length))
     const durable = options.kept === true ? this.#durable.pages.topics(namespace) : []
+    await reauthorize(this.#identity, { principal, needs: [] }) // the rights are checked below, for each topic
     const topics = durable.length === 0 ? used : [...new Set([...used, ...durable])].sort()
     const byRight = (topic: string): Decision =>
       this.#access.decide(principal, 'subscribe', { namespace, topic })
@@ -234,13 +268,16 @@ export class PubSub implements NodePubSub {
     readonly namespace: string
     readonly principal: Principal
     readonly needsRule: boolean
+    readonly authorization: Authorization
   } {
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
     checkTopic(topic)
     const principal = principalIn(options)
     const needsRule = this.#access.needsRule(principal, right, { namespace, topic })
     this.#identity.admit(principal, namespace)
-    return { name: prefixOf(namespace) + topic, namespace, principal, needsRule }
+    const resource = { kind: 'topic', namespace, topic } as const
+    const authorization = { principal, needs: [{ right: needsRule ? 'rows' : right, resource }] } as const
+    return { name: prefixOf(namespace) + topic, namespace, principal, needsRule, authorization }
   }
 }
 

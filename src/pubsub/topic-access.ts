@@ -3,7 +3,13 @@
  * evaluated with a linearizable read, and the verdict is cached as a short lease. A partitioned or lagging node cannot
  * renew the lease, so it automatically stops granting access.
  */
-import { type Decision, type Principal, rowCallerOf } from '../api/access/index.ts'
+import {
+  type Authorization,
+  authorize,
+  type Decision,
+  type Principal,
+  rowCallerOf,
+} from '../api/access/index.ts'
 import type { CallOptions } from '../api/index.ts'
 import { enforce, type Identity } from '../auth/index.ts'
 import { DebrosError, detailsOf } from '../base/index.ts'
@@ -52,6 +58,20 @@ export class TopicAccess {
     if (!this.#callerOf(principal, name.namespace) || !this.decide(principal, 'rows', name).allowed)
       enforce(decision)
     return true
+  }
+
+  /** The rights by which the caller may use these topics, subject to their rules. Throws as {@link needsRule} does. */
+  authorize(
+    principal: Principal,
+    right: TopicRight,
+    namespace: string,
+    topics: readonly string[],
+  ): Authorization {
+    const needs = topics.map((topic) => ({
+      right: this.needsRule(principal, right, { namespace, topic }) ? ('rows' as const) : right,
+      resource: { kind: 'topic', namespace, topic } as const,
+    }))
+    return authorize(this.#components.identity, principal, needs)
   }
 
   /** Authorizes the caller for these topics. Rejects with `NOT_AUTHORIZED`, or with any error that a read can produce. */

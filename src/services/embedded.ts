@@ -59,6 +59,10 @@ export function embeddedPubSub(pubsub: NodePubSub): NodePubSub {
   return {
     publish: (topic, data, options) => withChosenId(options, () => pubsub.publish(topic, data, options)),
     publishAll: (topic, all, options) => withChosenId(options, () => pubsub.publishAll(topic, all, options)),
+    publishWithReceipt: (topic, data, options) =>
+      withChosenId(options, () => pubsub.publishWithReceipt(topic, data, options)),
+    publishAllWithReceipt: (topic, all, options) =>
+      withChosenId(options, () => pubsub.publishAllWithReceipt(topic, all, options)),
     keep: (topic, memory, options) => withChosenId(options, () => pubsub.keep(topic, memory, options)),
     history: pubsub.history.bind(pubsub),
     subscribe: pubsub.subscribe.bind(pubsub),

@@ -1,5 +1,14 @@
 /** Lists and deletes namespaces, and changes their limits (see NamespaceService). */
-import { type Authorizer, checkPermission, isBound, type Principal, permits } from '../api/access/index.ts'
+import {
+  type Authorization,
+  type Authorizer,
+  checkPermission,
+  isBound,
+  type Principal,
+  permits,
+  reauthorize,
+  reauthorized,
+} from '../api/access/index.ts'
 import {
   ANY_NAMESPACE,
   type CallOptions,
@@ -11,6 +20,7 @@ import {
   limitFlags,
   type NamespaceInfo,
   type NamespaceLimits,
+  type RequestOptions,
   type StoredBytes,
   WALLETS_SHARE,
 } from '../api/index.ts'
@@ -73,12 +83,19 @@ export class Namespaces {
     const stored = await this.#components.quotas.storedBytes()
     const names = [...this.#names(stored)].filter(administers).sort()
     const usage = await this.#components.usage(names)
-    return names.map((name) => this.#describe(name, [name], stored, usage))
+    const described = names.map((name) => this.#describe(name, [name], stored, usage))
+    await reauthorize(identity, { principal, needs: [] })
+    return described.filter(({ name }) => administers(name))
   }
 
   async show(name: string, options: CallOptions = {}): Promise<NamespaceInfo> {
+    const authorization = this.#authorize(name, options)
+    this.#admit(authorization.principal)
+    return await reauthorized(this.#components.identity, authorization, this.#show(name, options))
+  }
+
+  async #show(name: string, options: CallOptions): Promise<NamespaceInfo> {
     const { identity } = this.#components
-    this.#admit(this.#authorize(name, options))
     await this.#catchUp(options)
     const stored = await this.#components.quotas.storedBytes()
     const names = this.#names(stored)
@@ -93,9 +110,14 @@ export class Namespaces {
   }
 
   /** Changes a namespace's limits. The namespace need not exist yet, so limits can be set before its first write. */
-  async limit(namespace: string, changes: LimitChanges, options: CallOptions = {}): Promise<NamespaceLimits> {
+  async limit(
+    namespace: string,
+    changes: LimitChanges,
+    options: CallOptions & RequestOptions = {},
+  ): Promise<NamespaceLimits> {
     const { identity, featureLevel } = this.#components
-    const principal = this.#authorize(namespace, options)
+    const authorization = this.#authorize(namespace, options)
+    const { principal } = authorization
     const names = checkChanges(namespace, changes)
     await this.#catchUp(options)
     await featureLevel.require(TENANT_LEVEL, limitsOf(options), 'limits of namespaces')
@@ -104,6 +126,7 @@ export class Namespaces {
     if (names.some((name) => changes[name] === 'default'))
       await featureLevel.require(DETERMINISM_LEVEL, limitsOf(options), 'returning to a default limit')
     const current = identity.tenants.limitsOf(namespace)
+    await reauthorize(identity, authorization)
     if (names.length === 0) return current
     const isOperator = this.#isOperator(principal)
     // Anybody can create a wallet, so in a wallet-owned namespace only the operator may raise limits.
@@ -116,10 +139,10 @@ export class Namespaces {
       throw new DebrosError('NOT_AUTHORIZED', `only the operator of the cluster can ${verb} ${name} here`)
     }
     const entry = addAuditEntry({ principal, namespace, what: 'limits changed', about: limitFlags(changes) })
-    await identity.write(
-      [...changeLimits(namespace, changes, onlyLowers), ...entry],
-      identity.writeLimitsOf(options),
-    )
+    await identity.write([...changeLimits(namespace, changes, onlyLowers), ...entry], {
+      ...identity.writeLimitsOf(options, authorization),
+      requestId: options.requestId,
+    })
     return identity.tenants.limitsOf(namespace)
   }
 
@@ -131,7 +154,12 @@ export class Namespaces {
       )
     await this.show(name, options)
     const { namespaceChanges, identity } = this.#components
-    await namespaceChanges.delete(name, this.#authorize(name, options), identity.writeLimitsOf(options))
+    const authorization = this.#authorize(name, options)
+    await namespaceChanges.delete(
+      name,
+      authorization.principal,
+      identity.writeLimitsOf(options, authorization),
+    )
   }
 
   /**
@@ -164,12 +192,12 @@ export class Namespaces {
     }
   }
 
-  /** Returns the principal of the call. Throws `NAMESPACE_INVALID` and `NOT_AUTHORIZED`. */
-  #authorize(name: string, options: CallOptions): Principal {
+  /** Throws `NAMESPACE_INVALID` and `NOT_AUTHORIZED`. */
+  #authorize(name: string, options: CallOptions): Authorization {
     if (name !== WALLETS_SHARE && name !== ANY_NAMESPACE)
       return this.#components.identity.requireAdmin(checkNamespace(name), options)
     const principal = principalIn(options)
-    if (this.#isOperator(principal)) return principal
+    if (this.#isOperator(principal)) return { principal, needs: [] }
     throw new DebrosError('NOT_AUTHORIZED', `${name} needs the permission "all" in the credentials file`)
   }
 

@@ -20,6 +20,6 @@ test('a caller whose key is revoked while it waits for a lock leaves the queue',
   await node.identity.revoke(id)
   await node.storage.delete(holder)
 
-  expect((await waiting).status).toBe(403)
+  expect((await waiting).status).toBe(401)
   await vi.waitFor(async () => expect(await queueLength()).toBe(0))
 })

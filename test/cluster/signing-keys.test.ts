@@ -67,7 +67,7 @@ test('signing keys - are replaced on every node, also through a snapshot and a r
   const [oldKey] = await node(leader).login.tokenKeys()
   const ended = vi.fn()
   node(away).identity.watch(await authenticate(node(away), old.credentials[1]), ended)
-  const restored = vi.spyOn(node(away).identity, 'restored')
+  const restored = vi.spyOn(node(away).identity, 'reload')
 
   cluster.isolate(away)
   expect(await rotate(node(follower))).toMatchObject({

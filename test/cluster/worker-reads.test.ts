@@ -4,7 +4,6 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { ANONYMOUS, NODE, principalOf } from '../../src/api/access/index.ts'
 import type { NodeServices } from '../../src/api/index.ts'
-import { Identity } from '../../src/auth/identity.ts'
 import { Counters, callTimeout } from '../../src/base/index.ts'
 import { createAuthorizer, MemoryDataDir } from '../../src/index.ts'
 import { createNode } from '../../src/node/index.ts'
@@ -14,6 +13,7 @@ import { ReadRouting } from '../../src/services/sql/read-routing.ts'
 import { NEW_SESSION } from '../../src/sql/portable/index.ts'
 import { ApplyProgress } from '../../src/sql/threads/apply-progress.ts'
 import { link } from '../unit/base/link.ts'
+import { ethereumWallet } from '../wallets.ts'
 
 const authorizer = createAuthorizer(
   JSON.stringify([
@@ -113,6 +113,19 @@ test("a follower's worker serves a user only after the leader has", async () => 
   await expect.poll(() => query('SELECT v FROM t', options).then(local)).toBe(1)
 })
 
+const WALLET = ethereumWallet()
+
+/** A wallet that may read, as the follower knows it. */
+async function reader(namespace: string) {
+  const { login } = first.node
+  await login.grant(WALLET.address, ['read'], { namespace })
+  const { nonce } = await login.challenge({}, { namespace })
+  const proof = { wallet: WALLET.address, nonce, signature: WALLET.sign(nonce) }
+  const { text } = (await login.verify(proof, { namespace })).accessToken
+  await second.node.cluster.sync()
+  return await second.services.identity.authenticate({ kind: 'token', text }, '127.0.0.1')
+}
+
 test.each([
   ['a worker', 'key'],
   ['the main thread', 'key'],
@@ -122,17 +135,18 @@ test.each([
   const { query } = await inWorker(namespace, second)
   const { consensus, database, identity } = second.services
   const { id, text } = await first.services.identity.issue({}, { namespace, principal: NODE })
-  const principal = await identity.authenticate({ kind: 'key', text }, '127.0.0.1')
+  const principal =
+    what === 'key' ? await identity.authenticate({ kind: 'key', text }, '127.0.0.1') : await reader(namespace)
   vi.mocked(consensus.readIndex).mockImplementationOnce(async (...args) => {
     if (what === 'key') await first.services.identity.revoke(id, { namespace, principal: NODE })
-    else vi.spyOn(Identity.prototype, 'decide').mockReturnValue({ allowed: false, reason: 'revoked' })
+    else await first.node.login.grant(WALLET.address, [], { namespace })
     return await consensus.readIndex(...args)
   })
   const read =
     thread === 'a worker'
       ? query('SELECT v FROM t', { principal })
       : database.query(['SELECT v FROM t'], { namespace, principal })
-  await expect(read).rejects.toThrow('revoked')
+  await expect(read).rejects.toThrow(what === 'key' ? 'revoked' : '"read"')
 })
 
 /** Runs `step` around the next read that a main thread routes. */
@@ -146,18 +160,11 @@ function aroundRead(step) {
 test('a follower does not serve a read whose right was lowered since it was authorized', async () => {
   const namespace = 'lowered'
   await inWorker(namespace, second)
-  const { text } = await first.services.identity.issue({}, { namespace, principal: NODE })
-  const principal = await second.services.identity.authenticate({ kind: 'key', text }, '127.0.0.1')
-  aroundRead((read) => {
-    vi.spyOn(Identity.prototype, 'decide').mockImplementation((_, right) => ({
-      allowed: right === 'rows',
-      reason: 'lowered',
-    }))
-    return read()
-  })
-  await expect(second.services.database.query(['SELECT v FROM t'], { namespace, principal })).rejects.toThrow(
-    'lowered',
-  )
+  const principal = await reader(namespace)
+  aroundRead((read) => first.node.login.grant(WALLET.address, ['rows'], { namespace }).then(read))
+  await expect(
+    second.services.database.query(['SELECT v FROM t'], { namespace, principal }),
+  ).rejects.toMatchObject({ code: 'NOT_AUTHORIZED', retryable: true })
 })
 
 test('a request reads a table that arrives after its first attempt', async () => {

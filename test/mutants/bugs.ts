@@ -37,6 +37,7 @@ import { STORAGE } from './storage.ts'
 import { VOTES } from './votes.ts'
 import { WALLET_GRANTS } from './wallet-grants.ts'
 import { WINDOW_BUGS } from './windows.ts'
+import { WITHDRAWALS } from './withdrawals.ts'
 
 /** B1 to B48. */
 export const BUGS_COUNT = 48
@@ -84,6 +85,7 @@ export const BROKEN_RULES: readonly Bug[] = [
   ...DRAFTS,
   ...HRANA_BUGS,
   ...ONE_URL_BUGS,
+  ...WITHDRAWALS,
 ]
 
 function numberOf(id: BugId): number {

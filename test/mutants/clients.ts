@@ -142,8 +142,8 @@ export const CLIENTS: readonly Bug[] = [
         edits: [
           edit(
             'src/cluster/consensus.ts',
-            "'unknown', (resolve) => this.#driver.propose(",
-            "'not-applied', (resolve) => this.#driver.propose(",
+            "'unknown', (resolve) => {\n      try {",
+            "'not-applied', (resolve) => {\n      try {",
           ),
         ],
         caughtBy: [

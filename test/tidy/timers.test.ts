@@ -61,15 +61,8 @@ const LIMITED_EARLIER = {
   'wire/rpc/caller': ['timeoutMs'],
 }
 
-/** Delays that can still overflow. */
-const NOT_LIMITED = {
-  'cli/services/command-pubsub': ['listenMs'],
-  'cluster/log/router': ['this.#leaderWaitMs'],
-  'services/queue/queued-writes': ['dueInMs'],
-}
-
 test('timers - every delay is a constant, goes through timerMs, or is listed here', () => {
-  const listed = [INTERNAL, LIMITED_EARLIER, NOT_LIMITED]
+  const listed = [INTERNAL, LIMITED_EARLIER]
     .flatMap((files) => Object.entries(files))
     .flatMap(([file, delays]) => delays.map((delay) => `src/${file}.ts: ${delay}`))
   const found = sourceFiles().flatMap(unlimitedTimers)

@@ -1,4 +1,5 @@
 /** Principals and their rights. Servers use these definitions to authenticate callers, and services to authorize them. */
+export * from './authorization.ts'
 export * from './authorize.ts'
 export * from './decide.ts'
 export * from './principal.ts'

@@ -1,14 +1,18 @@
 /** Issues, replaces and revokes API keys, gives namespaces to owners, and records who did so (see IdentityService). */
 
 import {
+  type Authorization,
+  authorize,
   checkKeySettings,
   type Decision,
   isBound,
   isSameDigest,
+  OWN_WORK,
   ownerName,
   type Principal,
   type Resource,
   type Right,
+  reauthorized,
 } from '../../api/access/index.ts'
 import {
   type ApiKey,
@@ -22,8 +26,8 @@ import {
   type RotateOptions,
 } from '../../api/index.ts'
 import { checkNamespace, countdown, DEFAULT_NAMESPACE, DebrosError, waitWithin } from '../../base/index.ts'
-import { type CallLimits, limitsOf, principalIn } from '../../cluster/index.ts'
-import { enforce, notAuthorized } from '../errors.ts'
+import { limitsOf, principalIn } from '../../cluster/index.ts'
+import { notAuthorized } from '../errors.ts'
 import type { CatchUp } from '../freshness.ts'
 import { AUDIT_ENTRIES_SHOWN, KEY_OVERLAP_MIN_MS, KEY_OVERLAP_MS, KEYS_MAX } from '../limits.ts'
 import type { NamespaceChanges } from '../namespace-changes.ts'
@@ -67,7 +71,9 @@ export abstract class KeyAdministration {
   abstract decide(principal: Principal, right: Right, resource: Resource): Decision
   abstract find(id: string): Promise<StoredKey | undefined>
   abstract validity(id: string): Validity
-  abstract write(statements: readonly SystemStatement[], limits: CallLimits): Promise<unknown>
+  abstract recheck(authorization: Authorization): void
+  abstract settling(): Promise<void> | undefined
+  abstract write(statements: readonly SystemStatement[], limits: SystemLimits): Promise<unknown>
 
   async issue(init: KeyInit = {}, options: CallOptions = {}): Promise<IssuedKey> {
     const { text, ...key } = await makeApiKey(options.namespace ?? DEFAULT_NAMESPACE)
@@ -77,7 +83,8 @@ export abstract class KeyAdministration {
   async register({ id, hash }: KeyHash, init: KeyInit = {}, options: CallOptions = {}): Promise<ApiKey> {
     const { name, rights, patterns, lifetimeMs } = checkKeySettings(init)
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
-    const principal = this.requireAdmin(namespace, options)
+    const authorization = this.requireAdmin(namespace, options)
+    const { principal } = authorization
     // Issuing a key reopens the namespace if it was deleted. Only operators can do this, because nobody else passes the
     // admin check for a deleted namespace.
     await this.#components.namespaceChanges.reopen(namespace, [], limitsOf(options))
@@ -91,7 +98,11 @@ export abstract class KeyAdministration {
     })
     const about = `${id} ${name}`.trim()
     const entry = addAuditEntry({ principal, namespace, what: 'key issued', about, key: id })
-    const stored = await this.#add({ id, hash }, [...insert, ...entry], this.writeLimitsOf(options))
+    const stored = await this.#add(
+      { id, hash },
+      [...insert, ...entry],
+      this.writeLimitsOf(options, authorization),
+    )
     if (stored !== undefined) return stored
     this.requireAdmin(namespace, options) // the caller's right may have been revoked meanwhile
     throw limitReached(namespace)
@@ -101,7 +112,7 @@ export abstract class KeyAdministration {
   async #add(
     key: KeyHash,
     statements: readonly SystemStatement[],
-    limits: CallLimits,
+    limits: SystemLimits,
   ): Promise<ApiKey | undefined> {
     if (!isKeyHash(key))
       throw new DebrosError('KEY_INVALID', 'the id or the hash of the API key is malformed')
@@ -114,21 +125,23 @@ export abstract class KeyAdministration {
 
   async list(options: CallOptions = {}): Promise<readonly ApiKey[]> {
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
-    this.requireAdmin(namespace, options)
-    const left = countdown(limitsOf(options))
-    await this.#components.catchUp.applied(left())
-    await waitWithin(left(), this.loaded)
-    return this.ring.in(namespace).map(withoutHash)
+    return await this.readAsAdmin(namespace, options, async () => {
+      const left = countdown(limitsOf(options))
+      await this.#components.catchUp.applied(left())
+      await waitWithin(left(), this.loaded)
+      return this.ring.in(namespace).map(withoutHash)
+    })
   }
 
   async revoke(id: string, options: CallOptions = {}): Promise<ApiKey> {
-    const { principal, namespace } = await this.#authorizeKeyChange(id, options)
+    const { namespace, ...authorization } = await this.#authorizeKeyChange(id, options)
+    const { principal } = authorization
     await this.write(
       [
         ...revokeKey({ id, caller: idOf(principal) }),
         ...addAuditEntry({ principal, namespace, what: 'key revoked', about: id, key: id }),
       ],
-      this.writeLimitsOf(options),
+      this.writeLimitsOf(options, authorization),
     )
     const key = this.ring.get(id)
     if (key?.revokedMs !== undefined) return withoutHash(key)
@@ -146,7 +159,8 @@ export abstract class KeyAdministration {
     if (!Number.isSafeInteger(overlapMs) || overlapMs < 0) {
       throw new DebrosError('KEY_INVALID', 'the overlap is a whole number of milliseconds, 0 or more')
     }
-    const { principal, namespace } = await this.#authorizeKeyChange(id, options)
+    const { namespace, ...authorization } = await this.#authorizeKeyChange(id, options)
+    const { principal } = authorization
     const caller = idOf(principal)
     // A key that rotates itself must stay valid long enough for the caller to get the response.
     const overlap = caller === id ? Math.max(overlapMs, KEY_OVERLAP_MIN_MS) : overlapMs
@@ -154,7 +168,11 @@ export abstract class KeyAdministration {
     const values = { old: id, ...key, namespace, max: KEYS_MAX, overlap, caller, mark }
     const about = `${id} by ${key.id}`
     const entry = addAuditEntry({ principal, namespace, what: 'key replaced', about, key: key.id })
-    const stored = await this.#add(key, [...rotateKey(values), ...entry], this.writeLimitsOf(options))
+    const stored = await this.#add(
+      key,
+      [...rotateKey(values), ...entry],
+      this.writeLimitsOf(options, authorization),
+    )
     if (stored !== undefined) return stored
     const validity = this.validity(id)
     if (!('ended' in validity)) throw limitReached(namespace)
@@ -164,11 +182,11 @@ export abstract class KeyAdministration {
 
   async auditLog(options: CallOptions = {}): Promise<readonly AuditEntry[]> {
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
-    this.requireAdmin(namespace, options)
-    await this.#components.catchUp.applied(limitsOf(options))
-    return auditEntriesIn(
-      await this.#components.system.read(readAuditEntries(namespace, AUDIT_ENTRIES_SHOWN)),
-    )
+    const { catchUp, system } = this.#components
+    return await this.readAsAdmin(namespace, options, async () => {
+      await catchUp.applied(limitsOf(options))
+      return auditEntriesIn(await system.read(readAuditEntries(namespace, AUDIT_ENTRIES_SHOWN)))
+    })
   }
 
   deeds(options?: CallOptions): Promise<readonly AuditEntry[]> {
@@ -179,7 +197,7 @@ export abstract class KeyAdministration {
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
     await this.write(
       addAuditEntry({ principal: principalIn(options), namespace, what, about }),
-      this.writeLimitsOf(options),
+      this.writeLimitsOf(options, OWN_WORK), // it records what has already happened
     )
   }
 
@@ -189,10 +207,10 @@ export abstract class KeyAdministration {
     // API keys and wallets need `admin` to claim a namespace. `write` is not enough, because many of them may be
     // allowed to write to an unowned namespace such as `default`.
     const right = isBound(principal) ? 'admin' : 'write'
-    enforce(this.decide(principal, right, { kind: 'namespace', namespace }))
+    const authorization = authorize(this, principal, [{ right, resource: { kind: 'namespace', namespace } }])
     const owner = ownerName(principal)
     if (owner === undefined) throw notAuthorized('only a user or an API key can own a namespace')
-    await this.write(claimNamespace({ namespace, owner }), this.writeLimitsOf(options))
+    await this.write(claimNamespace({ namespace, owner }), this.writeLimitsOf(options, authorization))
     return this.ring.owner(namespace) ?? owner
   }
 
@@ -200,25 +218,31 @@ export abstract class KeyAdministration {
    * The timeout and scheduling options for a write to `_system` on a caller's behalf. An untrusted caller's write is
    * scheduled in the same fair share as logins.
    */
-  writeLimitsOf(options: CallOptions): SystemLimits {
+  writeLimitsOf(options: CallOptions, authorization: Authorization): SystemLimits {
     const principal = principalIn(options)
     const isTrusted =
       principal.kind === 'key' ? !this.logins.isByLogin(principal, principal.namespace) : !isBound(principal)
-    return isTrusted ? limitsOf(options) : loginLimits(options, ownerName(principal) ?? '')
+    const limits = isTrusted ? limitsOf(options) : loginLimits(options, ownerName(principal) ?? '')
+    return { ...limits, authorization }
   }
 
-  /** The principal of the call. Throws `NOT_AUTHORIZED` unless it may administer the namespace. */
-  requireAdmin(namespace: string, options: CallOptions): Principal {
-    const principal = principalIn(options)
-    enforce(this.decide(principal, 'admin', { kind: 'namespace', namespace }))
-    return principal
+  /** Throws `NOT_AUTHORIZED` unless the caller may administer the namespace. */
+  requireAdmin(namespace: string, options: CallOptions): Authorization {
+    return authorize(this, principalIn(options), [
+      { right: 'admin', resource: { kind: 'namespace', namespace } },
+    ])
   }
 
-  /** The principal of the call. Throws unless it may change this key. Every key may change itself. */
+  /** Runs `read` for a caller who administers the namespace both before and after it. */
+  readAsAdmin<T>(namespace: string, options: CallOptions, read: () => Promise<T>): Promise<T> {
+    return reauthorized(this, this.requireAdmin(namespace, options), read())
+  }
+
+  /** Throws unless the caller may change this key. Every key may change itself. */
   async #authorizeKeyChange(
     id: string,
     options: CallOptions,
-  ): Promise<{ readonly principal: Principal; readonly namespace: string }> {
+  ): Promise<Authorization & { readonly namespace: string }> {
     const principal = principalIn(options)
     const key = await waitWithin(limitsOf(options), this.find(id))
     if (key === undefined) throw unknown(id)
@@ -226,11 +250,11 @@ export abstract class KeyAdministration {
     if (principal.kind === 'key' && principal.id === id) {
       const validity = this.validity(id)
       if ('ended' in validity) throw validity.ended
-      return { principal, namespace }
+      return { principal, needs: [], namespace }
     }
     // Report the key as unknown, so that an unauthorized caller cannot learn whether it exists.
     if (!this.decide(principal, 'admin', { kind: 'namespace', namespace }).allowed) throw unknown(id)
-    return { principal, namespace }
+    return { ...this.requireAdmin(namespace, options), namespace }
   }
 }
 

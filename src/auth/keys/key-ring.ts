@@ -95,6 +95,16 @@ export class KeyRing {
     this.#grants.delete(namespace)
   }
 
+  get keyIds(): readonly string[] {
+    return [...this.#keys.keys()]
+  }
+
+  /** Drops those of the keys `ids` that have no row in `stored`. */
+  forgetMissing(ids: readonly string[], stored: readonly SqlResult[]): void {
+    const found = new Set(stored.flatMap(namedRows).map(({ id }) => id))
+    for (const id of ids) if (!found.has(id)) this.#keys.delete(id)
+  }
+
   get(id: string): StoredKey | undefined {
     return this.#keys.get(id)
   }

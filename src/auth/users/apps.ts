@@ -1,11 +1,10 @@
 /** The apps of all namespaces (see AppService), in the database `_system`. */
-import { randomBytes } from 'node:crypto'
-import type { Right } from '../../api/access/index.ts'
-import type { App, AppInit, AppService, CallOptions } from '../../api/index.ts'
+import { hash, randomBytes } from 'node:crypto'
+import { type Authorization, authorize, ownerName, type Right, reauthorized } from '../../api/access/index.ts'
+import type { App, AppInit, AppService, CallOptions, RequestOptions } from '../../api/index.ts'
 import { checkNamespace, DEFAULT_NAMESPACE, DebrosError } from '../../base/index.ts'
 import { limitsOf, principalIn } from '../../cluster/index.ts'
 import type { SqlResult } from '../../sql/index.ts'
-import { enforce } from '../errors.ts'
 import type { CatchUp } from '../freshness.ts'
 import type { Identity } from '../identity.ts'
 import { APP_TEXT_LENGTH_MAX, APPS_MAX } from '../limits.ts'
@@ -23,7 +22,7 @@ const COLUMNS = 'app, namespace, app_name, public_key, created'
 
 export interface AppsComponents {
   readonly system: Pick<SystemDatabase, 'read' | 'write'>
-  readonly identity: Pick<Identity, 'decide' | 'writeLimitsOf'>
+  readonly identity: Pick<Identity, 'decide' | 'recheck' | 'settling' | 'writeLimitsOf'>
   readonly catchUp: CatchUp
 }
 
@@ -35,24 +34,29 @@ export class Apps implements AppService {
   }
 
   async list(options: CallOptions = {}): Promise<readonly App[]> {
-    const namespace = this.#check('read', options)
-    return await this.#read('ORDER BY created DESC, app', { namespace }, options)
+    return await this.#read('ORDER BY created DESC, app', {}, options)
   }
 
   async get(id: string, options: CallOptions = {}): Promise<App | undefined> {
-    const namespace = this.#check('read', options)
-    const [app] = await this.#read('AND app = :app', { namespace, app: id }, options)
+    const [app] = await this.#read('AND app = :app', { app: id }, options)
     return app
   }
 
-  async create(init: AppInit = {}, options: CallOptions = {}): Promise<App> {
-    const namespace = this.#check('write', options)
+  async create(init: AppInit = {}, options: CallOptions & RequestOptions = {}): Promise<App> {
+    const { namespace, principal } = this.#authorize('write', options)
     const { name = '', publicKey = '' } = checkTexts(init)
-    const app = `app_${randomBytes(12).toString('base64url')}`
+    // A retry is recognized by its statements, so it must get the same id.
+    const seed = options.requestId ?? randomBytes(16).toString('hex')
+    const digest = hash(
+      'sha256',
+      JSON.stringify([seed, namespace, ownerName(principal), name, publicKey]),
+      'base64url',
+    )
     const [created] = await this.#write(
       `INSERT INTO apps (namespace, app, app_name, public_key, created) SELECT :namespace, :app, :name, :publicKey, ${NOW}
-        WHERE (SELECT count(*) FROM apps WHERE namespace = :namespace) < :max RETURNING ${COLUMNS}`,
-      { namespace, app, name, publicKey, max: APPS_MAX },
+        WHERE (SELECT count(*) FROM apps WHERE namespace = :namespace) < :max
+        ON CONFLICT DO UPDATE SET app = app RETURNING ${COLUMNS}`,
+      { app: `app_${digest.slice(0, 16)}`, name, publicKey, max: APPS_MAX },
       options,
     )
     if (created !== undefined) return created
@@ -60,40 +64,42 @@ export class Apps implements AppService {
   }
 
   async update(id: string, init: AppInit, options: CallOptions = {}): Promise<boolean> {
-    const namespace = this.#check('write', options)
     const { name = null, publicKey = null } = checkTexts(init)
     const changed = await this.#write(
       `UPDATE apps SET app_name = ifnull(:name, app_name), public_key = ifnull(:publicKey, public_key)
         WHERE namespace = :namespace AND app = :app RETURNING ${COLUMNS}`,
-      { namespace, app: id, name, publicKey },
+      { app: id, name, publicKey },
       options,
     )
     return changed.length > 0
   }
 
   async remove(id: string, options: CallOptions = {}): Promise<boolean> {
-    const namespace = this.#check('write', options)
     const sql = `DELETE FROM apps WHERE namespace = :namespace AND app = :app RETURNING ${COLUMNS}`
-    return (await this.#write(sql, { namespace, app: id }, options)).length > 0
+    return (await this.#write(sql, { app: id }, options)).length > 0
   }
 
-  #check(right: Right, options: CallOptions): string {
+  #authorize(right: Right, options: CallOptions): Authorization & { readonly namespace: string } {
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
     const resource = { kind: 'namespace', namespace } as const
-    enforce(this.#components.identity.decide(principalIn(options), right, resource))
-    return namespace
+    return { ...authorize(this.#components.identity, principalIn(options), [{ right, resource }]), namespace }
   }
 
   async #read(rest: string, named: Named, options: CallOptions): Promise<readonly App[]> {
-    const { catchUp, system } = this.#components
+    const { catchUp, identity, system } = this.#components
+    const { namespace, ...authorization } = this.#authorize('read', options)
     await catchUp.applied(limitsOf(options))
     const sql = `SELECT ${COLUMNS} FROM apps WHERE namespace = :namespace ${rest}`
-    return appsIn((await system.read([{ sql, named }])) ?? [])
+    const reading = system.read([{ sql, named: { ...named, namespace } }])
+    return appsIn((await reauthorized(identity, authorization, reading)) ?? [])
   }
 
-  async #write(sql: string, named: Named, options: CallOptions): Promise<readonly App[]> {
+  async #write(sql: string, named: Named, options: CallOptions & RequestOptions): Promise<readonly App[]> {
     const { system, identity } = this.#components
-    return appsIn(await system.write([APPS_SCHEMA, { sql, named }], identity.writeLimitsOf(options)))
+    const { namespace, ...authorization } = this.#authorize('write', options)
+    const statement = { sql, named: { ...named, namespace } }
+    const limits = { ...identity.writeLimitsOf(options, authorization), requestId: options.requestId }
+    return appsIn(await system.write([APPS_SCHEMA, statement], limits))
   }
 }
 

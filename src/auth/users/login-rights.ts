@@ -109,7 +109,8 @@ export class LoginRights {
     // a wallet could create that grant merely by logging in.
     const all = ring.grantTo(namespace, EVERY_WALLET)
     const hasRows = all?.isByLogin === false && all.rights.includes('rows')
-    return { owner, granted: [...endUsers.rightsOf(principal.name), ...(hasRows ? (['rows'] as const) : [])] }
+    const usual = principal.providerRights ?? endUsers.rightsOf(principal.name)
+    return { owner, granted: [...usual, ...(hasRows ? (['rows'] as const) : [])] }
   }
 
   #grantOf(principal: Principal, namespace: string): Grant | undefined {

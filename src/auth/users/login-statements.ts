@@ -129,16 +129,15 @@ export function logOut(
   return [{ sql: `DELETE FROM refresh_tokens WHERE ${which}`, named: values }]
 }
 
-/** Revokes the wallet's API key with this number, and makes the next one valid. */
+/** Revokes the wallet's current API key, and makes the next one valid. */
 export function replaceWalletKey(values: {
   readonly namespace: string
   readonly wallet: string
-  readonly number: number
 }): readonly SystemStatement[] {
   return [
     {
-      sql: `INSERT INTO wallet_keys (namespace, wallet, key_number) VALUES (:namespace, :wallet, :number + 1)
-        ON CONFLICT (namespace, wallet) DO UPDATE SET key_number = max(key_number, excluded.key_number)
+      sql: `INSERT INTO wallet_keys (namespace, wallet, key_number) VALUES (:namespace, :wallet, 2)
+        ON CONFLICT (namespace, wallet) DO UPDATE SET key_number = key_number + 1
         RETURNING ${WALLET_KEY_COLUMNS}`,
       named: values,
     },

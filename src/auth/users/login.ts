@@ -26,6 +26,7 @@ import type {
   LoginSite,
   NodeLogin,
   ProviderSummary,
+  RequestOptions,
   TokenKey,
   WalletProof,
 } from '../../api/index.ts'
@@ -262,8 +263,7 @@ export class WalletLogin implements NodeLogin {
   }
 
   async logoutAll(options: CallOptions = {}): Promise<void> {
-    const { wallet, namespace } = walletIn(options)
-    await this.#components.identity.write(logOut({ wallet, namespace }), loginLimits(options, wallet))
+    await this.#writeAsWallet(logOut, options)
   }
 
   async issueToken(given: CallOptions = {}): Promise<AccessToken> {
@@ -276,10 +276,23 @@ export class WalletLogin implements NodeLogin {
   }
 
   async revokeWalletKey(options: CallOptions = {}): Promise<void> {
+    await this.#writeAsWallet(replaceWalletKey, options)
+  }
+
+  /** Changes the calling wallet's own login, which needs no rights. */
+  async #writeAsWallet(
+    statementsFor: typeof replaceWalletKey,
+    options: CallOptions & RequestOptions,
+  ): Promise<void> {
     const { identity } = this.#components
-    const { wallet, namespace } = walletIn(options)
-    const number = identity.walletKeyNumber(namespace, wallet)
-    await identity.write(replaceWalletKey({ wallet, namespace, number }), loginLimits(options, wallet))
+    const principal = principalIn(options)
+    if (principal.kind !== 'wallet')
+      throw new DebrosError('AUTH_REQUIRED', 'this needs the access token of a wallet')
+    const { wallet, namespace } = principal
+    await identity.write(statementsFor({ wallet, namespace }), {
+      ...identity.writeLimitsOf(options, { principal, needs: [] }),
+      requestId: options.requestId,
+    })
   }
 
   async reserve(given: CallOptions = {}): Promise<boolean> {
@@ -326,11 +339,15 @@ export class WalletLogin implements NodeLogin {
     return await this.#components.secrets.publicKeys()
   }
 
-  async grant(wallet: string, rights: readonly Right[], given: CallOptions = {}): Promise<void> {
+  async grant(
+    wallet: string,
+    rights: readonly Right[],
+    given: CallOptions & RequestOptions = {},
+  ): Promise<void> {
     const options = withDeadline(given)
     const { identity, secrets } = this.#components
     const namespace = namespaceOf(options)
-    identity.requireAdmin(namespace, options)
+    const authorization = identity.requireAdmin(namespace, options)
     const grantee = this.#granteeOf(wallet)
     const unknown = rights.find((right) => !RIGHTS.includes(right))
     if (unknown !== undefined) {
@@ -367,7 +384,7 @@ export class WalletLogin implements NodeLogin {
         ...grantRights({ namespace, grantee, granted: granted + mark }),
         ...entry,
       ],
-      identity.writeLimitsOf(options),
+      { ...identity.writeLimitsOf(options, authorization), requestId: given.requestId },
     )
     if (!written.some((result) => hasValue(result, grantee))) {
       throw new DebrosError(
@@ -393,9 +410,11 @@ export class WalletLogin implements NodeLogin {
 
   async grants(options: CallOptions = {}): Promise<ReadonlyMap<string, readonly Right[]>> {
     const namespace = namespaceOf(options)
-    this.#components.identity.requireAdmin(namespace, options)
-    await this.#catchUp(withDeadline(options))
-    return this.#components.identity.grantsOf(namespace)
+    const { identity } = this.#components
+    return await identity.readAsAdmin(namespace, options, async () => {
+      await this.#catchUp(withDeadline(options))
+      return identity.grantsOf(namespace)
+    })
   }
 }
 
@@ -476,12 +495,6 @@ function subjectOf(principal: Principal): TokenSubject {
     throw new DebrosError('AUTH_REQUIRED', 'this needs an API key')
   const { namespace, generation } = principal
   return { subject: principal.kind === 'key' ? principal.id : principal.wallet, namespace, generation }
-}
-
-function walletIn(options: CallOptions): WalletPrincipal {
-  const principal = principalIn(options)
-  if (principal.kind === 'wallet') return principal
-  throw new DebrosError('AUTH_REQUIRED', 'this needs the access token of a wallet')
 }
 
 function notGranted(wallet: string, namespace: string): DebrosError {

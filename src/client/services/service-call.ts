@@ -110,14 +110,15 @@ export abstract class RemoteService {
     return await this.context.link().call({ ...call, isRead: false })
   }
 
-  /** Makes a non-idempotent write, which is not retried if it may have been applied. */
+  /** Makes a non-idempotent write, which is not retried if it may have been applied: nodes up to 0.4.0 ignore its id. */
   protected async changeOnce(
     method: string,
     request = NOTHING,
-    options?: NetworkCallOptions,
+    options?: NetworkWriteOptions,
   ): Promise<Uint8Array> {
     const call = readCall(this.context, { method, request }, options)
-    return await this.context.link().call({ ...call, isRead: false, isNonIdempotent: true })
+    const head = { ...call.head, requestId: options?.requestId }
+    return await this.context.link().call({ ...call, head, isRead: false, isNonIdempotent: true })
   }
 
   /** Makes a write with a request ID, so that the cluster deduplicates retries. */

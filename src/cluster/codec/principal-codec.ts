@@ -5,18 +5,21 @@
 
 import {
   ANONYMOUS,
+  type Authorization,
   type BoundPrincipal,
   type Claims,
   givenCredentials,
   isBound,
+  type Need,
   NODE,
   type Principal,
   principalOf,
+  type Resource,
+  type Right,
   type UserPrincipal,
 } from '../../api/access/index.ts'
-import type { CallOptions } from '../../api/index.ts'
-import { assertNever, PRINCIPAL_LEVEL } from '../../base/index.ts'
-import { decodeFrame, Principal as WirePrincipal } from '../../wire/index.ts'
+import { assertNever, decodeText, PRINCIPAL_LEVEL } from '../../base/index.ts'
+import { decodeFrame, type Need as WireNeed, Principal as WirePrincipal } from '../../wire/index.ts'
 
 /** The fields that every forwarded message has. */
 export interface PrincipalFields {
@@ -42,7 +45,7 @@ export function principalToWire(
     case 'key':
     case 'wallet':
     case 'person':
-      return encodeHolder(principal)
+      return encodeHolder(principal, [])
     case 'user':
       return knowsPrincipals ? { principal: encodeUser(principal) } : withPassword(principal)
     default:
@@ -50,19 +53,48 @@ export function principalToWire(
   }
 }
 
-export function principalFromWire({ username, password, principal }: PrincipalFields): Principal {
+export function principalFromWire(fields: PrincipalFields): Principal {
+  return authorizationFromWire(fields).principal
+}
+
+export function authorizationFromWire({ username, password, principal }: PrincipalFields): Authorization {
   if (principal !== undefined) {
-    const { user, key, wallet, person } = decodeFrame('principal', () => WirePrincipal.decode(principal))
-    if (key !== undefined) return { kind: 'key', id: key.id, generation: key.generation, ...NOT_LOOKED_UP }
-    if (wallet !== undefined) {
-      const { namespace, keyNumber, expiresMs, generation } = wallet
-      return { kind: 'wallet', wallet: wallet.wallet, namespace, keyNumber, expiresMs, generation }
-    }
-    if (person !== undefined) return { kind: 'person', ...person, claims: claimsIn(person.claims) }
-    return user === undefined ? ANONYMOUS : { kind: 'user', ...user }
+    const wire = decodeFrame('principal', () => WirePrincipal.decode(principal))
+    return { principal: decodePrincipal(wire), needs: wire.needs.map(needFromWire) }
   }
-  if (username === undefined && password === undefined) return NODE
-  return principalOf({ username: username ?? '', password: password ?? '' })
+  if (username === undefined && password === undefined) return { principal: NODE, needs: [] }
+  return { principal: principalOf({ username: username ?? '', password: password ?? '' }), needs: [] }
+}
+
+function decodePrincipal({ user, key, wallet, person }: WirePrincipal): Principal {
+  if (key !== undefined) return { kind: 'key', id: key.id, generation: key.generation, ...NOT_LOOKED_UP }
+  if (wallet !== undefined) {
+    const { namespace, keyNumber, expiresMs, generation } = wallet
+    return { kind: 'wallet', wallet: wallet.wallet, namespace, keyNumber, expiresMs, generation }
+  }
+  if (person !== undefined) {
+    const providerRights = person.providerRights as Right[] // an unknown one allows nothing
+    return { kind: 'person', ...person, claims: claimsIn(person.claims), providerRights }
+  }
+  return user === undefined ? ANONYMOUS : { kind: 'user', ...user }
+}
+
+function needToWire({ right, resource }: Need): WireNeed {
+  const { kind, namespace } = resource
+  if (kind === 'topic') return { right, kind, namespace, name: Buffer.from(resource.topic) }
+  const name = kind === 'key' ? resource.key : kind === 'keys' ? resource.prefix : new Uint8Array(0)
+  return { right, kind, namespace, name }
+}
+
+function needFromWire({ right, kind, namespace, name }: WireNeed): Need {
+  const resource = {
+    kind,
+    namespace,
+    key: name,
+    prefix: name,
+    topic: kind === 'topic' ? decodeText(name) : '',
+  }
+  return { right: right as Right, resource: resource as Resource } // trusted, because a member encoded them
 }
 
 /** Placeholder rights for a forwarded API key. Its real rights are looked up locally, never accepted from another node. */
@@ -77,19 +109,33 @@ function claimsIn(text: string): Claims {
  * exist only once all members support the `principal` field. A member too old to support end users treats an end user
  * as anonymous.
  */
-export function encodeHolder(principal: BoundPrincipal): PrincipalFields {
-  if (principal.kind === 'key')
-    return {
-      principal: WirePrincipal.encode({ key: { id: principal.id, generation: principal.generation } }),
-    }
+function encodeHolder(
+  principal: BoundPrincipal,
+  given: readonly Need[],
+  providerRights: readonly Right[] = [],
+): PrincipalFields {
+  const needs = given.map(needToWire)
+  if (principal.kind === 'key') {
+    const key = { id: principal.id, generation: principal.generation }
+    return { principal: WirePrincipal.encode({ key, needs }) }
+  }
   if (principal.kind === 'person') {
     const { name, namespace, claims, expiresMs } = principal
-    const person = { name, namespace, claims: JSON.stringify(claims), expiresMs }
-    return { principal: WirePrincipal.encode({ person }) }
+    const person = {
+      name,
+      namespace,
+      claims: JSON.stringify(claims),
+      expiresMs,
+      providerRights: [...providerRights],
+    }
+    return { principal: WirePrincipal.encode({ person, needs }) }
   }
   const { wallet, namespace, keyNumber, expiresMs, generation } = principal
   return {
-    principal: WirePrincipal.encode({ wallet: { wallet, namespace, keyNumber, expiresMs, generation } }),
+    principal: WirePrincipal.encode({
+      wallet: { wallet, namespace, keyNumber, expiresMs, generation },
+      needs,
+    }),
   }
 }
 
@@ -102,11 +148,19 @@ function withPassword(user: UserPrincipal): PrincipalFields {
   return { username: user.username, password: givenCredentials(user)?.password ?? '' }
 }
 
-/**
- * Encodes the caller only if it holds an API key or access token. The forwarding member has already authorized the
- * caller, but the leader rechecks these credentials, which may have expired or been revoked since.
- */
-export function holderToWire(options: Pick<CallOptions, 'principal'>): PrincipalFields {
-  const { principal } = options
-  return principal !== undefined && isBound(principal) ? encodeHolder(principal) : {}
+/** The part of `Identity` that knows what a login provider's settings allow. */
+export interface ProviderRights {
+  providerRightsOf(principal: Principal): readonly Right[]
+}
+
+/** Encodes the caller and the rights that its request needs, which the receiving node checks again. */
+export function authorizationToWire(
+  { principal, needs }: Authorization,
+  {
+    identity,
+    featureLevel,
+  }: { readonly identity: ProviderRights; readonly featureLevel: { readonly inForce: number } },
+): PrincipalFields {
+  if (!isBound(principal)) return principalToWire(principal, featureLevel)
+  return encodeHolder(principal, needs, identity.providerRightsOf(principal))
 }

@@ -42,8 +42,8 @@ export interface CallerChecks {
 }
 
 /**
- * Like {@link checkCaller}, but also accepts callers with an API key. The forwarding member has already checked the
- * key's rights. Rejects with `AUTH_INVALID` if the key has been revoked since.
+ * Like {@link checkCaller}, but also accepts callers with an API key, whose rights are checked later, by their
+ * `Authorization`. Rejects with `AUTH_INVALID` if the key has been revoked since.
  */
 export async function checkClient(
   { authorizer, identity }: CallerChecks,

@@ -2,7 +2,7 @@
  * Checks a caller's SQL request and turns it into the form that is sent to the leader or written to the log.
  */
 
-import type { Principal } from '../../api/access/index.ts'
+import { type Authorization, isBound, type Need, type Principal } from '../../api/access/index.ts'
 import {
   type CountOptions,
   type ReadOptions,
@@ -44,12 +44,33 @@ export interface Prepared {
   readonly requestId: string
   /** The principal that makes the request. */
   readonly principal: Principal
-  /** The right that let the principal read. A follower checks it again after catching up. */
-  readonly right?: 'read' | 'rows'
+  /** The right that admitted the principal: `rows` if row-level security restricts it. */
+  readonly right: 'read' | 'rows'
   /** Whether the request needs session state, which members of older versions do not support. */
   readonly usesSession: RequestInspection['usesSession']
   /** Outbox messages to store if the request succeeds. A request with messages runs as a transaction. */
   readonly messages?: StreamCommand
+  /** The rights that allowed the outbox messages. */
+  readonly messageNeeds?: readonly Need[]
+}
+
+/** The rights that a request needs in order to read, or to write, in the form in which it was prepared. */
+export function authorizationOf(
+  {
+    principal,
+    right,
+    request,
+    messageNeeds = [],
+  }: Pick<Prepared, 'principal' | 'right' | 'messageNeeds'> & {
+    readonly request: Pick<SqlRequest, 'namespace'>
+  },
+  kind: 'read' | 'write',
+): Authorization {
+  if (!isBound(principal)) return { principal, needs: [] }
+  const resource = { kind: 'database', namespace: request.namespace } as const
+  const needs: Need[] = [{ right, resource }, ...messageNeeds]
+  if (kind === 'write' && right === 'read') needs.push({ right: 'write', resource })
+  return { principal, needs }
 }
 
 interface PrepareOptions

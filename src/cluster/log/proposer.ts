@@ -1,27 +1,35 @@
 /**
  * Sends the services' requests to the leader: all writes, and SQL reads that the leader serves. A write has an id, so it
  * can be retried after a lost response and is still applied once.
+ *
+ * The node that authorized a request may lag, so the leader checks the caller's rights again for every entry that it
+ * appends. A handler reaches the log only through its {@link LeaderCall}, and so cannot skip that check.
  */
-import { countdown, type Sharer, withinLimits } from '../../base/index.ts'
+import { type Authorization, isBound, type Reauthorizer, reauthorize } from '../../api/access/index.ts'
+import { countdown, DebrosError, type Sharer, waitWithin } from '../../base/index.ts'
 import type { PeerAddress, Rpc } from '../../p2p/index.ts'
 import { requestIdFromWire, requestIdToWire } from '../codec/command-codec.ts'
-import type { PrincipalFields } from '../codec/principal-codec.ts'
+import {
+  authorizationFromWire,
+  authorizationToWire,
+  type PrincipalFields,
+  type ProviderRights,
+} from '../codec/principal-codec.ts'
 import type { CallLimits, Consensus } from '../consensus.ts'
 import type { Admission, Cost, LogSharer, Turn } from './admission.ts'
-import { type CallerChecks, checkKey } from './forwarded.ts'
 import type { LoadShedder } from './load-shedder.ts'
 import { freshRequestId, sinceFirst } from './requests.ts'
-import { Attempts, type Router } from './router.ts'
+import { Attempts, notLeader, type Router } from './router.ts'
 import type { WriteLeases } from './write-leases.ts'
 
-interface ProposerComponents {
+export interface ProposerComponents {
   readonly consensus: Consensus
   readonly router: Router
   readonly rpc: Rpc
   readonly admission: Admission
   readonly writeLeases?: Pick<WriteLeases, 'queues'>
-  /** Rechecks callers' API keys and tokens. Required if writes are made on behalf of callers. */
-  readonly identity?: CallerChecks['identity']
+  readonly featureLevel: { readonly inForce: number }
+  readonly identity: Reauthorizer & ProviderRights
 }
 
 /** The fields of every forwarded request. */
@@ -35,12 +43,20 @@ export interface WriteHead extends PrincipalFields {
 /** A request's identity for deduplication. See `RequestTag`. */
 export type RequestName = { readonly id: string; readonly since: number }
 
+/** A request on the leader: its caller, and the log as that caller may use it. */
+export interface LeaderCall {
+  readonly authorization: Authorization
+  readonly log: Pick<Consensus, 'propose'>
+}
+
 /** The leader's side of one kind of request. Released versions use these wire formats, so they must not change. */
 export interface LeaderHandler<Write, Result> {
   /** The RPC method that forwards a request to the leader. */
   readonly method: string
   /** Runs on the leader: proposes a write or serves a read, and waits for the result. */
-  readonly runOnLeader: (write: Write, request: RequestName, turn: Turn) => Promise<Result>
+  readonly runOnLeader: (write: Write, request: RequestName, turn: Turn, call: LeaderCall) => Promise<Result>
+  /** Whether a write may withdraw its own caller's rights, who must still get the result. @default false */
+  readonly changesRights?: boolean
   /** The cost charged to a caller's fair share. Undefined if the request bypasses scheduling. */
   readonly cost?: (write: Write) => Cost | undefined
   /** The namespace whose write lease the request waits for. Undefined if it changes no database. */
@@ -62,7 +78,7 @@ interface SubmitOptions {
    * that there was no earlier attempt
    */
   readonly since?: ReturnType<typeof sinceFirst> | undefined
-  readonly caller?: () => PrincipalFields
+  readonly authorization: Authorization
   /** The fair share that the request is charged to. @default none: the caller is trusted */
   readonly sharer?: LogSharer | undefined
   /** @default `write` */
@@ -90,33 +106,24 @@ export class Proposer<Write, Result> {
   }
 
   async #submit(write: Write, call: SubmitOptions, limits: CallLimits, bytes: number): Promise<Result> {
-    const { consensus, router, identity } = this.#components
+    const { consensus, router } = this.#components
+    const { authorization, sharer } = call
     const { requestId: id = freshRequestId(), since = sinceFirst(() => consensus.commitIndex) } = call
     const kind = this.#kind
     const attempts = new Attempts(call.kind ?? 'write', limits)
-    for (let isRetry = false; ; isRetry = true) {
-      let attempt = attempts.next()
+    for (;;) {
+      const attempt = attempts.next()
       try {
         const leader = router.remoteLeader()
-        if (leader === undefined) {
-          // Recheck the caller's API key or token. This node may have accepted it before becoming leader, while it was
-          // partitioned and unaware of a revocation.
-          if ((isRetry || !consensus.inherited) && identity && call.caller) {
-            const caller = call.caller()
-            await withinLimits<void>(attempt, attempt.mayHaveHappened ? 'unknown' : 'not-applied', (done) => {
-              checkKey(identity, caller).then(() => done(undefined), done)
-            })
-            attempt = attempts.next()
-          }
-          return await this.#runOnLeader(write, { id, since: since(attempt) }, attempt, call.sharer, bytes)
-        }
+        if (leader === undefined)
+          return await this.#runOnLeader(write, { id, since: since(attempt) }, attempt, call, bytes)
         const { timeoutMs } = attempt
         const head = {
           requestId: requestIdToWire(id),
           sinceIndex: since(attempt),
           timeoutMs,
-          sharer: call.sharer,
-          ...call.caller?.(),
+          sharer,
+          ...authorizationToWire(authorization, this.#components),
         }
         return kind.decodeResult(
           await router.forward(leader, kind.method, kind.encode(write, head), attempt),
@@ -134,7 +141,8 @@ export class Proposer<Write, Result> {
     const { write, head } = await kind.receive(bytes)
     const request = { id: requestIdFromWire(head.requestId), since: head.sinceIndex }
     const { timeoutMs, sharer } = head
-    const run = () => this.#runOnLeader(write, request, { timeoutMs, signal }, sharer, bytes.length)
+    const caller = { authorization: authorizationFromWire(head), sharer }
+    const run = () => this.#runOnLeader(write, request, { timeoutMs, signal }, caller, bytes.length)
     // The lease holder's commit is never shed, because all waiters for the lease depend on it.
     const isHolder = this.#components.writeLeases?.queues.isHolder(kind.leased?.(write) ?? '', request.id)
     const shedder = isHolder ? undefined : kind.shedder?.(write)
@@ -145,7 +153,54 @@ export class Proposer<Write, Result> {
     write: Write,
     request: RequestName,
     limits: CallLimits,
-    sharer: Sharer | undefined,
+    { authorization, sharer }: Pick<SubmitOptions, 'authorization' | 'sharer'>,
+    bytes: number,
+  ): Promise<Result> {
+    const schedule = (left: CallLimits, log: LeaderCall['log']): Promise<Result> =>
+      this.#schedule(write, request, left, { authorization, log, sharer }, bytes)
+    if (!isBound(authorization.principal)) return schedule(limits, this.#components.consensus)
+    return this.#reauthorized(authorization, limits, schedule)
+  }
+
+  /** Runs a request whose caller's rights are in the log, and so may have been withdrawn. */
+  async #reauthorized(
+    authorization: Authorization,
+    limits: CallLimits,
+    run: (limits: CallLimits, log: LeaderCall['log']) => Promise<Result>,
+  ): Promise<Result> {
+    const { consensus, identity } = this.#components
+    const left = countdown(limits)
+    // A new leader has every withdrawal in its log, but may not have applied them yet.
+    if (consensus.isLeader && !consensus.inherited) await consensus.readIndex(limits)
+    const settling = identity.settling()
+    if (settling !== undefined) await waitWithin(left(), settling)
+    const check = (): void => {
+      if (!consensus.inherited) throw notLeader()
+      identity.recheck(authorization)
+    }
+    check() // also now, so that the request does not wait in a queue first
+    let hasProposed = false
+    const result = await run(left(), {
+      propose: (data, turn) => {
+        hasProposed = true
+        return consensus.propose(data, turn, check)
+      },
+    })
+    if (!hasProposed || this.#kind.changesRights) return result
+    // A withdrawal may have been in flight ahead of the entry, and the result can contain data from after it.
+    try {
+      await reauthorize(identity, authorization)
+    } catch (error) {
+      throw error instanceof DebrosError ? withheld(error) : error
+    }
+    return result
+  }
+
+  #schedule(
+    write: Write,
+    request: RequestName,
+    limits: CallLimits,
+    { sharer, ...call }: LeaderCall & { readonly sharer: Sharer | undefined },
     bytes: number,
   ): Promise<Result> {
     const { admission, writeLeases: { queues } = {} } = this.#components
@@ -155,7 +210,7 @@ export class Proposer<Write, Result> {
     const namespace = kind.leased?.(write)
     const isLeased = queues !== undefined && namespace !== undefined
     const run = (turn: Turn): Promise<Result> => {
-      const running = kind.runOnLeader(write, request, turn)
+      const running = kind.runOnLeader(write, request, turn, call)
       return isLeased ? queues.track(namespace, running) : running
     }
     const blocked = (left: () => CallLimits): Promise<void> | undefined =>
@@ -171,4 +226,9 @@ export class Proposer<Write, Result> {
         : admission.propose(sharer, { ...cost, bytes }, limits, run, blocked)
     return isHolder ? result.finally(() => queues.release(namespace, request.id)) : result
   }
+}
+
+function withheld(cause: DebrosError): DebrosError {
+  const message = `${cause.message}; the request was already in the log, and may have been applied`
+  return new DebrosError(cause.code, message, { outcome: 'unknown', cause })
 }

@@ -4,7 +4,7 @@
  * (requests.ts). If no attempt gets a response in time and one may have been applied, the outcome is unknown.
  */
 import type { LeaderAddress } from '../../api/index.ts'
-import { DebrosError, hasErrorCode, Linked, LinkedList } from '../../base/index.ts'
+import { DebrosError, hasErrorCode, Linked, LinkedList, timerMs } from '../../base/index.ts'
 import type { PeerAddress, Rpc } from '../../p2p/index.ts'
 import { type CallLimits, callAborted, callTimeout } from '../consensus.ts'
 
@@ -172,7 +172,7 @@ export class Router {
     this.#lossTimer ??= setTimeout(() => {
       this.#lossTimer = undefined
       for (const listener of [...this.#lossListeners]) listener(leaderNotFound())
-    }, this.#leaderWaitMs).unref()
+    }, timerMs(this.#leaderWaitMs)).unref()
   }
 
   /** Whether there has been no leader for longer than requests wait for an election. */

@@ -86,6 +86,13 @@ export class FeatureLevel {
     return this.#components.applied.featureLevel
   }
 
+  /** Whether this node has founded the cluster, and is about to raise its level. A write should wait for that. */
+  get isAboutToRise(): boolean {
+    return (
+      this.#isNew && this.inForce === FIRST_LEVEL && this.#newest > FIRST_LEVEL && this.#behind.length === 0
+    )
+  }
+
   /** Call this when this node's role or its leader changes. */
   roleChanged(): void {
     const { consensus, applied } = this.#components

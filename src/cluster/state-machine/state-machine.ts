@@ -75,6 +75,8 @@ export interface NodeStateMachineInit {
   readonly onApplied?: (index: number) => void
   /** Called when a namespace is deleted or reopened, before `onSystemApplied` is called for that entry. */
   readonly onTombstoneChanged?: (namespace: string) => void
+  /** Called before any of a snapshot's data can be read. `restored` settles when the restore has ended. */
+  readonly onRestoring?: (restored: Promise<void>) => void
   /** Called after a snapshot has replaced all data. */
   readonly onRestored?: () => void
 }
@@ -176,6 +178,8 @@ export class NodeStateMachine implements StateMachine {
    * request outcome. Outcomes up to `forgottenThrough` have expired.
    */
   readonly requests = { last: 0, forgottenThrough: 0 }
+  /** The latest restore of a snapshot, which may be in progress. */
+  lastRestore: Promise<void> | undefined
   /** The result of the last consistency check. */
   integrity: IntegrityReport | undefined
 
@@ -249,7 +253,9 @@ export class NodeStateMachine implements StateMachine {
       if (command?.kind === 'namespace' && batch.length > 0)
         results.push(...(await this.#applyBatch(batch.splice(0))))
       batch.push({ entry, command })
-      if (command?.kind === 'namespace') results.push(...(await this.#applyBatch(batch.splice(0))))
+      // An entry for `_system` ends its batch, so that a withdrawn right is gone before later entries' data can be read.
+      if (command?.kind === 'namespace' || (command?.kind === 'sql-entry' && command.head.isSystem))
+        results.push(...(await this.#applyBatch(batch.splice(0))))
       // A command that must see the state as of its own index ends the batch, and takes effect before later entries.
       if (!isAboutState(command)) continue
       results.push(...(await this.#applyBatch(batch)))
@@ -492,10 +498,12 @@ export class NodeStateMachine implements StateMachine {
   }
 
   restore(snapshot: SnapshotMeta, done: Callback): void {
-    callBack(
-      this.#change(() => this.#restore(snapshot)),
-      done,
-    )
+    const restoring = this.#change(() => {
+      this.lastRestore = this.#restore(snapshot)
+      this.#init.onRestoring?.(this.lastRestore)
+      return this.lastRestore
+    })
+    callBack(restoring, done)
   }
 
   async #restore(snapshot: SnapshotMeta): Promise<void> {

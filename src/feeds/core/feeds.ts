@@ -3,7 +3,14 @@
  * or the node stops. Sources provide the changes.
  */
 
-import { limitedCaller, type Resource, type Right } from '../../api/access/index.ts'
+import {
+  type Authorization,
+  limitedCaller,
+  type Resource,
+  type Right,
+  reauthorize,
+  reauthorized,
+} from '../../api/access/index.ts'
 import type { CallOptions, FollowOptions } from '../../api/index.ts'
 import { enforce, type Identity } from '../../auth/index.ts'
 import { assert, DebrosError, type Holder } from '../../base/index.ts'
@@ -19,7 +26,10 @@ import type { Subscriber } from './subscriber.ts'
 export interface FeedsComponents {
   readonly consensus: Pick<Consensus, 'readIndex' | 'resume'>
   readonly router: Pick<Router, 'attempt' | 'onLeaderLost'>
-  readonly identity: Pick<Identity, 'decide' | 'holderOf' | 'logins' | 'tenants' | 'watch' | 'watchRight'>
+  readonly identity: Pick<
+    Identity,
+    'decide' | 'holderOf' | 'logins' | 'recheck' | 'settling' | 'tenants' | 'watch' | 'watchRight'
+  >
 }
 
 /**
@@ -168,6 +178,23 @@ export class Feeds {
     enforce(this.#components.identity.decide(principalIn(options), right, resource))
   }
 
+  /** Withholds a feed that was opened, or the error of opening it, if the caller has lost its right meanwhile. */
+  async opened<Feed extends { close(): Promise<void> }>(
+    access: FeedAccess,
+    options: CallOptions,
+    opening: Promise<Feed>,
+  ): Promise<Feed> {
+    try {
+      return await reauthorized(this.#components.identity, authorizationFor(access, options), opening)
+    } catch (error) {
+      await opening.then(
+        (feed) => feed.close(),
+        () => {},
+      )
+      throw error
+    }
+  }
+
   /**
    * Admits a subscription to this database, and returns the right that it needs. `caller` is set if row-level security
    * restricts the caller. Throws `NOT_AUTHORIZED` and `LIMIT_EXCEEDED`.
@@ -185,7 +212,7 @@ export class Feeds {
 
   /** Fails the feed when the caller aborts or loses its credential or right, or when this node loses its leader. */
   watchCaller(
-    feed: Pick<LocalStream<unknown>, 'fail' | 'onEnd'>,
+    feed: Pick<LocalStream<unknown>, 'reauthorize' | 'fail' | 'onEnd'>,
     access: FeedAccess,
     options: CallOptions,
   ): void {
@@ -194,6 +221,8 @@ export class Feeds {
     const principal = principalIn(options)
     const end = (reason: Error): void => feed.fail(reason)
     const abort = (): void => feed.fail(callAborted('not-applied', signal?.reason))
+    const authorization = authorizationFor(access, options)
+    feed.reauthorize = () => reauthorize(identity, authorization)
     signal?.addEventListener('abort', abort)
     feed.onEnd(
       () => signal?.removeEventListener('abort', abort),
@@ -210,4 +239,8 @@ export class Feeds {
     this.#end = new DebrosError('NODE_STOPPED', 'the node is stopping', { retryable: true })
     for (const history of [...this.#histories.values()]) history.fail(this.#end)
   }
+}
+
+function authorizationFor({ right, resource }: FeedAccess, options: CallOptions): Authorization {
+  return { principal: principalIn(options), needs: [{ right, resource }] }
 }

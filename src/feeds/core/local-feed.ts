@@ -7,6 +7,9 @@ export abstract class LocalStream<Event> extends EventStream<Event> {
   #end: { readonly error: Error | undefined } | undefined
   readonly #onEnd: (() => void)[] = []
 
+  /** Called before the consumer gets events or an error, see `reauthorize` in `api/access`. An error ends the stream. */
+  reauthorize: (() => Promise<void> | undefined) | undefined
+
   /** Waits for the next events. After an empty result, this method is called again, unless the feed has ended. */
   protected abstract next(): Promise<readonly Event[]>
 
@@ -23,7 +26,13 @@ export abstract class LocalStream<Event> extends EventStream<Event> {
     this.#isReading = true
     try {
       while (this.#end === undefined) {
-        const events = await this.next()
+        let events: readonly Event[]
+        try {
+          events = await this.next()
+        } finally {
+          const waiting = this.hasEnded ? undefined : this.reauthorize?.()
+          if (waiting !== undefined) await waiting
+        }
         if (events.length > 0 && !this.hasEnded) return events
       }
     } catch (error) {

@@ -6,6 +6,7 @@ import { checkNamespace, DEFAULT_NAMESPACE, DebrosError, type Events } from '../
 import { principalIn } from '../../cluster/index.ts'
 import { checkConditions, invalidFilter, PART_DIGEST_BYTES } from '../../sql/portable/index.ts'
 import { parseCursor } from '../core/cursor.ts'
+import type { RowFeedAccess } from '../core/feeds.ts'
 import { REPLICA_LIMITS } from '../limits.ts'
 import type { RowFeedsComponents } from '../row-feeds.ts'
 import { plainCursor, ReplicaFeed } from './replica-feed.ts'
@@ -27,10 +28,15 @@ export class ReplicaFeeds implements ReplicaService {
   }
 
   async follow(request: ReplicaRequest, options: CallOptions = {}): Promise<Events<ReplicaMessage>> {
-    const { feeds, sql, tables, prepare } = this.#components
+    const { feeds } = this.#components
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
     checkRequest(request)
     const access = feeds.rowAccess(namespace, options)
+    return await feeds.opened(access, options, this.#open(request, access, options))
+  }
+
+  async #open(request: ReplicaRequest, access: RowFeedAccess, options: CallOptions): Promise<ReplicaFeed> {
+    const { feeds, sql, tables, prepare } = this.#components
     // Catch up first, so that the schema is at least as new as the request.
     await feeds.catchUp(options)
     if (await prepare?.(options)) await feeds.catchUp(options)

@@ -37,6 +37,10 @@ export interface DurableSubscriptionInit {
   readonly liveAt: number | undefined
   /** A reset event to deliver before any other event. */
   readonly reset?: Extract<ReplayEvent, { type: 'reset' }>
+  /** Resolves once this node has every acknowledged message. */
+  readonly catchUp: () => Promise<unknown>
+  /** Called after stored messages were read, see `reauthorize` in `api/access`. An error ends the subscription. */
+  readonly reauthorize: () => Promise<void> | undefined
   /** Awaited before each delivery. A rejection ends the subscription. */
   readonly authorize?: () => Promise<void>
 }
@@ -60,6 +64,9 @@ export class DurableSubscription extends EventStream<ReplayEvent> implements Top
   #isListening = false
   /** Whether events have been read but are waiting for authorization before delivery. */
   isHoldingEvents = false
+  /** While draining: the log index up to which stored messages are still delivered. */
+  #drainIndex: number | undefined
+  #isLiveOver = false
   #end: { readonly error: Error | undefined } | undefined
   readonly #waker = new Waker()
 
@@ -110,14 +117,15 @@ export class DurableSubscription extends EventStream<ReplayEvent> implements Top
 
   /** Reads the next events of the live topic in the background. */
   #listen(): void {
-    if (this.#isListening || this.#arrived.length > 0 || this.#end !== undefined) return
+    if (this.#isListening || this.#isLiveOver || this.#arrived.length > 0 || this.#end !== undefined) return
     this.#isListening = true
     batchesFrom(this.#live)
       .then((batches) => {
         this.#isListening = false
         assert(this.#arrived.length === 0, 'unread events are not overwritten')
         this.#arrived = batches
-        if (batches.length === 0) this.#finish(undefined)
+        this.#isLiveOver = batches.length === 0
+        if (this.#isLiveOver && this.#drainIndex === undefined) this.#finish(undefined)
       })
       .catch((error: unknown) => this.#finish(toError(error)))
       .finally(() => this.#waker.wake())
@@ -125,7 +133,9 @@ export class DurableSubscription extends EventStream<ReplayEvent> implements Top
 
   async #next(): Promise<readonly ReplayEvent[]> {
     if (this.#end !== undefined) return []
-    if (this.#mayHaveMore) {
+    // Without this bound, a drain would last as long as others keep publishing.
+    const isPastDrain = (this.#position?.index ?? 0) > (this.#drainIndex ?? Infinity)
+    if (this.#mayHaveMore && !isPastDrain) {
       this.#mayHaveMore = false
       this.#unwatch()
       this.#unwatch = this.#topics.watch(this.#init.name, () => {
@@ -134,10 +144,17 @@ export class DurableSubscription extends EventStream<ReplayEvent> implements Top
       })
       const { appliedIndex } = this.#topics
       const page = await this.#topics.read(this.#init.name, this.#position)
+      try {
+        const waiting = this.#end === undefined ? this.#init.reauthorize() : undefined
+        if (waiting !== undefined) await waiting
+      } catch (error) {
+        this.revoke(toError(error))
+      }
       if (this.#end !== undefined) return []
       return page === undefined ? this.#absent(appliedIndex) : this.#take(page)
     }
-    if (this.#arrived.length === 0 && !this.#mayHaveMore && this.#end === undefined) await this.#waker.next()
+    if (this.#isLiveOver) this.#finish(undefined)
+    else if (this.#arrived.length === 0) await this.#waker.next()
     return []
   }
 
@@ -183,6 +200,12 @@ export class DurableSubscription extends EventStream<ReplayEvent> implements Top
 
   update(meta: unknown): void {
     this.#live.update(meta)
+  }
+
+  async drain(): Promise<void> {
+    if (this.#topics.has(this.#init.name)) await this.#init.catchUp()
+    this.#drainIndex ??= this.#topics.appliedIndex
+    await this.#live.drain()
   }
 
   /** Ends the subscription with `error`, and drops unread events. */

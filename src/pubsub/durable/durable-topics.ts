@@ -1,4 +1,5 @@
 /** Durable topics, and the transactional outbox. Messages go through the log into streams of the key-value store. */
+import { type Authorization, type Need, OWN_WORK, reauthorized } from '../../api/access/index.ts'
 import {
   type CallOptions,
   type HistoryOptions,
@@ -12,22 +13,20 @@ import {
 import type { Identity, Payer, Quotas } from '../../auth/index.ts'
 import { DebrosError, FEEDS_LEVEL } from '../../base/index.ts'
 import {
-  type Admission,
   type CallerChecks,
   type CallLimits,
-  type Consensus,
   checkKey,
   commit,
   type FeatureLevel,
   freshRequestId,
-  holderToWire,
+  type LeaderCall,
   type LoadShedders,
   type LogTime,
   limitsOf,
   namedRequestId,
   Proposer,
+  type ProposerComponents,
   principalIn,
-  type Router,
   retryDuringRepair,
   streamsFromWire,
   streamsToWire,
@@ -44,7 +43,6 @@ import type {
   StreamOperation,
   StreamPosition,
 } from '../../kv/index.ts'
-import type { Rpc } from '../../p2p/index.ts'
 import { decodeFrame, KvWriteResponse, StreamsRequest, StreamsWriteRequest } from '../../wire/index.ts'
 import { checkMessage, checkTopic, pubsubInvalid } from '../gossip/checks.ts'
 import { PUBSUB_LIMITS } from '../gossip/limits.ts'
@@ -70,17 +68,13 @@ const METHOD = 'topics/write'
 const { keptTopicsMax, keptMessagesMax, keptBytesMax, keptBytesDefault } = PUBSUB_LIMITS
 const { historyMessagesMax, historyMessagesDefault, historyBytesMax } = PUBSUB_LIMITS
 
-export interface DurableTopicsComponents {
+export interface DurableTopicsComponents extends ProposerComponents {
   /** The name that identifies this Raft log in cursors. */
   readonly log: string
-  readonly consensus: Consensus
-  readonly router: Router
-  readonly rpc: Rpc
-  readonly admission: Admission
   readonly kv: Pick<KvMachine, 'streams' | 'appliedIndex'>
-  readonly identity: CallerChecks['identity'] & Pick<Identity, 'sharerOf'>
+  readonly identity: CallerChecks['identity'] & ProposerComponents['identity'] & Pick<Identity, 'sharerOf'>
   readonly shedders: LoadShedders
-  readonly featureLevel: Pick<FeatureLevel, 'require'>
+  readonly featureLevel: Pick<FeatureLevel, 'inForce' | 'require'>
   readonly logTime: Pick<LogTime, 'stamp'>
   readonly quotas: Quotas
 }
@@ -135,10 +129,10 @@ export class DurableTopics {
     { namespace, topic }: TopicName,
     messages: readonly Uint8Array[],
     options: PublishOptions,
-    payer: Payer,
+    { payer, authorization }: { readonly payer: Payer; readonly authorization: Authorization },
   ): Promise<void> {
     const operations = messages.map((data) => appendOf({ topic, data }))
-    await this.#write({ namespace, operations }, options, { payer })
+    await this.#write({ namespace, operations }, options, authorization, { payer })
   }
 
   /** Whether the new retention settings would discard messages. */
@@ -155,6 +149,7 @@ export class DurableTopics {
     name: TopicName,
     memory: TopicMemory | undefined,
     options: CallOptions & { readonly requestId?: string },
+    authorization: Authorization,
   ): Promise<void> {
     const { kv, quotas } = this.#components
     const limits = memory && limitsFrom(memory)
@@ -168,7 +163,7 @@ export class DurableTopics {
     const operations: StreamOperation[] = [{ kind: 'keep', stream: streamName(name.topic), limits }]
     if (limits === undefined) operations.push(forgetOrigin(name.topic))
     const payer = this.has(name) ? undefined : quotas.check(principalIn(options), name.namespace)
-    await this.#write({ namespace: name.namespace, operations }, options, { payer })
+    await this.#write({ namespace: name.namespace, operations }, options, authorization, { payer })
     // Wait until this node has applied the change, so that later publishes through it see that the topic is durable.
     await this.catchUp(options)
   }
@@ -179,7 +174,11 @@ export class DurableTopics {
     return await router.attempt((remaining) => consensus.readIndex(remaining), limitsOf(options), 'read')
   }
 
-  async history(name: TopicName, options: HistoryOptions): Promise<HistoryPage> {
+  history(name: TopicName, options: HistoryOptions, authorization: Authorization): Promise<HistoryPage> {
+    return reauthorized(this.#components.identity, authorization, this.#history(name, options))
+  }
+
+  async #history(name: TopicName, options: HistoryOptions): Promise<HistoryPage> {
     const { before, limit = historyMessagesDefault } = options
     if (!Number.isInteger(limit) || limit < 1 || limit > historyMessagesMax) {
       throw pubsubInvalid(`\`limit\` must be a whole number from 1 to ${historyMessagesMax}`)
@@ -231,7 +230,7 @@ export class DurableTopics {
     const stream = streamName(topic)
     const operations: StreamOperation[] = [{ kind: 'keep', stream, limits: undefined }, forgetOrigin(topic)]
     if (limits !== undefined) operations.push({ kind: 'keep', stream, limits })
-    await this.#write({ namespace, operations }, options)
+    await this.#write({ namespace, operations }, options, OWN_WORK)
   }
 
   /**
@@ -249,12 +248,16 @@ export class DurableTopics {
       publishedMs: messages[0]?.publishedMs,
     }))
     if (!this.#components.consensus.isLeader) {
-      for (const { command, publishedMs } of writes) await this.#write(command, options, { publishedMs })
+      for (const { command, publishedMs } of writes)
+        await this.#write(command, options, OWN_WORK, { publishedMs })
       return
     }
     // Proposals enter the log in submission order, so they can be pipelined.
-    const since = this.#components.consensus.commitIndex
-    await Promise.all(writes.map((write) => this.#propose(write, { id: freshRequestId(), since }, limits)))
+    const { consensus: log } = this.#components
+    const since = log.commitIndex
+    await Promise.all(
+      writes.map((write) => this.#propose(write, { id: freshRequestId(), since }, limits, { log })),
+    )
   }
 
   /**
@@ -272,20 +275,21 @@ export class DurableTopics {
       const read = () => streams.read(streamOf({ namespace, topic }), { limit: 1, bytesMax: 1 })
       // Skip the topic if a concurrent publish may have shifted the offsets of the restored messages.
       if ((await retryDuringRepair(read, limitsOf(options)))?.next !== origin.messages + 1) continue
-      await this.#write({ namespace, operations: [noteOrigin(topic, origin)] }, options)
+      await this.#write({ namespace, operations: [noteOrigin(topic, origin)] }, options, OWN_WORK)
     }
   }
 
   async #write(
     command: StreamCommand,
     options: PublishOptions,
+    authorization: Authorization,
     more?: Omit<TopicsWrite, 'command'>,
   ): Promise<KvAnswer> {
     const { shedders, featureLevel } = this.#components
     const limits = limitsOf(options)
     await featureLevel.require(FEEDS_LEVEL, limits, 'durable topics')
     const sharer = this.#components.identity.sharerOf({ ...options, namespace: command.namespace })
-    const call = { requestId: requestIdOf(command, options), sharer, caller: () => holderToWire(options) }
+    const call = { requestId: requestIdOf(command, options), sharer, authorization }
     return await shedders.writes.run(() => this.#writer.submit({ command, ...more }, call, limits), sharer)
   }
 
@@ -293,11 +297,12 @@ export class DurableTopics {
     { command: streams, publishedMs = Date.now(), payer }: TopicsWrite,
     request: RequestName,
     limits: CallLimits,
+    { log }: Pick<LeaderCall, 'log'>,
   ): Promise<KvAnswer> {
-    const { consensus, logTime, quotas } = this.#components
+    const { logTime, quotas } = this.#components
     const tag = { ...request, timeMs: publishedMs }
     const { result } = await quotas.store(streams, payer, request.id, () =>
-      commit<KvResult>(consensus, { kind: 'streams', streams, stamp: logTime.stamp(), request: tag }, limits),
+      commit<KvResult>(log, { kind: 'streams', streams, stamp: logTime.stamp(), request: tag }, limits),
     )
     if (result.kind === 'invalid') throw new DebrosError(result.code, result.message)
     return result
@@ -353,7 +358,7 @@ const { transactionMessagesMax } = PUBSUB_LIMITS
 
 interface TransactionMessagesComponents {
   readonly durable: Pick<DurableTopics, 'has' | 'catchUp'>
-  readonly access: Pick<TopicAccess, 'check'>
+  readonly access: Pick<TopicAccess, 'authorize' | 'check'>
   readonly quotas: Quotas
   readonly featureLevel: Pick<FeatureLevel, 'require'>
   readonly logTime: Pick<LogTime, 'stamp'>
@@ -375,19 +380,16 @@ export class TransactionMessages {
     messages: readonly TopicPost[],
     namespace: string,
     options: CallOptions,
-  ): Promise<StreamCommand> {
+  ): Promise<{ readonly messages: StreamCommand; readonly needs: readonly Need[] }> {
     const { access, featureLevel, durable, quotas } = this.#components
     if (messages.length > transactionMessagesMax) {
       throw new DebrosError('PUBSUB_INVALID', `a transaction can have ${transactionMessagesMax} messages`)
     }
     const command = { namespace, operations: appendsOf(messages) }
     const principal = principalIn(options)
-    await access.check(
-      'publish',
-      namespace,
-      messages.map(({ topic }) => topic),
-      options,
-    )
+    const topics = messages.map(({ topic }) => topic)
+    const { needs } = access.authorize(principal, 'publish', namespace, topics)
+    await access.check('publish', namespace, topics, options)
     for (const { data } of messages) {
       checkMessage(data)
       quotas.check(principal, namespace, [data])
@@ -397,7 +399,7 @@ export class TransactionMessages {
     // Catch up before rejecting a topic as not durable, because another node may have just made it durable.
     if (messages.some(isUnknown)) await durable.catchUp(options)
     const unknown = messages.find(isUnknown)
-    if (unknown === undefined) return command
+    if (unknown === undefined) return { messages: command, needs }
     const message = `the topic ${JSON.stringify(unknown.topic)} is not durable; nothing was done`
     throw new DebrosError('PUBSUB_NOT_KEPT', message)
   }

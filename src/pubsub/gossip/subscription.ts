@@ -123,6 +123,10 @@ export class Subscription extends EventStream<TopicEvent> implements TopicSubscr
     this.#finish(error)
   }
 
+  async drain(): Promise<void> {
+    this.#finish(undefined)
+  }
+
   async close(): Promise<void> {
     this.#take()
     this.#finish(undefined)

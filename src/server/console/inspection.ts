@@ -70,11 +70,15 @@ export const INSPECTION_CALLS: ConsoleRoutes = {
   requests: call(undefined, ({ node, options }) => node.activity.inspection.requests(options)),
   app: call(undefined, async ({ caller, state }) => {
     check(caller, 'admin')
-    return { app: await state.appOf(caller.namespace)?.overview() }
+    const app = await state.appOf(caller.namespace)?.overview()
+    check(caller, 'admin') // the right may have been withdrawn meanwhile
+    return { app }
   }),
   'app-logs': call(CURSORS, async ({ caller, state, body: { cursors } }) => {
     check(caller, 'admin')
-    return (await state.appOf(caller.namespace)?.logs(cursors)) ?? { cursors, lines: [] }
+    const logs = await state.appOf(caller.namespace)?.logs(cursors)
+    check(caller, 'admin') // the right may have been withdrawn meanwhile
+    return logs ?? { cursors, lines: [] }
   }),
 }
 

@@ -35,6 +35,8 @@ export interface BatchBackend {
   /** Resolves once this node has applied all entries of the namespace that were committed before the call. */
   readIndex(namespace: string, limits: CallLimits): Promise<void>
   draft(call: RunningCall, state: SessionState): Promise<Draft>
+  /** Withholds what was read on a draft if the caller may no longer read. */
+  reauthorized<T>(call: RunningCall, read: Promise<T>): Promise<T>
   /**
    * Proposes the log entry that commits an open transaction. `batch` holds the statement that ends the transaction,
    * such as COMMIT, and that statement's result is returned.

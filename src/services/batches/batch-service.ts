@@ -3,7 +3,7 @@
  * uncommitted state (its draft). Other batches run on this node.
  */
 
-import { requirePrincipal } from '../../api/access/index.ts'
+import { reauthorized, requirePrincipal } from '../../api/access/index.ts'
 import {
   abortOf,
   type BatchResponse,
@@ -26,6 +26,7 @@ import {
   withinLimits,
 } from '../../base/index.ts'
 import {
+  authorizationToWire,
   type CallerChecks,
   type CallLimits,
   type Consensus,
@@ -36,9 +37,9 @@ import {
   limitsOf,
   NEEDED,
   namedRequestId,
+  type ProviderRights,
   principalFromWire,
   principalIn,
-  principalToWire,
 } from '../../cluster/index.ts'
 import type { Rpc } from '../../p2p/index.ts'
 import { checkedPlan, describeRequest, descriptionOf, onlyReads } from '../../sql/index.ts'
@@ -47,12 +48,12 @@ import { TransactionCall } from '../../wire/index.ts'
 import type { BatchCaller } from './backend.ts'
 import { Coordinator, expired, nodeOf } from './coordinator.ts'
 import { followingMarks, MarkedClients, withoutMarks } from './marked-clients.ts'
-import { type BackendComponents, nodeBackend } from './node-backend.ts'
+import { type BackendComponents, nodeBackend, readingDraft } from './node-backend.ts'
 
 const METHOD = 'db/transaction'
 
 type BatchesComponents = BackendComponents &
-  CallerChecks & { readonly consensus: Consensus; readonly rpc: Rpc }
+  CallerChecks & { readonly consensus: Consensus; readonly identity: ProviderRights; readonly rpc: Rpc }
 
 type Call = Pick<TransactionCall, 'transaction' | 'run' | 'describe'>
 
@@ -138,7 +139,7 @@ export class Batches implements GuardedBatches {
   abandon: GuardedBatches['abandon'] = async (transaction, options) => {
     requirePrincipal(options)
     const { namespace = DEFAULT_NAMESPACE } = options
-    const caller = { namespace, principal: principalIn(options), mayWrite: false }
+    const caller = { namespace, principal: principalIn(options), right: 'read', mayWrite: false } as const
     // Best effort: if the node that owns the transaction is unreachable, the transaction times out there.
     await this.#send({ transaction }, caller, limitsOf(options)).catch(() => {})
   }
@@ -150,8 +151,8 @@ export class Batches implements GuardedBatches {
 
   /** Sends a call to the node that owns the transaction. The call keeps running there if its caller cancels. */
   async #send(call: Call, caller: BatchCaller, limits: CallLimits): Promise<Uint8Array> {
-    const { consensus, rpc } = this.#components
-    const { namespace, principal, mayWrite, restricted, client } = caller
+    const { consensus, identity, rpc } = this.#components
+    const { namespace, mayWrite, restricted, client } = caller
     const { timeoutMs, signal } = limits
     // Open transactions do not enforce row-level security, so reject a caller who has become restricted since BEGIN.
     if (restricted !== undefined) throw expired()
@@ -169,7 +170,7 @@ export class Batches implements GuardedBatches {
       mayWrite,
       client,
       timeoutMs,
-      ...principalToWire(principal, { inForce: BATCH_LEVEL }),
+      ...authorizationToWire(readingDraft(caller), { identity, featureLevel: { inForce: BATCH_LEVEL } }),
     }
     return await rpc
       .call(member, METHOD, TransactionCall.encode({ ...call, ...head }), limits)
@@ -186,7 +187,7 @@ export class Batches implements GuardedBatches {
     const { permissions, what } = NEEDED[mayWrite ? 'request' : 'query']
     if ((call.run ?? call.describe) !== undefined)
       await checkClient(this.#components, call, permissions, what)
-    const caller = { namespace, principal: principalFromWire(call), mayWrite, client }
+    const caller = { namespace, principal: principalFromWire(call), right: 'read', mayWrite, client } as const
     return await this.#answer(call, caller, { timeoutMs })
   }
 
@@ -194,7 +195,12 @@ export class Batches implements GuardedBatches {
     const coordinator = this.#coordinator
     if (run !== undefined)
       return encodeBatchResponse(await coordinator.run(decodeBatchCall(run), caller, limits))
-    if (sql !== undefined) return encodeDescription(await coordinator.describe(sql, transaction, caller))
+    if (sql !== undefined) {
+      const describing = coordinator.describe(sql, transaction, caller)
+      return encodeDescription(
+        await reauthorized(this.#components.identity, readingDraft(caller), describing),
+      )
+    }
     coordinator.abandon(transaction, caller)
     return new Uint8Array()
   }

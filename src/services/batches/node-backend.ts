@@ -1,9 +1,15 @@
 /** Connects the coordinator of batches to this node's SQL service, leases and drafts. */
 
-import { ownerName } from '../../api/access/index.ts'
+import { type Authorization, ownerName, reauthorized } from '../../api/access/index.ts'
 import type { Identity, Quotas } from '../../auth/index.ts'
 import { BATCH_LEVEL, DebrosError } from '../../base/index.ts'
-import { type FeatureLevel, freshRequestId, systemClock, type WriteLeases } from '../../cluster/index.ts'
+import {
+  authorizationOf,
+  type FeatureLevel,
+  freshRequestId,
+  systemClock,
+  type WriteLeases,
+} from '../../cluster/index.ts'
 import {
   batchOutcomeOf,
   batchRequest,
@@ -12,18 +18,23 @@ import {
   type SqlMachine,
 } from '../../sql/index.ts'
 import type { SessionState, SqlBatch } from '../../sql/portable/index.ts'
-import type { SqlService } from '../sql/database-service.ts'
+import type { SqlCaller, SqlService } from '../sql/database-service.ts'
 import type { TimeLimits } from '../sql/time-limits.ts'
 import type { BatchBackend, RunningCall } from './backend.ts'
 
 export interface BackendComponents {
   readonly database: Pick<SqlService, 'authorizeBatch' | 'runBatch' | 'readIndex'>
-  readonly identity: Pick<Identity, 'logins' | 'tenants'>
+  readonly identity: Pick<Identity, 'logins' | 'recheck' | 'settling' | 'tenants'>
   readonly featureLevel: FeatureLevel
   readonly writeLeases: WriteLeases
   readonly sql: SqlMachine
   readonly quotas: Quotas
   readonly timeLimits: TimeLimits
+}
+
+/** A draft only shows data. The leader checks the right to write at COMMIT. */
+export function readingDraft({ principal, right, namespace }: SqlCaller): Authorization {
+  return authorizationOf({ principal, right, request: { namespace } }, 'read')
 }
 
 export function nodeBackend(components: BackendComponents): BatchBackend {
@@ -47,6 +58,7 @@ export function nodeBackend(components: BackendComponents): BatchBackend {
     newId: freshRequestId,
     acquire: (...lease) => writeLeases.acquire(...lease),
     readIndex: (...read) => database.readIndex(...read),
+    reauthorized: (call, read) => reauthorized(identity, readingDraft(call), read),
     async run(batch, call, requestId) {
       if (call.mayWrite && !onlyReads(batch.steps)) return await run('request', batch, call, requestId)
       if (call.client === undefined || !batch.steps.some(({ sql }) => readsForeignKeys(sql)))

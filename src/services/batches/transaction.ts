@@ -67,13 +67,16 @@ export class OpenTransaction {
    * Runs steps on the draft. May stop early: after the step that ends the transaction, or before a write that needs
    * {@link prepareWrite}.
    */
-  run(steps: readonly BatchStep[], { mayWrite, left }: RunningCall): Promise<DraftOutcome> {
+  run(steps: readonly BatchStep[], call: RunningCall): Promise<DraftOutcome> {
+    const { mayWrite, left } = call
     const hasLease = this.#isFresh || this.#lease?.isHeld === true
     const stopsAtWrite = !this.#isReadOnly && !(mayWrite && (hasLease || this.#isRehearsal))
     this.#isFresh = false
     const late = Promise.withResolvers<never>()
     const timer = this.#backend.clock.after(left().timeoutMs * WAIT_SHARE, () => late.reject(tooSlow()))
-    const running = this.#busy(() => this.draft.run(steps, { stopsAtWrite }))
+    const running = this.#busy(() =>
+      this.#backend.reauthorized(call, this.draft.run(steps, { stopsAtWrite })),
+    )
     return Promise.race([running, late.promise]).finally(() => timer.cancel())
   }
 

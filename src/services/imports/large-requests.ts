@@ -8,6 +8,7 @@ import type { DatabaseResponse, SqlRequest, StatementInput } from '../../api/ind
 import { payerFor } from '../../auth/index.ts'
 import { countdown, DebrosError, FairScheduler } from '../../base/index.ts'
 import {
+  authorizationOf,
   type CallLimits,
   callAborted,
   callTimeout,
@@ -82,11 +83,12 @@ export class LargeRequests {
    * `sinceFirst`).
    */
   async write(
-    { request, requestId, principal }: Pick<Prepared, 'request' | 'requestId' | 'principal'>,
+    prepared: Prepared,
     { timeoutMs, signal }: CallLimits,
     since: ReturnType<typeof sinceFirst>,
     sharer?: LogSharer,
   ): Promise<DatabaseResponse | undefined> {
+    const { request, requestId } = prepared
     const startedMs = performance.now()
     const remaining = countdown({ timeoutMs, signal })
     const end = sharer && (await this.#turns.take(sharer, remaining()))
@@ -97,7 +99,7 @@ export class LargeRequests {
     const { mode, namespace } = request
     const load = { loadId: freshRequestId(), namespace }
     const options: StepOptions = {
-      principal,
+      ...authorizationOf(prepared, 'write'),
       requestMode: mode,
       payer: payerFor(request.caller ?? request.publicCaller),
       sharer,

@@ -4,36 +4,33 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Principal } from '../../api/access/index.ts'
+import { type Authorization, isBound, OWN_WORK } from '../../api/access/index.ts'
 import { type DatabaseResponse, MODES, modeFromWire } from '../../api/index.ts'
 import type { Identity, Payer, Quotas } from '../../auth/index.ts'
 import { Backoff, checkNamespace, DebrosError, FIRST_LEVEL, SPLIT_REQUESTS_LEVEL } from '../../base/index.ts'
 import { randomUint32 } from '../../base/system/index.ts'
 import {
-  type Admission,
   type CallerChecks,
   type CallLimits,
-  type Consensus,
   callAborted,
   checkClient,
   commit,
   type FeatureLevel,
   freshRequestId,
+  type LeaderCall,
   type LogSharer,
   loadFromWire,
   loadToWire,
   NEEDED,
   Proposer,
-  principalToWire,
+  type ProposerComponents,
   type RequestName,
-  type Router,
   responseFromWire,
   responseToWire,
   sinceFirst,
   WORK_MS,
   type WriteHead,
 } from '../../cluster/index.ts'
-import type { Rpc } from '../../p2p/index.ts'
 import { decodeBranch, type SqlLoad, type SqlMode, type SqlResult } from '../../sql/index.ts'
 import { LoadRequest as WireRequest } from '../../wire/index.ts'
 
@@ -46,12 +43,8 @@ const LOAD = { permissions: ['load'], what: 'load' } as const
 /** Branching needs the permission `all`, because it exposes one namespace's data to the readers of another. */
 const BRANCH = { permissions: ['all'], what: 'copy a database' } as const
 
-export interface LoadStepsComponents extends CallerChecks {
-  readonly consensus: Consensus
-  readonly router: Router
-  readonly rpc: Rpc
-  readonly admission: Admission
-  readonly identity: CallerChecks['identity'] & Pick<Identity, 'tenants'>
+export interface LoadStepsComponents extends CallerChecks, ProposerComponents {
+  readonly identity: CallerChecks['identity'] & ProposerComponents['identity'] & Pick<Identity, 'tenants'>
   readonly featureLevel: Pick<FeatureLevel, 'inForce' | 'require'>
   readonly quotas: Quotas
 }
@@ -61,8 +54,7 @@ type DistributiveOmit<T, K extends PropertyKey> = T extends unknown ? Omit<T, K>
 /** A step without the fields that the leader adds: time, seed and feature level. */
 export type Step = DistributiveOmit<SqlLoad, 'mode' | 'timeMs' | 'seed' | 'featureLevel'>
 
-export interface StepOptions {
-  readonly principal: Principal
+export interface StepOptions extends Authorization {
   /** The idempotency key, which must be the same for every attempt. @default a new id */
   readonly requestId?: string
   /**
@@ -129,11 +121,11 @@ export class LoadSteps {
 
   /** Sends a step to the leader, retrying with backoff while the log is overloaded. Steps are safe to retry. */
   async send(step: Step, options: StepOptions, limits: CallLimits): Promise<DatabaseResponse> {
-    const { consensus, featureLevel } = this.#components
-    const { principal, requestMode, payer, sharer, requestId = freshRequestId() } = options
+    const { consensus } = this.#components
+    const { principal, needs, requestMode, payer, sharer, requestId = freshRequestId() } = options
     const { since = sinceFirst(() => consensus.commitIndex) } = options
     await this.#requireLevel(options, limits)
-    const call = { requestId, since, sharer, caller: () => principalToWire(principal, featureLevel) }
+    const call = { requestId, since, sharer, authorization: { principal, needs } }
     const pauses = new Pauses(limits)
     for (;;) {
       try {
@@ -147,7 +139,9 @@ export class LoadSteps {
 
   /** Discards an import's staged chunks. Best effort, because they expire on all replicas anyway. */
   abandon(load: Pick<Step, 'loadId' | 'namespace'>, options: StepOptions): void {
-    this.send({ ...load, step: 'abort' }, options, { timeoutMs: ABORT_TIMEOUT_MS }).catch(() => {})
+    // As the node, because the caller's rights may have been withdrawn.
+    const own = isBound(options.principal) ? { ...options, ...OWN_WORK } : options
+    this.send({ ...load, step: 'abort' }, own, { timeoutMs: ABORT_TIMEOUT_MS }).catch(() => {})
   }
 
   /**
@@ -163,8 +157,9 @@ export class LoadSteps {
     { step, requestMode, payer }: StepRequest,
     name: RequestName,
     limits: CallLimits,
+    { log }: LeaderCall,
   ): Promise<DatabaseResponse> {
-    const { consensus, featureLevel, identity, quotas } = this.#components
+    const { featureLevel, identity, quotas } = this.#components
     await this.#requireLevel({ requestMode }, limits)
     const timeMs = Date.now()
     const load = completed(step, { timeMs, seed: randomUint32(), featureLevel: featureLevel.inForce })
@@ -174,7 +169,7 @@ export class LoadSteps {
     if ('data' in step) identity.tenants.usage.add(step.namespace, 'writtenBytes', step.data.length)
     const { result, index } = await quotas.grow(step, request && payer, limits, (space, left) => {
       const command = { kind: 'load', request, load: { ...load, ...space } } as const
-      return commit<readonly SqlResult[]>(consensus, command, left, countTime)
+      return commit<readonly SqlResult[]>(log, command, left, countTime)
     })
     return { results: result, raftIndex: index, servedBy: this.#servedBy() }
   }

@@ -200,7 +200,9 @@ export class Loads {
   /** Stages one chunk. Staging changes no database, so any failure is reported as `not-applied`. */
   async #stage(load: Load, step: Extract<Step, { step: 'stage' }>): Promise<void> {
     const { principal, limits } = load
-    const refusal = await this.#components.steps.stage(step, { principal }, limits).catch(asNotApplied)
+    const refusal = await this.#components.steps
+      .stage(step, { principal, needs: [] }, limits)
+      .catch(asNotApplied)
     if (refusal !== undefined) throw loadFailed(refusal, { retryable: true })
   }
 
@@ -209,7 +211,11 @@ export class Loads {
     const timeoutMs = Math.max(limits.timeoutMs, LOAD_COMMIT_TIMEOUT_MS)
     const payer = principal === MAINTAINER ? undefined : ''
     try {
-      return await this.#components.steps.send(step, { principal, payer }, { ...limits, timeoutMs })
+      return await this.#components.steps.send(
+        step,
+        { principal, needs: [], payer },
+        { ...limits, timeoutMs },
+      )
     } catch (error) {
       if (!(error instanceof DebrosError)) throw error
       if (error.outcome === 'not-applied') {
@@ -223,7 +229,7 @@ export class Loads {
 
   /** Discards the import's staged chunks. Best effort, because they expire on all replicas anyway. */
   #giveUp({ loadId, namespace, principal }: Load): void {
-    this.#components.steps.abandon({ loadId, namespace }, { principal })
+    this.#components.steps.abandon({ loadId, namespace }, { principal, needs: [] })
   }
 }
 

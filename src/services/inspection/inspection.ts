@@ -1,4 +1,11 @@
-import { type Authenticated, checkRight, requirePrincipal } from '../../api/access/index.ts'
+import {
+  type Authenticated,
+  authorize,
+  isBound,
+  type Reauthorizer,
+  reauthorized,
+  requirePrincipal,
+} from '../../api/access/index.ts'
 import {
   type CallOptions,
   type FailedRequest,
@@ -29,6 +36,7 @@ interface InspectionComponents extends RefusalComponents {
   readonly consensus: Consensus
   readonly database: SqlService
   readonly featureLevel: FeatureLevel
+  readonly identity: RefusalComponents['identity'] & Reauthorizer
   readonly quotas: Quotas
   readonly rpc: Rpc
   readonly selfId: string
@@ -49,15 +57,20 @@ export class Inspection implements InspectionService {
     )
   }
 
-  requests: InspectionService['requests'] = async (options) => {
+  requests: InspectionService['requests'] = (options) =>
+    this.#asAdmin(options, (namespace) => this.#requests(namespace, isBound(options.principal)))
+
+  async #requests(namespace: string, isRevocable: boolean): ReturnType<InspectionService['requests']> {
     const { consensus, rpc, selfId } = this.#components
-    const namespace = this.#authorize(options)
     const { members } = consensus.config
     const responses = await Promise.allSettled(
       members.map(async (member): Promise<readonly FailedRequest[]> => {
         if (member.id === selfId) return await this.#ownRequests(namespace)
         const limits = { timeoutMs: NODE_INFO_TIMEOUT_MS }
-        return JSON.parse(decodeText(await rpc.call(member, METHOD, Buffer.from(namespace), limits)))
+        const response = await rpc.call(member, METHOD, Buffer.from(namespace), limits)
+        // The member may be ahead of this node, which must learn of a withdrawal before it checks the caller again.
+        if (isRevocable) await consensus.readIndex(limits)
+        return JSON.parse(decodeText(response))
       }),
     )
     const requests = responses.flatMap((one) => (one.status === 'fulfilled' ? one.value : []))
@@ -78,9 +91,11 @@ export class Inspection implements InspectionService {
     return requests.map((one) => ({ ...one, sql: redactUnknownNames(one.sql, names) }))
   }
 
-  dryRun: InspectionService['dryRun'] = async (transactions, options) => {
+  dryRun: InspectionService['dryRun'] = (transactions, options) =>
+    this.#asAdmin(options, (namespace) => this.#dryRun(namespace, transactions, options))
+
+  async #dryRun(namespace: string, ...[transactions, options]: Parameters<InspectionService['dryRun']>) {
     const { database, featureLevel, quotas, sql, timeLimits } = this.#components
-    const namespace = this.#authorize(options)
     const databaseBytesMax = await quotas.databaseBytesMax(namespace)
     const commands = transactions.map(({ caller, statements: inputs }) => {
       database.authorizeBatch(inputs, { ...options, caller, allRows: true, mustWrite: true })
@@ -109,13 +124,18 @@ export class Inspection implements InspectionService {
     }
   }
 
-  /** Checks that the caller has the `admin` right in the requested namespace, and returns that namespace. */
-  #authorize(options: CallOptions & Authenticated): string {
+  /** Runs `read` for a caller who administers the requested namespace both before and after it. */
+  async #asAdmin<T>(
+    options: CallOptions & Authenticated,
+    read: (namespace: string) => Promise<T>,
+  ): Promise<T> {
+    const { identity } = this.#components
     const { namespace = DEFAULT_NAMESPACE } = options
-    checkRight(this.#components.identity, requirePrincipal(options), 'admin', {
-      kind: 'namespace',
-      namespace,
-    })
-    return namespace
+    const needs = [{ right: 'admin', resource: { kind: 'namespace', namespace } }] as const
+    return await reauthorized(
+      identity,
+      authorize(identity, requirePrincipal(options), needs),
+      read(namespace),
+    )
   }
 }

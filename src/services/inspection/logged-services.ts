@@ -13,7 +13,16 @@ const METHODS = {
   queuedWrites: ['enqueue'],
   copies: ['follow'],
   storage: ['get', 'exists', 'list', 'put', 'delete', 'compareAndSwap', 'batch', 'watch'],
-  pubsub: ['publish', 'publishAll', 'subscribe', 'history', 'keep', 'presence'],
+  pubsub: [
+    'publishWithReceipt',
+    'publishAllWithReceipt',
+    'publish',
+    'publishAll',
+    'subscribe',
+    'history',
+    'keep',
+    'presence',
+  ],
 } as const satisfies { readonly [Name in keyof NodeServices]?: readonly (keyof NodeServices[Name])[] }
 
 type LoggedServices = Pick<NodeServices, keyof typeof METHODS>
@@ -34,7 +43,7 @@ export function loggedServices(services: LoggedServices, log: FailureLog): Logge
           if (failure === undefined && tookMs < SLOW_MS) return
           const statements = hasSql ? statementsOf(args[0], at) : []
           log.add({
-            operation: `${name}.${method}`,
+            operation: `${name}.${method.replace('WithReceipt', '')}`,
             options: Object(args.at(-1)),
             statements,
             tookMs,

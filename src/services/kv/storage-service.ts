@@ -2,10 +2,13 @@
 
 import {
   type Authenticated,
-  checkRight,
+  type Authorization,
+  authorize,
   type Decider,
   isBound,
   type KvAccessOptions,
+  type Need,
+  reauthorized,
   requirePrincipal,
 } from '../../api/access/index.ts'
 import {
@@ -29,25 +32,24 @@ import {
 import type { Identity, Payer, Quotas } from '../../auth/index.ts'
 import { checkNamespace, DEFAULT_NAMESPACE, DebrosError, SharedLimit } from '../../base/index.ts'
 import {
-  type Admission,
+  authorizationFromWire,
+  authorizationToWire,
   type CallerChecks,
   type CallLimits,
-  type Consensus,
   callAborted,
   checkKey,
   commit,
   type FeatureLevel,
-  holderToWire,
   keysScope,
+  type LeaderCall,
   type LoadShedders,
   type LogTime,
   limitsOf,
   namedRequestId,
-  type PrincipalFields,
   Proposer,
+  type ProposerComponents,
   principalIn,
   type RequestName,
-  type Router,
   retryDuringRepair,
   untilLeading,
   untilResumed,
@@ -70,7 +72,7 @@ import {
   refusalOf,
 } from '../../kv/index.ts'
 import { type KvOperation, requirementOf } from '../../kv/operations/index.ts'
-import type { PeerAddress, Rpc } from '../../p2p/index.ts'
+import type { PeerAddress } from '../../p2p/index.ts'
 import {
   KvReadRequest,
   KvReadResponse,
@@ -82,22 +84,23 @@ import {
 const WRITE = 'kv/write'
 const READ = 'kv/read'
 
-interface KvServiceComponents {
-  readonly consensus: Consensus
-  readonly router: Router
-  readonly rpc: Rpc
-  readonly admission: Admission
+interface KvServiceComponents extends ProposerComponents {
   readonly kv: KvMachine
-  readonly identity: CallerChecks['identity'] & Decider & Pick<Identity, 'sharerOf' | 'holderOf' | 'admit'>
+  readonly identity: CallerChecks['identity'] &
+    ProposerComponents['identity'] &
+    Decider &
+    Pick<Identity, 'sharerOf' | 'holderOf' | 'admit' | 'watch' | 'watchRight'>
   readonly shedders: LoadShedders
-  readonly featureLevel: Pick<FeatureLevel, 'require'>
+  readonly featureLevel: Pick<FeatureLevel, 'inForce' | 'require'>
   readonly logTime: Pick<LogTime, 'stamp'>
   readonly followed: Pick<KeyFeeds, 'watch'>
   readonly quotas: Quotas
 }
 
 type Write = KvCommand & { readonly payer: Payer }
-type Read = { readonly get: Uint8Array } | { readonly list: KvListOptions }
+type Read = ({ readonly get: Uint8Array } | { readonly list: KvListOptions }) & {
+  readonly authorization: Authorization
+}
 
 export class KvService implements GuardedStorage {
   readonly #components: KvServiceComponents
@@ -124,8 +127,8 @@ export class KvService implements GuardedStorage {
   }
 
   async get(key: Uint8Array, options: StorageReadOptions & Authenticated): Promise<KvEntry | undefined> {
-    this.#authorizeRead(options, 'key', key)
-    const page = await this.#read({ get: key }, options)
+    const authorization = this.#authorizeRead(options, 'key', key)
+    const page = await this.#read({ get: key, authorization }, options)
     return page.entries[0]
   }
 
@@ -134,8 +137,8 @@ export class KvService implements GuardedStorage {
   }
 
   async list(options: StorageReadOptions & KvListOptions & Authenticated): Promise<KvPage> {
-    this.#authorizeRead(options, 'keys', options?.prefix ?? new Uint8Array(0))
-    return await this.#read({ list: options }, options)
+    const authorization = this.#authorizeRead(options, 'keys', options?.prefix ?? new Uint8Array(0))
+    return await this.#read({ list: options, authorization }, options)
   }
 
   put(key: Uint8Array, value: Uint8Array, options: StoragePutOptions & Authenticated): Promise<KvResult> {
@@ -158,7 +161,7 @@ export class KvService implements GuardedStorage {
     revision: number | undefined,
     options: CallOptions & Authenticated,
   ): Promise<KvEntry | undefined> {
-    this.#authorizeRead(options, 'key', key)
+    const authorization = this.#authorizeRead(options, 'key', key)
     checkKvKey(key)
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
     const { timeoutMs } = limitsOf(options)
@@ -170,7 +173,9 @@ export class KvService implements GuardedStorage {
       for (;;) {
         using change = this.#nextChange(namespace, key, options)
         const leftMs = Math.max(1, deadlineMs - performance.now())
-        const [entry] = (await this.#read({ get: key }, { ...options, level, timeoutMs: leftMs })).entries
+        const [entry] = (
+          await this.#read({ get: key, authorization }, { ...options, level, timeoutMs: leftMs })
+        ).entries
         if (entry?.revision !== revision) return entry
         if (!(await change.within(deadlineMs - performance.now()))) return entry
         level = 'none'
@@ -180,12 +185,19 @@ export class KvService implements GuardedStorage {
     }
   }
 
-  #nextChange(namespace: string, key: Uint8Array, { signal, principal }: CallOptions) {
+  #nextChange(namespace: string, key: Uint8Array, { signal, principal }: CallOptions & Authenticated) {
+    const { identity, kv, router } = this.#components
     const changed = Promise.withResolvers<boolean>()
     const wake = (): void => changed.resolve(true)
-    const unwatch = this.#components.kv.watch(namespace, key, wake)
-    const unlisten =
-      principal?.kind === 'node' ? undefined : this.#components.router.onLeaderLost(changed.reject)
+    const stops = [kv.watch(namespace, key, wake)]
+    if (principal.kind !== 'node') stops.push(router.onLeaderLost(changed.reject))
+    if (isBound(principal)) {
+      const resource = { kind: 'key', namespace, key } as const
+      stops.push(
+        identity.watch(principal, changed.reject),
+        identity.watchRight(principal, 'read', resource, changed.reject),
+      )
+    }
     const abort = (): void => changed.reject(callAborted('not-applied', signal?.reason))
     changed.promise.catch(() => {}) // never awaited if the preceding read fails
     signal?.addEventListener('abort', abort)
@@ -198,8 +210,7 @@ export class KvService implements GuardedStorage {
       },
       [Symbol.dispose]: () => {
         clearTimeout(timer)
-        unwatch()
-        unlisten?.()
+        for (const stop of stops) stop()
         signal?.removeEventListener('abort', abort)
       },
     }
@@ -214,7 +225,7 @@ export class KvService implements GuardedStorage {
     operations: readonly KvOperation[],
     options: StorageWriteOptions & KvAccessOptions,
   ): Promise<KvResult> {
-    this.#authorizeWrite(operations, options)
+    const authorization = this.#authorizeWrite(operations, options)
     const command: KvCommand = { namespace: options.namespace ?? DEFAULT_NAMESPACE, operations }
     checkKvCommand(command)
     const { shedders, featureLevel, quotas } = this.#components
@@ -225,44 +236,53 @@ export class KvService implements GuardedStorage {
     const needed = requirementOf(operations)
     if (needed !== undefined) await featureLevel.require(needed.featureLevel, limits, needed.what)
     const sharer = this.#components.identity.sharerOf(options)
-    const call = { requestId: requestIdOf(command, options), sharer, caller: () => holderToWire(options) }
+    const call = { requestId: requestIdOf(command, options), sharer, authorization }
     const result = await shedders.writes.run(() => this.#proposer.submit(write, call, limits), sharer)
     return options.hidesEntries === true && result.kind === 'conflict'
       ? { ...result, actual: undefined }
       : result
   }
 
-  #authorizeRead(options: CallOptions & Authenticated, kind: 'key' | 'keys', key: Uint8Array): void {
+  #authorizeRead(options: CallOptions & Authenticated, kind: 'key' | 'keys', key: Uint8Array): Authorization {
     const principal = requirePrincipal(options)
     const { namespace = DEFAULT_NAMESPACE } = options
     const resource = kind === 'key' ? { kind, namespace, key } : { kind, namespace, prefix: key }
-    if (principal.kind !== 'node') checkRight(this.#components.identity, principal, 'read', resource)
+    const authorization = authorize(this.#components.identity, principal, [{ right: 'read', resource }])
     this.#components.identity.admit(principal, namespace)
+    return authorization
   }
 
-  #authorizeWrite(operations: readonly KvOperation[], options: CallOptions & KvAccessOptions): void {
+  #authorizeWrite(operations: readonly KvOperation[], options: CallOptions & KvAccessOptions): Authorization {
     const principal = requirePrincipal(options)
     const { namespace = DEFAULT_NAMESPACE, hidesEntries = false } = options
+    const needs: Need[] = []
     for (const operation of principal.kind === 'node' ? [] : operations) {
       const resource = { kind: 'key', namespace, key: operation.key } as const
-      checkRight(this.#components.identity, principal, 'write', resource)
+      needs.push({ right: 'write', resource })
       // Some writes also need the read right: a failed compare-and-swap returns the current value, and a counter update
       // returns the new value.
       if (readsKey(operation) && !(hidesEntries && operation.kind === 'compare-and-swap'))
-        checkRight(this.#components.identity, principal, 'read', resource)
+        needs.push({ right: 'read', resource })
     }
+    const authorization = authorize(this.#components.identity, principal, needs)
     // Charge the rate limit. A caller bound to a namespace is always charged to its own. Other callers are not charged
     // for an empty batch: it passes without any access check, so anybody could use it to exhaust a namespace's limit.
     if (isBound(principal)) this.#components.identity.admit(principal, principal.namespace)
     else if (operations.length > 0) this.#components.identity.admit(principal, namespace)
+    return authorization
   }
 
-  async #propose(kv: Write, request: RequestName, limits: CallLimits): Promise<KvAnswer> {
-    const { consensus, logTime, quotas } = this.#components
+  async #propose(
+    kv: Write,
+    request: RequestName,
+    limits: CallLimits,
+    { log }: LeaderCall,
+  ): Promise<KvAnswer> {
+    const { logTime, quotas } = this.#components
     const { result } = await quotas.store(kv, kv.payer, request.id, () => {
       const stamp = requirementOf(kv.operations) === undefined ? undefined : logTime.stamp()
       const command = { kind: 'kv', request: { ...request, timeMs: Date.now() }, kv, stamp } as const
-      return commit<KvResult>(consensus, command, limits)
+      return commit<KvResult>(log, command, limits)
     })
     if (result.kind === 'invalid') throw refusalOf(result, kv)
     return result
@@ -303,8 +323,7 @@ export class KvService implements GuardedStorage {
               await untilLeading(consensus, remaining)
               return await this.#readLocally(namespace, read)
             },
-            remote: (leader, remaining) =>
-              this.#readAt(leader, namespace, read, holderToWire(options), remaining),
+            remote: (leader, remaining) => this.#readAt(leader, namespace, read, remaining),
           },
           limits,
         )
@@ -312,24 +331,19 @@ export class KvService implements GuardedStorage {
   }
 
   async #readLocally(namespace: string, read: Read): Promise<KvPage> {
-    const { kv } = this.#components
-    if ('list' in read) return await kv.list(namespace, read.list)
-    const entry = await kv.get(namespace, read.get)
+    const { identity, kv } = this.#components
+    const { authorization } = read
+    if ('list' in read) return await reauthorized(identity, authorization, kv.list(namespace, read.list))
+    const entry = await reauthorized(identity, authorization, kv.get(namespace, read.get))
     return { entries: entry === undefined ? [] : [entry], cursor: undefined }
   }
 
-  async #readAt(
-    leader: PeerAddress,
-    namespace: string,
-    read: Read,
-    caller: PrincipalFields,
-    limits: CallLimits,
-  ): Promise<KvPage> {
+  async #readAt(leader: PeerAddress, namespace: string, read: Read, limits: CallLimits): Promise<KvPage> {
     const { timeoutMs, signal } = limits
     const request = KvReadRequest.encode({
       namespace,
-      ...caller,
-      ...('list' in read ? { list: listToWire(read.list) } : read),
+      ...authorizationToWire(read.authorization, this.#components),
+      ...('list' in read ? { list: listToWire(read.list) } : { get: read.get }),
     })
     const options = { timeoutMs, signal }
     const { entries, cursor } = KvReadResponse.decode(
@@ -348,7 +362,7 @@ export class KvService implements GuardedStorage {
     checkNamespace(namespace)
     await checkKey(this.#components.identity, caller)
     const read = list === undefined ? { get: get ?? new Uint8Array(0) } : { list }
-    const page = await this.#readLocally(namespace, read)
+    const page = await this.#readLocally(namespace, { ...read, authorization: authorizationFromWire(caller) })
     return KvReadResponse.encode({ entries: page.entries.map(kvEntryToWire), cursor: page.cursor })
   }
 }

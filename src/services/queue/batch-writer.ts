@@ -270,7 +270,8 @@ function shouldWaitForSpace(batch: readonly QueuedRequest[], error: unknown, dou
 
 /** Whether retrying the same write can still succeed. */
 function isRetryable(error: unknown): boolean {
-  if (!(error instanceof DebrosError)) return false
+  // A queued write is authorized only once, so a retry would need the same withdrawn right.
+  if (!(error instanceof DebrosError) || error.code === 'NOT_AUTHORIZED') return false
   if (error.outcome === 'unknown') return error.code !== 'REQUEST_FORGOTTEN'
   return error.outcome === 'not-applied' && error.retryable
 }

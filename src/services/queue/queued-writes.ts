@@ -25,6 +25,7 @@ import {
   hasErrorCode,
   type Logger,
   TIMER_MS_MAX,
+  timerMs,
   withinLimits,
 } from '../../base/index.ts'
 import {
@@ -215,7 +216,7 @@ export class QueuedWrites implements GuardedWriteQueue {
         this.#timer = undefined
         this.#components.counters.add('queue', 'num_timeout')
         this.#begin()
-      }, dueInMs)
+      }, timerMs(dueInMs))
       return
     }
     this.#begin()

@@ -4,6 +4,7 @@
  * database.
  */
 
+import { type Authorization, type Reauthorizer, reauthorize, reauthorized } from '../../api/access/index.ts'
 import type { Backup, BackupOptions } from '../../api/index.ts'
 import {
   assert,
@@ -27,6 +28,7 @@ const BACKUP_PACE = { parts: 4, usingIsWork: false }
 
 export interface BackupsComponents {
   readonly consensus: Consensus
+  readonly identity: Reauthorizer
   readonly router: Router
   readonly sql: SqlMachine
   readonly kv: LeftOutComponents['kv']
@@ -46,7 +48,8 @@ export class Backups {
   }
 
   /** See {@link DatabaseService.backup}. */
-  async take(options: BackupOptions): Promise<Backup> {
+  async take(options: BackupOptions, authorization: Authorization): Promise<Backup> {
+    const { identity } = this.#components
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
     const { format = 'binary', vacuum = false } = options
     if (vacuum && format !== 'binary') {
@@ -57,8 +60,9 @@ export class Backups {
     }
     if (options.local === true) await untilResumed(this.#components.consensus, limitsOf(options))
     else await this.#catchUp(options)
+    await reauthorize(identity, authorization)
     if (options.mustExist === true) await checkKnown(this.#components, namespace)
-    const chunks = await this.#openCounted(() => {
+    const chunks = await this.#openCounted(authorization, () => {
       if (format === 'sql')
         return this.#fromScratchCopy(namespace, options, async (copy) => copy.dump(options.tables))
       if (vacuum) return this.#fromScratchCopy(namespace, options, vacuumed)
@@ -67,6 +71,7 @@ export class Backups {
     this.#components.counters.add('store', 'num_backups')
     try {
       const leftOut = options.tables ? [] : await leftOutOf(this.#components, { namespace, showsNames: true })
+      await reauthorize(identity, authorization)
       return { servedBy: this.#servedBy(), leftOut, chunks }
     } catch (error) {
       await chunks.return()
@@ -83,7 +88,7 @@ export class Backups {
    * Opens a backup, enforcing {@link BACKUPS_MAX}. A backup counts towards that limit from the start of this call until
    * it is released.
    */
-  async #openCounted(open: () => Promise<Opened>): Promise<LentChunks> {
+  async #openCounted(authorization: Authorization, open: () => Promise<Opened>): Promise<LentChunks> {
     if (this.#open >= BACKUPS_MAX) {
       throw new DebrosError('BACKUP_BUSY', 'too many backups are being taken; try again later', {
         retryable: true,
@@ -102,7 +107,15 @@ export class Backups {
         giveBack()
         release()
       }
-      return new LentChunks(chunks, { release: releaseBoth, idleMs: BACKUP_IDLE_MS, expired })
+      const source = chunks[Symbol.asyncIterator]()
+      const checked: AsyncIterator<Uint8Array> = {
+        next: () => reauthorized(this.#components.identity, authorization, source.next()),
+        return: source.return?.bind(source),
+      }
+      return new LentChunks(
+        { [Symbol.asyncIterator]: () => checked },
+        { release: releaseBoth, idleMs: BACKUP_IDLE_MS, expired },
+      )
     } catch (error) {
       giveBack()
       throw error

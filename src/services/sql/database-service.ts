@@ -2,11 +2,10 @@
 
 import {
   type Authenticated,
+  authorize,
   authorizeSql,
   checkPermission,
-  checkRight,
   isBound,
-  type Principal,
   requirePrincipal,
   type SqlAccess,
   type SqlAccessOptions,
@@ -42,7 +41,7 @@ import {
   SESSION_LEVEL,
 } from '../../base/index.ts'
 import {
-  type Admission,
+  authorizationOf,
   type CallLimits,
   checkRestricted,
   isUnderRepair,
@@ -53,15 +52,13 @@ import {
   namedRequestId,
   type Prepared,
   Proposer,
+  type ProposerComponents,
   prepare,
   principalIn,
-  principalToWire,
-  type Router,
   retryDuringRepair,
   sinceFirst,
   streamsToWire,
 } from '../../cluster/index.ts'
-import type { Rpc } from '../../p2p/index.ts'
 import type { TransactionMessages } from '../../pubsub/index.ts'
 import {
   beginsAsWrite,
@@ -89,7 +86,7 @@ import { readFile } from './files.ts'
 import type { FollowerReads } from './follower-reads.ts'
 import { LocalReads } from './local-reads.ts'
 import type { LeftOutComponents } from './namespace-contents.ts'
-import { ReadRouting } from './read-routing.ts'
+import { ReadRouting, readingOf } from './read-routing.ts'
 import {
   classified,
   type LeaderRequest,
@@ -99,11 +96,10 @@ import {
 } from './sql-leader.ts'
 import type { TimeLimits } from './time-limits.ts'
 
-interface SqlServiceComponents extends SqlLeaderComponents {
-  readonly identity: Pick<Identity, 'checkForwarded' | 'decide' | 'logins' | 'tenants'>
-  readonly router: Router
-  readonly rpc: Rpc
-  readonly admission: Admission
+interface SqlServiceComponents extends SqlLeaderComponents, Omit<ProposerComponents, 'featureLevel'> {
+  readonly identity: SqlLeaderComponents['identity'] &
+    ProposerComponents['identity'] &
+    Pick<Identity, 'decide'>
   readonly kv: LeftOutComponents['kv']
   readonly stateMachine: NodeStateMachine
   readonly counters: Counters
@@ -131,9 +127,8 @@ export interface RepeatableWrite {
 }
 
 /** The caller of an authorized request. */
-export interface SqlCaller {
+export interface SqlCaller extends Pick<Prepared, 'principal' | 'right'> {
   readonly namespace: string
-  readonly principal: Principal
   readonly mayWrite: boolean
   /** The caller's identity for row-level security. Set only for restricted callers. */
   readonly restricted?: RowCaller | undefined
@@ -218,13 +213,13 @@ export class SqlService implements GuardedDatabase {
     await this.#untilRowSecurity(prepared, options)
     const level = this.#reads.effectiveLevel(options.level, prepared.request.caller)
     if (level !== 'strong') {
-      yield* this.#reads.stream(prepared, level, options)
+      yield* this.#reads.stream(readingOf(prepared), level, options)
       return
     }
     // Log an empty request to mark the read's position, then read locally once this node has applied that entry.
     const place = { ...prepared, request: { ...prepared.request, statements: [] } }
     await this.#throughLog(place, limitsOf(options))
-    yield* this.#reads.stream(prepared, 'linearizable', options)
+    yield* this.#reads.stream(readingOf(prepared), 'linearizable', options)
   }
 
   readFile: GuardedDatabase['readFile'] = async (request, given) => {
@@ -240,7 +235,7 @@ export class SqlService implements GuardedDatabase {
       inCatalog: (query) =>
         read({
           ...this.#prepare('query', [query], { ...options, caller: undefined }, 'read-only'),
-          right: rightFor(access, options),
+          right: rightFor(access),
         }),
     })
   }
@@ -249,9 +244,8 @@ export class SqlService implements GuardedDatabase {
     this.#authorize('query', { ...options, allRows: true })
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
     const statements = toStatements(inputs)
-    const errors = await this.#reads.counted({ namespace }, () =>
-      this.#components.sql.parse(namespace, statements),
-    )
+    const asked = { request: { namespace, statements }, principal: options.principal, right: 'read' } as const
+    const errors = await this.#reads.parse({ ...asked, authorization: authorizationOf(asked, 'read') })
     return statements.map(({ sql }, i) => {
       const error = errors[i]
       return error === undefined ? { original: sql, rewritten: sql } : { original: sql, error }
@@ -307,20 +301,26 @@ export class SqlService implements GuardedDatabase {
     checkSqlSize(statements)
     checkParameters(statements)
     this.#init.timeLimits.checkTexts(target, statements)
-    return { namespace, principal: principalIn(options), mayWrite, restricted: caller }
+    return {
+      namespace,
+      principal: principalIn(options),
+      right: rightFor(access),
+      mayWrite,
+      restricted: caller,
+    }
   }
 
   /** Runs an authorized batch: as a linearizable read if its mode is `query`, and otherwise through the log. */
   async runBatch(
     { isCommit, ...content }: Pick<SqlRequest, 'mode' | 'statements' | 'batch'> & { isCommit?: boolean },
-    { namespace, principal, restricted: caller }: SqlCaller,
+    { namespace, principal, right, restricted: caller }: SqlCaller,
     requestId: string,
     limits: CallLimits,
   ): Promise<readonly SqlResult[]> {
     const { featureLevel } = this.#components
     const { mode } = content
     const request = { ...content, namespace, caller, transaction: false }
-    const rest = { principal, requestId, asked: mode, executionTimeoutMs: 0, usesSession: false }
+    const rest = { principal, right, requestId, asked: mode, executionTimeoutMs: 0, usesSession: false }
     const prepared = classified(this.#components, { request, ...rest })
     await this.#untilRowSecurity(prepared, limits)
     if (mode === 'query') return (await this.#read(prepared, { ...limits, level: 'linearizable' })).results
@@ -335,7 +335,8 @@ export class SqlService implements GuardedDatabase {
 
   writeFromDevice: GuardedDatabase['writeFromDevice'] = async (sent, given) => {
     const writes = ignoringClaims(sent, this.#init.ignoredClaims)
-    const options = { ...given, caller: callerFor(this.#authorize('execute', given), given) }
+    const access = this.#authorize('execute', given)
+    const options = { ...given, caller: callerFor(access, given), right: rightFor(access) }
     const remaining = countdown(limitsOf(options))
     const { featureLevel, failureLog } = this.#components
     const first = classified(this.#components, prepareDeviceWrites(writes, options))
@@ -394,7 +395,7 @@ export class SqlService implements GuardedDatabase {
     // Skip this check for a batch merged from several queued requests, because each of them was already accepted
     // individually.
     if (counts === undefined) this.#init.timeLimits.checkTexts({ namespace, mode: 'execute' }, inputs)
-    let prepared = prepare('execute', inputs, { ...options, foreignKeys: this.#enforcesKeys })
+    let prepared = prepare('execute', inputs, { ...options, right: 'read', foreignKeys: this.#enforcesKeys })
     if (counts !== undefined && counts.length > 1)
       prepared = { ...prepared, request: { ...prepared.request, parts: { counts } } }
     const mayBeLarge = this.#checkWrite(prepared)
@@ -428,8 +429,8 @@ export class SqlService implements GuardedDatabase {
         'PRAGMAs; nothing was done'
       throw new DebrosError('REQUEST_INVALID', message)
     }
-    const messages = await this.#components.messages.prepare(posts, namespace, options)
-    const asked = { ...prepared, request: { ...request, transaction: true }, messages }
+    const { messages, needs } = await this.#components.messages.prepare(posts, namespace, options)
+    const asked = { ...prepared, request: { ...request, transaction: true }, messages, messageNeeds: needs }
     if (name === undefined) return asked
     const content = StreamsRequest.encode(streamsToWire(messages))
     return { ...asked, requestId: namedRequestId(prepared.requestId, namespace, content) }
@@ -451,7 +452,7 @@ export class SqlService implements GuardedDatabase {
       prepare(allowed, inputs, {
         ...options,
         caller,
-        right: rightFor(access, options),
+        right: rightFor(access),
         foreignKeys: this.#enforcesKeys,
       }),
     )
@@ -496,9 +497,9 @@ export class SqlService implements GuardedDatabase {
   backup: GuardedDatabase['backup'] = async (options) => {
     const principal = requirePrincipal(options)
     const resource = { kind: 'namespace', namespace: options.namespace ?? DEFAULT_NAMESPACE } as const
-    if (isBound(principal)) checkRight(this.#components.identity, principal, 'admin', resource)
-    else checkPermission(this.#components.authorizer, options, 'backup')
-    return await this.#backups.take(options)
+    if (!isBound(principal)) checkPermission(this.#components.authorizer, options, 'backup')
+    const needs = isBound(principal) ? ([{ right: 'admin', resource }] as const) : []
+    return await this.#backups.take(options, authorize(this.#components.identity, principal, needs))
   }
 
   load: GuardedDatabase['load'] = async (source, options) =>
@@ -573,16 +574,16 @@ export class SqlService implements GuardedDatabase {
     limits: CallLimits,
     since?: ReturnType<typeof sinceFirst>,
   ): Promise<DatabaseResponse> {
-    const { requestId, principal, asked, executionTimeoutMs, usesSession, messages } = prepared
+    const { requestId, asked, executionTimeoutMs, usesSession, messages } = prepared
     const { featureLevel } = this.#components
     // Preparing the request may have changed its mode, but that matters only if the request goes through the log.
     // Otherwise, restore the mode that the caller asked for.
     const request = logged ? prepared.request : { ...prepared.request, mode: asked }
     const kind = !logged || request.mode === 'query' ? 'read' : 'write'
-    const caller = () => principalToWire(principal, featureLevel)
+    const authorization = authorizationOf(prepared, kind)
     const write = { request, logged, executionTimeoutMs, usesSession, messages }
     const sharer = this.#sharerOf(prepared)
-    const send = () => this.#proposer.submit(write, { requestId, since, caller, kind, sharer }, limits)
+    const send = () => this.#proposer.submit(write, { requestId, since, authorization, kind, sharer }, limits)
     // If the statements share session state, require the feature level for that before forwarding them. An older leader
     // would run each statement separately.
     return logged && needsSessions(featureLevel, prepared)
@@ -607,8 +608,7 @@ function callerFor(access: SqlAccess, { caller }: RowSecurityOptions): RowSecuri
   return typeof access === 'string' ? caller : access
 }
 
-function rightFor(access: SqlAccess, { byPermissions }: SqlAccessOptions): Prepared['right'] {
-  if (byPermissions === true) return undefined
+function rightFor(access: SqlAccess): Prepared['right'] {
   return typeof access === 'string' ? 'read' : 'rows'
 }
 

@@ -34,11 +34,14 @@ const DEVICE_ID = /^[0-9a-f]{32}$/
  */
 export function prepareDeviceWrites(
   writes: DeviceWrites,
-  options: CallOptions & RowSecurityOptions & Pick<SqlAccessOptions, 'expectedOwner'>,
+  options: CallOptions &
+    RowSecurityOptions &
+    Pick<SqlAccessOptions, 'expectedOwner'> &
+    Pick<Prepared, 'right'>,
 ): Prepared {
   const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
   const principal = principalIn(options)
-  const { caller, expectedOwner = '' } = options
+  const { caller, right, expectedOwner = '' } = options
   const owner = deviceOwner(principal, caller)
   if (expectedOwner !== '' && expectedOwner !== owner)
     throw new DebrosError('REPLICA_OWNER_OTHER', 'these writes were made by another caller')
@@ -53,6 +56,7 @@ export function prepareDeviceWrites(
     request: caller === undefined ? request : { ...request, caller },
     asked: 'execute',
     principal,
+    right,
     requestId: freshRequestId(),
     executionTimeoutMs: 0,
     usesSession: false,

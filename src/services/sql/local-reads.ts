@@ -1,5 +1,9 @@
-/** Serves reads from this node's databases, once they are fresh enough for the read's consistency level. */
+/**
+ * Serves reads from this node's databases, once they are fresh enough for the read's consistency level. Every read names
+ * its authorization, which is reauthorized after the data was read.
+ */
 
+import { type Authorization, type Reauthorizer, reauthorized } from '../../api/access/index.ts'
 import type { DatabaseResponse, ReadLevel, ReadOptions, SqlRequest } from '../../api/index.ts'
 import { DebrosError, SharedLimit, waitWithin } from '../../base/index.ts'
 import { randomUint32 } from '../../base/system/index.ts'
@@ -34,13 +38,14 @@ const STOP_DELAY_MS = 100
 
 interface LocalReadsComponents {
   readonly consensus: Consensus
+  readonly identity: Reauthorizer
   readonly router: Router
   readonly sql: SqlMachine
   readonly stateMachine: NodeStateMachine
 }
 
 export type Reading = Pick<Prepared, 'request' | 'executionTimeoutMs'> &
-  Pick<SqlQueryOptions, 'timeMs' | 'seed'>
+  Pick<SqlQueryOptions, 'timeMs' | 'seed'> & { readonly authorization: Authorization }
 
 type LocalResult = Pick<DatabaseResponse, 'results' | 'raftIndex'>
 
@@ -109,7 +114,7 @@ export class LocalReads {
    * leader's state, which avoids sending large results between nodes.
    */
   async *stream(
-    { request, executionTimeoutMs }: Reading,
+    { request, executionTimeoutMs, authorization }: Reading,
     level: Exclude<ReadLevel, 'auto' | 'strong'>,
     options: ReadOptions,
   ): AsyncGenerator<SqlRows> {
@@ -128,9 +133,10 @@ export class LocalReads {
         ...limits,
       })
       [Symbol.asyncIterator]()
+    const read = () => reauthorized(this.#components.identity, authorization, rows.next())
     try {
-      let next = await this.counted(request, () => rows.next())
-      for (; next.done !== true; next = await rows.next()) yield next.value
+      for (let next = await this.#counted(request, read); next.done !== true; next = await read())
+        yield next.value
     } catch (error) {
       if (!(error instanceof DebrosError) || error.code !== 'SQL_FAILED') throw error
       const message = this.#timeLimits.explain(request, error)
@@ -156,7 +162,7 @@ export class LocalReads {
    * database contains everything committed before it, and the read runs like any other.
    */
   async throughLog(
-    request: SqlRequest,
+    { request, authorization }: Pick<Reading, 'request' | 'authorization'>,
     since: number,
     { timeoutMs, signal }: CallLimits,
     commit: (entry: ReadMarker) => Promise<LocalResult>,
@@ -173,7 +179,13 @@ export class LocalReads {
     })
     const isLate = AbortSignal.timeout(Math.max(1, Math.ceil(timeoutMs - (performance.now() - began))))
     const { stepsMax = 0 } = request
-    const reading = { request, executionTimeoutMs: stepsMax / SQL_STEPS_PER_MILLISECOND, timeMs, seed }
+    const reading = {
+      request,
+      authorization,
+      executionTimeoutMs: stepsMax / SQL_STEPS_PER_MILLISECOND,
+      timeMs,
+      seed,
+    }
     try {
       const { results } = await this.read(reading, signal ? AbortSignal.any([signal, isLate]) : isLate)
       return { results, raftIndex: place.raftIndex }
@@ -183,8 +195,20 @@ export class LocalReads {
     }
   }
 
+  /** Returns the error of each statement that does not compile. */
+  parse({
+    request,
+    authorization,
+  }: Pick<Reading, 'authorization'> & { readonly request: Pick<SqlRequest, 'namespace' | 'statements'> }) {
+    const { identity, sql } = this.#components
+    const { namespace, statements } = request
+    return this.#counted(request, () =>
+      reauthorized(identity, authorization, sql.parse(namespace, statements)),
+    )
+  }
+
   /** Runs `ask`, counting it towards the limit on reads in flight. Throws `RAFT_BUSY`. */
-  async counted<T>(
+  async #counted<T>(
     of: Pick<SqlRequest, 'namespace' | 'caller' | 'publicCaller'>,
     ask: () => Promise<T>,
   ): Promise<T> {
@@ -200,11 +224,12 @@ export class LocalReads {
 
   /** Like {@link read}, but rejects with `CALL_TIMEOUT`. A deadline stops the statements, since a signal per read is costly. */
   readWithin(
-    { request, executionTimeoutMs }: Reading,
+    { request, executionTimeoutMs, authorization }: Reading,
     { timeoutMs, signal }: CallLimits,
   ): Promise<LocalResult> {
     const reading = {
       request,
+      authorization,
       executionTimeoutMs: Math.min(executionTimeoutMs || Infinity, timeoutMs + STOP_DELAY_MS),
     }
     return waitWithin({ timeoutMs, signal: undefined }, this.read(reading, signal))
@@ -212,7 +237,7 @@ export class LocalReads {
 
   /** Reads the local state, which must be fresh enough. An abort frees the read's thread for others. */
   async read(
-    { request, executionTimeoutMs, timeMs, seed }: Reading,
+    { request, executionTimeoutMs, timeMs, seed, authorization }: Reading,
     signal: AbortSignal | undefined,
   ): Promise<LocalResult> {
     const { batch, caller, namespace, statements, transaction, qualifyColumns = false } = request
@@ -227,8 +252,9 @@ export class LocalReads {
       seed,
       ...this.#timeLimits.ofRead(request),
     }
-    const results = await this.counted(request, () =>
-      this.#components.sql.query(namespace, statements, options),
+    const { identity, sql } = this.#components
+    const results = await this.#counted(request, () =>
+      reauthorized(identity, authorization, sql.query(namespace, statements, options)),
     )
     return {
       results: this.#timeLimits.explained({ ...request, mode: 'query' }, results),

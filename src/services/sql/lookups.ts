@@ -32,7 +32,7 @@ interface LookupsComponents {
   readonly consensus: Consensus
   readonly featureLevel: FeatureLevel
   readonly followerReads: FollowerReads
-  readonly identity: Pick<Identity, 'revision' | 'tenants'>
+  readonly identity: Pick<Identity, 'revision' | 'settling' | 'tenants'>
   readonly router: Router
   readonly selfId: string
   readonly sql: SqlMachine
@@ -73,7 +73,11 @@ export class Lookups implements LookupService {
         // The error can be dropped: each read is then retried individually, and reports its own error.
         const isFresh = await this.#untilFresh(request).catch(() => false)
         const take = isFresh ? await share.next().catch(() => undefined) : undefined
-        return take && { ...this.#admit(request), servedBy: this.#servedBy(), update: take() }
+        // The worker checks rights by the revision counter, which says nothing while they lag behind the data.
+        const settling = identity.settling()
+        settling?.catch(() => {})
+        if (take === undefined || settling !== undefined) return undefined
+        return { ...this.#admit(request), servedBy: this.#servedBy(), update: take() }
       },
       count: ({ namespace, requests, readTimeMs }) => {
         if (stateMachine.tombstones.has(namespace)) return

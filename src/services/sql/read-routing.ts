@@ -1,6 +1,5 @@
 /** Decides whether this node or the leader serves a read that does not go through the log. */
 
-import { checkRight, isBound } from '../../api/access/index.ts'
 import {
   approvalFor,
   type DatabaseResponse,
@@ -8,15 +7,19 @@ import {
   type ReadLevel,
   type ReadOptions,
 } from '../../api/index.ts'
-import type { Identity } from '../../auth/index.ts'
 import { countdown, hasErrorCode } from '../../base/index.ts'
-import { type CallLimits, type Consensus, limitsOf, type Prepared } from '../../cluster/index.ts'
+import {
+  authorizationOf,
+  type CallLimits,
+  type Consensus,
+  limitsOf,
+  type Prepared,
+} from '../../cluster/index.ts'
 import type { FollowerReads } from './follower-reads.ts'
-import type { LocalReads } from './local-reads.ts'
+import type { LocalReads, Reading } from './local-reads.ts'
 
 interface ReadRoutingComponents {
   readonly consensus: Consensus
-  readonly identity: Pick<Identity, 'checkForwarded' | 'decide'>
   readonly followerReads: FollowerReads
   readonly reads: LocalReads
 }
@@ -44,12 +47,13 @@ export class ReadRouting {
     options: ReadOptions,
   ): Promise<DatabaseResponse> {
     const limits = limitsOf(options)
+    const reading = readingOf(prepared)
     if (level === 'weak') {
       const remaining = countdown(limits)
       const approval = approvalFor(prepared.principal, prepared.asked)
       const atLeader = () => this.#init.atLeader(prepared, remaining())
       try {
-        const local = await this.#readWeakHere(prepared, approval, limits)
+        const local = await this.#readWeakHere(reading, approval, limits)
         return local ?? (await this.#components.followerReads.forward(approval, atLeader))
       } catch (error) {
         // If the result is too large to forward, fall back to a local read, which is just as fresh.
@@ -58,40 +62,38 @@ export class ReadRouting {
     }
     const reads = this.#components.reads
     const read =
-      level === 'none' ? reads.readStale(prepared, options) : reads.linearizable(prepared, options, limits)
+      level === 'none' ? reads.readStale(reading, options) : reads.linearizable(reading, options, limits)
     return { ...(await read), servedBy: this.#init.servedBy() }
   }
 
   /** Resolves with undefined if the read must be routed to the leader. */
   async #readWeakHere(
-    prepared: Prepared,
+    reading: Reading,
     approval: string | undefined,
     limits: CallLimits,
   ): Promise<DatabaseResponse | undefined> {
-    const { consensus, followerReads, identity } = this.#components
-    const { principal, request, right } = prepared
+    const { consensus, followerReads } = this.#components
     const isLeased = consensus.leaseMs > 0
     const remaining = countdown(limits)
     if (!isLeased) {
       // A short timeout leaves no time to find out that this node lags.
       if (consensus.isLeader || limits.timeoutMs <= 2 * LOOKUP_WAIT_MS) return undefined
-      const resource = { kind: 'database', namespace: request.namespace } as const
-      if (!(await followerReads.catchUp(request.namespace, [approval]))) return undefined
-      // Only now does this node know of all revocations.
-      if (isBound(principal)) {
-        await identity.checkForwarded(principal)
-        if (right !== undefined) checkRight(identity, principal, right, resource)
-      }
+      if (!(await followerReads.catchUp(reading.request.namespace, [approval]))) return undefined
     }
     try {
       // On a follower, the timeout covers the statements, whether or not they are forwarded.
       const { results } = await (isLeased
-        ? this.#components.reads.read(prepared, limits.signal)
-        : this.#components.reads.readWithin(prepared, remaining()))
+        ? this.#components.reads.read(reading, limits.signal)
+        : this.#components.reads.readWithin(reading, remaining()))
       return { results, raftIndex: undefined, servedBy: this.#init.servedBy() }
     } catch (error) {
       if (consensus.isLeader || !LOCAL_FAILURES.some((code) => hasErrorCode(error, code))) throw error
       return undefined
     }
   }
+}
+
+export function readingOf(prepared: Prepared): Reading {
+  const { request, executionTimeoutMs } = prepared
+  return { request, executionTimeoutMs, authorization: authorizationOf(prepared, 'read') }
 }

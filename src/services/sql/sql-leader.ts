@@ -19,12 +19,12 @@ import { randomUint32 } from '../../base/system/index.ts'
 import {
   type CallerChecks,
   type CallLimits,
-  type Consensus,
   type Cost,
   checkClient,
   commit,
   type FeatureLevel,
   inspect,
+  type LeaderCall,
   type LeaderHandler,
   type LoadShedders,
   NEEDED,
@@ -58,14 +58,13 @@ import type { TimeLimits } from './time-limits.ts'
  */
 const FORWARDED_VALUES_MAX = 500_000
 
-export interface LeaderRequest extends Omit<Prepared, 'requestId' | 'principal' | 'asked'> {
+export interface LeaderRequest extends Omit<Prepared, 'requestId' | 'principal' | 'asked' | 'right'> {
   /** Whether the request goes through the log. */
   readonly logged: boolean
 }
 
 export interface SqlLeaderComponents extends CallerChecks {
   readonly identity: CallerChecks['identity'] & Pick<Identity, 'logins' | 'tenants'>
-  readonly consensus: Consensus
   readonly featureLevel: FeatureLevel
   readonly sql: SqlMachine
   readonly shedders: LoadShedders
@@ -94,12 +93,15 @@ export class SqlLeader implements LeaderHandler<LeaderRequest, DatabaseResponse>
     submitted: LeaderRequest,
     { id, since }: RequestName,
     limits: Turn,
+    call: LeaderCall,
   ): Promise<DatabaseResponse> {
     const { request, messages } = submitted
-    if (!submitted.logged || request.mode === 'query') return await this.#read(submitted, since, limits)
-    const { consensus, featureLevel, sql, quotas, messages: outbox } = this.#components
+    if (!submitted.logged || request.mode === 'query') return await this.#read(submitted, since, limits, call)
+    const { featureLevel, sql, quotas, messages: outbox } = this.#components
     const { timeLimits, servedBy } = this.#init
     if (needsSessions(featureLevel, submitted)) await featureLevel.require(SESSION_LEVEL, limits)
+    // If the level does not rise after all, the write runs at the first level.
+    else if (featureLevel.isAboutToRise) await featureLevel.require(SESSION_LEVEL, limits).catch(() => {})
     const timeMs = Date.now()
     const limited = timeLimits.ofWrite(request)
     const trial = limits.isTrial === true && trialOf(request, limited.stepsMax)
@@ -123,7 +125,7 @@ export class SqlLeader implements LeaderHandler<LeaderRequest, DatabaseResponse>
         usage.add(request.namespace, 'writtenBytes', entry.length)
         const both =
           messages && ({ kind: 'sql-with-messages', entry, messages, stamp: outbox.stamp() } as const)
-        return commit<readonly SqlResult[]>(consensus, both ?? entry, left, countTime)
+        return commit<readonly SqlResult[]>(call.log, both ?? entry, left, countTime)
       })
     const { result, index } = await (messages === undefined
       ? write()
@@ -134,11 +136,17 @@ export class SqlLeader implements LeaderHandler<LeaderRequest, DatabaseResponse>
     return { results: timeLimits.explained(request, result), raftIndex: index, servedBy: servedBy() }
   }
 
-  async #read(reading: LeaderRequest, since: number, limits: CallLimits): Promise<DatabaseResponse> {
+  async #read(
+    { request, executionTimeoutMs, logged }: LeaderRequest,
+    since: number,
+    limits: CallLimits,
+    { authorization, log }: LeaderCall,
+  ): Promise<DatabaseResponse> {
     const { reads, servedBy } = this.#init
-    if (!reading.logged) return { ...(await reads.asLeader(reading, limits)), servedBy: servedBy() }
-    const response = await reads.throughLog(reading.request, since, limits, async (entry) => {
-      const { index } = await commit(this.#components.consensus, { kind: 'sql', ...entry }, limits)
+    const reading = { request, executionTimeoutMs, authorization }
+    if (!logged) return { ...(await reads.asLeader(reading, limits)), servedBy: servedBy() }
+    const response = await reads.throughLog(reading, since, limits, async (entry) => {
+      const { index } = await commit(log, { kind: 'sql', ...entry }, limits)
       return { results: [], raftIndex: index }
     })
     return { ...response, servedBy: servedBy() }
@@ -156,7 +164,7 @@ export class SqlLeader implements LeaderHandler<LeaderRequest, DatabaseResponse>
     })
   }
 
-  /** Decodes a forwarded request. The forwarding member has already authorized it, and set its restricted caller. */
+  /** Decodes a forwarded request. `Proposer` checks the rights by which the forwarding member has restricted it, or not. */
   async receive(bytes: Uint8Array): Promise<{ readonly write: LeaderRequest; readonly head: WriteHead }> {
     const { sql, logged, executionTimeoutMs, isMaintenance, ...rest } = WireRequest.decode(bytes)
     const { messages: wireMessages, ...head } = rest

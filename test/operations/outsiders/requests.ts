@@ -75,7 +75,8 @@ export function apiRequests() {
   )
 }
 
-export function gatewayRequests(namespace: string) {
+/** `parts` has values for the parameters in paths. */
+export function gatewayRequests(namespace: string, parts = {}) {
   return ROUTES.flatMap(({ path, methods, needs, body, rawBody }) => {
     const query = new URLSearchParams({
       namespace,
@@ -85,7 +86,7 @@ export function gatewayRequests(namespace: string) {
     return methods.map((method) => ({
       name: `gateway ${method} ${path}`,
       method,
-      path: `${path.replace(/\{(\w+)\}/g, (_, part) => FIELDS[part] ?? 'secrets')}?${query}`,
+      path: `${path.replace(/\{(\w+)\}/g, (_, part) => parts[part] ?? FIELDS[part] ?? 'secrets')}?${query}`,
       body: method === 'GET' ? undefined : body ? bodyOf(body.schema, namespace, body.needs) : rawBody,
     }))
   })
@@ -102,8 +103,8 @@ export const SOCKET_MESSAGES = {
   ],
 }
 
-/** `keyId` names an API key of the operator. */
-export function clientRequests(namespace: string, keyId: string) {
+/** `keyId` and `appId` name an API key and an app of the operator. */
+export function clientRequests(namespace: string, keyId: string, appId = 'secrets') {
   const [key, topic] = [Buffer.from('secrets'), 'secrets']
   const statement = (sql: string) => ({ sql, positional: [], named: {} })
   const sql = (mode, one, more = {}) =>
@@ -112,7 +113,7 @@ export function clientRequests(namespace: string, keyId: string) {
     })
   const read = sql('query', statement(READ))
   const feed = (what) => wire.ClientFeedRequest.encode({ what, state: true })
-  const newKey = { id: 'ak_AAAAAAAAAAAA', hash: new Uint8Array(32) }
+  const newKey = { id: `ak_${[...keyId.slice(3)].reverse().join('')}`, hash: new Uint8Array(32) }
   const samples: [RegExp, Uint8Array][] = [
     [/^sql\/run$/, sql('execute', statement(WRITE))],
     [
@@ -149,6 +150,7 @@ export function clientRequests(namespace: string, keyId: string) {
     [/^copy\//, api.replicaRequestToWire({ device: 'a'.repeat(32), tables: [{ name: 'secrets' }] })],
     [/^pubsub\/(publish|repeat)/, wire.ClientPublish.encode({ topic, data: key })],
     [/^pubsub\/(keep|history|subscribe|presence)/, wire.ClientPresence.encode({ topic })],
+    [/^apps\//, wire.ClientAppRequest.encode({ id: appId, name: 'planted' })],
     [/^grants\/set/, wire.ClientGrant.encode({ wallet: '*', rights: ['read'] })],
     [/^keys\/register/, wire.ClientKeyRegistration.encode(newKey)],
     [/^keys\/replace/, wire.ClientKeyReplacement.encode({ ...newKey, oldId: keyId })],

@@ -68,6 +68,8 @@ class SimBackend implements BatchBackend {
 
   newId: BatchBackend['newId'] = () => drawRequest(this.#prng, 0).id
 
+  reauthorized: BatchBackend['reauthorized'] = (_, read) => read
+
   admit: BatchBackend['admit'] = async ({ namespace }) => {
     this.#checkLevel()
     return { share: namespace }

@@ -54,7 +54,7 @@ const ATTEMPT_US = 2_000_000
 /** When a client gives up on an operation. */
 export const PATIENCE_US = 6_000_000
 
-const CALLER = { namespace: DEFAULT_NAMESPACE, principal: NODE, mayWrite: true }
+const CALLER = { namespace: DEFAULT_NAMESPACE, principal: NODE, right: 'read', mayWrite: true } as const
 /** The node gives up before the client does. */
 const BATCH_LIMITS = { timeoutMs: (0.9 * ATTEMPT_US) / 1000 }
 

@@ -91,6 +91,8 @@ export class SimFeeds {
   } {
     const position = from === undefined ? { index: this.#applied } : parseTopicCursor(from)
     const subscription = new DurableSubscription(this.#topics, silence(), {
+      reauthorize: () => undefined,
+      catchUp: async () => {},
       name: { namespace: FOLLOWED_NAMESPACE, topic: FOLLOWED_TOPIC },
       from: position,
       liveAt: this.#topics.appliedIndex,
@@ -106,6 +108,7 @@ function silence(): TopicSubscription {
   return {
     read: () => promise,
     update: () => {},
+    drain: close,
     close,
     [Symbol.asyncDispose]: close,
     [Symbol.asyncIterator]: () => {

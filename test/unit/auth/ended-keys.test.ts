@@ -1,6 +1,6 @@
 /** A key ends everywhere at once: for new requests, for those of other members, and for what it has begun. */
 import { setImmediate } from 'node:timers/promises'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import type { KeyPrincipal } from '../../../src/api/access/index.ts'
 import { holdTimeouts } from '../../clocks.ts'
 import { nodeWithKey } from './node-with-key.ts'
@@ -54,11 +54,33 @@ test('ended keys - while the keys cannot be reloaded, authentication times out',
   const { identity, system, key, principal } = await admitted()
   const [expire, stuck] = [holdTimeouts(10_000), Promise.withResolvers<never[]>()]
   system.read = () => stuck.promise
-  identity.restored()
+  identity.reload()
   const calls = Promise.allSettled([identity.authenticate(key, ADDRESS), identity.checkForwarded(principal)])
   await setImmediate()
   expire()
   stuck.resolve([])
   const timedOut = { reason: { code: 'CALL_TIMEOUT', retryable: true } }
   expect(await calls).toMatchObject([timedOut, timedOut])
+})
+
+test('ended keys - a key that a snapshot no longer contains has ended', async () => {
+  const { identity, system, key, ends, follow } = await nodeWithKey()
+  const principal = await identity.authenticate(key, ADDRESS)
+  follow(principal)
+  system.read = async () => []
+  identity.reload()
+  await identity.settling()
+  expect(() => identity.recheck({ principal, needs: [] })).toThrow(/API key/)
+  expect(ends).toMatchObject([{ code: 'AUTH_INVALID' }])
+})
+
+test('ended keys - an unreadable table is read again, and no right is confirmed meanwhile', async () => {
+  const { identity, system, key } = await nodeWithKey()
+  const authorization = { principal: await identity.authenticate(key, ADDRESS), needs: [] }
+  const read = vi.spyOn(system, 'read').mockResolvedValueOnce([{ kind: 'error', message: 'out of memory' }])
+  identity.reload()
+  expect(() => identity.recheck(authorization)).toThrow('snapshot')
+  await identity.settling()
+  identity.recheck(authorization)
+  expect(read).toHaveBeenCalledTimes(2)
 })

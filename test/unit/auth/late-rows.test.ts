@@ -19,7 +19,7 @@ test.each(['read', 'write'] as const)(
         },
       ]
     })
-    if (call === 'read') identity.restored()
+    if (call === 'read') identity.reload()
     else await identity.write([], { timeoutMs: 1_000 })
     await identity.loaded
     expect(identity.ownerOf('shop')).toBeUndefined()

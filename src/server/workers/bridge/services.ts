@@ -67,6 +67,8 @@ export function servicesOf(
     },
     pubsub: {
       publish: (topic, data, options) => use('pubsub', 'publish', [topic, data], options),
+      publishWithReceipt: (topic, data, options) =>
+        use('pubsub', 'publishWithReceipt', [topic, data], options),
       keep: (topic, memory, options) => use('pubsub', 'keep', [topic, memory], options),
       history: (topic, options) => use('pubsub', 'history', [topic], options),
       topics: (options) => use('pubsub', 'topics', [], options),

@@ -8,9 +8,8 @@ import type { KeyPrincipal } from '../../../../src/api/access/index.ts'
 import { kvCommandToWire } from '../../../../src/api/index.ts'
 import { DebrosError } from '../../../../src/base/index.ts'
 import { streamsToWire } from '../../../../src/cluster/codec/command-codec.ts'
-import { holderToWire } from '../../../../src/cluster/codec/principal-codec.ts'
+import { principalToWire } from '../../../../src/cluster/codec/principal-codec.ts'
 import { Admission, Proposer } from '../../../../src/cluster/index.ts'
-import { notLeader } from '../../../../src/cluster/log/router.ts'
 import { DurableTopics } from '../../../../src/pubsub/durable/durable-topics.ts'
 import { KvService } from '../../../../src/services/kv/storage-service.ts'
 import { KvReadRequest, KvWriteRequest, StreamsWriteRequest } from '../../../../src/wire/index.ts'
@@ -18,6 +17,7 @@ import { NO_QUOTAS } from '../../auth/no-quotas.ts'
 
 const KEY = Uint8Array.of(1)
 const principal = { kind: 'key', id: 'ak_1' } as KeyPrincipal
+const caller = principalToWire(principal, { inForce: 7 })
 const REACHED = 'the log or the store is reached'
 
 type Handler = (request: Uint8Array, context: { readonly signal: AbortSignal }) => Promise<Uint8Array>
@@ -38,6 +38,8 @@ function leader(isRevoked: boolean) {
     shedders: { reads: shedder, writes: shedder },
     logTime: { stamp: () => ({ source: 1, readingMs: 1, seenIndex: 0, seenMs: 0 }) },
     identity: {
+      settling() {},
+      recheck() {},
       checkForwarded: async ({ id }: KeyPrincipal) => {
         expect(id).toBe(principal.id)
         if (isRevoked) throw new DebrosError('AUTH_INVALID', 'the API key was revoked')
@@ -51,7 +53,7 @@ function leader(isRevoked: boolean) {
 
 const head = {
   ...{ requestId: new Uint8Array(16), sinceIndex: 0, timeoutMs: 1_000 },
-  ...holderToWire({ principal }),
+  ...caller,
 }
 const append = { kind: 'append', stream: 'topic:t', data: KEY } as const
 
@@ -63,7 +65,7 @@ test.each<[string, Uint8Array]>([
       kv: kvCommandToWire({ namespace: 'n', operations: [{ kind: 'delete', key: KEY }] }),
     }),
   ],
-  ['kv/read', KvReadRequest.encode({ namespace: 'n', get: KEY, ...holderToWire({ principal }) })],
+  ['kv/read', KvReadRequest.encode({ namespace: 'n', get: KEY, ...caller })],
   [
     'topics/write',
     StreamsWriteRequest.encode({ ...head, streams: streamsToWire({ namespace: 'n', operations: [append] }) }),
@@ -78,26 +80,64 @@ test.each<[string, Uint8Array]>([
   },
 )
 
-test.each([
-  ['has waited for the election', 1, true],
-  ['arrives before the new leader has caught up', 0, false],
-])('forwarded keys - a local write that %s is checked again', async (_, waits, inherited) => {
-  const router = {
-    remoteLeader: () => {
-      if (waits-- > 0) throw notLeader()
+/** A leader with one kind of write. `node` is its state, which the steps of a test change. */
+function proposer({ beforeAppend = () => {}, beforeApply = () => {}, catchUp = async () => {} } = {}) {
+  const node = { isRevoked: false, inherited: true, appended: 0 }
+  const consensus = {
+    isLeader: true,
+    get inherited() {
+      return node.inherited
     },
-    backOff: async (_attempts: unknown, error: DebrosError) => {
-      if (!error.retryable) throw error
+    readIndex: () => catchUp(node),
+    async propose(_data, _limits, check) {
+      beforeAppend(node)
+      check()
+      node.appended++
+      beforeApply(node)
     },
   }
-  const identity = { checkForwarded: () => Promise.reject(new DebrosError('AUTH_INVALID', 'revoked')) }
-  const components = { consensus: { inherited }, router, rpc: { handle() {} }, admission: new Admission() }
-  const proposer = new Proposer(
-    { ...components, identity } as never,
-    { runOnLeader: async () => REACHED } as never,
-  )
-  const written = proposer.submit({}, { caller: () => holderToWire({ principal }) }, { timeoutMs: 1_000 })
-  await expect(written).rejects.toMatchObject({ code: 'AUTH_INVALID' })
+  const identity = {
+    settling: () => node.settling,
+    recheck() {
+      if (node.isRevoked) throw new DebrosError('AUTH_INVALID', 'revoked')
+    },
+  }
+  const router = { remoteLeader() {}, backOff: (_, error) => Promise.reject(error) }
+  const components = { consensus, identity, router, rpc: { handle() {} }, admission: new Admission() }
+  const runOnLeader = (_write, _name, limits, { log }) => log.propose(KEY, limits).then(() => limits)
+  const writes = new Proposer(components as never, { runOnLeader } as never)
+  const authorization = { principal, needs: [] }
+  return {
+    node,
+    write: () => writes.submit({}, { authorization }, { timeoutMs: 1_000 }).catch((error) => error),
+  }
+}
+
+const revoke = (node) => {
+  node.isRevoked = true
+}
+
+test('forwarded keys - a new leader applies its inherited entries before it checks a key', async () => {
+  const { node, write } = proposer({
+    catchUp: async (node) => Object.assign(node, { isRevoked: true, inherited: true }),
+  })
+  node.inherited = false
+  expect([await write(), node.appended]).toMatchObject([{ code: 'AUTH_INVALID', outcome: 'not-applied' }, 0])
+})
+
+test('forwarded keys - a key that is revoked while its write is queued appends nothing', async () => {
+  const { node, write } = proposer({ beforeAppend: revoke })
+  expect([await write(), node.appended]).toMatchObject([{ code: 'AUTH_INVALID', outcome: 'not-applied' }, 0])
+})
+
+test('forwarded keys - a leader that was re-elected while a write was queued does not trust its rights', async () => {
+  const { node, write } = proposer({ beforeAppend: (node) => Object.assign(node, { inherited: false }) })
+  expect([await write(), node.appended]).toMatchObject([{ retryable: true }, 0])
+})
+
+test('forwarded keys - the result of a write behind a revocation is withheld, and its outcome unknown', async () => {
+  const { write } = proposer({ beforeApply: revoke })
+  expect(await write()).toMatchObject({ code: 'AUTH_INVALID', outcome: 'unknown' })
 })
 
 test.each([
@@ -106,18 +146,10 @@ test.each([
 ])('forwarded keys - a check of %i ms counts against the time limit of a write', async (ms, expected) => {
   vi.useFakeTimers()
   onTestFinished(() => void vi.useRealTimers())
-  const components = {
-    consensus: { inherited: false },
-    router: { remoteLeader() {}, backOff: (_: unknown, error: Error) => Promise.reject(error) },
-    rpc: { handle() {} },
-    admission: new Admission(),
-    identity: { checkForwarded: () => new Promise((resolve) => setTimeout(resolve, ms)) },
-  }
-  const propose = vi.fn(async (_write, _request, limits) => limits)
-  const ended = new Proposer(components as never, { runOnLeader: propose } as never)
-    .submit({}, { caller: () => holderToWire({ principal }) }, { timeoutMs: 1_000 })
-    .catch((error) => error)
+  const { node, write } = proposer()
+  node.settling = new Promise((resolve) => setTimeout(resolve, ms))
+  const ended = write()
   await vi.advanceTimersByTimeAsync(ms)
   expect(await ended).toMatchObject(expected)
-  expect(propose).toHaveBeenCalledTimes(ms < 1_000 ? 1 : 0)
+  expect(node.appended).toBe(ms < 1_000 ? 1 : 0)
 })

@@ -73,6 +73,7 @@ test('caller - incomplete credentials do not count as none', () => {
 test('a person - arrives with the claims of the login', () => {
   const person: Principal = {
     ...{ kind: 'person', name: 'keycloak:7', namespace: 'shop', expiresMs: 2 ** 41 },
+    providerRights: [],
     claims: { email: 'zoë@example.org', age: 7.5, email_verified: true },
   }
   const received = principalFromWire(principalToWire(person, NEW))

@@ -1,5 +1,6 @@
 /** Write leases, with the real proposer, router and admission of two members, and a log that the test applies by hand. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { OWN_WORK } from '../../../../src/api/access/index.ts'
 import { DebrosError, TIMING } from '../../../../src/base/index.ts'
 import { Admission } from '../../../../src/cluster/log/admission.ts'
 import { Proposer } from '../../../../src/cluster/log/proposer.ts'
@@ -40,7 +41,7 @@ function cluster() {
     )
     const writeLeases = new WriteLeases({ consensus, router, rpc }, TIMING.leaseMs)
     const proposer = new Proposer(
-      { consensus, router, rpc, admission: new Admission(), writeLeases },
+      { consensus, router, rpc, admission: new Admission(), writeLeases, featureLevel: { inForce: 7 } },
       {
         method: 'write',
         leased: ({ namespace }) => namespace,
@@ -76,7 +77,7 @@ function cluster() {
       /** Resolves with the error, if any. A write with the name of a transaction is its commit. */
       write: (name: string, { namespace = 'n', sharer = undefined, limits = LIMITS } = {}) =>
         proposer
-          .submit({ name, namespace }, { requestId: idOf(name), sharer }, limits)
+          .submit({ name, namespace }, { requestId: idOf(name), sharer, authorization: OWN_WORK }, limits)
           .catch((error) => error),
     }
   }

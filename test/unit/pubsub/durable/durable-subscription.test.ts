@@ -25,7 +25,7 @@ function keptTopic(from: StreamPosition) {
   const subscription = new DurableSubscription(
     pages as unknown as DurablePages,
     live as unknown as TopicSubscription,
-    { name: { namespace: 'n', topic: 't' }, from, liveAt: undefined },
+    { name: { namespace: 'n', topic: 't' }, from, liveAt: undefined, reauthorize: () => undefined },
   )
   return { subscription, reads, topic }
 }

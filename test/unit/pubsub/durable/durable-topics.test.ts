@@ -1,5 +1,6 @@
 /** Who may change how much a topic keeps. */
 import { expect, test } from 'vitest'
+import { ANONYMOUS } from '../../../../src/api/access/index.ts'
 import type { TopicMemory } from '../../../../src/api/index.ts'
 import { DebrosError } from '../../../../src/base/index.ts'
 import { DurableTopics } from '../../../../src/pubsub/durable/durable-topics.ts'
@@ -24,6 +25,7 @@ function keptTopic(limits: { readonly count: number; readonly bytes: number; rea
     shedders: {},
   }
   const kept = new DurableTopics(components as never)
+  kept.catchUp = async () => 0
   const identity = {
     admit: () => {},
     decide: (_: unknown, right: string) =>
@@ -45,6 +47,6 @@ test.each<[string, typeof LIMITED | Omit<typeof LIMITED, 'ageMs'>, TopicMemory |
   ['fewer bytes, because the default is less', { count: 9, bytes: 65 * MIB }, { count: 9 }, false],
   ['nothing', LIMITED, undefined, false],
 ])('kept topics - publishers can keep more, but not less: %s', async (_, limits, memory, isEnough) => {
-  const kept = keptTopic(limits).keep('t', memory)
+  const kept = keptTopic(limits).keep('t', memory, { principal: ANONYMOUS })
   await expect(kept).rejects.toThrow(isEnough ? REACHED_THE_LOG : 'no right "admin"')
 })

@@ -22,6 +22,7 @@ function setUp() {
       node.leases.add(lease)
       return lease
     }),
+    reauthorized: (_, read) => read,
     readIndex: async () => {
       node.applied = node.committed
     },

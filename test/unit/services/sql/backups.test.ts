@@ -1,4 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest'
+import { OWN_WORK } from '../../../../src/api/access/index.ts'
 import { Counters, DebrosError } from '../../../../src/base/index.ts'
 import { Backups, type BackupsComponents } from '../../../../src/services/sql/backups.ts'
 
@@ -47,7 +48,7 @@ test('backup - leaves most of the time to concurrent writes', async () => {
     yield new Uint8Array(1_000)
   })
   confirm.resolve()
-  const { chunks } = await backups.take({})
+  const { chunks } = await backups.take({}, OWN_WORK)
   const pauses = vi.spyOn(globalThis, 'setTimeout')
   for await (const _ of chunks);
   expect(pauses.mock.calls.map(([, ms]) => ms)).toContain(15)
@@ -55,7 +56,7 @@ test('backup - leaves most of the time to concurrent writes', async () => {
 
 test('backup - is taken once everything acknowledged before is applied here', async () => {
   const { backups, done, confirm } = bench()
-  const taking = backups.take({})
+  const taking = backups.take({}, OWN_WORK)
   expect(done).toEqual(['asked'])
   confirm.resolve()
   await taking
@@ -65,8 +66,8 @@ test('backup - is taken once everything acknowledged before is applied here', as
 test('backup - is refused if that cannot be known, unless local data is enough', async () => {
   const { backups, done, confirm } = bench()
   confirm.reject(new DebrosError('RAFT_NO_LEADER', 'nobody leads', { retryable: true }))
-  await expect(backups.take({})).rejects.toMatchObject({ code: 'RAFT_NO_LEADER' })
+  await expect(backups.take({}, OWN_WORK)).rejects.toMatchObject({ code: 'RAFT_NO_LEADER' })
   expect(done).toEqual(['asked'])
-  await backups.take({ local: true })
+  await backups.take({ local: true }, OWN_WORK)
   expect(done).toEqual(['asked', 'resumed', 'captured'])
 })

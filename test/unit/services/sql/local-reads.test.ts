@@ -1,11 +1,12 @@
 /** When a node may read its databases for each level. Reading earlier gives old data in almost no test, and no error. */
 import { expect, test } from 'vitest'
+import { OWN_WORK } from '../../../../src/api/access/index.ts'
 import type { ReadOptions } from '../../../../src/api/index.ts'
 import { LocalReads, type Reading } from '../../../../src/services/sql/local-reads.ts'
 
 const LIMITS = { timeoutMs: 1_000 }
 const REQUEST = { namespace: 'n', statements: [], transaction: false }
-const READING = { request: REQUEST, executionTimeoutMs: 0 } as unknown as Reading
+const READING = { request: REQUEST, executionTimeoutMs: 0, authorization: OWN_WORK } as unknown as Reading
 
 /** A node that only answers when the test lets it. */
 function waitingNode() {
@@ -53,7 +54,7 @@ test.each<[string, (reads: LocalReads, ready: Promise<number>) => Promise<unknow
   [
     'strong: its place in the log is applied',
     (reads, ready) =>
-      reads.throughLog(REQUEST as never, 0, LIMITS, async () => ({ results: [], raftIndex: await ready })),
+      reads.throughLog(READING, 0, LIMITS, async () => ({ results: [], raftIndex: await ready })),
   ],
   ['linearizable rows: a quorum has confirmed an index', (reads) => streamed(reads, 'linearizable')],
   ['weak rows: the leader has everything from before its election', (reads) => streamed(reads, 'weak')],
