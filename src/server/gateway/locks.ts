@@ -2,10 +2,15 @@
  * Locks over HTTP. These are the same locks that other clients use, such as `debros lock`. A lock is a FIFO queue of
  * tickets (KV keys with a TTL), and the oldest ticket holds the lock (see `src/client/services/network-locks.ts`). The
  * caller must renew its lock before the TTL expires.
+ *
+ * All attempts with the same `Idempotency-Key` share one ticket, so a retry learns the token of the first. An attempt
+ * that gives up must then not remove a ticket by which another has acquired the lock. So acquiring also writes a
+ * *grant*: a second key, whose absence is a condition of the removal. It is renewed and released with its ticket.
  */
 
+import { hash } from 'node:crypto'
 import { z } from 'zod'
-import { NODE } from '../../api/access/index.ts'
+import { NODE, ownerName } from '../../api/access/index.ts'
 import { hasErrorCode } from '../../base/index.ts'
 import type { KvEntry } from '../../kv/index.ts'
 import type { KvOperation } from '../../kv/operations/index.ts'
@@ -14,6 +19,7 @@ import { type Call, json, OK, post, type Route } from './route.ts'
 
 const TTL_MS = 15_000
 const WAIT_MS_MAX = 60_000
+const EMPTY = new Uint8Array()
 
 const NAME = z.string().min(1).max(256)
 const TOKEN = z.int().positive()
@@ -57,28 +63,39 @@ function prefixOf(name: string): Uint8Array {
   return Buffer.from(`lock/${encodeURIComponent(name)}/`)
 }
 
+function grantOf(ticket: Uint8Array): Uint8Array {
+  return Buffer.concat([ticket, Buffer.from('.granted')])
+}
+
+function isAt(key: Uint8Array): (entry: KvEntry) => boolean {
+  return (entry) => Buffer.compare(entry.key, key) === 0
+}
+
 async function acquire(call: Call<z.output<typeof ACQUIRE>>) {
   const { name, ttl_ms: ttlMs, wait_ms: waitMs } = call.body
-  const { storage } = call.services
-  const { requestId: _, ...options } = call.options
+  const { requestId, ...options } = call.options
   const deadlineMs = performance.now() + waitMs
-  const isTaken = (await queueOf(call, name)).length > 0
-  if (isTaken && waitMs === 0) throw taken(name)
-  const key = Buffer.concat([prefixOf(name), Buffer.from(crypto.randomUUID())])
+  const id = requestId
+    ? hash('sha256', JSON.stringify([ownerName(options.principal), requestId]))
+    : crypto.randomUUID()
+  const key = Buffer.concat([prefixOf(name), Buffer.from(id)])
+  const grant: KvOperation[] = requestId ? [{ kind: 'put', key: grantOf(key), value: EMPTY, ttlMs }] : []
+  let queue = await queueOf(call, name)
+  if (queue.length > 0 && waitMs === 0 && !queue.some(isAt(key))) throw taken(name)
   try {
-    const ticket = await storage.put(key, new Uint8Array(), { ...options, ttlMs })
-    const token = ticket.kind === 'applied' ? ticket.revision : 0 // an unconditional put is always applied
     for (;;) {
-      const queue = await queueOf(call, name)
-      const place = queue.findIndex(({ revision }) => revision === token)
-      const before = queue[place - 1]
+      // The ticket is missing at first, and again if an earlier attempt has given up since.
+      if (!queue.some(isAt(key))) await apply(call, [{ ...ifAbsent(key), value: EMPTY, ttlMs }])
+      queue = await queueOf(call, name)
+      const place = queue.findIndex(isAt(key))
+      const [before, ticket] = [queue[place - 1], queue[place]]
       // Renew the ticket, so that the holder has a full TTL when it gets the response.
-      const isKept = place !== -1 && (await touch(call, { key, revision: token, ttlMs }))
-      if (isKept && before === undefined) return json({ name, token, ttl_ms: ttlMs })
+      const isKept = ticket && (await apply(call, [renewal(ticket, ttlMs), ...(place === 0 ? grant : [])]))
+      if (isKept && place === 0) return json({ name, token: ticket.revision, ttl_ms: ttlMs })
       const leftMs = deadlineMs - performance.now()
-      if (!isKept || before === undefined || leftMs <= 0) throw taken(name)
+      if (leftMs <= 0) throw taken(name)
       const timeoutMs = Math.ceil(Math.min(leftMs, ttlMs / 3))
-      await storage.changed(before.key, before.revision, { ...options, timeoutMs })
+      if (before) await call.services.storage.changed(before.key, before.revision, { ...options, timeoutMs })
     }
   } catch (error) {
     removeTicket(call, key).catch(() => {}) // on failure, the TTL removes the key
@@ -92,16 +109,20 @@ async function acquire(call: Call<z.output<typeof ACQUIRE>>) {
  */
 async function removeTicket({ services: { storage }, options }: Call, key: Uint8Array): Promise<void> {
   const { signal: _signal, requestId: _, ...rest } = options
-  await storage.delete(key, rest).catch((error: unknown) => {
-    if (!hasErrorCode(error, 'NOT_AUTHORIZED')) throw error
-    return storage.delete(key, { ...rest, principal: NODE })
+  const removal: KvOperation[] = [ifAbsent(grantOf(key)), { kind: 'delete', key }]
+  await storage.batch(removal, rest).catch((error: unknown) => {
+    if (!hasErrorCode(error, 'NOT_AUTHORIZED') && !hasErrorCode(error, 'AUTH_INVALID')) throw error
+    return storage.batch(removal, { ...rest, principal: NODE })
   })
 }
 
 async function renew(call: Call<z.output<typeof RENEW>>) {
   const { name, token, ttl_ms: ttlMs } = call.body
-  const [first] = await queueOf(call, name)
-  const isHeld = first?.revision === token && (await touch(call, { key: first.key, revision: token, ttlMs }))
+  const queue = await queueOf(call, name)
+  const [first] = queue
+  const grants = first === undefined ? [] : queue.filter(isAt(grantOf(first.key)))
+  const renewals = grants.map(({ key }) => ({ kind: 'touch', key, ttlMs }) as const)
+  const isHeld = first?.revision === token && (await apply(call, [renewal(first, ttlMs), ...renewals]))
   if (!isHeld) throw new GatewayError('LOCK_LOST', 409, `the lock "${name}" is not held with this token`)
   return json({ name, token, ttl_ms: ttlMs })
 }
@@ -109,16 +130,32 @@ async function renew(call: Call<z.output<typeof RENEW>>) {
 async function release(call: Call<z.output<typeof RELEASE>>) {
   const { name, token } = call.body
   const ticket = (await queueOf(call, name)).find(({ revision }) => revision === token)
-  if (ticket !== undefined) await call.services.storage.delete(ticket.key, call.options)
+  // Conditional, because a later acquisition with the same `Idempotency-Key` has the same ticket key.
+  if (ticket !== undefined) {
+    const expected = { kind: 'revision', revision: token } as const
+    await apply(call, [
+      { ...ifAbsent(ticket.key), expected },
+      { kind: 'delete', key: grantOf(ticket.key) },
+    ])
+  }
   return json({ status: 'ok' })
 }
 
-async function touch(
-  call: Call,
-  init: Omit<Extract<KvOperation, { kind: 'touch' }>, 'kind'>,
+/** As it is, this only asserts that the key is absent. */
+function ifAbsent(key: Uint8Array): Extract<KvOperation, { kind: 'compare-and-swap' }> {
+  return { kind: 'compare-and-swap', key, expected: { kind: 'absent' }, value: undefined }
+}
+
+function renewal({ key, revision }: KvEntry, ttlMs: number): KvOperation {
+  return { kind: 'touch', key, revision, ttlMs }
+}
+
+/** Returns whether all conditions held. The operations are idempotent, so they need no request id. */
+async function apply(
+  { services, options: { requestId: _, ...options } }: Call,
+  operations: readonly KvOperation[],
 ): Promise<boolean> {
-  const { requestId: _, ...options } = call.options
-  return (await call.services.storage.batch([{ kind: 'touch', ...init }], options)).kind === 'applied'
+  return (await services.storage.batch(operations, options)).kind === 'applied'
 }
 
 function taken(name: string): GatewayError {

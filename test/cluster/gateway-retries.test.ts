@@ -1,0 +1,94 @@
+/** A retry with the same `Idempotency-Key` gets the first response and changes nothing, on every route that writes. */
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { CallerServices } from '../../src/cli/gateway/gateway-services.ts'
+import { startGateway } from './gateway.ts'
+import { connect, Exchange } from './withdrawal/probes.ts'
+import { startRig } from './withdrawal/rig.ts'
+import { OLD, plant, SECRET, stateOf, TABLE } from './withdrawal/scenario.ts'
+
+/** Locks have their own tests, because a retry renews the lock. */
+const WRITES = [...TABLE.keys()].filter(
+  (name) => /^gateway (POST|PUT|DELETE) (?!.v1.lock)/.test(name) && TABLE.get(name) === 'writes',
+)
+
+let rig: Awaited<ReturnType<typeof startRig>>
+beforeAll(async () => {
+  rig = await startRig(0)
+})
+afterAll(() => rig?.stop())
+
+let count = 0
+
+describe.each(["a node's", 'a standalone'])('on %s gateway', (kind) => {
+  async function gatewayUrl(): Promise<string> {
+    if (kind === "a node's") return rig.follower.gateway
+    const services = new CallerServices({ appName: 'gateway', bootstrapPeers: [rig.follower.peer] })
+    onTestFinished(() => services.close())
+    return (await startGateway(() => rig.nodes.follower, {}, services)).url
+  }
+
+  test('retries - of every write are applied once', { tags: 'ci' }, async () => {
+    const gateway = await gatewayUrl()
+    for (const name of WRITES) {
+      const namespace = `retried${count++}`
+      const holder = { ...(await plant(rig, namespace, OLD)), headers: { 'idempotency-key': 'once' } }
+      await rig.caughtUp()
+      await using connected = await connect({ ...rig.follower, gateway }, holder)
+      const send = async () => {
+        const exchange = new Exchange(connected.probes.get(name))
+        await exchange.ended
+        return exchange.text.replace(/"query_duration_ms":[^,}]*/g, '')
+      }
+      const first = await send()
+      expect(first, name).toMatch(/^20/)
+      // Undo the write, so that applying it again would show.
+      await plant(rig, namespace, SECRET)
+      await rig.operator.logins().grant(`0x${'1'.repeat(40)}`, [], { namespace })
+      await rig.operator.apps().update(holder.appId, { name: 'renamed' }, { namespace })
+      await rig.operator.database().transaction(['DROP TABLE IF EXISTS planted'], { namespace })
+      const before = await stateOf(rig, namespace)
+      expect.soft(await send(), name).toBe(first)
+      expect.soft(await stateOf(rig, namespace), name).toEqual(before)
+    }
+  })
+
+  async function locks() {
+    const [url, namespace] = [await gatewayUrl(), `locks${count++}`]
+    const { text } = await rig.operator.keys().issue({}, { namespace })
+    const post = async (action: string, fields = {}, key?: string, signal?: AbortSignal) => {
+      const headers = { 'x-api-key': text, ...(key && { 'idempotency-key': key }) }
+      const body = JSON.stringify({ name: 'job', ttl_ms: 600_000, ...fields })
+      const response = await fetch(`${url}/v1/lock/${action}`, { method: 'POST', headers, body, signal })
+      return { status: response.status, ...(await response.json()) }
+    }
+    const tickets = async () => (await Array.fromAsync(rig.operator.storage().entries({ namespace }))).length
+    return { post, tickets }
+  }
+
+  test('retries - of an acquisition learn its token, and others do not', async () => {
+    const { post, tickets } = await locks()
+    const [first, concurrent] = await Promise.all([post('acquire', {}, 'a'), post('acquire', {}, 'a')])
+    expect([first.status, concurrent, await post('acquire', {}, 'a')]).toEqual([200, first, first])
+    for (const key of ['b', undefined])
+      expect(await post('acquire', {}, key)).toMatchObject({ code: 'LOCK_TAKEN' })
+    expect(await post('renew', { token: first.token })).toMatchObject({ status: 200 })
+    await post('release', { token: first.token })
+    expect(await tickets()).toBe(0)
+    expect((await post('acquire', {}, 'b')).token).toBeGreaterThan(first.token)
+  })
+
+  test('retries - of a waiting acquisition keep the lock when the first attempt gives up', async () => {
+    const { post, tickets } = await locks()
+    const { token } = await post('acquire')
+    const lost = new AbortController()
+    const first = post('acquire', { wait_ms: 60_000 }, 'a', lost.signal).catch(() => {})
+    await expect.poll(tickets).toBe(2)
+    const retry = post('acquire', { wait_ms: 60_000, ttl_ms: 3_000 }, 'a')
+    lost.abort()
+    await first
+    await post('release', { token })
+    const held = await retry
+    expect(await post('renew', { token: held.token })).toMatchObject({ status: 200 })
+    expect(await post('acquire')).toMatchObject({ code: 'LOCK_TAKEN' })
+  })
+})
