@@ -35,6 +35,7 @@ export {
   type NetworkStatus,
   type PeerInfo,
   type PeerLoad,
+  type PublishReceipt,
   type QueryResult,
   type ReplayEvent,
   type ResetReason,
@@ -129,6 +130,7 @@ export type { NetworkLock, NetworkLockOptions, NetworkLocks } from './services/n
 export type {
   MessageHandler,
   NetworkHistoryOptions,
+  NetworkPublishOptions,
   NetworkPubSub,
   NetworkReplayOptions,
   NetworkSubscribeOptions,

@@ -2,8 +2,8 @@
 import type { Readable } from 'node:stream'
 import { type Command, Option } from 'commander'
 import { bytesToJson } from '../../backup/format/index.ts'
-import { DebrosError } from '../../base/index.ts'
-import type { ReplayEvent, TopicMember } from '../../client/index.ts'
+import { DebrosError, timerMs } from '../../base/index.ts'
+import type { PublishReceipt, ReplayEvent, TopicMember } from '../../client/index.ts'
 import type { CommandContext } from '../commands.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
 import { formatCount, prettyJson } from '../io.ts'
@@ -31,6 +31,7 @@ Examples:
   $ tail -f server.log | debros pubsub publish log --lines
   $ debros pubsub subscribe log --json | jq .data
   $ debros pubsub keep room --count 1000 --age 7d
+  $ debros pubsub publish room hello --must-be-kept
   $ debros pubsub subscribe room --from start
 `
 
@@ -52,6 +53,7 @@ export function addPubSubCommand(context: CommandContext, style: PubSubStyle = {
   const publish = add('publish <topic> [message]', 'Publishes a message. "-" reads standard input.')
     .option('--file <file>', 'read the message from a file')
     .option('--lines', 'publish each line of standard input as it arrives')
+    .option('--must-be-kept', 'fail unless the message is stored in a durable topic')
     .hook('preAction', () => {
       const { file, lines } = publish.opts<PublishOptions>()
       const given = [publish.args[1], file, lines].filter((one) => one !== undefined)
@@ -96,6 +98,7 @@ function ageMs(value: string): number {
 interface PublishOptions {
   readonly file?: string
   readonly lines?: boolean
+  readonly mustBeKept?: boolean
 }
 
 interface SubscribeOptions {
@@ -150,28 +153,35 @@ async function publishMessages(
   message?: string,
 ): Promise<void> {
   const pubsub = client.pubsub()
-  if (options.lines !== true) {
-    await pubsub.publish(topic, await readValue(message, options.file, streams.input))
-    io.out(json ? JSON.stringify({ topic, published: 1 }) : `Published message to topic: ${topic}`)
-    return
-  }
+  const { lines = false, file, mustBeKept } = options
+  const messages = lines ? linesOf(streams.input) : [await readValue(message, file, streams.input)]
   // Publishes can be pipelined, because messages are delivered in publishing order.
-  const inFlight: Promise<void>[] = []
-  let published = 0
+  const inFlight: Promise<PublishReceipt>[] = []
+  let [published, stored] = [0, 0] // `stored` is NaN if a node does not say
+  const settle = async (keep: number): Promise<void> => {
+    for (; inFlight.length > keep; published++) stored += Number((await inFlight.shift())?.stored)
+  }
   try {
-    for await (const line of linesOf(streams.input)) {
-      const sent = pubsub.publish(topic, line)
+    for await (const data of messages) {
+      const sent = pubsub.publishWithReceipt(topic, data, { mustBeKept })
       sent.catch(() => {}) // awaited later
       inFlight.push(sent)
-      for (; inFlight.length >= IN_FLIGHT_MAX; published++) await inFlight.shift()
+      await settle(IN_FLIGHT_MAX - 1)
     }
-    for (; inFlight.length > 0; published++) await inFlight.shift()
+    await settle(0)
   } catch (error) {
-    io.error(`Only the first ${published} messages are known to be published.`)
+    if (lines) io.error(`Only the first ${published} messages are known to be published.`)
     throw error
   }
-  const text = `Published ${formatCount(published, 'message')} to topic: ${topic}`
-  io.out(json ? JSON.stringify({ topic, published }) : text)
+  if (json) return io.out(JSON.stringify({ topic, published, stored }))
+  io.out(`Published ${lines ? formatCount(published, 'message') : 'message'} to topic: ${topic}`)
+  if (published === 0 || Number.isNaN(stored)) return
+  // On a line of its own, and not in the output, which scripts may compare.
+  if (stored === published) io.error('Stored in the durable topic.')
+  else
+    io.error(
+      `${stored === 0 ? 'Not stored' : `Only ${stored} stored`}: the node does not know this topic as durable.`,
+    )
 }
 
 async function listen(
@@ -185,7 +195,8 @@ async function listen(
   await using subscription = await (from === undefined
     ? pubsub.subscribe(topic, undefined, who)
     : pubsub.subscribe(topic, undefined, { ...who, from }))
-  const timer = listenMs === undefined ? undefined : setTimeout(() => subscription.unsubscribe(), listenMs)
+  const timer =
+    listenMs === undefined ? undefined : setTimeout(() => subscription.unsubscribe(), timerMs(listenMs))
   // Scripts can wait for this message, to be sure that the subscription is active before they publish.
   io.error(`Subscribed to topic: ${topic}`)
   if (PATTERN.test(topic))

@@ -6,6 +6,7 @@
  * Messages are copied once, into the request buffer, because the application may reuse its own buffers. Request buffers
  * are pooled: otherwise large messages would fill off-heap memory, and cause several GC pauses a second.
  */
+import type { PublishReceipt } from '../../api/index.ts'
 import { PUBLISHED_TOGETHER_MAX } from '../../wire/index.ts'
 
 /** The protobuf field tags of ClientPublishAll. */
@@ -25,6 +26,7 @@ interface BatchHead {
   readonly topic: string
   readonly namespace: string
   readonly timeoutMs: number
+  readonly mustBeKept: boolean
 }
 
 export interface MessageBatch extends BatchHead {
@@ -40,10 +42,15 @@ interface Space {
   waiting: number
 }
 
-interface OpenBatch extends BatchHead {
+/** `sent` settles with the whole batch. Once it has resolved, `receipt` is set. */
+export interface SentBatch {
+  readonly sent: PromiseWithResolvers<void>
+  receipt?: PublishReceipt
+}
+
+interface OpenBatch extends BatchHead, SentBatch {
   readonly space: Space
   readonly begin: number
-  readonly sent: PromiseWithResolvers<void>
   messages: number
 }
 
@@ -53,33 +60,42 @@ const encoder = new TextEncoder()
 const afterReads: (callback: () => void) => void = globalThis.setImmediate ?? setTimeout
 
 export class MessageBatches {
-  readonly #send: (batch: MessageBatch) => Promise<void>
+  readonly #send: (batch: MessageBatch) => Promise<PublishReceipt>
   #open: OpenBatch | undefined
   #space: Space = newSpace()
   readonly #free: Space[] = []
   #inFlight = 0
 
-  constructor(init: { readonly send: (batch: MessageBatch) => Promise<void> }) {
+  constructor(init: { readonly send: (batch: MessageBatch) => Promise<PublishReceipt> }) {
     this.#send = init.send
   }
 
-  /** Adds a message of at most {@link BATCHED_BYTES_MAX} to the open batch. The promise settles with the whole batch. */
-  add(head: BatchHead, data: Uint8Array): Promise<void> {
+  /** Adds a message of at most {@link BATCHED_BYTES_MAX} to the open batch. */
+  add(head: BatchHead, data: Uint8Array): SentBatch {
     const bytes = TAG_BYTES + LENGTH_BYTES_MAX + data.length
     if (this.#open !== undefined && !hasRoomFor(this.#open, head, bytes)) this.flush()
     this.#open ??= this.#begin(head, bytes)
     const batch = this.#open
     batch.messages += 1
     put(batch.space, DATA, data)
-    return batch.sent.promise
+    return batch
   }
 
   #begin(head: BatchHead, bytes: number): OpenBatch {
     const topic = encoder.encode(head.topic)
     const space = this.#spaceFor(TAG_BYTES + LENGTH_BYTES_MAX + topic.length + bytes)
-    const { topic: name, namespace, timeoutMs } = head
+    const { topic: name, namespace, timeoutMs, mustBeKept } = head
     const sent = Promise.withResolvers<void>()
-    const batch = { topic: name, namespace, timeoutMs, space, begin: space.used, sent, messages: 0 }
+    const batch = {
+      topic: name,
+      namespace,
+      timeoutMs,
+      mustBeKept,
+      space,
+      begin: space.used,
+      sent,
+      messages: 0,
+    }
     put(space, TOPIC, topic)
     space.waiting += 1
     const flush = (): void => {
@@ -101,13 +117,16 @@ export class MessageBatches {
     const batch = this.#open
     if (batch === undefined) return
     this.#open = undefined
-    const { topic, namespace, timeoutMs, messages, space, begin, sent } = batch
+    const { topic, namespace, timeoutMs, mustBeKept, messages, space, begin, sent } = batch
     const request = space.bytes.subarray(begin, space.used)
     this.#inFlight += 1
-    const answered = this.#send({ topic, namespace, timeoutMs, messages, request }).finally(() => {
-      this.#inFlight -= 1
-    })
-    answered.then(() => {
+    const answered = this.#send({ topic, namespace, timeoutMs, mustBeKept, messages, request }).finally(
+      () => {
+        this.#inFlight -= 1
+      },
+    )
+    answered.then((receipt) => {
+      batch.receipt = receipt
       this.#release(space)
       sent.resolve()
     }, sent.reject) // on failure, do not reuse the buffer: part of it may still be queued for sending
@@ -125,8 +144,16 @@ function newSpace(): Space {
   return { bytes: new Uint8Array(SPACE_BYTES), used: 0, waiting: 0 }
 }
 
-function hasRoomFor(batch: OpenBatch, { topic, namespace, timeoutMs }: BatchHead, bytes: number): boolean {
-  const isSame = batch.topic === topic && batch.namespace === namespace && batch.timeoutMs === timeoutMs
+function hasRoomFor(
+  batch: OpenBatch,
+  { topic, namespace, timeoutMs, mustBeKept }: BatchHead,
+  bytes: number,
+): boolean {
+  const isSame =
+    batch.topic === topic &&
+    batch.namespace === namespace &&
+    batch.timeoutMs === timeoutMs &&
+    batch.mustBeKept === mustBeKept
   return isSame && batch.messages < PUBLISHED_TOGETHER_MAX && hasRoom(batch.space, bytes)
 }
 

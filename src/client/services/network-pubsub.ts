@@ -5,6 +5,8 @@ import {
   type HistoryPage,
   memberMetaToWire,
   PUBSUB_LIMITS,
+  type PublishOptions,
+  type PublishReceipt,
   type PubSubService,
   type ReplayEvent,
   type ReplayOptions,
@@ -36,7 +38,7 @@ import {
   TopicMembers,
   TopicNames,
 } from '../../wire/index.ts'
-import { BATCHED_BYTES_MAX, type MessageBatch, MessageBatches } from './message-batches.ts'
+import { BATCHED_BYTES_MAX, type MessageBatch, MessageBatches, type SentBatch } from './message-batches.ts'
 import { ResumedStream } from './network-feed.ts'
 import {
   asBytes,
@@ -54,6 +56,8 @@ import {
  * messages still arrive.
  */
 export type MessageHandler = (topic: string, data: Uint8Array, message: TopicMessage) => void | Promise<void>
+
+export type NetworkPublishOptions = NetworkWriteOptions & Pick<PublishOptions, 'mustBeKept'>
 
 export interface NetworkSubscribeOptions extends NetworkCallOptions {
   /** Aborting this signal ends the subscription. */
@@ -94,7 +98,13 @@ export interface NetworkSubscription<Event = TopicEvent> extends TopicSubscripti
   readonly ended: Promise<void>
   /** Changes this subscriber's presence `meta`. Requires a subscription with the `member` option. */
   update(meta: unknown, options?: NetworkCallOptions): Promise<void>
-  /** Alias for `close`. */
+  /**
+   * Stops taking new messages, but still delivers those that have reached the node, and then ends. With a handler, it
+   * resolves once the last call of the handler has returned, so do not await it there. If it rejects, messages may be
+   * left: call it again, or `unsubscribe`.
+   */
+  drain(options?: NetworkCallOptions): Promise<void>
+  /** Alias for `close`, which drops the messages that were not handled yet. */
   unsubscribe(): Promise<void>
 }
 
@@ -104,7 +114,12 @@ export interface NetworkSubscription<Event = TopicEvent> extends TopicSubscripti
  * once.
  */
 export interface NetworkPubSub extends PubSubService {
-  publish(topic: string, data: NetworkBytes, options?: NetworkWriteOptions): Promise<void>
+  publish(topic: string, data: NetworkBytes, options?: NetworkPublishOptions): Promise<void>
+  publishWithReceipt(
+    topic: string,
+    data: NetworkBytes,
+    options?: NetworkPublishOptions,
+  ): Promise<PublishReceipt>
   /**
    * Resolves when the subscription is live: it receives every message that is published from then on, through any node.
    * Without a handler, iterate over the subscription. `topic` is a name, not a pattern.
@@ -143,40 +158,68 @@ export class RemotePubSub extends RemoteService implements NetworkPubSub {
   readonly #batches = new MessageBatches({ send: (batch) => this.#publishAll(batch) })
 
   /** Publishes a message. Deliberately not `async`, so that all messages of a batch can return the same promise. */
-  publish(topic: string, data: NetworkBytes, options: NetworkWriteOptions = {}): Promise<void> {
+  publish(topic: string, data: NetworkBytes, options: NetworkPublishOptions = {}): Promise<void> {
     try {
-      const bytes = asBytes(data)
-      const { namespace = this.context.namespace, timeoutMs = this.context.timeoutMs } = options
-      if (isBatched(topic, bytes, options)) return this.#batches.add({ topic, namespace, timeoutMs }, bytes)
-      this.#batches.flush()
-      return this.#publish(ClientPublish.encode({ topic, data: bytes }), options)
+      const published = this.#send(topic, asBytes(data), options)
+      return 'sent' in published ? published.sent.promise : published.then(() => {})
     } catch (error) {
       return Promise.reject(toError(error))
     }
   }
 
-  async #publish(request: Uint8Array, options: NetworkWriteOptions): Promise<void> {
-    await this.changeKeyed('pubsub/publish', request, options, 'pubsub/repeat')
+  async publishWithReceipt(
+    topic: string,
+    data: NetworkBytes,
+    options: NetworkPublishOptions = {},
+  ): Promise<PublishReceipt> {
+    const published = this.#send(topic, asBytes(data), options)
+    if (!('sent' in published)) return await published
+    await published.sent.promise
+    return { stored: published.receipt?.stored }
   }
 
-  async #publishAll({ messages, request, ...options }: MessageBatch): Promise<void> {
+  #send(
+    topic: string,
+    data: Uint8Array,
+    options: NetworkPublishOptions,
+  ): SentBatch | Promise<PublishReceipt> {
+    const {
+      namespace = this.context.namespace,
+      timeoutMs = this.context.timeoutMs,
+      mustBeKept = false,
+    } = options
+    if (isBatched(topic, data, options))
+      return this.#batches.add({ topic, namespace, timeoutMs, mustBeKept }, data)
+    this.#batches.flush()
+    return this.#publish(ClientPublish.encode({ topic, data }), options)
+  }
+
+  /** The method for retries is the one that only accepts durable topics, so it also serves `mustBeKept`. */
+  async #publish(request: Uint8Array, options: NetworkPublishOptions): Promise<PublishReceipt> {
+    const method = options.mustBeKept ? 'pubsub/repeat' : 'pubsub/publish'
+    return receiptOf(await this.changeKeyed(method, request, options, 'pubsub/repeat'))
+  }
+
+  async #publishAll({ messages, request, ...options }: MessageBatch): Promise<PublishReceipt> {
     // A batch of one message has the same encoding as a plain publish request.
     if (messages === 1) return await this.#publish(request, options)
     const link = this.context.link()
     if (!link.publishesAll) return await this.#publishEach(request, options)
-    const call = writeCall(this.context, { method: 'pubsub/publish-all', request }, options)
+    const method = options.mustBeKept ? 'pubsub/repeat-all' : 'pubsub/publish-all'
+    const call = writeCall(this.context, { method, request }, options)
     try {
-      await link.call({ ...call, retryMethod: 'pubsub/repeat-all' })
+      return receiptOf(await link.call({ ...call, retryMethod: 'pubsub/repeat-all' }))
     } catch (error) {
       // The call has failed over to an older node without this method.
       if (!(error instanceof DebrosError) || error.code !== 'RPC_METHOD_UNKNOWN') throw error
-      await this.#publishEach(request, options)
+      return await this.#publishEach(request, options)
     }
   }
 
-  async #publishEach(batch: Uint8Array, options: NetworkWriteOptions): Promise<void> {
+  async #publishEach(batch: Uint8Array, options: NetworkPublishOptions): Promise<PublishReceipt> {
     const { topic, data } = ClientPublishAll.decode(batch)
     await Promise.all(data.map((one) => this.#publish(ClientPublish.encode({ topic, data: one }), options)))
+    return { stored: undefined } // the messages may differ, and share one receipt
   }
 
   /** Sends the current batch of messages immediately. */
@@ -217,7 +260,7 @@ export class RemotePubSub extends RemoteService implements NetworkPubSub {
       isHandled ? options : (handler ?? options),
     )
     await subscription.start()
-    if (isHandled) void handle(subscription, handler, options)
+    if (isHandled) subscription.handling = handle(subscription, handler, options)
     return subscription
   }
 
@@ -248,6 +291,10 @@ export class RemotePubSub extends RemoteService implements NetworkPubSub {
     const response = await this.ask('pubsub/presence', ClientPresence.encode({ topic }), options)
     return TopicMembers.decode(response).members.map(topicMemberFromWire)
   }
+}
+
+function receiptOf([stored]: Uint8Array): PublishReceipt {
+  return { stored: stored === undefined ? undefined : stored === 1 }
 }
 
 /**
@@ -311,6 +358,9 @@ class StreamSubscription
   #isResumed = false
   /** Whether the subscriber has been told that the subscription is live. */
   #isLive = false
+  #draining: Promise<void> | undefined
+  /** Resolves when the handler, if there is one, has returned for the last time. */
+  handling: Promise<void> | undefined
 
   constructor(context: ServiceContext, topic: string, options: SubscribeOptions & Partial<ReplayOptions>) {
     super(context, options)
@@ -389,12 +439,37 @@ class StreamSubscription
       throw new DebrosError('PUBSUB_INVALID', 'the subscription was made without a member')
     }
     this.#meta = meta
+    if (!(await this.#tell('pubsub/update', meta, options))) this.resume()
+  }
+
+  async drain(options?: NetworkCallOptions): Promise<void> {
+    if (!this.isOver) this.#draining ??= this.#endAtNode(options)
+    await this.#draining
+    if (this.handling !== undefined) await Promise.all([this.handling, this.ended])
+  }
+
+  async #endAtNode(options: NetworkCallOptions | undefined): Promise<void> {
+    this.isLastCall = true // set first, because the stream may end before the response arrives
+    let isKnown = false
+    try {
+      isKnown = await this.#tell('pubsub/drain', undefined, options)
+    } finally {
+      this.isLastCall = isKnown
+      if (!isKnown) this.#draining = undefined
+    }
+    if (isKnown) return
+    this.resume()
+    throw new DebrosError('PEER_UNREACHABLE', 'the subscription is moving to another node', {
+      retryable: true,
+    })
+  }
+
+  /** Returns false if the client has failed over to a node that does not know this subscription. */
+  async #tell(method: string, meta: unknown, options: NetworkCallOptions | undefined): Promise<boolean> {
     const request = ClientPresenceUpdate.encode({ subscription: this.#id, meta: memberMetaToWire(meta) })
     const { namespace } = this
-    const call = readCall(this.context, { method: 'pubsub/update', request }, { ...options, namespace })
-    const { known } = ClientPresenceUpdated.decode(await this.context.link().call(call))
-    // The client has failed over to a node that does not know this subscription, so resubscribe there.
-    if (!known) this.resume()
+    const call = readCall(this.context, { method, request }, { ...options, namespace })
+    return ClientPresenceUpdated.decode(await this.context.link().call(call)).known
   }
 
   unsubscribe(): Promise<void> {

@@ -53,10 +53,15 @@ type AnySubscription = TopicSubscription<ReplayEvent> | TopicSubscription
 
 type Subscriptions = Map<
   string,
-  { readonly topic: string; readonly owner: string | undefined; readonly subscription: AnySubscription }
+  {
+    readonly topic: string
+    readonly owner: string | undefined
+    readonly isMember: boolean
+    readonly subscription: AnySubscription
+  }
 >
 
-/** The updatable subscriptions of each node, keyed by namespace and client-chosen id. */
+/** The subscriptions of each node, keyed by namespace and client-chosen id. */
 const SUBSCRIPTIONS = new WeakMap<NodeServices, Subscriptions>()
 
 export const PUBSUB_METHODS: ClientMethods = {
@@ -100,7 +105,9 @@ export const PUBSUB_METHODS: ClientMethods = {
     const subscription: AnySubscription = await (from === undefined
       ? services.pubsub.subscribe(topic, options)
       : services.pubsub.subscribe(topic, { ...options, from }))
-    if (member !== undefined) subscriptions.set(id, { topic, owner: ownerName(call.principal), subscription })
+    const isMember = member !== undefined
+    if (isMember || !subscriptions.has(id))
+      subscriptions.set(id, { topic, owner: ownerName(call.principal), isMember, subscription })
     const onEnd = (): void => {
       // Delete the entry only if it is still ours, because another subscription may have reused the id.
       if (subscriptions.get(id)?.subscription === subscription) subscriptions.delete(id)
@@ -109,13 +116,18 @@ export const PUBSUB_METHODS: ClientMethods = {
   },
   'pubsub/update': async ({ services }, bytes, call) => {
     const { subscription: id, meta } = decodeFrame('update', () => ClientPresenceUpdate.decode(bytes))
-    const found = subscriptionsOf(services).get(nameOf(id, call))
-    const known =
-      found !== undefined &&
-      (found.owner === ownerName(call.principal) ||
-        call.may('subscribe', { kind: 'topic', namespace: call.namespace, topic: found.topic }))
-    if (known) found.subscription.update(memberMetaFromWire(meta))
-    return ClientPresenceUpdated.encode({ known })
+    const found = find(services, id, call)
+    if (found?.isMember) found.subscription.update(memberMetaFromWire(meta))
+    return ClientPresenceUpdated.encode({ known: found?.isMember === true })
+  },
+  'pubsub/drain': async ({ services }, bytes, call) => {
+    const found = find(
+      services,
+      decodeFrame('drain', () => ClientPresenceUpdate.decode(bytes)).subscription,
+      call,
+    )
+    await found?.subscription.drain()
+    return ClientPresenceUpdated.encode({ known: found !== undefined })
   },
   'pubsub/topics': async ({ services }, bytes, call) => {
     const { kept } = decodeFrame('list of topics', () => ClientTopics.decode(bytes))
@@ -132,8 +144,12 @@ export const PUBSUB_METHODS: ClientMethods = {
 function publisher(read: (bytes: Uint8Array) => ClientPublishAll, more: { mustBeKept?: true }): ClientMethod {
   return async ({ services }, bytes, call) => {
     const { topic, data } = decodeFrame('message', () => read(bytes))
-    await services.pubsub.publishAll(topic, data, Object.assign(optionsOf(call), more))
-    return NO_RESULT
+    const { stored } = await services.pubsub.publishAllWithReceipt(
+      topic,
+      data,
+      Object.assign(optionsOf(call), more),
+    )
+    return Uint8Array.of(Number(stored))
   }
 }
 
@@ -143,6 +159,15 @@ function subscriptionsOf(services: NodeServices): Subscriptions {
   const none: Subscriptions = new Map()
   SUBSCRIPTIONS.set(services, none)
   return none
+}
+
+/** The subscription with this id, if the caller has opened it or could have. Its credential may have changed since. */
+function find(services: NodeServices, id: string, call: ClientCall) {
+  const found = subscriptionsOf(services).get(nameOf(id, call))
+  if (found === undefined || found.owner === ownerName(call.principal)) return found
+  return call.may('subscribe', { kind: 'topic', namespace: call.namespace, topic: found.topic })
+    ? found
+    : undefined
 }
 
 function nameOf(id: string, { namespace }: ClientCall): string {

@@ -35,13 +35,22 @@ export const PUBSUB_ROUTES: readonly Route[] = [
       schema: z.object({
         topic: z.string().min(1),
         data_base64: z.string().min(1).meta({ pattern: BASE64.source }),
+        must_be_kept: z
+          .boolean()
+          .optional()
+          .describe('Reject the message unless it is stored in a durable topic'),
       }),
       refusal: 'invalid body: expected {topic,data_base64}',
     },
-    replies: { 200: OK },
-    handle: async ({ services, options, body }) => {
-      await services.pubsub.publish(body.topic, fromBase64(body.data_base64), options)
-      return json({ status: 'ok' })
+    replies: {
+      200: OK.extend({ stored: z.boolean().optional().describe('Whether a durable topic has stored it') }),
+    },
+    handle: async ({ services, options, body: { topic, data_base64: data, must_be_kept: mustBeKept } }) => {
+      const { stored } = await services.pubsub.publishWithReceipt(topic, fromBase64(data), {
+        ...options,
+        mustBeKept,
+      })
+      return json({ status: 'ok', stored })
     },
   }),
   post('/v1/pubsub/keep', {
@@ -140,6 +149,7 @@ export const PUBSUB_ROUTES: readonly Route[] = [
       presence: z.boolean().describe('Join the presence list of the topic as member_id'),
       member_id: 'With presence: your member ID',
       member_meta: 'With presence: JSON metadata that other members receive',
+      must_be_kept: z.boolean().describe('Reject your messages unless they are stored in a durable topic'),
       from: 'Durable topics: replay the messages after this cursor (or from `start`), then stream new ones',
       since:
         'When reconnecting: the timestamp of your last message. A notice reports possibly missed messages',

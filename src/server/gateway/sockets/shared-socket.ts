@@ -46,7 +46,13 @@ const REQUEST = z.discriminatedUnion('op', [
     member: z.object({ id: z.string(), meta: z.unknown().optional() }).optional(),
   }),
   z.object({ op: z.literal('unsubscribe'), id: ID }),
-  z.object({ op: z.literal('publish'), id: ID, topic: z.string().min(1), data: z.string() }),
+  z.object({
+    op: z.literal('publish'),
+    id: ID,
+    topic: z.string().min(1),
+    data: z.string(),
+    must_be_kept: z.boolean().optional(),
+  }),
   z.object({ op: z.literal('authenticate'), id: ID, credential: z.string().min(1) }),
   z.object({ op: z.literal('ping'), id: ID.optional() }),
 ])
@@ -69,7 +75,7 @@ const WHAT = Object.keys(FEED_KINDS).join(' | ')
 const EXPECTED: Readonly<Record<string, string>> = {
   subscribe: `{op, id, topic, from?, since?, presence?, member?} or {op, id, what: ${WHAT}, from?, state?, ...}`,
   unsubscribe: '{op, id}',
-  publish: '{op, id, topic, data}',
+  publish: '{op, id, topic, data, must_be_kept?}',
   authenticate: '{op, id, credential}',
   ping: '{op, id?}',
 }
@@ -157,9 +163,16 @@ class SharedSocket {
         this.#feeds.get(request.id)?.close()
         this.#feeds.delete(request.id)
         break
-      case 'publish':
-        await services.pubsub.publish(request.topic, fromBase64(request.data), this.#options)
-        break
+      case 'publish': {
+        const options = { ...this.#options, mustBeKept: request.must_be_kept }
+        const { stored } = await services.pubsub.publishWithReceipt(
+          request.topic,
+          fromBase64(request.data),
+          options,
+        )
+        this.#send({ type: 'done', id, stored })
+        return
+      }
       case 'authenticate':
         await this.#authenticate(request.credential)
         break

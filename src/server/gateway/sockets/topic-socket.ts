@@ -29,11 +29,13 @@ export async function openTopicSocket(call: SocketCall): Promise<OpenedSocket> {
   const format = formatFor(query, protocolsIn(request.headers['sec-websocket-protocol']), gateway.wsFormat)
   const member = memberIn(query)
   const since = sinceIn(query)
+  const mustBeKept = flagIn(query, 'must_be_kept', { isStrict: true })
   const from = query.get('from') ?? undefined
   const all = { ...options, from, ...(member !== undefined && { member, presence: true }) }
   const subscription = await gateway.subscribe(topic, all)
   return {
-    serve: (connection) => new TopicSocket(connection, { call, topic, format, subscription, since }).run(),
+    serve: (connection) =>
+      new TopicSocket(connection, { call, topic, format, subscription, since, mustBeKept }).run(),
     cancel: () => void subscription.close(),
   }
 }
@@ -65,6 +67,7 @@ interface TopicSocketInit {
   readonly subscription: TopicReader
   /** For a reconnecting client: the time of the last message that it received from the topic. */
   readonly since: number | undefined
+  readonly mustBeKept: boolean
 }
 
 class TopicSocket {
@@ -84,12 +87,12 @@ class TopicSocket {
   }
 
   async #publish(data: Buffer, isText: boolean): Promise<void> {
-    const { topic, format } = this.#init
+    const { topic, format, mustBeKept } = this.#init
     if (format === 'envelope' && isText && isPing(data)) return
     const { services, options, gateway } = this.#init.call
     try {
       const { principal, namespace } = options
-      await services.pubsub.publish(topic, data, { principal, namespace })
+      await services.pubsub.publish(topic, data, { principal, namespace, mustBeKept })
     } catch (error) {
       gateway.logger.debug({ error: errorMessage(error) }, 'failed to publish a message from a WebSocket')
       this.#connection.send('publish_error')
