@@ -48,7 +48,10 @@ describe('gateway - topics', () => {
   test('REST - publish, topics and presence of a topic that nobody uses', async () => {
     const { ask } = await startGateway(node, { namespace })
     const publish = (body) => ask('POST', '/v1/pubsub/publish', { body })
-    expect((await publish({ topic: 'empty', data_base64: base64('x') })).json).toEqual({ status: 'ok' })
+    expect((await publish({ topic: 'empty', data_base64: base64('x') })).json).toEqual({
+      status: 'ok',
+      stored: false,
+    })
     const refused = { status: 400, json: { error: 'invalid body: expected {topic,data_base64}' } }
     for (const body of [{}, { topic: 'a', data_base64: '' }])
       expect(await publish(body)).toMatchObject(refused)
@@ -279,7 +282,7 @@ describe('gateway - one socket for many subscriptions', () => {
     expect(await read()).toMatchObject({ type: 'presence.join', id: 'b', member_id: 'ann' })
     ask({ op: 'publish', id: 'c', topic: 'one', data: base64('hi') })
     const answers = [await read(), await read()]
-    expect(answers).toContainEqual({ type: 'done', id: 'c' })
+    expect(answers).toContainEqual({ type: 'done', id: 'c', stored: false })
     const message = {
       type: 'message',
       id: 'a',

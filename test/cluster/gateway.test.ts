@@ -69,7 +69,7 @@ describe('gateway - without authentication', () => {
       const fail = async () => {
         throw new DebrosError('CALL_TIMEOUT', 'no answer', { outcome, retryable: outcome === 'not-applied' })
       }
-      const all = { put: fail, delete: fail, batch: fail, execute: fail, publish: fail }
+      const all = { put: fail, delete: fail, batch: fail, execute: fail, publishWithReceipt: fail }
       const services = { ...servicesOfNode(node()), storage: all, database: all, pubsub: all }
       const { ask } = await startGateway(node, {}, services)
       const answers = await Promise.all([

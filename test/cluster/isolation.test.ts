@@ -254,6 +254,7 @@ describe('isolation - frames by hand', () => {
       'ping',
       'whoami',
       'pubsub/update',
+      'pubsub/drain',
       'pubsub/topics',
       'login/token',
       'login/reserve',
@@ -372,8 +373,9 @@ test('isolation - another client cannot use the id of a subscription', async () 
   const caller = await dial(CLIENT_PROTOCOL, { apiKey: betaKey.text })
   const update = ClientPresenceUpdate.encode({ subscription: ids.subscription, meta: '2' })
   for (const namespace of ['alpha', 'beta']) {
-    const call = { method: 'pubsub/update', request: update, head: { namespace }, timeoutMs }
-    expect(ClientPresenceUpdated.decode(await caller.call(call))).toEqual({ known: false })
+    const call = { request: update, head: { namespace }, timeoutMs }
+    for (const method of ['pubsub/update', 'pubsub/drain'])
+      expect(ClientPresenceUpdated.decode(await caller.call({ ...call, method }))).toEqual({ known: false })
     await expect(caller.call({ ...subscribe, head: { namespace: 'alpha' }, request })).rejects.toMatchObject({
       code: 'NOT_AUTHORIZED',
     })

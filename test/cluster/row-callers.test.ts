@@ -57,7 +57,7 @@ const BY_RULES = new Set([
 const OPEN = new Set([
   'sql/from-device',
   'batch/describe', // names columns, but no rows
-  'batch/abandon', // needs the caller's own handle
+  ...['batch/abandon', 'pubsub/drain'], // need the caller's own handle
   ...['POST /v1/auth/token', 'GET /v1/auth/whoami', 'GET /v1/network/status'],
   ...['GET /v1/pubsub/topics', 'session', 'topics', 'pubsub/topics', 'pubsub/update', 'ping', 'whoami'],
   'namespaces', // only lists those that the caller administers

@@ -146,7 +146,7 @@ test.each([
     thread === 'a worker'
       ? query('SELECT v FROM t', { principal })
       : database.query(['SELECT v FROM t'], { namespace, principal })
-  await expect(read).rejects.toThrow(what === 'key' ? 'revoked' : '"read"')
+  await expect(read).rejects.toThrow(what === 'key' ? 'revoked' : 'not an owner')
 })
 
 /** Runs `step` around the next read that a main thread routes. */

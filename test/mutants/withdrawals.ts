@@ -48,7 +48,11 @@ export const WITHDRAWALS: readonly Bug[] = [
       {
         what: 'a write behind a withdrawal returns its result',
         edits: [
-          edit(PROPOSER, 'if (!hasProposed || this.#kind.changesRights) return result', 'return result'),
+          edit(
+            PROPOSER,
+            '!hasProposed || this.#kind.changesRights',
+            '!hasProposed || !this.#kind.changesRights',
+          ),
         ],
         caughtBy: [leader('the result of a write behind a revocation is withheld, and its outcome unknown')],
       },

@@ -75,7 +75,7 @@ const WHAT = Object.keys(FEED_KINDS).join(' | ')
 const EXPECTED: Readonly<Record<string, string>> = {
   subscribe: `{op, id, topic, from?, since?, presence?, member?} or {op, id, what: ${WHAT}, from?, state?, ...}`,
   unsubscribe: '{op, id}',
-  publish: '{op, id, topic, data, must_be_kept?}',
+  publish: '{op, id, topic, data}',
   authenticate: '{op, id, credential}',
   ping: '{op, id?}',
 }

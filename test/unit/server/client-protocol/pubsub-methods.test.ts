@@ -37,7 +37,9 @@ test('a member - can be updated after another subscription with the same id has 
 test('messages published together - more than a node takes at once are refused', async () => {
   const published: number[] = []
   const pubsub = {
-    publishAll: async (_: string, messages: unknown[]) => void published.push(messages.length),
+    publishAllWithReceipt: async (_: string, messages: unknown[]) => ({
+      stored: !published.push(messages.length),
+    }),
   }
   const publish = async (count: number) => {
     const request = ClientPublishAll.encode({ topic: 't', data: Array(count).fill(new Uint8Array()) })
