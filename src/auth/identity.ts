@@ -340,13 +340,16 @@ export class Identity extends KeyAdministration implements IdentityService {
       return person
     }
     const token = await readToken(this.#components.secrets, text, this.#nowMs)
-    const { subject, namespace, expiresMs, generation } = token
+    const { subject, namespace, expiresMs, generation, keyNumber } = token
     await this.#upToDate()
     const ended = endOfGeneration(generation, this.ring.generation)
     if (ended !== undefined) throw ended
     if (!subject.startsWith('ak_')) {
       const { address: wallet } = parseWallet(subject)
-      return { kind: 'wallet', wallet, namespace, keyNumber: undefined, expiresMs, generation }
+      const principal = { kind: 'wallet', wallet, namespace, keyNumber, expiresMs, generation } as const
+      const revoked = this.#endOfWallet(principal)
+      if (revoked !== undefined) throw revoked
+      return principal
     }
     await this.find(subject)
     const validity = this.validity(subject)

@@ -183,7 +183,7 @@ export class PubSub implements NodePubSub {
     const subscription = new DurableSubscription(this.#durable.pages, live, {
       name: { namespace, topic },
       ...start,
-      catchUp: () => this.#durable.catchUp({}),
+      catchUp: (limits) => this.#durable.catchUp(limits),
       reauthorize: () => reauthorize(this.#identity, authorization),
       ...(needsRule && { authorize: checkRule }),
     })

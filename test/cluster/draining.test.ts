@@ -1,7 +1,9 @@
 /** `drain` ends a subscription without dropping what has arrived. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { startCluster } from '../../src/testing/index.ts'
 import { sharedCluster } from './shared.ts'
+import { startRig } from './withdrawal/rig.ts'
 
 const cluster = await sharedCluster()
 const { namespace } = cluster
@@ -66,4 +68,62 @@ describe.each(['plain', 'durable'])('on a %s topic', (kind) => {
     await publishing
     expect(seen).toEqual(seen.map((_, i) => String(i)))
   })
+})
+
+describe('when the node fails', () => {
+  async function start() {
+    const cluster = await startCluster()
+    onTestFinished(() => cluster.close())
+    const leader = await cluster.leader()
+    const follower = (leader + 1) % 3
+    const bootstrapPeers = [follower, leader].map((i) => cluster.nodes[i].node.multiaddrs[0])
+    const pubsub = cluster.client({ bootstrapPeers }).pubsub()
+    await pubsub.keep('jobs', { count: 1_000, bytes: 60_000_000 })
+    return { pubsub, kill: () => cluster.kill(follower) }
+  }
+
+  test('drain - continues on another node', async () => {
+    const { pubsub, kill } = await start()
+    const gate = Promise.withResolvers()
+    const handled = []
+    const subscription = await pubsub.subscribe('jobs', async (_, data) => {
+      await gate.promise
+      handled.push(textOf(data).trim())
+    })
+    // More than the connection buffers.
+    for (const text of NUMBERS) await pubsub.publish('jobs', text.padEnd(200_000))
+    const drained = subscription.drain()
+    await pubsub.topics()
+    await kill()
+    gate.resolve()
+    await drained
+    expect(handled).toEqual(NUMBERS)
+  })
+
+  test('drain - may be called before the subscription has resumed', async () => {
+    const { pubsub, kill } = await start()
+    const subscription = await pubsub.subscribe('jobs')
+    await pubsub.publish('jobs', 'stored')
+    await kill()
+    await subscription.drain()
+    expect((await Array.fromAsync(subscription)).map(({ data }) => textOf(data))).toEqual(['stored'])
+  })
+})
+
+test('drain - a lagging node learns that the topic is durable, and a cut-off one drains a plain topic', async () => {
+  const rig = await startRig(0)
+  onTestFinished(() => rig.stop())
+  const { leader, follower } = rig.nodes
+  const [durable, plain] = await Promise.all(
+    ['jobs', 'news'].map((topic) => follower.pubsub.subscribe(topic)),
+  )
+  const resume = await rig.pause()
+  await plain.drain()
+  expect(await Array.fromAsync(plain)).toEqual([])
+  await leader.pubsub.keep('jobs', { count: 10 })
+  await leader.pubsub.publish('jobs', Buffer.from('stored'), { mustBeKept: true })
+  const drained = durable.drain()
+  resume()
+  await drained
+  expect((await Array.fromAsync(durable)).map(({ data }) => textOf(data))).toEqual(['stored'])
 })

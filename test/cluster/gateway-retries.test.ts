@@ -62,7 +62,7 @@ describe.each(["a node's", 'a standalone'])('on %s gateway', (kind) => {
       return { status: response.status, ...(await response.json()) }
     }
     const tickets = async () => (await Array.fromAsync(rig.operator.storage().entries({ namespace }))).length
-    return { post, tickets }
+    return { post, tickets, namespace }
   }
 
   test('retries - of an acquisition learn its token, and others do not', async () => {
@@ -75,6 +75,15 @@ describe.each(["a node's", 'a standalone'])('on %s gateway', (kind) => {
     await post('release', { token: first.token })
     expect(await tickets()).toBe(0)
     expect((await post('acquire', {}, 'b')).token).toBeGreaterThan(first.token)
+  })
+
+  test('retries - do not keep a lock taken that a gateway of 0.4.0 has released', async () => {
+    const { post, namespace } = await locks()
+    const { token } = await post('acquire', {}, 'a')
+    const storage = rig.operator.storage()
+    const { entries } = await storage.page({ namespace })
+    await storage.delete(entries.find(({ revision }) => revision === token).key, { namespace })
+    expect(await post('acquire')).toMatchObject({ status: 200 })
   })
 
   test('retries - of a waiting acquisition keep the lock when the first attempt gives up', async () => {

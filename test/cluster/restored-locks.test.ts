@@ -3,6 +3,7 @@ import { Readable } from 'node:stream'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { KvService } from '../../src/services/index.ts'
 import { startCluster } from '../../src/testing/index.ts'
+import { startGateway } from './gateway.ts'
 
 const DAY = { ttlMs: 86_400_000 }
 
@@ -22,7 +23,7 @@ async function start() {
     const { entries } = await storage.page({ prefix: 'lock/job/' })
     return entries.toSorted((a, b) => a.revision - b.revision).map(({ key }) => key)
   }
-  return { locks: client.locks(), storage, backUp, queue }
+  return { node, keys: client.keys(), locks: client.locks(), storage, backUp, queue }
 }
 
 test.each(['before', 'after'])(
@@ -81,6 +82,36 @@ test('restore - a caller that arrives during the revocation does not overtake th
   beforeRewrite(() => storage.put('lock/job/late', '', DAY))
   await restore()
   expect(await queue()).toEqual(['lock/job/holder'])
+})
+
+test('restore - a renewal during the revocation fails, because the lock would not last as promised', async () => {
+  const { node, keys, backUp } = await start()
+  const restore = await backUp()
+  const { url } = await startGateway(() => node)
+  const { text } = await keys.issue({}, { namespace: 'default' })
+  const post = async (action, fields) => {
+    const init = {
+      method: 'POST',
+      headers: { 'x-api-key': text },
+      body: JSON.stringify({ name: 'job', ...fields }),
+    }
+    return await (await fetch(`${url}/v1/lock/${action}`, init)).json()
+  }
+  const { token } = await post('acquire', { ttl_ms: 60_000 })
+  let renewal: unknown
+  beforeRewrite(async () => {
+    renewal = await post('renew', { token, ttl_ms: 600_000 })
+  })
+  await restore()
+  expect(renewal).toMatchObject({ code: 'LOCK_LOST' })
+})
+
+test("restore - the library's renewal fails during the revocation, too", async () => {
+  const { locks, backUp } = await start()
+  const restore = await backUp()
+  const lock = await locks.acquire('job', { ttlMs: 3_000 })
+  beforeRewrite(() => expect.poll(() => lock.signal.reason?.message).toMatch(/revoked by a restore/))
+  await restore()
 })
 
 test.each([

@@ -494,7 +494,8 @@ function subjectOf(principal: Principal): TokenSubject {
   if (principal.kind !== 'key' && principal.kind !== 'wallet')
     throw new DebrosError('AUTH_REQUIRED', 'this needs an API key')
   const { namespace, generation } = principal
-  return { subject: principal.kind === 'key' ? principal.id : principal.wallet, namespace, generation }
+  if (principal.kind === 'key') return { subject: principal.id, namespace, generation }
+  return { subject: principal.wallet, namespace, generation, keyNumber: principal.keyNumber }
 }
 
 function notGranted(wallet: string, namespace: string): DebrosError {

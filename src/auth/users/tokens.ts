@@ -22,11 +22,13 @@ export interface TokenSubject {
   readonly namespace: string
   /** The generation of the secrets that the subject's credential depends on, if any. */
   readonly generation?: number | undefined
+  /** If the token derives from a wallet's API key, that key's serial number. Revoking the key ends the token. */
+  readonly keyNumber?: number | undefined
 }
 
 export async function issueToken(
   secrets: Pick<Secrets, 'signingKey'>,
-  { subject, namespace, generation }: TokenSubject,
+  { subject, namespace, generation, keyNumber }: TokenSubject,
   nowMs: number,
 ): Promise<AccessToken> {
   const { id, sign, generation: current } = await secrets.signingKey()
@@ -36,7 +38,7 @@ export async function issueToken(
   const seconds = Math.floor((nowMs - ISSUED_EARLIER_MS) / 1_000)
   const end = seconds + ACCESS_TOKEN_MS / 1_000
   const { SignJWT } = await import('jose') // imported here, because it would delay the start of a node
-  const text = await new SignJWT({ namespace })
+  const text = await new SignJWT({ namespace, key_number: keyNumber })
     .setProtectedHeader({ alg: ALGORITHM, typ: 'JWT', kid: id })
     .setIssuer(ISSUER)
     .setAudience(AUDIENCE)
@@ -71,10 +73,17 @@ export async function readToken(
       maxTokenAge: ACCESS_TOKEN_MS / 1_000,
       clockTolerance: TOKEN_SKEW_MS / 1_000,
     })
-    const { sub: subject = '', exp = 0, namespace } = payload
-    if (typeof namespace !== 'string' || !isNamespace(namespace))
+    const { sub: subject = '', exp = 0, namespace, key_number: keyNumber } = payload
+    const isKeyNumber = keyNumber === undefined || typeof keyNumber === 'number'
+    if (typeof namespace !== 'string' || !isNamespace(namespace) || !isKeyNumber)
       throw authInvalid('the access token is malformed')
-    return { subject, namespace, generation: key.generation, expiresMs: exp * 1_000 + TOKEN_SKEW_MS }
+    return {
+      subject,
+      namespace,
+      generation: key.generation,
+      keyNumber,
+      expiresMs: exp * 1_000 + TOKEN_SKEW_MS,
+    }
   } catch (error) {
     if (error instanceof errors.JWTExpired) throw authInvalid('the access token has expired')
     if (error instanceof errors.JOSEError) throw authInvalid('the access token is not valid')

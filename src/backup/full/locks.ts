@@ -3,7 +3,6 @@
  * belongs to a running process, so a backup's tickets are not restored. Current holders lose their locks, because the data
  * has changed under them. But their locks are not freed until they know it, or their TTL ends.
  */
-import { randomUUID } from 'node:crypto'
 import type { CallOptions, StorageService } from '../../api/index.ts'
 import { KV_OPERATIONS_MAX, type KvEntry, type KvResult } from '../../kv/index.ts'
 import type { KvOperation } from '../../kv/operations/index.ts'
@@ -33,8 +32,9 @@ export async function revokeLocks(storage: Storage, options: CallOptions): Promi
  * moves the ticket to the end of the queue, so all others are deleted, and their owners queue again.
  */
 async function revoke(lock: string, storage: Storage, options: CallOptions): Promise<void> {
-  // Keeps callers that arrive meanwhile from reaching the front.
-  const barrier = { key: Buffer.from(lock + randomUUID()), value: EMPTY, ttlMs: BARRIER_TTL_MS }
+  // Keeps callers that arrive meanwhile from reaching the front. Renewals are conditional on its absence, so the TTL
+  // that is read after this is the last one that the holder was promised.
+  const barrier = { key: Buffer.from(`${lock}restore`), value: EMPTY, ttlMs: BARRIER_TTL_MS }
   const placed = await storage.batch([{ kind: 'put', ...barrier }], options)
   const olderThan = async (write: KvResult): Promise<KvEntry[]> => {
     const queue = await ticketsUnder(lock, storage, options)

@@ -69,8 +69,6 @@ export abstract class ResumedStream<Received, Event> extends EventStream<Event> 
   /** Resolves when the client closes the stream. Rejects if the stream fails. */
   readonly ended: Promise<void>
   protected readonly context: ServiceContext
-  /** Whether the stream ends with its current RPC, instead of resuming. */
-  protected isLastCall = false
   readonly #options: NetworkCallOptions
   readonly #end = Promise.withResolvers<void>()
   readonly #closing = new AbortController()
@@ -127,7 +125,6 @@ export abstract class ResumedStream<Received, Event> extends EventStream<Event> 
         const next = await this.#received.next()
         this.#tokenRetries = 0
         if (next.done !== true) return next.value
-        if (this.isLastCall) await this.close()
       } catch (error) {
         if (this.isOver) break
         if (this.#failure !== undefined) throw this.#failure
@@ -136,7 +133,7 @@ export abstract class ResumedStream<Received, Event> extends EventStream<Event> 
         const isExpired = hasErrorCode(error, 'AUTH_INVALID') && this.context.isTokenExpired?.() === true
         const needsToken =
           isTokenUnavailable(error) || (isExpired && this.#tokenRetries++ < TOKEN_RETRIES_MAX)
-        if (this.isLastCall || (!needsToken && !mayWorkLater(error))) {
+        if (!needsToken && !mayWorkLater(error)) {
           this.#end.reject(error)
           throw error
         }

@@ -47,6 +47,8 @@ export interface NetworkLocks {
  * suffix.
  */
 const PREFIX = 'lock/'
+/** Exists in a lock's queue while a restore revokes the lock (see `src/backup/full/locks.ts`). */
+const RESTORE_BARRIER = 'restore'
 const GONE = 'it has expired, or was revoked by a restore'
 const TTL_MS = 15_000
 const TTL_MS_MIN = 1_000
@@ -108,10 +110,7 @@ export class StreamLocks implements NetworkLocks {
     const prefix = `${PREFIX}${encodeURIComponent(name)}/`
     const deadlineMs = performance.now() + waitMs
     for (;;) {
-      const ticket = new Ticket(
-        { storage, keeper, name, key: `${prefix}${randomRequestId()}`, ttlMs },
-        this.#tickets,
-      )
+      const ticket = new Ticket({ storage, keeper, name, prefix, ttlMs }, this.#tickets)
       try {
         await ticket.take(signal)
         if (await this.#isFirst(ticket, { storage, prefix, deadlineMs, signal })) {
@@ -168,7 +167,7 @@ interface TicketInit {
   /** The key-value client used for renewals, which fails over to another node sooner. */
   readonly keeper: StreamStorage
   readonly name: string
-  readonly key: string
+  readonly prefix: string
   readonly ttlMs: number
 }
 
@@ -188,7 +187,7 @@ export class Ticket implements NetworkLock {
 
   constructor(init: TicketInit, tickets: Set<Ticket>) {
     this.name = init.name
-    this.key = init.key
+    this.key = `${init.prefix}${randomRequestId()}`
     this.#init = init
     this.#tickets = tickets
   }
@@ -202,10 +201,10 @@ export class Ticket implements NetworkLock {
   }
 
   async take(signal: AbortSignal | undefined): Promise<void> {
-    const { storage, key, ttlMs } = this.#init
+    const { storage, ttlMs } = this.#init
     this.#tickets.add(this)
     const askedMs = performance.now()
-    const { revision } = await storage.set(key, '', { ttlMs, ...(signal && { signal }) })
+    const { revision } = await storage.set(this.key, '', { ttlMs, ...(signal && { signal }) })
     this.token = revision
     this.#untilMs = askedMs + ttlMs
     this.#wait(ttlMs / BEATS)
@@ -235,7 +234,7 @@ export class Ticket implements NetworkLock {
 
   /** Renews the ticket periodically. The lock is lost if no renewal succeeds before the ticket expires. */
   async #renew(): Promise<void> {
-    const { keeper, key, ttlMs } = this.#init
+    const { keeper, prefix, ttlMs } = this.#init
     const askedMs = performance.now()
     const leftMs = Math.floor(this.leftMs)
     if (leftMs <= 0) {
@@ -244,8 +243,11 @@ export class Ticket implements NetworkLock {
     }
     const expiry = setTimeout(() => this.#lose('no node responded in time'), timerMs(leftMs))
     try {
-      const touch = { touch: key, revision: this.token, ttlMs }
-      const { swapped } = await keeper.batch([touch], { timeoutMs: leftMs, signal: this.signal })
+      const renewal = [
+        { swap: `${prefix}${RESTORE_BARRIER}`, expected: undefined },
+        { touch: this.key, revision: this.token, ttlMs },
+      ]
+      const { swapped } = await keeper.batch(renewal, { timeoutMs: leftMs, signal: this.signal })
       if (!swapped) this.#lose(GONE)
       else this.#untilMs = askedMs + ttlMs
     } catch {
@@ -272,8 +274,8 @@ export class Ticket implements NetworkLock {
     clearTimeout(this.#timer)
     clearTimeout(this.#checkTimer)
     this.#ended.abort(new DebrosError('LOCK_RELEASED', `the lock "${this.name}" was released`))
-    const { storage, key, ttlMs } = this.#init
-    await storage.delete(key, { timeoutMs: ttlMs }).catch(() => {})
+    const { storage, ttlMs } = this.#init
+    await storage.delete(this.key, { timeoutMs: ttlMs }).catch(() => {})
     this.#tickets.delete(this)
   }
 

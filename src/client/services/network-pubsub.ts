@@ -100,8 +100,8 @@ export interface NetworkSubscription<Event = TopicEvent> extends TopicSubscripti
   update(meta: unknown, options?: NetworkCallOptions): Promise<void>
   /**
    * Stops taking new messages, but still delivers those that have reached the node, and then ends. With a handler, it
-   * resolves once the last call of the handler has returned, so do not await it there. If it rejects, messages may be
-   * left: call it again, or `unsubscribe`.
+   * resolves once the last call of the handler has returned, so do not await it there. It continues on another node
+   * after a failover. If it rejects, messages may be left.
    */
   drain(options?: NetworkCallOptions): Promise<void>
   /** Alias for `close`, which drops the messages that were not handled yet. */
@@ -259,7 +259,7 @@ export class RemotePubSub extends RemoteService implements NetworkPubSub {
       topic,
       isHandled ? options : (handler ?? options),
     )
-    await subscription.start()
+    await subscription.begin()
     if (isHandled) subscription.handling = handle(subscription, handler, options)
     return subscription
   }
@@ -333,7 +333,10 @@ async function handle(
 }
 
 /** An event as the node sends it. Each stream starts with `begin`, which has the cursor for resuming a durable topic. */
-type StreamEvent = ReplayEvent | { readonly type: 'begin'; readonly cursor: Cursor | undefined }
+type StreamEvent =
+  | ReplayEvent
+  | { readonly type: 'begin'; readonly cursor: Cursor | undefined }
+  | { readonly type: 'drained' }
 
 const LOST = { type: 'lost', messages: undefined } as const
 
@@ -358,7 +361,10 @@ class StreamSubscription
   #isResumed = false
   /** Whether the subscriber has been told that the subscription is live. */
   #isLive = false
-  #draining: Promise<void> | undefined
+  /** The request to drain, and the id that it was sent for. It is repeated on each node where the stream resumes. */
+  #drain: { readonly id: string; readonly sent: Promise<void> } | undefined
+  #isDrained = false
+  #first: readonly StreamEvent[] | undefined
   /** Resolves when the handler, if there is one, has returned for the last time. */
   handling: Promise<void> | undefined
 
@@ -388,12 +394,23 @@ class StreamSubscription
 
   protected decode(message: Uint8Array): StreamEvent | undefined {
     const wire = ClientTopicEvent.decode(message)
+    if (wire.drained) return { type: 'drained' }
     return wire.live ? { type: 'begin', cursor: wire.live.cursor } : topicEventFromWire(wire)
+  }
+
+  /** Also receives the first events. Their cursor must survive a failover, however late the subscriber starts reading. */
+  async begin(): Promise<void> {
+    await this.start()
+    this.#first = await this.receive()
+    this.throwIfOver()
   }
 
   async read(): Promise<readonly ReplayEvent[]> {
     for (;;) {
-      const received = await this.receive()
+      // Close only now, because closing would drop the rest of the previous batch.
+      if (this.#isDrained) await this.close()
+      const received = (this.isOver ? undefined : this.#first) ?? (await this.receive())
+      this.#first = undefined
       const events = received.flatMap((event) => this.#eventOf(event) ?? [])
       if (events.length > 0 || received.length === 0) return events
     }
@@ -409,7 +426,11 @@ class StreamSubscription
     if ('cursor' in event) this.#from = event.cursor ?? this.#from
     switch (event.type) {
       case 'begin':
+        if (this.#drain !== undefined) this.#drainAgain()
         return this.#isResumed && !isDurable ? LOST : undefined
+      case 'drained':
+        this.#isDrained = true
+        return undefined
       case 'message':
         return this.#isNew(event) ? event : undefined
       case 'live':
@@ -443,25 +464,30 @@ class StreamSubscription
   }
 
   async drain(options?: NetworkCallOptions): Promise<void> {
-    if (!this.isOver) this.#draining ??= this.#endAtNode(options)
-    await this.#draining
+    if (!this.isOver) await this.#sendDrain(options)
     if (this.handling !== undefined) await Promise.all([this.handling, this.ended])
   }
 
-  async #endAtNode(options: NetworkCallOptions | undefined): Promise<void> {
-    this.isLastCall = true // set first, because the stream may end before the response arrives
-    let isKnown = false
-    try {
-      isKnown = await this.#tell('pubsub/drain', undefined, options)
-    } finally {
-      this.isLastCall = isKnown
-      if (!isKnown) this.#draining = undefined
-    }
-    if (isKnown) return
-    this.resume()
-    throw new DebrosError('PEER_UNREACHABLE', 'the subscription is moving to another node', {
-      retryable: true,
-    })
+  /** Sends the request once per stream, because the node forgets a subscription that it has sent in full. */
+  #sendDrain(options?: NetworkCallOptions): Promise<void> {
+    const id = this.#id
+    if (this.#drain?.id === id) return this.#drain.sent
+    const sent = this.#tell('pubsub/drain', undefined, options).then(
+      (isKnown) => {
+        if (!isKnown && this.#id === id) this.resume()
+      },
+      (error: unknown) => {
+        if (this.#drain?.id === id) this.#drain = undefined
+        throw error
+      },
+    )
+    this.#drain = { id, sent }
+    return sent
+  }
+
+  /** No caller awaits this request, so its failure ends the subscription. */
+  #drainAgain(): void {
+    this.#sendDrain().catch((error: unknown) => this.fail(toError(error)))
   }
 
   /** Returns false if the client has failed over to a node that does not know this subscription. */

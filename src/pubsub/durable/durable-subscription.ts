@@ -38,12 +38,14 @@ export interface DurableSubscriptionInit {
   /** A reset event to deliver before any other event. */
   readonly reset?: Extract<ReplayEvent, { type: 'reset' }>
   /** Resolves once this node has every acknowledged message. */
-  readonly catchUp: () => Promise<unknown>
+  readonly catchUp: (options: { readonly timeoutMs?: number }) => Promise<unknown>
   /** Called after stored messages were read, see `reauthorize` in `api/access`. An error ends the subscription. */
   readonly reauthorize: () => Promise<void> | undefined
   /** Awaited before each delivery. A rejection ends the subscription. */
   readonly authorize?: () => Promise<void>
 }
+
+const PLAIN_CATCH_UP_MS = 2_000
 
 export class DurableSubscription extends EventStream<ReplayEvent> implements TopicSubscription<ReplayEvent> {
   readonly #topics: DurablePages
@@ -58,7 +60,7 @@ export class DurableSubscription extends EventStream<ReplayEvent> implements Top
    * True if the last read found that the topic is not durable. If the topic then becomes durable, its history starts at
    * that point, and the subscriber must not be told that earlier messages are missing.
    */
-  #isAbsent = false
+  #isAbsent: boolean
   /** Events from the live topic that await delivery. No more are read until the subscriber has consumed these. */
   #arrived: readonly EventBatch<ReplayEvent>[] = []
   #isListening = false
@@ -77,6 +79,7 @@ export class DurableSubscription extends EventStream<ReplayEvent> implements Top
     this.#init = init
     this.#position = init.from
     this.#liveAt = init.liveAt
+    this.#isAbsent = init.liveAt === undefined && !topics.has(init.name)
     if (init.reset !== undefined) this.#arrived = [[init.reset]]
   }
 
@@ -203,7 +206,11 @@ export class DurableSubscription extends EventStream<ReplayEvent> implements Top
   }
 
   async drain(): Promise<void> {
-    if (this.#topics.has(this.#init.name)) await this.#init.catchUp()
+    const isDurable = (): boolean => this.#topics.has(this.#init.name)
+    // A lagging node may not know that the topic is durable. But a plain topic must drain without a quorum.
+    await this.#init.catchUp(isDurable() ? {} : { timeoutMs: PLAIN_CATCH_UP_MS }).catch((error: unknown) => {
+      if (isDurable()) throw error
+    })
     this.#drainIndex ??= this.#topics.appliedIndex
     await this.#live.drain()
   }

@@ -51,15 +51,15 @@ const JOINED_BYTES = 16 * 1024
 /** A subscription, with or without history replay (`from`). */
 type AnySubscription = TopicSubscription<ReplayEvent> | TopicSubscription
 
-type Subscriptions = Map<
-  string,
-  {
-    readonly topic: string
-    readonly owner: string | undefined
-    readonly isMember: boolean
-    readonly subscription: AnySubscription
-  }
->
+interface OpenSubscription {
+  readonly topic: string
+  readonly owner: string | undefined
+  readonly isMember: boolean
+  readonly subscription: AnySubscription
+  isDraining: boolean
+}
+
+type Subscriptions = Map<string, OpenSubscription>
 
 /** The subscriptions of each node, keyed by namespace and client-chosen id. */
 const SUBSCRIPTIONS = new WeakMap<NodeServices, Subscriptions>()
@@ -106,13 +106,13 @@ export const PUBSUB_METHODS: ClientMethods = {
       ? services.pubsub.subscribe(topic, options)
       : services.pubsub.subscribe(topic, { ...options, from }))
     const isMember = member !== undefined
-    if (isMember || !subscriptions.has(id))
-      subscriptions.set(id, { topic, owner: ownerName(call.principal), isMember, subscription })
+    const open = { topic, owner: ownerName(call.principal), isMember, subscription, isDraining: false }
+    if (isMember || !subscriptions.has(id)) subscriptions.set(id, open)
     const onEnd = (): void => {
       // Delete the entry only if it is still ours, because another subscription may have reused the id.
-      if (subscriptions.get(id)?.subscription === subscription) subscriptions.delete(id)
+      if (subscriptions.get(id) === open) subscriptions.delete(id)
     }
-    return eventsOf(subscription, { signal: call.signal, onEnd })
+    return eventsOf(open, { signal: call.signal, onEnd })
   },
   'pubsub/update': async ({ services }, bytes, call) => {
     const { subscription: id, meta } = decodeFrame('update', () => ClientPresenceUpdate.decode(bytes))
@@ -121,11 +121,9 @@ export const PUBSUB_METHODS: ClientMethods = {
     return ClientPresenceUpdated.encode({ known: found?.isMember === true })
   },
   'pubsub/drain': async ({ services }, bytes, call) => {
-    const found = find(
-      services,
-      decodeFrame('drain', () => ClientPresenceUpdate.decode(bytes)).subscription,
-      call,
-    )
+    const { subscription: id } = decodeFrame('drain', () => ClientPresenceUpdate.decode(bytes))
+    const found = find(services, id, call)
+    if (found !== undefined) found.isDraining = true
     await found?.subscription.drain()
     return ClientPresenceUpdated.encode({ known: found !== undefined })
   },
@@ -176,9 +174,10 @@ function nameOf(id: string, { namespace }: ClientCall): string {
 
 /** Streams the subscription's events, batching those that are pending. */
 async function* eventsOf(
-  subscription: AnySubscription,
+  open: OpenSubscription,
   { signal, onEnd }: { readonly signal: AbortSignal; readonly onEnd: () => void },
 ): AsyncGenerator<Uint8Array> {
+  const { subscription } = open
   // Close the subscription on abort. Otherwise the abort would only be noticed at the next event.
   const close = (): void => void subscription.close()
   signal.addEventListener('abort', close)
@@ -188,11 +187,12 @@ async function* eventsOf(
     yield encodeFrames([{ live: cursor === undefined ? {} : { cursor } }], ClientTopicEvent.codec())
     while (true) {
       const batches = await batchesFrom<ReplayEvent>(subscription)
-      if (batches.length === 0) return
+      if (batches.length === 0) break
       yield* coalesce(batches.map(encoded))
       const pause = DELIVERY_PACER.delivered(subscription)
       if (pause !== undefined) await pause
     }
+    if (open.isDraining && !signal.aborted) yield encodeFrames([{ drained: true }], ClientTopicEvent.codec())
   } finally {
     signal.removeEventListener('abort', close)
     onEnd()

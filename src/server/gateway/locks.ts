@@ -20,6 +20,7 @@ import { type Call, json, OK, post, type Route } from './route.ts'
 const TTL_MS = 15_000
 const WAIT_MS_MAX = 60_000
 const EMPTY = new Uint8Array()
+const GRANTED = '.granted'
 
 const NAME = z.string().min(1).max(256)
 const TOKEN = z.int().positive()
@@ -56,7 +57,14 @@ async function queueOf(call: Call, name: string): Promise<readonly KvEntry[]> {
   call.check('read', { kind: 'keys', prefix })
   call.check('write', { kind: 'keys', prefix })
   const page = await call.services.storage.list({ ...call.options, prefix, limit: 10_000, keysOnly: true })
-  return page.entries.toSorted((a, b) => a.revision - b.revision)
+  const names = new Set(page.entries.map(({ key }) => Buffer.from(key).toString()))
+  // A gateway of version 0.4.0 releases a ticket without its grant, which would then block the queue.
+  const orphans = page.entries.filter(({ key }) => {
+    const text = Buffer.from(key).toString()
+    return text.endsWith(GRANTED) && !names.has(text.slice(0, -GRANTED.length))
+  })
+  for (const entry of orphans) await apply(call, [removal(entry)])
+  return page.entries.filter((entry) => !orphans.includes(entry)).sort((a, b) => a.revision - b.revision)
 }
 
 function prefixOf(name: string): Uint8Array {
@@ -64,7 +72,12 @@ function prefixOf(name: string): Uint8Array {
 }
 
 function grantOf(ticket: Uint8Array): Uint8Array {
-  return Buffer.concat([ticket, Buffer.from('.granted')])
+  return Buffer.concat([ticket, Buffer.from(GRANTED)])
+}
+
+/** The key that exists while a restore revokes the lock (see `src/backup/full/locks.ts`). */
+function barrierOf(name: string): Uint8Array {
+  return Buffer.concat([prefixOf(name), Buffer.from('restore')])
 }
 
 function isAt(key: Uint8Array): (entry: KvEntry) => boolean {
@@ -88,9 +101,10 @@ async function acquire(call: Call<z.output<typeof ACQUIRE>>) {
       if (!queue.some(isAt(key))) await apply(call, [{ ...ifAbsent(key), value: EMPTY, ttlMs }])
       queue = await queueOf(call, name)
       const place = queue.findIndex(isAt(key))
-      const [before, ticket] = [queue[place - 1], queue[place]]
+      const [before, ticket] = [queue.find(isAt(barrierOf(name))) ?? queue[place - 1], queue[place]]
       // Renew the ticket, so that the holder has a full TTL when it gets the response.
-      const isKept = ticket && (await apply(call, [renewal(ticket, ttlMs), ...(place === 0 ? grant : [])]))
+      const isKept =
+        ticket && (await apply(call, [...renewal(name, ticket, ttlMs), ...(place === 0 ? grant : [])]))
       if (isKept && place === 0) return json({ name, token: ticket.revision, ttl_ms: ttlMs })
       const leftMs = deadlineMs - performance.now()
       if (leftMs <= 0) throw taken(name)
@@ -109,10 +123,10 @@ async function acquire(call: Call<z.output<typeof ACQUIRE>>) {
  */
 async function removeTicket({ services: { storage }, options }: Call, key: Uint8Array): Promise<void> {
   const { signal: _signal, requestId: _, ...rest } = options
-  const removal: KvOperation[] = [ifAbsent(grantOf(key)), { kind: 'delete', key }]
-  await storage.batch(removal, rest).catch((error: unknown) => {
+  const operations: KvOperation[] = [ifAbsent(grantOf(key)), { kind: 'delete', key }]
+  await storage.batch(operations, rest).catch((error: unknown) => {
     if (!hasErrorCode(error, 'NOT_AUTHORIZED') && !hasErrorCode(error, 'AUTH_INVALID')) throw error
-    return storage.batch(removal, { ...rest, principal: NODE })
+    return storage.batch(operations, { ...rest, principal: NODE })
   })
 }
 
@@ -122,7 +136,8 @@ async function renew(call: Call<z.output<typeof RENEW>>) {
   const [first] = queue
   const grants = first === undefined ? [] : queue.filter(isAt(grantOf(first.key)))
   const renewals = grants.map(({ key }) => ({ kind: 'touch', key, ttlMs }) as const)
-  const isHeld = first?.revision === token && (await apply(call, [renewal(first, ttlMs), ...renewals]))
+  const isHeld =
+    first?.revision === token && (await apply(call, [...renewal(name, first, ttlMs), ...renewals]))
   if (!isHeld) throw new GatewayError('LOCK_LOST', 409, `the lock "${name}" is not held with this token`)
   return json({ name, token, ttl_ms: ttlMs })
 }
@@ -131,13 +146,7 @@ async function release(call: Call<z.output<typeof RELEASE>>) {
   const { name, token } = call.body
   const ticket = (await queueOf(call, name)).find(({ revision }) => revision === token)
   // Conditional, because a later acquisition with the same `Idempotency-Key` has the same ticket key.
-  if (ticket !== undefined) {
-    const expected = { kind: 'revision', revision: token } as const
-    await apply(call, [
-      { ...ifAbsent(ticket.key), expected },
-      { kind: 'delete', key: grantOf(ticket.key) },
-    ])
-  }
+  if (ticket !== undefined) await apply(call, [removal(ticket), { kind: 'delete', key: grantOf(ticket.key) }])
   return json({ status: 'ok' })
 }
 
@@ -146,8 +155,12 @@ function ifAbsent(key: Uint8Array): Extract<KvOperation, { kind: 'compare-and-sw
   return { kind: 'compare-and-swap', key, expected: { kind: 'absent' }, value: undefined }
 }
 
-function renewal({ key, revision }: KvEntry, ttlMs: number): KvOperation {
-  return { kind: 'touch', key, revision, ttlMs }
+function removal({ key, revision }: KvEntry): KvOperation {
+  return { ...ifAbsent(key), expected: { kind: 'revision', revision } }
+}
+
+function renewal(name: string, { key, revision }: KvEntry, ttlMs: number): KvOperation[] {
+  return [ifAbsent(barrierOf(name)), { kind: 'touch', key, revision, ttlMs }]
 }
 
 /** Returns whether all conditions held. The operations are idempotent, so they need no request id. */

@@ -110,9 +110,27 @@ async function apiKey({ operator }: Rig, namespace: string) {
   return { apiKey: text, withdraw: () => operator.keys().revoke(id, { namespace }) }
 }
 
+async function walletKey(rig: Rig, namespace: string) {
+  const { accessToken, apiKey } = await wallet(rig, namespace)
+  const init = { method: 'DELETE', headers: { authorization: `Bearer ${accessToken}` } }
+  return { apiKey, withdraw: () => fetch(`${rig.leader.gateway}/v1/auth/api-key`, init) }
+}
+
+const byToken = (kind) => async (rig, namespace) => {
+  const { apiKey, withdraw } = await kind(rig, namespace)
+  const init = { method: 'POST', headers: { 'x-api-key': apiKey } }
+  const response = await fetch(`${rig.leader.gateway}/v1/auth/token`, init)
+  return { accessToken: (await response.json()).access_token, withdraw }
+}
+
 const lowered = (to, options?) => async (rig, namespace) => {
   const { grant, accessToken } = await wallet(rig, namespace, options)
-  return { accessToken, withdraw: () => grant(to), keepsReading: to.includes('read') }
+  return {
+    accessToken,
+    withdraw: () => grant(to),
+    keepsReading: to.includes('read'),
+    keepsRows: to.includes('rows'),
+  }
 }
 
 /** Each kind gives a credential its rights, and returns it with the function that withdraws them. */
@@ -125,17 +143,9 @@ export const KINDS = {
     rights: ['read', 'write', 'publish', 'subscribe'],
   }),
   'an API key': apiKey,
-  "an API key, by that key's token": async (rig, namespace) => {
-    const { apiKey: key, withdraw } = await apiKey(rig, namespace)
-    const init = { method: 'POST', headers: { 'x-api-key': key } }
-    const response = await fetch(`${rig.leader.gateway}/v1/auth/token`, init)
-    return { accessToken: (await response.json()).access_token, withdraw }
-  },
-  "a wallet's API key": async (rig, namespace) => {
-    const { accessToken, apiKey } = await wallet(rig, namespace)
-    const init = { method: 'DELETE', headers: { authorization: `Bearer ${accessToken}` } }
-    return { apiKey, withdraw: () => fetch(`${rig.leader.gateway}/v1/auth/api-key`, init) }
-  },
+  "an API key, by that key's token": byToken(apiKey),
+  "a wallet's API key": walletKey,
+  "a wallet's API key, by that key's token": byToken(walletKey),
   "an end user's grant": async ({ operator, endUserToken }, namespace) => {
     const grant = (rights) => operator.logins().grant(`${namespace}:*`, rights, { namespace })
     await grant(['read', 'write', 'publish', 'subscribe'])
@@ -156,7 +166,7 @@ const ARRIVAL_MS = 700
 /** Withdraws a right while the follower is paused, and asks the follower through every interface. */
 export async function expectWithdrawn(rig: Rig, kind: string, namespace: string) {
   const { keyId, appId } = await plant(rig, namespace, OLD)
-  const { withdraw, keepsReading = false, ...credential } = await KINDS[kind](rig, namespace)
+  const { withdraw, keepsReading, keepsRows, ...credential } = await KINDS[kind](rig, namespace)
   await rig.caughtUp()
   await using connected = await connect(rig.follower, { namespace, keyId, appId, ...credential })
   const { probes } = connected
@@ -186,7 +196,10 @@ export async function expectWithdrawn(rig: Rig, kind: string, namespace: string)
     .poll(() => late.filter(({ exchange }) => !exchange.hasBegun).map(({ name }) => name))
     .toEqual([])
   if (!keepsReading) {
-    const feeds = [...early, ...late].filter(({ name }) => /follows|continues/.test(TABLE.get(name)))
+    // A feed that is opened under rules may stay open.
+    const feeds = [...early, ...(keepsRows ? [] : late)].filter(({ name }) =>
+      /follows|continues/.test(TABLE.get(name)),
+    )
     const open = () =>
       feeds
         .filter(({ exchange }) => !exchange.hasEnded)
