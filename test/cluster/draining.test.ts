@@ -50,6 +50,18 @@ describe.each(['plain', 'durable'])('on a %s topic', (kind) => {
     },
   )
 
+  test('drain - rejects if unsubscribe cuts it short', async () => {
+    const pubsub = cluster.client().pubsub()
+    const topic = await topicOf(pubsub, 'cut')
+    const gate = Promise.withResolvers()
+    const subscription = await pubsub.subscribe(topic, () => gate.promise)
+    await Promise.all(NUMBERS.map((text) => pubsub.publish(topic, text)))
+    const drained = expect(subscription.drain()).rejects.toMatchObject({ code: 'CLIENT_DISCONNECTED' })
+    await subscription.unsubscribe()
+    gate.resolve()
+    await drained
+  })
+
   test('drain - ends although others keep publishing', async () => {
     const pubsub = cluster.client().pubsub()
     const topic = await topicOf(pubsub, 'busy')

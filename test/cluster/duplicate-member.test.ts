@@ -3,6 +3,7 @@
 import { cp } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { Consensus } from '../../src/cluster/consensus.ts'
 import { diagnose } from '../../src/cluster/doctor/index.ts'
 import { createNode } from '../../src/index.ts'
 import { startCluster } from '../../src/testing/index.ts'
@@ -60,6 +61,20 @@ test.for([0, 2])(
     await expect(start('copy')).rejects.toMatchObject({ code: 'JOIN_DUPLICATE' })
   },
 )
+
+test.for([0, 2])('a member corrects the address that a copy has left (leader: %i)', SLOW, async (leader) => {
+  const { cluster, node, address } = await copied()
+  if ((await cluster.leader()) !== leader) await node(1).cluster.transferLeadership({ to: node(leader).id })
+  await expect.poll(() => node(1).cluster.leader()?.id, SOON).toBe(node(leader).id)
+  const changes = vi.spyOn(Consensus.prototype, 'readIndex')
+  onTestFinished(() => changes.mockRestore())
+  await node(leader).storage.get(Buffer.from('acknowledged'), { level: 'linearizable' })
+  const consensus = changes.mock.contexts.find(({ isLeader }) => isLeader)
+  const member = { ...consensus.config.members.find(({ id }) => id === 'node3'), address: '127.0.0.1:1' }
+  await consensus.changeMembership([{ type: 'add', member }], { timeoutMs: 10_000 })
+  await cluster.converged()
+  await expect.poll(address, SOON).toBe(node(2).raftAddress)
+})
 
 test('a copy that replaces a stopped member stops, because it lacks acknowledged entries', async () => {
   const { cluster, start } = await copied()

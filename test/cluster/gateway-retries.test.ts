@@ -77,6 +77,18 @@ describe.each(["a node's", 'a standalone'])('on %s gateway', (kind) => {
     expect((await post('acquire', {}, 'b')).token).toBeGreaterThan(first.token)
   })
 
+  test('locks - a renewal without a TTL lasts as long as the acquisition, and at least the default', async () => {
+    const { post } = await locks()
+    for (const [ttl_ms, renewed] of [
+      [600_000, 600_000],
+      [10_000, 15_000],
+    ]) {
+      const { token } = await post('acquire', { ttl_ms })
+      expect(await post('renew', { token, ttl_ms: undefined })).toMatchObject({ ttl_ms: renewed })
+      await post('release', { token })
+    }
+  })
+
   test('retries - do not keep a lock taken that a gateway of 0.4.0 has released', async () => {
     const { post, namespace } = await locks()
     const { token } = await post('acquire', {}, 'a')
@@ -92,7 +104,7 @@ describe.each(["a node's", 'a standalone'])('on %s gateway', (kind) => {
     const lost = new AbortController()
     const first = post('acquire', { wait_ms: 60_000 }, 'a', lost.signal).catch(() => {})
     await expect.poll(tickets).toBe(2)
-    const retry = post('acquire', { wait_ms: 60_000, ttl_ms: 3_000 }, 'a')
+    const retry = post('acquire', { wait_ms: 60_000 }, 'a')
     lost.abort()
     await first
     await post('release', { token })
@@ -100,4 +112,26 @@ describe.each(["a node's", 'a standalone'])('on %s gateway', (kind) => {
     expect(await post('renew', { token: held.token })).toMatchObject({ status: 200 })
     expect(await post('acquire')).toMatchObject({ code: 'LOCK_TAKEN' })
   })
+})
+
+test('retries - of a limit in the library do not undo a later change', async () => {
+  const namespaces = rig.operator.namespaces()
+  const first = () => namespaces.limit('limited', { storedBytes: 1e9 }, { requestId: 'once' })
+  await first()
+  await namespaces.limit('limited', { storedBytes: 2e9 })
+  await first()
+  expect((await namespaces.show('limited')).limits.storedBytes).toBe(2e9)
+})
+
+test('retries - are invited when a gateway stops while a caller waits for a lock', async () => {
+  const gateway = await startGateway(() => rig.nodes.leader)
+  const namespace = 'stopping'
+  const { text } = await rig.operator.keys().issue({}, { namespace })
+  await using _held = await rig.operator.locks().acquire('job', { namespace })
+  const init = { method: 'POST', headers: { 'x-api-key': text }, body: '{"name":"job","wait_ms":60000}' }
+  const waiting = fetch(`${gateway.url}/v1/lock/acquire`, init)
+  await expect.poll(() => rig.operator.storage().list('lock/', 10, { namespace })).toHaveLength(2)
+  await gateway.stop()
+  const response = await waiting
+  expect([response.status, (await response.json()).code]).toEqual([503, 'NODE_STOPPED'])
 })

@@ -18,6 +18,15 @@ async function until(condition: () => boolean | Promise<boolean>): Promise<void>
 }
 
 describe('lifetimes', () => {
+  test.each([2 ** 32, Infinity])('changed - waits for the change with a timeout of %d', async (timeoutMs) => {
+    const [storage, key] = [client.storage(), `awaited-${timeoutMs}`]
+    const changed = storage.changed(key, undefined, { timeoutMs })
+    await sleep(100)
+    await storage.put(key, 'x')
+    expect(await changed).toMatchObject({ key })
+    await storage.delete(key)
+  })
+
   test('put - the key exists for as long as promised, and is then gone on all nodes', async () => {
     const storage = client.storage()
     const begunMs = performance.now()

@@ -1,6 +1,6 @@
 /** Namespaces as an operator sees them: their limits, their usage, and their deletion. */
 import { DebrosError, formatDuration, parseDuration } from '../../base/index.ts'
-import type { CallOptions } from '../options.ts'
+import type { CallOptions, RequestOptions } from '../options.ts'
 
 /**
  * A reserved name for the group of all namespaces that wallets have claimed by logging in. Operators pass it to `show`
@@ -161,7 +161,7 @@ export interface NamespaceService {
    * administrators only the per-caller limits. In a namespace that a wallet has claimed by logging in, administrators
    * can only lower them.
    */
-  limit(name: string, changes: LimitChanges, options?: CallOptions): Promise<NamespaceLimits>
+  limit(name: string, changes: LimitChanges, options?: CallOptions & RequestOptions): Promise<NamespaceLimits>
   /** Deletes the namespace with its data, API keys and grants, and leaves a tombstone. Idempotent. */
   delete(name: string, options?: CallOptions): Promise<void>
   /** Irreversibly removes the namespace's deleted data from pages, log and archive. Only for operators. */

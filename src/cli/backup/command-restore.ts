@@ -20,7 +20,7 @@ import {
 } from './backup-call.ts'
 import { keyFileOption, readKey } from './command-backup.ts'
 import type { PitrOptions } from './restore-archive.ts'
-import { atOption, parseIndex } from './restore-point.ts'
+import { atOption, parseIndex, REVIVES } from './restore-point.ts'
 
 const RESTORE_HELP = `
 A cluster backup replaces the namespaces it contains and leaves the others unchanged. A SQLite file replaces one
@@ -98,7 +98,8 @@ export function addRestoreCommand({ program, io, finish }: CommandContext): void
       }
       if (await isFullBackup(file, options)) await restoreAll(call, file, options, io)
       else if (await restoreDatabase(call, file, options, io)) io.out(`Restored ${file}`)
-      else finish(EXIT_FAILURE)
+      else return finish(EXIT_FAILURE)
+      if (options.replace) io.error(REVIVES)
     })
   })
 }

@@ -18,7 +18,7 @@ import {
   withReplay,
 } from './archive-source.ts'
 import { type BackupCall, isUnknownNamespace, SAVE_NEW_SECRET } from './backup-call.ts'
-import { formatLocalTime, type GivenRestorePoint } from './restore-point.ts'
+import { formatLocalTime, type GivenRestorePoint, REVIVES } from './restore-point.ts'
 
 export interface PitrOptions {
   readonly at?: GivenRestorePoint
@@ -112,12 +112,13 @@ async function restoreNamespace(
   if (as === undefined && !yes)
     await confirm(
       io,
-      `After ${when}, the namespace ${namespace} had ${content}. Restoring replaces all of its current data, which revives an app's ended sessions, deleted accounts and old passwords. Holders of locks lose them. Continue?`,
+      `After ${when}, the namespace ${namespace} had ${content}. Restoring replaces all of its current data. ${REVIVES} Holders of locks lose them. Continue?`,
       { signal: call.signal },
     )
   const beforeIndex = await restoreFile(replayed.file, { replace: replace || as === undefined })
   const target = as ?? namespace
   io.out(`Restored ${target} from ${namespace} as of ${when}: ${content}`)
+  if (as === undefined && yes) io.error(REVIVES)
   if (as === undefined || replace)
     io.out(`To undo this: debros restore --at ${beforeIndex} --namespace ${target}`)
 }

@@ -36,3 +36,6 @@ export function parseIndex(text: string): number {
   if (/^\d+$/.test(text) && Number.isSafeInteger(index) && index > 0) return index
   throw new InvalidArgumentError('Use the index of a log entry, which "debros history" shows.')
 }
+
+export const REVIVES =
+  'A restore revives the ended sessions, deleted accounts and old passwords that an app had stored.'

@@ -443,7 +443,7 @@ async function afterTurn(call: LinkCall, turn: Promise<void>): Promise<LinkCall>
 }
 
 function within({ head, signal }: LinkCall, method: string, request: Uint8Array, leftMs: number): CallInit {
-  const timeoutMs = Math.max(1, Math.ceil(leftMs))
+  const timeoutMs = timerMs(Math.max(1, Math.ceil(leftMs)))
   const slackMs = Math.min(timeoutMs * RESPONSE_SLACK, RESPONSE_SLACK_MAX_MS)
   const nodeMs = Math.max(1, Math.floor(timeoutMs - slackMs))
   const timed = { namespace: head?.namespace, requestId: head?.requestId, timeoutMs: nodeMs }

@@ -1,21 +1,21 @@
 /** Administration of namespaces. The calls are rare, so they are JSON: the name of a method, and its arguments. */
 import { ERASE_TIMEOUT_MS, type NamespaceService } from '../../api/index.ts'
 import { DebrosError, hasErrorCode } from '../../base/index.ts'
-import { type NetworkCallOptions, RemoteService } from './service-call.ts'
+import { type NetworkWriteOptions, RemoteService } from './service-call.ts'
 
 export class RemoteNamespaces extends RemoteService implements NamespaceService {
   list: NamespaceService['list'] = (options) => this.#call('ask', ['list'], options)
   show: NamespaceService['show'] = (name, options) => this.#call('ask', ['show', name], options)
   limit: NamespaceService['limit'] = (name, changes, options) =>
-    this.#call('change', ['limit', name, changes], options)
+    this.#call('changeKeyed', ['limit', name, changes], options)
   delete: NamespaceService['delete'] = (name, options) => this.#call('change', ['delete', name], options)
   erase: NamespaceService['erase'] = (name, options) =>
     this.#call('change', ['erase', name], { timeoutMs: ERASE_TIMEOUT_MS, ...options })
 
   async #call<Result>(
-    kind: 'ask' | 'change',
+    kind: 'ask' | 'change' | 'changeKeyed',
     call: unknown[],
-    options?: NetworkCallOptions,
+    options?: NetworkWriteOptions,
   ): Promise<Result> {
     // JSON would turn NaN and Infinity into null, which removes a limit. Send them as strings instead, which the node
     // rejects.

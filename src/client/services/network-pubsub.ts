@@ -363,7 +363,8 @@ class StreamSubscription
   #isLive = false
   /** The request to drain, and the id that it was sent for. It is repeated on each node where the stream resumes. */
   #drain: { readonly id: string; readonly sent: Promise<void> } | undefined
-  #isDrained = false
+  /** `sent`: the node has sent everything. `read`: the subscriber has consumed it. */
+  #drained: 'sent' | 'read' | undefined
   #first: readonly StreamEvent[] | undefined
   /** Resolves when the handler, if there is one, has returned for the last time. */
   handling: Promise<void> | undefined
@@ -408,7 +409,10 @@ class StreamSubscription
   async read(): Promise<readonly ReplayEvent[]> {
     for (;;) {
       // Close only now, because closing would drop the rest of the previous batch.
-      if (this.#isDrained) await this.close()
+      if (this.#drained === 'sent' && !this.isOver) {
+        this.#drained = 'read'
+        await this.close()
+      }
       const received = (this.isOver ? undefined : this.#first) ?? (await this.receive())
       this.#first = undefined
       const events = received.flatMap((event) => this.#eventOf(event) ?? [])
@@ -429,7 +433,7 @@ class StreamSubscription
         if (this.#drain !== undefined) this.#drainAgain()
         return this.#isResumed && !isDurable ? LOST : undefined
       case 'drained':
-        this.#isDrained = true
+        this.#drained = 'sent'
         return undefined
       case 'message':
         return this.#isNew(event) ? event : undefined
@@ -465,7 +469,9 @@ class StreamSubscription
 
   async drain(options?: NetworkCallOptions): Promise<void> {
     if (!this.isOver) await this.#sendDrain(options)
-    if (this.handling !== undefined) await Promise.all([this.handling, this.ended])
+    if (this.handling === undefined) return
+    await Promise.all([this.handling, this.ended])
+    if (this.#drained !== 'read') this.throwIfOver() // it was closed, which drops messages
   }
 
   /** Sends the request once per stream, because the node forgets a subscription that it has sent in full. */

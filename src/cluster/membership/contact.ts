@@ -51,6 +51,7 @@ export class Contact {
   #round = 0
   /** Set while this node is rejoining. During a rejoin, there is no need to report that the node was removed. */
   #rejoining = false
+  #isAnnouncing = false
   readonly #answered = Promise.withResolvers<void>()
   #reported: Detached['reason'] | undefined
   /** The rejections already logged, and the addresses already logged as belonging to another cluster. */
@@ -68,7 +69,9 @@ export class Contact {
   async announce({ rejoin }: { readonly rejoin: boolean }): Promise<void> {
     this.#rejoining = rejoin
     if (!rejoin) this.#answered.resolve()
+    this.#isAnnouncing = true
     await this.#announce(rejoin)
+    this.#isAnnouncing = false
     this.#answered.resolve()
     this.#rejoining = false
   }
@@ -213,8 +216,26 @@ export class Contact {
       if (driver.leader !== undefined) this.#reattached()
       else if (this.#knowsOfRemoval()) this.#detach('removed')
       else await this.#checkMembership()
+      await this.#correctAddress().catch((error: unknown) => this.#logAnnounceFailure(error))
       await this.#pause()
     }
+  }
+
+  /**
+   * A copy of this node may have announced its own address before it was rejected. This avoids a lookup, which would
+   * stop this node if the copy still ran.
+   */
+  async #correctAddress(): Promise<void> {
+    const { consensus, driver, network } = this.#components
+    if (this.#isAnnouncing || driver.leader === undefined || !this.#hasMoved()) return
+    const { self, clusterId, secret, signal } = this.#init
+    await consensus.readIndex({ timeoutMs: CHANGE_TIMEOUT_MS, signal }) // a removed node must not add itself
+    const known = this.#known()
+    const leader = this.#others().find(({ id }) => id === driver.leader)
+    if (known === undefined || !this.#hasMoved()) return
+    if (leader === undefined) return await this.#changeSelf({ ...self, voter: known.voter }, known)
+    const request = { nodeId: self.id, address: self.address, voter: known.voter, clusterId }
+    await askOnce(network, { secret: secret.required(), signal, request }, leader.address)
   }
 
   async #pause(): Promise<void> {

@@ -360,9 +360,10 @@ export class GatewayApplication implements HttpApplication {
         decider = await deciderFor?.(caller.principal, caller.namespace)
         return bytes
       },
-      options: route.isLasting
-        ? { ...options, signal: AbortSignal.any([request.signal, this.#lifetime.signal]) }
-        : options,
+      options:
+        route.isLasting || route.waits
+          ? { ...options, signal: AbortSignal.any([request.signal, this.#lifetime.signal]) }
+          : options,
       services: services as GatewayServices, // if undefined, replaced below by a getter that throws
     }
     // Define the throwing getter only if `services` is missing. A getter in the object literal would deoptimize the

@@ -24,22 +24,30 @@ const GRANTED = '.granted'
 
 const NAME = z.string().min(1).max(256)
 const TOKEN = z.int().positive()
-const TTL = z.int().min(1_000).max(3_600_000).default(TTL_MS)
-const ACQUIRE = z.object({ name: NAME, ttl_ms: TTL, wait_ms: z.int().min(0).max(WAIT_MS_MAX).default(0) })
-const RENEW = z.object({ name: NAME, token: TOKEN, ttl_ms: TTL })
+const TTL = z.int().min(1_000).max(3_600_000)
+const ACQUIRE = z.object({
+  name: NAME,
+  ttl_ms: TTL.default(TTL_MS),
+  wait_ms: z.int().min(0).max(WAIT_MS_MAX).default(0),
+})
+const RENEW = z.object({ name: NAME, token: TOKEN, ttl_ms: TTL.optional() })
 const RELEASE = z.object({ name: NAME, token: TOKEN })
 const HELD = z.object({ name: NAME, token: TOKEN, ttl_ms: z.int() })
 
 export const LOCK_ROUTES: readonly Route[] = [
   post('/v1/lock/acquire', {
     summary: 'Acquire a lock, waiting up to a minute. Each new holder gets a larger fencing token',
-    body: { schema: ACQUIRE, refusal: 'invalid body: {name, ttl_ms?, wait_ms?}' },
+    body: {
+      schema: ACQUIRE,
+      refusal: 'invalid body: {name, ttl_ms? (1000 to 3600000), wait_ms? (up to 60000)}',
+    },
     replies: { 200: HELD },
+    waits: true,
     handle: acquire,
   }),
   post('/v1/lock/renew', {
     summary: 'Renew a lock for another ttl_ms',
-    body: { schema: RENEW, refusal: 'invalid body: {name, token, ttl_ms?}' },
+    body: { schema: RENEW, refusal: 'invalid body: {name, token, ttl_ms? (1000 to 3600000)}' },
     replies: { 200: HELD },
     handle: renew,
   }),
@@ -71,6 +79,11 @@ function prefixOf(name: string): Uint8Array {
   return Buffer.from(`lock/${encodeURIComponent(name)}/`)
 }
 
+/** A ticket's key ends with the TTL that was asked for. 0 if another kind of client, or an older gateway, wrote it. */
+function acquiredTtlOf(ticket: Uint8Array): number {
+  return Number(/\+(\d+)$/.exec(Buffer.from(ticket).toString())?.[1] ?? 0)
+}
+
 function grantOf(ticket: Uint8Array): Uint8Array {
   return Buffer.concat([ticket, Buffer.from(GRANTED)])
 }
@@ -91,7 +104,7 @@ async function acquire(call: Call<z.output<typeof ACQUIRE>>) {
   const id = requestId
     ? hash('sha256', JSON.stringify([ownerName(options.principal), requestId]))
     : crypto.randomUUID()
-  const key = Buffer.concat([prefixOf(name), Buffer.from(id)])
+  const key = Buffer.concat([prefixOf(name), Buffer.from(`${id}+${ttlMs}`)])
   const grant: KvOperation[] = requestId ? [{ kind: 'put', key: grantOf(key), value: EMPTY, ttlMs }] : []
   let queue = await queueOf(call, name)
   if (queue.length > 0 && waitMs === 0 && !queue.some(isAt(key))) throw taken(name)
@@ -113,6 +126,8 @@ async function acquire(call: Call<z.output<typeof ACQUIRE>>) {
     }
   } catch (error) {
     removeTicket(call, key).catch(() => {}) // on failure, the TTL removes the key
+    if (options.signal?.aborted && !call.request.signal.aborted)
+      throw new GatewayError('NODE_STOPPED', 503, 'the gateway is stopping', { retryable: true })
     throw error
   }
 }
@@ -131,9 +146,10 @@ async function removeTicket({ services: { storage }, options }: Call, key: Uint8
 }
 
 async function renew(call: Call<z.output<typeof RENEW>>) {
-  const { name, token, ttl_ms: ttlMs } = call.body
+  const { name, token } = call.body
   const queue = await queueOf(call, name)
   const [first] = queue
+  const ttlMs = call.body.ttl_ms ?? Math.max(TTL_MS, first ? acquiredTtlOf(first.key) : 0)
   const grants = first === undefined ? [] : queue.filter(isAt(grantOf(first.key)))
   const renewals = grants.map(({ key }) => ({ kind: 'touch', key, ttlMs }) as const)
   const isHeld =

@@ -91,6 +91,8 @@ export interface Route<Body = unknown> {
    * requests, so the credential may be in the query string. @default false
    */
   readonly isLasting?: boolean
+  /** Whether the request may wait long, and is therefore aborted as soon as the gateway stops. @default false */
+  readonly waits?: boolean
   readonly handle: (call: Call<Body>) => Promise<HttpReply> | HttpReply
 }
 
