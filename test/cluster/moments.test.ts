@@ -277,6 +277,6 @@ test('restore --at - names what it revives, and the holder of a lock learns of i
   expect(await run(args, { ...fakeIo(), streams })).toBe(0)
   await expect.poll(() => lock.signal.reason).toMatchObject({ code: 'LOCK_LOST' })
   expect(String(streams.error.read())).toContain(
-    "revives an app's ended sessions, deleted accounts and old passwords",
+    'revives the ended sessions, deleted accounts and old passwords',
   )
 })

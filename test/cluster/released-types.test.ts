@@ -37,7 +37,10 @@ const INTERNAL = {
  * A node, its services and its options share their types with the servers, so whatever is added for a server becomes
  * public. List each member here that is meant for applications, such as `debros/DebrosNode.name`, until it is released.
  */
-const ADDED: readonly string[] = []
+const ADDED = [
+  'debros/DebrosNode.pubsub.publishAllWithReceipt',
+  'debros/DebrosNode.pubsub.publishWithReceipt',
+]
 
 let current: PublicTypes
 

@@ -85,10 +85,14 @@ export interface PersonPrincipal {
   /** The only namespace that the end user's login provider serves. */
   readonly namespace: string
   readonly claims: Claims
-  /** @internal In a forwarded request: the provider's default rights, which are a setting of the forwarding node. */
-  readonly providerRights?: readonly Right[]
   /** When the token expires, in milliseconds since the epoch. */
   readonly expiresMs: number
+}
+
+/** An end user in a forwarded request. Not part of `Principal`, which applications see. */
+export interface ForwardedPerson extends PersonPrincipal {
+  /** The provider's default rights, which are a setting of the forwarding node. */
+  readonly providerRights?: readonly Right[]
 }
 
 export const NODE: NodePrincipal = Object.freeze({ kind: 'node' })

@@ -3,7 +3,14 @@
  * are suspended once the namespace is protected by row-level security or a login provider.
  */
 
-import { isVisitor, ownerName, type Policy, type Principal, rowCallerOf } from '../../api/access/index.ts'
+import {
+  type ForwardedPerson,
+  isVisitor,
+  ownerName,
+  type Policy,
+  type Principal,
+  rowCallerOf,
+} from '../../api/access/index.ts'
 import type { CheckupFindings, SqlRequest } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import { RULES_TABLE } from '../../sql/index.ts'
@@ -109,7 +116,7 @@ export class LoginRights {
     // a wallet could create that grant merely by logging in.
     const all = ring.grantTo(namespace, EVERY_WALLET)
     const hasRows = all?.isByLogin === false && all.rights.includes('rows')
-    const usual = principal.providerRights ?? endUsers.rightsOf(principal.name)
+    const usual = (principal as ForwardedPerson).providerRights ?? endUsers.rightsOf(principal.name)
     return { owner, granted: [...usual, ...(hasRows ? (['rows'] as const) : [])] }
   }
 

@@ -99,7 +99,7 @@ export function addRestoreCommand({ program, io, finish }: CommandContext): void
       if (await isFullBackup(file, options)) await restoreAll(call, file, options, io)
       else if (await restoreDatabase(call, file, options, io)) io.out(`Restored ${file}`)
       else return finish(EXIT_FAILURE)
-      if (options.replace) io.error(REVIVES)
+      if (options.replace) io.out(REVIVES)
     })
   })
 }

@@ -118,7 +118,7 @@ async function restoreNamespace(
   const beforeIndex = await restoreFile(replayed.file, { replace: replace || as === undefined })
   const target = as ?? namespace
   io.out(`Restored ${target} from ${namespace} as of ${when}: ${content}`)
-  if (as === undefined && yes) io.error(REVIVES)
+  if (as === undefined && yes) io.out(REVIVES)
   if (as === undefined || replace)
     io.out(`To undo this: debros restore --at ${beforeIndex} --namespace ${target}`)
 }

@@ -8,6 +8,7 @@ import {
   type Authorization,
   type BoundPrincipal,
   type Claims,
+  type ForwardedPerson,
   givenCredentials,
   isBound,
   type Need,
@@ -74,7 +75,13 @@ function decodePrincipal({ user, key, wallet, person }: WirePrincipal): Principa
   }
   if (person !== undefined) {
     const providerRights = person.providerRights as Right[] // an unknown one allows nothing
-    return { kind: 'person', ...person, claims: claimsIn(person.claims), providerRights }
+    const forwarded: ForwardedPerson = {
+      kind: 'person',
+      ...person,
+      claims: claimsIn(person.claims),
+      providerRights,
+    }
+    return forwarded
   }
   return user === undefined ? ANONYMOUS : { kind: 'user', ...user }
 }

@@ -81,6 +81,8 @@ export class SimulatedNode {
         decide: (principal, right) => ({ allowed: principal.kind !== 'person' || right === 'rows' }),
         holderOf: (principal) => ({ share: clusterId, caller: principal.name }),
         logins: { publicCaller: () => undefined },
+        recheck: () => {},
+        settling: () => undefined,
         tenants: { admit: () => {} },
         watch: () => () => {},
         watchRight: () => () => {},
