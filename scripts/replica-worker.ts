@@ -10,11 +10,12 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
 import { type Plugin, rolldown } from 'rolldown'
+import { NEWEST_BUILD } from '../src/sql/sqlite/newest-build.ts'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const worker = join(root, 'src/client/replica/worker')
 const NODE = join(worker, 'node.ts')
-const SQLITE = join(root, 'src/sql/builds/rules-7.wasm')
+const SQLITE = join(root, `src/sql/builds/${NEWEST_BUILD}.wasm`)
 
 export async function writeReplicaWorker(build: string): Promise<void> {
   const code = await buildReplicaWorker()

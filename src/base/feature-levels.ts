@@ -31,12 +31,13 @@
  *            offline writes reports its rejections.
  *   7        Another build of SQLite, whose results do not depend on what a connection has cached. Each request has one
  *            undo point, however it is run.
+ *   8        One budget for everything that a request returns, and error messages are cut.
  * ```
  */
 export const FIRST_LEVEL = 0
 
 /** The newest feature level that this version supports. */
-export const NEWEST_LEVEL = 7
+export const NEWEST_LEVEL = 8
 
 /**
  * The revision of the newest feature level. While that level is unreleased, increment this whenever the behaviour of
@@ -45,13 +46,13 @@ export const NEWEST_LEVEL = 7
  * A replica reaches a level only by applying the entry that raises it, or by restoring a snapshot. Both record the
  * revision, so a build detects a mismatch before it applies any entry of a different revision.
  */
-export const REVISION = 21
+export const REVISION = 22
 
 /**
  * The revision of each feature level. Released levels must stay listed, because their releases reject a level unless it
  * comes with its final revision number. Levels before 5 had no revisions.
  */
-const REVISIONS: Readonly<Record<number, number>> = { 5: 5, 6: 8, [NEWEST_LEVEL]: REVISION }
+const REVISIONS: Readonly<Record<number, number>> = { 5: 5, 6: 8, 7: 21, [NEWEST_LEVEL]: REVISION }
 
 /** A feature level and its revision, as recorded in log entries and snapshots, and reported by members. */
 interface RevisedLevel {
@@ -139,6 +140,9 @@ export const DEPLOYMENTS_LEVEL = 6
 
 /** The feature level from which a connection's caches decide no result, and each request has one undo point. */
 export const DETERMINISM_LEVEL = 7
+
+/** The feature level from which one budget covers everything that a request returns, including RETURNING and errors. */
+export const RESULT_BUDGET_LEVEL = 8
 
 /** Throws if this version does not support the feature level. The replica cannot continue then. */
 export function checkLevel(featureLevel: number): number {

@@ -17,6 +17,7 @@ import {
   ROW_SECURITY_LEVEL,
   SQLITE_BUILD_LEVEL,
 } from '../base/index.ts'
+import { NEWEST_BUILD } from './sqlite/newest-build.ts'
 
 export interface BuildFacts {
   /** The build's checksum, as printed by `npm run sqlite`. */
@@ -53,8 +54,7 @@ const BUILDS = {
 } as const satisfies Readonly<Record<string, BuildFacts>>
 
 export type BuildName = keyof typeof BUILDS
-export const NEWEST_BUILD: BuildName = 'rules-7'
-export const BUILD_NAMES: readonly BuildName[] = ['rules-0', 'rules-4', 'rules-5', 'rules-6', NEWEST_BUILD]
+export const BUILD_NAMES: readonly BuildName[] = Object.keys(BUILDS) as BuildName[]
 
 /** The build for entries at this feature level. */
 export function buildFor(featureLevel: number): BuildName {

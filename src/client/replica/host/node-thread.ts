@@ -20,7 +20,7 @@ import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { DebrosError, errorMessage, hasErrorCode } from '../../../base/index.ts'
-import { compileSqlite, type SqliteBinary } from '../../../sql/embedded.ts'
+import { compileSqlite, NEWEST_BUILD, type SqliteBinary } from '../../../sql/embedded.ts'
 import { localChannel } from '../channel.ts'
 import { type DeviceFile, type DeviceStorage, deviceFiles, memoryStorage } from '../device-storage.ts'
 import type { ReplicaThread, ReplicaThreadInit } from '../open-replica.ts'
@@ -45,7 +45,7 @@ let sqlite: SqliteBinary | undefined
 /** The built library has SQLite in a module, because a bundler would leave a file behind. */
 function loadSqlite(): SqliteBinary {
   if (compressed === '') return compileSqlite()
-  sqlite ??= compileSqlite({ build: 'rules-7', wasm: gunzipSync(Buffer.from(compressed, 'base64')) })
+  sqlite ??= compileSqlite({ build: NEWEST_BUILD, wasm: gunzipSync(Buffer.from(compressed, 'base64')) })
   return sqlite
 }
 

@@ -4,7 +4,7 @@
  */
 
 import { DebrosError, toError } from '../../../base/index.ts'
-import { compileSqlite } from '../../../sql/embedded.ts'
+import { compileSqlite, NEWEST_BUILD } from '../../../sql/embedded.ts'
 import { PortChannel } from '../channel.ts'
 import { type DeviceStorage, replicaRemoved } from '../device-storage.ts'
 import { ReplicaHost } from '../host/replica-host.ts'
@@ -56,7 +56,7 @@ async function start({ protocol, replicaId, tab, worker, port }: StartWorker): P
       await storage.remove()
       isRemoved = true
     }
-    const sqlite = compileSqlite({ build: 'rules-7', wasm: await wasm })
+    const sqlite = compileSqlite({ build: NEWEST_BUILD, wasm: await wasm })
     return new ReplicaHost({ storage: { ...storage, remove }, sqlite })
   })
   const host = await opened

@@ -4,6 +4,7 @@ import {
   FIRST_LEVEL,
   NEWEST_LEVEL,
   REVISION,
+  revised,
   silentLogger,
 } from '../../../../src/base/index.ts'
 import { decodeCommand } from '../../../../src/cluster/codec/command-codec.ts'
@@ -162,4 +163,10 @@ test.for([
   const components = { consensus, applied } as unknown as FeatureLevelComponents
   new FeatureLevel(components, { selfId: 'self', bootstraps: false, foreignKeys }).roleChanged()
   expect(readIndex).toHaveBeenCalledTimes(reads)
+})
+
+test('released levels keep the revisions that their releases expect', () => {
+  const released = [5, 6, 7].map((level) => revised(level).revision)
+  expect(released).toEqual([5, 8, 21])
+  expect(released).toHaveLength(NEWEST_LEVEL - 5)
 })
