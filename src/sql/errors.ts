@@ -38,6 +38,13 @@ export const LATE_FOREIGN_KEYS_ADVICE =
   'PRAGMA foreign_keys has no effect in a transaction: send it first, as a separate statement, and omit the one that ' +
   'restores it, because the setting ends with the request. "debros migrate" applies table rebuilds unedited'
 
+/** Cuts a message to `lengthMax` characters, including an ellipsis. */
+export function cutMessage(message: string, lengthMax: number): string {
+  if (message.length <= lengthMax) return message
+  // Copy the text, because a slice would keep the whole message in memory.
+  return `${Buffer.from(message.slice(0, lengthMax - 1)).toString()}…`
+}
+
 /** Builds the result for an error that does not come from SQLite, where the statement or request changed nothing. */
 export function errorResult(message: string, reason?: SqlReason): SqlErrorResult {
   return { kind: 'error', message, details: { ...(reason && { reason }), keptChanges: false } }
@@ -233,6 +240,15 @@ export class Interrupted extends StatementError {
  */
 export class CorruptionReport extends EngineFailure {
   override name = 'CorruptionReport'
+}
+
+/** A virtual table has reported corruption to an internal query, although the database is sound. */
+export class DamagedVirtualTable extends StatementError {
+  override name = 'DamagedVirtualTable'
+
+  constructor({ message }: Error) {
+    super(message, { code: 'SQLITE_CORRUPT', ...CORRUPTION })
+  }
 }
 
 /** The error of a request that an operator has skipped. It is replicated state, so it must not change. */

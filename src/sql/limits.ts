@@ -23,6 +23,12 @@ export const SQL_PATTERN_BYTES_MAX = 16 * 1024
 /** Maximum total result size per request, in bytes. The same on every replica. */
 export const SQL_RESULT_BYTES_MAX = 128 * 1024 * 1024
 
+/** From feature level 8, error messages are cut to this many characters. The same on every replica. */
+export const SQL_MESSAGE_LENGTH_MAX = 4096
+
+/** The maximum size of a namespace's row-level security rules, from feature level 8. The same on every replica. */
+export const SQL_RULES_BYTES_MAX = 8 * 1024 * 1024
+
 /**
  * The largest database of a namespace. The same on every replica. For each gigabyte, a node keeps about 10 MB of page
  * tables in memory.

@@ -62,7 +62,7 @@ export class LocalDatabases {
   constructor({ binary, disk, cacheBytes }: LocalDatabasesInit) {
     this.#disk = disk
     this.#store = new PageStore({ disk: { file: disk, cacheBytes } })
-    const sessions = new SessionFactory(binary, false, 'exclusive', true)
+    const sessions = new SessionFactory(binary, false, { recurses: true })
     const analyses = new AnalysisCache()
     analyses.featureLevel = NEWEST_LEVEL
     this.#components = databaseComponents(() => sessions, { sessionsMax: SESSIONS_MAX, analyses })

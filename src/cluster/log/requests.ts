@@ -80,6 +80,7 @@ export async function commit<T>(
 export function settle<T>(outcome: RequestOutcome<T>): { readonly result: T; readonly index: number } {
   switch (outcome.kind) {
     case 'done':
+      if (outcome.tooLarge !== undefined) throw resultsLost(outcome.index, outcome.tooLarge)
       return outcome
     case 'done-before':
       throw answerLost(outcome.index)
@@ -98,11 +99,18 @@ export function namespaceDeleted(): DebrosError {
   return new DebrosError('NAMESPACE_DELETED', message)
 }
 
+function resultsLost(index: number, outcome: 'applied' | 'unknown'): DebrosError {
+  const what =
+    outcome === 'applied' ? 'was applied' : 'ran, and any transaction that it committed was applied,'
+  const message = `the request ${what} at log index ${index}, but its results are too large to return; do not retry it`
+  return new DebrosError('REQUEST_ANSWER_LOST', message, { outcome })
+}
+
 function answerLost(index: number): DebrosError {
   return new DebrosError(
     'REQUEST_ANSWER_LOST',
-    `the request was applied at log index ${index} by an earlier attempt whose response was lost; ` +
-      'the response was too large to retain, or has been erased',
+    `the request was applied at log index ${index}, but its response did not arrive, ` +
+      'and was too large to store for a retry, or has been erased',
     { outcome: 'applied' },
   )
 }

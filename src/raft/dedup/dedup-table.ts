@@ -52,7 +52,13 @@ export type DedupLookup =
 /** The outcome of one attempt at a request. `T` is the state machine's result. */
 export type RequestOutcome<T> =
   /** The request was applied at `index`, by this attempt or an earlier one. `result` is the original result. */
-  | { readonly kind: 'done'; readonly index: number; readonly result: T }
+  | {
+      readonly kind: 'done'
+      readonly index: number
+      readonly result: T
+      /** Set if this node could not hold the result, to the outcome that its caller is told. */
+      readonly tooLarge?: 'applied' | 'unknown'
+    }
   /** Applied by an earlier attempt at `index`. The result was too large to keep. */
   | { readonly kind: 'done-before'; readonly index: number }
   /** This attempt was not applied. Whether an earlier attempt was is unknown, because its outcome may have been evicted. */

@@ -118,7 +118,10 @@ export class BatchWriter {
       const { results } = await this.#persist(batch, statements)
       // Resending its requests would stop the nodes again.
       if (wasSkipped(results)) return this.#drop(batch, skippedBatch())
-      const isUndone = this.#init.transaction && results.some(({ kind }) => kind === 'error')
+      // Without a transaction, one error in place of all results means the same, as after oversized results.
+      const isWhole =
+        this.#init.transaction || (results.length === 1 && statements.filter(hasResult).length > 1)
+      const isUndone = isWhole && results.some(({ kind }) => kind === 'error')
       if (isUndone && batch.length > 1) return 'take-apart'
       const written = writtenOf(batch, results)
       const carriedOut = batch.slice(0, written).flatMap((request) => request.statements)

@@ -86,6 +86,11 @@ export function batchOutcomeOf(all: readonly SqlResult[], { steps, state }: SqlB
   return { results, state: stateFromWire(wire.state), ...(wire.isOpen && { openAt: results.length }) }
 }
 
+/** Whether these are the results of a batch that left a transaction open, which was then rolled back. */
+export function leftOpen([first]: readonly AnySqlResult[]): boolean {
+  return first?.kind === 'batch' && AppliedSteps.decode(first.outcome).isOpen
+}
+
 /** Decodes the results of a `describeRequest`. */
 export function descriptionOf(all: readonly SqlResult[]): StatementDescription | StepError {
   const [first] = all as readonly AnySqlResult[]

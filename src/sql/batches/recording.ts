@@ -21,6 +21,8 @@ type RecordingInit = Omit<RecordedTransaction, 'steps'> &
   Partial<Omit<StepRunnerInit, 'seed'>> & {
     /** Whether the plan uses the encoding of feature level 5, whose digests do not cover error details. */
     readonly isLegacy: boolean
+    /** The memory for the rows of a draft. A commit has no such limit, because it is local. */
+    readonly readMemory?: number | undefined
   }
 
 const DIGEST_BYTES = 16
@@ -36,14 +38,14 @@ export class Recording extends StepRunner {
   readonly #steps: RecordedStep[] = []
 
   /** Throws `REQUEST_INVALID` for an invalid state. */
-  constructor(session: SqliteSession, { state, seed, salt, isLegacy, ...init }: RecordingInit) {
+  constructor(session: SqliteSession, { state, seed, salt, isLegacy, readMemory, ...init }: RecordingInit) {
     checkState(state)
     const digest = new StepDigest(isLegacy)
     super(session, state, {
       keepStatements: false,
       ...init,
       mode: 'request',
-      keeper: new RowKeeper({ isWanted: true }), // digests cover all rows
+      keeper: new RowKeeper({ isWanted: true, isRead: true, memoryMax: readMemory }), // digests cover all rows
       onRow: (row) => digest.add(row),
       seed: (statement, segment) => statementSeed(seed, statement, segment, salt),
       elapsedMs: () => 0,

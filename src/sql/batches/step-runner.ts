@@ -20,11 +20,11 @@ import { addsRules, CREATE_RULES_TABLE } from '../row-security/rules-table.ts'
 import type { SqliteSession } from '../session/session.ts'
 import type { Connection } from '../sqlite/connection.ts'
 import type { Statement } from '../sqlite/statement.ts'
+import { RESULTS_TOO_LARGE, ResultBudget } from '../statements/result-budget.ts'
+import { NO_MEMORY_FOR_ROWS } from '../statements/row-keeper.ts'
 import {
   actsOnConnection,
   isReadOnly,
-  RESULTS_TOO_LARGE,
-  ResultBudget,
   StatementRunner,
   type StatementRunnerInit,
 } from '../statements/statement-runner.ts'
@@ -82,8 +82,10 @@ const CONSTRAINTS: Readonly<Record<number, string>> = {
 export class StepRunner {
   /** The error of the step that exhausted the budget. */
   timeout: StepError | undefined
-  /** The errors of all steps so far. Bounded, because their messages count towards the result size limit. */
+  /** The errors of all steps so far, as cut by `#messages`. */
   readonly errors: StepError[] = []
+  readonly #messages: ResultBudget
+  #lastError: StepError | undefined
   readonly #connection: Connection
   protected readonly init: StepRunnerInit
   readonly #runner: StatementRunner
@@ -113,6 +115,7 @@ export class StepRunner {
     this.#connection = connection
     this.init = init
     this.#resultBytesMax = init.resultBytesMax ?? SQL_RESULT_BYTES_MAX
+    this.#messages = new ResultBudget(connection.featureLevel, Infinity)
     this.#settings = { ...state.settings }
     if (init.restricted === undefined) {
       session.useForeignKeys(foreignKeys === undefined ? undefined : foreignKeys === 1, this.#isStream)
@@ -123,7 +126,7 @@ export class StepRunner {
     connection.sticky = state
     this.#options = {
       ...init,
-      budget: new ResultBudget(), // unused, see `fatal`
+      budget: new ResultBudget(connection.featureLevel, Infinity), // see `fatal` for the limit
       execute: (segment, compiled, statement) => this.#execute(segment, compiled, statement),
       onError: (error) => (this.#error = error),
     }
@@ -135,7 +138,7 @@ export class StepRunner {
    * is the signal to stop a trial run (a first attempt with a tiny budget).
    */
   get failure(): StepError | undefined {
-    return this.timeout ?? this.errors.at(-1)
+    return this.timeout ?? this.#lastError
   }
 
   /** The error, if any, that aborts the batch and rolls back all its steps. */
@@ -144,6 +147,7 @@ export class StepRunner {
     // aborts the whole batch rather than one step, because a statement with RETURNING has already made its changes by
     // the time it yields rows.
     if (this.#resultBytes > this.#resultBytesMax) return errorResult(RESULTS_TOO_LARGE, 'results-too-large')
+    if (this.init.keeper.isOutOfMemory) return errorResult(NO_MEMORY_FOR_ROWS, 'results-too-large')
     // In a shared transaction, any error is fatal: it may have ended the transaction, and the next step would then
     // autocommit.
     return this.init.isShared || this.#connection.ranOutOfMemory ? this.failure : undefined
@@ -169,9 +173,13 @@ export class StepRunner {
   runAt(step: SqlStatement, at: number, wantsRows = true, isLast = false): StepResult {
     const text = this.#textOf(step.sql)
     this.#wantsRows = wantsRows
-    const result = problemOf(text) ?? this.#checkTemporary(text, isLast) ?? this.#run(step, at, text)
+    let result = problemOf(text) ?? this.#checkTemporary(text, isLast) ?? this.#run(step, at, text)
     if (result.kind === 'error') {
-      this.errors.push(result)
+      const kept = this.#messages.keep(result)
+      this.errors.push(kept)
+      // Before feature level 8, the whole message is counted, and hashed into the digest of a recorded step.
+      if (this.#messages.countsAll) result = kept
+      this.#lastError = result
       this.#resultBytes += result.message.length
     }
     if (!this.isInTransaction) this.#options.mode = this.init.mode
@@ -306,9 +314,12 @@ export class StepRunner {
       if (!this.#wantsRows && onRow === undefined) continue
       this.#resultBytes += compiled.measureRow()
       if (this.#resultBytes > this.#resultBytesMax) break
-      keeper.count(compiled.rowBytes)
-      if (!keeper.readsAll && !keeper.isGathering) continue
-      const row = showsKeysOff ? [0] : compiled.exactRow()
+      const bytes = compiled.rowBytes
+      const isRead = keeper.readsAll || bytes <= keeper.room
+      const row = !isRead ? undefined : showsKeysOff ? [0] : compiled.exactRow(Infinity, keeper.room)
+      keeper.count(bytes, this.#wantsRows ? row : undefined)
+      if (keeper.isOutOfMemory) break
+      if (row === undefined) continue
       onRow?.(row)
       if (this.#wantsRows && keeper.isGathering) values.push(row)
     }

@@ -33,6 +33,8 @@ export interface DraftComponents {
   readonly analyses: AnalysisCache
   /** Milliseconds since the epoch. */
   readonly now: () => number
+  /** The memory for a transaction's rows. @default no limit */
+  readonly readMemory?: number
 }
 
 export interface DraftSessionInit extends Pick<DraftInit, 'limits'> {
@@ -84,7 +86,8 @@ export class DraftSession {
     guard?.begin({ kind: 'steps', steps: Math.floor(BUDGET_SHARE * stepsMax), countsWork, valueBytesMax })
     const { analyses } = components
     const isLegacy = analyses.featureLevel < FAILURES_LEVEL
-    this.#recording = new Recording(this.#session, { ...replay, analyses, guard, isLegacy })
+    const { readMemory } = components
+    this.#recording = new Recording(this.#session, { ...replay, analyses, guard, isLegacy, readMemory })
     if (this.#limited(() => this.#recording.repeat(replay.steps))) return
     this.close()
     throw draftConflict('another transaction has changed what this one has read')
@@ -181,7 +184,10 @@ export class DraftSession {
     if (limits.stepsMax && guard.isSpent)
       throw tooLarge('its time (database.write_timeout, or writeTimeMs)', 'timeout')
     if (this.#recording.fatal !== undefined)
-      throw tooLarge(`${SQL_RESULT_BYTES_MAX} bytes of results`, 'results-too-large')
+      throw tooLarge(
+        `${SQL_RESULT_BYTES_MAX} bytes of results, or this node's memory for them`,
+        'results-too-large',
+      )
     for (const step of this.recorded.slice(known)) this.#recordedBytes += bytesOf(step)
     if (this.recorded.length > sizes.statementsMax) throw tooLarge(`${sizes.statementsMax} statements`)
     if (this.#recordedBytes > sizes.textBytesMax) throw tooLarge(`${sizes.textBytesMax} bytes of statements`)

@@ -41,7 +41,7 @@ export class Scratch {
   constructor(binary: SqliteBinary, directory?: string) {
     const disk = directory === undefined ? undefined : new TemporaryFile(directory, { failsWhenFull: true })
     this.#file = temporaryIn(disk)
-    this.#sessions = new SessionFactory(binary, false, 'normal') // `normal` allows dumping values of any size
+    this.#sessions = new SessionFactory(binary, false, { locking: 'normal' }) // `normal` allows dumping values of any size
   }
 
   /** Appends to the file. Throws `SQL_IMAGE_INVALID` if it becomes too large. */

@@ -6,6 +6,7 @@ import {
   FAILURES_LEVEL,
   FIRST_LEVEL,
   SALT_LEVEL,
+  SYSTEM_NAMESPACE,
   WRITE_EFFECTS_LEVEL,
   withFailedPart,
 } from '../../base/index.ts'
@@ -20,6 +21,7 @@ import { VISITOR } from '../portable/index.ts'
 import { RowKeeper } from '../statements/row-keeper.ts'
 import { devicesIn, recordingUndone } from '../sync/restored-devices.ts'
 import type { SqlApplyItem, SqlCommand, SqlLoad, SqlResult } from '../types.ts'
+import { BatchMemory } from './batch-memory.ts'
 import { type Database, TRIAL_STOPPED } from './database.ts'
 import type { EngineReadOptions } from './database-reads.ts'
 import type { Databases } from './databases.ts'
@@ -45,6 +47,7 @@ export class SqlApplier {
   readonly #onEntry: ((index: number) => void) | undefined
   /** The databases that the current batch has used. */
   readonly #touched = new Set<Database>()
+  #memory = new BatchMemory()
 
   constructor(state: SqlState, sharing: Sharing, onEntry?: (index: number) => void) {
     this.#onEntry = onEntry
@@ -56,7 +59,8 @@ export class SqlApplier {
    * See `SqlMachine.apply`. Items that share a transaction belong to one namespace, and each is charged an equal part
    * of the transaction's time.
    */
-  apply(items: readonly EngineItem[], timesMs?: number[]): SqlOutcome[] {
+  apply(items: readonly EngineItem[], timesMs?: number[], memory = new BatchMemory()): SqlOutcome[] {
+    this.#memory = memory
     const outcomes: SqlOutcome[] = []
     let lapMs = performance.now()
     const add = (applied: readonly SqlOutcome[]): void => {
@@ -115,6 +119,7 @@ export class SqlApplier {
     if (database === undefined || transaction === undefined) return undefined
     this.#touched.add(this.#state.databases.obtain(command.namespace))
     this.#state.history.outcomes.try()
+    const { left } = this.#memory
     const outcomes: SqlOutcome[] = []
     for (const item of items) {
       const outcome = this.#deduplicated(item, (keeper) =>
@@ -134,6 +139,7 @@ export class SqlApplier {
     this.#orFail(index, () => transaction.undo())
     this.#state.history.outcomes.takeBack()
     this.#state.captures.takeBack()
+    this.#memory.left = left
     return haveAllRun ? [] : outcomes
   }
 
@@ -210,7 +216,14 @@ export class SqlApplier {
     if (earlier !== undefined) return earlier
 
     const rememberBytesMax = request && this.#state.history.bytesMax
-    const keeper = new RowKeeper({ isWanted: wantResults, rememberBytesMax })
+    // Every node updates its keys and grants from the results of the system database.
+    const memoryMax = command.namespace === SYSTEM_NAMESPACE ? undefined : this.#memory.available
+    const keeper = new RowKeeper({
+      isWanted: wantResults,
+      rememberBytesMax,
+      memoryMax,
+      isRead: command.mode === 'query',
+    })
     const result = this.#orFail(index, () => run(keeper), command.mode === 'load' ? undefined : command)
     if (result === undefined) return undefined
     // The low-budget trial run was stopped. Record no outcome, so that the request can be proposed again under the same
@@ -225,7 +238,11 @@ export class SqlApplier {
         featureLevel,
       })
     }
-    return { kind: 'done', index, result: wantResults ? result : [] }
+    return {
+      kind: 'done',
+      index,
+      ...(wantResults ? this.#memory.take(result, keeper, command) : { result: [] }),
+    }
   }
 
   #load(load: SqlLoad, index: number): SqlResult[] {

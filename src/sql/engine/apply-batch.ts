@@ -106,7 +106,7 @@ function packOutcome(outcome: SqlOutcome, beside: SqlOutcome[]): void {
     writer.byte(OUTCOME.forgotten)
     return
   }
-  if (outcome.kind === 'done' && outcome.result.some(hasManyBytes)) {
+  if (outcome.kind === 'done' && (outcome.tooLarge !== undefined || outcome.result.some(hasManyBytes))) {
     writer.byte(OUTCOME.beside)
     beside.push(outcome)
     return

@@ -16,8 +16,9 @@ import { ChangeKeeping, TransactionChanges } from '../session/change-keeping.ts'
 import { accessOf, explained, type SqliteSession } from '../session/session.ts'
 import { NOTHING_STICKY } from '../sqlite/connection.ts'
 import { type ExecutionGuard, isEstimated } from '../sqlite/execution-guard.ts'
+import { ResultBudget } from '../statements/result-budget.ts'
 import type { RowKeeper } from '../statements/row-keeper.ts'
-import { ResultBudget, StatementRunner } from '../statements/statement-runner.ts'
+import { StatementRunner } from '../statements/statement-runner.ts'
 import { type Numbered, runAtomically, runEach, runSession } from '../statements/transaction.ts'
 import type { SqlCommand, SqlResult } from '../types.ts'
 import { type CommandTraits, mayReplace, onlySets, seedsOf } from './command-traits.ts'
@@ -35,6 +36,8 @@ export class CommandRun {
   readonly undoPoint: UndoPoint
   /** Whether the last attempt exceeded `changedBytesMax`, so that it must be reverted. */
   isOutOfPages = false
+  /** Whether the last attempt exceeded its result budget, so that it must be reverted. */
+  hasTooLargeResults = false
   readonly #database: WritableDatabase
   readonly #init: CommandRunInit
 
@@ -54,7 +57,7 @@ export class CommandRun {
         usesSession: traits.usesSession,
         featureLevel,
         database,
-        budget: new ResultBudget(),
+        budget: this.#newBudget(),
         newUndoPoint,
       })
     }
@@ -124,6 +127,11 @@ export class CommandRun {
     return [...(command.transaction ? results.slice(0, -1) : []), this.undoPoint.outOfMemory(session)]
   }
 
+  #newBudget(): ResultBudget {
+    const { analyses, resultBytesMax } = this.#database.components
+    return new ResultBudget(analyses.featureLevel, resultBytesMax)
+  }
+
   newSession(): SqliteSession {
     return this.#database.openFresh(this.#init.command.timeMs, accessOf(this.#init.command))
   }
@@ -132,7 +140,7 @@ export class CommandRun {
     session: SqliteSession,
     guard: ExecutionGuard | undefined,
     statements: Numbered,
-    budget = new ResultBudget(),
+    budget = this.#newBudget(),
   ): SqlResult[] {
     const { components } = this.#database
     const { analyses } = components
@@ -185,6 +193,8 @@ export class CommandRun {
     connection.limitPages(command.changedBytesMax)
     const results = explained(session, () => session.recording(recorder, run))
     this.isOutOfPages = connection.limitPages()
+    this.hasTooLargeResults = budget.isExceeded
+    if (reshapes || traits.optimizes || connection.bypassesCaches) this.#database.outdatesReaders = true
     // The counters of other callers must not leak to this one, nor the other way round.
     if (hasOwnCounters) connection.sticky = sticky
     return results

@@ -21,6 +21,8 @@ export interface CommandTraits {
   /** Whether the command is a batch that begins transactions or savepoints. That alone needs no dedicated connection. */
   readonly usesTransactions: boolean
   readonly reshapes: boolean
+  /** Whether the command has `PRAGMA optimize`, which may change statistics. */
+  readonly optimizes: boolean
   /** Whether the results would depend on the connection's history. */
   readonly inspectsConnection: boolean
   /** Whether the command may change row-level security rules. */
@@ -34,6 +36,7 @@ export function traitsOf(command: Inspected, analyses: Texts): CommandTraits {
   let usesSession = hasSettings(command)
   let usesTransactions = false
   let reshapes = false
+  let optimizes = false
   let inspectsConnection = false
   let writesRules = false
   for (const { sql } of command.statements) {
@@ -45,6 +48,7 @@ export function traitsOf(command: Inspected, analyses: Texts): CommandTraits {
     // A batch that writes row-level security rules may change the schema, because adding the first rule creates the
     // rules table.
     reshapes ||= text.segments.some((segment) => segment.reshapes) || (isBatch && text.writesRules)
+    optimizes ||= text.usesSession && text.segments.some((segment) => segment.session === 'optimize')
     inspectsConnection ||= !text.isPlainWrite && text.segments.some(reportsOnConnection)
     writesRules ||= text.writesRules
   }
@@ -53,6 +57,7 @@ export function traitsOf(command: Inspected, analyses: Texts): CommandTraits {
     usesSession,
     usesTransactions,
     reshapes,
+    optimizes,
     inspectsConnection,
     writesRules,
   }

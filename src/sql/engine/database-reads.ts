@@ -9,13 +9,9 @@ import { NOTHING_STICKY } from '../sqlite/connection.ts'
 import type { ExecutionLimit } from '../sqlite/execution-guard.ts'
 import type { DatabaseFile } from '../sqlite/memory-vfs.ts'
 import { freshSeed } from '../sqlite/random.ts'
+import { ResultBudget } from '../statements/result-budget.ts'
 import { RowKeeper } from '../statements/row-keeper.ts'
-import {
-  actsOnConnection,
-  type Columns,
-  ResultBudget,
-  StatementRunner,
-} from '../statements/statement-runner.ts'
+import { actsOnConnection, type Columns, StatementRunner } from '../statements/statement-runner.ts'
 import { withOpenEnd } from '../statements/transaction.ts'
 import type { Texts } from '../text/analysis-cache.ts'
 import type { SqlSegment } from '../text/sql-filter.ts'
@@ -42,6 +38,7 @@ export interface EngineReadOptions extends Omit<SqlQueryOptions, 'signal'> {
 interface Reading
   extends Pick<EngineReadOptions, 'handOver' | 'resultBytesMax' | 'caller' | 'scope' | 'batch'> {
   readonly limit?: ExecutionLimit | undefined
+  readonly keeper: RowKeeper
   readonly qualifyColumns?: boolean | undefined
   /** Whether the request as a whole is a transaction, which its statements can neither begin nor end. */
   readonly transaction?: boolean | undefined
@@ -71,6 +68,7 @@ export class DatabaseReads {
       limit: { kind: 'deadline', atMs: Number.POSITIVE_INFINITY, isAbandoned } as const,
     }
     return this.#read(command.statements, {
+      keeper,
       ...whileAwaited,
       ...limitOf(command),
       caller: command.caller,
@@ -95,6 +93,11 @@ export class DatabaseReads {
     const atMs = deadlineMs ?? Number.POSITIVE_INFINITY
     return this.#read(statements, {
       ...reading,
+      keeper: new RowKeeper({
+        isWanted: true,
+        isRead: true,
+        memoryMax: this.#database.components.readMemory,
+      }),
       ...(isLimited && { limit: { kind: 'deadline', atMs, isAbandoned, valueBytesMax, isStreamed } }),
       timeMs: timeMs ?? this.#database.components.now(),
       seed: seed === undefined ? freshSeed : seedsOf({ seed }).seed,
@@ -151,7 +154,7 @@ export class DatabaseReads {
       const { connection } = session
       if (limit !== undefined) session.guard.begin(limit)
       if (batch !== undefined) {
-        const [keeper, guard] = [new RowKeeper({ isWanted: true }), limit && session.guard]
+        const [keeper, guard] = [reading.keeper, limit && session.guard]
         const init = { analyses, restricted: texts, keepStatements, keeper, guard, seed, elapsedMs }
         return runBatch(session, { statements, batch }, { ...init, resultBytesMax, mode: 'query' })
       }
@@ -187,11 +190,11 @@ export class DatabaseReads {
     const { handOver } = reading
     return new StatementRunner(session.connection, init.texts ?? this.#database.components.analyses, {
       keepStatements: init.keepStatements,
-      budget: init.budget ?? new ResultBudget(reading.resultBytesMax),
+      budget: init.budget ?? new ResultBudget(NEWEST_LEVEL, reading.resultBytesMax),
       handOver: handOver && ((values, columns) => handOver(results.length, values, columns)),
       mode: 'query',
       scope: reading.scope && session.scoped(reading.scope),
-      keeper: new RowKeeper({ isWanted: true }),
+      keeper: reading.keeper,
       seed: reading.seed,
       elapsedMs: this.#database.components.elapsedMs,
       guard: reading.limit && session.guard,
@@ -206,7 +209,7 @@ export class DatabaseReads {
     if (batch !== undefined || caller || statements.some(({ sql }) => analyses.get(sql).usesSession))
       return this.#readTogether(statements, reading)
     const results: SqlResult[] = []
-    const budget = new ResultBudget(reading.resultBytesMax)
+    const budget = new ResultBudget(NEWEST_LEVEL, reading.resultBytesMax)
     let guarded: SqliteSession | undefined
     for (const [at, statement] of statements.entries()) {
       const reshapes = this.#reshapes(statement.sql)

@@ -4,6 +4,7 @@ import {
   FAILURES_LEVEL,
   FIRST_LEVEL,
   RESTRICTED_CALLERS_LEVEL,
+  RESULT_BUDGET_LEVEL,
   SQLITE_BUILD_LEVEL,
 } from '../../base/index.ts'
 import { foreignKeysOf } from '../batches/plan.ts'
@@ -16,6 +17,7 @@ import { accessOf, explained, problemOfNew } from '../session/session.ts'
 import type { Connection } from '../sqlite/connection.ts'
 import type { DatabaseFile } from '../sqlite/memory-vfs.ts'
 import { statementSeed } from '../sqlite/random.ts'
+import { RESULTS_TOO_LARGE } from '../statements/result-budget.ts'
 import { RowKeeper } from '../statements/row-keeper.ts'
 import { applyDeviceWrites, type DeviceTarget } from '../sync/device-writes.ts'
 import type { SpaceLimits, SqlCommand, SqlResult } from '../types.ts'
@@ -97,16 +99,17 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
     const run = new CommandRun(this, init)
     let results = run.results()
     const lack = run.isOutOfPages ? DISK_FULL : exceeded(this.file)
-    const problem = lack ?? (rules && problemOfNew(this.#connection, rules))
+    const excess = run.hasTooLargeResults ? RESULTS_TOO_LARGE : undefined
+    const problem = lack ?? excess ?? (rules && problemOfNew(this.#connection, rules))
     const isUndone = !run.isOutOfPages && command.batch !== undefined && results[0]?.kind === 'error' // see `runBatch`
     const isStopped = command.isTrial === true && results.some((result) => isTimeout(result, command))
     if (problem !== undefined || isStopped || isUndone) {
       run.undoPoint.revert()
+      // Otherwise the discarded rows could keep the error from being stored for a retry.
+      if (this.components.analyses.featureLevel >= RESULT_BUDGET_LEVEL) init.keeper.clear()
+      const reason = lack ? 'database-full' : excess ? 'results-too-large' : 'rule-broken'
       if (isStopped) results = TRIAL_STOPPED
-      else if (!isUndone)
-        results = [
-          errorResult(`${problem}; nothing of the request was done`, lack ? 'database-full' : 'rule-broken'),
-        ]
+      else if (!isUndone) results = [errorResult(`${problem}; nothing of the request was done`, reason)]
     }
     run.undoPoint.settle()
     this.trim()
@@ -126,11 +129,11 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
     const fits = (): boolean => this.file.size <= Math.min(least('databaseBytesMax'), least('diskBytesMax'))
     if (!canShare(session, this.file) || !fits()) return undefined
     if (this.components.watch() !== undefined && commands.some(mayReplace)) session.expectReplace()
-    const { analyses, elapsedMs } = this.components
+    const { analyses, elapsedMs, resultBytesMax } = this.components
     const undoPoint = new UndoPoint(this)
     // If all commands together stay within the smallest budget, each would have stayed within its own.
     session.connection.limitPages(least('changedBytesMax'))
-    return new SharedTransaction({ session, analyses, elapsedMs, fits, undoPoint })
+    return new SharedTransaction({ session, analyses, elapsedMs, resultBytesMax, fits, undoPoint })
   }
 
   /**
@@ -167,6 +170,7 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
     }
     undoPoint.settle()
     this.dropSession()
+    this.outdatesReaders = true
     return results
   }
 }

@@ -140,8 +140,15 @@ export class Databases {
     const databases: PublishedDatabase[] = []
     for (const namespace of this.#unpublished) {
       // Readers get an empty file in place of a removed database.
-      const { sticky = NOTHING_STICKY, file = this.newFile() } = this.#databases.get(namespace) ?? {}
-      databases.push({ namespace, sticky, change: file.takeChange() })
+      const database = this.#databases.get(namespace)
+      const { sticky = NOTHING_STICKY, file = this.newFile(), outdatesReaders } = database ?? {}
+      databases.push({
+        namespace,
+        sticky,
+        change: file.takeChange(),
+        ...(outdatesReaders && { outdatesReaders }),
+      })
+      if (database !== undefined) database.outdatesReaders = false
       this.#space.wrote(namespace)
     }
     const isReset = this.#wasReplaced

@@ -27,6 +27,7 @@ import { type ReplicaReading, readForReplica } from '../sync/replica-reader.ts'
 import { AnalysisCache } from '../text/analysis-cache.ts'
 import type { SqlBuild, SqlOperations, SqlResult, SqlStatement, SqlStats } from '../types.ts'
 import { type EngineItem, SqlApplier, type SqlOutcome } from './applier.ts'
+import type { BatchMemory } from './batch-memory.ts'
 import { Database } from './database.ts'
 import type { EngineReadOptions } from './database-reads.ts'
 import type { Databases, DatabasesDisk } from './databases.ts'
@@ -68,6 +69,8 @@ export interface SqlEngineInit {
   readonly foreignKeys?: boolean
   /** The limits of request deduplication. Must be the same on every replica. @default OUTCOME_LIMITS */
   readonly outcomeLimits?: OutcomeLimits | undefined
+  /** The result budget of a logged request. Must be the same on all replicas. @default SQL_RESULT_BYTES_MAX */
+  readonly resultBytesMax?: number | undefined
   /** The maximum number of databases that can hold a SQLite instance at a time. @default SQL_SESSIONS_MAX */
   readonly sessionsMax?: number | undefined
 }
@@ -94,9 +97,14 @@ export class SqlEngine implements SqlOperations {
     this.#binaryFor = typeof binary === 'function' ? binary : () => binary
     if (typeof binary === 'function') this.#analyses.featureLevel = FIRST_LEVEL
     try {
-      this.#sessions = sessionsOf(this.#binaryFor(FIRST_LEVEL), init.foreignKeys ?? false)
+      this.#sessions = sessionsOf(
+        this.#binaryFor(FIRST_LEVEL),
+        init.foreignKeys ?? false,
+        this.#analyses.featureLevel,
+      )
       const shared = databaseComponents(() => this.#sessions.factory, {
         sessionsMax: init.sessionsMax,
+        resultBytesMax: init.resultBytesMax,
         analyses: this.#analyses,
         now,
         elapsedMs,
@@ -119,10 +127,15 @@ export class SqlEngine implements SqlOperations {
    * `readers` lists the database versions that other threads are reading now. Throws `SQL_ENGINE_FAILED` after an
    * internal error; the state can then no longer be trusted, so every later call throws too.
    */
-  apply(items: readonly EngineItem[], readers?: ReaderVersions, timesMs?: number[]): SqlOutcome[] {
+  apply(
+    items: readonly EngineItem[],
+    readers?: ReaderVersions,
+    timesMs?: number[],
+    memory?: BatchMemory,
+  ): SqlOutcome[] {
     const { databases } = this.#state.check()
     if (readers !== undefined) databases.readers = readers
-    return this.#applier.apply(items, timesMs)
+    return this.#applier.apply(items, timesMs, memory)
   }
 
   /** Runs a read. Throws `SQL_TIMEOUT` if the deadline has passed, and `CALL_ABORTED` if the caller has cancelled. */
@@ -175,10 +188,11 @@ export class SqlEngine implements SqlOperations {
 
   useFeatureLevel(featureLevel: number, foreignKeys = this.#sessions.foreignKeys): void {
     this.#state.check()
+    const isSameLevel = featureLevel === this.#analyses.featureLevel
     this.#analyses.featureLevel = featureLevel
     const binary = this.#binaryFor(featureLevel)
-    if (binary === this.#sessions.binary && foreignKeys === this.#sessions.foreignKeys) return
-    this.#sessions = sessionsOf(binary, foreignKeys)
+    if (isSameLevel && binary === this.#sessions.binary && foreignKeys === this.#sessions.foreignKeys) return
+    this.#sessions = sessionsOf(binary, foreignKeys, featureLevel)
     this.dropSessions()
     this.#emptyDatabase.dropSession()
     describeBuild(this.#emptyDatabase) // warm-up: a build's first statements are slow
@@ -324,8 +338,8 @@ export class SqlEngine implements SqlOperations {
   }
 }
 
-function sessionsOf(binary: SqliteBinary, foreignKeys: boolean) {
-  return { binary, foreignKeys, factory: new SessionFactory(binary, foreignKeys) }
+function sessionsOf(binary: SqliteBinary, foreignKeys: boolean, featureLevel: number) {
+  return { binary, foreignKeys, factory: new SessionFactory(binary, foreignKeys, { featureLevel }) }
 }
 
 function describeBuild(database: Database): SqlBuild {

@@ -2,7 +2,9 @@
  * Queued requests share log entries, and so do a sync client's offline writes. Each is a part of its entry. If one of
  * them crashes the engine, an operator skips only that part (see `cluster/failed-entry`).
  */
+import { FIRST_LEVEL } from '../../base/index.ts'
 import { crashedIn, crashedStatementOf, errorResult, SKIPPED } from '../errors.ts'
+import { ResultBudget } from '../statements/result-budget.ts'
 import type { SqlCommand, SqlErrorResult, SqlResult, SqlStatement } from '../types.ts'
 
 const EMPTY: SqlStatement = { sql: '', positional: [], named: {} }
@@ -34,13 +36,14 @@ export function applyRemaining(
 ): SqlResult[] {
   const limits = { isTrial: false, stepsMax: parts?.stepsMax ?? command.stepsMax ?? 0 }
   const results: SqlResult[] = [PARTLY_SKIPPED]
+  const messages = new ResultBudget(FIRST_LEVEL) // keeps what can be stored, and little more
   let from = 0
   for (const [i, count] of parts?.counts.entries() ?? []) {
     // A statement's random values depend on its position.
     const statements = command.statements.slice(0, from + count).fill(EMPTY, 0, from)
     try {
       const own = skippedParts?.includes(i + 1) ? [] : apply({ ...command, ...limits, statements })
-      for (const result of own) if (result.kind === 'error') results.push(result)
+      for (const result of own) if (result.kind === 'error') results.push(messages.keep(result))
     } catch (error) {
       throw crashedIn(statements[from], error)
     }

@@ -26,6 +26,10 @@ export interface DatabaseComponents {
   readonly now: () => number
   /** The clock for timing statements. */
   readonly elapsedMs: () => number
+  /** The memory for the rows of one read. Undefined if there is no limit. */
+  readonly readMemory: number | undefined
+  /** See `SqlEngineInit`. */
+  readonly resultBytesMax: number | undefined
 }
 
 /** Components for databases whose changes are not captured. */
@@ -33,6 +37,8 @@ export function databaseComponents(
   sessions: () => SessionFactory,
   {
     sessionsMax,
+    readMemory,
+    resultBytesMax,
     analyses = new AnalysisCache(),
     now = Date.now,
     elapsedMs = () => performance.now(),
@@ -45,11 +51,15 @@ export function databaseComponents(
     watch: () => undefined,
     now,
     elapsedMs,
+    readMemory,
+    resultBytesMax,
   }
 }
 
 interface DatabaseOptions {
   readonly sessionsMax?: number | undefined
+  readonly readMemory?: number
+  readonly resultBytesMax?: number | undefined
   readonly analyses?: AnalysisCache
   readonly now?: (() => number) | undefined
   readonly elapsedMs?: (() => number) | undefined
@@ -68,6 +78,11 @@ export class OpenDatabase<File extends DatabaseFile> {
   readonly components: DatabaseComponents
   /** The database file. Outside code must only read it. */
   readonly file: File
+  /**
+   * Set by a write that open connections of other threads would not notice, because it leaves the schema cookie as it
+   * is. ANALYZE is one: SQLite reads statistics only with the schema.
+   */
+  outdatesReaders = false
   #sticky: Sticky
   #session: SqliteSession | undefined
 

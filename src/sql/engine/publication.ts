@@ -12,6 +12,8 @@ export interface PublishedDatabase {
   readonly sticky: Sticky
   /** The changes to the database file, or undefined if there are none. If `isWhole` is set, the file was replaced. */
   readonly change: FileChange | undefined
+  /** Whether open connections must read the schema again, even if its cookie is unchanged. */
+  readonly outdatesReaders?: boolean
 }
 
 /** The differences from the previous version. */

@@ -20,8 +20,9 @@ import { ChangeKeeping } from '../session/change-keeping.ts'
 import { explained, type SqliteSession } from '../session/session.ts'
 import type { ExecutionGuard } from '../sqlite/execution-guard.ts'
 import { statementSeed } from '../sqlite/random.ts'
+import { ResultBudget } from '../statements/result-budget.ts'
 import type { RowKeeper } from '../statements/row-keeper.ts'
-import { ResultBudget, StatementRunner, type StatementRunnerInit } from '../statements/statement-runner.ts'
+import { StatementRunner, type StatementRunnerInit } from '../statements/statement-runner.ts'
 import type { AnalysisCache } from '../text/analysis-cache.ts'
 import type { SqlCommand, SqlResult } from '../types.ts'
 import type { UndoPoint } from './undo-point.ts'
@@ -52,6 +53,7 @@ interface SharedTransactionComponents {
   readonly session: SqliteSession
   readonly analyses: AnalysisCache
   readonly elapsedMs: () => number
+  readonly resultBytesMax: number | undefined
   /** Whether the file is within the size limits of all commands. */
   readonly fits: () => boolean
   readonly undoPoint: UndoPoint
@@ -92,7 +94,7 @@ export class SharedTransaction {
     { statements, mode, seed, salt, batch }: SqlCommand,
     { keeper, guard, recorder }: Running,
   ): SqlResult[] | undefined {
-    const { session, analyses, elapsedMs } = this.#components
+    const { session, analyses, elapsedMs, resultBytesMax } = this.#components
     const init: StatementRunnerInit = {
       mode,
       keeper,
@@ -101,7 +103,7 @@ export class SharedTransaction {
       elapsedMs,
       guard,
       isTransaction: batch === undefined,
-      budget: new ResultBudget(),
+      budget: new ResultBudget(analyses.featureLevel, resultBytesMax),
       changes: recorder && new ChangeKeeping(recorder, session),
     }
     if (batch !== undefined) {
@@ -115,7 +117,7 @@ export class SharedTransaction {
       if (result?.kind === 'error') return undefined // an ordinary statement error
       if (result !== undefined) results.push(result)
     }
-    return results
+    return init.budget.isExceeded ? undefined : results
   }
 
   /** Commits the shared transaction. Returns false on failure, in which case the whole transaction must be undone. */

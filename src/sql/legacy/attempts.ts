@@ -7,7 +7,7 @@
 import { FAILURES_LEVEL } from '../../base/index.ts'
 import type { SqliteSession } from '../session/session.ts'
 import type { ExecutionGuard } from '../sqlite/execution-guard.ts'
-import type { ResultBudget } from '../statements/statement-runner.ts'
+import type { ResultBudget } from '../statements/result-budget.ts'
 import type { Numbered } from '../statements/transaction.ts'
 import type { SqlCommand, SqlResult } from '../types.ts'
 import { mayDependOnWarmth } from './stand-alone.ts'

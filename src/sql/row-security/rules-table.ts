@@ -1,5 +1,7 @@
 /** The table `debros_rules`, in which the owner of a database defines its row-level security. */
+import { RESULT_BUDGET_LEVEL } from '../../base/index.ts'
 import { StatementError } from '../errors.ts'
+import { SQL_RULES_BYTES_MAX } from '../limits.ts'
 import { foldCase, namesIn } from '../portable/index.ts'
 import type { Connection } from '../sqlite/connection.ts'
 import type { Texts } from '../text/analysis-cache.ts'
@@ -32,16 +34,31 @@ export interface Rule {
   readonly allow: string
 }
 
-/** Reads all rules. Returns none if the rules table is missing or has unexpected columns. */
+/** Reads all rules. If they cannot be read, there are none, so restricted callers are denied everything. */
 export function rulesIn(connection: Connection): readonly Rule[] {
+  const rules = readRules(connection)
+  return rules instanceof StatementError ? [] : rules
+}
+
+/** Returns the error if the rules table has unexpected columns, is too large, or is a damaged virtual table. */
+export function readRules(connection: Connection): readonly Rule[] | StatementError {
   if (connection.texts(HAS_RULES).length === 0) return []
+  const bytesMax = connection.featureLevel < RESULT_BUDGET_LEVEL ? Infinity : SQL_RULES_BYTES_MAX
   try {
     return connection
-      .texts(READ_RULES)
+      .texts(READ_RULES, bytesMax)
       .map(([table = '', action = '', allow = '']) => ({ table, action, allow }))
   } catch (error) {
-    if (error instanceof StatementError) return []
-    throw error
+    if (!(error instanceof StatementError)) throw error
+    return error.reason === 'results-too-large' ? new RulesTooLarge() : error
+  }
+}
+
+export class RulesTooLarge extends StatementError {
+  constructor() {
+    super(`the rules in ${RULES_TABLE} must not exceed ${SQL_RULES_BYTES_MAX} bytes`, {
+      reason: 'rule-broken',
+    })
   }
 }
 

@@ -6,11 +6,11 @@
  * meaning or fails closed. Where qualifying is not enough, as with NATURAL JOIN, the rule is invalidated. During a
  * rename, each rule is wrapped in a temporary view, so that SQLite updates the names in it.
  */
-import { StatementError } from '../errors.ts'
+import { DamagedVirtualTable, StatementError } from '../errors.ts'
 import { namesIn, quoteIdentifier, stringExpression, wordsOf } from '../portable/index.ts'
 import type { Connection } from '../sqlite/connection.ts'
 import { RULES_TABLE, type SqlSegment } from '../text/sql-filter.ts'
-import { isSameName, type Pinned, pinnedRule, type Rule, rulesIn } from './rules-table.ts'
+import { isSameName, type Pinned, pinnedRule, type Rule, RulesTooLarge, readRules } from './rules-table.ts'
 
 /** Delimits a rule within a view's SQL. */
 const MARK = '\n/* debros_rule */'
@@ -22,7 +22,7 @@ type PinnedRule = Rule & Pinned
 
 export function keepingRules<T>(connection: Connection, { verb, explain, sql }: SqlSegment, run: () => T): T {
   if ((verb !== 'alter' && verb !== 'drop') || explain || !connection.hasRowSecurity) return run()
-  const compiled = rulesIn(connection).map((rule) => ({ ...rule, ...pinnedRule(connection, rule) }))
+  const compiled = rulesToKeep(connection).map((rule) => ({ ...rule, ...pinnedRule(connection, rule) }))
   const rules = compiled.filter((rule) => 'pinned' in rule)
   const oldName = verb === 'alter' ? renamedBy(sql) : undefined
   const isRename = oldName !== undefined
@@ -35,7 +35,7 @@ export function keepingRules<T>(connection: Connection, { verb, explain, sql }: 
   try {
     if (isRename) for (const [i, rule] of rules.entries()) createView(connection, i, rule)
     const result = run()
-    if (rulesIn(connection).length === 0) return result
+    if (rulesToKeep(connection).length === 0) return result
     const { sticky } = connection
     const renamed = isRename ? rules.map((rule, i) => readView(connection, i, rule)) : rules
     for (const rule of outdated) store(connection, rule, { ...rule, allow: invalid(rule) })
@@ -60,6 +60,13 @@ export function keepingRules<T>(connection: Connection, { verb, explain, sql }: 
   } finally {
     if (isRename) for (const i of rules.keys()) connection.run(`DROP VIEW IF EXISTS temp.${viewName(i)}`)
   }
+}
+
+/** Rules that cannot be read now may be read again later, so a change of the schema that could alter their meaning fails. */
+function rulesToKeep(connection: Connection): readonly Rule[] {
+  const rules = readRules(connection)
+  if (rules instanceof DamagedVirtualTable || rules instanceof RulesTooLarge) throw rules
+  return rules instanceof StatementError ? [] : rules
 }
 
 /** The old name of the table or column, in lower case. Undefined if the statement is not a rename. */

@@ -3,11 +3,11 @@
  * counters (`Sticky`), so it can be replaced at any time: after a WebAssembly trap, after a schema change, or when its
  * memory has grown too large.
  */
-import { assert } from '../../base/index.ts'
+import { assert, NEWEST_LEVEL } from '../../base/index.ts'
 import { ChangeHook } from '../changes/change-hook.ts'
 import type { ChangeRecorder, ChangeSource } from '../changes/change-recorder.ts'
 import type { ChangeWatch } from '../changes/types.ts'
-import { EngineFailure } from '../errors.ts'
+import { EngineFailure, StatementError } from '../errors.ts'
 import { ChangeTriggers } from '../legacy/change-triggers.ts'
 import { ColumnOrigins } from '../legacy/column-origins.ts'
 import { Level4Access, RowPlan } from '../legacy/row-access.ts'
@@ -16,7 +16,7 @@ import { checkedRule } from '../legacy/rule-text.ts'
 import type { RowCaller, StoredSetting } from '../portable/index.ts'
 import { CallerFunctions } from '../row-security/caller-functions.ts'
 import { RowSecurity } from '../row-security/row-security.ts'
-import { pinnedRule, type Rule, RuleSet, rulesIn } from '../row-security/rules-table.ts'
+import { pinnedRule, type Rule, RuleSet, RulesTooLarge, readRules } from '../row-security/rules-table.ts'
 import { StatementAuthorizer } from '../sqlite/authorizer.ts'
 import { Connection, type Locking, type Sticky } from '../sqlite/connection.ts'
 import { ExecutionGuard } from '../sqlite/execution-guard.ts'
@@ -47,9 +47,15 @@ export class SessionFactory {
   /** A session kept for reuse, with its connection closed. */
   #released: SqliteSession | undefined
 
-  constructor(binary: SqliteBinary, foreignKeys: boolean, locking: Locking = 'exclusive', recurses = false) {
+  constructor(binary: SqliteBinary, foreignKeys: boolean, options: Partial<SessionOptions> = {}) {
     this.#binary = binary
-    this.#options = { foreignKeys, locking, recurses }
+    this.#options = {
+      foreignKeys,
+      locking: 'exclusive',
+      recurses: false,
+      featureLevel: NEWEST_LEVEL,
+      ...options,
+    }
     this.origins = new ColumnOrigins(binary)
   }
 
@@ -76,6 +82,10 @@ interface SessionOptions {
   readonly foreignKeys: boolean
   readonly locking: Locking
   readonly recurses: boolean
+  /** The feature level in force. */
+  readonly featureLevel: number
+  /** Called with each new connection. */
+  readonly onConnect?: ((connection: Connection) => void) | undefined
 }
 
 /** Whether statements are unrestricted, or subject to row-level security. */
@@ -318,6 +328,7 @@ export class SqliteSession {
         }),
     )
     this.#instance.api._debros_safe_drops?.(connection.handle, Number(this.hasSetting('debros_foreign_keys')))
+    this.#options.onConnect?.(connection)
     if (this.#watch !== undefined) this.#changes?.install(connection, this.#watch)
     this.#rows = isLimited ? this.#rowsOf(connection) : undefined
     this.#rowsVersion = this.vfs.version
@@ -373,7 +384,9 @@ export function explained<T>(session: Pick<SqliteSession, 'vfs'>, run: () => T):
  */
 export function problemOfNew(connection: Connection, before: readonly Rule[]): string | undefined {
   const known = new Set(before.map((rule) => JSON.stringify(rule)))
-  for (const rule of rulesIn(connection)) {
+  const rules = readRules(connection)
+  if (rules instanceof StatementError) return rules instanceof RulesTooLarge ? rules.message : undefined
+  for (const rule of rules) {
     if (known.has(JSON.stringify(rule))) continue
     const checked = connection.hasRowSecurity ? pinnedRule(connection, rule) : checkedRule(connection, rule)
     if ('problem' in checked) return checked.problem

@@ -2,7 +2,7 @@
  * An open database of a namespace: settings, compiled statements, and the state that SQLite keeps per
  * connection.
  */
-import { CorruptionReport, StatementError } from '../errors.ts'
+import { CorruptionReport, DamagedVirtualTable, StatementError } from '../errors.ts'
 import {
   SQL_DATABASE_BYTES_MAX,
   SQL_FIRST_DATABASE_BYTES_MAX,
@@ -11,6 +11,7 @@ import {
   SQL_VALUE_BYTES_MAX,
 } from '../limits.ts'
 import { quoteString } from '../portable/index.ts'
+import { resultsTooLarge } from '../statements/result-budget.ts'
 import { Recent } from '../text/recent.ts'
 import type { StatementJudge } from './authorizer.ts'
 import type { ExecutionGuard } from './execution-guard.ts'
@@ -48,6 +49,7 @@ export type Locking = 'exclusive' | 'normal'
 interface ConnectionInit {
   /** Checks statements as they are compiled. Undefined for log entries before feature level 4. */
   readonly authorizer: StatementJudge | undefined
+  readonly featureLevel: number
   readonly foreignKeys: boolean
   readonly generator: RandomGenerator
   readonly locking: Locking
@@ -64,8 +66,11 @@ const VIRTUAL_TABLES = "SELECT name FROM sqlite_schema WHERE sql LIKE 'CREATE VI
 /** Finds tables that may have deferred foreign keys. False matches in names and comments only cost speed. */
 const DEFERRED_KEYS = "SELECT name FROM sqlite_schema WHERE sql LIKE '%DEFERRED%'"
 
-/** Results of `quick_check` that do not mean corruption. With PRAGMAs, a client can store rows that violate constraints. */
-const HARMLESS = /^(ok$|CHECK constraint failed in |NULL value in )/
+/**
+ * Results of `quick_check` that do not mean corruption. With PRAGMAs and generated columns, a client can create rows
+ * that violate constraints and types.
+ */
+const HARMLESS = /^(ok$|CHECK constraint failed in |(NULL|NUMERIC|TEXT|non-\w+) value in )/
 
 const INTEGER_BYTES = 8
 /** The positions at which the C helper writes last_insert_rowid(), changes() and total_changes(). */
@@ -123,9 +128,9 @@ export class Connection extends RawConnection {
 
   constructor(
     instance: SqliteInstance,
-    { authorizer, foreignKeys, generator, locking, recurses, sticky }: ConnectionInit,
+    { authorizer, featureLevel, foreignKeys, generator, locking, recurses, sticky }: ConnectionInit,
   ) {
-    super(instance, DATABASE_NAME, authorizer)
+    super(instance, DATABASE_NAME, authorizer, featureLevel)
     this.#generator = generator
     this.#foreignKeys = foreignKeys
     this.run(`PRAGMA locking_mode = ${locking}`)
@@ -344,19 +349,34 @@ export class Connection extends RawConnection {
 
   /** Checks that all tables can be read. Virtual tables do not count, because their data is in other tables. */
   #isSound(): boolean {
-    const tables = this.column(
-      "SELECT name FROM sqlite_schema WHERE type = 'table' AND sql NOT LIKE 'CREATE VIRTUAL%'",
+    const tables = this.#read(
+      "SELECT name FROM main.sqlite_schema WHERE type = 'table' AND sql NOT LIKE 'CREATE VIRTUAL%'",
     )
-    return tables.every((table) => {
-      const rows: string[][] = []
+    return tables.every(([table = '']) => {
       try {
-        this.texts(`PRAGMA quick_check(${quoteString(table)})`, rows)
+        return this.#isSoundTable(table)
       } catch (error) {
-        // The pages are checked first. After that, a CHECK or a generated column has failed on a row.
-        if (!(error instanceof StatementError)) throw error
+        if (!(error instanceof CorruptionReport)) throw error
+        // A CHECK can read a virtual table, with `rtreecheck()`. This is not the first choice, because the PRAGMA
+        // expires all compiled statements, and compiling is charged to a request's budget.
+        const [[wasIgnoring] = []] = this.#read('PRAGMA ignore_check_constraints')
+        this.run('PRAGMA ignore_check_constraints = 1')
+        const isSound = this.#isSoundTable(table)
+        this.run(`PRAGMA ignore_check_constraints = ${wasIgnoring}`)
+        return isSound
       }
-      return rows.every(([verdict = '']) => HARMLESS.test(verdict))
     })
+  }
+
+  #isSoundTable(table: string): boolean {
+    const rows: string[][] = []
+    try {
+      this.#read(`PRAGMA main.quick_check(${quoteString(table)})`, rows)
+    } catch (error) {
+      // The pages are checked first. After that, a CHECK or a generated column has failed on a row.
+      if (!(error instanceof StatementError)) throw error
+    }
+    return rows.every(([verdict = '']) => HARMLESS.test(verdict))
   }
 
   /** Closes the connection, rolling back any open transaction. The instance can then open another connection. */
@@ -370,11 +390,28 @@ export class Connection extends RawConnection {
     return Number(this.column('PRAGMA page_size')[0] ?? PAGE_BYTES)
   }
 
-  /** The rows of an internal query. If it fails, `rows` has those before the error. */
-  texts(sql: string, rows: string[][] = []): string[][] {
+  /**
+   * The rows of an internal query. Users can put a virtual table in the place of any of ours, and damage it. That is a
+   * `StatementError`, and so are rows beyond `bytesMax`.
+   */
+  texts(sql: string, bytesMax = Infinity): string[][] {
+    try {
+      return this.#read(sql, [], bytesMax)
+    } catch (error) {
+      throw error instanceof CorruptionReport && this.#isSound() ? new DamagedVirtualTable(error) : error
+    }
+  }
+
+  /** If the query fails, `rows` has those before the error. */
+  #read(sql: string, rows: string[][] = [], bytesMax = Infinity): string[][] {
+    let bytesLeft = bytesMax
     this.#trusted(() =>
       this.useOnce(sql, (statement) => {
-        while (statement.step()) rows.push(statement.row().map(String))
+        while (statement.step()) {
+          rows.push(statement.row(bytesLeft, bytesLeft).map(String))
+          bytesLeft -= statement.rowBytes
+          if (bytesLeft < 0) throw resultsTooLarge()
+        }
       }),
     )
     return rows

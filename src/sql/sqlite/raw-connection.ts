@@ -1,14 +1,21 @@
 /** An open database of one instance: compiling, stepping, errors. It does not interpret values. */
-import { errorMessage, legacyDetails, type SqlReason } from '../../base/index.ts'
+import {
+  errorMessage,
+  legacyDetails,
+  NEWEST_LEVEL,
+  RESULT_BUDGET_LEVEL,
+  type SqlReason,
+} from '../../base/index.ts'
 import {
   CorruptionReport,
+  cutMessage,
   EngineFailure,
   Interrupted,
   OutOfMemory,
   StatementError,
   StepsInDoubt,
 } from '../errors.ts'
-import { SQL_VALUE_BYTES_MAX } from '../limits.ts'
+import { SQL_MESSAGE_LENGTH_MAX, SQL_VALUE_BYTES_MAX } from '../limits.ts'
 import type { StatementJudge } from './authorizer.ts'
 import type { ExecutionGuard } from './execution-guard.ts'
 import type { SqliteInstance } from './sqlite-binary.ts'
@@ -82,6 +89,8 @@ export class RawConnection {
   readonly instance: SqliteInstance
   /** The `sqlite3` pointer. */
   readonly handle: number
+  /** The feature level in force. Connections are closed when it changes. */
+  readonly featureLevel: number
   isClosed = false
   /** Set after a WebAssembly trap. The instance must no longer be used. */
   #broken = false
@@ -95,8 +104,14 @@ export class RawConnection {
   #stagedFrom = 0
   #stagedTo = 0
 
-  constructor(instance: SqliteInstance, filename: string, authorizer?: StatementJudge) {
+  constructor(
+    instance: SqliteInstance,
+    filename: string,
+    authorizer?: StatementJudge,
+    featureLevel = NEWEST_LEVEL,
+  ) {
     this.instance = instance
+    this.featureLevel = featureLevel
     this.authorizer = authorizer
     const { api, memory } = instance
     const text = this.reserve(Buffer.byteLength(filename) + 1 + 2 * POINTER_BYTES)
@@ -237,7 +252,7 @@ export class RawConnection {
     const { authorizer, handle, instance } = this
     if (code === NOMEM) this.noMemory()
     if (code === INTERRUPT) throw new Interrupted()
-    const message = instance.memory.string(instance.api._sqlite3_errmsg(handle))
+    const message = this.#message(instance.api._sqlite3_errmsg(handle))
     const found = instance.api._sqlite3_extended_errcode(handle)
     const ownReason = code === ERROR ? REASONS[(found >> 8) - FIRST_REASON] : undefined
     // Infer details from the message for older builds. They report no reasons, and use generic codes for rejected
@@ -255,7 +270,7 @@ export class RawConnection {
       code: CODE_NAMES[code],
       extendedCode,
       reason: code === ERROR ? reason : undefined,
-      foreignKey: key ? instance.memory.string(key) : undefined,
+      foreignKey: key ? this.#message(key) : undefined,
       isOrFail,
     }
     if (code === TOO_BIG && authorizer) {
@@ -269,6 +284,13 @@ export class RawConnection {
     if (code === CORRUPT) throw new CorruptionReport(message)
     if (FATAL.has(code)) throw new EngineFailure(`${message} (code ${code})`)
     throw new StatementError(message, init)
+  }
+
+  /** A message can be as large as a value, as with RAISE. */
+  #message(pointer: number): string {
+    const { memory } = this.instance
+    if (this.featureLevel < RESULT_BUDGET_LEVEL) return memory.string(pointer)
+    return cutMessage(memory.string(pointer, 4 * SQL_MESSAGE_LENGTH_MAX), SQL_MESSAGE_LENGTH_MAX)
   }
 
   /** Registers a SQL function, by its function pointer. */

@@ -97,6 +97,7 @@ export interface SqliteApi {
   _sqlite3_result_double(context: Pointer, value: number): void
   _sqlite3_result_text(context: Pointer, text: Pointer, bytes: number, destructor: number): void
   _sqlite3_result_null(context: Pointer): void
+  _sqlite3_result_error(context: Pointer, text: Pointer, bytes: number): void
   /** Sets the authorizer callback, `judge(data, action, a, b, database, by)`. See `RowAuthorizer`. */
   _sqlite3_set_authorizer(db: Handle, judge: Pointer, data: Pointer): number
   _sqlite3_value_type(value: Pointer): number

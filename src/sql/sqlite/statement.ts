@@ -2,6 +2,7 @@
 import { type ByteReader, messageEnd } from '../bytes/byte-reader.ts'
 import { PackedStatement, readParameter, VALUE_FIELD } from '../bytes/packed-statement.ts'
 import { StatementError } from '../errors.ts'
+import { SQL_RESULT_BYTES_MAX } from '../limits.ts'
 import { exactText, RawText, type RowValue } from '../portable/index.ts'
 import type { SqlParameter, SqlStatement, SqlValue } from '../types.ts'
 import type { ExecutionGuard } from './execution-guard.ts'
@@ -173,16 +174,23 @@ export class Statement {
   }
 
   columnNames(): string[] {
-    const { api, memory } = this.#connection.instance
-    return this.#columns((column) => memory.name(api._sqlite3_column_name(this.#pointer, column)))
+    return this.#names(this.#connection.instance.api._sqlite3_column_name).map((name) => name ?? '')
   }
 
   /** Each result column's type as written in CREATE TABLE, or undefined for an expression. */
   declaredTypes(): (string | undefined)[] {
-    const { api, memory } = this.#connection.instance
+    return this.#names(this.#connection.instance.api._sqlite3_column_decltype)
+  }
+
+  /** Stops copying once the names are longer than any result can be. */
+  #names(find: (statement: number, column: number) => number): (string | undefined)[] {
+    let length = 0
     return this.#columns((column) => {
-      const type = api._sqlite3_column_decltype(this.#pointer, column)
-      return type === 0 ? undefined : memory.name(type)
+      const pointer = find(this.#pointer, column)
+      if (pointer === 0 || length > SQL_RESULT_BYTES_MAX) return undefined
+      const name = this.#connection.instance.memory.name(pointer)
+      length += name.length
+      return name
     })
   }
 
@@ -198,7 +206,7 @@ export class Statement {
 
   /** A value of the current row. */
   value(column: number): SqlValue {
-    return this.#value(column, Number.POSITIVE_INFINITY)
+    return this.#value(column, Infinity, Infinity)
   }
 
   /** Returns a text column of the current row as a view of its UTF-8 bytes in SQLite's memory. Do not retain the view. */
@@ -210,23 +218,23 @@ export class Statement {
   }
 
   /**
-   * Reads the current row. Blobs longer than `bytesMax` are skipped, because reading one could force SQLite to
-   * materialize it.
+   * Reads the current row. Blobs beyond its first `bytesMax` bytes are skipped, because reading one could force SQLite
+   * to materialize it. Values beyond `copiedMax` are read and measured, but not copied. Both become NULL.
    */
-  row(bytesMax = Number.POSITIVE_INFINITY): SqlValue[] {
+  row(bytesMax = Infinity, copiedMax = Infinity): SqlValue[] {
     this.#rowBytes = 0
-    return this.#columns((column) => this.#value(column, bytesMax))
+    return this.#columns((column) => this.#value(column, bytesMax, copiedMax))
   }
 
   /**
    * The current row. A REAL with an integer value, such as 2.0, is returned as `{ real }` to distinguish it from an
    * INTEGER.
    */
-  exactRow(bytesMax = Number.POSITIVE_INFINITY): RowValue[] {
+  exactRow(bytesMax = Infinity, copiedMax = Infinity): RowValue[] {
     const { api } = this.#connection.instance
     this.#rowBytes = 0
     return this.#columns((column) => {
-      const value = this.#value(column, bytesMax)
+      const value = this.#value(column, bytesMax, copiedMax)
       const isReal = Number.isSafeInteger(value) && api._sqlite3_column_type(this.#pointer, column) === REAL
       return isReal ? { real: value as number } : value
     })
@@ -260,12 +268,12 @@ export class Statement {
 
   #columns<T>(read: (column: number) => T): T[] {
     const count = this.columnCount
-    const list: T[] = []
-    for (let column = 0; column < count; column++) list.push(read(column))
+    const list = new Array<T>(count) // `push` would reserve room for 17 values
+    for (let column = 0; column < count; column++) list[column] = read(column)
     return list
   }
 
-  #value(column: number, bytesMax: number): SqlValue {
+  #value(column: number, bytesMax: number, copiedMax: number): SqlValue {
     const { api } = this.#connection.instance
     this.#rowBytes += VALUE_BYTES
     switch (api._sqlite3_column_type(this.#pointer, column)) {
@@ -278,35 +286,35 @@ export class Statement {
       case REAL:
         return api._sqlite3_column_double(this.#pointer, column)
       case TEXT:
-        return this.#text(column)
+        return this.#text(column, copiedMax)
       case BLOB:
-        return this.#blob(column, bytesMax)
+        return this.#blob(column, bytesMax, copiedMax)
       default:
         return null
     }
   }
 
-  #blob(column: number, bytesMax: number): SqlValue {
+  #blob(column: number, bytesMax: number, copiedMax: number): SqlValue {
     const { api, memory } = this.#connection.instance
     const length = api._sqlite3_column_bytes(this.#pointer, column)
     this.#rowBytes += length
     if (this.#rowBytes > bytesMax) return null
     const from = api._sqlite3_column_blob(this.#pointer, column)
     if (from === 0 && length > 0) this.#connection.noMemory()
+    if (this.#rowBytes > copiedMax) return null
     const blob = new Uint8Array(length)
     blob.set(memory.bytes.subarray(from, from + length))
     return blob
   }
 
-  #text(column: number): string {
+  #text(column: number, copiedMax: number): string | null {
     const { api, memory } = this.#connection.instance
     const from = api._sqlite3_column_text(this.#pointer, column)
     if (from === 0) this.#connection.noMemory()
     const length = api._sqlite3_column_bytes(this.#pointer, column)
-    const text = memory.bytes.toString('utf8', from, from + length)
-    if (this.hidesAddresses && text.startsWith('vtab:')) return 'vtab:'
+    if (this.hidesAddresses && memory.bytes.toString('latin1', from, from + 5) === 'vtab:') return 'vtab:'
     this.#rowBytes += length
-    return text
+    return this.#rowBytes > copiedMax ? null : memory.bytes.toString('utf8', from, from + length)
   }
 
   /** Returns the indexes of the placeholders for a parameter name: `n` matches any of `:n`, `@n` and `$n`. */

@@ -159,9 +159,9 @@ export class InstanceMemory {
   }
 
   /** A NUL-terminated string. */
-  string(pointer: number): string {
+  string(pointer: number, bytesMax = Infinity): string {
     const bytes = this.bytes
-    return bytes.toString('utf8', pointer, bytes.indexOf(0, pointer))
+    return bytes.toString('utf8', pointer, Math.min(bytes.indexOf(0, pointer), pointer + bytesMax))
   }
 
   /** Like {@link string}, for one that is read again and again. Comparing a few bytes is cheaper than decoding them. */

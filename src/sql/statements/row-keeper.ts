@@ -4,24 +4,50 @@
  *
  * Whether a result is small enough to store is replicated state, so it must not depend on whether a caller on this node
  * is waiting. Rows are therefore counted identically in both cases, including those of statements that later fail.
+ *
+ * A caller's rows are also limited by this node's memory, because millions of small rows take many times their size.
+ * That limit is local, so it decides only whether the caller gets the rows, and never what a write does.
  */
+import { SQL_RESULT_BYTES_MAX } from '../limits.ts'
+
+/** What a row, a value and a blob take beyond their content: as objects, and again while they are encoded. */
+const OVERHEAD = { row: 96, value: 72, blob: 160 }
+
+export const NO_MEMORY_FOR_ROWS =
+  "the results have too many values for this node's memory; use LIMIT, or read them as a stream"
+
+interface RowKeeperInit {
+  readonly isWanted: boolean
+  /** The largest result to store for deduplication, as measured by `Statement.rowBytes`. @default nothing is stored */
+  readonly rememberBytesMax?: number | undefined
+  /** The memory for the caller's rows. @default no limit */
+  readonly memoryMax?: number | undefined
+  /** Whether a statement fails if its rows exceed that memory. Never set this for a logged write. */
+  readonly isRead?: boolean
+}
+
+/** The size of the rows that are held for the caller, and the memory that they take. */
+interface Held {
+  readonly bytes: number
+  readonly memory: number
+}
+
 export class RowKeeper {
   readonly isWanted: boolean
+  readonly #isRead: boolean
   readonly #rememberBytesMax: number
+  readonly #memoryMax: number
   #bytesLeft: number
+  #bytes = 0
+  #memory = 0
   #isAgain = false
 
-  /**
-   * `rememberBytesMax` is the largest result to store for deduplication, as measured by `Statement.rowBytes`. By
-   * default, nothing is stored.
-   */
-  constructor({
-    isWanted,
-    rememberBytesMax = -1,
-  }: { isWanted: boolean; rememberBytesMax?: number | undefined }) {
+  constructor({ isWanted, rememberBytesMax = -1, memoryMax = Infinity, isRead = false }: RowKeeperInit) {
     this.isWanted = isWanted
+    this.#isRead = isRead
     this.#rememberBytesMax = rememberBytesMax
     this.#bytesLeft = rememberBytesMax
+    this.#memoryMax = memoryMax
   }
 
   /**
@@ -30,8 +56,24 @@ export class RowKeeper {
    * run out.
    */
   again(): void {
-    this.#bytesLeft = this.#rememberBytesMax
+    this.clear()
     this.#isAgain = true
+  }
+
+  /** Call this when all results so far are discarded. */
+  clear(): void {
+    this.#bytesLeft = this.#rememberBytesMax
+    this.held = { bytes: 0, memory: 0 }
+  }
+
+  /** Assign an earlier value when the rows since then are discarded. */
+  get held(): Held {
+    return { bytes: this.#bytes, memory: this.#memory }
+  }
+
+  set held({ bytes, memory }: Held) {
+    this.#bytes = bytes
+    this.#memory = memory
   }
 
   /** Whether rows are read, even if only to measure them. */
@@ -39,9 +81,22 @@ export class RowKeeper {
     return this.isWanted || this.#isAgain
   }
 
+  /** The size of the largest row that could still be collected. Negative if collecting has ended. */
+  get room(): number {
+    if (!this.isWanted) return this.#bytesLeft
+    // Before feature level 8, no budget limits RETURNING.
+    const bytes = this.#isRead || this.#memoryMax === Infinity ? Infinity : SQL_RESULT_BYTES_MAX - this.#bytes
+    return Math.max(this.#bytesLeft, Math.min(bytes, this.#memoryMax - this.#memory))
+  }
+
   /** Whether rows are still collected. */
   get isGathering(): boolean {
-    return this.isWanted || this.canRemember
+    return this.room >= 0
+  }
+
+  /** Whether a read has to fail, because its rows were not all collected. */
+  get isOutOfMemory(): boolean {
+    return this.#isRead && !this.isGathering
   }
 
   /** Whether the rows counted so far are small enough to store for request deduplication. */
@@ -49,11 +104,13 @@ export class RowKeeper {
     return this.#bytesLeft >= 0
   }
 
-  /**
-   * Counts bytes against the size limit for stored results. Must be called for everything collected while `isGathering`
-   * is true.
-   */
-  count(bytes: number): void {
+  /** Counts names, or a row. Must be called for everything collected while `isGathering` is true. */
+  count(bytes: number, row?: readonly unknown[]): void {
     this.#bytesLeft -= bytes
+    this.#bytes += bytes
+    this.#memory += bytes
+    if (row === undefined) return
+    this.#memory += OVERHEAD.row + OVERHEAD.value * row.length
+    for (const value of row) if (value instanceof Uint8Array) this.#memory += OVERHEAD.blob
   }
 }

@@ -23,7 +23,6 @@ import {
   StepsInDoubt,
 } from '../errors.ts'
 import { standAlone } from '../legacy/stand-alone.ts'
-import { SQL_RESULT_BYTES_MAX } from '../limits.ts'
 import { isTyped } from '../portable/index.ts'
 import type { RowSecurity } from '../row-security/row-security.ts'
 import { keepingRules } from '../row-security/schema-change.ts'
@@ -36,7 +35,8 @@ import type { BoundScope } from '../sync/device-scope.ts'
 import type { Texts } from '../text/analysis-cache.ts'
 import type { SqlSegment, SqlText } from '../text/sql-filter.ts'
 import type { SqlErrorResult, SqlMode, SqlResult, SqlStatement, SqlValue } from '../types.ts'
-import type { RowKeeper } from './row-keeper.ts'
+import { type ResultBudget, resultsTooLarge } from './result-budget.ts'
+import { NO_MEMORY_FOR_ROWS, type RowKeeper } from './row-keeper.ts'
 
 /**
  * The statement that runs in place of a client's `PRAGMA optimize`. By default, SQLite considers only tables that the
@@ -50,8 +50,6 @@ const FOREIGN_KEYS = /\bforeign_keys\b/i
 
 /** The size of a chunk of streamed rows. Small enough for the receiver to do other work between chunks. */
 const HAND_OVER_BYTES = 128 * 1024
-
-export const RESULTS_TOO_LARGE = `the results of a request must not exceed ${SQL_RESULT_BYTES_MAX} bytes`
 
 export interface StatementRunnerInit {
   readonly mode: SqlMode
@@ -105,29 +103,6 @@ export interface StatementRunnerInit {
   readonly onError?: (error: Error) => void
 }
 
-/**
- * Limits the memory for a request's results. An oversized result must fail on every replica, so rows are counted even
- * on replicas where no caller is waiting. RETURNING rows are exempt, because the statement has already made its changes
- * when they arrive.
- */
-export class ResultBudget {
-  #bytesLeft: number
-
-  /** `bytes` overrides the default budget when rows are streamed. */
-  constructor(bytes = SQL_RESULT_BYTES_MAX) {
-    this.#bytesLeft = bytes
-  }
-
-  get bytesLeft(): number {
-    return this.#bytesLeft
-  }
-
-  take(bytes: number): void {
-    this.#bytesLeft -= bytes
-    if (this.#bytesLeft < 0) throw new StatementError(RESULTS_TOO_LARGE, { reason: 'results-too-large' })
-  }
-}
-
 export class StatementRunner {
   readonly #connection: Connection
   readonly #analyses: Texts
@@ -153,10 +128,11 @@ export class StatementRunner {
 
   /**
    * Runs the statement at position `at` of the request. Returns undefined for an empty string, which has no
-   * result. Throws only errors that are not the statement's fault.
+   * result, and once the request has to be undone for its results. Throws only errors that are not the statement's fault.
    */
   run(statement: SqlStatement, at: number): SqlResult | undefined {
-    if (statement.sql === '') return undefined
+    const { budget, mode } = this.#init
+    if (statement.sql === '' || (budget.isExceeded && mode !== 'query')) return undefined
     this.#textBegun = this.#segmentBegun = this.#connection.changeClock
     this.#writesBefore = this.#init.writes?.()
     if (this.#init.guard?.isSpent) return this.#timeout(statement)
@@ -167,7 +143,7 @@ export class StatementRunner {
       if (error instanceof Interrupted) return this.#timeout(statement)
       if (!this.#connection.isOwnFault(error)) throw crashedIn(statement, error)
       this.#init.onError?.(error)
-      return this.#failure(error)
+      return budget.keep(this.#failure(error))
     }
   }
 
@@ -453,9 +429,22 @@ export class StatementRunner {
     // `execute` returns no rows for a read, so one step is enough. This never drops RETURNING rows, because such
     // statements are not read-only.
     if (mode === 'execute' && changesNothing) return written(this.#connection)
-    if (isLast) return this.#rows(compiled, isRow, segment, changesNothing, statement)
+    if (isLast) return this.#returned(() => this.#rows(compiled, isRow, segment, changesNothing, statement))
     while (isRow) isRow = compiled.step(guard)
     return { kind: 'empty' }
+  }
+
+  /** Collects a statement's rows. If it fails, they are not returned, so they no longer count. */
+  #returned(collect: () => Outcome): Outcome {
+    const { budget, keeper } = this.#init
+    const [bytesLeft, held] = [budget.bytesLeft, keeper.held]
+    try {
+      return collect()
+    } catch (error) {
+      if (budget.countsAll) budget.bytesLeft = bytesLeft
+      keeper.held = held
+      throw error
+    }
   }
 
   #rows(
@@ -466,33 +455,47 @@ export class StatementRunner {
     statement: SqlStatement,
   ): Outcome {
     const { budget, guard, handOver, keeper } = this.#init
-    const { columns, types } = keeper.isGathering ? this.#describe(compiled, isRow, segment) : NO_COLUMNS
+    const { held } = keeper
+    const isDescribed = keeper.isGathering || budget.countsAll
+    const { columns, types } = isDescribed ? this.#describe(compiled, isRow, segment, isReadOnly) : NO_COLUMNS
     keeper.count(lengthOf(columns) + lengthOf(types))
+    if (keeper.isOutOfMemory) throw resultsTooLarge(NO_MEMORY_FOR_ROWS)
     const hasTypes = isTyped(statement)
-    // For the cast, see `typed-statement.ts`.
-    const read = (bytesMax?: number) =>
-      hasTypes ? (compiled.exactRow(bytesMax) as SqlValue[]) : compiled.row(bytesMax)
+    const read = (bytesMax?: number): SqlValue[] => {
+      const copiedMax = Math.min(keeper.room, isReadOnly || budget.countsAll ? budget.bytesLeft : Infinity)
+      // For the cast, see `typed-statement.ts`.
+      return hasTypes
+        ? (compiled.exactRow(bytesMax, copiedMax) as SqlValue[])
+        : compiled.row(bytesMax, copiedMax)
+    }
     let values: SqlValue[][] = []
     let gathered = 0
     for (let more = isRow; more; more = compiled.step(guard)) {
-      const row = keeper.readsAll ? read(isReadOnly ? budget.bytesLeft : undefined) : undefined
+      if (budget.isExceeded) continue // the write may still fail by itself
+      let row = keeper.readsAll ? read(isReadOnly ? budget.bytesLeft : undefined) : undefined
       const bytes = row === undefined ? compiled.measureRow() : compiled.rowBytes
-      if (isReadOnly) budget.take(bytes)
-      keeper.count(bytes)
-      if (keeper.isGathering) values.push(row ?? read())
+      if (bytes <= keeper.room) row ??= read()
+      budget.take(bytes, isReadOnly)
+      keeper.count(bytes, row)
+      if (keeper.isOutOfMemory) throw resultsTooLarge(NO_MEMORY_FOR_ROWS)
+      if (row !== undefined && keeper.isGathering) values.push(row)
       gathered += bytes
       if (handOver === undefined || gathered < HAND_OVER_BYTES) continue
       handOver(values, { columns, types })
+      keeper.held = held
       values = []
       gathered = 0
     }
     return { kind: 'rows', columns, types, values }
   }
 
-  #describe(compiled: Statement, isRow: boolean, { explain, sql }: SqlSegment): Columns {
+  #describe(compiled: Statement, isRow: boolean, { explain, sql }: SqlSegment, isReadOnly: boolean): Columns {
+    const { budget, keeper } = this.#init
     const names = compiled.columnNames()
     // EXPLAIN describes its columns differently, and none of them belongs to a table.
     const declared = explain ? [] : compiled.declaredTypes()
+    if (budget.countsAll) budget.take(lengthOf(names) + lengthOf(declared), isReadOnly)
+    if (!keeper.isGathering) return NO_COLUMNS
     const found = isRow ? compiled.storageClasses() : []
     const origins = explain ? [] : (this.#init.origins?.(sql) ?? [])
     const columns = names.map((name, i) => (origins[i] === undefined ? name : `${origins[i]}.${name}`))
@@ -540,8 +543,8 @@ export interface Columns {
 
 const NO_COLUMNS: Columns = { columns: [], types: [] }
 
-function lengthOf(texts: readonly string[]): number {
-  return texts.reduce((sum, { length }) => sum + length, 0)
+function lengthOf(texts: readonly (string | undefined)[]): number {
+  return texts.reduce((sum, text) => sum + (text?.length ?? 0), 0)
 }
 
 /**

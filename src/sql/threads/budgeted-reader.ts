@@ -11,11 +11,12 @@ import { stepsOfTexts } from '../limits.ts'
 import { PageFile, type SharedPageFile } from '../pages/page-disk.ts'
 import { Pages, SLOT_BYTES } from '../pages/pages.ts'
 import type { SqliteCode } from '../shipped-sqlite.ts'
-import { compileSqlite } from '../sqlite/sqlite-binary.ts'
+import type { Connection } from '../sqlite/connection.ts'
+import { compileSqlite, type SqliteInstance } from '../sqlite/sqlite-binary.ts'
 import { beginsAsWrite } from '../text/inspect-request.ts'
 import { Recent } from '../text/recent.ts'
 import type { SqlQueryOptions, SqlResult, SqlStatement } from '../types.ts'
-import { ReadEngine } from './reader-host.ts'
+import { checksIntegrity, ReadEngine } from './reader-host.ts'
 import { FEED, type VersionUpdate } from './version-feed.ts'
 
 export const READ_BUDGET = Object.freeze({
@@ -77,7 +78,7 @@ export class BudgetedReader {
   constructor({ sqlite, words, pageFile }: BudgetedReaderInit) {
     this.#words = new Int32Array(words)
     this.#budget = new Budget(pageFile && new PageFile(pageFile))
-    const init = { timeBudgetMs: 0, sessionsMax: SESSIONS_MAX, pages: this.#budget }
+    const init = { timeBudgetMs: 0, sessionsMax: SESSIONS_MAX, pages: this.#budget, onConnect: leaveToPool }
     this.#engine = new ReadEngine(compileSqlite(sqlite), init)
   }
 
@@ -122,6 +123,7 @@ export class BudgetedReader {
   /** Whether to try the read on this thread rather than in the reader pool. Call this once per read. */
   accepts(read: BudgetedRead): boolean {
     if (this.#isBroken || stepsOfTexts(read.statements) > READ_BUDGET.textSteps) return false
+    if (checksIntegrity(read.statements)) return false // it opens a connection each time
     const cold = this.#cold.get(read.namespace)
     if (cold !== undefined && cold.left-- > 0) return false
     const backoff = this.#backoffs.get(keyOf(read))
@@ -168,6 +170,24 @@ export class BudgetedReader {
 export function isSmallRead(statements: readonly SqlStatement[]): boolean {
   if (statements.length === 0 || statements.some(({ sql }) => beginsAsWrite(sql))) return false
   return stepsOfTexts(statements) <= READ_BUDGET.textSteps && onlyReads(statements)
+}
+
+/**
+ * The functions that return NULL when their result exceeds the limit for values, where all others fail. Nothing would
+ * show that the limit was met, so here they always fail. A test tries every other function.
+ */
+const SILENT_FUNCTIONS = { geopoly_json: 1, geopoly_svg: -1 }
+/** SQLITE_DETERMINISTIC and SQLITE_INNOCUOUS, like the originals. */
+const PURE = 0x800 | 0x20_0000
+const failing = new WeakMap<SqliteInstance, number>()
+
+function leaveToPool(connection: Connection): void {
+  const { instance } = connection
+  const fail = (context: number): undefined => void instance.api._sqlite3_result_error(context, 0, 0)
+  const pointer = failing.get(instance) ?? instance.api.addFunction(fail, 'viii')
+  failing.set(instance, pointer)
+  for (const [name, parameters] of Object.entries(SILENT_FUNCTIONS))
+    connection.define(name, pointer, { parameters, flags: PURE })
 }
 
 function keyOf({ namespace, statements }: BudgetedRead): string {

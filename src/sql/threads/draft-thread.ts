@@ -18,6 +18,7 @@ import { AnalysisCache } from '../text/analysis-cache.ts'
 import type { DryRunCommand } from '../types.ts'
 import { callWorker, type WorkerInit } from './protocol.ts'
 import { GRACE_MS, type ReaderPool, THREAD_IDLE_MS } from './reader-pool.ts'
+import { RESULT_MEMORY } from './result-memory.ts'
 import { Backlog } from './version-feed.ts'
 
 type DraftCalls = ReturnType<typeof draftCalls>
@@ -30,7 +31,8 @@ export type DraftConnection = Remote<ReturnType<DraftCalls['open']>>
 export function draftCalls(binary: SqliteBinary, init: Extract<WorkerInit, { role: 'draft' }>) {
   const pages = new Pages(init.pageFile && new PageFile(init.pageFile))
   const analyses = Object.assign(new AnalysisCache(), { featureLevel: init.featureLevel })
-  const components = { sessions: new SessionFactory(binary, init.foreignKeys), analyses, now: Date.now }
+  const sessions = new SessionFactory(binary, init.foreignKeys, { featureLevel: init.featureLevel })
+  const components = { sessions, analyses, now: Date.now, readMemory: RESULT_MEMORY.read }
   return {
     follow(changes: readonly PagesChange[]): void {
       for (const change of changes) pages.apply(change)

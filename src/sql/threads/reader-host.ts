@@ -9,7 +9,7 @@ import { FileView } from '../pages/file-view.ts'
 import { PageFile, type SharedPageFile } from '../pages/page-disk.ts'
 import { Pages } from '../pages/pages.ts'
 import { SessionFactory } from '../session/session.ts'
-import { NOTHING_STICKY, type Sticky } from '../sqlite/connection.ts'
+import { type Connection, NOTHING_STICKY, type Sticky } from '../sqlite/connection.ts'
 import { monotonicMs } from '../sqlite/execution-guard.ts'
 import type { SqliteBinary } from '../sqlite/sqlite-binary.ts'
 import type { Columns } from '../statements/statement-runner.ts'
@@ -30,6 +30,7 @@ import {
   type ReadResults,
   type ResultPiece,
 } from './reader-protocol.ts'
+import { RESULT_MEMORY } from './result-memory.ts'
 
 interface ReadEngineInit {
   /** How long a read may run, in milliseconds. 0: without limit. */
@@ -43,6 +44,8 @@ interface ReadEngineInit {
   readonly pages?: Pages
   /** The maximum number of open SQLite sessions, as in `SqlEngineInit`. */
   readonly sessionsMax?: number | undefined
+  /** Called with each new connection. */
+  readonly onConnect?: (connection: Connection) => void
 }
 
 interface Pausing extends Pick<EngineReadOptions, 'isAbandoned'> {
@@ -56,8 +59,19 @@ type Streaming = Pausing & Required<Pick<EngineReadOptions, 'handOver'>>
 interface Moved {
   readonly namespace: string
   readonly sticky: Sticky
-  /** SQLite's schema cookie at the session's old version. */
-  readonly schema: number
+  /** SQLite's schema cookie at the session's old version. Undefined if the session is outdated regardless. */
+  readonly schema: number | undefined
+}
+
+/**
+ * An integrity check trusts what a full-text table has cached, even if another connection has written to it since. So it
+ * needs a new connection. False matches only cost speed.
+ */
+const CHECKS = /(?:integrity|quick)_check/i
+const CHECKING_VIEWS = "SELECT 1 FROM sqlite_schema WHERE type = 'view' AND sql LIKE '%pragma%check%' LIMIT 1"
+
+export function checksIntegrity(statements: readonly SqlStatement[]): boolean {
+  return statements.some(({ sql }) => CHECKS.test(sql))
 }
 
 /** The databases of a reader thread or an I/O worker: one version at a time, written by the engine's thread. */
@@ -68,6 +82,9 @@ export class ReadEngine {
   readonly #components: DatabaseComponents
   readonly #timeBudgetMs: number
   readonly #binary: SqliteBinary
+  readonly #onConnect: ReadEngineInit['onConnect']
+  /** The connections whose schema has a view that may check integrity. */
+  readonly #checking = new WeakSet<Connection>()
   #sessions: SessionFactory
   #foreignKeys = false
   /** Separate database handles for restricted callers, who need their own connections. Each is opened on first use. */
@@ -77,12 +94,19 @@ export class ReadEngine {
   /** An empty database, which serves namespaces without data. */
   readonly #emptyDatabase: Database<FileView>
 
-  constructor(binary: SqliteBinary, { timeBudgetMs, sessionsMax, pageFile, pages }: ReadEngineInit) {
+  constructor(
+    binary: SqliteBinary,
+    { timeBudgetMs, sessionsMax, pageFile, pages, onConnect }: ReadEngineInit,
+  ) {
     this.#pageFile = pageFile && new PageFile(pageFile)
     this.#pages = pages ?? new Pages(this.#pageFile)
     this.#binary = binary
-    this.#sessions = new SessionFactory(binary, this.#foreignKeys, 'normal')
-    this.#components = databaseComponents(() => this.#sessions, { sessionsMax })
+    this.#onConnect = onConnect
+    this.#sessions = this.#newSessions()
+    this.#components = databaseComponents(() => this.#sessions, {
+      sessionsMax,
+      readMemory: RESULT_MEMORY.read,
+    })
     this.#timeBudgetMs = timeBudgetMs > 0 ? timeBudgetMs : Number.POSITIVE_INFINITY
     this.#emptyDatabase = new Database(this.#components, new FileView())
   }
@@ -98,7 +122,8 @@ export class ReadEngine {
       const reshaped = database.file.schema !== schema
       const restricted = this.#restricted.get(namespace)
       // The next read of this database parses the new schema, instead of whichever read comes with this version.
-      if (reshaped) for (const one of [database, restricted]) one?.releaseSession()
+      for (const one of [database, restricted])
+        if (one?.session && (reshaped || this.#checking.has(one.session.connection))) one.releaseSession()
       database.moved(sticky)
       restricted?.moved(NOTHING_STICKY)
     }
@@ -109,9 +134,17 @@ export class ReadEngine {
     return this.#database(namespace, options).session !== undefined
   }
 
+  #newSessions(): SessionFactory {
+    const onConnect = (connection: Connection): void => {
+      if (connection.column(CHECKING_VIEWS).length > 0) this.#checking.add(connection)
+      this.#onConnect?.(connection)
+    }
+    return new SessionFactory(this.#binary, this.#foreignKeys, { locking: 'normal', onConnect })
+  }
+
   #useForeignKeys(foreignKeys: boolean): void {
     this.#foreignKeys = foreignKeys
-    this.#sessions = new SessionFactory(this.#binary, foreignKeys, 'normal')
+    this.#sessions = this.#newSessions()
     for (const database of [...this.#databases.values(), ...this.#restricted.values(), this.#emptyDatabase])
       database.dropSession()
   }
@@ -127,7 +160,7 @@ export class ReadEngine {
       for (const namespace of this.#databases.keys()) this.#discard(namespace)
       moved.clear()
     }
-    for (const { namespace, sticky, change } of databases) {
+    for (const { namespace, sticky, change, outdatesReaders } of databases) {
       let database = this.#databases.get(namespace)
       if (database === undefined || change?.isWhole === true) {
         this.#discard(namespace)
@@ -136,7 +169,7 @@ export class ReadEngine {
       }
       const { schema } = moved.get(database) ?? database.file
       if (change !== undefined) database.file.apply(change)
-      moved.set(database, { namespace, sticky, schema })
+      moved.set(database, { namespace, sticky, schema: outdatesReaders ? undefined : schema })
     }
   }
 
@@ -156,6 +189,7 @@ export class ReadEngine {
     const isLate = (): boolean => monotonicMs() - (options.pausedMs?.() ?? 0) >= began + runMs
     const budgetEnds = began + this.#timeBudgetMs
     const database = this.#database(namespace, options)
+    if (checksIntegrity(statements)) database.releaseSession()
     const results = database.reads.read(statements, {
       ...options,
       deadlineMs: Math.min(deadlineMs, budgetEnds),
@@ -193,6 +227,7 @@ export class ReadEngine {
       waitedMs += partBeganMs - readyMs
     }
     const database = this.#database(namespace, options)
+    if (checksIntegrity(statements)) database.releaseSession()
     const results = database.reads.read(statements, {
       ...options,
       handOver,

@@ -5,6 +5,7 @@
 import { assert, type CallMessage, CallServer, toCallError } from '../../base/index.ts'
 import type { RequestOutcome } from '../../raft/dedup/index.ts'
 import { type PackedOutcomes, packOutcomes, unpackItems } from '../engine/apply-batch.ts'
+import { BatchMemory } from '../engine/batch-memory.ts'
 import type { SqlEngine } from '../engine/engine.ts'
 import { SqlEntryDecoder } from '../engine/entry-codec.ts'
 import type {
@@ -19,6 +20,7 @@ import type { ReaderVersions } from '../pages/versions.ts'
 import type { SqlOperations, SqlResult } from '../types.ts'
 import type { ApplyArgs, EngineResponse } from './protocol.ts'
 import { OPERATIONS, transferable } from './protocol.ts'
+import { RESULT_MEMORY } from './result-memory.ts'
 
 /**
  * Limits for one snapshot read, which stops at whichever it reaches first. The chunk limit amounts to 1 MiB, which
@@ -52,8 +54,9 @@ function engineCalls(engine: SqlEngine, digests: DigestQueue) {
       digests.stateChanges()
       const outcomes: RequestOutcome<readonly SqlResult[]>[] = []
       const timesMs: number[] = []
+      const memory = new BatchMemory(RESULT_MEMORY.batch)
       for (const group of unpackItems(items, entries)) {
-        for (const outcome of engine.apply(group, readers, timesMs)) outcomes.push(outcome)
+        for (const outcome of engine.apply(group, readers, timesMs, memory)) outcomes.push(outcome)
       }
       return packOutcomes(outcomes, timesMs)
     },
