@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
 import { type Plugin, rolldown } from 'rolldown'
-import { NEWEST_BUILD } from '../src/sql/sqlite/newest-build.ts'
+import { NEWEST_BUILD } from '../src/sql/newest-build.ts'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const worker = join(root, 'src/client/replica/worker')

@@ -17,7 +17,7 @@ import {
   ROW_SECURITY_LEVEL,
   SQLITE_BUILD_LEVEL,
 } from '../base/index.ts'
-import { NEWEST_BUILD } from './sqlite/newest-build.ts'
+import { NEWEST_BUILD } from './newest-build.ts'
 
 export interface BuildFacts {
   /** The build's checksum, as printed by `npm run sqlite`. */

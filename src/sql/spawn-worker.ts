@@ -3,7 +3,7 @@ import { Worker, type WorkerOptions } from 'node:worker_threads'
 import { embeddedFile } from '../base/index.ts'
 import { planMemory } from '../base/system/index.ts'
 import { BUILD_NAMES, type BuildName, buildFor, sqliteCode } from './shipped-sqlite.ts'
-import { NEWEST_BUILD } from './sqlite/newest-build.ts'
+import { NEWEST_BUILD } from './newest-build.ts'
 import type { WorkerData, WorkerInit } from './threads/protocol.ts'
 
 /**

@@ -37,6 +37,8 @@ test('fuzz - generated scripts pass, and reach every oracle', { tags: 'ci', time
   for (const what of [
     'compared with stock SQLite',
     'compared with the visible rows',
+    'compared between readers',
+    'oversized results',
     'undone requests',
     'commits of drafts',
     'applied offline writes',

@@ -2,6 +2,7 @@
 import type { TablePart } from '../../src/sql/index.ts'
 import type { Catalog, SqlFunction } from './catalog.ts'
 import { condition, literal } from './grammar/expressions.ts'
+import { hugeValue, sabotage } from './grammar/extremes.ts'
 import { deepQuery, narrowQuery, select } from './grammar/queries.ts'
 import {
   changeRules,
@@ -57,8 +58,10 @@ const EXCLUDED: Readonly<Record<string, readonly Feature[]>> = {
     'nesting',
     'shadows',
     'topics',
+    'hugeResults',
   ],
-  'visible rows': ['volatile', 'unordered', 'nesting', 'shadows', 'topics'],
+  'visible rows': ['volatile', 'unordered', 'nesting', 'shadows', 'topics', 'hugeResults'],
+  readers: ['volatile'],
 }
 
 export class Generator {
@@ -69,7 +72,14 @@ export class Generator {
 
   constructor(seed: number, functions: readonly SqlFunction[]) {
     const w = new World(seed)
-    const reference = w.pick(['stock', 'visible rows', 'visible rows', undefined, undefined] as const)
+    const reference = w.pick([
+      'stock',
+      'visible rows',
+      'visible rows',
+      'readers',
+      undefined,
+      undefined,
+    ] as const)
     const features = new Set(
       FEATURES.filter((name) => w.oneIn(2) && !EXCLUDED[reference ?? '']?.includes(name)),
     )
@@ -92,6 +102,7 @@ export class Generator {
       paths: [...paths],
       foreignKeys: w.has('foreignKeys'),
       captures: w.oneIn(2),
+      ...(w.has('hugeResults') && { resultBytesMax: w.pick([1_000, 20_000, 400_000]) }),
       ...(reference && { reference }),
     }
   }
@@ -141,6 +152,8 @@ export class Generator {
       const statements = as === 'batch' && w.oneIn(2) ? ['BEGIN', ...rebuild(w), 'COMMIT'] : rebuild(w)
       return { as, isStream: true, statements }
     }
+    if (w.has('shadows') && w.oneIn(60)) return { statements: sabotage(w) }
+    if (this.setup.reference === 'readers' && w.oneIn(10)) return { statements: [statistics(w)] }
     const isRestricted = w.has('rules') && w.below(3) > 0
     const common = {
       ...(isRestricted && { caller: w.pick(CALLERS) }),
@@ -148,7 +161,15 @@ export class Generator {
         parameters: { p: w.pick([0, 1, 2, 'a', 'a%', null]), q: w.pick([0, 1, 'b']) },
       }),
     }
-    if (w.oneIn(this.setup.reference === 'visible rows' && isRestricted ? 2 : 8))
+    if (
+      w.oneIn(
+        this.setup.reference === 'visible rows' && isRestricted
+          ? 2
+          : this.setup.reference === 'readers'
+            ? 4
+            : 8,
+      )
+    )
       return {
         ...common,
         ...(w.has('budgets') && w.oneIn(3) && { valueBytesMax: 2_000 }),
@@ -225,6 +246,8 @@ export class Generator {
   #query(): string {
     const w = this.#w
     if (w.has('nesting') && w.oneIn(60)) return deepQuery(w)
+    if (w.has('hugeResults') && w.oneIn(8))
+      return `SELECT ${hugeValue(w)} FROM ${w.relation('table').name} LIMIT 3`
     if (w.has('topics') && w.oneIn(12))
       return `SELECT rowid, * FROM debros_topics(${literal(w)}, '${w.pick(['read', 'read', 'insert', 'other'])}')`
     // Only a query that reads few columns is answered from a covering index.

@@ -20,8 +20,10 @@ export interface Setup {
   readonly paths: readonly PathName[]
   readonly foreignKeys?: boolean
   readonly captures?: boolean
+  /** A small budget for the results of logged requests. */
+  readonly resultBytesMax?: number
   /** An oracle that only suits some scripts. */
-  readonly reference?: 'stock' | 'visible rows'
+  readonly reference?: 'stock' | 'visible rows' | 'readers'
 }
 
 export interface Request {
@@ -80,7 +82,8 @@ const SETUP = z.strictObject({
   paths: z.array(z.enum(PATH_NAMES)),
   foreignKeys: flag,
   captures: flag,
-  reference: z.enum(['stock', 'visible rows']).optional(),
+  resultBytesMax: count,
+  reference: z.enum(['stock', 'visible rows', 'readers']).optional(),
 })
 const OPTIONS = z.strictObject({
   as: z.enum(['read', 'batch', 'draft', 'offline']).optional(),

@@ -64,7 +64,8 @@ class Missed {
     for (const slab of publication.pages?.slabs ?? []) this.#slabs.set(slab.number, slab)
     for (const database of publication.databases) {
       const { namespace, change } = database
-      this.#databases.set(namespace, database)
+      const isOutdated = this.#databases.get(namespace)?.outdatesReaders === true
+      this.#databases.set(namespace, isOutdated ? { ...database, outdatesReaders: true } : database)
       if (change === undefined) continue
       if (this.#pages + change.moved.length / 2 > PAGES_MAX) return false
       this.#addFile(namespace, change)
@@ -89,9 +90,9 @@ class Missed {
   merged(): Publication[] {
     if (this.#last === undefined) return []
     const pages = this.#sums && { isWhole: false, slabs: [...this.#slabs.values()], sums: this.#sums }
-    const databases = [...this.#databases.values()].map(({ namespace, sticky }) => {
-      const file = this.#files.get(namespace)
-      return { namespace, sticky, change: file && changeOf(file) }
+    const databases = [...this.#databases.values()].map((database) => {
+      const file = this.#files.get(database.namespace)
+      return { ...database, change: file && changeOf(file) }
     })
     return [{ ...this.#last, pages, databases }]
   }

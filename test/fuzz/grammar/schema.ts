@@ -11,6 +11,7 @@ import {
   shared,
   TYPES,
 } from './expressions.ts'
+import { hugeValue } from './extremes.ts'
 import { deepQuery, select } from './queries.ts'
 import { COLUMNS, type Scope, type World } from './world.ts'
 import { write } from './writes.ts'
@@ -161,7 +162,7 @@ export function createTrigger(w: World, temporary = ''): string {
   ])
   const scope = { ...STORED, sources: rows.map((name) => ({ ...table, name })) }
   const raise = (): string =>
-    `SELECT RAISE(${w.pick(['IGNORE', "ABORT, 'no'", "FAIL, 'no'", "ROLLBACK, 'no'"])}) WHERE ${condition(w, scope, 1)}`
+    `SELECT RAISE(${w.oneIn(4) ? 'IGNORE' : `${w.pick(['ABORT', 'FAIL', 'ROLLBACK'])}, ${w.has('hugeResults') ? hugeValue(w) : "'no'"}`}) WHERE ${condition(w, scope, 1)}`
   const steps = w.list(1, 2, () => `${w.oneIn(4) ? raise() : write(w, scope, w.below(2))};`)
   const time = table.kind === 'view' ? 'INSTEAD OF' : w.pick(['BEFORE', 'AFTER', 'AFTER', ''])
   const when = w.maybe(2, () => `FOR EACH ROW WHEN ${condition(w, scope, 1)}`)

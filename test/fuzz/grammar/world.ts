@@ -25,6 +25,8 @@ export const FEATURES = [
   'unordered',
   // Writes to `sqlite_stat1`. Stock SQLite does not see them before it reads the schema again.
   'forgedStatistics',
+  // Values, messages and RETURNING beyond a small result budget, and beyond the inline reader's.
+  'hugeResults',
 ] as const
 export type Feature = (typeof FEATURES)[number]
 

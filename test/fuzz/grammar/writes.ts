@@ -1,6 +1,7 @@
 /** SQLite's `insert-stmt`, `update-stmt` and `delete-stmt`, and the commands of virtual tables. */
 import type { StoredRelation } from '../catalog.ts'
 import { condition, expression, literal, vector } from './expressions.ts'
+import { hugeValue } from './extremes.ts'
 import { deepQuery, fromClause, searchCondition, select, where, withClause } from './queries.ts'
 import type { Scope, World } from './world.ts'
 
@@ -24,7 +25,7 @@ export function write(w: World, outer: Scope, depth: number): string {
   )
   const { sql: prefix, scope } = outer.isStored ? { sql: '', scope: outer } : withClause(w, outer, depth)
   const returning = (): string =>
-    `RETURNING ${w.either('*', () => expression(w, { ...scope, sources: [table] }, depth))}`
+    `RETURNING ${w.either('*', () => expression(w, { ...scope, sources: [table] }, depth))}${w.optional('hugeResults', 2, () => `, ${hugeValue(w)}`)}`
   const sql = w.choose(
     [4, () => insert(w, scope, table, depth)],
     [4, () => update(w, scope, table, depth)],
@@ -33,7 +34,7 @@ export function write(w: World, outer: Scope, depth: number): string {
     [table.kind === 'shadow' ? 12 : 0, () => corruption(w, table)],
     [w.with('nesting', 0.1), () => `INSERT INTO ${table.name} (${w.pick(table.writable)}) ${deepQuery(w)}`],
   )
-  return `${prefix}${sql} ${outer.isStored || table.module ? '' : w.maybe(6, returning)}`
+  return `${prefix}${sql} ${outer.isStored || table.module ? '' : w.maybe(w.has('hugeResults') ? 2 : 6, returning)}`
 }
 
 /** Damages what a virtual table parses: one byte, the length or the type. */

@@ -6,6 +6,7 @@ import { NEWEST_LEVEL } from '../../../src/base/index.ts'
 import { batchOutcomeOf } from '../../../src/sql/batches/outcome.ts'
 import { batchRequest } from '../../../src/sql/batches/plan.ts'
 import type { SqlCommand, SqlEngine, SqlResult } from '../../../src/sql/index.ts'
+import { SQL_MESSAGE_LENGTH_MAX } from '../../../src/sql/limits.ts'
 import { NEW_SESSION, type SessionState } from '../../../src/sql/portable/index.ts'
 import { monotonicMs } from '../../../src/sql/sqlite/execution-guard.ts'
 import { localDraft } from '../../unit/sql/drafts/local-draft.ts'
@@ -14,12 +15,15 @@ import { type Catalog, readCatalog } from '../catalog.ts'
 import { AMPLE_STEPS, type Request, type Setup, statementsOf } from '../script.ts'
 import { Device } from './device.ts'
 import { expectNoInternalError, expectSame, Finding } from './finding.ts'
+import { Readers } from './readers.ts'
 import { newEngine, Replica, rowsIn } from './replica.ts'
 import { Stock } from './stock.ts'
 import { expectVisibleRows } from './visible-rows.ts'
 import { capturesChanges, keepsHiddenRows, obeysWriteRules } from './written-rows.ts'
 
 const READ_MS = 300
+/** What the engine may add to a message that it has cut. */
+const SUFFIX_LENGTH = 200
 /** Each is a statement's fault, or a limit's. */
 const DRAFT_ERRORS = ['SQL_TOO_LARGE', 'LIMIT_EXCEEDED']
 
@@ -38,6 +42,7 @@ export class Judge implements Disposable {
   #others: readonly Replica[]
   readonly #outcomes: unknown[] = []
   #stock: Stock | undefined
+  readonly #readers: Readers | undefined
   #schema = ''
   #mayBeInvalid = false
   #device: Device | undefined
@@ -47,6 +52,7 @@ export class Judge implements Disposable {
     this.#counts = counts
     this.#warm = newEngine(setup)
     this.#others = setup.paths.map((path) => new Replica(setup, path))
+    this.#readers = setup.reference === 'readers' ? new Readers(setup) : undefined
     this.#stock = setup.reference === 'stock' ? new Stock(setup) : undefined
   }
 
@@ -72,6 +78,7 @@ export class Judge implements Disposable {
     this.#mayBeInvalid ||= request.statements.some((sql) => INVALIDATING.test(sql))
     if (checkHidden) this.#count('hidden rows that a write has kept', checkHidden())
     if (checkCaptured) this.#count('captured changes', checkCaptured())
+    if (this.#readers) this.#count('compared between readers', this.#readers.check(request))
     this.#count('statements', request.statements.length)
     for (const result of results) {
       if (result.kind !== 'error') continue
@@ -202,12 +209,27 @@ export class Judge implements Disposable {
     const outcome = this.#warm.apply([item])[0] as SqlOutcome
     this.#outcomes.push(timeless(outcome))
     for (const other of this.#others) this.#compare(other, other.apply(item))
+    this.#readers?.apply(item)
+    if (outcome.kind === 'done') this.#expectBounded(command, outcome.result)
     if (isUndone(command, outcome)) {
       this.#count('undone requests', 1)
       if (contentOf(this.#warm) !== before)
         throw new Finding('a request that is reported as undone has changed the database')
     }
     return outcome.kind === 'done' ? outcome.result : []
+  }
+
+  #expectBounded({ device }: SqlCommand, results: readonly SqlResult[]): void {
+    const { resultBytesMax = Infinity } = this.#setup
+    const messages = results.flatMap((result) => (result.kind === 'error' ? [result.message] : []))
+    if (messages.some(({ length }) => length > SQL_MESSAGE_LENGTH_MAX + SUFFIX_LENGTH))
+      throw new Finding('a message is not cut')
+    if (messages.some((message) => /^the results .* nothing of/.test(message)))
+      this.#count('oversized results', 1)
+    const values = results.flatMap((result) => (result.kind === 'rows' ? result.values.flat() : []))
+    // Blobs and texts are compared by length, which is at most their size.
+    const bytes = values.reduce<number>((sum, value) => sum + (Object(value).length ?? 0), 0)
+    if (bytes > resultBytesMax && device === undefined) throw new Finding('results exceed their budget')
   }
 
   /** The digest includes the stored outcomes and the captured changes. */

@@ -32,8 +32,10 @@ export const FORCED_PATHS: Partial<Record<PathName, (binary: SqliteBinary) => Sq
     }),
 }
 
-export function newEngine({ foreignKeys = false, captures = false }: Setup, path?: PathName): SqlEngine {
-  const engine = new SqlEngine({ binary: (path && FORCED_PATHS[path]?.(binary)) ?? binary }, { foreignKeys })
+export function newEngine(setup: Setup, path?: PathName, isShared = false): SqlEngine {
+  const { foreignKeys = false, captures = false, resultBytesMax } = setup
+  const components = { binary: (path && FORCED_PATHS[path]?.(binary)) ?? binary, isShared }
+  const engine = new SqlEngine(components, { foreignKeys, resultBytesMax })
   engine.useFeatureLevel(NEWEST_LEVEL)
   if (captures !== (path === 'other capture'))
     engine.configureChanges({ serviceId: '', rowIdsOnly: false, tableFilter: '' }, 0)

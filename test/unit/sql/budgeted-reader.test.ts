@@ -23,7 +23,7 @@ afterAll(() => void vi.useRealTimers())
 const readOf = (...sql: string[]) => ({ namespace: NAMESPACE, statements: statementsOf(sql) })
 
 class TwoThreads {
-  readonly #engine = new SqlEngine({ binary, isShared: true })
+  readonly engine = new SqlEngine({ binary, isShared: true })
   readonly #state = new PublishedState()
   readonly #words = new SharedArrayBuffer(FEED.words * Int32Array.BYTES_PER_ELEMENT)
   readonly feed = new VersionFeed(this.#state, this.#words, () => {})
@@ -48,8 +48,8 @@ class TwoThreads {
       ...{ transaction: false, timeMs: 0, seed: this.#index },
     }
     const readers = { newest: this.#state.version, inUse: this.pinned }
-    this.#engine.apply([{ index: ++this.#index, command, wantResults: true }], readers)
-    const publication = this.#engine.publish()
+    this.engine.apply([{ index: ++this.#index, command, wantResults: true }], readers)
+    const publication = this.engine.publish()
     if (publication !== undefined) this.feed.publish(publication, this.#state.apply(publication))
   }
 
@@ -233,4 +233,43 @@ it('uses a speculative read only if the main thread admits it at the same versio
     expect(await read()).toEqual({ value: 7, early: 0, runs: 1 })
     expect(await read(rejection)).toEqual({ value: undefined, early: 1, runs: 1 })
   }
+})
+
+it('new statistics reach an open reader, also among later writes', () => {
+  const threads = new TwoThreads()
+  threads.write('CREATE TABLE s (a, b)', 'CREATE INDEX by_a ON s (a)', 'CREATE INDEX by_b ON s (b)')
+  threads.write('INSERT INTO s SELECT id, 0 FROM t', 'ANALYZE')
+  const plan = () => String(threads.newest('EXPLAIN QUERY PLAN SELECT * FROM s WHERE a = 0 AND b = 0'))
+  expect(plan()).toContain('by_a')
+  threads.write('UPDATE s SET a = b, b = a', 'ANALYZE')
+  threads.overwrite()
+  expect(plan()).toContain('by_b')
+  threads.write("UPDATE sqlite_stat1 SET stat = iif(idx = 'by_a', '100 1', '100 100') WHERE tbl = 's'")
+  expect(plan()).toContain('by_a')
+})
+
+it('no function hides that its result exceeds the budget', () => {
+  const threads = new TwoThreads()
+  const names = threads.engine
+    .query(NAMESPACE, statementsOf(['SELECT DISTINCT name FROM pragma_function_list']))[0]
+    .values.flat()
+  const large = "printf('%.*c', 100000, char(34))"
+  const calls = [
+    [large],
+    [large, large],
+    [large, large, large],
+    ["'%s%s'", large, large],
+    ["printf('%.*c%%F', 131070, 'x')", '0'],
+    [large, 'char(34)', "'12'"],
+    ['geopoly_regular(0, 0, 1, 3)', large, large],
+    [`geopoly_blob('[' || replace(printf('%.*c', 9000, 'x'), 'x', '[1e-9,1e-9],') || '[1e-9,1e-9]]')`],
+  ]
+  let compared = 0
+  for (const sql of names.flatMap((name) => calls.map((list) => `SELECT typeof("${name}"(${list}))`))) {
+    const inline = threads.newest(sql)
+    if (inline === undefined) continue
+    expect(inline, sql).toEqual([threads.engine.query(NAMESPACE, statementsOf([sql]))[0].values])
+    compared++
+  }
+  expect(compared).toBeGreaterThan(100)
 })
