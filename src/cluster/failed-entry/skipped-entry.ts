@@ -3,10 +3,12 @@
  * and only records an error. So a retry of the request gets that error, instead of stopping the nodes again.
  * If the entry holds several queued requests or offline writes, the replacement keeps all but the part that has failed.
  */
+import { FIRST_LEVEL } from '../../base/index.ts'
 import type { Entry } from '../../raft/index.ts'
 import { encodeSqlEntry, partCountsOf, type SqlCommand, SqlEntryDecoder } from '../../sql/index.ts'
 import { VISITOR } from '../../sql/portable/index.ts'
-import { type Command, decodeCommand, encodeCommand, WHOLE } from '../codec/command-codec.ts'
+import { type Command, decodeCommand, encodeCommand, readCommand, WHOLE } from '../codec/command-codec.ts'
+import { effectsOf } from '../state-machine/effects.ts'
 
 /**
  * What has been skipped of one entry, in order, since a replacement can fail too. Each item is the number of a part, or
@@ -61,6 +63,11 @@ export function describeSkip(skip: number | undefined): string {
 /** Whether the entry stores outbox messages if its SQL succeeds. */
 export function hasMessages({ kind, data }: Entry): boolean {
   return kind === 'command' && decodeCommand(data).kind === 'sql-with-messages'
+}
+
+/** Whether any part of the entry goes to the key-value store. That does not depend on the feature level. */
+export function changesKv(entry: Entry): boolean {
+  return entry.kind === 'command' && effectsOf(entry, readCommand(entry.data), FIRST_LEVEL).kv !== undefined
 }
 
 /** Whether the entry changes nothing but databases. */

@@ -15,7 +15,7 @@ import { EntryQuery, EntryStanding, EntryState } from '../../wire/index.ts'
 import type { Consensus } from '../consensus.ts'
 import { DEFAULT_TIMEOUT_MS, NODE_INFO_TIMEOUT_MS } from '../defaults.ts'
 import type { FailedEntryGuard, Stuck } from './guard.ts'
-import { describeSkip, hasMessages, isOnlySql, type Skips, SPLIT, WHOLE } from './skipped-entry.ts'
+import { changesKv, describeSkip, hasMessages, isOnlySql, type Skips, SPLIT, WHOLE } from './skipped-entry.ts'
 
 const METHOD = 'cluster/failed-entry'
 const POLL_MS = 500
@@ -214,8 +214,10 @@ export class StuckMembers {
     // With `applied` past the entry, it is installing a snapshot.
     if (stuck !== undefined && applied < index) {
       const { wasReplay } = stuck
-      const isAffected =
-        wasReplay && appliedByKv().some((entry) => entry.index >= index && hasMessages(entry))
+      // The store may have taken its part of the entry before the crash, and a skip would not undo that.
+      const isAffected = appliedByKv().some((entry) =>
+        entry.index === index ? changesKv(entry) : wasReplay && entry.index > index && hasMessages(entry),
+      )
       return { ...plain, ...(await nextSkip()), state: EntryState.STUCK, wasReplay, hasMessages: isAffected }
     }
     if (applied >= index) {
