@@ -10,6 +10,7 @@
  *    catch-up/      compacted entries that lagging followers need, see raft/catch-up-log.ts
  *    archive/       base snapshots and the log between them, see archive/
  *    applied        how far the log was applied
+ *    replay.json    whether the node has stopped cleanly, see failed-entry/replay-watch.ts
  *    nodes.json     where other nodes were last seen
  *    requests.json  ages of deduplicated requests
  *    topics         pub/sub topics on which this node has published
@@ -72,6 +73,8 @@ export interface DataDir {
   /** The settings for replaying entries below feature level 5, see `node/legacy/older-settings.ts`. */
   readonly olderSettings: PeerBookStore
   readonly failedEntry: PeerBookStore
+  /** See `failed-entry/replay-watch.ts`. */
+  readonly replayProgress: PeerBookStore
   /** Why this directory was found to be a stale copy, if it was. */
   readonly rejectedCopy: PeerBookStore
   /** This node's copy of the secret for joining. */
@@ -124,7 +127,7 @@ export class MemoryDataDir {
 /** Kept outside `MemoryDataDir`, whose fields are public. */
 const memoryStores = new WeakMap<
   MemoryDataDir,
-  Pick<DataDir, 'failedEntry' | 'firstSecret' | 'publishedTopics' | 'rejectedCopy'>
+  Pick<DataDir, 'failedEntry' | 'firstSecret' | 'publishedTopics' | 'rejectedCopy' | 'replayProgress'>
 >()
 
 export async function openDataDir(
@@ -169,10 +172,18 @@ async function openDirectory(
     const kvPath = join(path, 'kv')
     const firstSecretFile = join(path, `${CLUSTER_SECRET_FILE_NAME}.first`)
     const failedEntryFile = join(path, FAILED_ENTRY_FILE_NAME)
+    const replayFile = join(path, 'replay.json')
     if ((await logRecords.readIdentity()) === undefined) {
       // The log is new, so these files are left over from a deleted log. Remove them, because the node may now join a
       // different cluster.
-      for (const one of [appliedFile, failedEntryFile, firstSecretFile, `${kvPath}.checkpoint`, kvPath])
+      for (const one of [
+        appliedFile,
+        failedEntryFile,
+        replayFile,
+        firstSecretFile,
+        `${kvPath}.checkpoint`,
+        kvPath,
+      ])
         await rm(one, { recursive: true, force: true })
     }
     return {
@@ -188,6 +199,7 @@ async function openDirectory(
       publishedTopics: textFile(join(path, 'topics')),
       olderSettings: textFile(join(path, 'settings.json')),
       failedEntry: textFile(failedEntryFile),
+      replayProgress: textFile(replayFile),
       rejectedCopy: textFile(join(path, REJECTED_COPY_FILE_NAME)),
       clusterSecret: textFile(join(path, CLUSTER_SECRET_FILE_NAME)),
       replacedSecrets: textFile(join(path, `${CLUSTER_SECRET_FILE_NAME}.replaced`)),
@@ -225,6 +237,7 @@ async function openMemory(memory: MemoryDataDir): Promise<DataDir> {
     firstSecret: memoryStore(),
     publishedTopics: memoryStore(),
     rejectedCopy: memoryStore(),
+    replayProgress: memoryStore(),
   }
   memoryStores.set(memory, stores)
   const text = (name: 'seenNodes' | 'requestAges' | 'olderSettings' | 'clusterSecret'): PeerBookStore => ({

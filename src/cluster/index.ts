@@ -38,6 +38,7 @@ export {
 export { DiskReserve, diskFull } from './disk/disk-reserve.ts'
 export { PageBudgets } from './disk/page-budgets.ts'
 export { FailedEntryGuard, readNotes } from './failed-entry/guard.ts'
+export { ReplayWatch } from './failed-entry/replay-watch.ts'
 export { describeSkip, type SkippedPosition, withoutSkipped } from './failed-entry/skipped-entry.ts'
 export { StuckMembers, stuckAdvice } from './failed-entry/stuck-members.ts'
 export { Admission, type Cost, type LogSharer, overShare, type Turn, WORK_MS } from './log/admission.ts'

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import type { Identity, Quotas } from '../auth/index.ts'
 import { Archive, type ArchiveInit, archivedMachine, archiveStored } from '../backup/index.ts'
-import { type Counters, createPrng } from '../base/index.ts'
+import { type Counters, createPrng, errorMessage } from '../base/index.ts'
 import {
   blocksOf,
   Consensus,
@@ -15,6 +15,7 @@ import {
   MemoryDataDir,
   NodeStateMachine,
   openKnownBlocks,
+  ReplayWatch,
   type Router,
   readNotes,
   type StuckMembers,
@@ -144,11 +145,24 @@ export async function openRaft(
   const archive = openArchive(dataDir, { ...init, foreignKeys }, { id: clusterId, ancestors })
   if (archive !== undefined) cleanup.add('archive', () => archive.stop())
   let loadedThrough = 0
+  // After a power failure, the applied index on disk is too low. So any stored entry may have been applied.
+  const replaysThrough = (): number => Math.max(loadedThrough, appliedNote.left?.index ?? 0)
+  const watch = await ReplayWatch.open({
+    store: dataDir.replayProgress,
+    scope: `${init.version} ${clusterId}`,
+    replaysThrough,
+    onWriteFailed: (error) =>
+      logger.warn(
+        { error: errorMessage(error) },
+        'could not record the progress of the replay, so a log entry that ends the process may go unnoticed; check the disk',
+      ),
+  })
+  cleanup.add('replay watch', () => watch.close())
   const guard = new FailedEntryGuard(await readNotes(dataDir.failedEntry), {
     store: dataDir.failedEntry,
     version: init.version,
-    // After a power failure, the applied index on disk is too low. So any stored entry may have been applied.
-    replaysThrough: () => Math.max(loadedThrough, appliedNote.left?.index ?? 0),
+    replaysThrough,
+    watch,
     advice: stuckAdvice,
     discardFrom: (index) => archive?.truncate(index),
     onStuck: ({ index, error }) => {
@@ -157,6 +171,10 @@ export async function openRaft(
         `waiting before a failed log entry; a restart tries it again. If no member can apply it: debros cluster skip-entry ${index}`,
       )
       listeners.stuckMembers?.watch()
+    },
+    onRetry: (index) => {
+      logger.warn({ index }, 'trying the failed log entry again')
+      listeners.featureLevel?.roleChanged() // its checks have failed while the node was stuck
     },
   })
   const log = dataDir.log.openLog(appliedNote.left?.index)

@@ -1,10 +1,9 @@
 /** A key-value write at which the state machine throws. `test/operations/failed-entry.test.ts` has SQLite's traps. */
-import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { createAuthorizer } from '../../src/api/access/users.ts'
-import { entriesIn } from '../../src/backup/pitr/archive-log.ts'
 import { ArchiveStore } from '../../src/backup/pitr/archive-store.ts'
 import { openLocalArchive } from '../../src/backup/pitr/local-archive.ts'
 import { DebrosError } from '../../src/base/index.ts'
@@ -16,6 +15,7 @@ import { RaftDriver } from '../../src/raft/index.ts'
 import { StateLoss, StateShares } from '../../src/raft/state-loss.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { debros } from '../unit/cli/fake-io.ts'
+import { archivedIn } from './archived.ts'
 
 function failAt(key: string): void {
   const { write } = TouchedKey.prototype
@@ -57,16 +57,6 @@ const appliedBy = async ({ node }): Promise<number> => (await node.cluster.statu
 async function firstIndexOf({ node }): Promise<number> {
   const { lastLogIndex, logEntries } = (await node.cluster.status()).raft
   return lastLogIndex - logEntries + 1
-}
-
-async function archivedIn(dataDir: string): Promise<number[]> {
-  const indexes: number[] = []
-  for (const name of readdirSync(join(dataDir, 'archive')).filter((one) => /^log-\d+$/.test(one))) {
-    const path = join(dataDir, 'archive', name)
-    for await (const entries of entriesIn(path, statSync(path).size))
-      indexes.push(...entries.map(({ index }) => index))
-  }
-  return indexes
 }
 
 async function keysOf({ node }): Promise<string[]> {

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { newClient } from '../../src/client/index.ts'
+import { archivedIn } from '../cluster/archived.ts'
 import { rowsOf } from '../cluster/replicas.ts'
 import { ProcessCluster, STEADY_LEADER } from '../processes/cluster.ts'
 import type { ProcessNode } from '../processes/node.ts'
@@ -146,6 +147,37 @@ test('on all replicas - one command brings the cluster back without the entry', 
   expect(await trapping('restore', '--at', at, '--as', 'copy', '--api', first.url)).toMatchObject({
     isDone: true,
   })
+})
+
+test('an entry that ends the process - the nodes wait before it, and it can be skipped', {
+  timeout: 300_000,
+}, async () => {
+  await using cluster = await ProcessCluster.start()
+  const [first, second, third] = cluster.nodes as [ProcessNode, ProcessNode, ProcessNode]
+  await using writers = await startWriters(cluster)
+  arm(...cluster.nodes)
+  await post(second, `${POISON} AND DIE`).catch(() => {})
+  await supervise(cluster, () => cluster.nodes.every(isStuck))
+  const index = indexIn(first.output)
+  const problem = `times in a row in log entry ${index} (SQL of an unrestricted caller in the namespace default)`
+  for (const { output, dataDir } of cluster.nodes) {
+    expect(output).toContain(problem)
+    // The off-site archive is a copy of this one.
+    await expect.poll(async () => Math.max(...(await archivedIn(dataDir)))).toBe(Number(index) - 1)
+  }
+  const doctor = async () => (await debros(['doctor', '--peers', first.clientAddress])).out
+  await expect.poll(doctor).toContain(`debros cluster skip-entry ${index}`)
+  expect(await doctor()).toMatch(/skip-entry\s+needs\s+--force/)
+
+  await expect.poll(async () => (await skip(second, index)).error).toContain('may have been acknowledged')
+  await expect.poll(async () => (await skip(second, index, '--force')).code).toBe(0)
+  expect(await writers.finish()).not.toContain(-1)
+
+  await third.kill()
+  cluster.restart(third)
+  await cluster.ready()
+  await cluster.converged()
+  expect(await rowsOf(third, 't')).toEqual(await rowsOf(first, 't'))
 })
 
 test('in a batch of queued writes - only those that fail are skipped', { timeout: 300_000 }, async () => {

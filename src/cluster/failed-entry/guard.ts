@@ -6,6 +6,8 @@
  *   2. The node applies that range one entry at a time. If one fails, the node names it, and stops.
  *   3. The node applies everything before that entry, and is then stuck: it votes and replicates, but serves no data.
  *      See `stuck-members.ts` for the ways out. The next start is like the second, so a restart tries the entry again.
+ *
+ * An entry that ends the whole process leaves no note. `replay-watch.ts` finds it, and the node is then stuck in the same way.
  */
 import { DebrosError, errorMessage, failedPartOf, isSystemError, toError } from '../../base/index.ts'
 import type { PeerBookStore } from '../../p2p/index.ts'
@@ -17,6 +19,7 @@ import {
   type StoredLog,
 } from '../../raft/index.ts'
 import { FAILED_ENTRY_FILE_NAME } from '../data-dir.ts'
+import type { ReplayWatch } from './replay-watch.ts'
 import {
   describeEntry,
   describeSkip,
@@ -29,6 +32,9 @@ import {
   WHOLE,
   withoutSkipped,
 } from './skipped-entry.ts'
+
+/** How long a node waits before it retries an entry in which processes have died. They may have been killed. */
+export const RETRY_MS = 15 * 60_000
 
 interface Failed {
   readonly index: number
@@ -59,7 +65,10 @@ interface GuardInit {
   readonly replaysThrough: () => number
   /** What to do about an entry that has failed twice. */
   readonly advice: (index: number, nextSkip: number | undefined) => string
+  readonly watch?: ReplayWatch
   readonly onStuck?: (stuck: Stuck) => void
+  /** Called when the node ends its wait by itself, to try the entry again. */
+  readonly onRetry?: (index: number) => void
   /** Drops the entries from this index on wherever this node keeps them outside the log. If it rejects, the node stops. */
   readonly discardFrom?: (index: number) => Promise<void> | undefined
 }
@@ -111,9 +120,10 @@ export class FailedEntryGuard {
     return suspect ? Math.max(suspect.replaysThrough, suspect.from - 1) : this.#init.replaysThrough()
   }
 
-  /** The first entry that may not have been applied because of a failure or a promise. */
+  /** The first entry that may not have been applied because of a failure, a death or a promise. */
   get suspectFrom(): number {
-    return Math.min(this.#notes.suspect?.from ?? Number.POSITIVE_INFINITY, this.#firstPromised)
+    const firsts = [this.#notes.suspect?.from, this.#init.watch?.suspectFrom]
+    return Math.min(this.#firstPromised, ...firsts.filter((index) => index !== undefined))
   }
 
   /** What a replay must skip to get past the entry that has failed twice. Undefined if nothing is left of that. */
@@ -201,10 +211,12 @@ export class FailedEntryGuard {
 
   async #apply(machine: StateMachine, entries: readonly Entry[]): Promise<readonly unknown[]> {
     const { suspect, failed } = this.#notes
-    if ((suspect ?? failed ?? this.#promised[0]) === undefined)
+    const { watch } = this.#init
+    if ((suspect ?? failed ?? this.#promised[0]) === undefined && !watch?.isWatching)
       return await this.#applyBatch(machine, entries)
     const isSuspect = ({ index }: Entry): boolean =>
       [failed, ...this.#promised].some((one) => one?.index === index) ||
+      watch?.isAlone(index) ||
       (suspect !== undefined && index >= suspect.from && index <= suspect.through)
     let results: readonly unknown[] = []
     while (results.length < entries.length) {
@@ -222,8 +234,9 @@ export class FailedEntryGuard {
     batch: readonly Entry[],
     isSuspect = false,
   ): Promise<readonly unknown[]> {
+    const apply = (): Promise<readonly unknown[]> => promised((done) => machine.apply(batch, done))
     try {
-      return await promised<readonly unknown[]>((done) => machine.apply(batch, done))
+      return await (this.#init.watch?.during(batch, apply) ?? apply())
     } catch (cause) {
       const [first, last] = [batch[0], batch.at(-1)] as [Entry, Entry] // a batch is not empty
       // Corruption has its own repair, and a full or failing disk is not the entry's fault.
@@ -261,35 +274,52 @@ export class FailedEntryGuard {
     })
   }
 
-  /** Returns the entry to apply. Waits for a way out if this one has failed twice, or must not be tried. */
+  /** Returns the entry to apply. Waits for a way out if this one has failed twice, has ended processes, or must not be tried. */
   async #admit(entry: Entry): Promise<Entry> {
     const { index, term } = entry
     const { failed } = this.#notes
     const problem =
       failed?.index === index && failed.version === this.#init.version ? failed.problem : undefined
     const isPromised = this.#promised.some((one) => isAt(entry, one))
-    if (problem === undefined && !isPromised) return entry
-    if (!isPromised) await this.#save({ failed: undefined })
+    const blame = this.#init.watch?.takeBlame(entry)
+    if ((problem ?? blame) === undefined && !isPromised) return entry
+    if (problem !== undefined && !isPromised) await this.#save({ failed: undefined })
+    if (this.#init.watch?.isWatching) await this.#init.watch.save()
     if (this.#stopped !== undefined) throw this.#stopped
-    const message = problem ?? `an operator has begun to skip log entry ${index}`
+    // The first death has left no record of what had been acknowledged.
+    const deaths = blame && `${blame}. It may have been acknowledged before that, so skip-entry needs --force`
+    const message = problem ?? deaths ?? `an operator has begun to skip log entry ${index}`
     const error = new DebrosError('ENTRY_FAILED', message, { retryable: true })
     const position = { index, term, skips: skipsOf(entry) }
     this.stuck = {
       ...position,
       hasParts: hasParts(entry),
-      nextSkip: problem === undefined ? undefined : failed?.nextSkip,
+      nextSkip: problem ? failed?.nextSkip : blame ? nextSkipOf(entry, undefined) : undefined,
       error,
       wasReplay: this.wasReplay(position),
     }
     this.#waiting = { entry, ...Promise.withResolvers<Entry>() }
+    const timer = blame === undefined ? undefined : setTimeout(() => this.#retry(), RETRY_MS)
+    const wayOut = this.#waiting.promise.finally(() => clearTimeout(timer))
     this.#init.onStuck?.(this.stuck)
-    return await this.#admit(await this.#waiting.promise) // this node may have promised a further skip
+    return await this.#admit(await wayOut) // this node may have promised a further skip
+  }
+
+  /** Ends the wait in one step, so that no member gets a promise from a node that is trying the entry. */
+  #retry(): void {
+    const waiting = this.#waiting
+    if (waiting === undefined || this.#promised.some((one) => isAt(waiting.entry, one))) return
+    this.#waiting = undefined
+    this.stuck = undefined
+    waiting.resolve(waiting.entry)
+    this.#init.onRetry?.(waiting.entry.index)
   }
 
   /** Forgets failures up to this index. That must be durable before the entries are acknowledged. */
   async #passed(index: number): Promise<void> {
     const { suspect, failed } = this.#notes
     if (index >= (this.stuck?.index ?? 0)) this.stuck = undefined
+    await this.#init.watch?.passed(index)
     if (failed !== undefined && index >= failed.index) await this.#save({ failed: undefined })
     if (this.#promised.some((one) => one.index <= index)) {
       this.#promised = this.#promised.filter((one) => one.index > index)
