@@ -31,7 +31,9 @@
  *            offline writes reports its rejections.
  *   7        Another build of SQLite, whose results do not depend on what a connection has cached. Each request has one
  *            undo point, however it is run.
- *   8        One budget for everything that a request returns, and error messages are cut.
+ *   8        One budget for everything that a request returns, and error messages are cut. String literals may
+ *            name PRAGMA tables, `pragma_database_list` can be read, and a request's transaction accepts a
+ *            `PRAGMA foreign_keys` that changes nothing.
  * ```
  */
 export const FIRST_LEVEL = 0
@@ -46,7 +48,7 @@ export const NEWEST_LEVEL = 8
  * A replica reaches a level only by applying the entry that raises it, or by restoring a snapshot. Both record the
  * revision, so a build detects a mismatch before it applies any entry of a different revision.
  */
-export const REVISION = 22
+export const REVISION = 23
 
 /**
  * The revision of each feature level. Released levels must stay listed, because their releases reject a level unless it
@@ -143,6 +145,9 @@ export const DETERMINISM_LEVEL = 7
 
 /** The feature level from which one budget covers everything that a request returns, including RETURNING and errors. */
 export const RESULT_BUDGET_LEVEL = 8
+
+/** The feature level that allowed harmless uses of PRAGMAs and of their names, on which migration tools rely. */
+export const HARMLESS_PRAGMAS_LEVEL = 8
 
 /** Throws if this version does not support the feature level. The replica cannot continue then. */
 export function checkLevel(featureLevel: number): number {

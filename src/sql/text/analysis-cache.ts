@@ -1,4 +1,9 @@
-import { NEWEST_LEVEL, SQLITE_BUILD_LEVEL, STORED_SETTINGS_LEVEL } from '../../base/index.ts'
+import {
+  HARMLESS_PRAGMAS_LEVEL,
+  NEWEST_LEVEL,
+  SQLITE_BUILD_LEVEL,
+  STORED_SETTINGS_LEVEL,
+} from '../../base/index.ts'
 import { Recent } from './recent.ts'
 import { analyzeSql, type Dialect, type SqlText } from './sql-filter.ts'
 
@@ -28,7 +33,8 @@ export class AnalysisCache {
   }
 
   get dialect(): Dialect {
-    if (this.#featureLevel >= STORED_SETTINGS_LEVEL) return 'current'
+    if (this.#featureLevel >= HARMLESS_PRAGMAS_LEVEL) return 'current'
+    if (this.#featureLevel >= STORED_SETTINGS_LEVEL) return 'strict pragmas'
     return this.#featureLevel >= SQLITE_BUILD_LEVEL ? 'without settings' : 'old'
   }
 

@@ -20,6 +20,7 @@ import {
   type TokenKind,
 } from '../portable/index.ts'
 import { isDisallowedPragma, pragmaSessionUse, pragmaTableUse, pragmaUse } from './pragmas.ts'
+import { tableStrings } from './table-strings.ts'
 
 /** The function that triggers call to report a change. Clients cannot call it: the SQL filter rejects that. */
 export const CHANGE_FUNCTION = 'sys_row_change'
@@ -85,10 +86,11 @@ export const RULES_TABLE = 'debros_rules'
 const RULES = new RegExp(RULES_TABLE, 'i')
 
 /**
- * The syntax variant of a feature level. Before level 6, there are no PRAGMAs for stored settings. Before level 4
- * (`old`), statements are also split by the legacy algorithm instead of by `sqlite3_complete`.
+ * The syntax variant of a feature level. Before level 8, some harmless uses of PRAGMAs are rejected. Before level 6,
+ * there are also no PRAGMAs for stored settings. Before level 4 (`old`), statements are also split by the legacy
+ * algorithm instead of by `sqlite3_complete`.
  */
-export type Dialect = 'current' | 'without settings' | 'old'
+export type Dialect = 'current' | 'strict pragmas' | 'without settings' | 'old'
 
 export function analyzeSql(sql: string, dialect: Dialect = 'current'): SqlText {
   const segments: SqlSegment[] = []
@@ -186,7 +188,7 @@ function* judgedSegments(
     return sql.length
   }
   const tokens = new SqlTokens(sql)
-  const names = new NameWatch(sql)
+  const names = new NameWatch(sql, dialect)
   let from = 0
   let at = 0
   let scan = new SegmentScan(source, dialect)
@@ -353,7 +355,8 @@ class SegmentScan {
     if (name === undefined) return { traits: traits('read', false) } // a syntax error that SQLite will report
     const hasValue = this.#isSymbol(nameAt + 1, '=') || this.#isSymbol(nameAt + 1, '(')
     const isLoadSetting = this.#source === 'load' && hasValue && name === 'foreign_keys'
-    const isTooNew = this.#dialect !== 'current' && name.startsWith('debros_')
+    const hasSettings = this.#dialect === 'current' || this.#dialect === 'strict pragmas'
+    const isTooNew = !hasSettings && name.startsWith('debros_')
     const use = isTooNew ? 'refused' : isLoadSetting ? 'write' : pragmaUse(name, hasValue)
     const refusal =
       use === 'refused' ? `PRAGMA ${name} is not supported${hasValue ? ' with a value' : ''}` : undefined
@@ -426,9 +429,13 @@ class NameWatch {
   #before: Expectation | undefined
   #argumentless = false
   #namesArgument: boolean | undefined
+  readonly #dialect: Dialect
+  /** Computed on demand, because it takes another pass over the text. */
+  #tableStrings: ReadonlySet<number> | undefined
 
-  constructor(sql: string) {
+  constructor(sql: string, dialect: Dialect) {
     this.#sql = sql
+    this.#dialect = dialect
   }
 
   see(token: SqlTokens): void {
@@ -439,7 +446,7 @@ class NameWatch {
     const length = token.end - token.start
     if (length < 8 || length > NAME_LENGTH_MAX) return
     if (!this.#mayMatter(token)) return
-    this.#judge(token.name(), token.kind)
+    this.#judge(token)
   }
 
   /** Returns whether the statement that just ended names a `sqlite_stat` table, and resets that flag. */
@@ -460,17 +467,25 @@ class NameWatch {
     return code === 112 || code === 115 || code === 108 || code === 102 // p, s, l, f
   }
 
-  #judge(name: string, kind: TokenKind): void {
+  #judge(token: SqlTokens): void {
+    const [name, kind] = [token.name(), token.kind]
     if (STATISTICS_TABLE.test(name)) this.#statistics = true
     if (kind !== 'string' && FORBIDDEN_FUNCTIONS.has(name)) this.#before = 'function'
     if (kind !== 'string' && name === CHANGE_FUNCTION) this.#before = 'own function'
-    if (!name.startsWith('pragma_')) return
+    if (!name.startsWith('pragma_') || this.#isLiteral(token)) return
     const use = pragmaTableUse(name.slice('pragma_'.length))
     if (use === 'refused') this.#refuse(`${name} is not supported`)
     if (use === 'argumentless') {
       this.#argumentless = true
       this.#before = 'argumentless'
     }
+  }
+
+  /** Whether the token is a string that names no table. If an extension uses it as a name, the authorizer decides. */
+  #isLiteral({ kind, start }: SqlTokens): boolean {
+    if (kind !== 'string' || this.#dialect !== 'current') return false
+    this.#tableStrings ??= tableStrings(this.#sql)
+    return !this.#tableStrings.has(start)
   }
 
   #seeNext(token: SqlTokens, before: Expectation): void {

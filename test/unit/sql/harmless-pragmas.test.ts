@@ -1,0 +1,57 @@
+/** What feature level 8 allows of PRAGMAs, and what earlier levels must still reject when they are replayed. */
+import { describe, expect, it } from 'vitest'
+import { HARMLESS_PRAGMAS_LEVEL } from '../../../src/base/index.ts'
+import { compileByLevel } from '../../../src/sql/sqlite/sqlite-binary.ts'
+import { TestEngine } from './support.ts'
+
+const builds = compileByLevel()
+
+function engineAt(featureLevel = HARMLESS_PRAGMAS_LEVEL, foreignKeys = false) {
+  const db = new TestEngine({}, { binary: builds })
+  db.engine.useFeatureLevel(featureLevel, foreignKeys)
+  db.execute('CREATE TABLE t (a, b)')
+  return db
+}
+
+describe('the name of a PRAGMA table in a string', () => {
+  it.each([
+    "SELECT 'pragma_optimize'",
+    "SELECT 'pragma_page_size', 'arg'",
+    "INSERT INTO t VALUES ('pragma_optimize', 'pragma_data_version'), (1, 'PRAGMA_CACHE_SIZE')",
+    "SELECT (SELECT a FROM t), 'pragma_optimize' FROM t ORDER BY a, 'pragma_optimize'",
+    "SELECT 1 FROM t JOIN t u ON t.a IN ('pragma_optimize', 'pragma_optimize')",
+    "SELECT 1 FROM t, json_each('[]', '$') WHERE a IS DISTINCT FROM 'pragma_optimize'",
+    "SELECT * FROM pragma_table_info('pragma_optimize'), (VALUES (1, 'pragma_optimize'))",
+    "DELETE FROM t RETURNING a, 'pragma_optimize'",
+    "CREATE TABLE u (a DEFAULT 'pragma_optimize')",
+  ])('is a value from level 8 on - %s', (sql) => {
+    expect(engineAt().failure([sql])).toBeUndefined()
+    expect(engineAt(7).failure([sql], { featureLevel: 7 })?.message).toMatch(/^pragma_\w+ (is|must) not/)
+  })
+
+  it.each([
+    "SELECT * FROM 'pragma_optimize'",
+    "SELECT * FROM main.'pragma_optimize'",
+    "SELECT 1 IN 'pragma_data_version'",
+    "SELECT * FROM 'pragma_page_size'(512)",
+    "SELECT 1 FROM (SELECT 1 AS data_version) NATURAL JOIN 'pragma_data_version'",
+    "SELECT 1 FROM (SELECT 1 AS cache_size), 'pragma_cache_size' USING (cache_size)",
+    "SELECT 1 FROM t JOIN t u ON t.a IN (1, 2), (('pragma_optimize'), t)",
+    "SELECT 1 FROM t AS window JOIN (t, 'pragma_optimize')",
+    "UPDATE t SET a = 1 FROM t u, 'pragma_optimize'",
+    "CREATE VIEW v AS SELECT * FROM t, 'pragma_optimize'",
+    "CREATE TABLE IF NOT EXISTS 'pragma_optimize' (a)",
+    "ALTER TABLE t RENAME TO 'pragma_optimize'",
+  ])('is still rejected as a table - %s', (sql) => {
+    const db = engineAt()
+    expect(db.failure(['INSERT INTO t VALUES (1, 2)', sql])?.message).toMatch(/^pragma_\w+ (is|must) not/)
+    expect(db.rows('SELECT * FROM t')).toEqual([])
+  })
+
+  it.each(['fts4', 'fts5'])('is left to the authorizer as the content of %s', (module) => {
+    const create = `CREATE VIRTUAL TABLE f USING ${module}(data_version, content='pragma_data_version')`
+    const db = engineAt()
+    expect(db.failure([create, 'INSERT INTO t SELECT data_version, 1 FROM f'])).toBeDefined()
+    expect(db.rows('SELECT * FROM t')).toEqual([])
+  })
+})
