@@ -9,6 +9,7 @@ import {
   type SqlErrorDetails,
   type SqlReason,
 } from '../base/index.ts'
+import { SQL_RESULT_BYTES_MAX } from './limits.ts'
 import type { SqlStatement } from './portable/index.ts'
 
 export interface SqlErrorResult {
@@ -223,6 +224,12 @@ export class StatementError extends Error {
     this.foreignKey = init.foreignKey
     this.isOrFail = init.isOrFail
   }
+}
+
+export const RESULTS_TOO_LARGE = `the results of a request must not exceed ${SQL_RESULT_BYTES_MAX} bytes`
+
+export function resultsTooLarge(message = RESULTS_TOO_LARGE): StatementError {
+  return new StatementError(message, { reason: 'results-too-large' })
 }
 
 /** The statement exceeded its time limit or instruction budget. */

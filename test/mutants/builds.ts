@@ -34,8 +34,8 @@ export const BUILDS: readonly Bug[] = [
         edits: [
           edit(
             'src/sql/engine/engine.ts',
-            'this.#sessions = sessionsOf(binary, foreignKeys)\n    this.dropSessions()',
-            'this.#sessions = sessionsOf(binary, foreignKeys)',
+            'this.#sessions = sessionsOf(binary, foreignKeys, featureLevel)\n    this.dropSessions()',
+            'this.#sessions = sessionsOf(binary, foreignKeys, featureLevel)',
           ),
         ],
         caughtBy: [SWITCHED],

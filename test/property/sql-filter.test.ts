@@ -92,7 +92,6 @@ function stmt(sql: string): SqlStatement {
 function settingsOf(engine: SqlEngine): Map<string, SqlResult> {
   const changing = [
     'application_id',
-    'database_list', // `temp` appears after a search for a temporary table
     'freelist_count',
     'page_count',
     'schema_version',

@@ -6,7 +6,7 @@
 import type { SqlReason } from '../../base/index.ts'
 import { alterColumnOf } from '../alter-column/alter-column.ts'
 import { PackedStatement } from '../bytes/packed-statement.ts'
-import { errorResult, resultOfError, StatementError } from '../errors.ts'
+import { errorResult, RESULTS_TOO_LARGE, resultOfError, StatementError } from '../errors.ts'
 import { SQL_RESULT_BYTES_MAX } from '../limits.ts'
 import type {
   ResultColumn,
@@ -20,7 +20,7 @@ import { addsRules, CREATE_RULES_TABLE } from '../row-security/rules-table.ts'
 import type { SqliteSession } from '../session/session.ts'
 import type { Connection } from '../sqlite/connection.ts'
 import type { Statement } from '../sqlite/statement.ts'
-import { RESULTS_TOO_LARGE, ResultBudget } from '../statements/result-budget.ts'
+import { ResultBudget } from '../statements/result-budget.ts'
 import { NO_MEMORY_FOR_ROWS } from '../statements/row-keeper.ts'
 import {
   actsOnConnection,

@@ -3,7 +3,7 @@
  * runs an engine, and a simulation can run one directly.
  */
 
-import { FIRST_LEVEL } from '../../base/index.ts'
+import { FIRST_LEVEL, HARMLESS_PRAGMAS_LEVEL } from '../../base/index.ts'
 import type { OutcomeLimits } from '../../raft/dedup/index.ts'
 import type { NamespaceAction } from '../../wire/index.ts'
 import type { PragmaMark } from '../batches/pragma-marks.ts'
@@ -188,10 +188,12 @@ export class SqlEngine implements SqlOperations {
 
   useFeatureLevel(featureLevel: number, foreignKeys = this.#sessions.foreignKeys): void {
     this.#state.check()
-    const isSameLevel = featureLevel === this.#analyses.featureLevel
+    // Otherwise sessions must stay open: at old levels, their caches can affect results.
+    const isAlike =
+      this.#analyses.featureLevel >= HARMLESS_PRAGMAS_LEVEL === featureLevel >= HARMLESS_PRAGMAS_LEVEL
     this.#analyses.featureLevel = featureLevel
     const binary = this.#binaryFor(featureLevel)
-    if (isSameLevel && binary === this.#sessions.binary && foreignKeys === this.#sessions.foreignKeys) return
+    if (isAlike && binary === this.#sessions.binary && foreignKeys === this.#sessions.foreignKeys) return
     this.#sessions = sessionsOf(binary, foreignKeys, featureLevel)
     this.dropSessions()
     this.#emptyDatabase.dropSession()

@@ -3,7 +3,7 @@
  * counters (`Sticky`), so it can be replaced at any time: after a WebAssembly trap, after a schema change, or when its
  * memory has grown too large.
  */
-import { assert, NEWEST_LEVEL } from '../../base/index.ts'
+import { assert, HARMLESS_PRAGMAS_LEVEL, NEWEST_LEVEL } from '../../base/index.ts'
 import { ChangeHook } from '../changes/change-hook.ts'
 import type { ChangeRecorder, ChangeSource } from '../changes/change-recorder.ts'
 import type { ChangeWatch } from '../changes/types.ts'
@@ -82,7 +82,7 @@ interface SessionOptions {
   readonly foreignKeys: boolean
   readonly locking: Locking
   readonly recurses: boolean
-  /** The feature level in force. */
+  /** See `RawConnection.featureLevel`. */
   readonly featureLevel: number
   /** Called with each new connection. */
   readonly onConnect?: ((connection: Connection) => void) | undefined
@@ -99,7 +99,7 @@ export class SqliteSession {
   readonly #instance: SqliteInstance
   readonly #generator: RandomGenerator
   readonly #authorizer: StatementAuthorizer | undefined
-  readonly #options: SessionOptions
+  readonly #options: SessionOptions & { readonly listsDatabases: boolean }
   /** The SQL functions `caller()` and `claim()`. Undefined in builds before feature level 4. */
   readonly #functions: CallerFunctions | undefined
   /** The authorizer of restricted connections. */
@@ -125,11 +125,14 @@ export class SqliteSession {
     { file, sticky }: { readonly file: DatabaseFile; readonly sticky: Sticky },
   ) {
     this.#instance = instance
-    this.#options = options
+    // Only from the build of level 7 on is it certain that an open `temp` schema changes no other result.
+    const listsDatabases =
+      options.featureLevel >= HARMLESS_PRAGMAS_LEVEL && instance.api._debros_bypasses_caches !== undefined
+    this.#options = { ...options, listsDatabases }
     this.#file = file
     this.vfs = new MemoryVfs(instance, file)
     this.#generator = new RandomGenerator(instance)
-    this.#authorizer = instance.api._debros_watch && new StatementAuthorizer(instance)
+    this.#authorizer = instance.api._debros_watch && new StatementAuthorizer(instance, listsDatabases)
     this.#functions = instance.api._debros_is_direct && new CallerFunctions(instance)
     this.vfs.onJournal = (drawn) => this.#generator.takeBack(drawn)
     this.guard = new ExecutionGuard(instance)

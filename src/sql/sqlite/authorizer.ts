@@ -52,11 +52,13 @@ export interface StatementJudge {
 export class StatementAuthorizer implements StatementJudge {
   readonly #instance: SqliteInstance
   readonly #judge: number
+  readonly #listsDatabases: boolean
   reason = ''
   readonly verdict = 'refused'
 
-  constructor(instance: SqliteInstance) {
+  constructor(instance: SqliteInstance, listsDatabases: boolean) {
     this.#instance = instance
+    this.#listsDatabases = listsDatabases
     this.#judge = instance.api.addFunction((action: number, first: number, second: number) => {
       const reason = this.#refusal(action, this.#text(first), this.#text(second))
       if (reason === undefined) return AUTH_OK
@@ -88,7 +90,7 @@ export class StatementAuthorizer implements StatementJudge {
       }
       case AUTH_ACTION.read: {
         const table = first?.toLowerCase() ?? ''
-        const use = pragmaTableUse(table.replace(PRAGMA_TABLE, ''))
+        const use = pragmaTableUse(table.replace(PRAGMA_TABLE, ''), this.#listsDatabases)
         return use === 'refused' ? `${table} is not supported` : undefined
       }
       default:

@@ -2,7 +2,7 @@
  * An open database of a namespace: settings, compiled statements, and the state that SQLite keeps per
  * connection.
  */
-import { CorruptionReport, DamagedVirtualTable, StatementError } from '../errors.ts'
+import { CorruptionReport, DamagedVirtualTable, resultsTooLarge, StatementError } from '../errors.ts'
 import {
   SQL_DATABASE_BYTES_MAX,
   SQL_FIRST_DATABASE_BYTES_MAX,
@@ -11,7 +11,6 @@ import {
   SQL_VALUE_BYTES_MAX,
 } from '../limits.ts'
 import { quoteString } from '../portable/index.ts'
-import { resultsTooLarge } from '../statements/result-budget.ts'
 import { Recent } from '../text/recent.ts'
 import type { StatementJudge } from './authorizer.ts'
 import type { ExecutionGuard } from './execution-guard.ts'
@@ -52,6 +51,11 @@ interface ConnectionInit {
   readonly featureLevel: number
   readonly foreignKeys: boolean
   readonly generator: RandomGenerator
+  /**
+   * Whether statements may read `pragma_database_list` (feature level 8 and later). It lists `temp` only once some
+   * statement has opened that schema, so the connection opens it first, and the rows are always the same.
+   */
+  readonly listsDatabases: boolean
   readonly locking: Locking
   /**
    * Enables recursive triggers. Local replicas need them, so that REPLACE and other triggers also fire triggers.
@@ -128,13 +132,23 @@ export class Connection extends RawConnection {
 
   constructor(
     instance: SqliteInstance,
-    { authorizer, featureLevel, foreignKeys, generator, locking, recurses, sticky }: ConnectionInit,
+    {
+      authorizer,
+      featureLevel,
+      foreignKeys,
+      generator,
+      listsDatabases,
+      locking,
+      recurses,
+      sticky,
+    }: ConnectionInit,
   ) {
     super(instance, DATABASE_NAME, authorizer, featureLevel)
     this.#generator = generator
     this.#foreignKeys = foreignKeys
     this.run(`PRAGMA locking_mode = ${locking}`)
     for (const setting of SETTINGS) this.run(`PRAGMA ${setting}`)
+    if (listsDatabases) this.run('PRAGMA temp.busy_timeout') // any PRAGMA opens it, but this one reads no schema
     // A connection without an authorizer uses a SQLite build from before feature level 4, so the old size limit
     // applies.
     const bytesMax = authorizer === undefined ? SQL_FIRST_DATABASE_BYTES_MAX : SQL_DATABASE_BYTES_MAX

@@ -89,7 +89,7 @@ export class RawConnection {
   readonly instance: SqliteInstance
   /** The `sqlite3` pointer. */
   readonly handle: number
-  /** The feature level in force. Connections are closed when it changes. */
+  /** The feature level that was in force when it was opened. Connections are closed when level 8 is reached. */
   readonly featureLevel: number
   isClosed = false
   /** Set after a WebAssembly trap. The instance must no longer be used. */

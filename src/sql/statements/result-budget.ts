@@ -8,10 +8,8 @@
  * Earlier levels count only the rows of reads.
  */
 import { KEPT, RESULT_BUDGET_LEVEL } from '../../base/index.ts'
-import { cutMessage, type SqlErrorResult, StatementError } from '../errors.ts'
+import { cutMessage, resultsTooLarge, type SqlErrorResult } from '../errors.ts'
 import { SQL_MESSAGE_LENGTH_MAX, SQL_RESULT_BYTES_MAX } from '../limits.ts'
-
-export const RESULTS_TOO_LARGE = `the results of a request must not exceed ${SQL_RESULT_BYTES_MAX} bytes`
 
 /**
  * Before level 8, a request's first messages stay whole up to this length, which is more than a stored outcome can
@@ -20,10 +18,6 @@ export const RESULTS_TOO_LARGE = `the results of a request must not exceed ${SQL
 const WHOLE_LENGTH = 64 * 1024
 /** Enough for the prefixes by which old entries classify errors, see `legacyDetails`. */
 const SHORT_LENGTH = 256
-
-export function resultsTooLarge(message = RESULTS_TOO_LARGE): StatementError {
-  return new StatementError(message, { reason: 'results-too-large' })
-}
 
 export class ResultBudget {
   /** Whether RETURNING, column names and messages count. */

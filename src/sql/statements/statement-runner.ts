@@ -19,6 +19,7 @@ import {
   Interrupted,
   LATE_FOREIGN_KEYS,
   resultOfError,
+  resultsTooLarge,
   StatementError,
   StepsInDoubt,
 } from '../errors.ts'
@@ -35,7 +36,7 @@ import type { BoundScope } from '../sync/device-scope.ts'
 import type { Texts } from '../text/analysis-cache.ts'
 import type { SqlSegment, SqlText } from '../text/sql-filter.ts'
 import type { SqlErrorResult, SqlMode, SqlResult, SqlStatement, SqlValue } from '../types.ts'
-import { type ResultBudget, resultsTooLarge } from './result-budget.ts'
+import type { ResultBudget } from './result-budget.ts'
 import { NO_MEMORY_FOR_ROWS, type RowKeeper } from './row-keeper.ts'
 
 /**

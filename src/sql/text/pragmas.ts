@@ -122,8 +122,15 @@ export function isDisallowedPragma(name: string, hasValue: boolean): boolean {
   return name === 'wal_checkpoint' || (hasValue && DISALLOWED_WITH_VALUE.has(name))
 }
 
-/** How a statement may use the table `pragma_<name>`. Undefined if SQLite has no such table. */
-export function pragmaTableUse(name: string): 'free' | 'argumentless' | 'refused' | undefined {
+/**
+ * How a statement may use the table `pragma_<name>`. Undefined if SQLite has no such table. For `listsDatabases`, see
+ * `ConnectionInit`.
+ */
+export function pragmaTableUse(
+  name: string,
+  listsDatabases = false,
+): 'free' | 'argumentless' | 'refused' | undefined {
+  if (listsDatabases && name === 'database_list') return 'free'
   if (!Object.hasOwn(PRAGMAS, name) || is(name, 'no table')) return undefined
   if (is(name, 'stable table') || is(name, 'inspecting')) return 'free'
   return is(name, 'argumentless table') ? 'argumentless' : 'refused'

@@ -473,7 +473,7 @@ class NameWatch {
     if (kind !== 'string' && FORBIDDEN_FUNCTIONS.has(name)) this.#before = 'function'
     if (kind !== 'string' && name === CHANGE_FUNCTION) this.#before = 'own function'
     if (!name.startsWith('pragma_') || this.#isLiteral(token)) return
-    const use = pragmaTableUse(name.slice('pragma_'.length))
+    const use = pragmaTableUse(name.slice('pragma_'.length), this.#dialect === 'current')
     if (use === 'refused') this.#refuse(`${name} is not supported`)
     if (use === 'argumentless') {
       this.#argumentless = true

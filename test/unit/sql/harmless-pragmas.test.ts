@@ -2,7 +2,9 @@
 import { describe, expect, it } from 'vitest'
 import { HARMLESS_PRAGMAS_LEVEL } from '../../../src/base/index.ts'
 import { compileByLevel } from '../../../src/sql/sqlite/sqlite-binary.ts'
-import { TestEngine } from './support.ts'
+import { stockFile } from '../../stock-sqlite.ts'
+import { ANNA } from './rules-support.ts'
+import { NAMESPACE, TestEngine } from './support.ts'
 
 const builds = compileByLevel()
 
@@ -53,5 +55,47 @@ describe('the name of a PRAGMA table in a string', () => {
     const db = engineAt()
     expect(db.failure([create, 'INSERT INTO t SELECT data_version, 1 FROM f'])).toBeDefined()
     expect(db.rows('SELECT * FROM t')).toEqual([])
+  })
+})
+
+describe('pragma_database_list', () => {
+  const LIST = 'SELECT seq, name, file FROM pragma_database_list()'
+  const ROWS = [
+    [0, 'main', 'db'],
+    [1, 'temp', ''],
+  ]
+  const VIEW = `CREATE VIEW v AS ${LIST}`
+
+  it('has the same rows whatever the connection has done, also in views and triggers', () => {
+    const [cold, warm] = [engineAt(), engineAt()]
+    for (const db of [cold, warm]) {
+      const trigger = 'CREATE TRIGGER r AFTER INSERT ON t BEGIN INSERT INTO seen SELECT * FROM v; END'
+      expect(db.failure([VIEW, 'CREATE TABLE seen (seq, name, file)', trigger])).toBeUndefined()
+      if (db === warm) db.query('SELECT * FROM temp.sqlite_schema')
+      db.execute('INSERT INTO t VALUES (1, 2)')
+      for (const sql of [LIST, 'SELECT * FROM v', 'SELECT * FROM seen', 'PRAGMA database_list']) {
+        expect(db.rows(sql)).toEqual(ROWS)
+        expect(db.request(sql)).toMatchObject([{ values: ROWS }])
+      }
+      expect(db.request(`CREATE TEMP TABLE x (a); VACUUM; ${LIST}`)).toMatchObject([{ values: ROWS }])
+    }
+    expect(warm.digest()).toBe(cold.digest())
+  })
+
+  it('is rejected at level 7, also in an imported view, until the level is raised', () => {
+    const db = engineAt(7)
+    const step = { mode: 'load', step: 'commit', content: 'file', loadId: 'x'.repeat(16), offset: 0 } as const
+    const command = { ...step, namespace: NAMESPACE, timeMs: 0, seed: 0, data: stockFile(VIEW) }
+    db.engine.apply([{ index: 2, command, wantResults: true }])
+    const old = { mode: 'request', featureLevel: 7 } as const
+    for (const sql of [LIST, 'SELECT * FROM v'])
+      expect(db.failure([sql], old)?.message).toBe('pragma_database_list is not supported')
+    expect(db.apply(['PRAGMA database_list'], old)).toMatchObject([{ values: ROWS.slice(0, 1) }])
+    db.engine.useFeatureLevel(HARMLESS_PRAGMAS_LEVEL)
+    expect(db.request('SELECT * FROM v')).toMatchObject([{ values: ROWS }])
+  })
+
+  it('stays hidden from restricted callers', () => {
+    expect(engineAt().failure([LIST], { mode: 'request', caller: ANNA })?.reason).toBe('denied')
   })
 })

@@ -124,6 +124,7 @@ describe('sql reads', () => {
       'application_id',
       'collation_list',
       'compile_options',
+      'database_list',
       'encoding',
       'foreign_key_check',
       'foreign_key_list',
