@@ -153,7 +153,7 @@ test.each<[string[], string, number]>([
   ...[
     'BEGIN; DROP TABLE people; COMMIT',
     'CREATE TABLE early (a); ROLLBACK',
-    'PRAGMA foreign_keys=OFF; CREATE TABLE early (a)',
+    'PRAGMA foreign_keys=ON; CREATE TABLE early (a)',
   ].map((script): [string[], string, number] => [
     ['exec', script],
     '"debros shell" runs scripts that have them',

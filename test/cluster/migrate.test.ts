@@ -108,7 +108,8 @@ test('migrate - rebuilds never cascade, even after PRAGMA foreign_keys=ON', asyn
   const twice = rebuild() + rebuild().replace('PRAGMA foreign_keys=OFF;', '')
   expect(await migrate({ '2.sql': twice })).toMatchObject({ error: '', applied: ['2'] })
   expect(await values('SELECT * FROM posts, pragma_foreign_keys')).toEqual([1, 1])
-  await expect(client.database().transaction(rebuild().split('\n'))).rejects.toThrow(
+  await client.database().transaction(rebuild().split('\n'))
+  await expect(client.database().transaction(['PRAGMA foreign_keys=ON', rebuild()])).rejects.toThrow(
     /omit the one that restores/,
   )
 })

@@ -48,6 +48,11 @@ const OPTIMIZE = 'PRAGMA optimize = 0x10002'
 
 /** Matches the `foreign_keys` PRAGMA, but not `defer_foreign_keys`, which is meant for use in transactions. */
 const FOREIGN_KEYS = /\bforeign_keys\b/i
+/** The usual values of a boolean PRAGMA, and how SQLite reports each. */
+const SWITCH: ReadonlyMap<string | undefined, string> = new Map([
+  ...['0', 'off', 'no', 'false'].map((value) => [value, '0'] as const),
+  ...['1', 'on', 'yes', 'true'].map((value) => [value, '1'] as const),
+])
 
 /** The size of a chunk of streamed rows. Small enough for the receiver to do other work between chunks. */
 const HAND_OVER_BYTES = 128 * 1024
@@ -120,6 +125,8 @@ export class StatementRunner {
   #segmentBegun = 0
   /** The number of writes to the database file before the latest SQL text began. */
   #writesBefore: number | undefined
+  /** Whether the request has had a `PRAGMA foreign_keys = OFF`. */
+  #hasAskedKeysOff = false
 
   constructor(connection: Connection, analyses: Texts, init: StatementRunnerInit) {
     this.#connection = connection
@@ -383,17 +390,25 @@ export class StatementRunner {
    * If the whole request is one transaction, rejects a statement that would end the transaction or that only works
    * outside one.
    */
-  #checkTransaction({ session, sql, verb }: SqlSegment): void {
-    if (this.#init.isTransaction !== true || !this.#connection.isInTransaction) return
+  #checkTransaction({ pragma, session, sql, value, verb }: SqlSegment): void {
+    if (this.#init.isTransaction !== true) return
+    const wanted = pragma === 'foreign_keys' ? SWITCH.get(value) : undefined
+    this.#hasAskedKeysOff ||= wanted === '0'
+    if (!this.#connection.isInTransaction) return
     if (session === 'transaction' && verb !== 'begin') {
       const what = verb === 'rollback' ? 'roll back' : 'commit'
       throw new StatementError(`cannot ${what} - the transaction is that of the whole request`, {
         reason: 'refused',
       })
     }
-    if (session === 'setting' && FOREIGN_KEYS.test(sql)) {
-      throw new StatementError(LATE_FOREIGN_KEYS, { reason: 'late-foreign-keys' })
-    }
+    // Before feature level 8, a comment that mentions the PRAGMA counts too.
+    const setsKeys = value === undefined ? FOREIGN_KEYS.test(sql) : pragma === 'foreign_keys'
+    if (session !== 'setting' || !setsKeys) return
+    // SQLite ignores the PRAGMA here. That is harmless if it asks for what is in force, or is the ON that closes a
+    // table rebuild. After any other, a DROP would cascade, or writes would go unchecked.
+    if (wanted === '1' && this.#hasAskedKeysOff) return
+    if (wanted !== undefined && wanted === this.#connection.column('PRAGMA foreign_keys')[0]) return
+    throw new StatementError(LATE_FOREIGN_KEYS, { reason: 'late-foreign-keys' })
   }
 
   /**

@@ -41,6 +41,8 @@ export interface SqlSegment {
   readonly reshapes: boolean
   readonly session: SessionUse | undefined
   readonly pragma?: string
+  /** The first token of a setting's value, unquoted and in lower case. Undefined before feature level 8. */
+  readonly value?: string | undefined
 }
 
 /**
@@ -362,12 +364,13 @@ class SegmentScan {
       use === 'refused' ? `PRAGMA ${name} is not supported${hasValue ? ' with a value' : ''}` : undefined
     const session =
       refusal === undefined || this.#source === 'load' ? undefined : pragmaSessionUse(name, hasValue)
+    const value = session === 'setting' && this.#dialect === 'current' ? this.#names[nameAt + 2] : undefined
     return {
       refusal: session === undefined ? refusal : undefined,
       refusalAtFirstLevel: refusal,
       disallowedPragma: isDisallowedPragma(name, hasValue) ? name : undefined,
       // These traits apply even after EXPLAIN, because a PRAGMA takes effect while it is compiled.
-      traits: { ...traits(use === 'read' ? 'read' : 'write', use !== 'read'), session, pragma: name },
+      traits: { ...traits(use === 'read' ? 'read' : 'write', use !== 'read'), session, pragma: name, value },
     }
   }
 

@@ -99,3 +99,44 @@ describe('pragma_database_list', () => {
     expect(engineAt().failure([LIST], { mode: 'request', caller: ANNA })?.reason).toBe('denied')
   })
 })
+
+describe("PRAGMA foreign_keys in a request's transaction", () => {
+  const REBUILD = `CREATE TABLE q (id INTEGER PRIMARY KEY, name); INSERT INTO q (id) SELECT id FROM p;
+    DROP TABLE p; ALTER TABLE q RENAME TO p;`
+  const [OFF, ON] = ['PRAGMA foreign_keys=OFF;', 'PRAGMA foreign_keys=ON;']
+  const LATE = 'late-foreign-keys'
+
+  function failureOf(statements: string[], foreignKeys: boolean, featureLevel = HARMLESS_PRAGMAS_LEVEL) {
+    const db = engineAt(featureLevel, foreignKeys)
+    db.execute(`CREATE TABLE p (id INTEGER PRIMARY KEY); CREATE TABLE c (p REFERENCES p ON DELETE CASCADE);
+      INSERT INTO p VALUES (1); INSERT INTO c VALUES (1)`)
+    const failure = db.failure(statements, { transaction: true, featureLevel })
+    expect(db.rows('SELECT * FROM c')).toEqual([[1]])
+    expect(db.value('PRAGMA foreign_keys')).toBe(Number(foreignKeys))
+    return failure?.reason
+  }
+
+  it.each([
+    [[OFF + REBUILD + ON], false],
+    [[`PRAGMA main.foreign_keys('No'); ${REBUILD} PRAGMA foreign_keys = 1`], false],
+    [[OFF, REBUILD, ON], true],
+    [[`${ON} CREATE TABLE u (a)`], true],
+    [['CREATE TABLE u (a); /* not foreign_keys */ PRAGMA recursive_triggers = ON'], true],
+  ])('is accepted from level 8 on - %j, keys %s', (statements, foreignKeys) => {
+    expect(failureOf(statements, foreignKeys)).toBeUndefined()
+    expect(failureOf(statements, foreignKeys, 7)).toBe(LATE)
+  })
+
+  it.each([
+    [[OFF + REBUILD + ON], true],
+    [[ON, OFF + REBUILD], false],
+    [[OFF, ON, `PRAGMA foreign_keys = 256; ${REBUILD}`], true], // which SQLite reads as OFF
+    [[`${ON} INSERT INTO c VALUES (9)`], false],
+  ])('is rejected if the statements rely on it - %j, keys %s', (statements, foreignKeys) => {
+    expect(failureOf(statements, foreignKeys)).toBe(LATE)
+  })
+
+  it('does not hide a missing semicolon', () => {
+    expect(failureOf([`PRAGMA foreign_keys=OFF ${REBUILD}`], false)).toBe('syntax')
+  })
+})
