@@ -34,7 +34,8 @@ export function decodeKeyFile(bytes: Uint8Array): string {
   return new TextDecoder(utf16Of(bytes)).decode(bytes)
 }
 
-function utf16Of([first, second]: Uint8Array, charset = ''): string | undefined {
+/** The variant of UTF-16 that a text's first bytes or its charset indicate, if any. */
+export function utf16Of([first, second]: Uint8Array, charset = ''): string | undefined {
   if (first === 0xff && second === 0xfe) return 'utf-16le'
   if (first === 0xfe && second === 0xff) return 'utf-16be'
   if (first === 0 && second !== 0 && second !== undefined) return 'utf-16be'

@@ -6,7 +6,13 @@ import { pipeline, Readable } from 'node:stream'
 import { createGunzip } from 'node:zlib'
 import { isBackup } from '../../backup/format/index.ts'
 import { DEFAULT_NAMESPACE, DebrosError, parseJson } from '../../base/index.ts'
-import { keepingSettings, type RestoreTarget, tokensOf } from '../../sql/portable/index.ts'
+import {
+  keepingSettings,
+  type RestoreTarget,
+  SqlTokens,
+  scriptBytes,
+  splitStatements,
+} from '../../sql/portable/index.ts'
 import { visible } from './display.ts'
 import { type DotCommand, expandHome, usageError } from './dot-command.ts'
 import { type CompletenessCheck, dumpCheck, saveWhole, sqliteCheck } from './download.ts'
@@ -132,22 +138,25 @@ export async function loadFile(
   return { kind: upload.kind, result }
 }
 
-/** `sqlite3 typo.db .dump` writes a valid dump of nothing, which must not replace a database. */
+/**
+ * `sqlite3 typo.db .dump` writes a valid dump of nothing, which must not replace a database. Nor must a script of any
+ * length whose statements are all inside comments, so this splits it as the nodes will.
+ */
 async function checkNotBlank(upload: Upload, path: string): Promise<void> {
-  let text = ''
+  const decoder = new TextDecoder()
+  let last = ''
   for await (const chunk of bodyOf(upload, {}, undefined)) {
-    text += chunk.toString()
-    if (text.length > BLANK_CHARS_MAX) return
+    // The last statement may be unfinished, so it is scanned again with the next chunk.
+    for (last of splitStatements([last + decoder.decode(chunk, { stream: true })])) {
+      const tokens = new SqlTokens(last)
+      if (tokens.next() && tokens.name() === 'create') return
+    }
   }
-  // Without these characters, the keywords of UTF-16 are readable too.
-  if (new Set(tokensOf(text.replaceAll(/[\0\ufeff\ufffd]/g, ''))).has('CREATE')) return
   throw new DebrosError(
     'SHELL_FILE_INVALID',
     `${path} creates no table, so it would only delete data. Nothing was changed`,
   )
 }
-
-const BLANK_CHARS_MAX = 64 * 1024
 
 function targetOf({ endpoint, signal }: Transfer, { namespace, note }: LoadFileOptions): RestoreTarget {
   const query: Record<string, string> = namespace === undefined ? {} : { namespace }
@@ -239,6 +248,8 @@ function foreignKeys(store: Readonly<Record<string, unknown>>): 'ON' | 'OFF' {
 interface Upload {
   readonly kind: 'sqlite' | 'sql'
   readonly isZipped: boolean
+  /** The first bytes, after decompression. */
+  readonly beginning: Uint8Array
   /** Size in bytes of the file, or of the database with its write-ahead log applied. */
   readonly size: number
   chunks(): AsyncIterable<Buffer>
@@ -263,22 +274,23 @@ async function openUpload(path: string): Promise<Upload> {
   const size = database?.size ?? (await stat(path)).size
   const chunks = (): AsyncIterable<Buffer> =>
     database?.chunks() ?? createReadStream(path, { highWaterMark: 256 * 1024 })
-  return { kind, isZipped: zipped, size, chunks }
+  return { kind, isZipped: zipped, beginning, size, chunks }
 }
 
 /** Streams the file as a request body. A gzipped file is decompressed, because servers do not accept gzip. */
 async function* bodyOf(
-  { chunks, isZipped, size }: Upload,
+  { beginning, chunks, isZipped, kind, size }: Upload,
   { prefix = '', suffix = '' }: SendOptions,
   showProgress: Transfer['showProgress'],
-): AsyncGenerator<Buffer, void, undefined> {
+): AsyncGenerator<Uint8Array, void, undefined> {
   using progress = new TransferProgress(showProgress, size)
   if (prefix !== '') yield Buffer.from(prefix)
   // Progress counts bytes before decompression, because only that total is known.
   const counted = progress.count(chunks())
-  yield* isZipped
+  const content = isZipped
     ? (unpacked(Readable.from(counted, { objectMode: false })) as AsyncIterable<Buffer>)
     : counted
+  yield* kind === 'sql' ? scriptBytes(beginning, content) : content
   if (suffix !== '') yield Buffer.from(suffix)
 }
 

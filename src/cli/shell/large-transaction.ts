@@ -45,7 +45,7 @@ export async function loadLargeTransaction(
   const settings = connection.statements
   if (
     !isDebrosServer ||
-    !(isLarge(statements) || statements.some(opensSchema)) ||
+    !(isLarge(statements) || statements.some(opensSchema) || statements.some(addsSample)) ||
     settings.some((sql) => settingOf(sql) !== 'foreign_keys')
   )
     return undefined
@@ -63,6 +63,12 @@ function isLarge(statements: readonly PlacedStatement[]): boolean {
 function opensSchema({ sql }: PlacedStatement): boolean {
   const [verb, name] = headOf(sql, 2)
   return verb === 'PRAGMA' && tokenName(name) === 'writable_schema'
+}
+
+/** Detects a dump's rows of `sqlite_stat4`. Nodes have no such table, and an import leaves them out. */
+function addsSample({ sql }: PlacedStatement): boolean {
+  const [verb, , table] = headOf(sql, 3)
+  return verb === 'INSERT' && /^sqlite_stat[234]$/.test(tokenName(table))
 }
 
 function isLoadable(sql: string): boolean {

@@ -4,14 +4,13 @@
 import { pipeline, Readable } from 'node:stream'
 import { createGunzip } from 'node:zlib'
 import { DebrosError, errorMessage } from '../../base/index.ts'
+import { noText, scriptBytes } from '../../sql/portable/index.ts'
 
 /** The size of the chunks in which an import is replicated. */
 export const LOAD_PIECE_BYTES = 1024 * 1024
 /** The prefix that identifies an upload as a database file, as in rqlite. */
 const FILE_START = Buffer.from('SQLite format')
 const GZIP_START = Buffer.of(0x1f, 0x8b)
-/** UTF-16 encodings by their byte-order mark. PowerShell writes UTF-16LE by default. */
-const UTF_16: Readonly<Record<string, string>> = { '\xff\xfe': 'utf-16le', '\xfe\xff': 'utf-16be' }
 /** How many bytes are needed to detect the type. */
 const START_BYTES = 32
 
@@ -19,7 +18,7 @@ interface LoadSource {
   readonly kind: 'file' | 'text'
   /** The upload's first {@link START_BYTES} bytes, or all of a shorter upload. `chunks` includes them, too. */
   readonly start: Uint8Array
-  /** The whole upload. Iteration throws `LOAD_TOO_LARGE`, `LOAD_INVALID`, or any error of the source. */
+  /** The whole upload, a script in UTF-8. Iteration throws `LOAD_TOO_LARGE`, `LOAD_INVALID`, or any error of the source. */
   readonly chunks: AsyncIterable<Uint8Array>
 }
 
@@ -30,11 +29,10 @@ export async function openLoadSource(
   let begun = await peek(source)
   if (begun.start.subarray(0, GZIP_START.length).equals(GZIP_START))
     begun = await peek(unpacked(begun.chunks))
-  const utf16 = UTF_16[begun.start.toString('latin1', 0, 2)]
-  if (utf16 !== undefined) begun = await peek(transcoded(begun.chunks, utf16))
   const { start } = begun
   const isFile = start.length > FILE_START.length && start.subarray(0, FILE_START.length).equals(FILE_START)
-  return { kind: isFile ? 'file' : 'text', start, chunks: bounded(begun.chunks, bytesMax) }
+  const chunks = isFile ? begun.chunks : scriptBytes(start, begun.chunks)
+  return { kind: isFile ? 'file' : 'text', start, chunks: bounded(chunks, bytesMax) }
 }
 
 interface Begun {
@@ -93,23 +91,6 @@ async function* unpacked(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint
       new DebrosError('LOAD_INVALID', `cannot be unpacked: ${errorMessage(error)}`, { cause: error })
     )
   }
-}
-
-async function* transcoded(chunks: AsyncIterable<Uint8Array>, encoding: string): AsyncGenerator<Uint8Array> {
-  const decoder = new TextDecoder(encoding, { fatal: true })
-  const decoded = (chunk?: Uint8Array): Buffer => {
-    try {
-      return Buffer.from(decoder.decode(chunk, { stream: chunk !== undefined }))
-    } catch {
-      throw noText()
-    }
-  }
-  for await (const chunk of chunks) yield decoded(chunk)
-  yield decoded()
-}
-
-function noText(): DebrosError {
-  return new DebrosError('LOAD_INVALID', 'neither a SQLite file nor SQL text in UTF-8')
 }
 
 async function* bounded(chunks: AsyncIterable<Uint8Array>, bytesMax: number): AsyncGenerator<Uint8Array> {

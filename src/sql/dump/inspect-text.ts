@@ -18,8 +18,11 @@ import { describeMissingFeatures, type FailedStatement } from './load-checks.ts'
 
 /** The table in which libSQL describes its vector indexes. */
 const VECTOR_METADATA = 'libsql_vector_meta_shadow'
+/** The tables of index samples, which ANALYZE fills in other builds of SQLite. Ours neither creates nor reads them. */
+const SAMPLES = ['sqlite_stat2', 'sqlite_stat3', 'sqlite_stat4']
 /** Keywords that trigger the inspection of a SQL script. A script that contains none of them is not inspected. */
-const NOTABLE_WORDS = /virtual|trigger|writable_schema|defer_foreign_keys|libsql_vector_meta_shadow/gi
+const NOTABLE_WORDS =
+  /virtual|trigger|writable_schema|defer_foreign_keys|libsql_vector_meta_shadow|sqlite_stat[234]/gi
 /** The length of the longest notable word, which may straddle a chunk boundary. */
 const WORD_LENGTH_MAX = VECTOR_METADATA.length
 /**
@@ -54,12 +57,13 @@ export function inspectText(text: BlockFile, open: () => SqliteSession): Inspect
   const words = notableWords(text)
   if (words.size === 0) return { text }
   const skeleton = new Skeleton(open())
-  const shadows = words.has(VECTOR_METADATA) ? vectorShadows(text) : new Set<string>()
+  const omitted = words.has(VECTOR_METADATA) ? vectorShadows(text) : new Set<string>()
+  for (const table of SAMPLES) if (words.has(table)) omitted.add(table)
   const other =
-    shadows.size > 0 || words.has('writable_schema') || words.has('defer_foreign_keys')
+    omitted.size > 0 || words.has('writable_schema') || words.has('defer_foreign_keys')
       ? text.newTemporary()
       : undefined
-  const dump = new ShellDump(shadows)
+  const dump = new ShellDump(omitted)
   let isStart = true
   for (const statement of splitStatements(partsOf(text))) {
     const sql = other === undefined ? statement : dump.converted(statement)
