@@ -66,6 +66,13 @@ async function expectSecondSchema(): Promise<void> {
   expect(await database.rows('PRAGMA integrity_check')).toEqual([['ok']])
 }
 
+async function expectRebuilt(rows: (sql: string) => Promise<unknown>): Promise<void> {
+  expect(await rows(`SELECT "notnull" FROM pragma_table_info('users') WHERE name = 'name'`)).toEqual([[1]])
+  expect(await rows('SELECT name, title FROM users JOIN posts ON author = users.id')).toEqual([
+    ['Ada', 'Notes'],
+  ])
+}
+
 describe('libSQL', { timeout: TIMEOUT_MS }, () => {
   test.each(['http', 'ws'])('@libsql/client over %s', async (scheme) => {
     const TURSO_DATABASE_URL = database.env.TURSO_DATABASE_URL.replace('http', scheme)
@@ -195,6 +202,36 @@ describe('libSQL', { timeout: TIMEOUT_MS }, () => {
     skip(spawnSync('go', ['version']).status !== 0, 'needs Go')
     await database.run(['go', '-C', 'go', 'run', './deferred'])
     expect(await database.rows('SELECT id FROM t')).toEqual([[2]])
+  })
+
+  test('Go: ent creates tables, rebuilds one, and then finds nothing to change', async ({ skip }) => {
+    skip(spawnSync('go', ['version']).status !== 0, 'needs Go')
+    const migrate = (version: string) => database.run(['go', '-C', 'go', 'run', './ent', version])
+    await migrate('1')
+    await database.shell("INSERT INTO users VALUES (1, 'Ada'); INSERT INTO posts VALUES (1, 1, 'Notes');")
+    await migrate('2')
+    await expectRebuilt(database.rows.bind(database))
+    const version = await database.rows('PRAGMA schema_version')
+    await migrate('2')
+    expect(await database.rows('PRAGMA schema_version')).toEqual(version)
+  })
+
+  // Its driver speaks rqlite's API, and cannot name a namespace.
+  test('Go: golang-migrate rebuilds a table, unless foreign keys are on', async ({ skip }) => {
+    skip(spawnSync('go', ['version']).status !== 0, 'needs Go')
+    const { url } = await cluster.leader()
+    const rows = async (sql: string) => {
+      const response = await fetch(`${url}/db/request`, { method: 'POST', body: JSON.stringify([sql]) })
+      return (await response.json()).results[0].values
+    }
+    const target = `${url.replace('http', 'rqlite')}?x-connect-insecure=true`
+    const migrate = () => database.run(['go', '-C', 'go', 'run', './migrate', target])
+    await rows('PRAGMA debros_foreign_keys = ON')
+    await expect(migrate()).rejects.toThrow('PRAGMA foreign_keys=OFF')
+    await rows('PRAGMA debros_foreign_keys = OFF')
+    await rows('UPDATE schema_migrations SET version = 1, dirty = 0') // as "migrate force 1" does
+    await migrate()
+    await expectRebuilt(rows)
   })
 
   test.each(['turso', 'd1'])('a dump in the format of %s can be imported and used', async (source) => {
