@@ -237,7 +237,7 @@ export interface DatabaseFeeds {
  * The replicated SQL database. An error in a statement is a result of kind `error`. Rejections are DebrosErrors:
  * - `RAFT_NO_LEADER` (not-applied, retryable): no leader was found in time;
  * - `RAFT_LEADERSHIP_LOST` (unknown): the write may or may not be committed;
- * - `REQUEST_ANSWER_LOST` (applied): an earlier attempt was applied, and its response was too large to keep;
+ * - `REQUEST_ANSWER_LOST` (applied): the request was applied, but its results are too large to return or to keep;
  * - `REQUEST_FORGOTTEN` (this attempt was not applied, retryable): it is no longer known whether an earlier one was;
  * - `RAFT_BUSY` (not-applied, retryable): overload, or a queue is full;
  * - `CALL_TIMEOUT` (unknown for writes, not-applied for reads);

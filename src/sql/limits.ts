@@ -1,5 +1,5 @@
 import { DebrosError } from '../base/index.ts'
-import type { SqlStatement } from './types.ts'
+import type { SqlStatement } from './portable/index.ts'
 
 /**
  * The maximum size of a value or row, in bytes. SQLite's own limit is 1 GB, but a SQLite instance has no room for two

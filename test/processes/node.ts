@@ -28,6 +28,8 @@ export interface ProcessNodeOptions {
   readonly trustedOrigins?: readonly string[]
   /** Further flags of `debros node`, for every node. @default none */
   readonly flags?: readonly string[]
+  /** Further environment variables of a built `debros node`. @default none */
+  readonly env?: Readonly<Record<string, string>>
   /** The source tree whose build runs. @default this one */
   readonly root?: string
   /** The single executable to run, with an empty environment. @default the build of `root` */
@@ -81,9 +83,10 @@ export class ProcessNode extends ServerProcess {
   /** `address`: that of a member to join. */
   start(address?: string): void {
     if (this.#init.embedded === true) this.#startEmbedded(address)
-    else if (this.executable === undefined)
-      this.launch(process.execPath, [join(this.root, 'dist/cli/main.js'), ...this.#commandArguments(address)])
-    else {
+    else if (this.executable === undefined) {
+      const args = [join(this.root, 'dist/cli/main.js'), ...this.#commandArguments(address)]
+      this.launch(process.execPath, args, { env: { ...process.env, ...this.#init.env } })
+    } else {
       const options = { cwd: dirname(this.executable), env: {} }
       this.launch(this.executable, this.#commandArguments(address), options)
     }

@@ -498,7 +498,7 @@ export class StatementRunner {
       gathered += bytes
       if (handOver === undefined || gathered < HAND_OVER_BYTES) continue
       handOver(values, { columns, types })
-      keeper.held = held
+      if (budget.bytesLeft === Infinity) keeper.held = held // otherwise the receiver collects the chunks
       values = []
       gathered = 0
     }

@@ -452,6 +452,14 @@ describe('failures', () => {
     expect(counters.get('queue', 'statements_failed')).toBe(1)
   })
 
+  test('so is a batch without a transaction that was undone as a whole', async () => {
+    const { queued, put, state, attempts } = queue()
+    state.answer = ({ sql }) => (sql.includes('huge') ? [FAILED] : sql.map(() => OK))
+    for (const sql of ['a', 'huge', 'b']) await put(sql)
+    await (await queued.flush()).written
+    expect(attempts.map(({ sql }) => sql.join())).toEqual(['a,huge,b', 'a', 'huge', 'b'])
+  })
+
   test('bad requests - are refused immediately', async () => {
     const { queued, put, batches } = queue()
     await expect(put('bad')).rejects.toMatchObject({ code: 'SQL_DISALLOWED_PRAGMA' })
