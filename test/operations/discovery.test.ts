@@ -130,6 +130,20 @@ test('discovery - two nodes that have moved meet again once one is told to conne
   expect(await ask('disconnect', { peer_id: other.peerId })).toEqual(both(200))
 })
 
+test('discovery - overlapping requests to connect to a stranger all say why they fail', async () => {
+  const [node, other] = [
+    await start({ dataDir: new MemoryDataDir() }),
+    await start({ dataDir: new MemoryDataDir() }),
+  ]
+  const gateway = await startGateway(() => node)
+  const ask = async (_, i) => {
+    await new Promise((resolve) => setTimeout(resolve, 3 * i))
+    return (await gateway.ask('POST', '/v1/network/connect', { body: { multiaddr: other.raftAddress } })).json
+      .code
+  }
+  expect(await Promise.all(Array.from({ length: 20 }, ask))).toEqual(Array(20).fill('PEER_NOT_IN_CLUSTER'))
+})
+
 test('discovery - two nodes that have moved meet again through one bootstrap peer', {
   timeout: TIMEOUT_MS,
 }, async () => {

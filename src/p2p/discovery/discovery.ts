@@ -7,6 +7,7 @@
  * Being in the address book grants no rights: nodes verify each other's keys when they connect, and only the log
  * determines membership.
  */
+import type { Connection } from '@libp2p/interface'
 import {
   Backoff,
   DebrosError,
@@ -14,7 +15,6 @@ import {
   type Logger,
   parseHostPort,
   timerMs,
-  toError,
   Waker,
 } from '../../base/index.ts'
 import { decodeFrame, PeerExchange, PeerNews } from '../../wire/index.ts'
@@ -65,6 +65,9 @@ export class Discovery {
   readonly #peerIdsBySeed = new Map<string, string>()
   /** Nodes to stay connected with, besides members. */
   readonly #pinnedPeers: Map<string, string>
+  /** The number of unfinished calls of `connect`, and the connections that they have used. */
+  #connecting = 0
+  readonly #tried = new Set<Connection>()
   readonly #stopping = new AbortController()
   #init: DiscoveryInit
   readonly #waker = new Waker()
@@ -119,20 +122,30 @@ export class Discovery {
    */
   async connect({ address, peerId }: Partial<PeerAddress> & { address: string }, signal: AbortSignal) {
     const { host } = this.#components
-    const connection =
-      peerId === undefined
-        ? await host.connectAddress(address, { signal })
-        : await host.connect({ peerId, address }, { signal })
-    const found = connection.remotePeer.toString()
+    this.#connecting++
     try {
+      const connection =
+        peerId === undefined
+          ? await host.connectAddress(address, { signal })
+          : await host.connect({ peerId, address }, { signal })
+      const found = connection.remotePeer.toString()
+      this.#tried.add(connection)
       await this.#exchange.ask({ peerId: found, address }, signal)
-    } catch (error) {
-      if (!this.#components.members.has(found) && !this.#pinnedPeers.has(found))
-        connection.abort(toError(error))
-      throw error
+      this.#pinnedPeers.set(found, address)
+      return found
+    } finally {
+      // Overlapping calls share a connection, so closing it earlier would fail the others with a misleading error.
+      if (--this.#connecting === 0) this.#closeRejected()
     }
-    this.#pinnedPeers.set(found, address)
-    return found
+  }
+
+  #closeRejected(): void {
+    for (const connection of this.#tried) {
+      const peerId = connection.remotePeer.toString()
+      if (!this.#components.members.has(peerId) && !this.#pinnedPeers.has(peerId))
+        connection.abort(new Error('the node is not known to be in this cluster'))
+    }
+    this.#tried.clear()
   }
 
   /** Stops reconnecting to the node. */
