@@ -16,6 +16,9 @@ process.env.NODE_COMPILE_CACHE ??= fileURLToPath(new URL('node_modules/.cache/co
 /** How long a condition may take to become true. On a busy machine, a second may pass before anything has happened. */
 process.env.PATIENCE_MS ??= '60000'
 
+/** Most tests bootstrap a cluster with a given secret. */
+process.env.DEBROS_BOOTSTRAP_WAIT ??= '0'
+
 const LATER = [...PROCESSES, ...RELEASE, ...EXTERNAL]
 
 /** A mock replaces a module for all tests in its worker, so these files get a worker each. */

@@ -18,6 +18,7 @@ import {
   leaveCluster,
   MemoryDataDir,
   openDataDir,
+  RollCall,
   untilMoveAllowed,
   untilReady,
   WRITE_QUEUE_DRAIN_MS,
@@ -184,7 +185,6 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     const { stored, ancestors } = await this.#readStored(dataDir)
     const { peerId } = dataDir.identity
     const nodeId = init.nodeId ?? stored?.nodeId ?? init.firstNodeId ?? `node-${peerId.slice(-8)}`
-    await dataDir.writeIdentity({ nodeId, clusterId: stored?.clusterId })
     // If archiving is off, delete any existing archive. Nothing would expire it, so it would retain deleted rows
     // forever.
     if (init.archiveKeepMs === 0 && dataDir.kind !== 'memory')
@@ -223,6 +223,15 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     const address = init.raftAdvertise ?? network.host.nodeAddress
     const self: Member = { id: nodeId, peerId, address, voter: init.voter }
 
+    const rollCall = new RollCall({ ...network, secret, logger })
+    const isAlone = stored?.clusterId === undefined && !this.#joinAddresses.exist
+    // A public secret, or one that was just generated, says nothing about an earlier cluster.
+    const mayBeRebuilt = isAlone && init.keepClusterSecret && !secret.isGenerated && dataDir.kind !== 'memory'
+    if (mayBeRebuilt && init.bootstrapWaitMs > 0)
+      await rollCall.checkIsFirst(dataDir, init.bootstrapWaitMs, signal)
+    // Not earlier, so that a node that was refused can still take the name of the member that it replaces.
+    await dataDir.writeIdentity({ nodeId, clusterId: stored?.clusterId })
+
     const entering = { network, dataDir, joinHandler, joinAddresses: this.#joinAddresses, secret, logger }
     const { clusterId, bootstraps, accepted } = await enterCluster(entering, init, { self, stored, signal })
 
@@ -233,7 +242,7 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
       untilMoveAllowed({ ...network, logger }, { ...move, members })
     const raft = await openRaft({ dataDir, network, sql, cleanup }, init, { ...place, admit, onFatal })
     this.#raft = raft
-    const opened = { dataDir, network, raft, clusterSecret: secret, cleanup, logger }
+    const opened = { dataDir, network, raft, clusterSecret: secret, rollCall, cleanup, logger }
     const services = await openServices(opened, init, {
       ...place,
       apiUrl: () => this.#servers.url,
@@ -301,8 +310,9 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     const contact = this.#keepInTouch(
       { network, driver, consensus, cluster, reach: services.reach },
       { self, clusterId, secret, dataDir: dataDir.location },
-      { isRestart },
+      { isRestart, isRecovered: ancestors.length > 0 },
     )
+    void rollCall.run(consensus, self, clusterId, signal)
     const company = isRestart ? 0 : init.bootstrapExpect
     void this.#becomeReady(raft, services, { contact, company, selfId: nodeId })
   }
@@ -325,15 +335,18 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
   #keepInTouch(
     components: Omit<ContactComponents, 'logger'>,
     where: Pick<ContactInit, 'self' | 'clusterId' | 'secret' | 'dataDir'>,
-    { isRestart }: { readonly isRestart: boolean },
+    { isRestart, isRecovered }: { readonly isRestart: boolean; readonly isRecovered: boolean },
   ): Contact {
     const { discoverAddresses, joinAddresses, bootstrapExpect } = this.#init
     const { joinCredentials, joinIntervalMs } = this.#init
     const { electionTimeoutMs } = this.#init.raft
     const { self } = where
     const hasOthers = discoverAddresses !== undefined || joinAddresses.some((one) => one !== self.address)
-    const rejoin = isRestart && hasOthers
-    if (rejoin && bootstrapExpect === 0) checkNotAlone(self, components.driver.config.members)
+    const { members } = components.driver.config
+    // The join addresses of a sole survivor are those of its old cluster.
+    const isSurvivor = isRecovered && members.length === 1 && members[0]?.id === self.id
+    const rejoin = isRestart && hasOthers && !isSurvivor
+    if (rejoin && bootstrapExpect === 0) checkNotAlone(self, members)
     const contact = new Contact(
       { ...components, logger: this.#logger },
       {

@@ -35,6 +35,7 @@ import {
   Peers,
   Reach,
   Reaper,
+  type RollCall,
   Router,
   Scrub,
   StuckMembers,
@@ -92,6 +93,7 @@ export interface OpenServicesComponents {
   readonly network: Network
   readonly raft: Raft
   readonly clusterSecret: ClusterSecret
+  readonly rollCall: RollCall
   readonly cleanup: Cleanup
   readonly logger: Logger
 }

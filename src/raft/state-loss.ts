@@ -91,7 +91,7 @@ export class StateLoss {
 
 function withoutOthers(cause: Error): DebrosError {
   const message =
-    `${errorMessage(cause)}. No other voter has its data. Start a new cluster with an empty data directory, and restore ` +
+    `${errorMessage(cause)}. No other voter has its data. Move this data directory aside, start a new cluster, and restore ` +
     'a backup, or the archive of this node: debros restore --from OLD_DATA_DIRECTORY (docs/operating/recovery.md)'
   const code = cause instanceof DebrosError ? cause.code : 'RAFT_STORAGE_FAILED'
   return new DebrosError(code, message, { outcome: 'unknown', cause })

@@ -176,6 +176,7 @@ class InProcessCluster implements TestCluster {
       .map((other) => other.node.raftAddress)
     place.current = await createNode({
       joinIntervalMs: 100,
+      bootstrapWaitMs: 0,
       ...options,
       dataDir: place.dataDir,
       nodeId: place.id,

@@ -19,7 +19,7 @@ with every node stopped:
     $ debros recover --data-dir ./data/node1 --peers peers.json
     $ debros recover --data-dir ./data/node1 --peers peers.json \\
         --confirm <id of the cluster>
-  Start the node. Join all other nodes to it with empty data directories.
+  Start the node. Move the other nodes' data aside, and join them to it.
 
 Nothing changes without --confirm. Alternatively, put the list in the data
 directory as raft/peers.json: the node then recovers at its next start.
@@ -116,7 +116,7 @@ function formatPlan(
   if (done) {
     lines.push(
       'Start the node. Survivors that get the same file form one cluster; every other node of the old',
-      'one must join again with an empty data directory.',
+      'one must join again. Move its data directory aside, and keep it: it may have writes that this one lacks.',
     )
   } else {
     lines.push(

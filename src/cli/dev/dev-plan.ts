@@ -94,7 +94,7 @@ function nodeArgs(node: Omit<DevNode, 'args'>, secretFile: string, join: readonl
     ...['--rqlite-http-port', String(node.httpPort)],
     ...['--rqlite-raft-port', String(node.raftPort)],
     ...(node.gatewayPort === undefined ? [] : ['--gateway-addr', `${HOST}:${node.gatewayPort}`]),
-    ...['--cluster-secret-file', secretFile],
+    ...['--cluster-secret-file', secretFile, '--bootstrap-wait', '0'],
     ...(join.length > 0 ? ['--rqlite-join-address', join.join(',')] : []),
   ]
 }

@@ -190,7 +190,7 @@ async function refuseForeignDataDir(dataDir: string): Promise<void> {
   if (found === undefined) return
   throw rejectFlags(
     `${dataDir} is a data directory of rqlite, whose files debros does not read. Move the data with a backup: ` +
-      'take one from the running rqlite (curl -o backup.db http://HOST:4001/db/backup), start this node with an ' +
-      'empty data directory, then load it (curl -X POST --data-binary @backup.db http://HOST:4001/db/load)',
+      'take one from the running rqlite (curl -o backup.db http://HOST:4001/db/backup), start this node with ' +
+      'another data directory, then load it (curl -X POST --data-binary @backup.db http://HOST:4001/db/load)',
   )
 }

@@ -277,6 +277,6 @@ function obstacleTo(
   if (replaying !== '' && !force)
     return `entry ${index} may have been acknowledged before a restart of ${replaying}. If an earlier version has applied it, go back to that version. If it stopped that version too, or to lose it, add --force`
   if (withMessages !== '')
-    return `keys or outbox messages that may depend on entry ${index} are stored by ${withMessages}. Stop each, delete only kv/ in its data directory, start it, and retry`
+    return `keys or outbox messages that may depend on entry ${index} are stored by ${withMessages}. Stop each, move only kv/ out of its data directory, start it, and retry`
   return undefined
 }

@@ -354,7 +354,7 @@ export class Bootstrap {
       this.#consent === undefined
         ? ''
         : `. This node has consented to a bootstrap by the node with the key ${this.#consent.founder}; if that ` +
-          'one is lost for good, empty this data directory'
+          'one is lost for good, move this data directory aside'
     return new DebrosError('BOOTSTRAP_TIMEOUT', `${waited}; ${heard}${failures}${refused}${bound}`, {
       retryable: true,
     })

@@ -96,8 +96,8 @@ export function checkNotAlone(self: Member, members: readonly Member[]): void {
   if (members.length !== 1 || members[0]?.id !== self.id) return
   throw new DebrosError(
     'JOIN_CLUSTER_OF_ONE',
-    `node ${self.id} is a cluster of its own and cannot join another one. Start it without addresses to join, or ` +
-      'empty its data directory to let it join as a new node',
+    `node ${self.id} is a cluster of its own and cannot join another one. Start it without addresses to join. ` +
+      'To join as a new node instead, move its data directory aside, and keep it: it is the only copy of that data',
   )
 }
 

@@ -137,14 +137,14 @@ export class JoinResponder {
       throw new DebrosError(
         'JOIN_CLUSTER_RECOVERED',
         `cluster ${clusterId}, which node ${nodeId} belongs to, lost its majority and was recovered by hand as ` +
-          `cluster ${ours}, without what this node holds. To join it, empty the node's data directory; or recover it, ` +
-          'too, with the very same peers file',
+          `cluster ${ours}, without what this node holds. To join it, move the node's data directory aside, ` +
+          'and keep it: it may have writes that the survivor lacked. Or recover it, too, with the very same peers file',
       )
     }
     throw new DebrosError(
       'JOIN_CLUSTER_MISMATCH',
-      `node ${nodeId} belongs to cluster ${clusterId}; this is cluster ${ours}. To join it, empty the node's data directory, ` +
-        'but copy it first: it may be the last copy of its cluster',
+      `node ${nodeId} belongs to cluster ${clusterId}; this is cluster ${ours}. To join it, move the node's data directory ` +
+        'aside, and keep it: it may be the last copy of its cluster',
     )
   }
 

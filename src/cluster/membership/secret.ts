@@ -54,6 +54,8 @@ export class ClusterSecret {
   #given: ClusterSecrets | undefined
   #stored: ClusterSecrets | undefined
   #value: string | undefined
+  /** Whether this process has generated the secret, so that no other cluster can have it. */
+  isGenerated = false
   #isWrong = false
   #isShared = false
   #hasKeepFailed = false
@@ -283,6 +285,7 @@ export class ClusterSecret {
   async #generate(): Promise<void> {
     assert(this.#value === undefined, 'a known secret is never replaced')
     this.#value = randomBytes(32).toString('hex')
+    this.isGenerated = true
     if (!(await this.keep())) return
     const { dataDir, logger } = this.#components
     logger.info(

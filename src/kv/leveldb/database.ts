@@ -142,7 +142,7 @@ export function openError(location: string, error: unknown): DebrosError {
   }
   return new DebrosError(
     'DATA_DIR_UNREADABLE',
-    `cannot open ${location}: ${errorMessage(reason)}. With the disk in order, this directory alone may be deleted: the ` +
+    `cannot open ${location}: ${errorMessage(reason)}. With the disk in order, move this directory alone aside: the ` +
       'node then continues from its last durable copy of the key-value store, and the Raft log',
     { cause: error },
   )

@@ -84,7 +84,7 @@ export function endReplacing(applied: AppliedMark): KvDatabaseOperation[] {
 export function unreadableStore(what: string, location: string): DebrosError {
   return new DebrosError(
     'DATA_DIR_UNREADABLE',
-    `the key-value store in ${location} ${what}: start it with the version that wrote it, or give this ` +
-      'node an empty data directory and let it join again',
+    `the key-value store in ${location} ${what}: start it with the version that wrote it. If the other ` +
+      'members have a leader, you can instead move this data directory aside, and let the node join again',
   )
 }

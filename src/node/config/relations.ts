@@ -208,7 +208,9 @@ function checkJoinAs({ joinAs, authFile }: NodeConfig): Problem[] {
 export function relationWarnings(config: NodeConfig, values: LayeredValues): string[] {
   const { http, raft, authFile } = config
   const warnings = withoutEffect(config, values)
-  if (!isLoopbackHost(http.advertise.host) && isLoopbackHost(http.host)) {
+  // `--adv-addr` is the usual way to reach the other nodes, and does not ask for a public HTTP API.
+  const isShorthand = values.layered('discovery.http_adv_address').origin === '--adv-addr'
+  if (!isShorthand && !isLoopbackHost(http.advertise.host) && isLoopbackHost(http.host)) {
     warnings.push(
       `discovery.http_adv_address is ${http.advertise.host}, but the HTTP API listens on ${http.host} only; set http.host to accept remote connections`,
     )

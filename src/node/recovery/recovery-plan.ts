@@ -56,7 +56,7 @@ export function planRecovery(stored: StoredNode, peers: readonly PeerEntry[]): R
   if (peers.every(({ id }) => id !== nodeId)) {
     throw refused(
       stored,
-      `its node, ${nodeId}, is not in the list. Add it, or empty the directory to let it join`,
+      `its node, ${nodeId}, is not in the list. Add it, or move the directory aside to let the node join`,
     )
   }
   const members = peers.map((peer) => resolveMember(stored, log, peer))

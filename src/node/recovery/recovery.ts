@@ -106,7 +106,7 @@ export async function carryOut(target: RecoveryTarget, plan: RecoveryPlan, logge
   logger.warn(
     { clusterId: recovery.clusterId },
     `recovery complete: the membership is ${describeMembers(after)}; all other nodes of the old cluster ${from} must join ` +
-      'again with empty data directories',
+      'again; move their data directories aside, and keep them',
   )
 }
 

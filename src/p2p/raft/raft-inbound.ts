@@ -43,6 +43,9 @@ const FRAME_BYTES_MAX: Readonly<Record<Kind, number>> = Object.freeze({
 /** Limit on buffered pongs that a member has not read yet, in bytes. */
 const UNREAD_BYTES_MAX = 64 * 1024
 
+const NEW_MEMBER_MS = 5_000
+const STRANGERS_MAX = 256
+
 /** The current streams of one member. */
 interface MemberStreams {
   readonly id: string
@@ -61,6 +64,7 @@ export class RaftInbound {
   readonly #open = new Set<FrameStream>()
   /** Each member's active streams, keyed by peer id. A newer stream replaces an older one of the same kind. */
   readonly #inUse = new Map<string, MemberStreams>()
+  readonly #firstRejectedMs = new Map<string, number>()
   readonly #earlierBytesReceived = new Map<string, number>()
 
   constructor(components: RaftInboundComponents, init: RaftInboundInit) {
@@ -100,13 +104,21 @@ export class RaftInbound {
     return bytes
   }
 
+  /** Whether the peer was first rejected a while ago. A new member may connect before this node has the entry that adds it. */
+  #hasPersisted(peerId: string): boolean {
+    if (this.#firstRejectedMs.size >= STRANGERS_MAX) this.#firstRejectedMs.clear()
+    const firstMs = this.#firstRejectedMs.get(peerId) ?? performance.now()
+    this.#firstRejectedMs.set(peerId, firstMs)
+    return performance.now() - firstMs >= NEW_MEMBER_MS
+  }
+
   #accept(kind: Kind, stream: Stream, connection: Connection): void {
     const { host, members } = this.#components
     const peerId = connection.remotePeer.toString()
     if (!members.has(peerId)) {
       // Do not warn while joining: members open streams to this node before it knows the membership, and will retry.
       const isJoining = members.list().length === 0
-      if (!isJoining)
+      if (!isJoining && this.#hasPersisted(peerId))
         this.#warnings.warn(
           peerId,
           { protocol: kind },

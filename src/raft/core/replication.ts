@@ -279,7 +279,7 @@ function checkHistory({ log }: CoreState, index: number, term: number): void {
   assert(
     !log.contradicts(index, term),
     `the leader's log has an entry of term ${term} at index ${index}, where another one is committed on this node: ` +
-      'its data differs from that of the cluster, so it must join again with an empty data directory',
+      'its data differs from that of the cluster, so move its data directory aside, keep it, and let the node join again',
   )
 }
 

@@ -9,8 +9,8 @@ export class StaleCopyError extends DebrosError {
 
   constructor(code: 'JOIN_DUPLICATE' | 'RAFT_LOG_DAMAGED', reason: string) {
     const advice =
-      'Do not use this data directory again. If the member runs elsewhere, delete it. Otherwise replace the member as ' +
-      'after a disk loss, with an empty directory (docs/operating/recovery.md#replace-a-member)'
+      'Do not use this data directory again. Keep it until the cluster is healthy. Unless the member runs ' +
+      'elsewhere, replace it as after a disk loss (docs/operating/recovery.md#replace-a-member)'
     super(code, `${reason}. ${advice}`)
     this.reason = reason
   }

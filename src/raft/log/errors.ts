@@ -31,7 +31,7 @@ export class RaftStorageError extends DebrosError {
 }
 
 export const IF_ALONE =
-  'If it was the only node, start it empty and run: debros restore --from OLD_DATA_DIRECTORY (docs/operating/recovery.md)'
+  'If it was the only node, keep that directory, start a new cluster, and run: debros restore --from OLD_DATA_DIRECTORY (docs/operating/recovery.md)'
 
 /** Builds a `RAFT_LOG_DAMAGED` error. `index` identifies the first unreadable entry, if known. */
 export function damagedLog(

@@ -136,6 +136,17 @@ export const CLUSTER_SETTINGS = {
     flag: 'bootstrap-expect-timeout',
     env: ['DEBROS_BOOTSTRAP_EXPECT_TIMEOUT'],
   },
+  'cluster.bootstrap_wait': {
+    schema: s.durationMs(0),
+    kind: 'text',
+    fallback: '5s',
+    fills: 'node.bootstrapWaitMs',
+    group: 'Cluster',
+    help: 'How long a first node that is given a secret listens for an existing cluster, before it starts a new one. 0 skips that check',
+    value: 'duration',
+    flag: 'bootstrap-wait',
+    env: ['DEBROS_BOOTSTRAP_WAIT'],
+  },
   'cluster.join_attempts': {
     schema: s.integer(0).transform((attempts) => attempts || Number.POSITIVE_INFINITY),
     kind: 'integer',
