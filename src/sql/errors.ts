@@ -42,8 +42,8 @@ export const LATE_FOREIGN_KEYS_ADVICE =
 /** Cuts a message to `lengthMax` characters, including an ellipsis. */
 export function cutMessage(message: string, lengthMax: number): string {
   if (message.length <= lengthMax) return message
-  // Copy the text, because a slice would keep the whole message in memory.
-  return `${Buffer.from(message.slice(0, lengthMax - 1)).toString()}…`
+  // A slice would keep the whole message in memory, and "…" would make V8 store two bytes for each character.
+  return `${Buffer.from(message.slice(0, lengthMax - 3)).toString()}...`
 }
 
 /** Builds the result for an error that does not come from SQLite, where the statement or request changed nothing. */

@@ -55,7 +55,11 @@ test.each([
 
     const errors = await send(Array(25).fill('INSERT INTO loud VALUES (1)'))
     expect(errors).toHaveLength(25)
-    expect(errors[0].error).toBe(`${'x'.repeat(4095)}…`)
+    expect(errors[0].error).toBe(`${'x'.repeat(4093)}...`)
+    await send(
+      `CREATE TABLE l (a); CREATE TRIGGER say BEFORE INSERT ON l BEGIN SELECT RAISE(ABORT, '${'é€'.repeat(2500)}'); END`,
+    )
+    await send(Array(34_000).fill('INSERT INTO l VALUES (1)'))
     expect(await send(`UPDATE t SET v = v + 1 RETURNING ${text(1e6)}`)).toMatchObject([
       { error: expect.stringMatching(/^the results .* nothing of the request was done/) },
     ])

@@ -103,9 +103,9 @@ export class ReplayWatch {
     return this.#isWatching
   }
 
-  /** The first entry that may have ended the last process, and so may yet be skipped. */
+  /** The first entry that may have ended a replay, and so may yet be skipped. An unclean exit alone makes none suspect. */
   get suspectFrom(): number {
-    return this.#isWatching ? this.#applied + 1 : Number.POSITIVE_INFINITY
+    return Math.max(this.#progress.alone?.from ?? Number.POSITIVE_INFINITY, this.#applied + 1)
   }
 
   isAlone(index: number): boolean {

@@ -100,8 +100,7 @@ export function namespaceDeleted(): DebrosError {
 }
 
 function resultsLost(index: number, outcome: 'applied' | 'unknown'): DebrosError {
-  const what =
-    outcome === 'applied' ? 'was applied' : 'ran, and any transaction that it committed was applied,'
+  const what = outcome === 'applied' ? 'was applied' : 'ran, perhaps only in part,'
   const message = `the request ${what} at log index ${index}, but its results are too large to return; do not retry it`
   return new DebrosError('REQUEST_ANSWER_LOST', message, { outcome })
 }

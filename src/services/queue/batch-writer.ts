@@ -120,7 +120,7 @@ export class BatchWriter {
       if (wasSkipped(results)) return this.#drop(batch, skippedBatch())
       // Without a transaction, one error in place of all results means the same, as after oversized results.
       const isWhole =
-        this.#init.transaction || (results.length === 1 && statements.filter(hasResult).length > 1)
+        this.#init.transaction || (isRejection(results) && statements.filter(hasResult).length > 1)
       const isUndone = isWhole && results.some(({ kind }) => kind === 'error')
       if (isUndone && batch.length > 1) return 'take-apart'
       const written = writtenOf(batch, results)
@@ -258,6 +258,11 @@ function writtenOf(batch: readonly QueuedRequest[], results: readonly SqlResult[
       return counted > ended
     })
   )
+}
+
+/** A retry of an applied batch can also get a single error, if its results were too large to store. That one kept changes. */
+function isRejection([first, ...others]: readonly SqlResult[]): boolean {
+  return others.length === 0 && first?.kind === 'error' && first.details?.keptChanges === false
 }
 
 /** Whether the statement produces a result. Empty SQL text does not. */

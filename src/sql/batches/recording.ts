@@ -5,12 +5,15 @@
  * the log.
  */
 import { createHash } from 'node:crypto'
+import { RESULT_BUDGET_LEVEL } from '../../base/index.ts'
 import { ByteWriter } from '../bytes/byte-writer.ts'
 import { STEP_KINDS, writeStep } from '../bytes/step-result.ts'
 import { writeResultValue } from '../bytes/values.ts'
+import { cutMessage } from '../errors.ts'
 import type { BatchStep, StepResult, TypedValue } from '../portable/index.ts'
 import type { SqliteSession } from '../session/session.ts'
 import { statementSeed } from '../sqlite/random.ts'
+import { SHORT_LENGTH } from '../statements/result-budget.ts'
 import { RowKeeper } from '../statements/row-keeper.ts'
 import { reportsOnConnection } from '../text/sql-filter.ts'
 import { checkState, type RecordedStep, type RecordedTransaction } from './plan.ts'
@@ -40,7 +43,7 @@ export class Recording extends StepRunner {
   /** Throws `REQUEST_INVALID` for an invalid state. */
   constructor(session: SqliteSession, { state, seed, salt, isLegacy, readMemory, ...init }: RecordingInit) {
     checkState(state)
-    const digest = new StepDigest(isLegacy)
+    const digest = new StepDigest(isLegacy, session.connection.featureLevel >= RESULT_BUDGET_LEVEL)
     super(session, state, {
       keepStatements: false,
       ...init,
@@ -93,9 +96,12 @@ export class Recording extends StepRunner {
 /** Hashes everything that a caller can learn from a step's result. Rows are hashed as they arrive, without buffering. */
 class StepDigest {
   readonly #isLegacy: boolean
+  /** Where a message is cut depends on the earlier ones, including those of steps that are not replayed. */
+  readonly #cutsMessages: boolean
   #hash = createHash('sha256')
 
-  constructor(isLegacy: boolean) {
+  constructor(isLegacy: boolean, cutsMessages: boolean) {
+    this.#cutsMessages = cutsMessages
     this.#isLegacy = isLegacy
   }
 
@@ -110,7 +116,9 @@ class StepDigest {
     const hash = result.kind === 'done' ? this.#hash : createHash('sha256') // nobody sees the rows before an error
     this.#hash = createHash('sha256')
     writer.begin()
-    writeStep(writer, result.kind === 'done' ? { ...result, values: [] } : result)
+    if (result.kind === 'error' && this.#cutsMessages)
+      writeStep(writer, { ...result, message: cutMessage(result.message, SHORT_LENGTH) })
+    else writeStep(writer, result.kind === 'done' ? { ...result, values: [] } : result)
     const details = result.kind === 'error' && !this.#isLegacy && result.details
     if (details) writer.text(`${details.extendedCode ?? 0} ${details.reason ?? ''} ${details.keptChanges}`)
     return hash.update(writer.take()).digest().toString('base64url', 0, DIGEST_BYTES)

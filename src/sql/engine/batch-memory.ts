@@ -8,7 +8,8 @@ import type { AnySqlResult, SqlApplyItem, SqlResult } from '../types.ts'
 
 /** A request always gets this much, so that ordinary ones do not suffer from a large one in their batch. */
 const SMALL_BYTES = 256 * 1024
-const NOT_RETURNED = 'another statement has failed, and the rows of this one are too large to return'
+/** What an error takes beyond its message. */
+const ERROR_BYTES = 160
 
 interface Returned {
   readonly result: readonly SqlResult[]
@@ -27,20 +28,19 @@ export class BatchMemory {
     return Math.max(this.left, SMALL_BYTES)
   }
 
-  /** Counts a request's results, and returns them without their rows if some of those were not collected. */
+  /** Counts a request's results. If they do not fit, only their last error remains, by which replicas judge the request. */
   take(results: readonly SqlResult[], keeper: RowKeeper, command: SqlApplyItem['command']): Returned {
-    for (const result of results) if (result.kind === 'error') this.left -= result.message.length
-    if (keeper.isGathering || !results.some(hasRows)) {
-      if (keeper.isGathering) this.left -= keeper.held.memory
+    const errors = results.filter((result) => result.kind === 'error')
+    const errorBytes = errors.reduce((sum, { message }) => sum + ERROR_BYTES + 2 * message.length, 0)
+    const hasAllRows = keeper.isGathering || !results.some(hasRows)
+    if (hasAllRows && (errorBytes <= this.available || command.mode === 'query')) {
+      this.left -= errorBytes + (keeper.isGathering ? keeper.held.memory : 0)
       return { result: results }
     }
-    if (!results.some(({ kind }) => kind === 'error'))
-      return { result: [], tooLarge: leftOpen(results) ? 'unknown' : 'applied' }
-    const keptChanges = !('transaction' in command && command.transaction)
-    const details = { reason: 'results-too-large', keptChanges } as const
-    return {
-      result: results.map((one) => (hasRows(one) ? { kind: 'error', message: NOT_RETURNED, details } : one)),
-    }
+    const result = errors.slice(-1)
+    const isRolledBack = errors.length > 0 && command.mode !== 'load' && command.transaction
+    if (isRolledBack) return { result }
+    return { result, tooLarge: errors.length > 0 || leftOpen(results) ? 'unknown' : 'applied' }
   }
 }
 

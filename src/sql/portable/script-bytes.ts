@@ -20,6 +20,13 @@ export function noText(): DebrosError {
   return new DebrosError('LOAD_INVALID', 'neither a SQLite file nor SQL text in UTF-8')
 }
 
+function mixedLineEnds(): DebrosError {
+  return new DebrosError(
+    'LOAD_INVALID',
+    'some lines of the SQL text end with CR, and others with LF; use one of them',
+  )
+}
+
 /** Also drops the byte-order mark. */
 async function* transcoded(chunks: Chunks, encoding: string): AsyncGenerator<Uint8Array> {
   const [decoder, encoder] = [new TextDecoder(encoding, { fatal: true }), new TextEncoder()]
@@ -42,6 +49,8 @@ async function* withLineFeedEnds(chunks: Chunks): AsyncGenerator<Uint8Array> {
   let ends: 'unknown' | 'returns' | 'line feeds' = 'unknown'
   /** The byte that closes the open quote or comment, or 0. */
   let closer = 0
+  let hasEndedComment = false
+  let previous = 0
   /** The last byte of a chunk waits for the next one, which may complete a CRLF or a comment's delimiter. */
   let held = new Uint8Array(0)
   for await (const chunk of chunks) {
@@ -58,8 +67,14 @@ async function* withLineFeedEnds(chunks: Chunks): AsyncGenerator<Uint8Array> {
       const isQuoted = closer !== 0 && closer !== LINE_FEED && closer !== STAR
       if (!isQuoted && byte === RETURN && next !== LINE_FEED) {
         ends = 'returns'
+        hasEndedComment ||= closer === LINE_FEED
         bytes[at] = LINE_FEED
-      } else if (!isQuoted && byte === LINE_FEED && ends === 'unknown') ends = 'line feeds'
+      } else if (!isQuoted && closer !== STAR && byte === LINE_FEED) {
+        if (ends === 'unknown') ends = 'line feeds'
+        // That CR was inside a line after all, so the rest of its comment would run.
+        else if (hasEndedComment && previous !== RETURN) throw mixedLineEnds()
+      }
+      previous = byte
       if (closer === STAR || (closer === 0 && byte === SLASH)) {
         if (closer === 0 ? next !== STAR : byte !== STAR || next !== SLASH) continue
         closer = closer === 0 ? STAR : 0

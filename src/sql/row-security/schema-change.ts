@@ -6,6 +6,7 @@
  * meaning or fails closed. Where qualifying is not enough, as with NATURAL JOIN, the rule is invalidated. During a
  * rename, each rule is wrapped in a temporary view, so that SQLite updates the names in it.
  */
+import { RESULT_BUDGET_LEVEL } from '../../base/index.ts'
 import { DamagedVirtualTable, StatementError } from '../errors.ts'
 import { namesIn, quoteIdentifier, stringExpression, wordsOf } from '../portable/index.ts'
 import type { Connection } from '../sqlite/connection.ts'
@@ -22,7 +23,11 @@ type PinnedRule = Rule & Pinned
 
 export function keepingRules<T>(connection: Connection, { verb, explain, sql }: SqlSegment, run: () => T): T {
   if ((verb !== 'alter' && verb !== 'drop') || explain || !connection.hasRowSecurity) return run()
-  const compiled = rulesToKeep(connection).map((rule) => ({ ...rule, ...pinnedRule(connection, rule) }))
+  const dropsRules = verb === 'drop' && namesIn(sql).has(RULES_TABLE)
+  const compiled = rulesToKeep(connection, dropsRules).map((rule) => ({
+    ...rule,
+    ...pinnedRule(connection, rule),
+  }))
   const rules = compiled.filter((rule) => 'pinned' in rule)
   const oldName = verb === 'alter' ? renamedBy(sql) : undefined
   const isRename = oldName !== undefined
@@ -35,7 +40,7 @@ export function keepingRules<T>(connection: Connection, { verb, explain, sql }: 
   try {
     if (isRename) for (const [i, rule] of rules.entries()) createView(connection, i, rule)
     const result = run()
-    if (rulesToKeep(connection).length === 0) return result
+    if (rulesToKeep(connection, dropsRules).length === 0) return result
     const { sticky } = connection
     const renamed = isRename ? rules.map((rule, i) => readView(connection, i, rule)) : rules
     for (const rule of outdated) store(connection, rule, { ...rule, allow: invalid(rule) })
@@ -63,9 +68,13 @@ export function keepingRules<T>(connection: Connection, { verb, explain, sql }: 
 }
 
 /** Rules that cannot be read now may be read again later, so a change of the schema that could alter their meaning fails. */
-function rulesToKeep(connection: Connection): readonly Rule[] {
+function rulesToKeep(connection: Connection, dropsRules: boolean): readonly Rule[] {
   const rules = readRules(connection)
-  if (rules instanceof DamagedVirtualTable || rules instanceof RulesTooLarge) throw rules
+  if (rules instanceof RulesTooLarge && !dropsRules) throw rules
+  if (rules instanceof DamagedVirtualTable && !dropsRules) {
+    if (connection.featureLevel < RESULT_BUDGET_LEVEL) throw rules
+    throw new DamagedVirtualTable(new Error(`repair or drop ${RULES_TABLE} first: ${rules.message}`))
+  }
   return rules instanceof StatementError ? [] : rules
 }
 

@@ -12,12 +12,12 @@ import { cutMessage, resultsTooLarge, type SqlErrorResult } from '../errors.ts'
 import { SQL_MESSAGE_LENGTH_MAX, SQL_RESULT_BYTES_MAX } from '../limits.ts'
 
 /**
- * Before level 8, a request's first messages stay whole up to this length, which is more than a stored outcome can
- * hold. So results are only cut if they are too large to store, and they remain too large afterwards.
+ * A request's messages are cut to {@link SHORT_LENGTH} once they total this much. That is more than a stored outcome can
+ * hold, so before level 8, results are only cut if they are too large to store, and they remain too large afterwards.
  */
 const WHOLE_LENGTH = 64 * 1024
 /** Enough for the prefixes by which old entries classify errors, see `legacyDetails`. */
-const SHORT_LENGTH = 256
+export const SHORT_LENGTH = 256
 
 export class ResultBudget {
   /** Whether RETURNING, column names and messages count. */
@@ -53,13 +53,10 @@ export class ResultBudget {
   }
 
   #cut(text: string, field: 'message' | 'foreignKey'): string {
-    if (this.countsAll) {
-      const kept = cutMessage(text, this.bytesLeft < 0 ? SHORT_LENGTH : SQL_MESSAGE_LENGTH_MAX)
-      this.bytesLeft -= Buffer.byteLength(kept)
-      return kept
-    }
-    const kept = cutMessage(text, Math.max(this.#wholeLeft[field], SHORT_LENGTH))
+    const lengthMax = Math.max(this.#wholeLeft[field], SHORT_LENGTH)
+    const kept = cutMessage(text, this.countsAll ? Math.min(lengthMax, SQL_MESSAGE_LENGTH_MAX) : lengthMax)
     this.#wholeLeft[field] -= kept.length
+    if (this.countsAll) this.bytesLeft -= Buffer.byteLength(kept)
     return kept
   }
 }

@@ -7,6 +7,8 @@ import { SqlTokens } from '../portable/index.ts'
 
 /** The tokens after which a table is read, written, created or renamed. */
 const BEFORE_TABLE = new Set(['join', 'in', 'into', 'update', 'table', 'view', 'exists', 'to', '.'])
+/** As in `UPDATE OR IGNORE table`. */
+const CONFLICT_CLAUSES = new Set(['abort', 'fail', 'ignore', 'replace', 'rollback'])
 /** The keywords that end a FROM clause and can begin a list of values. All are reserved, so none can be an alias. */
 const AFTER_FROM = new Set(['select', 'values', 'where', 'group', 'order', 'limit', 'set', 'returning'])
 
@@ -28,7 +30,9 @@ export function tableStrings(sql: string): ReadonlySet<number> {
     } else if (text === ')') isInFrom = outer.pop() ?? false
     else if (beginsFrom) isInFrom = true
     else if (text === ';' || AFTER_FROM.has(text)) isInFrom = false
-    expectsTable = beginsFrom || BEFORE_TABLE.has(text) || (isInFrom && (text === ',' || text === '('))
+    const isAfterOr = previous === 'or' && CONFLICT_CLAUSES.has(text)
+    expectsTable =
+      beginsFrom || isAfterOr || BEFORE_TABLE.has(text) || (isInFrom && (text === ',' || text === '('))
     previous = text
   }
   return found

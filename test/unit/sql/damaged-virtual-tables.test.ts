@@ -23,6 +23,14 @@ test.each([7, 8])('unreadable rules deny restricted callers, at level %i', (leve
   expect(db.failure(['INSERT INTO t VALUES (2)'])).toBeUndefined()
 })
 
+test('damaged rules are named in the error, and can be dropped', () => {
+  const db = withTable()
+  db.execute('CREATE VIRTUAL TABLE debros_rules USING rtree(on_table, action, allow)')
+  db.execute("UPDATE debros_rules_node SET data = unhex('0000ffff' || substr(hex(data), 9))")
+  expect(db.failure(['DROP TABLE t']).message).toMatch(/^repair or drop debros_rules first/)
+  expect(db.failure(['DROP TABLE debros_rules', 'DROP TABLE t'])).toBeUndefined()
+})
+
 test('a damaged temporary table with the name of a main table', () => {
   const statements = [
     'CREATE VIRTUAL TABLE temp.t USING fts5(a)',

@@ -35,7 +35,7 @@ describe('one budget', () => {
     'RETURNING of several statements': Array(3).fill(`UPDATE t SET v = v + 1 RETURNING ${text(400)}`),
     'RETURNING after a read': [`SELECT ${text(90_000)}`, `DELETE FROM t RETURNING ${text(200)}`],
     'RETURNING after a COMMIT': ['BEGIN', 'DELETE FROM t WHERE id = 1', 'COMMIT', RETURNS],
-    messages: Array(30).fill('INSERT INTO loud VALUES (1e6)'),
+    messages: Array(300).fill('INSERT INTO loud VALUES (1e4)'),
     names: Array(30).fill(`UPDATE t SET v = 1 WHERE id = 1 RETURNING 1 AS ${'n'.repeat(4_000)}`),
   }
 
@@ -67,7 +67,7 @@ describe('one budget', () => {
 
   test('messages are cut, and still say that changes remain', () => {
     const db = filled()
-    const cut = `${'x'.repeat(SQL_MESSAGE_LENGTH_MAX - 1)}…`
+    const cut = `${'x'.repeat(SQL_MESSAGE_LENGTH_MAX - 3)}...`
     expect(db.failure(['INSERT INTO loud VALUES (1e7)'])).toMatchObject({
       message: cut + KEPT,
       keptChanges: true,
@@ -75,6 +75,11 @@ describe('one budget', () => {
     expect(db.query(`SELECT json_extract('{}', ${text(1e7)})`)[0].message).toHaveLength(
       SQL_MESSAGE_LENGTH_MAX,
     )
+  })
+
+  test('only the first messages of a request are long', () => {
+    const results = filled({}).execute(...Array(1_000).fill('INSERT INTO loud VALUES (5000)'))
+    expect(results.reduce((sum, { message }) => sum + message.length, 0)).toBeLessThan(400_000)
   })
 
   test('rules have a size limit', () => {
@@ -130,12 +135,19 @@ describe("a node's own memory", () => {
     expect(resultsOf(small)[0].values).toEqual([[3]])
   })
 
-  test('a request with an error is not reported as applied', () => {
+  test('a transaction that has failed returns its error', () => {
     const [outcome] = applyAll([[LARGE, 'DELETE FROM missing']], { memory: 0, transaction: true })
-    expect(settle(outcome).result).toMatchObject([
-      { details: { reason: 'results-too-large', keptChanges: false } },
-      { message: 'no such table: missing' },
-    ])
+    expect(settle(outcome).result).toMatchObject([{ message: 'no such table: missing' }])
+  })
+
+  test('a request that has failed in part is reported neither as applied nor as failed', () => {
+    const batch = batchRequest({ steps: statementsOf(['DROP TABLE missing', LARGE]), state: NEW_SESSION }, 8)
+    const outcomes = [
+      ...applyAll([[LARGE, 'DELETE FROM missing'], Array(5_000).fill('DELETE FROM missing')], { memory: 0 }),
+      ...applyAll([[]], { memory: 0, ...batch }),
+    ]
+    for (const outcome of outcomes)
+      expect(() => settle(outcome)).toThrow(expect.objectContaining({ outcome: 'unknown' }))
   })
 
   test('nor is a batch that left its transaction open', () => {

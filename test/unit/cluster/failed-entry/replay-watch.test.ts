@@ -191,7 +191,7 @@ test('a node that has promised a skip does not try the entry again', async () =>
   expect([node.hasAborted, node.guard.isWaiting]).toEqual([false, true])
 })
 
-test('the entry is kept out of the archive from the first replay on', async () => {
+test('the entry is kept out of the archive once a replay has died in it', async () => {
   const node = new Node()
   const suspects = []
   for (let i = 0; i < 3; i++) {
@@ -199,7 +199,7 @@ test('the entry is kept out of the archive from the first replay on', async () =
     suspects.push(node.guard.suspectFrom)
     await node.run()
   }
-  expect(suspects).toEqual([1, 5, 6])
+  expect(suspects).toEqual([Number.POSITIVE_INFINITY, 5, 6])
 })
 
 test('nothing is written after the replay, or during the one after a clean stop', async () => {

@@ -454,10 +454,19 @@ describe('failures', () => {
 
   test('so is a batch without a transaction that was undone as a whole', async () => {
     const { queued, put, state, attempts } = queue()
-    state.answer = ({ sql }) => (sql.includes('huge') ? [FAILED] : sql.map(() => OK))
+    state.answer = ({ sql }) =>
+      sql.includes('huge') ? [{ ...FAILED, details: { keptChanges: false } }] : sql.map(() => OK)
     for (const sql of ['a', 'huge', 'b']) await put(sql)
     await (await queued.flush()).written
     expect(attempts.map(({ sql }) => sql.join())).toEqual(['a,huge,b', 'a', 'huge', 'b'])
+  })
+
+  test('a batch whose stored outcome is a single error has been applied, and is not resent', async () => {
+    const { queued, put, state, batches } = queue()
+    state.answer = () => [{ ...FAILED, details: { keptChanges: true } }]
+    for (const sql of ['a', 'b']) await put(sql)
+    await (await queued.flush()).written
+    expect(batches()).toEqual([['a', 'b']])
   })
 
   test('bad requests - are refused immediately', async () => {

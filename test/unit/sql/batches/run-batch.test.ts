@@ -283,8 +283,9 @@ describe('entries', () => {
   test.each([
     ['RETURNING', [insert('b'), 'DELETE FROM t RETURNING zeroblob(7e7)']],
     ['column names', Array(140).fill('SELECT * FROM long')],
-    ['errors', Array(140).fill('INSERT INTO long VALUES (0)')],
-  ])('too many bytes of %s undo the batch', { tags: 'ci' }, (_, texts) => {
+    ['errors at level 7', Array(140).fill('INSERT INTO long VALUES (0)'), 7],
+  ])('too many bytes of %s undo the batch', { tags: 'ci' }, (_, texts, level = NEWEST_LEVEL) => {
+    db.engine.useFeatureLevel(level)
     db.execute(`CREATE TABLE long (${LONG} CHECK (${LONG}))`)
     const outcome = db.batch([insert('a'), 'BEGIN', ...texts, 'COMMIT'])
     expect(new Set(outcome.results.map((result) => result.code))).toEqual(new Set(['RESPONSE_TOO_LARGE']))
