@@ -20,6 +20,7 @@ import {
   type StagedFile,
   StorageRejection,
   type StoredBackup,
+  type StreamedFile,
   WriteConflict,
 } from './object-store.ts'
 import { withStagingFile, writeDurably } from './staging.ts'
@@ -97,6 +98,10 @@ export class BucketStore implements ObjectStore {
         throw hasStatus(error, 409, 412) || (expected && hasStatus(error, 404)) ? new WriteConflict() : error
       })
     })
+  }
+
+  stream(name: string, content: StreamedFile, signal: AbortSignal): Promise<string> {
+    return this.#call(name, signal, (library, key) => library.upload(key, content, {}, signal))
   }
 
   /**

@@ -19,7 +19,7 @@ import {
   type StorageLibrary,
   type UploadOptions,
 } from './library.ts'
-import { type StagedFile, StorageRejection } from './object-store.ts'
+import { StorageRejection, type UploadedFile } from './object-store.ts'
 
 /** The metadata key for the backup id. rqlite uses the same key, so each program recognises the other's backups. */
 const ID_KEY = 'rqlite-auto-backup-id'
@@ -61,7 +61,12 @@ export class GcsLibrary implements StorageLibrary {
   }
 
   /** A resumable upload. The object is replaced only when it completes. */
-  async upload(name: string, file: StagedFile, options: UploadOptions, signal: AbortSignal): Promise<string> {
+  async upload(
+    name: string,
+    file: UploadedFile,
+    options: UploadOptions,
+    signal: AbortSignal,
+  ): Promise<string> {
     const { id, expected } = options
     const object = await this.#file(name)
     const target = object.createWriteStream({
@@ -69,12 +74,12 @@ export class GcsLibrary implements StorageLibrary {
       chunkSize: STORAGE_PART_BYTES,
       metadata: {
         contentType: 'application/octet-stream',
-        contentLength: file.bytes,
+        ...('path' in file && { contentLength: file.bytes }),
         ...(id !== undefined && { metadata: { [ID_KEY]: id } }),
       },
       ...(expected !== undefined && { preconditionOpts: { ifGenerationMatch: expected ?? 0 } }),
     })
-    await pipeline(createReadStream(file.path), target, { signal })
+    await pipeline('path' in file ? createReadStream(file.path) : file.chunks, target, { signal })
     return String(object.metadata.generation ?? '')
   }
 

@@ -7,7 +7,7 @@ import tls from 'node:tls'
 import { Worker } from 'node:worker_threads'
 import { CONNECTING } from '../../base/index.ts'
 import { type SocksProxy, throughProxy } from '../../base/proxy/index.ts'
-import type { Precondition, StagedFile } from './object-store.ts'
+import type { Precondition, UploadedFile } from './object-store.ts'
 
 /**
  * The part size for uploading large files. One or two parts are in memory at a time. S3 requires at least 5 MiB; Google
@@ -29,7 +29,7 @@ export interface StorageLibrary {
   /** Fetches the object's metadata. Rejects if the object does not exist. */
   head(key: string, signal: AbortSignal): Promise<ObjectHead>
   /** Uploads the file, and returns the object's new version. */
-  upload(key: string, file: StagedFile, options: UploadOptions, signal: AbortSignal): Promise<string>
+  upload(key: string, file: UploadedFile, options: UploadOptions, signal: AbortSignal): Promise<string>
   remove(key: string, signal: AbortSignal): Promise<void>
   /** Downloads the object. Resolves as soon as its contents begin to arrive. */
   download(key: string, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>>

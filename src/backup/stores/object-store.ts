@@ -27,6 +27,8 @@ export interface ObjectStore {
    * with {@link WriteConflict}.
    */
   write(name: string, chunks: Chunks, signal: AbortSignal, expected?: Precondition): Promise<string>
+  /** Like {@link write}, but needs no local disk space. Only stores whose `write` stages a local file implement this. */
+  stream?(name: string, content: StreamedFile, signal: AbortSignal): Promise<string>
   /** Deletes the object if it exists. Returns false if the credentials lack delete permission. */
   remove(name: string, signal: AbortSignal): Promise<boolean>
   /** Lists the object names. Buckets do not implement this, so that their credentials need no list permission. */
@@ -56,6 +58,15 @@ export interface StagedFile {
   readonly path: string
   readonly bytes: number
 }
+
+/** Content that is produced while it is uploaded. It can be read only once. */
+export interface StreamedFile {
+  readonly chunks: AsyncIterable<Uint8Array>
+  /** A generous estimate of the size. S3 limits the number of parts, so their size must be chosen beforehand. */
+  readonly bytesMax: number
+}
+
+export type UploadedFile = StagedFile | StreamedFile
 
 export interface BackupLabel {
   /** Identifies the contents: the index of the last log entry that changed the database. */

@@ -1,6 +1,7 @@
 /** S3 and compatible services, through Amazon's library. */
 import { createHash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
+import { Readable } from 'node:stream'
 import {
   AbortMultipartUploadCommand,
   DeleteObjectCommand,
@@ -26,7 +27,7 @@ import {
   type StorageLibrary,
   type UploadOptions,
 } from './library.ts'
-import { type StagedFile, StorageRejection } from './object-store.ts'
+import { StorageRejection, type UploadedFile } from './object-store.ts'
 
 /** The metadata key for the backup id. rqlite uses the same key, so each program recognises the other's backups. */
 const ID_KEY = 'x-rqlite-auto-backup-id'
@@ -54,9 +55,14 @@ export class S3Library implements StorageLibrary {
   }
 
   /** Uses a multipart upload for large files. The object becomes visible only when the upload completes. */
-  async upload(name: string, file: StagedFile, options: UploadOptions, signal: AbortSignal): Promise<string> {
+  async upload(
+    name: string,
+    file: UploadedFile,
+    options: UploadOptions,
+    signal: AbortSignal,
+  ): Promise<string> {
     const { id, expected } = options
-    const Body = createReadStream(file.path)
+    const Body = 'path' in file ? createReadStream(file.path) : Readable.from(file.chunks)
     const params = {
       ...this.#object(name),
       Body,
@@ -64,7 +70,8 @@ export class S3Library implements StorageLibrary {
       ...(id !== undefined && { Metadata: { [ID_KEY]: id } }),
       ...(expected === null ? { IfNoneMatch: '*' } : expected && { IfMatch: expected }),
     }
-    const partSize = Math.max(STORAGE_PART_BYTES, Math.ceil(file.bytes / STORAGE_PARTS_MAX))
+    const bytes = 'path' in file ? file.bytes : file.bytesMax
+    const partSize = Math.max(STORAGE_PART_BYTES, Math.ceil(bytes / STORAGE_PARTS_MAX))
     try {
       const client = abortable(this.#client, signal)
       return (await new Upload({ client, params, partSize, queueSize: 1 }).done()).ETag ?? ''

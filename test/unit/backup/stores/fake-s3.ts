@@ -1,4 +1,4 @@
-/** A bucket in memory with the ETags, conditional writes and permissions of S3. Objects have at most one part. */
+/** A bucket in memory with the ETags, conditional writes, multipart uploads and permissions of S3. */
 import { createHash } from 'node:crypto'
 import { type Answer, type Asked, standIn } from './stand-in.ts'
 
@@ -27,7 +27,17 @@ export async function fakeS3(given: Partial<FakeS3Rules> = {}) {
   }
   const objects = new Map<string, { body: Buffer; headers: Record<string, string> }>()
   const denied = s3Error(403, 'AccessDenied')
-  const handle = ({ method, headers, body }: Asked, key: string): Answer => {
+  const uploads: Buffer[][] = []
+  const handle = ({ method, url, headers, body }: Asked, key: string): Answer => {
+    const query = new URLSearchParams(url.split('?')[1])
+    if (query.has('uploads')) return { body: `<Result><UploadId>${uploads.push([]) - 1}</UploadId></Result>` }
+    if (query.has('uploadId')) {
+      const parts = uploads[Number(query.get('uploadId'))]!
+      if (method === 'DELETE') return { status: 204 }
+      if (method === 'PUT') return { headers: { etag: `"${parts.push(body)}"` } }
+      const answer = handle({ method: 'PUT', url: '', headers, body: Buffer.concat(parts.splice(0)) }, key)
+      return { body: '<Result></Result>', ...(answer as object) }
+    }
     const found = objects.get(key)
     if (method === 'DELETE') {
       if (rules.mayDelete) objects.delete(key)

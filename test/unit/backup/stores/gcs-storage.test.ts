@@ -100,6 +100,27 @@ describe('Google Cloud Storage', () => {
     ])
   })
 
+  test('Google - streams content of unknown size', async () => {
+    const content = bytesOf(PART + 1_000)
+    let got = Buffer.alloc(0)
+    const { server, storage } = await google(({ method, body }, { url: base }): Answer => {
+      if (method === 'POST') return { headers: { location: `${base}/session?upload_id=1` } }
+      got = Buffer.concat([got, body])
+      if (got.length === content.length) return json({ crc32c: checksumOf(got) })
+      return { status: 308, headers: { range: `bytes=0-${got.length - 1}` } }
+    })
+    const chunks = async function* () {
+      for (let at = 0; at < content.length; at += 65_536)
+        yield new Uint8Array(content.subarray(at, at + 65_536))
+    }
+    await storage.stream(NAME, { chunks: chunks(), bytesMax: 10 * PART }, signal)
+    expect(got.equals(content)).toBe(true)
+    expect(server.asked.map(({ headers }) => headers['content-range']).filter(Boolean)).toEqual([
+      `bytes 0-${PART - 1}/*`,
+      `bytes ${PART}-${content.length - 1}/${content.length}`,
+    ])
+  })
+
   test('Google - other objects are written on condition of their generation, and deleted', async () => {
     let generation = '17'
     const { server, storage } = await google(({ method, url, body }, { url: base }): Answer => {
