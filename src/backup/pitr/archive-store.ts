@@ -213,7 +213,7 @@ export class ArchiveStore {
 
   /** Deletes expired files, and the oldest ones while the archive is too large. */
   async prune(limits: Retention): Promise<void> {
-    await this.#remove(outdated(this.files, limits))
+    await this.#remove(unlessHeld(outdated(this.files, limits), limits))
   }
 
   /**
@@ -231,7 +231,7 @@ export class ArchiveStore {
 
   /** Enforces the limits even if no restore point is left afterwards. */
   async enforce(limits: Retention): Promise<void> {
-    await this.#remove(surplus(this.files, limits))
+    await this.#remove(unlessHeld(surplus(this.files, limits), limits))
   }
 
   async #remove(files: readonly ArchiveFile[]): Promise<void> {
@@ -388,6 +388,10 @@ export class ArchiveStore {
   }
 }
 
+function unlessHeld(files: readonly ArchiveFile[], { heldAfter = Infinity }: Retention): ArchiveFile[] {
+  return files.filter((file) => file.kind === 'base' || file.to <= heldAfter)
+}
+
 /**
  * Fsyncs the last log file and the directories, which a killed process may have left unsynced. That file must be
  * durable before a newer one is created, because only the newest log file is verified at startup.
@@ -414,7 +418,7 @@ function ifUnreadable(error: unknown): undefined {
   if (!isUnreadable(error)) throw error
 }
 
-async function* framesOf({ index, chunks }: FullState, timeMs: number, signal: AbortSignal) {
+export async function* framesOf({ index, chunks }: FullState, timeMs: number, signal: AbortSignal) {
   const parts: Uint8Array[] = []
   const frame = (isComplete: boolean) => {
     return {

@@ -13,6 +13,7 @@ import type { Entry } from '../../raft/index.ts'
 import { ArchiveStore, type FullState, type OpenFiles } from './archive-store.ts'
 import { type ArchiveFiles, bytesSinceSnapshot, lastIndexIn, spansOf } from './base-snapshots.ts'
 import { type ArchiveAbout, archiveAbout } from './frames.ts'
+import { type OpenBase, openLiveBase } from './live-base.ts'
 
 /** Buffered entries are flushed after this delay, or once they reach {@link WRITE_BYTES}. */
 const WRITE_DELAY_MS = 2_000
@@ -28,6 +29,8 @@ const BASE_AFTER_BYTES_MIN = 64 * 1024 * 1024
  * Backoff after a failed base snapshot. It is long, because an attempt may write gigabytes before it runs out of space.
  */
 const BASE_BACKOFF = { delayMs: 10 * 60_000, delayMaxMs: 24 * 3_600_000, jitter: false }
+/** That backoff ends early once the size limit has grown by this factor, as when a full disk was freed. */
+const MORE_ROOM = 1.25
 /** How often to recompute the size limit from the free disk space. */
 const LIMIT_MS = 1_000
 /** How long the status reports a corrupt file. The resulting gap stays visible in `spans`. */
@@ -54,6 +57,11 @@ export interface ArchiveInit {
 
 export class Archive {
   readonly about: ArchiveAbout
+  /**
+   * The entries after this index are about to be uploaded. They are kept beyond the archive's share of the disk, while
+   * there is room, or the off-site archive would have a gap and need another base snapshot.
+   */
+  heldAfter: number | undefined
   readonly #components: ArchiveComponents
   readonly #init: ArchiveInit
   readonly #now: () => number
@@ -71,6 +79,10 @@ export class Archive {
   readonly #lifetime = new AbortController()
   #baseInProgress: Promise<void> | undefined
   #noBaseBeforeMs = 0
+  /** The size limit under which the last base snapshot failed. */
+  #failedLimitBytes = Number.POSITIVE_INFINITY
+  /** The last applied index, if the write of that entry failed. Otherwise 0. */
+  #unwrittenThrough = 0
   /**
    * Counts the calls of {@link distrustBases}, to detect a divergence that is reported while a base snapshot is being
    * written.
@@ -80,7 +92,7 @@ export class Archive {
   #isDiverged = () => false
   readonly #baseBackoff = new Backoff(BASE_BACKOFF)
   #takeState: (() => Promise<FullState>) | undefined
-  #limit: { readonly bytes: number; readonly untilMs: number } | undefined
+  #limit: { readonly bytes: number; readonly mayHold: boolean; readonly untilMs: number } | undefined
   #problem: string | undefined
   /** Why the last attempt to take a base snapshot failed. */
   #baseProblem: string | undefined
@@ -179,7 +191,9 @@ export class Archive {
     this.#waitingBytes = 0
     this.#writingSinceMs = this.#waitingSinceMs
     try {
+      this.#unwrittenThrough = entries.at(-1)?.index ?? 0
       await store.append(entries)
+      this.#unwrittenThrough = 0
     } finally {
       this.#writingSinceMs = undefined
       this.#writingBytes = 0
@@ -265,9 +279,15 @@ export class Archive {
   async #reclaimSpace(store: ArchiveStore): Promise<void> {
     const { keepMs } = this.#init
     if (this.#limit === undefined || this.#limit.untilMs < this.#now()) {
-      this.#limit = { bytes: await this.#bytesMax(store), untilMs: this.#now() + LIMIT_MS }
+      this.#limit = { ...(await this.#measure(store)), untilMs: this.#now() + LIMIT_MS }
     }
-    const limits = { sinceMs: this.#now() - keepMs, bytesMax: this.#limit.bytes }
+    const { bytes: bytesMax, mayHold } = this.#limit
+    if (bytesMax > this.#failedLimitBytes * MORE_ROOM) this.#noBaseBeforeMs = 0
+    const limits = {
+      sinceMs: this.#now() - keepMs,
+      bytesMax,
+      heldAfter: mayHold ? this.heldAfter : undefined,
+    }
     await store.prune(limits)
     // Old files are normally deleted only once a new base snapshot replaces them. If no snapshot can be taken, delete
     // files anyway to stay within the limits, even though that loses restore points.
@@ -276,12 +296,13 @@ export class Archive {
 
   /**
    * The archive's size limit. It leaves at least as much disk space free as the archive uses, so that the Raft log
-   * always has room.
+   * always has room. Held entries may exceed the limit only while that much is free beyond the disk's reserve.
    */
-  async #bytesMax(store: ArchiveStore): Promise<number> {
-    const { totalBytes, availableBytes } = await diskSpaceOf(this.#init.directory)
+  async #measure(store: ArchiveStore): Promise<{ readonly bytes: number; readonly mayHold: boolean }> {
+    const { totalBytes, availableBytes, reserveBytes } = await diskSpaceOf(this.#init.directory)
     const share = (totalBytes * this.#init.diskPercent) / 100
-    return Math.floor(Math.min(share, (store.bytes + availableBytes) / 2))
+    const bytes = Math.floor(Math.min(share, (store.bytes + availableBytes) / 2))
+    return { bytes, mayHold: store.bytes < availableBytes - reserveBytes }
   }
 
   /**
@@ -320,6 +341,7 @@ export class Archive {
       .catch((error: unknown) => {
         if (this.#lifetime.signal.aborted) return
         this.#noBaseBeforeMs = this.#now() + this.#baseBackoff.next()
+        this.#failedLimitBytes = this.#limit?.bytes ?? Number.POSITIVE_INFINITY
         this.#baseProblem = errorMessage(error)
         this.#components.logger.warn(
           { error: this.#baseProblem },
@@ -374,13 +396,32 @@ export class Archive {
 
   /**
    * Lists the archive's files after flushing all applied entries. `resets` increases whenever earlier contents turn out
-   * to be wrong.
+   * to be wrong. `lastIndex` includes entries that a failed write has lost.
    */
-  async contents(): Promise<ArchiveFiles & { readonly resets: number }> {
+  async contents(): Promise<ArchiveFiles & { readonly resets: number; readonly lastIndex: number }> {
     return await this.#afterFlush(async ({ files, resets }) => ({
       ...files,
       resets: resets + this.#distrustCount,
+      lastIndex: Math.max(lastIndexIn(files), this.#unwrittenThrough),
     }))
+  }
+
+  /**
+   * Opens a base snapshot at this index or later for upload: the newest file, or else the node's current state.
+   * Undefined if the node has not got that far. Rejects if its state cannot be used.
+   */
+  async openBase(indexMin: number, signal: AbortSignal): Promise<OpenBase | undefined> {
+    const newest = this.newestBase
+    if (newest !== undefined && newest.base.index >= indexMin)
+      return { base: newest.base, chunks: newest.open(), bytesMax: newest.base.bytes, close: async () => {} }
+    if (this.#isStateWrong)
+      throw new Error(`it needs a base snapshot, which this node cannot take: ${this.#noBaseReason}`)
+    if (this.#takeState === undefined) return undefined
+    const init = { directory: this.#init.directory, about: this.about }
+    const live = await openLiveBase(this.#takeState, init, { now: this.#now, signal })
+    if (live.base.index >= indexMin) return live
+    await live.close()
+    return undefined
   }
 
   /** The uncompressed size of the entries that have yet to reach the disk. None will while the archive cannot be opened. */

@@ -25,6 +25,8 @@ export interface Retention {
   /** Restore points before this time have expired. */
   readonly sinceMs: number
   readonly bytesMax: number
+  /** The entries after this index stay, whatever the limits. */
+  readonly heldAfter?: number | undefined
 }
 
 /** The archive's base snapshots, oldest first. */

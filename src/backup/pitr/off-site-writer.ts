@@ -6,13 +6,16 @@
  * encryption key. Otherwise it starts a new timeline. Files are immutable, and take effect only once the catalog lists
  * them, so neither a crash nor a second writer can corrupt the archive. Each entry is uploaded at most twice:
  * immediately in a small object, and again when many small objects are merged.
+ *
+ * Base snapshots do not depend on the local archive: if it has no suitable one, the node's state is streamed instead
+ * (`live-base.ts`), and the local archive holds the entries that follow until they are uploaded.
  */
 
 import { scryptSync } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import type { ArchiveCopyStatus, Checkup } from '../../api/index.ts'
-import { assert, errorMessage, type Logger } from '../../base/index.ts'
+import { assert, errorMessage, type Logger, toError } from '../../base/index.ts'
 import { pause, repeat } from '../../base/system/index.ts'
 import type { Entry } from '../../raft/index.ts'
 import { asAsync, encrypted, type Lock, SCRYPT_WORK_FACTOR } from '../format/index.ts'
@@ -47,6 +50,8 @@ const STOP_MS = 10_000
 const LATE_MS = 60_000
 const CONFLICT_ATTEMPTS = 5
 const ERASE_ATTEMPTS = 3
+/** After this many failed rounds, the local archive stops holding entries, so that an outage does not lift its quota. */
+const HOLD_ATTEMPTS = 10
 const UPLOAD_BYTES_MAX = 8 * 1024 * 1024
 /** Once a log file has this many small objects, they are merged into one. */
 const PARTS_MAX = 256
@@ -67,7 +72,7 @@ const RIVAL_MS = 10 * 60_000
 const POLLS_PER_CHECKUP = 20
 const ENCRYPTED = '.age'
 
-type Source = Pick<Archive, 'framesAfter' | 'newestBase' | 'about' | 'contents' | 'renew' | 'status'>
+type Source = Pick<Archive, 'framesAfter' | 'newestBase' | 'about' | 'contents' | 'openBase' | 'heldAfter'>
 
 export interface OffSiteWriterComponents {
   /**
@@ -125,7 +130,8 @@ interface Work {
 }
 
 interface BaseUpload {
-  readonly base: BaseFile
+  /** Its size is final once the upload has ended. */
+  base: BaseFile
   /**
    * The local archive's reset count when the upload began. The upload is discarded if that count or the encryption key
    * (`keyId`) changes.
@@ -241,6 +247,7 @@ export class OffSiteWriter {
   async look(): Promise<void> {
     if (this.#components.isLeader()) return await this.#attempt()
     await this.#dropBaseUpload()
+    this.#hold(undefined)
     this.#baseProblem = undefined
     this.#upToDateMs = undefined
     this.#tryingSinceMs = undefined
@@ -275,6 +282,12 @@ export class OffSiteWriter {
       )
     this.#problem = problem
     this.#failures = problem === undefined ? 0 : this.#failures + 1
+    if (this.#failures >= HOLD_ATTEMPTS) this.#hold(undefined)
+  }
+
+  #hold(after: number | undefined): void {
+    const { archive } = this.#components
+    if ('about' in archive) archive.heldAfter = after
   }
 
   /** Runs one round of uploads. Returns whether the off-site archive has caught up. */
@@ -319,12 +332,8 @@ export class OffSiteWriter {
     if (state === 'gap') work.wantedBase = Math.max(work.wantedBase ?? 0, end + 1)
     else if (isRoutine && end > 0 && (await this.#needsBase(work))) work.wantedBase ??= end
     if (work.wantedBase !== undefined && (isRoutine ? this.#baseProblem === undefined : state === 'gap')) {
-      await this.#renew(archive, work.wantedBase)
       await this.#addBase(work)
       state = await this.#addLog(work)
-      const { problem } = archive.status
-      if (work.wantedBase !== undefined && this.#baseUpload === undefined && problem !== undefined)
-        throw new Error(`it needs a base snapshot, which this node cannot take: ${problem}`)
     }
     if (isRoutine) await (this.#erasing === undefined ? this.#merge(work) : this.#expire())
     this.#isIncomplete &&= work.wantedBase !== undefined
@@ -421,20 +430,9 @@ export class OffSiteWriter {
       { timeline: id, previous: newest.id },
       'starting a new timeline in the off-site archive, because this node cannot extend the previous one; earlier timelines stay restorable until they expire',
     )
-    const end = lastIndexIn(await archive.contents())
-    await this.#renew(archive, end)
-    // If the previous timeline is this cluster's, require a base snapshot at the end of the log. With an older
-    // snapshot, a restore would lose writes that the previous timeline already contains.
-    const wantedBase = newest.cluster === cluster ? end : archive.newestBase?.base.index
-    return { archive, resets, timeline, wantedBase }
-  }
-
-  /**
-   * Requests a new base snapshot, but waits only briefly: a large one takes minutes, and uploads must continue
-   * meanwhile.
-   */
-  async #renew(archive: Source, index: number): Promise<void> {
-    await Promise.race([archive.renew(index), sleep(POLL_MS, undefined, { ref: false })])
+    // Require a base snapshot at the end of the log. With an older snapshot, a restore would lose writes that the
+    // previous timeline already contains.
+    return { archive, resets, timeline, wantedBase: (await archive.contents()).lastIndex }
   }
 
   /**
@@ -469,34 +467,50 @@ export class OffSiteWriter {
     return true
   }
 
-  /** Starts to upload the newest base snapshot if it is needed, or if it shortens a restore enough to be worth its size. */
+  /** Starts to upload a base snapshot if one is needed, or if a local one shortens a restore enough to be worth its size. */
   async #startBase(work: Work): Promise<BaseUpload | undefined> {
     const { store, encrypt = encrypted } = this.#components
-    const newest = work.archive.newestBase
-    if (newest === undefined) return undefined
-    const { base } = newest
+    const local = work.archive.newestBase?.base
     const isWorthIt =
-      base.index > (work.timeline.bases.at(-1)?.index ?? 0) &&
-      bytesSinceSnapshot(work.timeline).bytes >= 2 * base.bytes
-    if (!(work.wantedBase === undefined ? isWorthIt : base.index >= work.wantedBase)) return undefined
-    // Split the log at the snapshot's index, so that all earlier files can expire together.
-    if (lastIndexIn(work.timeline) > 0) await this.#addLog(work, base.index)
-    if (this.#baseProblem === undefined) delete work.growing
-    const name = uniqueName(base.name, ENCRYPTED)
+      local !== undefined &&
+      local.index > (work.timeline.bases.at(-1)?.index ?? 0) &&
+      bytesSinceSnapshot(work.timeline).bytes >= 2 * local.bytes
+    const indexMin = work.wantedBase ?? (isWorthIt ? local.index : undefined)
     const cancel = new AbortController()
     const signal = AbortSignal.any([this.#lifetime.signal, cancel.signal])
+    // A failure is only reported, because log uploads may still be possible.
+    const source =
+      indexMin === undefined ? undefined : await work.archive.openBase(indexMin, signal).catch(toError)
+    if (source === undefined || source instanceof Error) {
+      this.#baseProblem = source?.message
+      return undefined
+    }
+    const { base, bytesMax } = source
+    try {
+      // Split the log at the snapshot's index, so that all earlier files can expire together.
+      if (lastIndexIn(work.timeline) > 0) await this.#addLog(work, base.index)
+    } catch (error) {
+      await source.close()
+      throw error
+    }
+    // After a gap, the log resumes at the snapshot, whose own entry is needed for the history hash.
+    if (base.index > lastIndexIn(work.timeline)) this.#hold(base.index - 1)
+    if (this.#baseProblem === undefined) delete work.growing
+    const name = uniqueName(base.name, ENCRYPTED)
+    const chunks = encrypt(source.chunks, this.#lock)
     const upload: BaseUpload = {
       base: { ...base, name },
       resets: work.resets,
       keyId: this.#keyId,
       cancel,
-      ended: store
-        .write(name, encrypt(newest.open(), this.#lock), signal)
+      ended: (store.stream?.(name, { chunks, bytesMax }, signal) ?? store.write(name, chunks, signal))
+        .finally(source.close)
         .then(
           () => ({}),
           (error: unknown) => ({ problem: errorMessage(error) }),
         )
         .then((outcome) => {
+          upload.base = { ...base, name }
           upload.outcome = outcome
         }),
     }
@@ -513,14 +527,11 @@ export class OffSiteWriter {
       await this.#dropBaseUpload()
     this.#baseUpload ??= await this.#startBase(work)
     const upload = this.#baseUpload
-    if (upload === undefined) {
-      this.#baseProblem = undefined
-      return
-    }
-    const { base } = upload
+    if (upload === undefined) return
     const end = lastIndexIn(work.timeline)
-    if (base.index > end) await upload.ended // log uploads cannot continue without this snapshot
+    if (upload.base.index > end) await upload.ended // log uploads cannot continue without this snapshot
     if (upload.outcome === undefined) return
+    const { base } = upload
     this.#baseUpload = undefined
     this.#catalog.adopt(base.name)
     this.#baseProblem = upload.outcome.problem
@@ -566,7 +577,7 @@ export class OffSiteWriter {
   async #addLog(work: Work, through?: number): Promise<'complete' | 'waiting' | 'gap'> {
     const { archive } = work
     if (lastIndexIn(work.timeline) === 0 && work.wantedBase !== undefined) return 'gap'
-    const last = through ?? lastIndexIn(await archive.contents())
+    const last = through ?? (await archive.contents()).lastIndex
     for (let end = lastIndexIn(work.timeline); end < last; end = lastIndexIn(work.timeline)) {
       const frames = await archive.framesAfter(end, UPLOAD_BYTES_MAX)
       if (frames === undefined || frames.length === 0) return 'gap'
@@ -640,6 +651,7 @@ export class OffSiteWriter {
       timeline,
     ])
     work.timeline = timeline
+    this.#hold(lastIndexIn(timeline))
   }
 
   async #write(timelines: readonly Timeline[]): Promise<void> {

@@ -1,13 +1,16 @@
+import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { generateIdentity, identityToRecipient } from 'age-encryption'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import type { Checkup } from '../../../../src/api/index.ts'
+import { ArchiveLog } from '../../../../src/backup/pitr/archive-log.ts'
 import { Catalog } from '../../../../src/backup/pitr/catalog.ts'
 import { openOffSiteArchive } from '../../../../src/backup/pitr/off-site-archive.ts'
 import { DirectoryStore } from '../../../../src/backup/stores/directory.ts'
 import type { Entry } from '../../../../src/raft/index.ts'
+import { s3Error } from '../stores/fake-s3.ts'
 import {
   type ArchiveOptions,
   archiveIn,
@@ -515,4 +518,68 @@ test('archive copy - a rotation of the secret starts a timeline, also under the 
     state: '',
     log: logOf(entriesFrom(1, 5)),
   })
+})
+
+test('archive copy - entries that follow a base snapshot outlast its upload, beyond the local quota', async () => {
+  const [directory, local] = [temporary(), temporary()]
+  const archive = nodeWith(entriesFrom(20, 22), { bytesMax: 100, directory: local })
+  await archive.renew(22)
+  expect(archive.status.problem).toContain('archive_disk')
+  const store = new DirectoryStore(directory)
+  const write = store.write.bind(store)
+  store.write = async (name, ...rest) => {
+    for (const entry of name.startsWith('base') ? entriesFrom(23, 25) : []) {
+      archive.write([entry])
+      await archive.erase(0).catch(() => {}) // ends the log file
+    }
+    return await write(name, ...rest)
+  }
+  const copy = copyOf(archive, store)
+  await copy.look()
+  expect(copy.status).toMatchObject({ problem: undefined, behindMs: 0 })
+  expect(await restored(directory)).toEqual({ state: 'state 22', log: logOf(entriesFrom(23, 25)) })
+  expect(filesIn(local, 'log').length).toBeGreaterThan(1)
+  await archive.upkeep()
+  expect(filesIn(local, 'log')).toHaveLength(1)
+})
+
+test('archive copy - the last entries are uploaded even if the local archive could not write them', async () => {
+  const directory = temporary()
+  const archive = nodeWith(entriesFrom(1, 5))
+  const copy = copyOf(archive, directory)
+  await copy.look()
+  using _ = vi.spyOn(ArchiveLog.prototype, 'append').mockRejectedValue(new Error('ENOSPC'))
+  archive.write(entriesFrom(6, 7))
+  await copy.look()
+  expect(await restored(directory)).toEqual({ state: 'state 7', log: [] })
+})
+
+test('archive copy - a failed upload of the state releases it, stores nothing, and is retried by the next poll', {
+  tags: 'ci',
+}, async () => {
+  const s3 = await bucket()
+  const archive = nodeWith(entriesFrom(20, 22), { bytesMax: 100 })
+  await archive.renew(22)
+  let [held, isReadable] = [0, true]
+  archive.takeStates(async () => {
+    held++
+    const chunks = async function* () {
+      for (let mib = 0; mib < 10; mib++) yield randomBytes(2 ** 20)
+      if (!isReadable) throw new Error('a page is corrupt')
+    }
+    return { index: 22, chunks: chunks(), release: () => held-- }
+  })
+  const copy = copyOf(archive, s3.store())
+  const look = async () => {
+    await copy.look()
+    const bases = [...s3.objects.keys()].filter((key) => key.includes('/base-')).length
+    return { held, bases, problem: copy.status?.problem }
+  }
+  s3.rules.intercept = ({ key }) => (key.includes('/base-') ? s3Error(403, 'QuotaExceeded') : undefined)
+  expect(await look()).toEqual({ held: 0, bases: 0, problem: expect.stringContaining('QuotaExceeded') })
+  s3.rules.intercept = undefined
+  isReadable = false
+  expect(await look()).toEqual({ held: 0, bases: 0, problem: 'a page is corrupt' })
+  isReadable = true
+  expect(await look()).toEqual({ held: 0, bases: 1, problem: undefined })
 })
