@@ -62,6 +62,9 @@ export async function isUnknownNamespace(
   return response.status === 404
 }
 
+export const ACTIVATE_APP =
+  'A restore never changes which app runs. If you had deployed one, start it with "debros deploy activate".'
+
 export const SAVE_NEW_SECRET =
   "If this is a new cluster, save the cluster.secret of its data directory off the nodes now. It decrypts this cluster's " +
   'backups and archive, unless you have set recipients. Keep the old key for the old backups.'

@@ -12,6 +12,7 @@ import type { Io } from '../io.ts'
 import { loadFile } from '../shell/commands-data.ts'
 import { asArray, askJson, asObject, readJson, requestFailed, responseText } from '../shell/responses.ts'
 import {
+  ACTIVATE_APP,
   type BackupCall,
   isUnknownNamespace,
   SAVE_NEW_SECRET,
@@ -130,6 +131,8 @@ async function restoreAll(call: BackupCall, file: string, options: RestoreOption
       ? `API keys and rights were restored as of ${made} UTC. Repeat any later revocations ("debros key list"). If you replaced the signing keys since, a new cluster has the old ones: run "debros key rotate-signing".\n${SAVE_NEW_SECRET}`
       : 'API keys and rights in this cluster are unchanged: revocations still apply.'
   io.out(`Restored ${file}: ${what}\n${access}`)
+  // Only a backup of the whole cluster has deployments.
+  if ((about.namespace ?? options.namespace) === undefined) io.out(ACTIVATE_APP)
 }
 
 async function opened(file: string, keyFile: string | undefined) {

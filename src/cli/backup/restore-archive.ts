@@ -17,7 +17,7 @@ import {
   withOfflineArchive,
   withReplay,
 } from './archive-source.ts'
-import { type BackupCall, isUnknownNamespace, SAVE_NEW_SECRET } from './backup-call.ts'
+import { ACTIVATE_APP, type BackupCall, isUnknownNamespace, SAVE_NEW_SECRET } from './backup-call.ts'
 import { formatLocalTime, type GivenRestorePoint, REVIVES } from './restore-point.ts'
 
 export interface PitrOptions {
@@ -89,6 +89,7 @@ async function restoreAll({ call, options, io, restoreFile }: Restoring, replaye
     'Repeat any later revocations ("debros key list"). If you replaced the signing keys since, a new cluster has the old ones: run "debros key rotate-signing".',
   )
   io.out(SAVE_NEW_SECRET)
+  io.out(ACTIVATE_APP)
 }
 
 async function restoreNamespace(
