@@ -48,6 +48,8 @@ export interface NodeDescription {
   readonly lastSeenMs?: number
   /** The member's self-reported state. Undefined if the member does not respond, or runs an older version. */
   readonly registration?: NodeRegistration
+  /** Ids of the members to which it is connected, itself included. Undefined in the same cases. */
+  readonly connected?: readonly string[]
 }
 
 export interface TransferOptions extends CallOptions {

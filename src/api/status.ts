@@ -207,6 +207,10 @@ export interface CheckupFindings {
   readonly diskMs: number
   /** Ids of the members to which it is connected. */
   readonly connected: readonly string[]
+  /** Why another member does not reach it at its advertised address. '' if it does. Missing: unknown. */
+  readonly addressProblem?: string | undefined
+  /** Set while the checks of rules and foreign keys have not covered every namespace. */
+  readonly scanIncomplete?: boolean | undefined
   /** Entries that are committed but not yet applied. */
   readonly behind: number
   /** Response time in milliseconds. */
@@ -224,7 +228,7 @@ export interface CheckupFindings {
   /** Current or upcoming certificate problems, each as `file: problem`. */
   readonly certificates?: readonly string[]
   /** Whether the last consistency check found this member's data corrupt, or different from the majority's. */
-  readonly diverged?: boolean
+  readonly diverged?: boolean | undefined
   /** Login providers whose signing keys could not be fetched at the last attempt. */
   readonly loginProviders?: readonly string[]
   /** Namespaces that have row-level security or a login provider, yet let any wallet read or write all rows. */

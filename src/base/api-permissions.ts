@@ -13,6 +13,7 @@ const PATH_PERMISSIONS: Readonly<Record<string, string>> = {
   archive: 'all',
   status: 'status',
   nodes: 'status',
+  checkups: 'status',
   metrics: 'metrics',
   debug: 'status',
   licenses: 'status',

@@ -19,6 +19,8 @@ export interface ClusterMember {
   readonly time: number | undefined
   /** Why the member did not respond; "" if it responded. */
   readonly error: string
+  /** Ids of the members to which it is connected, itself included. Missing if it does not respond, or is too old. */
+  readonly connected?: readonly string[]
 }
 
 export interface ClusterClientInit extends ConnectionInit {
@@ -77,7 +79,10 @@ class HttpClusterClient implements ClusterClient {
   }
 
   async members(): Promise<readonly ClusterMember[]> {
-    const text = await this.#call({ method: 'GET', path: `/nodes?ver=2&nonvoters&${this.#timeoutParameter}` })
+    const text = await this.#call({
+      method: 'GET',
+      path: `/nodes?ver=2&nonvoters&links&${this.#timeoutParameter}`,
+    })
     const nodes = objectOf(parse(text, this.#url)).nodes
     if (!Array.isArray(nodes)) throw unreachable(this.#url, 'the response is not from a node')
     return nodes.map((node) => memberOf(objectOf(node)))
@@ -168,6 +173,7 @@ function memberOf(node: Record<string, unknown>): ClusterMember {
     leader: node.leader === true,
     time: typeof node.time === 'number' ? node.time : undefined,
     error: textOf(node.error),
+    ...(Array.isArray(node.connected) && { connected: node.connected.map(textOf) }),
   }
 }
 

@@ -22,13 +22,13 @@ import {
   type NodeStateMachine,
 } from '../../cluster/index.ts'
 import type { Hosting } from '../../deploy/index.ts'
-import type { MemberTable, PeerHost, Rpc } from '../../p2p/index.ts'
 import type { Member } from '../../raft/index.ts'
 import { type LeftOutComponents, leftOutOf } from '../../services/index.ts'
 import type { SqlMachine } from '../../sql/index.ts'
 import { CheckupAnswer } from '../../wire/index.ts'
 import type { Outbound } from '../outbound.ts'
 import type { SecretWatch } from '../secret/secret-watch.ts'
+import { AddressChecks, type AddressComponents } from './address-checks.ts'
 import { DatabaseCheckups } from './database-checkups.ts'
 
 const METHOD = 'cluster/checkup'
@@ -38,13 +38,10 @@ const METHOD = 'cluster/checkup'
  */
 const MISSING_LIMITS_MAX = 50
 
-export interface CheckupComponents {
+export interface CheckupComponents extends AddressComponents {
   readonly consensus: Consensus
   readonly guard: Pick<FailedEntryGuard, 'stuck'>
   readonly duplicates: Pick<Duplicates, 'recent'>
-  readonly rpc: Rpc
-  readonly host: Pick<PeerHost, 'connection'>
-  readonly members: Pick<MemberTable, 'list'>
   readonly dataDir: Pick<DataDir, 'measureDisk'>
   readonly disk: Pick<DiskReserve, 'space' | 'remainingSpace' | 'isFull'>
   readonly secretWatch: Pick<SecretWatch, 'problem'>
@@ -71,12 +68,20 @@ export class Checkups {
   readonly #components: CheckupComponents
   readonly #init: CheckupsInit
   readonly #databases: DatabaseCheckups
+  readonly #addresses: AddressChecks
 
   constructor(components: CheckupComponents, init: CheckupsInit) {
     this.#components = components
     this.#init = init
     this.#databases = new DatabaseCheckups(components)
+    this.#addresses = new AddressChecks(components, init.selfId)
     components.rpc.handle(METHOD, 'member', async () => CheckupAnswer.encode(await this.#checkSelf()))
+  }
+
+  /** Ids of the members to which this node is connected. */
+  get connected(): string[] {
+    const { host, members } = this.#components
+    return members.list().flatMap(({ id, peerId }) => (host.connection(peerId) ? [id] : []))
   }
 
   async all(options: CallOptions = {}): Promise<readonly Checkup[]> {
@@ -129,15 +134,16 @@ export class Checkups {
       const networkMs = Math.max(0, answerMs - answer.tookMs)
       const { nowMs, tookMs: _, ...found } = answer
       const clockAheadMs = nowMs - (sentMs + answerMs - networkMs / 2)
-      return { ...about, error: '', found: { ...found, clockAheadMs, clockErrorMs: networkMs / 2, answerMs } }
+      const timing = { clockAheadMs, clockErrorMs: networkMs / 2, answerMs }
+      const addressProblem = await this.#addresses.problemOf(member)
+      return { ...about, error: '', found: { ...found, ...timing, addressProblem } }
     } catch (error) {
       return { ...about, error: errorMessage(error), found: undefined }
     }
   }
 
   async #checkSelf(): Promise<CheckupAnswer> {
-    const { consensus, host, members, dataDir, isReady, outbound, archive, endUsers, sql, guard } =
-      this.#components
+    const { consensus, dataDir, isReady, outbound, archive, endUsers, sql, guard } = this.#components
     const since = performance.now()
     const written = await dataDir.measureDisk().then(
       (diskMs) => ({ diskMs }),
@@ -159,7 +165,7 @@ export class Checkups {
       disk: this.#components.disk.remainingSpace,
       diverged: this.#components.stateMachine.integrity?.diverged.includes(this.#init.selfId) ?? false,
       behind: Math.max(0, commit - applied),
-      connected: members.list().flatMap(({ id, peerId }) => (host.connection(peerId) ? [id] : [])),
+      connected: this.connected,
       backupFailure: outbound.backupFailure ?? (copyProblem ? `off-site archive: ${copyProblem}` : ''),
       backupMs: outbound.newestBackupMs ?? 0,
       backups: [...outbound.backups],

@@ -70,7 +70,10 @@ export interface ClusterComponents {
   readonly archive: ArchiveService | undefined
   readonly archiveCopy?: CheckupComponents['archiveCopy']
   readonly outbound: Pick<Outbound, 'status' | 'backupFailure' | 'newestBackupMs' | 'backups' | 'backsUpAll'>
-  readonly host: Pick<PeerHost, 'connection' | 'onConnectionEvent' | 'multiaddrs' | 'connectionCount'>
+  readonly host: Pick<
+    PeerHost,
+    'connection' | 'connectDedicated' | 'onConnectionEvent' | 'multiaddrs' | 'connectionCount'
+  >
   readonly identity: Pick<Identity, 'logins' | 'tenants'>
   readonly endUsers: Pick<EndUsers, 'unreachable'>
   readonly featureLevel: Pick<FeatureLevel, 'inForce'>
@@ -195,6 +198,7 @@ export class Cluster implements ClusterService {
         time: seconds(),
         error: '',
         ...(gatewayAddress !== '' && { gatewayAddress }),
+        ...(info.connected.length > 0 && { connected: info.connected }),
         ...(info.registered && { registration: registrationOf(info) }),
       }
     } catch (error) {
@@ -227,6 +231,8 @@ export class Cluster implements ClusterService {
       ...registration,
       isDiskFull: this.#components.disk.isFull || undefined,
       registered: true,
+      // With its own id, the list is never empty, as that of an older version is.
+      connected: [id, ...this.#checkups.connected],
     }
   }
 

@@ -24,6 +24,8 @@ class Scan<Label extends string> {
   #found: (readonly [Label, string])[] = []
   #scanning: Promise<void> | undefined
   #restsUntilMs = 0
+  /** Whether the last scan has read every namespace. False until one has ended. */
+  isComplete = false
 
   constructor(sql: Components['sql'], check: Check<Label>) {
     this.#sql = sql
@@ -47,15 +49,19 @@ class Scan<Label extends string> {
   async #scan(): Promise<void> {
     const beganMs = performance.now()
     const found: (readonly [Label, string])[] = []
+    let isComplete = true
     for (const { name } of (await this.#sql.stats()).namespaces) {
       const query = async (texts: readonly string[], caller?: RowCaller) => {
         const statements = texts.map((sql) => ({ sql, positional: [], named: {} }))
         return (await this.#sql.queryAt(name, statements, caller && { caller })).results
       }
       // One namespace whose read times out must not hide the others.
-      for (const label of await this.#check(query).catch(() => [])) if (label) found.push([label, name])
+      const labels = await this.#check(query).catch(() => undefined)
+      isComplete &&= labels !== undefined
+      for (const label of labels ?? []) if (label) found.push([label, name])
     }
     this.#found = found
+    this.isComplete = isComplete
     const tookMs = performance.now() - beganMs
     this.#restsUntilMs = tookMs > WAIT_MS ? performance.now() + tookMs * REST_FACTOR : 0
   }
@@ -91,9 +97,11 @@ export class DatabaseCheckups {
    * Returns the namespaces that have each problem. `readsRows` also checks for orphaned rows, which only one member
    * needs to do, because all have the same data.
    */
-  async findings(
-    readsRows = false,
-  ): Promise<Record<'unsafeRules' | 'brokenRules' | 'unenforcedKeys' | 'orphanedRows', string[]>> {
+  async findings(readsRows = false): Promise<
+    Record<'unsafeRules' | 'brokenRules' | 'unenforcedKeys' | 'orphanedRows', string[]> & {
+      scanIncomplete: boolean
+    }
+  > {
     await Promise.all([this.#schemas.refresh(), readsRows && this.#rows.refresh()])
     return {
       unsafeRules: this.#featureLevel.inForce < ROW_SECURITY_LEVEL ? [...this.ruled] : [],
@@ -102,6 +110,7 @@ export class DatabaseCheckups {
       unenforcedKeys:
         this.#featureLevel.inForce < STORED_SETTINGS_LEVEL ? [] : this.#schemas.namespaces('unenforced'),
       orphanedRows: readsRows ? this.#rows.namespaces('orphans') : [],
+      scanIncomplete: !this.#schemas.isComplete || (readsRows && !this.#rows.isComplete),
     }
   }
 }

@@ -11,7 +11,7 @@ import {
   handleClusterRestore,
   handleLoad,
 } from './handlers/backup.ts'
-import { handleLeader, handleNodes, handleReadyz } from './handlers/cluster.ts'
+import { handleCheckups, handleLeader, handleNodes, handleReadyz } from './handlers/cluster.ts'
 import { handleExecute, handleParse, handleQuery, handleRequest } from './handlers/database.ts'
 import { handleDebugVars } from './handlers/debug.ts'
 import { handleMetrics } from './handlers/metrics.ts'
@@ -46,7 +46,7 @@ export interface ApiRoute {
   readonly handle: Handler
 }
 
-const INDEX_TEXT = `debros, with rqlite's HTTP API: POST /db/execute, /db/query, /db/request, /db/sql, /db/load, /boot, /restore, /branch; GET /db/backup, /backup, /status, /nodes, /leader, /readyz, /metrics, /debug/vars, /licenses; POST /leader, /snapshot, /reap, /finalize, /skip-entry, /secret, DELETE /remove
+const INDEX_TEXT = `debros, with rqlite's HTTP API: POST /db/execute, /db/query, /db/request, /db/sql, /db/load, /boot, /restore, /branch; GET /db/backup, /backup, /status, /nodes, /checkups, /leader, /readyz, /metrics, /debug/vars, /licenses; POST /leader, /snapshot, /reap, /finalize, /skip-entry, /secret, DELETE /remove
 `
 
 const GET = ['GET']
@@ -73,6 +73,7 @@ export const API_ROUTES: readonly ApiRoute[] = [
   prefix('/db/sql', GET_POST, ['query'], handleParse, { counter: 'sql' }),
   prefix('/status', GET, ['status'], handleStatus, { counter: 'num_status' }),
   prefix('/nodes', GET, ['status'], handleNodes),
+  exact('/checkups', GET, ['status'], handleCheckups),
   exact('/metrics', GET, ['metrics'], handleMetrics),
   exact('/debug/vars', GET, ['status'], handleDebugVars),
   exact('/licenses', GET, ['status'], ({ server }) => {

@@ -1,4 +1,4 @@
-/** GET /nodes, GET /leader, GET /readyz. */
+/** GET /nodes, GET /checkups, GET /leader, GET /readyz. */
 
 import { NODE } from '../../../api/access/index.ts'
 import type { CallOptions, NodeDescription } from '../../../api/index.ts'
@@ -10,12 +10,23 @@ import type { HttpNode } from '../types.ts'
 
 export const handleNodes = failing('read', async ({ parameters, server, signal }) => {
   const members = await openNode(server).cluster.nodes({ signal, ...parameters.givenTimeout })
-  const listed = members.filter((member) => member.voter || parameters.has('nonvoters')).map(describe)
+  const listed = members
+    .filter((member) => member.voter || parameters.has('nonvoters'))
+    // Only on request, so that rqlite's clients get rqlite's fields.
+    .map((member) => ({
+      ...describe(member),
+      ...(parameters.has('links') && { connected: member.connected }),
+    }))
   const document =
     parameters.get('ver') === '2'
       ? { nodes: listed }
       : Object.fromEntries(listed.map((member) => [member.id, member]))
   return jsonReply(document, parameters.has('pretty'))
+})
+
+export const handleCheckups = failing('read', async ({ parameters, server, signal, principal }) => {
+  const checkups = await openNode(server).cluster.checkups({ signal, principal })
+  return jsonReply({ checkups }, parameters.has('pretty'))
 })
 
 export const handleLeader = failing('read', async ({ parameters, server, signal }) => {
