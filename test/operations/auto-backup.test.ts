@@ -90,7 +90,7 @@ test('automatic backup - while it fails, doctor, status and metrics report it', 
     const status = async () => (await debros(['status', '--api', url])).out
     const metrics = async () => await (await fetch(`${url}/metrics`)).text()
     await expect.poll(doctor, WAIT).toMatch(/^backup: .* could not make the last automatic backup: .*EEXIST/m)
-    expect(await status()).toMatch(/^Backups: +the last backup failed: .*EEXIST.*debros backup FILE/m)
+    expect(await status()).toMatch(/^Backups: +the last backup failed: .*EEXIST.*debros backup --all FILE/m)
     expect(await metrics()).toContain('debros_backup_failing 1')
     await rm(directory) // the next attempt creates the directory
     await expect.poll(doctor, WAIT).toMatch(/^Nothing is wrong/)

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { stripVTControlCharacters } from 'node:util'
 import { DebrosError, suggest, timerMs } from '../../base/index.ts'
 import type { ClusterClient, ClusterClientInit, ClusterMember, ConnectionInit } from '../../client/index.ts'
+import { toleranceOf } from '../../cluster/doctor/index.ts'
 import { askAnyNode } from '../connect/any-node.ts'
 import { asOperator } from '../connect/operator.ts'
 import { type Io, paint } from '../io.ts'
@@ -104,8 +105,13 @@ export function describeQuorum(members: readonly ClusterMember[], io: Pick<Io, '
     const back = `start or reconnect ${needed - answering} more`
     return paint(io, 'red', `${count}: no quorum, so writes are unavailable; ${back}`)
   }
-  const spare = answering - needed
-  return `${count}; ${spare === 0 ? 'none' : spare} can fail without losing quorum`
+  const { canFail, brokenLinks } = toleranceOf(members)
+  const broken = brokenLinks
+    .map(([one, other]) => `, but ${one} and ${other} do not reach each other`)
+    .join('')
+  if (canFail === undefined)
+    return `${count}${broken}; how many can fail is unknown, because older versions do not report their connections`
+  return `${count}${broken}; ${canFail === 0 ? 'none' : canFail} can fail without losing quorum`
 }
 
 /** Throws `RAFT_NO_LEADER` if there is no quorum, because even a membership change needs one. */

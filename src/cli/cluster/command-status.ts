@@ -1,6 +1,7 @@
 /** `debros status`: shows a node and its cluster, through the HTTP API. */
 import { DebrosError, describeFeatureLevel, timerMs } from '../../base/index.ts'
 import type { ClusterMember, ConnectionInit } from '../../client/index.ts'
+import { toleranceOf } from '../../cluster/doctor/index.ts'
 import type { CommandContext } from '../commands.ts'
 import { askAnyNode } from '../connect/any-node.ts'
 import { type ApiOptions, connectionInit, withApi } from '../connect/api-options.ts'
@@ -33,8 +34,14 @@ export function addStatusCommand({ program, io }: CommandContext): void {
     .action(async ({ api, timeout, json, ...options }: StatusOptions) => {
       const connection = connectionInit(options, io.env)
       const { answer: report } = await askAnyNode(api, (url) => fetchStatus(url, timeout, connection))
-      io.out(json ? prettyJson(report) : formatStatus(report, io))
+      io.out(json ? prettyJson({ ...report, quorum: quorumOf(report) }) : formatStatus(report, io))
     })
+}
+
+/** The fault tolerance, for scripts. An unknown number is null, because JSON would omit undefined. */
+function quorumOf({ nodes }: StatusReport): object {
+  const { canFail = null, canStop, brokenLinks } = toleranceOf(nodes.map(memberOf))
+  return { can_fail: nodes.length > 0 ? canFail : null, can_stop: canStop, broken_links: brokenLinks }
 }
 
 interface StatusReport {
@@ -66,7 +73,7 @@ async function fetchStatus(
   try {
     const [status, nodes, readyz] = await Promise.all([
       ask('/status'),
-      ask(`/nodes?ver=2&nonvoters&${timeoutParam}`),
+      ask(`/nodes?ver=2&nonvoters&links&${timeoutParam}`),
       ask(`/readyz?${timeoutParam}`),
     ])
     if (status.status === 401) {
@@ -177,7 +184,7 @@ function offSiteLine(
 function backupLine(at: (path: string) => unknown, io: Pick<Io, 'colors'>): string {
   const error = text(at('auto_backups.last_error'))
   if (error !== '') {
-    const next = `retrying every ${text(at('auto_backups.upload_interval'))}; to back up manually: debros backup FILE`
+    const next = `retrying every ${text(at('auto_backups.upload_interval'))}; to back up manually: debros backup --all FILE`
     return `${paint(io, 'red', `the last backup failed: ${error}`)} (${next})`
   }
   const time = text(at('auto_backups.newest_time')) || text(at('auto_backups.last_upload_time'))
@@ -204,6 +211,7 @@ function memberOf(node: Record<string, unknown>): ClusterMember {
     leader: leader === true,
     time: typeof time === 'number' ? time : undefined,
     error: text(node.error),
+    ...(Array.isArray(node.connected) && { connected: node.connected.map(text) }),
   }
 }
 

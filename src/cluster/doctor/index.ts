@@ -1,2 +1,3 @@
 export { backupNotes } from './backup-notes.ts'
 export { diagnose, type Finding, leftOutOfBackups } from './diagnose.ts'
+export { toleranceOf } from './tolerance.ts'

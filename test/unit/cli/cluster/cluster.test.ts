@@ -74,7 +74,8 @@ describe('cluster nodes', () => {
     ],
   ])('quorum - of %s', async (_, reachable, text) => {
     const { node, api } = await cluster()
-    node.members = reachable.map((reached, i) => member(`node${i}`, { reachable: reached }))
+    const connected = reachable.map((_, i) => `node${i}`)
+    node.members = reachable.map((reached, i) => member(`node${i}`, { reachable: reached, connected }))
     const { out } = await debros(['cluster', 'nodes', '--api', api])
     expect(out.split('\n').at(-1)).toBe(text)
   })
