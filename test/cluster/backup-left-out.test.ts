@@ -33,7 +33,10 @@ test('backups - say what they leave out, once there is something', { tags: 'ci' 
       const examined = await debros([...doctor, ...args])
       return !/takes \d+ ms/.test(examined.out) && examined
     }, Number(process.env.PATIENCE_MS))
-  expect((await healthy()).out).toMatch(/^Nothing is wrong\.(\n[^\n]*backup of the database[^\n]+)?$/)
+  // Until the first backup, it is unknown whether there is one.
+  await expect
+    .poll(async () => (await healthy()).out)
+    .toMatch(/^Nothing is wrong\.(\n[^\n]*backup of the database[^\n]+)?$/)
 
   await node.database.execute(['CREATE TABLE orders (v)'], { namespace: 'shop' })
   expect(await header()).toBe('the SQL data of the namespace shop')

@@ -2,6 +2,7 @@
 
 import { once } from 'node:events'
 import { createServer } from 'node:net'
+import type { Checkup } from '../../api/index.ts'
 import {
   DebrosError,
   errorMessage,
@@ -9,11 +10,18 @@ import {
   type HostPort,
   hasErrorCode,
   tcpMultiaddr,
+  timerMs,
 } from '../../base/index.ts'
 import { createTlsFetch } from '../../base/proxy/index.ts'
 import { parseSecrets } from '../../base/system/index.ts'
 import type { NetworkClient } from '../../client/index.ts'
-import type { Finding } from '../../cluster/doctor/index.ts'
+import {
+  backupNotes,
+  diagnose,
+  type Finding,
+  leftOutOfBackups,
+  unknowns,
+} from '../../cluster/doctor/index.ts'
 import {
   ConfigError,
   type ConfiguredSecret,
@@ -23,6 +31,8 @@ import {
   readConfig,
 } from '../../node/config/index.ts'
 import type { CommandContext } from '../commands.ts'
+import { askAnyNode } from '../connect/any-node.ts'
+import { type ApiOptions, apiOption, connectionInit, withCertificates } from '../connect/api-options.ts'
 import { type ClientOptions, clientConfig, wantsJson } from '../connect/client-options.ts'
 import { reachable } from '../connect/local-nodes.ts'
 import { openClient } from '../connect/open-client.ts'
@@ -31,7 +41,8 @@ import { EXIT_FAILURE, EXIT_OK } from '../exit-codes.ts'
 import { type Io, paint, prettyJson } from '../io.ts'
 import { visible } from '../shell/display.ts'
 
-interface DoctorOptions extends ClientOptions {
+interface DoctorOptions extends ClientOptions, Partial<ApiOptions> {
+  readonly unknown?: boolean
   readonly config?: string
 }
 
@@ -46,12 +57,18 @@ export function addDoctorCommand({ program, io, finish, clientOptions }: Command
       'Checks all members of a cluster: quorum, leader, connections, clocks, disks and versions. If no node responds, diagnoses why a node with these settings fails to start or join. Exits with 1 if there is a problem.',
     )
     .option('-c, --config <file>', 'configuration file of the node that fails to start or join')
-  clientOptions(command).action(async () => {
+    .addOption(apiOption(', instead of --peers').conflicts(['peers', 'url', 'key', 'keyFile', 'config']))
+    .option('--unknown', 'with --json: also list the checks that could not be made, with the kind "unknown"')
+  clientOptions(withCertificates(command)).action(async () => {
     const options = command.optsWithGlobals<DoctorOptions>()
-    const { findings, leftOut = [], notes = [] } = await examine(options, io)
-    io.out(wantsJson(options) ? prettyJson(findings) : formatFindings(findings, io))
+    const examined = options.api ? examineApi(options.api, options, io) : examine(options, io)
+    const { findings, unknown = [], leftOut = [], notes = [] } = await examined
+    if (wantsJson(options)) io.out(prettyJson(options.unknown ? [...findings, ...unknown] : findings))
+    else if (findings.length > 0) io.out(formatFindings(findings, io))
+    else io.out(unknown.length > 0 ? 'No problem was found.' : paint(io, 'green', 'Nothing is wrong.'))
     // With JSON output, notes go to standard error, so that a script does not mistake them for findings.
     const note = wantsJson(options) ? io.error : io.out
+    for (const { problem, next } of unknown) note(visible(`Unknown: ${problem} (${next}).`))
     for (const one of notes) note(`${visible(one)}.`)
     if (leftOut.length > 0) note(`Without "--all", backups do not contain: ${visible(leftOut.join(', '))}`)
     finish(findings.length === 0 ? EXIT_OK : EXIT_FAILURE)
@@ -60,10 +77,51 @@ export function addDoctorCommand({ program, io, finish, clientOptions }: Command
 
 interface Examined {
   readonly findings: readonly Finding[]
+  /** The checks that could not be made. They are not problems, so they do not affect the exit code. */
+  readonly unknown?: readonly Finding[]
   /** The kinds of data that backups omit. */
   readonly leftOut?: readonly string[]
   /** Remarks about backups that are not problems. */
   readonly notes?: readonly string[]
+}
+
+function examineCheckups(checkups: readonly Checkup[]): Examined {
+  return {
+    findings: diagnose(checkups),
+    unknown: unknowns(checkups),
+    leftOut: leftOutOfBackups(checkups),
+    notes: backupNotes(checkups, Date.now()),
+  }
+}
+
+/** Gets the checkups from the first HTTP API that has them. Throws `NODE_ACCESS_DENIED`. */
+async function examineApi(urls: readonly string[], options: DoctorOptions, io: Io): Promise<Examined> {
+  const fetch = (await import('../../client/index.ts')).connectionOf(connectionInit(options, io.env))
+  let isTooOld = false
+  const ask = async (url: string): Promise<readonly Checkup[]> => {
+    const signal = AbortSignal.timeout(timerMs(options.timeout))
+    try {
+      const response = await fetch(`${url.replace(/\/+$/, '')}/checkups`, { signal })
+      if (response.status === 401)
+        throw new DebrosError('NODE_ACCESS_DENIED', `${url} needs a user with the permission status`)
+      isTooOld ||= response.status === 404 && response.headers.has('x-rqlite-version')
+      const { checkups } = response.ok ? JSON.parse(await response.text()) : { checkups: undefined }
+      if (Array.isArray(checkups)) return checkups
+      throw new Error(`responds with an error: HTTP ${response.status}`)
+    } catch (cause) {
+      if (hasErrorCode(cause, 'NODE_ACCESS_DENIED')) throw cause
+      throw new DebrosError('NODE_UNREACHABLE', errorMessage(cause), { cause, retryable: true })
+    }
+  }
+  try {
+    return examineCheckups((await askAnyNode(urls, ask)).answer)
+  } catch (error) {
+    if (!hasErrorCode(error, 'NODE_UNREACHABLE')) throw error
+    const [problem = '', next = ''] = isTooOld
+      ? ['nothing was examined: the node is too old for --api', 'use --peers']
+      : errorMessage(error).split('\n')
+    return { findings: [{ kind: isTooOld ? 'unknown' : 'silent', problem, next }] }
+  }
 }
 
 async function examine(options: DoctorOptions, io: Io): Promise<Examined> {
@@ -72,8 +130,6 @@ async function examine(options: DoctorOptions, io: Io): Promise<Examined> {
   // Stop at invalid node settings only if --config was given. Otherwise the error may be a false alarm: the settings
   // may come from a client's environment variables, whose addresses need not be valid for a node.
   if (isInvalid && options.config !== undefined) return { findings: [settings] }
-  // Imported lazily, so that help and usage errors do not wait for the server modules to load.
-  const { backupNotes, diagnose, leftOutOfBackups } = await import('../../cluster/doctor/index.ts')
   const given = clientConfig(options, io)
   // Without --peers, the configuration file determines which node to examine.
   const usesConfigFile =
@@ -84,12 +140,7 @@ async function examine(options: DoctorOptions, io: Io): Promise<Examined> {
   )
   try {
     await connect(client)
-    const checkups = await client.network().getCheckups()
-    return {
-      findings: diagnose(checkups),
-      leftOut: leftOutOfBackups(checkups),
-      notes: backupNotes(checkups, Date.now()),
-    }
+    return examineCheckups(await client.network().getCheckups())
   } catch (error) {
     if (!(error instanceof DebrosError)) throw error
     const isRunning = error.code === 'NODE_NOT_STARTED'
@@ -148,7 +199,6 @@ function ownAddresses({ node, raft }: NodeConfig): string[] {
 }
 
 function formatFindings(findings: readonly Finding[], io: Io): string {
-  if (findings.length === 0) return paint(io, 'green', 'Nothing is wrong.')
   return findings
     .map(
       ({ kind, problem, next }) => `${paint(io, 'red', `${kind}:`)} ${visible(problem)}\n  ${visible(next)}`,

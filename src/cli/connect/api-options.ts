@@ -69,7 +69,7 @@ class FormerApiOption extends Option {
 
 /** Adds `--api` and the options for user and certificates. */
 export function withApi(command: Command): Command {
-  return command
+  command
     .addOption(apiOption().default(LOCAL_API_URLS, LOCAL_APIS))
     .hook('preAction', () => {
       if (command.getOptionValueSource('api') === 'default')
@@ -79,6 +79,12 @@ export function withApi(command: Command): Command {
     .addOption(new FormerApiOption('-u, --url <url>'))
     .option('--user <name:password>', "user from the node's credentials file (prefer DEBROS_USER)")
     .addOption(new Option('--user-file <file>', 'file containing name:password').conflicts('user'))
+  return withCertificates(command)
+}
+
+/** Adds the options for an HTTP API that uses TLS. */
+export function withCertificates(command: Command): Command {
+  return command
     .option('--ca-cert <file>', "PEM file of CA certificates to trust instead of the system's")
     .option('--client-cert <file>', 'client certificate, for nodes that require one')
     .option('--client-key <file>', 'private key for --client-cert')

@@ -12,16 +12,17 @@ const CANNOT_DELETE =
 export function backupNotes(checkups: readonly Checkup[], nowMs: number): readonly string[] {
   const answering = checkups.flatMap(({ found }) => found ?? [])
   const states = answering.flatMap(({ backups = [] }) => backups)
+  const hasLeader = checkups.some(({ leader, found }) => leader && found)
   const kinds = [true, false].flatMap((isFull) => {
     const ofKind = states.filter((state) => state.isFull === isFull)
     const newest = ofKind.reduce<BackupState | undefined>(
       (best, state) => (best !== undefined && best.newestMs >= state.newestMs ? best : state),
       undefined,
     )
-    if (newest === undefined) return []
+    // Knowing of no backup does not mean that there is none, see `unknowns`.
+    if (newest === undefined || newest.newestMs === 0) return []
     const isCurrent = ofKind.some((state) => state.isCurrent)
-    // If backups are up to date although none was ever made, there is no data to back up, and nothing to report.
-    return newest.newestMs === 0 && isCurrent ? [] : [noteOf({ ...newest, isCurrent }, nowMs)]
+    return [noteOf({ ...newest, isCurrent }, nowMs, hasLeader)]
   })
   // Older versions report a single time for both kinds of backup.
   const oldMs = Math.max(0, ...answering.map(({ backupMs = 0 }) => backupMs))
@@ -32,15 +33,18 @@ export function backupNotes(checkups: readonly Checkup[], nowMs: number): readon
   return [...(kinds.length > 0 ? kinds : old), ...(fromMs < Infinity ? [past] : []), ...expiry]
 }
 
-function noteOf({ isFull, destination, newestMs, isCurrent }: BackupState, nowMs: number): string {
+function noteOf(
+  { isFull, destination, newestMs, isCurrent }: BackupState,
+  nowMs: number,
+  hasLeader: boolean,
+): string {
   // The destination is empty in reports for apps, because they are not allowed to see it.
   const place = destination === '' ? '' : `: ${destination}`
-  if (newestMs === 0) return `There is no backup of ${contentsOf(isFull)} yet${place}`
   const since = isCurrent ? '. There have been no writes since' : ''
-  return `The last good backup of ${contentsOf(isFull)} was made ${formatAge(nowMs - newestMs)} ago${place}${since}`
+  return `The last ${hasLeader ? '' : 'known '}good backup of ${backedUp(isFull)} was made ${formatAge(nowMs - newestMs)} ago${place}${since}`
 }
 
-function contentsOf(isFull: boolean): string {
+export function backedUp(isFull: boolean): string {
   return isFull ? 'the whole cluster' : 'the database "default"'
 }
 
@@ -60,7 +64,7 @@ function overdue({ id, found: { backups = [], backupFailure = '' } }: Answering)
     .filter(({ overdueMs }) => overdueMs > 0)
     .map(({ isFull, destination, overdueMs }) => ({
       kind: 'backup',
-      problem: `the backup of ${contentsOf(isFull)}${destination && ` to ${destination}`} is ${formatAge(overdueMs)} overdue`,
+      problem: `the backup of ${backedUp(isFull)}${destination && ` to ${destination}`} is ${formatAge(overdueMs)} overdue`,
       next: `see the log of ${id}, which runs the backup. Until then, back up manually: debros backup --all FILE`,
     }))
 }

@@ -32,6 +32,7 @@ export interface Finding {
     | 'settings'
     | 'silent'
     | 'starting'
+    | 'unknown'
     | 'versions'
   readonly problem: string
   /** The operator's next step. */
@@ -39,7 +40,7 @@ export interface Finding {
 }
 
 /** Maximum clock skew. Timestamps in databases and key expiry depend on clocks; elections do not. */
-const CLOCK_MS_MAX = 1_000
+export const CLOCK_MS_MAX = 1_000
 /** The latency above which a disk is reported as slow. Every write waits for the disks of a majority. */
 const DISK_MS_MAX = 50
 const RESPONSE_MS_MAX = 500
@@ -57,6 +58,7 @@ export function diagnose(checkups: readonly Checkup[]): Finding[] {
     ...internalErrors(answering),
     ...answering.flatMap(diskSpace),
     ...addresses(checkups),
+    ...answering.flatMap(staleAddress),
     ...named(answering, 'duplicates').map(duplicate),
     ...links(answering),
     ...versions(answering),
@@ -103,11 +105,14 @@ function silent(checkups: readonly Checkup[], answering: readonly Answering[]): 
   const canRemove = quorum(checkups, answering).every(({ kind }) => kind !== 'quorum')
   return checkups
     .filter(({ found }) => found === undefined)
-    .map(({ id, address, error }) => ({
-      kind: 'silent' as const,
-      problem: `${id} is not responding at ${address}: ${error}`,
-      next: `start the node, or open its port in the firewall${canRemove ? `. If the node is permanently lost: debros cluster remove ${id}` : ''}`,
-    }))
+    .map(({ id, address, error }) => {
+      // A member to which another is connected may well be running, so do not suggest removing it.
+      const linked = answering.find(({ found }) => found.connected.includes(id))
+      const next = linked
+        ? `${linked.id} is still connected to it. Check that it is not frozen, that --adv-addr is its current address, and that its port is open`
+        : `start the node, or open its port in the firewall${canRemove ? `. If the node is permanently lost: debros cluster remove ${id}` : ''}`
+      return { kind: 'silent' as const, problem: `${id} is not responding at ${address}: ${error}`, next }
+    })
 }
 
 function diverged({ id }: Answering): Finding {
@@ -168,6 +173,13 @@ function addresses(checkups: readonly Checkup[]): Finding[] {
   }))
 }
 
+function staleAddress({ id, address, found: { addressProblem } }: Answering): Finding[] {
+  if (!addressProblem) return []
+  const problem = `${id} is running, but cannot be reached at its advertised address ${address} (${addressProblem})`
+  const next = 'restart the node with --adv-addr set to its current address, or open its port in the firewall'
+  return [{ kind: 'address', problem, next }]
+}
+
 function duplicate(entry: string): Finding {
   const [id, address] = entry.split(' ')
   return {
@@ -217,7 +229,7 @@ function backups({ id, found: { backupFailure = '' } }: Answering): Finding[] {
   if (backupFailure === '') return []
   const problem = `${id} could not make the last automatic backup: ${backupFailure}`
   const next =
-    'fix the cause; the node retries automatically. Until then, back up manually: debros backup FILE'
+    'fix the cause; the node retries automatically. Until then, back up manually: debros backup --all FILE'
   return [{ kind: 'backup', problem, next }]
 }
 

@@ -5,7 +5,7 @@ import { z } from 'zod'
 import type { ArchiveService, Checkup } from '../../api/index.ts'
 import { checkNotFuture } from '../../backup/format/index.ts'
 import { DEFAULT_NAMESPACE, DebrosError, describeFeatureLevel } from '../../base/index.ts'
-import { backupNotes, diagnose } from '../../cluster/doctor/index.ts'
+import { backupNotes, diagnose, toleranceOf, unknowns } from '../../cluster/doctor/index.ts'
 import { keepingSettings, type RestoreTarget } from '../../sql/portable/index.ts'
 import type { HttpReply } from '../http/index.ts'
 import { type ConsoleCall, type ConsoleRoutes, call, check, rawCall } from './call.ts'
@@ -147,12 +147,15 @@ async function restore({ node, caller, request, host, options }: ConsoleCall): P
 /** Summarises the state of the cluster in one sentence, with the next steps for the operator. */
 function describeHealth(checkups: readonly Checkup[]): Health {
   const findings = diagnose(checkups)
+  const unknownBackups = unknowns(checkups).flatMap(({ problem }) =>
+    /backup/.test(problem) ? `Unknown: ${problem}` : [],
+  )
   const outage = findings.find(({ kind }) => kind === 'quorum' || kind === 'leader')
   return {
     summary: sentence(outage?.problem ?? summarize(checkups)),
     state: outage ? 'down' : findings.length > 0 ? 'warning' : 'good',
     findings: findings.map(({ problem, next }) => ({ problem, next })),
-    backups: backupNotes(checkups, Date.now()),
+    backups: [...backupNotes(checkups, Date.now()), ...unknownBackups],
     members: checkups.map(({ id, address, leader, voter, error, found }) => {
       const { version, behind, diskMs, answerMs } = found ?? {}
       return { id, address, leader, voter, error, version, behind, diskMs, answerMs }
@@ -164,9 +167,10 @@ function describeHealth(checkups: readonly Checkup[]): Health {
 const LAG_THRESHOLD = 1_000
 
 function summarize(checkups: readonly Checkup[]): string {
-  const voters = checkups.filter(({ voter }) => voter)
-  const there = voters.filter(({ found }) => found !== undefined).length
-  const spare = there - (Math.floor(voters.length / 2) + 1)
+  // Every version reports its connections in a checkup, so the number is known.
+  const { canFail: spare = 0 } = toleranceOf(
+    checkups.map(({ id, voter, found }) => ({ id, voter, reachable: !!found, connected: found?.connected })),
+  )
   const leader = checkups.find((one) => one.leader)?.id ?? 'no node'
   const lagging = checkups.filter(({ found }) => found && (!found.ready || found.behind > LAG_THRESHOLD))
   const silent = checkups.filter(({ found }) => found === undefined)

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { backupNotes, diagnose } from '../../../src/cluster/doctor/index.ts'
+import { backupNotes, diagnose, unknowns } from '../../../src/cluster/doctor/index.ts'
 
 const FOUND = {
   ...{ version: '1', ready: true, clockAheadMs: 0, clockErrorMs: 1, diskMs: 1, behind: 0, answerMs: 5 },
@@ -58,9 +58,8 @@ test('doctor - the age of the newest good backup of each kind, whichever node ma
     'The last good backup of the database "default" was made 2 hours ago: dir:/b. There have been no writes since',
     'Point-in-time recovery covers the last 2 days',
   ])
-  expect(backupNotes([member('a', {}, { backups: [backup()] })], NOW_MS)).toEqual([
-    'There is no backup of the whole cluster yet: s3://b/db',
-  ])
+  expect(backupNotes([member('a', {}, { backups: [backup()] })], NOW_MS)).toEqual([])
+  expect(backupNotes([before], NOW_MS)).toEqual([expect.stringMatching(/^The last known good backup/)])
   expect(backupNotes([member('a', {}, { backupMs: NOW_MS - HOUR_MS })], NOW_MS)).toEqual([
     'The last automatic backup was made 1 hour ago',
   ])
@@ -95,8 +94,14 @@ test('doctor - a member can only be removed while there is a quorum', () => {
   const silent = (id: string) => ({ ...member(id), error: 'refused', found: undefined })
   const advice = (checkups: Parameters<typeof diagnose>[0]) =>
     diagnose(checkups).map(({ next }) => next.includes('cluster remove'))
-  expect(advice([member('a'), member('b'), silent('c')])).toEqual([true])
-  expect(advice([member('a'), silent('b'), silent('c')])).toEqual([false, false, false])
+  const [a, b] = ['a', 'b'].map((id) => member(id, {}, { connected: ['a', 'b'] }))
+  expect(advice([a, b, silent('c')])).toEqual([true])
+  expect(advice([a, member('b'), silent('c')])).toEqual([false]) // b is connected to it
+  expect(advice([member('a', {}, { connected: [] }), silent('b'), silent('c')])).toEqual([
+    false,
+    false,
+    false,
+  ])
 })
 
 test('doctor - login providers that do not answer', () => {
@@ -127,5 +132,19 @@ test('doctor - an off-site archive that fails, is behind, or cannot be pruned', 
   expect(diagnose(leader({ copyBehindMs: 2 * HOUR_MS }))[0]?.problem).toMatch(/it is 2 hours behind$/)
   expect(backupNotes(leader({ copyCannotDelete: true }), NOW_MS)).toEqual([
     expect.stringContaining("depends on the bucket's lifecycle rule"),
+  ])
+})
+
+test.each([
+  [{ addressProblem: undefined }, /advertised address of a$/],
+  [{ diverged: undefined }, /consistency check of a$/],
+  [{ disk: undefined }, /disk space of a$/],
+  [{ clockErrorMs: 1_500 }, /clock of a$/],
+  [{ scanIncomplete: true }, /^the rules/],
+  [{ backups: [backup()] }, /^whether there is a backup of the whole cluster in s3/],
+])('doctor - with %o, a check is unknown', (found, problem) => {
+  const known = { addressProblem: '', diverged: false, disk: {} }
+  expect(unknowns([member('a', {}, { ...known, ...found }), member('b', {}, known)])).toMatchObject([
+    { kind: 'unknown', problem: expect.stringMatching(problem) },
   ])
 })
