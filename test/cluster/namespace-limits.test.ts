@@ -5,6 +5,7 @@ import { NEWEST_LEVEL } from '../../src/base/index.ts'
 import { diagnose } from '../../src/cluster/doctor/index.ts'
 import { createNode, type DebrosNode, MemoryDataDir } from '../../src/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
+import { followRemedy } from '../operations/remedies.ts'
 import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
 import { ethereumWallet } from '../wallets.ts'
 import { startGateway } from './gateway.ts'
@@ -262,7 +263,11 @@ test('an upgrade - exempts existing namespaces from the defaults, and doctor say
   const dataDir = temporaryDirectory()
   const start = async (newest: number) => {
     level.newest = newest
-    const started = await createNode({ timing: { ...PATIENT_CATCH_UP, ...STOPPED_CLOCK }, dataDir })
+    const started = await createNode({
+      timing: { ...PATIENT_CATCH_UP, ...STOPPED_CLOCK },
+      dataDir,
+      http: { host: '127.0.0.1', port: 0 },
+    })
     await expect.poll(() => started.cluster.ready).toBe(true)
     return started
   }
@@ -281,7 +286,7 @@ test('an upgrade - exempts existing namespaces from the defaults, and doctor say
     const file = Buffer.concat(await Array.fromAsync((await upgraded.cluster.backup()).chunks))
     const backup = String(file[0] === 0x1f ? gunzipSync(file) : file)
     expect(['"owners"', '"limits"'].map((table) => backup.includes(table))).toEqual([true, false])
-    await upgraded.cluster.finalize()
+    await followRemedy('debros cluster finalize', { at: ['--api', upgraded.apiUrl] })
     await claim('later', upgraded)
     await upgraded.cluster.snapshot({ trailingEntries: 0 })
   }
@@ -299,6 +304,8 @@ test('an upgrade - exempts existing namespaces from the defaults, and doctor say
     ])
   await restarted.namespaces.limit('app', { ...limited[0]?.limits, callerReadTimeMs: null })
   expect(await commands()).toHaveLength(1)
+  await followRemedy('debros namespace limit …', { at: ['--peers', restarted.multiaddrs[0]] })
+  expect(await commands()).toEqual([])
 })
 
 test('default limits - stop an endless write in any namespace, and never raise those of wallets', {

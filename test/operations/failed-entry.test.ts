@@ -11,6 +11,7 @@ import { rowsOf } from '../cluster/replicas.ts'
 import { ProcessCluster, STEADY_LEADER } from '../processes/cluster.ts'
 import type { ProcessNode } from '../processes/node.ts'
 import { debros } from '../unit/cli/fake-io.ts'
+import { followRemedy } from './remedies.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const POISON = 'INSERT INTO t VALUES (-1) -- TRAP'
@@ -127,7 +128,7 @@ test('on all replicas - one command brings the cluster back without the entry', 
   })
   third.output = ''
   await supervise(cluster, () => isStuck(third))
-  await expect.poll(async () => (await skip(second, index)).code).toBe(0)
+  await followRemedy('debros cluster skip-entry …', { at: ['--api', second.url] })
   expect(await writers.finish()).not.toContain(-1)
   expect(await post(first, POISON, 'poison')).toMatchObject({
     text: expect.stringContaining('operator has skipped'),
