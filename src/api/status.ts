@@ -237,6 +237,8 @@ export interface CheckupFindings {
   readonly openedBySignIn?: readonly string[]
   /** Copies of running members that have recently tried to rejoin. Each entry is `<node id> <address>`. */
   readonly duplicates?: readonly string[]
+  /** The leader address of another cluster that has the same secret, and expects a member at this node's address. */
+  readonly otherLeader?: string | undefined
   /**
    * Namespaces that a wallet has claimed by logging in, and that have row-level security or a login provider. Each
    * entry is `<namespace> <wallet>`.

@@ -346,7 +346,7 @@ function createData(
 
 /** Cluster membership and status, and the leader's cluster-wide jobs. */
 function createCluster(
-  { dataDir, network, raft, clusterSecret }: OpenServicesComponents,
+  { dataDir, network, raft, clusterSecret, rollCall }: OpenServicesComponents,
   init: ResolvedNodeInit,
   { self, clusterId, ancestors, apiUrl, gatewayUrl }: OpenServicesInit,
   parts: { readonly core: Core } & Access & Data,
@@ -452,6 +452,7 @@ function createCluster(
       secretChanges,
       secretWatch,
       duplicates,
+      rollCall,
       dataDir,
       backups,
       database: parts.database,

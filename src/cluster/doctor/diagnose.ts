@@ -60,6 +60,7 @@ export function diagnose(checkups: readonly Checkup[]): Finding[] {
     ...addresses(checkups),
     ...answering.flatMap(staleAddress),
     ...named(answering, 'duplicates').map(duplicate),
+    ...answering.flatMap(otherCluster),
     ...links(answering),
     ...versions(answering),
     ...clocks(answering),
@@ -180,12 +181,20 @@ function staleAddress({ id, address, found: { addressProblem } }: Answering): Fi
   return [{ kind: 'address', problem, next }]
 }
 
+function otherCluster({ id, found: { otherLeader } }: Answering): Finding[] {
+  if (otherLeader === undefined) return []
+  const problem = `another cluster with this secret, led by ${otherLeader}, expects a member at the address of ${id}. Both accept writes`
+  const next =
+    'back up both, decide which one stays, and stop the nodes of the other (docs/operating/recovery.md#replace-a-member)'
+  return [{ kind: 'address', problem, next }]
+}
+
 function duplicate(entry: string): Finding {
   const [id, address] = entry.split(' ')
   return {
     kind: 'address',
     problem: `a node at ${address} was started from a copy of the data directory of ${id}, and was rejected`,
-    next: 'delete the copy. To add a node, start it with an empty directory and another --id',
+    next: 'stop the copy. To add a node, start it with a new directory and another --id',
   }
 }
 

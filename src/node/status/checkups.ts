@@ -20,6 +20,7 @@ import {
   type FeatureLevel,
   NODE_INFO_TIMEOUT_MS,
   type NodeStateMachine,
+  type RollCall,
 } from '../../cluster/index.ts'
 import type { Hosting } from '../../deploy/index.ts'
 import type { Member } from '../../raft/index.ts'
@@ -42,6 +43,7 @@ export interface CheckupComponents extends AddressComponents {
   readonly consensus: Consensus
   readonly guard: Pick<FailedEntryGuard, 'stuck'>
   readonly duplicates: Pick<Duplicates, 'recent'>
+  readonly rollCall: Pick<RollCall, 'otherLeader'>
   readonly dataDir: Pick<DataDir, 'measureDisk'>
   readonly disk: Pick<DiskReserve, 'space' | 'remainingSpace' | 'isFull'>
   readonly secretWatch: Pick<SecretWatch, 'problem'>
@@ -181,6 +183,7 @@ export class Checkups {
       openedBySignIn: this.#init.openToWallets ? [] : this.#components.identity.logins.opened,
       ...(await this.#databases.findings(consensus.isLeader)),
       duplicates: this.#components.duplicates.recent,
+      otherLeader: this.#components.rollCall.otherLeader,
       missingLimits: this.#missingLimits(),
       internalErrors: [...(sql.internalErrors ?? [])].map(([namespace, count]) => `${namespace} ${count}`),
       stuckAt: guard.stuck?.index ?? 0,

@@ -55,6 +55,7 @@ export interface ClusterComponents {
   readonly changes: ClusterChanges
   readonly guard: CheckupComponents['guard']
   readonly duplicates: CheckupComponents['duplicates']
+  readonly rollCall: CheckupComponents['rollCall']
   readonly secretChanges: SecretChanges
   readonly secretWatch: CheckupComponents['secretWatch']
   readonly stuckMembers: Pick<StuckMembers, 'skipEntry'>
