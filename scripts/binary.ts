@@ -1,7 +1,7 @@
 /**
  * Creates dist/binary/debros: one executable with Node, the programs and everything they need. Nothing is downloaded:
- * it contains the Node that is installed as a package. With ARCH=arm64 it creates dist/binary/debros-arm64, with a Node
- * from the npm registry. The same commit always results in the same bytes.
+ * it contains the Node that is installed as a package. For another ARCH (x64 or arm64), or on macOS, it creates
+ * dist/binary/debros-ARCH for Linux, with a Node from the npm registry. The same commit always results in the same bytes.
  */
 import { execFileSync } from 'node:child_process'
 import {
@@ -17,11 +17,12 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join, relative } from 'node:path'
+import { basename, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 // The part of pkg that accepts a given Node. Its command would download one.
 import pkg from '@yao-pkg/pkg/lib-es5/sea.js'
 import { readTemplate, TEMPLATE_ASSET } from '../src/cli/init/template.ts'
+import { PACKAGED } from '../src/cli/machines/layout.ts'
 import { writeBuildInfo } from './build-info.ts'
 import { bundleForBinary } from './bundle.ts'
 import { commitTime } from './commit-time.ts'
@@ -44,6 +45,7 @@ async function makeBinary(parts: string, arch: Arch): Promise<string> {
   writeBuildInfo(root, assets)
   writeLicenses(root, assets, { withNode: true })
   writeFileSync(join(assets, TEMPLATE_ASSET), JSON.stringify(readTemplate()))
+  for (const path of Object.values(PACKAGED)) copyFileSync(join(root, path), join(assets, basename(path)))
   cpSync(join(root, 'src/sql/builds'), assets, { recursive: true })
   const native = join(root, 'node_modules/classic-level/prebuilds', NATIVE_CODE[arch])
   copyFileSync(native, join(assets, 'leveldb.node'))
@@ -76,8 +78,12 @@ async function makeBinary(parts: string, arch: Arch): Promise<string> {
   return output
 }
 
+function isOwnKind(arch: string): boolean {
+  return process.platform === 'linux' && arch === process.arch
+}
+
 function nodeFor(arch: Arch, parts: string): string {
-  if (arch === process.arch) return join(root, 'node_modules/node/bin/node')
+  if (isOwnKind(arch)) return join(root, 'node_modules/node/bin/node')
   const name = `node-linux-${arch}@${process.versions.node}`
   const archive = execFileSync('npm', ['pack', '--silent', name], { cwd: parts, encoding: 'utf8' }).trim()
   execFileSync('tar', ['-xzf', archive, 'package/bin/node'], { cwd: parts })
@@ -104,25 +110,28 @@ async function quietly(work: () => Promise<void>): Promise<void> {
   }
 }
 
-const { ARCH: arch = process.arch } = process.env
-if (process.platform !== 'linux' || !Object.hasOwn(NATIVE_CODE, arch)) {
-  throw new Error(
-    `there is no executable for ${process.platform} on ${arch}, only for Linux on x64 and arm64`,
-  )
+async function writeBinary(arch: string): Promise<void> {
+  if (!Object.hasOwn(NATIVE_CODE, arch))
+    throw new Error(`there is no executable for ${arch}, only for x64 and arm64`)
+  const parts = mkdtempSync(join(temporary, 'debros-binary-'))
+  process.env.TMPDIR = parts
+  try {
+    const made = await makeBinary(parts, arch as Arch)
+    const file = join(directory, isOwnKind(arch) ? 'debros' : `debros-${arch}`)
+    mkdirSync(directory, { recursive: true })
+    // Renamed within one file system, because a running program keeps the file from which it was started.
+    const aside = `${file}.${process.pid}`
+    copyFileSync(made, aside)
+    renameSync(aside, file)
+    console.log(`${relative(root, file)}: ${Math.round(statSync(file).size / 1e6)} MB`)
+  } finally {
+    rmSync(parts, { recursive: true, force: true })
+  }
 }
+
+const temporary = tmpdir()
 const time = commitTime(root)
 if (time !== undefined) process.env.SOURCE_DATE_EPOCH ??= time
-const parts = mkdtempSync(join(tmpdir(), 'debros-binary-'))
-process.env.TMPDIR = parts
-try {
-  const made = await makeBinary(parts, arch as Arch)
-  const file = join(directory, arch === process.arch ? 'debros' : `debros-${arch}`)
-  mkdirSync(directory, { recursive: true })
-  // Renamed within one file system, because a running program keeps the file from which it was started.
-  const aside = `${file}.${process.pid}`
-  copyFileSync(made, aside)
-  renameSync(aside, file)
-  console.log(`${relative(root, file)}: ${Math.round(statSync(file).size / 1e6)} MB`)
-} finally {
-  rmSync(parts, { recursive: true, force: true })
-}
+// A Mac's own architecture says nothing about its servers.
+const usual = process.platform === 'linux' ? [process.arch] : Object.keys(NATIVE_CODE)
+for (const arch of process.env.ARCH ? [process.env.ARCH] : usual) await writeBinary(arch)

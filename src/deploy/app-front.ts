@@ -73,6 +73,15 @@ export class AppFront implements HttpFront {
     return serve !== undefined
   }
 
+  /** The front of the gateway on loopback: deploy calls and readiness without DNS or a certificate, but no app. */
+  readonly local: HttpFront = {
+    secureContextOf: undefined,
+    handle: (request, response) => {
+      const { url = '' } = request
+      return (DEPLOY_PATH.test(url) || READY_URL.test(url)) && this.handle(request, response)
+    },
+  }
+
   /** Returns the request's handler, or undefined if the request is the gateway's. */
   #route(request: IncomingRequest, response: OutgoingResponse, isUpgrade: boolean): Serve | undefined {
     const { url = '', headers, socket } = request

@@ -4,12 +4,14 @@ import { isDeepStrictEqual } from 'node:util'
 import { DETERMINISM_LEVEL, errorMessage } from '../base/index.ts'
 import { clockOf } from './cluster-clock.ts'
 import {
+  ALREADY_ACTIVATED,
   type Content,
   DEPLOY_LIMITS,
   type DeployCalls,
   deployedContents,
   deployFailed,
   MANIFEST,
+  NOTHING_RESTORED,
   needsLevel7,
   parseAs,
   type Switched,
@@ -180,8 +182,7 @@ export async function activated(app: HostedApp, state: AppState): Promise<AppSta
   const { version, value: restored } = app.records.get<AppState>('restored')
   const content = restored && versionsToRestore(restored)[0]?.manifest
   if (restored && content) {
-    if (state.activatedRestore === version)
-      throw deployFailed('the restored deployment was activated already')
+    if (state.activatedRestore === version) throw deployFailed(ALREADY_ACTIVATED)
     // Reseal it, so that it no longer needs a `previous:` secret.
     if (!(await app.records.swap('restored', version, restored)))
       throw deployFailed('a restore came first; retry')
@@ -191,7 +192,7 @@ export async function activated(app: HostedApp, state: AppState): Promise<AppSta
     const next = { ...state, secrets, restoredSecrets: undefined, activatedRestore: version + 1 }
     return await withVersion(app, next, content)
   }
-  throw deployFailed('no deployment of this app was restored')
+  throw deployFailed(NOTHING_RESTORED)
 }
 
 /** A generated secret that a restored one displaces gets another name, because data may be encrypted with it too. */

@@ -16,6 +16,8 @@ const POLL_MS = 500
 
 export class Hosting extends BackgroundJob {
   readonly front: AppFront
+  /** The URL of the gateway on loopback, once the node is open. */
+  localUrl: string | undefined
   readonly #init: HostingInit
   /** By namespace. Empty until the node is open. */
   readonly #apps = new Map<string, HostedApp>()
@@ -28,6 +30,7 @@ export class Hosting extends BackgroundJob {
   }
 
   attach(node: HostingNode): void {
+    this.localUrl = node.localGatewayUrl
     const certificates = new AppCertificates(
       this.#init.acmeDirectory,
       this.signal,

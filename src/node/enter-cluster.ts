@@ -66,6 +66,8 @@ export async function enterCluster(
   const consent = await dataDir.readBootstrap()
   const claimedId = consent?.founder === self.peerId ? consent.clusterId : undefined
   if (claimedId !== undefined || !joinAddresses.exist) {
+    if (claimedId === undefined && init.joinOnly)
+      throw invalidInit('joinOnly needs the addresses of the members')
     if (!init.voter) {
       throw invalidInit('a learner cannot found a cluster; give it the address of a member to join')
     }

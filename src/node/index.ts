@@ -5,6 +5,8 @@ export {
   type DataDirReport,
   inspectDataDir,
   type PlanReport,
+  peekDataDir,
+  prepareBootstrap,
   previewRecovery,
   recoverDataDir,
 } from './recovery/recovery-offline.ts'

@@ -343,9 +343,10 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     const { self } = where
     const hasOthers = discoverAddresses !== undefined || joinAddresses.some((one) => one !== self.address)
     const { members } = components.driver.config
-    // The join addresses of a sole survivor are those of its old cluster.
-    const isSurvivor = isRecovered && members.length === 1 && members[0]?.id === self.id
-    const rejoin = isRestart && hasOthers && !isSurvivor
+    // The join addresses of a sole survivor are those of its old cluster. With `joinOnly`, those nodes have yet to join.
+    const mayBeAlone =
+      (isRecovered || this.#init.joinOnly) && members.length === 1 && members[0]?.id === self.id
+    const rejoin = isRestart && hasOthers && !mayBeAlone
     if (rejoin && bootstrapExpect === 0) checkNotAlone(self, members)
     const contact = new Contact(
       { ...components, logger: this.#logger },

@@ -36,6 +36,7 @@ export {
   openLogDirectory,
   type PeekedLog,
   peekLog,
+  peekLogDirectory,
 } from './log/open-log-directory.ts'
 export { createMemoryFiles, MemoryDisk } from './log/segments/memory-files.ts'
 export { createSnapshotFiles } from './log/snapshot-files.ts'

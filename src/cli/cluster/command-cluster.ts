@@ -7,6 +7,8 @@ import type { CommandContext } from '../commands.ts'
 import { askAnyNode } from '../connect/any-node.ts'
 import { type ApiOptions, connectionInit, withApi } from '../connect/api-options.ts'
 import { type Io, prettyJson } from '../io.ts'
+import { addHostCommands } from '../machines/command-host.ts'
+import { addExecCommand, addUpCommand } from '../machines/command-up.ts'
 import { durationOption, positiveNumber } from '../option-values.ts'
 import {
   awaitView,
@@ -26,14 +28,18 @@ interface ClusterOptions extends ApiOptions {
   readonly json?: boolean
 }
 
-export function addClusterCommand({ program, io }: CommandContext): void {
+export function addClusterCommand(context: CommandContext): void {
+  const { program, io } = context
   const command = program
     .command('cluster')
-    .summary('manage cluster membership and leadership')
+    .summary('set up machines, and manage membership and leadership')
     .description(
       'Manages cluster membership and leadership. You can use any node: requests are forwarded to the ' +
         'leader when necessary.',
     )
+  addUpCommand(command, context)
+  addExecCommand(command, context)
+  addHostCommands(command, context)
   addNodes(command, io)
   addTransfer(command, io)
   addRemove(command, io)

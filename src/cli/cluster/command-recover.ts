@@ -1,4 +1,5 @@
 import { readFile } from 'node:fs/promises'
+import { buffer } from 'node:stream/consumers'
 import { DebrosError, decodeText, errorMessage, type Logger, silentLogger } from '../../base/index.ts'
 import type { DataDirReport, PlanReport } from '../../node/index.ts'
 import type { CommandContext } from '../commands.ts'
@@ -41,7 +42,7 @@ export function addRecoverCommand({ program, io }: CommandContext): void {
         'permanent loss of a majority.',
     )
     .requiredOption('-d, --data-dir <dir>', "the node's data directory")
-    .option('--peers <file>', 'JSON file that lists the new members')
+    .option('--peers <file>', 'JSON file that lists the new members; - reads standard input')
     .option('--confirm <cluster>', 'perform the recovery; takes the current cluster id')
     .option('--json', 'as JSON')
     .addHelpText('after', HELP)
@@ -68,7 +69,7 @@ export function addRecoverCommand({ program, io }: CommandContext): void {
 
 async function readPeers(path: string): Promise<string> {
   try {
-    return decodeText(await readFile(path))
+    return decodeText(await (path === '-' ? buffer(process.stdin) : readFile(path)))
   } catch (cause) {
     throw new DebrosError('PEERS_FILE_INVALID', `cannot read ${path}: ${errorMessage(cause)}`, { cause })
   }

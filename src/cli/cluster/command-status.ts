@@ -39,12 +39,12 @@ export function addStatusCommand({ program, io }: CommandContext): void {
 }
 
 /** The fault tolerance, for scripts. An unknown number is null, because JSON would omit undefined. */
-function quorumOf({ nodes }: StatusReport): object {
+export function quorumOf({ nodes }: StatusReport) {
   const { canFail = null, canStop, brokenLinks } = toleranceOf(nodes.map(memberOf))
   return { can_fail: nodes.length > 0 ? canFail : null, can_stop: canStop, broken_links: brokenLinks }
 }
 
-interface StatusReport {
+export interface StatusReport {
   readonly url: string
   readonly ready: boolean
   /** The response body of `/readyz`. */
@@ -55,10 +55,11 @@ interface StatusReport {
 }
 
 /** Fetches a node's status. Throws `NODE_UNREACHABLE` if no node responds at `url`, or `NODE_ACCESS_DENIED`. */
-async function fetchStatus(
+export async function fetchStatus(
   url: string,
   timeoutMs: number,
   connection: ConnectionInit = {},
+  { sync = false } = {},
 ): Promise<StatusReport> {
   const { connectionOf } = await import('../../client/index.ts')
   const fetch = connectionOf(connection)
@@ -74,7 +75,7 @@ async function fetchStatus(
     const [status, nodes, readyz] = await Promise.all([
       ask('/status'),
       ask(`/nodes?ver=2&nonvoters&links&${timeoutParam}`),
-      ask(`/readyz?${timeoutParam}`),
+      ask(`/readyz?${sync ? 'sync&' : ''}${timeoutParam}`),
     ])
     if (status.status === 401) {
       const message = `${base} shows its status only to users with the permission status; name one with --user-file or DEBROS_USER`

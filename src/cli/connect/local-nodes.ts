@@ -8,6 +8,9 @@ export const OPERATOR_FILE = 'operator.user'
 /** The file beside it that holds the node's process id and HTTP API address. */
 export const LISTENER_FILE = 'api.info'
 
+/** The file beside it with a loopback URL for the deploy API and the apps' readiness. */
+export const CONTROL_FILE = 'control.info'
+
 const USUAL_DIRECTORIES = ['node', 'bootstrap', 'dev/node1', '']
 
 /** The data directories of the container image (or the user's choice), of the service, and the default. */

@@ -10,6 +10,8 @@ import { createTlsFetch, environmentProxy, proxiedFetch } from '../../base/proxy
 import { type DeployCalls, deployFailed, deployKeyOf } from '../../deploy/format/index.ts'
 import { isNotTls } from '../connect/connection-errors.ts'
 import type { Io } from '../io.ts'
+import { urlInClusterFile } from '../machines/cluster-file.ts'
+import { deployKeyFile } from '../machines/saved-secrets.ts'
 import { readGivenText } from '../option-values.ts'
 import { devPortsOf, type Project, readProject } from './project.ts'
 
@@ -62,7 +64,7 @@ export class DeployClient {
       this.#key = deployKeyOf(readGivenText(DEV_SECRET).trim(), project.namespace, 1)
       return
     }
-    const given = url ?? (io.env.DEBROS_URL || project.url)
+    const given = url ?? (io.env.DEBROS_URL || project.url || urlInClusterFile(project.namespace))
     const parsed = given && URL.parse(given.includes('://') ? given : `https://${given}`)
     if (!parsed)
       throw deployFailed(
@@ -77,7 +79,9 @@ export class DeployClient {
     )
       io.error('Warning: the deploy key is sent unencrypted. Use an https URL.')
     this.url = parsed.origin + parsed.pathname.replace(/\/$/, '')
-    this.#key = (keyFile === undefined ? (io.env.DEBROS_DEPLOY_KEY ?? '') : readGivenText(keyFile)).trim()
+    const saved = deployKeyFile(project.namespace)
+    const file = keyFile ?? (!io.env.DEBROS_DEPLOY_KEY && existsSync(saved) ? saved : undefined)
+    this.#key = (file === undefined ? (io.env.DEBROS_DEPLOY_KEY ?? '') : readGivenText(file)).trim()
     if (!/^dk_\w+$/.test(this.#key))
       throw deployFailed(
         `give a deploy key with DEBROS_DEPLOY_KEY or --key-file. On a node's machine, "debros deploy key ${project.namespace}" prints it`,

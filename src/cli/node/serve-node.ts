@@ -60,7 +60,7 @@ export async function serveNode(components: ServeNodeComponents, init: ServeNode
       { node, logger: httpLogger },
       { ...http, version: http.build?.version ?? '', appOf: init.node.hosting?.monitorOf, ...own },
     )
-  const front: HttpFront | undefined = init.node.hosting?.front
+  const front = init.node.hosting?.front
   const api: CreateServer = (node) =>
     createRqliteServer(
       { node, logger: httpLogger, counters, workers, appTraffic: front?.traffic },
@@ -84,7 +84,7 @@ export async function serveNode(components: ServeNodeComponents, init: ServeNode
     ioWorkers: { open: ioWorkers, threads },
     servers: redirects ? [api, redirects] : [api],
     gateway: apps,
-    localGateway: front && localGateway(components.logger, counters, gateway),
+    localGateway: front && localGateway({ logger: components.logger, counters, front: front.local }, gateway),
     gatewayNamespace: gateway?.namespace,
   }
   // Pass the root logger, because each subsystem adds its own `component` field.
@@ -107,11 +107,10 @@ export async function serveNode(components: ServeNodeComponents, init: ServeNode
 
 /** Server code reaches the database here, so that it depends neither on DNS nor on another machine. */
 function localGateway(
-  logger: Logger,
-  counters: Counters,
+  { logger, ...parts }: { readonly logger: Logger; readonly counters: Counters; readonly front: HttpFront },
   { namespace, build }: Partial<GatewayInit> = {},
 ): CreateServer {
-  const components = { logger: logger.child({ component: 'APP-GATEWAY' }), counters }
+  const components = { logger: logger.child({ component: 'APP-GATEWAY' }), ...parts }
   const init = { host: '127.0.0.1', port: 0, requireAuth: true, allowedOrigins: [], namespace, build }
   return (node) => createNodeGateway(node, components, init)
 }

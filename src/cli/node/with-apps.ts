@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { OriginList } from '../../base/index.ts'
 import { Hosting } from '../../deploy/index.ts'
 import type { NodeConfig } from '../../node/config/index.ts'
-import { LISTENER_FILE, OPERATOR_FILE } from '../connect/local-nodes.ts'
+import { CONTROL_FILE, LISTENER_FILE, OPERATOR_FILE } from '../connect/local-nodes.ts'
 import { DefaultUsers } from './default-users.ts'
 import type { ServeNodeInit } from './serve-node.ts'
 
@@ -26,6 +26,7 @@ export async function withApps(init: ServeNodeInit, config: NodeConfig): Promise
         join(config.node.dataDir, LISTENER_FILE),
         `${process.pid} ${config.http.host}:${config.http.port}`,
       )
+      await writeFile(join(config.node.dataDir, CONTROL_FILE), hosting.localUrl ?? '')
       await init.started?.(node)
     },
     node: {

@@ -46,3 +46,7 @@ export interface DeployCalls {
   renew: [{ readonly which: string }, Required<AppCertificate>]
   logs: [Pick<AppLogPage, 'cursors'>, AppLogPage]
 }
+
+/** The errors of `activate` that leave nothing to do. */
+export const ALREADY_ACTIVATED = 'the restored deployment was activated already'
+export const NOTHING_RESTORED = 'no deployment of this app was restored'

@@ -1,10 +1,11 @@
-export { isLoopbackHost, isUnspecified } from './addresses.ts'
+export { isLoopbackHost, isUnspecified, parseAppSite } from './addresses.ts'
 export {
   type ConfiguredSecret,
   createClusterSecret,
   readClusterSecret,
   type SecretPlace,
 } from './cluster-secret.ts'
+export { readDocument } from './document.ts'
 export { homeOf } from './expand-path.ts'
 export { type Checked, defaultOptions, type OptionsOf } from './options.ts'
 export { ConfigError } from './problems.ts'

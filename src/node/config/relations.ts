@@ -57,7 +57,15 @@ function checkRole(config: NodeConfig, values: LayeredValues): Problem[] {
     const hint = 'leave cluster.bootstrap_expect out; a read replica joins after the voters bootstrap'
     problems.push({ path: 'cluster.bootstrap_expect', message: 'is not for a read replica', hint })
   }
-  if (!together && config.node.joinAddresses.includes(formatHostPort(config.raft.advertise))) {
+  if (config.node.joinOnly && (together || config.role === 'bootstrap')) {
+    const message = 'needs join addresses, and excludes cluster.bootstrap_expect'
+    problems.push({ path: 'cluster.join_only', message })
+  }
+  if (
+    !together &&
+    !config.node.joinOnly &&
+    config.node.joinAddresses.includes(formatHostPort(config.raft.advertise))
+  ) {
     const hint = 'leave it out on the first node'
     problems.push({ path, message: 'is this node’s own address: a node cannot join itself', hint })
   }

@@ -1,9 +1,10 @@
 /** Inspects the data directory of a stopped node, and recovers it from the command line. */
 
+import { randomUUID } from 'node:crypto'
 import { access, readFile, rename, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { DebrosError, ifExists, type Logger, syncDirectory } from '../../base/index.ts'
-import { GROUP } from '../../cluster/index.ts'
+import { DebrosError, ifExists, type Logger, silentLogger, syncDirectory } from '../../base/index.ts'
+import { GROUP, openDataDir } from '../../cluster/index.ts'
 import { readPeerId } from '../../p2p/index.ts'
 import {
   createSnapshotFiles,
@@ -12,6 +13,10 @@ import {
   type Member,
   type OpenDirectory,
   openLogDirectory,
+  peekLogDirectory,
+  readFounding,
+  readIdentity,
+  readRecovery,
 } from '../../raft/index.ts'
 import { carryOut, peersFileOf, type RecoveryTarget, readStored } from './recovery.ts'
 import { parsePeersFile, planRecovery, type RecoveryPlan, refused, type StoredNode } from './recovery-plan.ts'
@@ -62,6 +67,51 @@ export async function inspectDataDir(dataDir: string, logger: Logger): Promise<D
     ...report(await readStored(target)),
     pending: await exists(peersFileOf(dataDir)),
   }))
+}
+
+/**
+ * Like {@link inspectDataDir}, but the node may be running. Undefined if there is no log. A directory that is about to
+ * bootstrap a cluster counts as its only member.
+ */
+export async function peekDataDir(
+  location: string,
+  { withLog }: { readonly withLog: boolean },
+  logger: Logger,
+): Promise<DataDirReport | undefined> {
+  const log = await peekLogDirectory(join(location, 'raft'), { groupId: GROUP })
+  if (log === undefined) return undefined
+  const peerId = await readPeerId(join(location, 'identity.key'))
+  const snapshots = createSnapshotFiles({ logger }, { dir: join(location, 'snapshots') })
+  const stored = withLog
+    ? await readStored({ location, log, snapshots, peerId })
+    : {
+        location,
+        peerId,
+        log: undefined,
+        identity: await readIdentity(log.records),
+        recovery: await readRecovery(log.records),
+      }
+  const found = { ...report(stored), pending: await exists(peersFileOf(location)) }
+  const claim = await readFounding(log.records)
+  if (claim === undefined || claim.founder !== peerId || found.members.length > 0) return found
+  const self = { id: found.nodeId, peerId, address: '', voter: true, votes: true }
+  return { ...found, clusterId: found.clusterId ?? claim.clusterId, members: [self] }
+}
+
+/**
+ * Makes an empty data directory bootstrap a cluster at its next start, whatever its join addresses are. Returns the
+ * cluster's id. Errors: `DATA_DIR_MISMATCH`, and those of opening the directory.
+ */
+export async function prepareBootstrap(location: string, nodeId: string): Promise<string> {
+  const dataDir = await openDataDir({ logger: silentLogger }, { dataDir: location, keyFile: undefined })
+  try {
+    await dataDir.writeIdentity({ nodeId, clusterId: undefined }) // rejects a directory that has a cluster
+    const clusterId = randomUUID()
+    await dataDir.writeBootstrap({ clusterId, founder: dataDir.identity.peerId, address: '' })
+    return clusterId
+  } finally {
+    await dataDir.close()
+  }
 }
 
 /**

@@ -50,6 +50,15 @@ export async function inspectLogDirectory(
   })
 }
 
+/** Opens the log directory without a lock, so a running node may change it meanwhile. Undefined if there is no log yet. */
+export async function peekLogDirectory(
+  path: string,
+  init: LogDirectoryInit,
+): Promise<LogDirectory | undefined> {
+  const directory = new SegmentDirectory({ files: withoutWrites(path) }, init)
+  return (await directory.open()) ? directory : undefined
+}
+
 async function withLock<T extends LogDirectory>(
   path: string,
   init: LogDirectoryInit,

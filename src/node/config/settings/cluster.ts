@@ -147,6 +147,16 @@ export const CLUSTER_SETTINGS = {
     flag: 'bootstrap-wait',
     env: ['DEBROS_BOOTSTRAP_WAIT'],
   },
+  'cluster.join_only': {
+    schema: s.flag(),
+    kind: 'boolean',
+    fallback: false,
+    fills: 'node.joinOnly',
+    group: 'Cluster',
+    help: 'The join addresses list all nodes, including this one. Without data, the node waits to join; as the only member, it ignores them',
+    flag: 'join-only',
+    env: ['DEBROS_JOIN_ONLY'],
+  },
   'cluster.join_attempts': {
     schema: s.integer(0).transform((attempts) => attempts || Number.POSITIVE_INFINITY),
     kind: 'integer',

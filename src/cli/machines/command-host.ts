@@ -1,0 +1,168 @@
+/**
+ * `debros cluster host`: the part of `cluster up` that runs on a machine, as the node's user. The two may be of different
+ * versions, so fields are only ever added to these reports.
+ */
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Command } from 'commander'
+import { CLUSTER_SECRET_FILE_NAME } from '../../api/access/index.ts'
+import { errorMessage, silentLogger } from '../../base/index.ts'
+import { parseSecrets } from '../../base/system/index.ts'
+import { ALREADY_ACTIVATED, deployKeyOf, NOTHING_RESTORED } from '../../deploy/format/index.ts'
+import { withOfflineArchive } from '../backup/archive-source.ts'
+import { fetchStatus, quorumOf } from '../cluster/command-status.ts'
+import type { CommandContext } from '../commands.ts'
+import { connectionInit } from '../connect/api-options.ts'
+import { CONTROL_FILE } from '../connect/local-nodes.ts'
+import type { Io } from '../io.ts'
+import { asArray, asObject } from '../shell/responses.ts'
+import { stepFailed } from './errors.ts'
+import { CONFIGS, DATA, PORTS } from './layout.ts'
+
+export interface NodeReport {
+  readonly commit: string
+  /** Undefined if the data directory belongs to no cluster. */
+  readonly clusterId?: string | undefined
+  /** The cluster's ids before recoveries. */
+  readonly ancestors: readonly string[]
+  /** Empty if unknown. */
+  readonly members: readonly { readonly id: string; readonly votes: boolean }[]
+  /** The term and index of the last log entry. */
+  readonly position: readonly [number, number]
+  /** Why the directory's cluster is unknown. */
+  readonly problem?: string
+  /** Undefined unless the node responds as a member. */
+  readonly running?: RunningReport | undefined
+}
+
+export interface RunningReport {
+  /** Whether it has a leader, and has applied all that was committed. */
+  readonly isCaughtUp: boolean
+  readonly isLeader: boolean
+  /** The members without which the others still have a connected majority. */
+  readonly canStop: readonly string[]
+  /** The apps that it serves now. */
+  readonly readyApps: readonly string[]
+  readonly isFinalized: boolean
+  /** Why the last backup or upload has failed. */
+  readonly backupProblem?: string | undefined
+}
+
+/** The timelines of the off-site archive. */
+export interface ArchiveReport {
+  /** The clusters that have written it, the latest last. */
+  readonly clusters: readonly string[]
+}
+
+const API = `http://127.0.0.1:${PORTS.api}`
+const TIMEOUT_MS = 4_000
+const BACKUP_FILE = `${CONFIGS}/backup.json`
+
+export function addHostCommands(parent: Command, { io, build }: CommandContext): void {
+  const host = parent.command('host', { hidden: true })
+  const reporting = (name: string, report: (args: string[]) => Promise<unknown>): void => {
+    host
+      .command(`${name} [args...]`)
+      .action(async (args) => io.out(JSON.stringify((await report(args)) ?? null)))
+  }
+  reporting('inspect', async (apps) => ({ commit: build.commit, ...(await inspect(apps, io)) }))
+  reporting('found', async ([name = '']) =>
+    (await import('../../node/index.ts')).prepareBootstrap(DATA, name),
+  )
+  reporting('archive', () => readArchive(io))
+  reporting('check-archive', () => checkArchive(io))
+  reporting('activate', ([app = '', generation]) => activate(app, Number(generation)))
+}
+
+async function inspect(apps: readonly string[], io: Io): Promise<Omit<NodeReport, 'commit'>> {
+  const nothing = { ancestors: [], members: [], position: [0, 0] } as const
+  try {
+    const live = await askNode(apps, io).catch(() => undefined)
+    // Without the directory's lock, so that a node that is just starting is not disturbed.
+    const stored = await (await import('../../node/index.ts')).peekDataDir(
+      DATA,
+      { withLog: !live },
+      silentLogger,
+    )
+    if (stored === undefined) return nothing
+    if (stored.pending)
+      return { ...nothing, problem: 'a recovery is pending in raft/peers.json; start the node' }
+    const { clusterId, ancestors, members, lastTerm, lastIndex } = stored
+    const report = { clusterId, ancestors, members, position: [lastTerm, lastIndex] } as const
+    return live === undefined || live.clusterId !== clusterId ? report : { ...report, ...live }
+  } catch (error) {
+    return { ...nothing, problem: errorMessage(error) }
+  }
+}
+
+async function askNode(apps: readonly string[], io: Io): Promise<Partial<NodeReport> | undefined> {
+  const connection = connectionInit({}, io.env)
+  const report = await fetchStatus(API, TIMEOUT_MS, connection, { sync: true })
+  const at = (path: string): unknown =>
+    path.split('.').reduce<unknown>((value, key) => asObject(value)[key], report.status)
+  if (typeof at('store.cluster_id') !== 'string') return undefined
+  const isServed = await Promise.all(
+    apps.map((app) =>
+      askGateway(`/v1/ready/${app}`).then(
+        ({ ok }) => ok,
+        () => false,
+      ),
+    ),
+  )
+  const problem = at('archive.off_site.last_error') ?? at('auto_backups.last_error')
+  return {
+    clusterId: String(at('store.cluster_id')),
+    members: asArray(at('store.nodes'))
+      .map(asObject)
+      .map(({ id, suffrage }) => ({ id: String(id), votes: suffrage === 'voter' })),
+    position: [Number(at('store.raft.last_log_term')), Number(at('store.raft.last_log_index'))],
+    running: {
+      isCaughtUp: report.ready,
+      isLeader: at('store.raft.state') === 'Leader',
+      canStop: quorumOf(report).can_stop,
+      readyApps: apps.filter((_, i) => isServed[i]),
+      isFinalized: at('store.feature_level.in_force') === at('store.feature_level.supported'),
+      backupProblem: problem ? String(problem) : undefined,
+    },
+  }
+}
+
+/** On loopback, so that it needs neither DNS nor a certificate. */
+async function askGateway(
+  path: string,
+  init: RequestInit = { signal: AbortSignal.timeout(TIMEOUT_MS) },
+): Promise<Response> {
+  return await fetch(readFileSync(join(DATA, CONTROL_FILE), 'utf8') + path, init)
+}
+
+function secretText(): string {
+  return readFileSync(join(DATA, CLUSTER_SECRET_FILE_NAME), 'utf8').trim()
+}
+
+async function readArchive(io: Io): Promise<ArchiveReport> {
+  const { openOffSiteArchive } = await import('../../backup/index.ts')
+  const { signal } = new AbortController()
+  using archive = await openOffSiteArchive(BACKUP_FILE, io.env, { directory: '', key: undefined, signal })
+  return { clusters: archive.timelines.map(({ cluster }) => cluster) }
+}
+
+/** Downloads and decrypts the newest restore point. */
+async function checkArchive(io: Io): Promise<ArchiveReport> {
+  const options = { from: BACKUP_FILE, key: secretText(), signal: new AbortController().signal }
+  await withOfflineArchive(options, { ...io, out() {} }, async (source, newest) =>
+    (await source.open(newest().index)).close(),
+  )
+  return await readArchive(io)
+}
+
+/** Returns false if there is nothing to activate. */
+async function activate(app: string, generation: number): Promise<boolean> {
+  const headers = {
+    authorization: `Bearer ${deployKeyOf(parseSecrets(secretText()).current, app, generation)}`,
+  }
+  const response = await askGateway(`/v1/deploy/${app}/activate`, { method: 'POST', headers, body: '{}' })
+  const { error } = asObject(await response.json())
+  if (response.ok || error === ALREADY_ACTIVATED) return true
+  if (error === NOTHING_RESTORED) return false
+  throw stepFailed(String(error))
+}

@@ -1,0 +1,210 @@
+/** The command lines of `debros cluster up` and `debros cluster exec`. */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { isDeepStrictEqual } from 'node:util'
+import { type Command, Option } from 'commander'
+import type { CommandContext } from '../commands.ts'
+import { EXIT_FAILURE } from '../exit-codes.ts'
+import { type Io, processStreams } from '../io.ts'
+import { durationOption } from '../option-values.ts'
+import type { ClusterFile, Host } from './cluster-file.ts'
+import { invalidFile, stepFailed } from './errors.ts'
+import { AS_NODE, EXECUTABLE } from './layout.ts'
+import type { SshInit } from './ssh.ts'
+
+const UP_HELP = `
+The first run writes cluster.yaml. Later runs make the machines match that file:
+they repair, add and reconfigure nodes. A run never deletes data, and is safe to
+interrupt. See docs/operating/machines.md.
+
+Examples:
+  $ debros cluster up --new root@203.0.113.1 root@203.0.113.2 root@203.0.113.3 \\
+      --app shop=example.org --backup s3://my-bucket/shop
+  $ debros cluster up                    # after editing the file, or rebuilding a machine
+  $ debros cluster up --upgrade
+  $ debros cluster up --restore          # after losing every machine
+`
+
+interface FileOptions {
+  readonly file: string
+  readonly sshConfig?: string
+}
+
+interface UpOptions extends FileOptions {
+  readonly new?: boolean
+  readonly restore?: boolean
+  readonly app?: string[]
+  readonly backup?: string
+  readonly upgrade?: boolean
+  readonly remove?: string[]
+  readonly takeOver?: boolean
+  readonly executable?: string[]
+  readonly secretFile?: string
+  readonly yes?: boolean
+  readonly dryRun?: boolean
+  readonly timeout: number
+}
+
+const repeated = (value: string, earlier: readonly string[] = []): string[] => [...earlier, value]
+
+function withFile(command: Command): Command {
+  return command
+    .option('-f, --file <file>', 'the description of the cluster', 'cluster.yaml')
+    .option('--ssh-config <file>', 'use this instead of ~/.ssh/config')
+}
+
+function sshOf({ sshConfig }: FileOptions, io: Io): SshInit {
+  return {
+    configFile: sshConfig,
+    isInteractive: (io.streams ?? processStreams()).input.isTTY === true,
+    env: io.env,
+  }
+}
+
+export function addUpCommand(parent: Command, { io, finish }: CommandContext): void {
+  const command = parent
+    .command('up')
+    .summary('set up, repair or upgrade a cluster of machines over SSH')
+    .description('Turns empty Linux machines into a cluster, and keeps them as cluster.yaml describes.')
+    .argument('[hosts...]', 'with --new or --restore: the machines, as for ssh')
+    .addOption(new Option('--new', 'start a new cluster on empty machines').conflicts('restore'))
+    .option('--restore', 'bring back a lost cluster on empty machines, from its backup and secret')
+    .option('--app <namespace=domain>', 'host this app; can be repeated', repeated)
+    .option('--backup <url>', 'back up to s3://BUCKET/FOLDER or gs://BUCKET/FOLDER')
+    .option('--upgrade', "install this version's executable, one node at a time")
+    .option('--remove <name>', 'remove this member; can be repeated', repeated)
+    .option('--take-over', "after --restore: write to the old cluster's backup destination")
+    .option('--executable <file>', 'the Linux executable; repeat it for a second architecture', repeated)
+    .option('--secret-file <file>', 'where to keep the cluster secret (default: .debros/cluster.secret)')
+    .option('-y, --yes', 'do not ask before carrying out the plan')
+    .option('--dry-run', 'only print the plan')
+    .addOption(durationOption('-t, --timeout <duration>', 'how long a node may take to catch up', 300_000))
+    .addHelpText('after', UP_HELP)
+  withFile(command).action(async (destinations: string[], options: UpOptions) => {
+    if (!(await up(destinations, options, io))) finish(EXIT_FAILURE)
+  })
+}
+
+async function up(destinations: readonly string[], options: UpOptions, io: Io): Promise<boolean> {
+  // Imported lazily, so that the other subcommands start quickly.
+  const { ClusterFile, Executables, Fleet, SavedSecrets, sshHostOf, Up } = await import('./index.ts')
+  const { remove = [], secretFile, upgrade = false, takeOver = false, yes = false, dryRun = false } = options
+  const file = new ClusterFile(options.file)
+  const ssh = sshOf(options, io)
+  applyArguments(file, destinations, options)
+  const { hosts: listed, recorded } = file.spec
+  // So that a later run still finds the machine, if this one is interrupted.
+  const leaving = listed.filter(({ name }) => remove.includes(name)).map(({ name, ssh }) => [name, ssh])
+  if (leaving.length === listed.length) throw invalidFile('a cluster needs at least one host')
+  if (leaving.length > 0)
+    file.set('recorded', { ...recorded, hosts: { ...recorded.hosts, ...Object.fromEntries(leaving) } })
+  for (const name of remove) file.removeHost(name)
+  const kept = file.spec.hosts
+  const sshHosts = await Promise.all(kept.map((host) => sshHostOf(ssh, host.ssh)))
+  const hosts = kept.map((host, i): Host => ({ ...host, address: host.address ?? sshHosts[i] ?? '' }))
+  if (new Set(hosts.map(({ address }) => address)).size < hosts.length)
+    throw invalidFile(`several hosts have the same peer address; set each one's "address" in ${file.path}`)
+  if (!file.exists) file.set('hosts', hosts)
+  using fleet = new Fleet(ssh)
+  return await new Up({
+    ...{
+      io,
+      file,
+      hosts,
+      sshHosts,
+      fleet,
+      remove,
+      upgrade,
+      takeOver,
+      yes,
+      dryRun,
+      timeoutMs: options.timeout,
+    },
+    intent: options.new ? 'new' : options.restore ? 'restore' : 'match',
+    executables: new Executables(options.executable ?? []),
+    secrets: new SavedSecrets(file.path, secretFile),
+    losesSecret: Boolean(io.env.CI) && secretFile === undefined,
+  }).run()
+}
+
+/** Arguments begin a file. Once it exists, they may only repeat it, except that a restore may name new machines. */
+function applyArguments(file: ClusterFile, destinations: readonly string[], options: UpOptions): void {
+  const { app, backup, restore } = options
+  const hosts = destinations.map((ssh, i) => ({ name: `node${i + 1}`, ssh }))
+  const apps = app?.flatMap((list) => list.split(','))
+  if (!file.exists) {
+    if (hosts.length === 0 || !(options.new || restore))
+      throw invalidFile(
+        `there is no ${file.path} here. To start a cluster: debros cluster up --new root@HOST…`,
+      )
+    file.set('hosts', hosts)
+    if (apps !== undefined) file.set('apps', apps)
+    if (backup !== undefined) file.set('backup', backup)
+    return
+  }
+  const { spec } = file
+  const hasOtherHosts =
+    hosts.length > 0 &&
+    !isDeepStrictEqual(
+      destinations,
+      spec.hosts.map(({ ssh }) => ssh),
+    )
+  if (
+    (hasOtherHosts && !restore) ||
+    (apps && !isDeepStrictEqual(apps, spec.apps)) ||
+    (backup ?? spec.backup) !== spec.backup
+  )
+    throw invalidFile(
+      `${file.path} says something else. Edit it and leave out those arguments, or name another --file`,
+    )
+  if (!hasOtherHosts) return
+  const old = Object.fromEntries(spec.hosts.map(({ name, ssh }) => [name, ssh]))
+  file.set('recorded', { ...spec.recorded, hosts: { ...old, ...spec.recorded.hosts } })
+  file.set('hosts', hosts)
+}
+
+const EXEC_HELP = `
+The command runs as the node's user, in /var/tmp of that machine.
+
+Examples:
+  $ debros cluster exec -- doctor
+  $ debros cluster exec --on node2 -- status
+  $ debros cluster exec --on node2 --shell -- journalctl -u debros-node -f
+`
+
+export function addExecCommand(parent: Command, { io, finish }: CommandContext): void {
+  const command = parent
+    .command('exec')
+    .summary('run a debros command on a machine of cluster.yaml')
+    .description('Runs a debros command on a member over SSH, by default on the first whose node is ready.')
+    .argument('<args...>', 'the command, after --')
+    .option('--on <name>', 'the member')
+    .option('--shell', 'run any program as root, instead of debros')
+    .addHelpText('after', EXEC_HELP)
+  withFile(command).action(
+    async (args: string[], options: FileOptions & { on?: string; shell?: boolean }) => {
+      const { ClusterFile, Fleet, sshArguments } = await import('./index.ts')
+      const file = new ClusterFile(options.file)
+      if (!file.exists) throw invalidFile(`there is no ${file.path} here`)
+      const ssh = sshOf(options, io)
+      const hosts = file.spec.hosts
+        .filter(({ name }) => name === (options.on ?? name))
+        .map((host) => ({ ...host, address: '' }))
+      let [chosen] = hosts
+      if (chosen === undefined) throw invalidFile(`${file.path} has no host named ${options.on}`)
+      if (hosts.length > 1) {
+        using fleet = new Fleet(ssh)
+        chosen = await fleet.firstServing(hosts)
+      }
+      const script = options.shell ? 'exec "$@"' : `cd /var/tmp; exec ${AS_NODE} ${EXECUTABLE} "$@"`
+      const terminal = ssh.isInteractive && io.terminalColumns !== undefined ? '-qt' : '-T'
+      const child = spawn('ssh', [terminal, ...sshArguments(ssh, chosen.ssh, script, ...args)], {
+        stdio: 'inherit',
+        env: io.env,
+      })
+      const [code] = await once(child, 'close')
+      if (code === null) throw stepFailed('ssh was ended by a signal')
+      finish(code)
+    },
+  )
+}

@@ -1,0 +1,44 @@
+/** Where a machine keeps what. These are the paths of the Debian package and `scripts/install.sh`, too. */
+export const HOME = '/opt/debros'
+export const CONFIGS = `${HOME}/configs`
+export const DATA = `${HOME}/data`
+export const EXECUTABLE = `${HOME}/bin/debros`
+export const SERVICE = 'debros-node'
+export const UNIT = `/etc/systemd/system/${SERVICE}.service`
+/** Marks an installation of `cluster up`, and holds its `MachineRecord`. It is the first file written. */
+export const RECORD = `${HOME}/managed.json`
+/** The executable and settings before a change. Exists until the node has caught up with the new ones. */
+export const PREVIOUS = `${HOME}/previous`
+export const STAGED = `${HOME}/staged`
+export const LOCK = '/run/debros-cluster-up.lock'
+
+export const PORTS = Object.freeze({ peers: 7001, clients: 4001, api: 5001, web: [80, 443] })
+
+/** Prefixes a command that must not leave files of root in the data directory, or follow its symlinks as root. */
+export const AS_NODE = 'runuser -u debros --'
+
+export interface MachineRecord {
+  /** The node's name. */
+  readonly name: string
+  readonly restore?: RestoreRecord | undefined
+}
+
+/** How far `--restore` has come in this cluster. */
+export interface RestoreRecord {
+  /** From `restored` on, no run replaces data. */
+  readonly stage: (typeof RESTORE_STAGES)[number]
+  /** The backup destination. The cluster does not write to it before `taken over`. */
+  readonly from: string
+  /** The cluster that wrote the destination. */
+  readonly owner: string
+  /** The id in `cluster.yaml` when the restore began. A run in CI may not have saved the new one. */
+  readonly replaces?: string | undefined
+}
+
+export const RESTORE_STAGES = ['begun', 'restored', 'finished', 'taken over'] as const
+
+/** The files of the repository that a machine gets. The executable embeds them. */
+export const PACKAGED = {
+  unit: 'packaging/systemd/debros-node.service',
+  prepare: 'packaging/prepare.sh',
+} as const

@@ -1,0 +1,232 @@
+/** What `cluster up` reads and changes on one machine. Each script is complete in itself, and can run again. */
+import { z } from 'zod'
+import { CLUSTER_SECRET_FILE_NAME } from '../../api/access/index.ts'
+import { variablesIn } from './backup-url.ts'
+import type { Host } from './cluster-file.ts'
+import type { NodeReport } from './command-host.ts'
+import { stepFailed } from './errors.ts'
+import {
+  AS_NODE,
+  CONFIGS,
+  DATA,
+  EXECUTABLE,
+  HOME,
+  type MachineRecord,
+  PACKAGED,
+  PREVIOUS,
+  RECORD,
+  RESTORE_STAGES,
+  SERVICE,
+  STAGED,
+  UNIT,
+} from './layout.ts'
+import { FILE_NAMES, type NodeFiles, packaged } from './node-files.ts'
+import type { Finished, SshSession } from './ssh.ts'
+
+export interface MachineFacts {
+  readonly arch: string
+  /** Undefined if `cluster up` has installed nothing here. */
+  readonly record: MachineRecord | undefined
+  /** Whether debros is installed, by whomever. */
+  readonly hasFiles: boolean
+  /** Whether the data directory has a Raft log, which may not belong to a cluster yet. */
+  readonly hasLog: boolean
+  readonly isEnabled: boolean
+  /** Whether a change was interrupted before the node had caught up with it. */
+  readonly isUnsettled: boolean
+  readonly files: NodeFiles
+  /** The SHA-256 of the executable, or "". */
+  readonly executable: string
+}
+
+const SECRET = `${DATA}/${CLUSTER_SECRET_FILE_NAME}`
+const DEBROS = `${AS_NODE} env TMPDIR=/var/tmp ${EXECUTABLE}`
+const pathOf = (name: string): string => (name === 'unit' ? UNIT : `${CONFIGS}/${name}`)
+
+const EXAMINE = `
+show() { printf '%s=' "$1"; if [ -e "$2" ]; then base64 -w0 "$2"; fi; echo; }
+is() { name=$1; shift; if "$@" >/dev/null 2>&1; then echo "$name=yes"; fi; }
+echo "arch=$(uname -m)"
+show record ${RECORD}
+${FILE_NAMES.map((name) => `show ${name} ${pathOf(name)}`).join('\n')}
+is hasFiles test -e ${UNIT} -o -e /lib/systemd/system/${SERVICE}.service -o -n "$(find ${HOME}/ ! -type d ! -path ${RECORD}.new 2>/dev/null | head -n 1)"
+is hasLog test -e ${DATA}/raft
+is isEnabled systemctl is-enabled ${SERVICE}
+is isUnsettled test -d ${PREVIOUS}
+if [ -e ${EXECUTABLE} ]; then echo "executable=$(sha256sum < ${EXECUTABLE} | cut -c1-64)"; fi`
+
+const WRITE_RECORD = `umask 022; mkdir -p ${HOME}; printf '%s\\n' "$1" > ${RECORD}.new; sync ${RECORD}.new; mv ${RECORD}.new ${RECORD}; sync ${HOME}`
+
+const STAGE = `
+umask 022; mkdir -p ${HOME}/bin ${CONFIGS}
+eval "$1"
+chmod 755 ${HOME} ${HOME}/bin
+rm -rf ${STAGED}; install -d -m 750 -g debros ${STAGED}; cd ${STAGED}; umask 077
+shift
+for name in ${FILE_NAMES.join(' ')}; do printf %s "$1" > $name; shift; done
+chgrp debros node.yaml backup.json; chmod 640 node.yaml backup.json; chown debros google.json; chmod 644 unit`
+
+const CHECK_STAGED = `
+program=${EXECUTABLE}
+if [ -e ${STAGED}/debros ]; then program=${STAGED}/debros; chmod 755 $program; fi
+${AS_NODE} $program config validate ${STAGED}/node.yaml
+${AS_NODE} $program version --json`
+
+/** Moves the files of the folder `$1` into place. An empty file stands for none. */
+const SWAP = `
+cd "$1"; sync
+if [ -e debros ]; then mv -f debros ${EXECUTABLE} || cmp -s debros ${EXECUTABLE}; fi
+${FILE_NAMES.map((name) => `if [ -s ${name} ]; then cp -p ${name} ${pathOf(name)}.new; mv -f ${pathOf(name)}.new ${pathOf(name)}; else rm -f ${pathOf(name)}; fi`).join('\n')}
+sync; cd /; rm -rf "$1"
+ln -sf ${EXECUTABLE} /usr/local/bin/debros || true
+systemctl daemon-reload`
+
+/** An earlier copy stays, because it is the last state in which the node worked. */
+const KEEP_PREVIOUS = `
+if [ ! -d ${PREVIOUS} ]; then
+  rm -rf ${PREVIOUS}.new; mkdir -m 700 ${PREVIOUS}.new; cd ${PREVIOUS}.new
+  ln ${EXECUTABLE} debros
+${FILE_NAMES.map((name) => `  if [ -e ${pathOf(name)} ]; then cp -p ${pathOf(name)} ${name}; fi`).join('\n')}
+  sync; cd /; mv ${PREVIOUS}.new ${PREVIOUS}
+fi`
+
+/** The directory may be a mount point, so its content moves. A node without `raft` would delete the rest, so that goes last. */
+const SET_ASIDE = `
+systemctl stop ${SERVICE}
+${AS_NODE} sh -ec 'cd ${DATA}; mkdir -m 700 "$1"; for name in *; do [ "$name" = raft ] || mv "$name" "$1"; done; sync; mv raft "$1"; sync' sh "$1"`
+
+const RECORD_SCHEMA = z.looseObject({
+  name: z.string(),
+  restore: z
+    .looseObject({
+      stage: z.enum(RESTORE_STAGES),
+      from: z.string(),
+      owner: z.string(),
+      replaces: z.string().optional(),
+    })
+    .optional(),
+})
+
+export class Machine {
+  readonly host: Host
+  readonly ssh: SshSession
+  /** The variables of the node's service, which its commands need to reach the bucket. */
+  #env: Record<string, string> = {}
+
+  constructor(host: Host, ssh: SshSession) {
+    this.host = host
+    this.ssh = ssh
+  }
+
+  async examine(): Promise<MachineFacts> {
+    const found = fieldsIn(await this.ssh.run('examine the machine', EXAMINE))
+    const decoded = (name: string): string => Buffer.from(found[name] ?? '', 'base64').toString()
+    const files = Object.fromEntries(FILE_NAMES.map((name) => [name, decoded(name)])) as NodeFiles // has every name
+    this.#env = variablesIn(files['node.env'])
+    return {
+      arch: found.arch ?? '',
+      record: decoded('record') ? RECORD_SCHEMA.parse(JSON.parse(decoded('record'))) : undefined,
+      hasFiles: 'hasFiles' in found,
+      hasLog: 'hasLog' in found,
+      isEnabled: 'isEnabled' in found,
+      isUnsettled: 'isUnsettled' in found,
+      files,
+      executable: found.executable ?? '',
+    }
+  }
+
+  inspect(apps: readonly string[] = []): Promise<NodeReport> {
+    return this.ask('inspect the node', ['inspect', ...apps])
+  }
+
+  /** Runs a subcommand of `debros cluster host`, and returns its report. */
+  async ask<Report>(what: string, args: readonly string[]): Promise<Report> {
+    const output = await this.ssh.run(what, `${DEBROS} cluster host "$@"`, { args, env: this.#env })
+    return JSON.parse(output.split('\n').at(-1) ?? '') as Report // warnings may precede it
+  }
+
+  debros(...args: string[]): Promise<Finished> {
+    return this.ssh.try(`${DEBROS} "$@"`, { args })
+  }
+
+  async writeRecord(record: MachineRecord): Promise<void> {
+    await this.ssh.run('write its record', WRITE_RECORD, { args: [JSON.stringify(record)] })
+  }
+
+  /** Puts new files beside the installed ones, and checks them. Returns the commit of the executable that would run. */
+  async stage(files: NodeFiles, executable: string | undefined): Promise<string> {
+    const args = [packaged(PACKAGED.prepare), ...FILE_NAMES.map((name) => files[name])]
+    await this.ssh.run('prepare the installation', STAGE, { args })
+    if (executable !== undefined) await this.ssh.upload(executable, `${STAGED}/debros`)
+    const output = await this.ssh.run('use the new executable and settings', CHECK_STAGED)
+    this.#env = variablesIn(files['node.env'])
+    return /"commit": *"(.*?)"/.exec(output)?.[1] ?? 'unknown'
+  }
+
+  /** Installs the staged files. A running node reads them at its next start. */
+  async install(): Promise<void> {
+    await this.ssh.run('install the files', SWAP, { args: [STAGED] })
+  }
+
+  /** Installs the staged files and restarts. Call {@link settle} or {@link rollBack} next. */
+  async switch(): Promise<void> {
+    const script = `${KEEP_PREVIOUS}\n${SWAP}\nsystemctl enable ${SERVICE}\nsystemctl restart ${SERVICE}`
+    await this.ssh.run('restart the node', script, { args: [STAGED] })
+  }
+
+  async settle(): Promise<void> {
+    await this.ssh.run(
+      'finish the change',
+      `rm -rf ${PREVIOUS}.new; mv ${PREVIOUS} ${PREVIOUS}.new; rm -rf ${PREVIOUS}.new`,
+    )
+  }
+
+  async rollBack(): Promise<void> {
+    const script = `if [ -d ${PREVIOUS} ]; then\n${SWAP}\nsystemctl restart ${SERVICE}\nfi`
+    await this.ssh.run('put back the earlier executable and settings', script, { args: [PREVIOUS] })
+  }
+
+  async service(...args: string[]): Promise<void> {
+    await this.ssh.run(`${args[0]} the service`, `systemctl "$@" ${SERVICE}`, { args })
+  }
+
+  /** How often systemd has restarted the node after it ended by itself. */
+  async restarts(): Promise<number> {
+    return Number((await this.ssh.try(`systemctl show --property NRestarts --value ${SERVICE}`)).output) || 0
+  }
+
+  async lastLog(): Promise<string> {
+    return (await this.ssh.try(`journalctl --unit ${SERVICE} --lines 15 --output cat --no-pager`)).output
+  }
+
+  readSecret(): Promise<string> {
+    return this.ssh.run('read the cluster secret', `${AS_NODE} cat ${SECRET}`)
+  }
+
+  async writeSecret(text: string): Promise<void> {
+    const write = `umask 077; cat > ${SECRET}.up; sync ${SECRET}.up; mv ${SECRET}.up ${SECRET}; sync ${DATA}`
+    await this.ssh.run('store the cluster secret', `printf '%s\\n' "$1" | ${AS_NODE} sh -ec '${write}'`, {
+      args: [text.trim()],
+    })
+  }
+
+  /** Returns where the data is now. */
+  async setAside(): Promise<string> {
+    const name = `.aside-${new Date().toISOString().replace(/\D/g, '').slice(0, 17)}`
+    await this.ssh.run('move the data aside', SET_ASIDE, { args: [name] })
+    return `${DATA}/${name}`
+  }
+
+  /** Replaces all data, and records that in the same script, so that no later run does it again. */
+  async restore(record: MachineRecord): Promise<void> {
+    const script = `${DEBROS} restore --replace --from ${CONFIGS}/backup.json --key-file ${SECRET}\n${WRITE_RECORD}`
+    await this.ssh.run('restore the data', script, { args: [JSON.stringify(record)], env: this.#env })
+  }
+}
+
+/** Parses lines of the form `name=value`. */
+export function fieldsIn(output: string): Record<string, string | undefined> {
+  const lines = [...output.matchAll(/^([\w.]+)=(.*)$/gm)]
+  if (lines.length === 0) throw stepFailed(`unexpected output: ${output.slice(0, 200)}`)
+  return Object.fromEntries(lines.map(([, name, value]) => [name, value]))
+}

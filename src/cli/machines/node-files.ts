@@ -1,0 +1,75 @@
+/** The settings that a machine gets. They differ only in name and address, and can never bootstrap a cluster. */
+import { readFileSync } from 'node:fs'
+import { isIPv6 } from 'node:net'
+import { basename, join } from 'node:path'
+import { stringify } from 'yaml'
+import { embeddedFile, formatHostPort } from '../../base/index.ts'
+import { packageRoot } from '../init/template.ts'
+import { type BucketCredentials, backupConfigOf } from './backup-url.ts'
+import type { ClusterSpec, Host } from './cluster-file.ts'
+import { CONFIGS, DATA, PACKAGED, PORTS, type RestoreRecord } from './layout.ts'
+
+export function packaged(path: string): string {
+  return embeddedFile(basename(path))?.toString() ?? readFileSync(join(packageRoot(), path), 'utf8')
+}
+
+export const FILE_NAMES = ['node.yaml', 'node.env', 'backup.json', 'google.json', 'unit'] as const
+
+/** The content of each file, which is empty if the file is not needed. */
+export type NodeFiles = Readonly<Record<(typeof FILE_NAMES)[number], string>>
+
+export interface Wanted extends Pick<ClusterSpec, 'apps' | 'backup' | 'settings'> {
+  readonly hosts: readonly Host[]
+  readonly credentials: BucketCredentials
+  readonly restore: RestoreRecord | undefined
+}
+
+const JOIN_ADDRESSES = /^database\.rqlite_join_address: .*$/m
+
+export function peerAddressOf({ address }: Host): string {
+  return formatHostPort({ host: address, port: PORTS.peers })
+}
+
+/** A restored cluster leaves its source alone until it takes it over, because the restore may be a drill. */
+export function backsUp({ backup, restore }: Pick<Wanted, 'backup' | 'restore'>): boolean {
+  return (
+    backup !== undefined &&
+    (restore === undefined ||
+      restore.stage === 'taken over' ||
+      (restore.stage === 'finished' && restore.from !== backup))
+  )
+}
+
+export function nodeFilesOf(wanted: Wanted, host: Host): NodeFiles {
+  const { hosts, apps, backup, settings, credentials, restore } = wanted
+  const own = {
+    'node.id': host.name,
+    'node.data_dir': DATA,
+    'node.require_wallet_grant': true,
+    'node.listen_addresses': [`/ip4/0.0.0.0/tcp/${PORTS.clients}`],
+    'http.host': '127.0.0.1',
+    // Behind NAT, the machine does not have its own public address.
+    'raft.host': hosts.some(({ address }) => isIPv6(address)) ? '::' : '0.0.0.0',
+    'discovery.raft_adv_address': host.address,
+    'cluster.join_only': true,
+    'database.rqlite_join_address': hosts.map(peerAddressOf).join(),
+    ...(apps.length > 0 && { 'gateway.apps': apps }),
+    ...(backsUp(wanted) && { 'database.auto_backup_file': `${CONFIGS}/backup.json` }),
+    ...(restore?.stage === 'taken over' && { 'database.backup_take_over': restore.owner }),
+  }
+  const yaml = stringify({ ...own, ...settings }, { lineWidth: 0 })
+  return {
+    'node.yaml': `# "debros cluster up" overwrites this file. Change "settings" in cluster.yaml instead.\n${yaml}`,
+    'node.env': credentials.variables,
+    'backup.json': backup === undefined ? '' : `${JSON.stringify(backupConfigOf(backup), undefined, 2)}\n`,
+    'google.json': credentials.google,
+    unit: packaged(PACKAGED.unit),
+  }
+}
+
+/** The files whose change needs a restart. A member reads its join addresses only at a later start. */
+export function changedFiles(installed: NodeFiles, wanted: NodeFiles): string[] {
+  return FILE_NAMES.filter(
+    (name) => installed[name].replace(JOIN_ADDRESSES, '') !== wanted[name].replace(JOIN_ADDRESSES, ''),
+  )
+}

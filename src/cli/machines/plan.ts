@@ -1,0 +1,240 @@
+/**
+ * Decides what `cluster up` does, from what it has found. This is pure, so that tests can try every combination.
+ *
+ * Two rules hold for every plan. It bootstraps a cluster only on request, and only if it has seen that every host is
+ * empty. And no step deletes data: the worst that one does is to move the data of a superseded cluster aside.
+ */
+import type { Host } from './cluster-file.ts'
+import type { NodeReport } from './command-host.ts'
+import { refused } from './errors.ts'
+import { DATA, RESTORE_STAGES, type RestoreRecord, SERVICE } from './layout.ts'
+import type { MachineFacts } from './machine.ts'
+import { peerAddressOf } from './node-files.ts'
+
+export type Found = { readonly host: Host } & (
+  | { readonly kind: 'unreachable'; readonly why: string }
+  /** An installation that this command has not made. */
+  | { readonly kind: 'foreign' }
+  /** It has data, but of which cluster is unknown. */
+  | { readonly kind: 'unreadable'; readonly why: string }
+  | { readonly kind: 'empty'; readonly facts: MachineFacts }
+  | {
+      readonly kind: 'member'
+      readonly facts: MachineFacts
+      readonly node: NodeReport & { readonly clusterId: string }
+    }
+)
+
+export type Member = Extract<Found, { kind: 'member' }>
+
+export interface Request {
+  readonly intent: 'match' | 'new' | 'restore'
+  /** The cluster id in the file. */
+  readonly recordedId: string | undefined
+  readonly remove: readonly string[]
+}
+
+/** The cluster that the hosts belong to. */
+export interface Cluster {
+  readonly id: string
+  /** The hosts with its data, the best informed first. */
+  readonly hosts: readonly [Member, ...Member[]]
+  /** The hosts with data from before a recovery. */
+  readonly superseded: readonly Member[]
+  readonly members: NodeReport['members']
+  readonly restore: RestoreRecord | undefined
+}
+
+/** How a member differs from the file. */
+export interface Difference {
+  /** What changes with a restart. */
+  readonly restart: readonly string[]
+  /** Whether any file differs. */
+  readonly files: boolean
+}
+
+export type Step =
+  | { readonly do: 'bootstrap' | 'set aside' | 'join' | 'update files'; readonly host: Host }
+  /** These nodes do not serve, and may need each other to start. Those in `changed` get new files first. */
+  | { readonly do: 'start'; readonly hosts: readonly Host[]; readonly changed: readonly Host[] }
+  | { readonly do: 'remove'; readonly name: string }
+  | { readonly do: 'restore' }
+  | {
+      readonly do: 'restart'
+      readonly hosts: readonly Host[]
+      readonly changes: readonly string[]
+      readonly hasDowntime: boolean
+    }
+
+export interface Plan {
+  readonly steps: readonly Step[]
+  readonly notes: readonly string[]
+  /** Why the machines will still not match the file. */
+  readonly problems: readonly string[]
+}
+
+/** Finds the hosts' cluster, or returns undefined if none has one. Throws if they have several, or not the file's. */
+export function clusterOf(
+  found: readonly Found[],
+  { recordedId }: Pick<Request, 'recordedId'>,
+): Cluster | undefined {
+  for (const one of found) {
+    const { name, ssh } = one.host
+    if (one.kind === 'foreign')
+      throw refused(
+        `${ssh} has an installation of debros that "cluster up" did not make. Use another machine, or manage this one by hand.`,
+      )
+    const installed = one.kind === 'member' ? one.facts.record?.name : name
+    if (installed !== name)
+      throw refused(`${ssh} runs the node ${installed}, not ${name}. A member keeps its name.`)
+  }
+  const all = found.filter((one) => one.kind === 'member').toSorted(byKnowledge)
+  const [newest] = all.toSorted((a, b) => b.node.ancestors.length - a.node.ancestors.length)
+  if (newest === undefined) return undefined
+  const { clusterId: id, ancestors } = newest.node
+  const hosts = all.filter(({ node }) => node.clusterId === id) as [Member, ...Member[]] // includes `newest`
+  const superseded = all.filter(({ node }) => node.clusterId !== id)
+  // An ancestor that still has a leader was only out of reach, and may have newer writes.
+  if (superseded.some(({ node }) => !ancestors.includes(node.clusterId) || node.running?.isCaughtUp))
+    throw refused(
+      `the hosts belong to different clusters:\n${all.map(({ host, node }) => `  ${host.name}: ${node.clusterId}`).join('\n')}\n` +
+        'Check "hosts". After a recovery, see docs/operating/recovery.md#if-the-others-were-only-unreachable',
+    )
+  const restores = hosts.flatMap(({ facts }) => facts.record?.restore ?? [])
+  const [restore] = restores.toSorted(
+    (a, b) => RESTORE_STAGES.indexOf(b.stage) - RESTORE_STAGES.indexOf(a.stage),
+  )
+  if (recordedId !== undefined && ![id, ...ancestors, restore?.replaces].includes(recordedId))
+    throw refused(
+      `the hosts belong to another cluster, ${id}, than the file's, ${recordedId}. Check "hosts".`,
+    )
+  return { id, hosts, superseded, members: hosts[0].node.members, restore }
+}
+
+/** The leader first, then nodes that follow it, then the longest logs. */
+function byKnowledge(a: Member, b: Member): number {
+  const rank = ({ node: { running, position } }: Member): number[] => [
+    Number(running?.isCaughtUp === true),
+    Number(running?.isCaughtUp === true && running.isLeader),
+    ...position,
+  ]
+  const [left, right] = [rank(a), rank(b)]
+  return left.map((value, i) => (right[i] ?? 0) - value).find((difference) => difference !== 0) ?? 0
+}
+
+/** Throws `CLUSTER_UP_REFUSED` if nothing may be done. */
+export function plan(
+  found: readonly Found[],
+  request: Request,
+  differenceOf: (member: Member) => Difference,
+): Plan {
+  const cluster = clusterOf(found, request)
+  const problems = found.flatMap((one) => ('why' in one ? `${one.host.name} is ${one.kind}: ${one.why}` : []))
+  if (cluster === undefined) return firstPlan(found, request, problems)
+  const { hosts, superseded, members } = cluster
+  const finishesRestore = isRestoring(cluster, request, problems)
+  const voters = members.filter(({ votes }) => votes).map(({ id }) => id)
+  const isMajority = (names: readonly string[], of: readonly string[]): boolean =>
+    2 * of.filter((id) => names.includes(id)).length > of.length
+  const names = hosts.map(({ host }) => host.name)
+  if (!hosts[0].node.running?.isCaughtUp && !isMajority(names, voters))
+    throw refused(noMajority(cluster, voters, problems))
+
+  const isListed = (name: string): boolean => found.some(({ host }) => host.name === name)
+  const isServing = ({ host, node }: Member): boolean =>
+    node.running?.isCaughtUp === true && members.some(({ id }) => id === host.name)
+  const changesOf = (member: Member): readonly string[] => [
+    ...differenceOf(member).restart,
+    ...(member.facts.isUnsettled ? ['an interrupted change'] : []),
+  ]
+  const steps: Step[] = []
+  const idle = hosts.filter(
+    (one) => !isServing(one) || !one.facts.isEnabled || !voters.includes(one.host.name),
+  )
+  const changed = idle.filter((one) => !isServing(one) && changesOf(one).length > 0)
+  if (idle.length > 0) steps.push({ do: 'start', hosts: idle.map(hostOf), changed: changed.map(hostOf) })
+  const joiners = found.filter((one) => one.kind === 'empty' || superseded.includes(one as Member))
+  for (const { kind, host } of joiners)
+    steps.push(...(kind === 'member' ? [{ do: 'set aside', host } as const] : []), { do: 'join', host })
+  for (const name of request.remove) steps.push({ do: 'remove', name })
+  if (finishesRestore) steps.push({ do: 'restore' })
+
+  const unchanged = hosts.filter((one) => !changed.includes(one))
+  const outdated = unchanged.filter((one) => changesOf(one).length > 0)
+  for (const one of unchanged)
+    if (!outdated.includes(one) && differenceOf(one).files) steps.push({ do: 'update files', host: one.host })
+  const working = [...names, ...joiners.map(({ host }) => host.name)]
+  const finalVoters = [...new Set([...voters, ...working])].filter((id) => !request.remove.includes(id))
+  const hasDowntime = finalVoters.length <= 2
+  if (
+    outdated.length > 0 &&
+    (hasDowntime
+      ? finalVoters.every((id) => working.includes(id))
+      : isMajority(working.slice(1), finalVoters))
+  )
+    steps.push({
+      do: 'restart',
+      hosts: outdated.map(hostOf).toReversed(),
+      changes: [...new Set(outdated.flatMap(changesOf))],
+      hasDowntime,
+    })
+  else if (outdated.length > 0)
+    problems.push(
+      `${outdated.map(({ host }) => host.name).join(', ')} cannot be restarted, because the others would lack a majority. Repair or remove the missing members first.`,
+    )
+
+  const notes = members
+    .filter(({ id }) => !isListed(id) && !request.remove.includes(id))
+    .map(({ id }) => `${id} is a member, but not in the file. To remove it: debros cluster up --remove ${id}`)
+  return { steps, notes, problems }
+}
+
+function hostOf({ host }: Found): Host {
+  return host
+}
+
+function firstPlan(found: readonly Found[], { intent }: Request, problems: readonly string[]): Plan {
+  if (problems.length > 0)
+    throw refused(
+      `${problems.join('\n')}\nNo other host has a cluster, and a host that cannot be examined may have one.`,
+    )
+  if (intent === 'match')
+    throw refused(
+      'all hosts are empty.\n  To start a new cluster:          debros cluster up --new\n  To bring back the lost cluster:  debros cluster up --restore',
+    )
+  const steps = found.map(({ host }, i): Step => ({ do: i === 0 ? 'bootstrap' : 'join', host }))
+  return { steps: intent === 'restore' ? [...steps, { do: 'restore' }] : steps, notes: [], problems: [] }
+}
+
+/** Whether this run continues a restore. Throws if the request does not fit the cluster's history. */
+function isRestoring({ restore, id }: Cluster, { intent }: Request, problems: readonly string[]): boolean {
+  if (restore === undefined && intent === 'restore')
+    throw refused(
+      `the hosts already have a cluster, ${id}. --restore needs empty machines, and never replaces data.`,
+    )
+  if (restore?.stage !== 'begun' && restore?.stage !== 'restored') return false
+  if (intent !== 'restore')
+    throw refused(
+      'a restore was interrupted, so the data may be incomplete. Finish it: debros cluster up --restore',
+    )
+  // Only the missing host may have recorded that the data is back.
+  if (problems.length > 0) throw refused(`${problems.join('\n')}\nA restore needs every host.`)
+  return true
+}
+
+function noMajority({ hosts, id }: Cluster, voters: readonly string[], problems: readonly string[]): string {
+  const [{ host }] = hosts
+  const peers = JSON.stringify([{ id: host.name, address: peerAddressOf(host) }])
+  return [
+    `the cluster has no majority: of its voters (${voters.join(', ')}), only ${hosts.map(({ host }) => host.name).join(', ')} can be started.`,
+    ...problems,
+    'If the others can come back with their data, start them, and run this command again.',
+    `If they are lost for good, recover the cluster from ${host.name}, which has the newest log. Writes that only the others had are lost.`,
+    'Read docs/operating/recovery.md#lost-majority first. Then:',
+    ...hosts.map(
+      ({ host }) => `  debros cluster exec --on ${host.name} --shell -- systemctl stop ${SERVICE}`,
+    ),
+    `  echo '${peers}' | debros cluster exec --on ${host.name} -- recover --data-dir ${DATA} --peers - --confirm ${id}`,
+    '  debros cluster up',
+  ].join('\n')
+}

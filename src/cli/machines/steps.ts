@@ -1,0 +1,361 @@
+/** Carries out a plan. Each step checks again what it relies on, because the machines may have changed since. */
+import { randomBytes } from 'node:crypto'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { errorMessage, formatDuration } from '../../base/index.ts'
+import { formatSecrets, parseSecrets } from '../../base/system/index.ts'
+import { withTemporaryDirectory } from '../backup/temporary-directory.ts'
+import type { Host } from './cluster-file.ts'
+import type { ArchiveReport, NodeReport, RunningReport } from './command-host.ts'
+import { stepFailed } from './errors.ts'
+import type { Executables } from './executables.ts'
+import type { Fleet } from './fleet.ts'
+import { EXECUTABLE, type RestoreRecord } from './layout.ts'
+import type { Machine } from './machine.ts'
+import { nodeFilesOf, type Wanted } from './node-files.ts'
+import type { Cluster, Step } from './plan.ts'
+import type { SavedSecrets } from './saved-secrets.ts'
+
+const POLL_MS = 300
+/** A node that has ended this often will not get better by waiting. */
+const CRASHES_MAX = 2
+const UPLOAD_WAIT_MS = 60_000
+
+export interface StepsInit {
+  readonly fleet: Fleet
+  readonly wanted: Wanted
+  readonly cluster: Cluster | undefined
+  /** The namespaces of the apps. */
+  readonly apps: readonly string[]
+  readonly executables: Executables
+  /** Whether restarted nodes get the local executable. */
+  readonly upgrades: boolean
+  readonly secrets: SavedSecrets
+  /** Set if a new cluster restores the backup. */
+  readonly restores: Pick<RestoreRecord, 'from' | 'replaces'> | undefined
+  /** The machines of the members to remove, if they are known and reachable. */
+  readonly leaving: readonly Host[]
+  readonly timeoutMs: number
+  readonly say: (text: string) => void
+  readonly onBootstrapped: (clusterId: string) => void
+}
+
+export class Steps {
+  readonly #init: StepsInit
+  #wanted: Wanted
+  /** The hosts that have the cluster's data. */
+  readonly #hosts: Host[]
+
+  constructor(init: StepsInit) {
+    this.#init = init
+    this.#wanted = init.wanted
+    this.#hosts = init.cluster?.hosts.map(({ host }) => host) ?? []
+  }
+
+  async run(step: Step): Promise<void> {
+    const { fleet, say } = this.#init
+    switch (step.do) {
+      case 'bootstrap':
+        return await this.#bootstrap(step.host)
+      case 'start':
+        return await this.#start(step.hosts, step.changed)
+      case 'set aside':
+        await this.serving()
+        return say(
+          `${step.host.name}: its old data is in ${await fleet.machine(step.host).setAside()}. Delete it when you no longer need it.`,
+        )
+      case 'join':
+        return await this.#join(step.host)
+      case 'remove':
+        return await this.#remove(step.name)
+      case 'restore':
+        return await this.#restore()
+      case 'update files':
+        await fleet.machine(step.host).stage(nodeFilesOf(this.#wanted, step.host), undefined)
+        return await fleet.machine(step.host).install()
+      case 'restart':
+        return await this.#restartAll(step.hosts, step.hasDowntime)
+    }
+  }
+
+  /** A node that has caught up, preferably the leader. */
+  async serving(): Promise<{ machine: Machine; node: NodeReport; running: RunningReport }> {
+    return await this.#until('the cluster has no leader', async () => {
+      const all = await this.#inspectAll()
+      return all.find(({ running }) => running.isLeader) ?? all[0]
+    })
+  }
+
+  /** The nodes that have caught up. */
+  async #inspectAll(): Promise<{ machine: Machine; node: NodeReport; running: RunningReport }[]> {
+    const asked = this.#hosts.map(async (host) => {
+      const machine = this.#init.fleet.machine(host)
+      const node = await machine.inspect(this.#init.apps).catch(() => undefined)
+      return node?.running?.isCaughtUp ? { machine, node, running: node.running } : []
+    })
+    return (await Promise.all(asked)).flat()
+  }
+
+  async #bootstrap(host: Host): Promise<void> {
+    const { fleet, executables, secrets, restores, apps, say } = this.#init
+    const machine = fleet.machine(host)
+    const secret = restores ? withoutNext(secrets.read() ?? '') : randomBytes(32).toString('hex')
+    const aside = restores ? undefined : secrets.save(secret, apps)
+    if (aside !== undefined) say(`The earlier secret is now in ${aside}.`)
+    const { arch } = await machine.examine()
+    // Backups must be off from the first start. The owner is not known yet, and not needed for that.
+    if (restores) this.#wanted = { ...this.#wanted, restore: { ...restores, stage: 'begun', owner: '' } }
+    await this.#install(machine, executables.require(arch).path, secret)
+    if (restores) {
+      say(`${host.name}: checking that the secret opens the backup`)
+      const { clusters } = await machine.ask<ArchiveReport>('read the backup', ['check-archive'])
+      this.#wanted = {
+        ...this.#wanted,
+        restore: { ...restores, stage: 'begun', owner: clusters.at(-1) ?? '' },
+      }
+      await machine.writeRecord({ name: host.name, restore: this.#wanted.restore })
+    }
+    say(`${host.name}: starting the cluster`)
+    this.#init.onBootstrapped(await machine.ask<string>('prepare a new cluster', ['found', host.name]))
+    this.#hosts.push(host)
+    await this.#start([host], [])
+  }
+
+  /** Installs everything on a machine without data, and leaves its node stopped. */
+  async #install(
+    machine: Machine,
+    executable: string | undefined,
+    secret: string,
+    commit?: string,
+  ): Promise<void> {
+    const { host } = machine
+    this.#init.say(`${host.name}: installing`)
+    await machine.writeRecord({ name: host.name, restore: this.#wanted.restore })
+    const staged = await machine.stage(nodeFilesOf(this.#wanted, host), executable)
+    if (commit !== undefined && staged !== commit)
+      throw stepFailed(
+        `the members run commit ${commit}, but the executable for ${host.name} is of ${staged}. Name one of that commit with --executable.`,
+      )
+    await machine.install()
+    await machine.service('stop')
+    await machine.writeSecret(secret)
+  }
+
+  async #join(host: Host): Promise<void> {
+    const { fleet, executables, say } = this.#init
+    const machine = fleet.machine(host)
+    const { arch, executable: installed } = await machine.examine()
+    const { machine: member, node } = await this.serving()
+    const secret = await member.readSecret()
+    // The members' own bytes if possible, so that a repair is never an upgrade.
+    const others = [member, ...this.#hosts.map((one) => fleet.machine(one))]
+    let source: { machine: Machine; sha256: string } | undefined
+    for (const other of others) {
+      const facts = source === undefined ? await other.examine() : undefined
+      if (facts?.arch === arch) source = { machine: other, sha256: facts.executable }
+    }
+    const local = executables.find(arch)
+    if (source === undefined)
+      await this.#install(machine, executables.require(arch).path, secret, node.commit)
+    else if (source.sha256 === installed) await this.#install(machine, undefined, secret)
+    else if (source.sha256 === local?.sha256) await this.#install(machine, local.path, secret)
+    else {
+      const { ssh, host: from } = source.machine
+      say(`${host.name}: copying the executable of ${from.name}`)
+      await withTemporaryDirectory(async (directory) => {
+        await ssh.download(EXECUTABLE, join(directory, 'debros'))
+        await this.#install(machine, join(directory, 'debros'), secret)
+      })
+    }
+    say(`${host.name}: joining`)
+    await machine.service('enable', '--now')
+    await this.#untilCaughtUp(machine)
+    this.#hosts.push(host)
+  }
+
+  async #start(hosts: readonly Host[], changed: readonly Host[]): Promise<void> {
+    const machines = hosts.map((host) => this.#init.fleet.machine(host))
+    const switching = machines.filter(({ host }) => changed.includes(host))
+    for (const machine of switching) await this.#stage(machine)
+    await this.#orRollBack(switching, async () => {
+      for (const machine of machines)
+        await (switching.includes(machine) ? machine.switch() : machine.service('enable', '--now'))
+      for (const machine of machines) await this.#untilCaughtUp(machine)
+    })
+  }
+
+  async #stage(machine: Machine): Promise<void> {
+    const { executables, upgrades } = this.#init
+    const { arch, executable } = await machine.examine()
+    const local = upgrades ? executables.require(arch) : undefined
+    await machine.stage(
+      nodeFilesOf(this.#wanted, machine.host),
+      local?.sha256 === executable ? undefined : local?.path,
+    )
+  }
+
+  async #orRollBack(machines: readonly Machine[], change: () => Promise<void>): Promise<void> {
+    try {
+      await change()
+    } catch (error) {
+      const outcomes = machines.map((machine) =>
+        machine.rollBack().then(
+          () => `${machine.host.name} has its earlier executable and settings again.`,
+          (cause: unknown) => `${machine.host.name} still has the new files: ${errorMessage(cause)}`,
+        ),
+      )
+      throw stepFailed([errorMessage(error), ...(await Promise.all(outcomes))].join('\n'))
+    }
+    for (const machine of machines) await machine.settle()
+  }
+
+  async #restartAll(hosts: readonly Host[], hasDowntime: boolean): Promise<void> {
+    const left = hosts.map((host) => this.#init.fleet.machine(host))
+    while (left.length > 0) {
+      const { machine: leader } = await this.serving()
+      const [machine] = left.splice(
+        Math.max(
+          0,
+          left.findIndex((one) => one !== leader),
+        ),
+        1,
+      ) as [Machine] // not empty
+      const { name } = machine.host
+      await this.#stage(machine)
+      const before = await this.#untilSpare(name, hasDowntime)
+      this.#init.say(`${name}: restarting`)
+      const apps = before.find((one) => one.machine === machine)?.running.readyApps ?? []
+      await this.#orRollBack([machine], async () => {
+        await machine.switch()
+        await this.#untilCaughtUp(machine, apps)
+      })
+    }
+  }
+
+  /** Waits until the voters other than this one are a majority that has caught up, and is connected. */
+  #untilSpare(name: string, hasDowntime: boolean) {
+    return this.#until(`without ${name}, the other nodes lack a majority`, async () => {
+      const all = await this.#inspectAll()
+      const leader = all.find(({ running }) => running.isLeader)
+      const voters = leader?.node.members.filter(({ votes }) => votes).map(({ id }) => id) ?? []
+      const others = all.filter(({ machine: { host } }) => host.name !== name && voters.includes(host.name))
+      const isSpare = 2 * others.length > voters.length && leader?.running.canStop.includes(name)
+      return isSpare || (hasDowntime && leader && others.length === voters.length - 1) ? all : undefined
+    })
+  }
+
+  /** Waits until the node votes, and serves these apps. */
+  async #untilCaughtUp(machine: Machine, apps: readonly string[] = []): Promise<void> {
+    const { name } = machine.host
+    const restarts = await machine.restarts()
+    try {
+      await this.#until(
+        `${name} has not caught up${apps.length > 0 ? ', or does not serve its apps' : ''}`,
+        async () => {
+          const { running, members } = await machine.inspect(apps)
+          const votes = members.some(({ id, votes }) => id === name && votes)
+          if (running?.isCaughtUp && votes && running.readyApps.length === apps.length) return true
+          if ((await machine.restarts()) - restarts >= CRASHES_MAX)
+            throw stepFailed(`${name} ends at every start`)
+          return undefined
+        },
+      )
+    } catch (error) {
+      throw stepFailed(
+        `${errorMessage(error)}. Its log ends with:\n${await machine.lastLog().catch(errorMessage)}`,
+      )
+    }
+  }
+
+  async #remove(name: string): Promise<void> {
+    const { fleet, leaving, say } = this.#init
+    const host = leaving.find((one) => one.name === name)
+    const own = host && fleet.machine(host)
+    const { node } = await this.serving()
+    await own?.service('disable')
+    // A node that restarts would rejoin. But one of two voters must run until its removal is committed.
+    if (node.members.some(({ id }) => id === name)) {
+      const voters = node.members.filter(({ votes }) => votes).length
+      if (2 * (await this.#inspectAll()).length > voters) await own?.service('stop')
+      const { machine } = await this.serving() // the leader may just have stopped
+      const { code, output } = await machine.debros('cluster', 'remove', name)
+      if (code !== 0) throw stepFailed(`could not remove ${name}:\n${output}`)
+    }
+    await own?.service('stop')
+    say(
+      own
+        ? `${name}: removed. Its service is disabled, and its data and the cluster secret are still on ${own.host.ssh}.`
+        : `${name}: removed, but its machine could not be reached. If it starts again, it can rejoin, until you rotate the cluster secret (docs/operating/leaks.md).`,
+    )
+  }
+
+  async #restore(): Promise<void> {
+    const { apps, secrets, say } = this.#init
+    const { restore } = this.#wanted
+    if (restore === undefined) return
+    const { machine } = await this.serving()
+    if (restore.stage === 'begun') {
+      say('Restoring the data')
+      await machine.restore({ name: machine.host.name, restore: { ...restore, stage: 'restored' } })
+    }
+    await this.recordRestore('restored')
+    for (const app of apps) {
+      const isActive = await machine.ask<boolean>(`activate ${app}`, [
+        'activate',
+        app,
+        String(secrets.generationOf(app)),
+      ])
+      say(isActive ? `${app} is live again.` : `The backup has no deployment of ${app}.`)
+    }
+    await this.recordRestore('finished')
+  }
+
+  async recordRestore(stage: RestoreRecord['stage']): Promise<void> {
+    const restore = this.#wanted.restore && { ...this.#wanted.restore, stage }
+    this.#wanted = { ...this.#wanted, restore }
+    for (const host of this.#hosts)
+      await this.#init.fleet.machine(host).writeRecord({ name: host.name, restore })
+  }
+
+  get wanted(): Wanted {
+    return this.#wanted
+  }
+
+  /** Reads back what the cluster has uploaded. */
+  async proveUpload(): Promise<void> {
+    let problem = ''
+    const isUploaded = async (): Promise<true | undefined> => {
+      const { machine, node, running } = await this.serving()
+      const archive = await machine.ask<ArchiveReport>('read the bucket', ['archive']).catch(errorMessage)
+      problem = running.backupProblem ?? (typeof archive === 'string' ? archive : '')
+      return (
+        (problem === '' && typeof archive !== 'string' && archive.clusters.at(-1) === node.clusterId) ||
+        undefined
+      )
+    }
+    await this.#until('the cluster runs, but has uploaded no backup', isUploaded, UPLOAD_WAIT_MS).catch(
+      (error: unknown) => {
+        throw stepFailed(
+          `${errorMessage(error)}: ${problem}\nCheck "backup" and its credentials, and run this command again.`,
+        )
+      },
+    )
+  }
+
+  async #until<T>(failure: string, look: () => Promise<T | undefined>, waitMs = Infinity): Promise<T> {
+    const timeoutMs = Math.min(waitMs, this.#init.timeoutMs)
+    const untilMs = performance.now() + timeoutMs
+    for (;;) {
+      const found = await look()
+      if (found !== undefined) return found
+      if (performance.now() > untilMs) throw stepFailed(`after ${formatDuration(timeoutMs)}, ${failure}`)
+      await sleep(POLL_MS)
+    }
+  }
+}
+
+/** A rotation may have been under way. Its secret still opens backups, but as `next:` it would block deployments. */
+function withoutNext(text: string): string {
+  const { current, next, previous } = parseSecrets(text)
+  return formatSecrets({ current, next: undefined, previous: next ? [next, ...previous] : previous })
+}
