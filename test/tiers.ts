@@ -47,7 +47,7 @@ export const RELEASE = [
 
 /** These install other software or need the executable. `.ci/run` names some of them, and `release:check` runs all. */
 export const EXTERNAL = [
-  'test/release/**/*.test.ts',
+  'test/{release,machines}/**/*.test.ts',
   'test/conformance/{rqlite,frameworks,gateway,libp2p,storage}/**/*.test.ts',
 ]
 

@@ -24,8 +24,9 @@ const RELAY = `
   })
   process.send('ready')`
 
-async function startHost() {
-  const [unshare = '', ...args] = inOwnNetwork([process.execPath, '-e', RELAY]) ?? []
+/** `prefix` runs the host's first process, for example in further namespaces. */
+export async function startHost(prefix: readonly string[] = []) {
+  const [unshare = '', ...args] = inOwnNetwork([...prefix, process.execPath, '-e', RELAY]) ?? []
   const relay = spawnTracked(unshare, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
   onTestFinished(async () => void (await endProcess(relay, 'SIGKILL')))
   await once(relay, 'message')
@@ -33,9 +34,14 @@ async function startHost() {
   const enter = ['--target', String(relay.pid), '--net']
   return {
     pid: relay.pid,
+    end: () => endProcess(relay, 'SIGKILL'),
     ip: (command: string) => execFileSync('nsenter', [...enter, 'ip', ...command.split(' ')]),
-    spawn(command: readonly string[], options: SpawnOptions): ChildProcess {
-      const child = spawnTracked('nsenter', [...enter, ...command], options)
+    spawn(
+      command: readonly string[],
+      options: SpawnOptions,
+      namespaces: readonly string[] = [],
+    ): ChildProcess {
+      const child = spawnTracked('nsenter', [...enter, ...namespaces, ...command], options)
       onTestFinished(async () => void (await endProcess(child, 'SIGTERM')), 60_000)
       return child
     },
