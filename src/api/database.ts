@@ -117,6 +117,8 @@ export interface LoadOptions extends CallOptions {
   readonly timeoutMs?: number
   /** The maximum size of the source after decompression. @default 2 GiB */
   readonly bytesMax?: number
+  /** Accepts a file whose triggers call unknown functions, as a cluster's own databases may. @default false */
+  readonly isBackup?: boolean
 }
 
 export interface FileContents {

@@ -2,7 +2,7 @@
 
 import type { DatabaseService, RestoreOptions } from '../../api/index.ts'
 import { type AccessRow, isAccessTable } from '../../auth/index.ts'
-import { DEPLOYMENTS_LEVEL } from '../../base/index.ts'
+import { DEPLOYMENTS_LEVEL, DebrosError, errorMessage, hasErrorCode } from '../../base/index.ts'
 import { checkKvCommand, type StreamLimits } from '../../kv/index.ts'
 import type { KvOperation } from '../../kv/operations/index.ts'
 import { checkTopic, type OldMessage, type TopicOrigin } from '../../pubsub/index.ts'
@@ -64,7 +64,14 @@ export async function planRestore(
     namespaces.set(namespace, about)
     if (kind === 'sql') {
       about.hasSql = true
-      await database.examine(asAsync(file.chunks), { bytesMax: file.bytes, ...(signal && { signal }) })
+      await database
+        .examine(asAsync(file.chunks), { bytesMax: file.bytes, isBackup: true, ...(signal && { signal }) })
+        .catch((cause: unknown) => {
+          if (!hasErrorCode(cause, 'SQL_IMAGE_INVALID')) throw cause
+          throw new DebrosError('SQL_IMAGE_INVALID', `namespace ${namespace}: ${errorMessage(cause)}`, {
+            cause,
+          })
+        })
     } else if (kind === 'topics') {
       for await (const line of linesIn(file)) topicLineOf(line)
     } else {
@@ -148,10 +155,15 @@ function sqlValueOf(value: unknown): SqlValue {
 
 /**
  * Validates a database file as an import does, without a node. A large file is copied to `directory`. Rejects with
- * `SQL_IMAGE_INVALID`.
+ * `SQL_IMAGE_INVALID`. Returns the damaged virtual tables, which do not prevent an import.
  */
-export async function checkDatabaseFile(chunks: AsyncIterable<Uint8Array>, directory: string): Promise<void> {
+export async function checkDatabaseFile(
+  chunks: AsyncIterable<Uint8Array>,
+  directory: string,
+  isBackup: boolean,
+): Promise<readonly string[]> {
   await using copy = createSqlScratch({ directory })
   await copy.write(chunks)
-  await copy.check()
+  await copy.check(isBackup)
+  return await copy.damagedTables()
 }

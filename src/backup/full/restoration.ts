@@ -137,7 +137,7 @@ export class Restoration {
 
   async #load(namespace: string, chunks: BackupFile['chunks'], bytes: number): Promise<void> {
     const options = { ...asMaintainer(namespace, this.#limits), bytesMax: bytes }
-    const { results } = await this.#components.database.load(asAsync(chunks), options)
+    const { results } = await this.#components.database.load(asAsync(chunks), { ...options, isBackup: true })
     const failure = results.find((result) => result.kind === 'error')
     if (failure !== undefined) throw new DebrosError('LOAD_FAILED', failure.message)
   }

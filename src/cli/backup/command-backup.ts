@@ -90,14 +90,14 @@ function addVerifyCommand(backup: Command, io: Io): void {
       const { start, chunks } = await openLayers(createReadStream(file), readKey(keyFile))
       if (isBackup(start)) {
         const summary = await summarize(await openBackup(chunks), (part) =>
-          checkDatabase(`${part.name} in ${file}`, part.chunks),
+          checkDatabase(`${part.name} in ${file}`, part.chunks, io, true),
         )
         io.out(json ? prettyJson(summary) : describeSummary(summary))
         return
       }
       if (!isSqliteFile(start))
         throw new DebrosError('BACKUP_FILE_INVALID', `${file} is not a verifiable backup`)
-      const bytes = await checkDatabase(file, chunks)
+      const bytes = await checkDatabase(file, chunks, io)
       io.out(
         json
           ? JSON.stringify({ sqlBytes: bytes })
@@ -121,6 +121,8 @@ export function readKey(file: string | undefined): string | undefined {
 async function checkDatabase(
   name: string,
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  io: Io,
+  isPart = false,
 ): Promise<number> {
   const { checkDatabaseFile } = await import('../../backup/index.ts')
   let bytes = 0
@@ -130,14 +132,18 @@ async function checkDatabase(
       yield chunk
     }
   }
-  await withTemporaryDirectory((directory) => checkDatabaseFile(counted(), directory)).catch(
-    (cause: unknown) => {
-      if (!hasErrorCode(cause, 'SQL_IMAGE_INVALID')) throw cause
-      throw new DebrosError('BACKUP_FILE_INVALID', `${name} cannot be restored: ${errorMessage(cause)}`, {
-        cause,
-      })
-    },
-  )
+  const damaged = await withTemporaryDirectory((directory) =>
+    checkDatabaseFile(counted(), directory, isPart),
+  ).catch((cause: unknown) => {
+    if (!hasErrorCode(cause, 'SQL_IMAGE_INVALID')) throw cause
+    throw new DebrosError('BACKUP_FILE_INVALID', `${name} cannot be restored: ${errorMessage(cause)}`, {
+      cause,
+    })
+  })
+  for (const table of damaged)
+    io.error(
+      `Warning: the virtual table ${JSON.stringify(table)} of ${name} is damaged or out of date. A restore keeps it as it is.`,
+    )
   return bytes
 }
 

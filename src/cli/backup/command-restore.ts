@@ -41,6 +41,12 @@ Examples:
   $ debros restore --replace backup.db
 `
 
+/** The errors of an R*Tree that cannot be opened, from the line on which {@link dropAll} drops it. */
+const UNDROPPABLE = /^line 1: (?:undersize RTree blobs|no such table: main\..+_(?:node|rowid|parent)$)/
+const UNDROPPABLE_ADVICE =
+  'An R*Tree in the existing database is damaged, and cannot be dropped. Restore a SQLite file (.db) instead. Or, for ' +
+  'undersize blobs in "v_node", run UPDATE v_node SET data=zeroblob(1228), and retry.'
+
 interface RestoreOptions extends ApiOptions, PitrOptions, Pick<BackupCall, 'skipEntry'> {
   readonly keyFile?: string
   readonly listTimelines?: boolean
@@ -191,6 +197,7 @@ async function restoreDatabase(
   })
   if (result?.kind !== 'error') return true
   io.error(`debros: ${file} was not restored: ${result.message}`)
+  if (replace && UNDROPPABLE.test(result.message)) io.error(UNDROPPABLE_ADVICE)
   return false
 }
 

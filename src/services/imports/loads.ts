@@ -47,6 +47,7 @@ export interface LoadsComponents {
 
 /** One import in progress. */
 interface Load {
+  readonly isBackup?: boolean | undefined
   readonly loadId: string
   readonly namespace: string
   readonly limits: CallLimits
@@ -79,7 +80,7 @@ export class Loads {
     return await this.#withScratch(loadOf(options), async (copy) => {
       await copy.write(chunks)
       if (kind === 'file') {
-        await copy.check()
+        await copy.check(options.isBackup)
         return { kind, tables: await copy.contents() }
       }
       await copy.text()
@@ -126,7 +127,7 @@ export class Loads {
   ): Promise<DatabaseResponse> {
     return await this.#withScratch(load, async (copy) => {
       await copy.write(chunks)
-      await copy.check()
+      await copy.check(load.isBackup)
       lastCheck?.()
       const response = await this.#replicate(load, 'file', copy.file())
       const [failure] = response.results
@@ -239,6 +240,7 @@ function loadOf(options: LoadOptions): Load {
     namespace: checkNamespace(options.namespace ?? DEFAULT_NAMESPACE),
     limits: limitsOf(options),
     principal: principalIn(options),
+    isBackup: options.isBackup,
   }
 }
 

@@ -3,7 +3,7 @@
  * collations, and oversized rows. Without these checks, they would surface only when a statement touches the affected
  * table.
  */
-import { StatementError } from '../errors.ts'
+import { CorruptionReport, StatementError } from '../errors.ts'
 import { SQL_VALUE_BYTES_MAX } from '../limits.ts'
 import { quoteIdentifier, SqlTokens } from '../portable/index.ts'
 import type { Connection } from '../sqlite/connection.ts'
@@ -39,6 +39,7 @@ export interface FailedStatement extends SchemaEntry {
 export function describeMissingFeatures(
   connection: Connection,
   failed: readonly FailedStatement[] = [],
+  onlyVirtualTables = false,
 ): string | undefined {
   const made = connection
     .texts('SELECT type, name, sql FROM sqlite_schema WHERE sql IS NOT NULL')
@@ -51,7 +52,9 @@ export function describeMissingFeatures(
   )
   const complaints = [
     ...failed.map(({ complaint }) => complaint),
-    ...written.flatMap((table) => compileErrorsOf(connection, table)),
+    ...written
+      .filter(({ sql }) => !onlyVirtualTables || virtualTable(sql))
+      .flatMap((table) => compileErrorsOf(connection, table)),
   ]
   const missing = new Map<string, string>()
   for (const complaint of complaints) {
@@ -72,7 +75,8 @@ function compileErrorsOf(connection: Connection, { name, sql }: SchemaEntry): st
     try {
       connection.useOnce(statement(), () => undefined)
     } catch (error) {
-      if (!(error instanceof StatementError)) throw error
+      // A damaged virtual table reports corruption when it is opened. Real corruption has its own check.
+      if (!(error instanceof StatementError || error instanceof CorruptionReport)) throw error
       complaints.push(error.message)
     }
   }

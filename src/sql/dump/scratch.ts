@@ -6,25 +6,21 @@
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
 import { assert, DebrosError, errorMessage } from '../../base/index.ts'
 import { CHUNK_BYTES } from '../engine/snapshot-format.ts'
-import { imageInvalid, scratchFailed } from '../errors.ts'
+import { imageInvalid, StatementError, scratchFailed } from '../errors.ts'
 import { SQL_DATABASE_BYTES_MAX } from '../limits.ts'
 import { BlockFile, temporaryIn, type VfsFile } from '../pages/block-file.ts'
 import { imageOf, normalizeHeader } from '../pages/database-image.ts'
 import { TemporaryFile } from '../pages/page-disk.ts'
-import { quoteIdentifier, SqlTokens } from '../portable/index.ts'
+import { quoteIdentifier, quoteString, SqlTokens } from '../portable/index.ts'
 import { SessionFactory, type SqliteSession } from '../session/session.ts'
-import { type Connection, NOTHING_STICKY } from '../sqlite/connection.ts'
+import { type Connection, HARMLESS, NOTHING_STICKY } from '../sqlite/connection.ts'
 import type { SqliteBinary } from '../sqlite/sqlite-binary.ts'
 import { AnalysisCache } from '../text/analysis-cache.ts'
 import { dumpSql } from './dump.ts'
 import { inspectText } from './inspect-text.ts'
 import { describeMissingFeatures, describeOversizedRow } from './load-checks.ts'
 
-/**
- * Matches the integrity error of a full-text index whose external content was changed without updating the index. That
- * is the user's responsibility rather than corruption, so such a database can still be imported.
- */
-const STALE_INDEX = /^malformed inverted index for FTS/
+const VIRTUAL_TABLES = "sqlite_schema WHERE sql LIKE 'CREATE VIRTUAL TABLE %'"
 const LIBSQL_INDEXES = "SELECT 1 FROM sqlite_schema WHERE name = 'libsql_vector_meta_shadow'"
 const USE_DUMP = "libSQL's vector indexes have another format, so import a SQL dump instead of the file"
 
@@ -59,10 +55,12 @@ export class Scratch {
   /**
    * Validates the file for import, and converts its header to the replicated form. Throws `SQL_IMAGE_INVALID`. Replicas
    * must not discover problems later, so the pages must be valid, the schema must contain only what allowed statements
-   * could create, and no write may need a feature that this SQLite build lacks.
+   * could create, and no write may need a feature that this SQLite build lacks. The contents of virtual tables are not
+   * checked: any writer can damage them, which harms no node, and must not make a backup useless. For the same
+   * reason, triggers in a cluster's backup may call unknown functions.
    */
-  check(): void {
-    this.#check(this.#file)
+  check(isBackup = false): void {
+    this.#check(this.#file, isBackup)
   }
 
   /** Like {@link check}, for a file on disk, which is neither changed nor read into memory as a whole. */
@@ -75,23 +73,30 @@ export class Scratch {
     }
   }
 
-  #check(file: VfsFile): void {
+  #check(file: VfsFile, isBackup = false): void {
     normalizeHeader(file)
     try {
-      const { connection } = this.#open('read', file)
+      const { connection } = this.#open('write', file)
       checkSchema(connection)
-      const missing = describeMissingFeatures(connection)
+      const missing = describeMissingFeatures(connection, [], isBackup)
       if (missing !== undefined) throw new Error(missing)
       const oversized = describeOversizedRow(connection, file.size)
       if (oversized !== undefined) throw new Error(oversized)
       connection.run('PRAGMA ignore_check_constraints = ON') // rows that violate constraints are not corruption
-      const problems = connection.column('PRAGMA integrity_check(10000)')
-      const problem = problems.find((each) => each !== 'ok' && !STALE_INDEX.test(each))
+      const problem = corruptionIn(connection, "'sqlite_schema'") ?? corruptionOfTables(connection)
       if (problem !== undefined)
         throw new Error(connection.column(LIBSQL_INDEXES).length > 0 ? `${problem}; ${USE_DUMP}` : problem)
     } catch (error) {
       throw imageInvalid(errorMessage(error))
     }
+  }
+
+  /** The virtual tables that fail their own integrity check. */
+  damagedTables(): string[] {
+    const { connection } = this.#open('read')
+    return connection.column(`SELECT name FROM ${VIRTUAL_TABLES}`).filter((name) => {
+      return columnOrNothing(connection, `PRAGMA integrity_check(${quoteString(name)})`)[0] !== 'ok'
+    })
   }
 
   vacuum(): void {
@@ -102,14 +107,14 @@ export class Scratch {
     }
   }
 
-  /** The tables and their numbers of rows, as JSON. */
+  /** The tables and their numbers of rows, as JSON. A virtual table that cannot be read has none. */
   contents(): Generator<Uint8Array<ArrayBuffer>> {
     const { connection } = this.#open('read')
     const names = connection.column(
       "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE 'sqlite~_%' ESCAPE '~' ORDER BY name",
     )
     const tables: readonly TableSize[] = names.map((name) => {
-      const [rows] = connection.column(`SELECT count(*) FROM ${quoteIdentifier(name)}`)
+      const [rows = 0] = columnOrNothing(connection, `SELECT count(*) FROM ${quoteIdentifier(name)}`)
       return { name, rows: Number(rows) }
     })
     return encoded([JSON.stringify(tables)])
@@ -164,6 +169,48 @@ function checkSchema(connection: Connection): void {
     // SQLite always stores a virtual table's SQL with exactly this prefix, so any other spelling means corruption.
     // Other code relies on the prefix to identify virtual tables.
     if (isVirtual(sql) && !sql.startsWith('CREATE VIRTUAL TABLE ')) throw new Error('its schema is damaged')
+  }
+}
+
+/**
+ * Checks all pages, tables and indexes. SQLite would also open and check each virtual table, so a transaction removes
+ * those from the schema first. It is never committed, and stays in the cache, so the file does not change.
+ */
+function corruptionOfTables(connection: Connection): string | undefined {
+  connection.run('PRAGMA cache_spill = OFF')
+  connection.setForbiddenPragma('writable_schema = ON')
+  connection.run('BEGIN')
+  connection.run(`DELETE FROM ${VIRTUAL_TABLES}`)
+  connection.setForbiddenPragma('writable_schema = RESET')
+  const tables = connection.column("SELECT name FROM sqlite_schema WHERE type = 'table'")
+  return corruptionIn(connection, String(2 ** 31 - 1), tables)
+}
+
+/**
+ * The first problem that `integrity_check` finds with this argument. A generated column that fails on a row ends that
+ * check, after the pages. Each of `tables` is then checked on its own.
+ */
+function corruptionIn(connection: Connection, argument: string, tables: string[] = []): string | undefined {
+  return connection.useOnce(`PRAGMA integrity_check(${argument})`, (statement) => {
+    try {
+      while (statement.step()) {
+        const verdict = String(statement.row(Infinity, Infinity)[0])
+        if (!HARMLESS.test(verdict)) return verdict
+      }
+      return undefined
+    } catch (error) {
+      if (!(error instanceof StatementError)) throw error
+      return tables.map((name) => corruptionIn(connection, quoteString(name))).find(Boolean)
+    }
+  })
+}
+
+function columnOrNothing(connection: Connection, sql: string): string[] {
+  try {
+    return connection.column(sql)
+  } catch (error) {
+    if (error instanceof StatementError) return []
+    throw error
   }
 }
 

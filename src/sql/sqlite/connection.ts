@@ -74,7 +74,7 @@ const DEFERRED_KEYS = "SELECT name FROM sqlite_schema WHERE sql LIKE '%DEFERRED%
  * Results of `quick_check` that do not mean corruption. With PRAGMAs and generated columns, a client can create rows
  * that violate constraints and types.
  */
-const HARMLESS = /^(ok$|CHECK constraint failed in |(NULL|NUMERIC|TEXT|non-\w+) value in )/
+export const HARMLESS = /^(ok$|CHECK constraint failed in |(NULL|NUMERIC|TEXT|non-\w+) value in )/
 
 const INTEGER_BYTES = 8
 /** The positions at which the C helper writes last_insert_rowid(), changes() and total_changes(). */
@@ -232,6 +232,16 @@ export class Connection extends RawConnection {
   /** Compiles and runs an internal statement. */
   override run(sql: string): void {
     this.#trusted(() => super.run(sql))
+  }
+
+  /** Sets a PRAGMA that the authorizer rejects even in internal statements. Only for copies that are not replicated. */
+  setForbiddenPragma(setting: string): void {
+    if (this.authorizer) this.instance.api._debros_authorize(this.handle, 0)
+    try {
+      this.run(`PRAGMA ${setting}`)
+    } finally {
+      this.authorizer?.install(this.handle)
+    }
   }
 
   #trusted<T>(run: () => T): T {

@@ -17,9 +17,11 @@ export interface SqlScratch extends AsyncDisposable {
   /** Appends to the file. */
   write(chunks: AsyncIterable<Uint8Array>): Promise<void>
   /** Checks whether the file can replace a replicated database, and prepares it for that. */
-  check(): Promise<void>
+  check(isBackup?: boolean): Promise<void>
   /** Like `check`, for a file on disk, which is neither changed nor loaded into memory. */
   checkAt(path: string): Promise<void>
+  /** The virtual tables that fail their own integrity check, which `check` leaves out. */
+  damagedTables(): Promise<readonly string[]>
   vacuum(): Promise<void>
   /** The tables in the file. */
   contents(): Promise<readonly TableSize[]>
@@ -66,7 +68,8 @@ export function createSqlScratch({
         await call('write', copy, undefined, copy.buffer)
       }
     },
-    check: () => call('check', undefined),
+    check: (isBackup = false) => call('check', isBackup),
+    damagedTables: () => call('damagedTables', undefined),
     checkAt: (path) => call('checkAt', path),
     vacuum: () => call('vacuum', undefined),
     async *file() {

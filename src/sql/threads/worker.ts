@@ -88,7 +88,8 @@ function scratchCalls(scratch: Scratch) {
   }
   return {
     write: (chunk: Uint8Array) => scratch.write(chunk),
-    check: () => scratch.check(),
+    check: (isBackup: boolean) => scratch.check(isBackup),
+    damagedTables: () => scratch.damagedTables(),
     checkAt: (path: string) => scratch.checkAt(path),
     vacuum: () => scratch.vacuum(),
     contents: () => begin(scratch.contents()),

@@ -96,6 +96,28 @@ describe('a file that is checked', () => {
     expect(stockRows(checked(file), 'SELECT v FROM t')).toEqual([['new']])
   })
 
+  const FAILING_COLUMN =
+    "CREATE TABLE g (a); INSERT INTO g VALUES ('{'); ALTER TABLE g ADD b TEXT AS (json(a));"
+
+  test('a generated column that fails is not damage, and hides none', () => {
+    expect(() => checked(stockFile(FAILING_COLUMN))).not.toThrow()
+    for (const sql of [FAILING_COLUMN, 'CREATE VIRTUAL TABLE v USING rtree(id, a, b); DROP TABLE v_node']) {
+      const file = withStockSqlite(indexOutOfStep(), (database) => {
+        database.enableDefensive?.(false)
+        database.exec(sql)
+        return readFileSync(database.location())
+      })
+      expect(() => checked(file)).toThrow(/index i|missing from index/)
+    }
+  })
+
+  test('a page that nothing uses is found beside a virtual table', () => {
+    const file = stockFile('CREATE VIRTUAL TABLE f USING fts5(b)')
+    const longer = Buffer.concat([file, Buffer.alloc(4096)])
+    longer.writeUInt32BE(longer.length / 4096, 28)
+    expect(() => checked(longer)).toThrow(/never used/)
+  })
+
   const good = stockFile(TABLE + ROWS)
   const withByte = (at: number, value: number): Buffer => {
     const file = Buffer.from(good)
