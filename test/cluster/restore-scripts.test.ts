@@ -81,6 +81,25 @@ describe.each(Object.entries(ENCODINGS))('a dump in %s', (_, encode) => {
   })
 })
 
+test.each([
+  'create view z as select 1;',
+  'CREATE TEMP TABLE z (a);',
+  'CREATE TABLE IF NOT EXISTS "temp".z (a)',
+  'CREATE INDEX IF NOT EXISTS i ON t (a);',
+])('%s - creates no table, and replaces nothing', async (dump) => {
+  await rows('CREATE TABLE t AS SELECT 1 AS a')
+  expect((await restore(dump, '--replace')).error).toContain('creates no table')
+  expect(await rows('SELECT * FROM t')).toEqual([[1]])
+  expect(
+    await restore(`${dump.startsWith('create') ? dump : ''} CREATE TABLE temp (a);`, '--replace'),
+  ).toMatchObject({ code: 0 })
+})
+
+test('a dump with a value that is not UTF-8 is rejected with a way out', async () => {
+  const dump = Buffer.from("CREATE TABLE t (a); INSERT INTO t VALUES ('\xe9');", 'latin1')
+  expect((await restore(dump)).error).toContain('import the SQLite file (.db) instead')
+})
+
 test('a dump that begins with a long comment replaces the database', async () => {
   await rows('CREATE TABLE old (a)')
   const dump = `${'-- nothing yet\r'.repeat(40_000)}${LINES.join('\r')}`

@@ -147,15 +147,22 @@ async function checkNotBlank(upload: Upload, path: string): Promise<void> {
   let last = ''
   for await (const chunk of bodyOf(upload, {}, undefined)) {
     // The last statement may be unfinished, so it is scanned again with the next chunk.
-    for (last of splitStatements([last + decoder.decode(chunk, { stream: true })])) {
-      const tokens = new SqlTokens(last)
-      if (tokens.next() && tokens.name() === 'create') return
-    }
+    const statements = [...splitStatements([last + decoder.decode(chunk, { stream: true })])]
+    last = statements.pop() ?? ''
+    if (statements.some(createsTable)) return
   }
+  if (createsTable(last)) return
   throw new DebrosError(
     'SHELL_FILE_INVALID',
     `${path} creates no table, so it would only delete data. Nothing was changed`,
   )
+}
+
+/** Temporary tables do not count, because they end with the import. */
+function createsTable(sql: string): boolean {
+  const tokens = new SqlTokens(sql)
+  const head = Array.from({ length: 8 }, () => (tokens.next() ? tokens.name() : '')).join(' ')
+  return /^create (?:virtual )?table (?!(?:if not exists )?temp \. )/.test(head)
 }
 
 function targetOf({ endpoint, signal }: Transfer, { namespace, note }: LoadFileOptions): RestoreTarget {

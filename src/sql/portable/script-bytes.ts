@@ -17,7 +17,10 @@ export function scriptBytes(start: Uint8Array, chunks: Chunks): Chunks {
 }
 
 export function noText(): DebrosError {
-  return new DebrosError('LOAD_INVALID', 'neither a SQLite file nor SQL text in UTF-8')
+  return new DebrosError(
+    'LOAD_INVALID',
+    'neither a SQLite file nor SQL text in UTF-8; if a dump has values that are not UTF-8, import the SQLite file (.db) instead',
+  )
 }
 
 function mixedLineEnds(): DebrosError {
