@@ -187,6 +187,8 @@ export interface SkipEntryOptions {
   readonly whole?: boolean | undefined
   /** The ids of members that need not respond. They must never start with their data again. @default none */
   readonly lost?: readonly string[] | undefined
+  /** Called if nothing was skipped, because the failing write is unknown. The nodes then apply each write on its own. */
+  readonly onSplit?: (() => void) | undefined
 }
 
 /**

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import type { Identity, Quotas } from '../auth/index.ts'
 import { Archive, type ArchiveInit, archivedMachine, archiveStored } from '../backup/index.ts'
-import { type Counters, createPrng, errorMessage } from '../base/index.ts'
+import { type Counters, createPrng, errorMessage, NEWEST_LEVEL, REVISION } from '../base/index.ts'
 import {
   blocksOf,
   Consensus,
@@ -147,9 +147,11 @@ export async function openRaft(
   let loadedThrough = 0
   // After a power failure, the applied index on disk is too low. So any stored entry may have been applied.
   const replaysThrough = (): number => Math.max(loadedThrough, appliedNote.left?.index ?? 0)
+  // Builds between two releases share a version number, and may still apply an entry differently.
+  const build = `${init.version} level ${NEWEST_LEVEL} revision ${REVISION}`
   const watch = await ReplayWatch.open({
     store: dataDir.replayProgress,
-    scope: `${init.version} ${clusterId}`,
+    scope: `${build} ${clusterId}`,
     replaysThrough,
     onWriteFailed: (error) =>
       logger.warn(
@@ -160,7 +162,7 @@ export async function openRaft(
   cleanup.add('replay watch', () => watch.close())
   const guard = new FailedEntryGuard(await readNotes(dataDir.failedEntry), {
     store: dataDir.failedEntry,
-    version: init.version,
+    version: build,
     replaysThrough,
     watch,
     advice: stuckAdvice,

@@ -1,13 +1,15 @@
 /** A key-value write at which the state machine throws. `test/operations/failed-entry.test.ts` has SQLite's traps. */
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { createAuthorizer } from '../../src/api/access/users.ts'
 import { ArchiveStore } from '../../src/backup/pitr/archive-store.ts'
 import { openLocalArchive } from '../../src/backup/pitr/local-archive.ts'
-import { DebrosError } from '../../src/base/index.ts'
+import { DebrosError, NEWEST_LEVEL, REVISION } from '../../src/base/index.ts'
 import { newClient } from '../../src/client/index.ts'
+import { FAILED_ENTRY_FILE_NAME } from '../../src/cluster/data-dir.ts'
+import { ReplayWatch } from '../../src/cluster/failed-entry/replay-watch.ts'
 import { skipsOf } from '../../src/cluster/failed-entry/skipped-entry.ts'
 import { FailedEntryGuard, NodeStateMachine } from '../../src/cluster/index.ts'
 import { TouchedKey } from '../../src/kv/machine/touched-key.ts'
@@ -518,4 +520,45 @@ test('a queued batch is only lost as a whole by a command that says so', { tags:
   expect((await cluster.nodes[0].node.database.query(['SELECT * FROM t'])).results).toMatchObject([
     { values: [] },
   ])
+})
+
+test('a skip that only splits a queued batch does not claim to have skipped a write', {
+  tags: 'ci',
+}, async () => {
+  await using cluster = await startCluster({ nodes: 1, http: true })
+  await cluster.nodes[0].node.database.execute(['CREATE TABLE t (a)'])
+  const index = (await appliedBy(cluster.nodes[0])) + 1
+  failAtIndex(index)
+  const stuck = untilStuck(cluster, 0)
+  await Promise.all(
+    [1, 2].map((a) => cluster.nodes[0].node.queuedWrites.enqueue([`INSERT INTO t VALUES (${a})`])),
+  )
+  await stuck
+  const args = ['cluster', 'skip-entry', String(index), '--api', cluster.nodes[0].node.apiUrl]
+  expect((await debros(args)).out).toMatch(/^skipped nothing yet.*may stop again/)
+  expect(JSON.parse((await debros([...args, '--json'])).out)).toEqual({ split: index })
+})
+
+test('another build with the same version number tries a failed entry again', { tags: 'ci' }, async () => {
+  const directory = temporaryDirectory()
+  await using cluster = await startCluster({ nodes: 1, directory })
+  const repair = failAtIndex((await appliedBy(cluster.nodes[0])) + 1)
+  using watches = vi.spyOn(ReplayWatch, 'open')
+  const stuck = untilStuck(cluster, 0)
+  put(cluster.nodes[0], 'k').catch(() => {})
+  await stuck
+  const build = `level ${NEWEST_LEVEL} revision ${REVISION}`
+  expect(watches.mock.lastCall[0].scope).toContain(build)
+  repair()
+  await cluster.stop(0)
+  // As 0.4.0 wrote it, with only the version number.
+  const path = join(directory, cluster.nodes[0].id, FAILED_ENTRY_FILE_NAME)
+  const version = 'unknown'
+  const notes = JSON.parse(readFileSync(path, 'utf8'))
+  writeFileSync(
+    path,
+    JSON.stringify({ ...notes, failed: { index: notes.suspect.from, version, problem: 'old', skips: [] } }),
+  )
+  await cluster.restart(0)
+  await vi.waitFor(async () => expect(await keysOf(cluster.nodes[0])).toEqual(['k']), 10_000)
 })

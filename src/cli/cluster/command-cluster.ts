@@ -230,6 +230,10 @@ Example:
   $ debros cluster skip-entry 1042
 `
 
+const AFTER_SPLIT =
+  'The nodes now apply each of its writes on its own, and may stop again, many times if the process dies. Keep restarting ' +
+  'them. If they wait at the entry again, repeat this command; if it then asks for --whole, that loses all these writes.'
+
 function addSkipEntry(parent: Command, io: Io): void {
   const command = parent
     .command('skip-entry')
@@ -251,14 +255,16 @@ function addSkipEntry(parent: Command, io: Io): void {
         { api, timeout, json, force, whole, lost, ...options }: ClusterOptions & SkipEntryOptions,
       ) => {
         const init = { timeoutMs: timeout, ...connectionInit(options, io.env) }
+        let result: object = { skipped: index }
+        let text = `skipped ${whole ? 'all of' : 'what has failed in'} log entry ${index}; the nodes continue ${whole ? 'after it' : 'with the rest'}`
+        const onSplit = (): void => {
+          result = { split: index }
+          text = `skipped nothing yet, because the failing write of log entry ${index} is unknown. ${AFTER_SPLIT}`
+        }
         await askAnyNode(api, async (url) =>
-          (await openClusterClient({ url, ...init })).skipEntry(index, { force, whole, lost }),
+          (await openClusterClient({ url, ...init })).skipEntry(index, { force, whole, lost, onSplit }),
         )
-        io.out(
-          json
-            ? JSON.stringify({ skipped: index })
-            : `skipped ${whole ? 'all of' : 'what has failed in'} log entry ${index}; the nodes continue after it`,
-        )
+        io.out(json ? JSON.stringify(result) : text)
       },
     )
 }

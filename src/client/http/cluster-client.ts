@@ -101,8 +101,13 @@ class HttpClusterClient implements ClusterClient {
     await this.#call({ method: 'POST', path: `/finalize?${this.#timeoutParameter}` })
   }
 
-  async skipEntry(index: number, { force, whole, lost }: SkipEntryOptions = {}): Promise<void> {
-    await this.#call({ method: 'POST', path: '/skip-entry', body: { index, force, whole, lost } })
+  async skipEntry(index: number, { force, whole, lost, onSplit }: SkipEntryOptions = {}): Promise<void> {
+    const text = await this.#call({
+      method: 'POST',
+      path: '/skip-entry',
+      body: { index, force, whole, lost },
+    })
+    if (text !== '' && JSON.parse(text).split === true) onSplit?.()
   }
 
   async changeSecret(change: SecretChange): Promise<SecretChanged> {

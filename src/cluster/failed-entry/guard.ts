@@ -59,7 +59,7 @@ interface Notes {
 
 interface GuardInit {
   readonly store: PeerBookStore
-  /** The version of debros. After an upgrade, a failed entry is tried again. */
+  /** The version of debros, with its feature level and revision. After an upgrade, a failed entry is tried again. */
   readonly version: string
   /** The last entry that an earlier process may have applied. Not called before the log is loaded. */
   readonly replaysThrough: () => number

@@ -240,12 +240,13 @@ function refused(why: string): DebrosError {
   return new DebrosError('SKIP_REFUSED', `${why}. Nothing was skipped`)
 }
 
-function checkSkipped(index: number, skips: Skips, { whole }: SkipEntryOptions): void {
+function checkSkipped(index: number, skips: Skips, { whole, onSplit }: SkipEntryOptions): void {
   if (whole && !skips.includes(WHOLE))
     throw new DebrosError(
       'SKIP_REFUSED',
       `another command has skipped only the failed writes of entry ${index}`,
     )
+  if (skips.at(-1) === SPLIT) onSplit?.()
 }
 
 /** The skips of the member that has made the most, if that is ahead of this node. */
@@ -275,7 +276,7 @@ function obstacleTo(
   if (silent !== '')
     return `entry ${index} may have been applied by ${silent}. Start each until it waits at that entry. If one is lost for good, name it with --lost, and never start it with its data again`
   if (replaying !== '' && !force)
-    return `entry ${index} may have been acknowledged before a restart of ${replaying}. If an earlier version has applied it, go back to that version. If it stopped that version too, or to lose it, add --force`
+    return `entry ${index} may have been acknowledged before a restart of ${replaying}. To lose that write, add --force. For ways to keep it, such as more memory or undoing a recent upgrade, see docs/operating/recovery.md`
   if (withMessages !== '')
     return `keys or outbox messages that may depend on entry ${index} are stored by ${withMessages}. Stop each, move only kv/ out of its data directory, start it, and retry`
   return undefined

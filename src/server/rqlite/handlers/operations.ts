@@ -129,8 +129,12 @@ export const handleSkipEntry = failing('order', async (context) => {
     throw badRequest(`invalid JSON: ${SKIP_WANTED}`)
   const { cluster } = openNode(context.server)
   if (cluster.skipEntry === undefined) return emptyReply(501)
-  await cluster.skipEntry(index, { force, whole, lost })
-  return emptyReply(200)
+  let reply = emptyReply(200)
+  const onSplit = (): void => {
+    reply = jsonReply({ split: true }, false)
+  }
+  await cluster.skipEntry(index, { force, whole, lost, onSplit })
+  return reply
 })
 
 /** POST /secret: rotates or resets the cluster secret. */
