@@ -488,3 +488,62 @@ describe('hrana elsewhere', () => {
     await transact((await openSocket(gateway, (await issue()).text)).stream(1))
   })
 })
+
+describe('results that are too large', { tags: 'ci', timeout: 120_000 }, () => {
+  const rows = (count) => `WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT ${count})`
+  /** Within the limit for results, but six times as long in JSON. */
+  const ESCAPED = "printf('%.*c', 1000000, char(1))"
+  const READ = `${rows(100)} SELECT ${ESCAPED} FROM n`
+  const WRITE = `${rows(100)} INSERT INTO t SELECT i FROM n RETURNING ${ESCAPED}`
+  const COUNT = 'SELECT count(*) FROM t'
+
+  test('as JSON - a read fails, a write says that it was applied, and a transaction is undone', async () => {
+    const [gateway, key] = [await serve(), await issue()]
+    const { run, post } = httpStream(gateway, key)
+    expect(await run('CREATE TABLE t (a)', READ, WRITE, COUNT)).toEqual([
+      'ok',
+      'RESPONSE_TOO_LARGE',
+      'REQUEST_ANSWER_LOST',
+      '100',
+    ])
+    expect(await run('BEGIN', WRITE, 'COMMIT', COUNT)).toEqual([
+      'ok',
+      'RESPONSE_TOO_LARGE',
+      'SQLITE_ABORT',
+      '100',
+    ])
+    expect(await (await openSocket(gateway, key.text)).stream(1)(READ)).toBe('RESPONSE_TOO_LARGE')
+    const cursor = await post('/v3/cursor', { batch: { steps: [{ stmt: { sql: READ } }] } })
+    expect(String(cursor.bytes)).toContain('"code":"RESPONSE_TOO_LARGE"')
+
+    const tooLarge = { status: 413, json: { code: 'RESPONSE_TOO_LARGE' } }
+    expect(await post('/v1/db/query', { sql: READ })).toMatchObject(tooLarge)
+    const longName = `${rows(100_000)} SELECT i AS ${'n'.repeat(10_000)} FROM n`
+    expect(await post('/v1/db/query', { sql: longName })).toMatchObject(tooLarge)
+    const ops = [{ kind: 'query', sql: WRITE }]
+    expect(await post('/v1/db/transaction', { ops, return_results: true })).toMatchObject({
+      status: 520,
+      json: { code: 'REQUEST_ANSWER_LOST', error: expect.stringContaining('was applied') },
+    })
+    expect(await run(COUNT)).toEqual(['200'])
+  })
+
+  test('for a batch - it fails with one error, and no step is done', async () => {
+    const { run, post } = httpStream(await serve(), await issue())
+    await run('CREATE TABLE t (a)')
+    const texts = ['BEGIN', 'INSERT INTO t VALUES (1)', `${rows(140)} SELECT ${ESCAPED} FROM n`, 'COMMIT']
+    const steps = texts.map((sql, at) => ({
+      stmt: { sql },
+      ...(at > 0 && { condition: { type: 'ok', step: at - 1 } }),
+    }))
+    expect(await run({ type: 'batch', batch: { steps } }, COUNT)).toEqual(['RESPONSE_TOO_LARGE', '0'])
+    const text = String((await post('/v3/cursor', { batch: { steps } })).bytes)
+    expect(
+      text
+        .trim()
+        .split('\n')
+        .slice(1)
+        .map((line) => JSON.parse(line).type),
+    ).toEqual(['error'])
+  })
+})

@@ -115,3 +115,12 @@ test('reads see new statistics, a healthy full-text index, and whole values', as
   const svg = `SELECT length(geopoly_svg(geopoly_regular(0, 0, 1, 3), ${text(1e5)}, ${text(1e5)}))`
   expect((await read(svg))[0]).toBeGreaterThan(2e5)
 })
+
+test('a streamed row may be longer as JSON than any string', { timeout: 120_000 }, async () => {
+  await using cluster = await ProcessCluster.start({ nodes: 1 })
+  const body = JSON.stringify(["SELECT printf('%.*c', 100000000, char(1))"])
+  const response = await fetch(`${cluster.nodes[0].url}/db/query?stream`, { method: 'POST', body })
+  let bytes = 0
+  for await (const chunk of response.body) bytes += chunk.length
+  expect(bytes).toBeGreaterThan(600e6)
+})

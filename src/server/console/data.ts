@@ -26,7 +26,7 @@ import {
 } from '../../sql/portable/index.ts'
 import { type Cell, fromCell, json, toBase64, toCell } from '../gateway/index.ts'
 import { eventTexts, type HttpReply, STREAM_HEADERS } from '../http/index.ts'
-import { resultBytes } from '../sql-values.ts'
+import { fitsAsJson, resultBytes, tooLargeAsJson } from '../sql-values.ts'
 import { type ConsoleCall, type ConsoleRoutes, call, rawCall } from './call.ts'
 import type { ChangedRow, Result, SqlAnswer, TopicLine } from './contract.ts'
 
@@ -105,6 +105,7 @@ export const DATA_CALLS: ConsoleRoutes = {
     const { results, servedBy, raftIndex } = await node.database.request(statementsOf(body), requestOptions)
     const shown = results.map((result) => toResult(result, body))
     const answer: SqlAnswer = { results: shown, servedBy, ms: performance.now() - began }
+    if (!fitsAsJson(answer)) throw tooLargeAsJson(raftIndex === undefined ? 'not-applied' : 'unknown')
     return { ...json(answer), heldBytes: resultBytes(results), mustBeSent: raftIndex !== undefined }
   }),
   transaction: rawCall(TRANSACTION, runInTransaction),
@@ -175,6 +176,7 @@ async function runInTransaction(given: ConsoleCall<z.infer<typeof TRANSACTION>>)
     servedBy: id,
     ms,
   }
+  if (!fitsAsJson(answer)) throw tooLargeAsJson('unknown')
   const reply = json({ ...answer, transaction: isOver ? undefined : response.transaction })
   return { ...reply, heldBytes: resultBytes(results), mustBeSent: true }
 }

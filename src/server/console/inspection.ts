@@ -7,7 +7,7 @@ import { inspectCallerRequest } from '../../sql/index.ts'
 import { asTyped, type RowCaller } from '../../sql/portable/index.ts'
 import { json } from '../gateway/index.ts'
 import { STREAM_HEADERS } from '../http/index.ts'
-import { resultBytes } from '../sql-values.ts'
+import { fitsAsJson, resultBytes, tooLargeAsJson } from '../sql-values.ts'
 import { type ConsoleRoutes, call, check, rawCall } from './call.ts'
 import type { ActingUser, ExportLine, RulesAnswer, SqlAnswer } from './contract.ts'
 import { SQL, SQL_TIMEOUT_MS, STATEMENTS, statementsOf, toResult, toTypedCell } from './data.ts'
@@ -47,6 +47,7 @@ export const INSPECTION_CALLS: ConsoleRoutes = {
           )
     const shown = results.map((result) => toResult(result, body))
     const answer: SqlAnswer = { results: shown, servedBy: node.id, ms: performance.now() - began }
+    if (!fitsAsJson(answer)) throw tooLargeAsJson('not-applied')
     return { ...json(answer), heldBytes: resultBytes(results) }
   }),
   /** Streams the rows of one query from one snapshot, as the end user sees them if there is one. */

@@ -63,6 +63,8 @@ function errorToJson({ code, message, details }: Omit<StepError, 'kind'>): Hrana
  */
 export function hranaErrorOf(error: unknown, { logger }: Pick<GatewayContext, 'logger'>): HranaError {
   if (error instanceof DebrosError && error.outcome === 'not-applied') return errorToJson(error)
+  if (error instanceof DebrosError && error.code === 'REQUEST_ANSWER_LOST' && error.outcome === 'applied')
+    return errorToJson(error)
   const level = error instanceof DebrosError ? 'debug' : 'error'
   logger[level](
     { error: errorMessage(error) },

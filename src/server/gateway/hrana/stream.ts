@@ -16,11 +16,13 @@ import { DebrosError } from '../../../base/index.ts'
 import {
   type BatchStep,
   headOf,
+  isMet,
   NEW_SESSION,
   type SessionState,
   type StepResult,
   transactionStepOf,
 } from '../../../sql/portable/index.ts'
+import { fitsAsJson, tooLargeAsJson } from '../../sql-values.ts'
 import { invalidRequest } from '../errors.ts'
 import type { Call } from '../route.ts'
 import { asThrown, cursorEntries, descriptionToJson, hranaErrorOf, responseOf } from './responses.ts'
@@ -97,6 +99,7 @@ export class Stream {
       return { type, result: descriptionToJson(described) }
     }
     const results = await this.#run(request.steps, call)
+    checkNotUndone(request.steps, results)
     // Migration tools send these PRAGMAs alone, and rely on them in their next stream. Their rebuild would then delete
     // the child rows (before feature level 6), or leave them referring to a dropped table.
     const sets = (name: string, value: number): boolean =>
@@ -110,14 +113,51 @@ export class Stream {
       throw new DebrosError('SQL_REFUSED', UNUSED_LEGACY_PRAGMA)
     }
     const isRolledBack = this.isSingleUse && hasDraft(this.state.transaction)
-    return responseOf(type, isRolledBack ? rolledBack(request.steps, results) : results)
+    const shown = isRolledBack ? rolledBack(request.steps, results) : results
+    const response = responseOf(type, shown)
+    if (!fitsAsJson(response)) throw await this.#tooLarge(request.steps, shown, transaction, call)
+    return response
   }
 
   /** Runs a batch, and returns the entries of its cursor. */
-  cursor(steps: readonly BatchStep[], call: StreamCall): Promise<object[]> {
-    return this.#run(steps, call).then(cursorEntries, (error) => [
-      { type: 'error', error: hranaErrorOf(error, call.gateway) },
-    ])
+  async cursor(steps: readonly BatchStep[], call: StreamCall): Promise<object[]> {
+    const { transaction } = this.state
+    try {
+      const results = await this.#run(steps, call)
+      checkNotUndone(steps, results)
+      const entries = cursorEntries(results)
+      if (!fitsAsJson(entries)) throw await this.#tooLarge(steps, results, transaction, call)
+      return entries
+    } catch (error) {
+      return [{ type: 'error', error: hranaErrorOf(error, call.gateway) }]
+    }
+  }
+
+  /** The error for steps that have run in the transaction `before`, if any. Rolls back a transaction that is still open. */
+  async #tooLarge(
+    steps: readonly BatchStep[],
+    results: readonly StepResult[],
+    before: TransactionHandle | undefined,
+    call: StreamCall,
+  ): Promise<DebrosError> {
+    const kinds = steps.map(({ sql }, at) => results[at]?.kind === 'done' && transactionStepOf(sql).kind)
+    const ends = kinds.some((kind) => kind === 'commit' || kind === 'release' || kind === 'rollback')
+    const wrote = results.some(
+      (one, at) => kinds[at] === 'none' && one.kind === 'done' && one.lastInsertId !== undefined,
+    )
+    const { session, transaction } = this.state
+    const isOpen = hasDraft(transaction)
+    const isPending = isOpen && !ends && (hasDraft(before) || kinds[0] === 'begin')
+    const isWhole =
+      !isOpen && results.every(({ kind }, at) => kind !== 'error' && !/rollback/.test(`${kinds[at]}`))
+    const isUnchanged = isPending || !(wrote || (ends && hasDraft(before)))
+    const error = tooLargeAsJson(isUnchanged ? 'not-applied' : isWhole ? 'applied' : 'unknown')
+    if (isOpen) {
+      await this.close(call)
+      const message = 'results that were too large have rolled back the transaction, so send ROLLBACK'
+      this.state = { session, transaction: abortedHandle({ code: 'SQLITE_ABORT', message }) }
+    }
+    return error
   }
 
   async #run(steps: readonly BatchStep[], call: StreamCall): Promise<readonly StepResult[]> {
@@ -188,6 +228,17 @@ export class Stream {
     if (transaction !== undefined && hasDraft(transaction))
       await services.batches.abandon(transaction, { principal, namespace }).catch(() => {})
   }
+}
+
+/**
+ * Throws the error of a batch that was undone as a whole. All its steps have that error, even those that could not have
+ * run after a failure. The JavaScript client awaits only one of them, and the other rejections would end its process.
+ */
+function checkNotUndone(steps: readonly BatchStep[], results: readonly StepResult[]): void {
+  const [first] = results
+  if (first?.kind !== 'error' || results.some(({ kind }) => kind !== 'error')) return
+  if (steps.some(({ condition }) => !isMet(condition, results, true) && !isMet(condition, results, false)))
+    throw asThrown(first)
 }
 
 /** Fails the steps of a transaction that was left open, or the client would take their writes for done. */

@@ -5,6 +5,7 @@ import type { MessageOptions } from '../../../api/index.ts'
 import { detailsOf, KEPT, sqlFailed } from '../../../base/index.ts'
 import type { SqlResult, SqlStatement } from '../../../sql/index.ts'
 import type { HttpReply } from '../../http/index.ts'
+import { fitsAsJson, tooLargeAsJson } from '../../sql-values.ts'
 import { asSqlError, GatewayError, invalidRequest } from '../errors.ts'
 import { BASE64, fromBase64 } from '../parameters.ts'
 import { type Call, get, json, OK, type Route, route } from '../route.ts'
@@ -12,6 +13,9 @@ import { ARGS, criteriaOf, PARTS, quoted, selectOf, VALUE, WHERE, whereOf } from
 import { changesOf, rowsOf, toParameter } from './values.ts'
 
 const TABLE = /^[A-Za-z_][A-Za-z0-9_]*$/
+
+/** The calls that have written, which an error about their response must say. */
+const applied = new WeakSet<Call>()
 
 const MOUNTS = ['/v1/rqlite', '/v1/db']
 
@@ -87,7 +91,7 @@ export const SQL_ROUTES: readonly Route[] = MOUNTS.flatMap((mount) => [
     replies: { 200: ROWS },
     handle: async (call) => {
       const { columns, rows, items } = rowsOf(await run(call, statementOf(call.body)))
-      return found({ columns, rows, items, count: rows.length })
+      return found(call, { columns, rows, items, count: rows.length })
     },
   }),
   post(`${mount}/exec`, {
@@ -96,7 +100,7 @@ export const SQL_ROUTES: readonly Route[] = MOUNTS.flatMap((mount) => [
     replies: { 200: CHANGES.extend({ execution_state: z.literal('ok') }) },
     handle: async (call) => {
       const [result] = await runAll(call, [statementOf(call.body)], { writes: true })
-      return answer({ ...changesOf(result), execution_state: 'ok' })
+      return answer(call, { ...changesOf(result), execution_state: 'ok' })
     },
   }),
   post(`${mount}/find`, {
@@ -105,7 +109,7 @@ export const SQL_ROUTES: readonly Route[] = MOUNTS.flatMap((mount) => [
     replies: { 200: ITEMS },
     handle: async (call) => {
       const { items } = rowsOf(await run(call, findOf(call.body)))
-      return found({ items, count: items.length })
+      return found(call, { items, count: items.length })
     },
   }),
   post(`${mount}/find-one`, {
@@ -115,7 +119,7 @@ export const SQL_ROUTES: readonly Route[] = MOUNTS.flatMap((mount) => [
     handle: async (call) => {
       const { items } = rowsOf(await run(call, findOf(call.body, 1)))
       if (items[0] === undefined) throw new GatewayError('GATEWAY_ROW_MISSING', 404, 'not found')
-      return found(items[0])
+      return found(call, items[0])
     },
   }),
   post(`${mount}/select`, {
@@ -133,7 +137,7 @@ export const SQL_ROUTES: readonly Route[] = MOUNTS.flatMap((mount) => [
       const { items } = rowsOf(await run(call, selectOf(from, whereOf(where ?? []), limited)))
       // When the request asks for one row, return that row both as top-level fields and in `items`, because clients
       // differ in where they look. A column named `items` or `count` overwrites the response field of that name.
-      return found(one && items[0] ? { items, count: 1, ...items[0] } : { items, count: items.length })
+      return found(call, one && items[0] ? { items, count: 1, ...items[0] } : { items, count: items.length })
     },
   }),
   post(`${mount}/transaction`, {
@@ -157,7 +161,7 @@ export const SQL_ROUTES: readonly Route[] = MOUNTS.flatMap((mount) => [
     replies: { 201: OK },
     handle: async (call) => {
       await runAll(call, [statementOf({ sql: call.body.schema })], { writes: true })
-      return answer({ status: 'ok' }, 201)
+      return answer(call, { status: 'ok' }, 201)
     },
   }),
   post(`${mount}/drop-table`, {
@@ -172,7 +176,7 @@ export const SQL_ROUTES: readonly Route[] = MOUNTS.flatMap((mount) => [
       if (!TABLE.test(table)) throw invalidRequest('invalid table identifier')
       const statement = statementOf({ sql: `DROP TABLE IF EXISTS ${quoted(table)}` })
       await runAll(call, [statement], { writes: true })
-      return answer({ status: 'ok' })
+      return answer(call, { status: 'ok' })
     },
   }),
 ])
@@ -181,13 +185,14 @@ function post<Body>(path: string, rest: Omit<Route<Body>, 'path' | 'methods' | '
   return route<Body>(path, ['POST'], { exactNumbers: true, ...rest })
 }
 
-function answer(value: object, status = 200): HttpReply {
+function answer(call: Call, value: object, status = 200): HttpReply {
+  if (!fitsAsJson(value)) throw tooLargeAsJson(applied.has(call) ? 'applied' : 'not-applied')
   const reply = json(value, status)
   return { ...reply, heldBytes: String(reply.body).length }
 }
 
-function found(value: object): HttpReply {
-  return { ...answer(value), isRead: true }
+function found(call: Call, value: object): HttpReply {
+  return { ...answer(call, value), isRead: true }
 }
 
 function statementOf({ sql, args }: Pick<z.output<typeof STATEMENT>, 'sql' | 'args'>): SqlStatement {
@@ -220,7 +225,8 @@ async function runAll(
   const mode = writes && messages === undefined ? 'execute' : 'request'
   try {
     const options = { ...call.options, transaction, ownCounts: true, wholeText: true, mustWrite, messages }
-    const { results } = await call.services.database[mode](statements, options)
+    const { results, raftIndex } = await call.services.database[mode](statements, options)
+    if (raftIndex !== undefined) applied.add(call)
     const failed = results.find((result) => result.kind === 'error')
     if (failed === undefined) return results
     const text = transaction ? undefined : statements[0]?.sql
@@ -247,8 +253,8 @@ async function runTransaction(call: Call<z.output<typeof TRANSACTION>>): Promise
     mustWrite: messages.length > 0 || all.some(({ kind }) => kind === 'exec'),
     ...(messages.length > 0 && { messages }),
   })
-  if (!return_results) return answer({ status: 'ok' })
-  return answer({
+  if (!return_results) return answer(call, { status: 'ok' })
+  return answer(call, {
     status: 'ok',
     results: all.map(({ kind }, i) => (kind === 'exec' ? changesOf(results[i]) : rowsOf(results[i]).items)),
   })
@@ -283,7 +289,7 @@ async function describeSchema(call: Call): Promise<HttpReply> {
       })),
     }
   })
-  return answer({ tables: described, count: described.length })
+  return answer(call, { tables: described, count: described.length })
 }
 
 /** Each view gets its own statement, because reading the columns of a broken one fails. */

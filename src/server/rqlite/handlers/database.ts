@@ -15,10 +15,12 @@ import {
 } from '../context.ts'
 import { failing, failureReply } from '../failures.ts'
 import { type DocumentOptions, encodeDocument, encodeQueued, indentJson } from '../json/encode-document.ts'
-import { columnEncoder } from '../json/encode-value.ts'
+import { columnEncoder, largeValuePieces } from '../json/encode-value.ts'
 import { parseBody, readText } from '../json/parse-body.ts'
 import { redirectToLeader } from '../redirect.ts'
 import { textStatement } from '../statements.ts'
+
+const STREAM_PIECE_LENGTH = 1024 * 1024
 
 type Mode = DocumentOptions['mode']
 type Database = Pick<GuardedDatabase, Mode>
@@ -224,7 +226,19 @@ async function* linesOf(
       const { columns, types, values } = next.value
       const encoders = types.map((type) => columnEncoder(type, blobArray))
       let text = next === first ? line({ columns, types }) : ''
-      for (const row of values) text += `[${row.map((value, i) => encoders[i]?.(value)).join(',')}]\n`
+      for (const row of values) {
+        for (const [i, value] of row.entries()) {
+          text += i === 0 ? '[' : ','
+          // Escaped, a single row can exceed the length of a string.
+          for (const piece of largeValuePieces(value, blobArray) ?? [encoders[i]?.(value)]) {
+            text += piece
+            if (text.length < STREAM_PIECE_LENGTH) continue
+            yield Buffer.from(text)
+            text = ''
+          }
+        }
+        text += ']\n'
+      }
       count += values.length
       yield Buffer.from(text)
     }
