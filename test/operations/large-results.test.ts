@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { freePorts } from '../../src/testing/free-ports.ts'
 import { ProcessCluster, STEADY_LEADER } from '../processes/cluster.ts'
 import { peakResidentMb } from '../processes/linux.ts'
 
@@ -10,13 +11,13 @@ const text = (length) => `printf('%.*c', ${length}, 'x')`
 const numbers = (count) => `WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT ${count})`
 
 /** Nodes that believe that they have this much memory. In a cgroup, V8 limits each heap to half of it. */
-function startWith(megabytes: number) {
+function startWith(megabytes: number, options = {}) {
   const env = {
     NODE_OPTIONS: `--require "${ROOT}/test/release/memory/probe.cjs" --max-old-space-size=${megabytes / 2}`,
     PROBE_LIMIT_BYTES: `${megabytes * 2 ** 20}`,
     MALLOC_MMAP_THRESHOLD_: '262144',
   }
-  return ProcessCluster.start({ env, flags: STEADY_LEADER })
+  return ProcessCluster.start({ env, flags: STEADY_LEADER, ...options })
 }
 
 function sender({ url }) {
@@ -123,4 +124,28 @@ test('a streamed row may be longer as JSON than any string', { timeout: 120_000 
   let bytes = 0
   for await (const chunk of response.body) bytes += chunk.length
   expect(bytes).toBeGreaterThan(600e6)
+})
+
+test('a node with 2 GiB survives a series of libSQL results that are too large as JSON', {
+  timeout: 120_000,
+}, async () => {
+  const gateway = `127.0.0.1:${(await freePorts(1))[0]}`
+  await using cluster = await startWith(2048, { nodes: 1, flags: ['--gateway-addr', gateway] })
+  const [node] = cluster.nodes
+  const escaped = "printf('%.*c', 1000000, char(1))"
+  await sender(node)('CREATE TABLE t (a)')
+  for (let i = 0; i < 4; i++) {
+    for (const [sql, code] of [
+      [`${numbers(100)} SELECT ${escaped} FROM n`, 'RESPONSE_TOO_LARGE'],
+      [`${numbers(100)} INSERT INTO t SELECT i FROM n RETURNING ${escaped}`, 'REQUEST_ANSWER_LOST'],
+    ]) {
+      const init = {
+        method: 'POST',
+        body: JSON.stringify({ stmt: { sql } }),
+        headers: { 'content-type': 'application/json' },
+      }
+      expect(await (await fetch(`http://${gateway}/v1/execute`, init)).json()).toMatchObject({ code })
+    }
+  }
+  expect(peakResidentMb(node.pid)).toBeLessThan(1500)
 })

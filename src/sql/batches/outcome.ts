@@ -10,6 +10,7 @@ import { ByteWriter } from '../bytes/byte-writer.ts'
 import { readParameter, writeParameter } from '../bytes/packed-statement.ts'
 import { errorResult } from '../errors.ts'
 import { decodeLegacyOutcome } from '../legacy/batch-format.ts'
+import { noteUnusedTable } from '../pages/shared-memory.ts'
 import {
   type BatchOutcome,
   parseDescription,
@@ -63,7 +64,13 @@ export function packDescription(found: StatementDescription | StepError): SqlRes
 
 function pack(wire: Partial<AppliedSteps>, errors: readonly StepError[], time: number): SqlResult[] {
   const outcome = new Uint8Array(AppliedSteps.encode(wire)) // copy out of the buffer pool, see `encodePlan`
+  collectAfter(outcome)
   return [{ kind: 'batch', outcome, time }, ...errors.map(withoutCode)] as SqlResult[] // see `SqlBatchResult`
+}
+
+/** A large outcome leaves several copies of its rows behind, which a thread that is then idle would keep. */
+function collectAfter(outcome: Uint8Array): void {
+  if (outcome.length >= 32 * 2 ** 20) noteUnusedTable(outcome)
 }
 
 export function withoutCode({ message, details }: StepError): SqlErrorResult {
@@ -79,6 +86,7 @@ export function batchOutcomeOf(all: readonly SqlResult[], { steps, state }: SqlB
   if (first?.kind === 'rows') return decodeLegacyOutcome(first.values[0]?.[0] as Uint8Array, all[1])
   if (first?.kind !== 'batch') return { results: Array(steps.length).fill(errorOf(all[0])), state }
   const wire = AppliedSteps.decode(first.outcome)
+  collectAfter(first.outcome)
   let failed = 0
   const results = wire.results.map((step) =>
     step.errorCode ? errorOf(all[++failed], step.errorCode) : stepFromWire(step),
