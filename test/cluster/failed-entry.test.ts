@@ -351,7 +351,7 @@ test('a member with corrupt data does not keep a skipped write in its key-value 
   const { cluster, corrupt, home, damage, skip, expectRepaired } = await stuckWithCorruptMember({
     appliesIt: true,
   })
-  await vi.waitFor(() => expect(skip()).rejects.toThrow('delete only kv/'))
+  await vi.waitFor(() => expect(skip()).rejects.toThrow('move only kv/'))
   await cluster.kill(corrupt)
   rmSync(join(home, 'kv'), { recursive: true })
   damage.appliesIt = false
@@ -479,7 +479,7 @@ test('the outbox messages of a skipped transaction do not stay', { tags: 'ci' },
   failAtIndex(index)
   await untilStuck(cluster, 0, true)
   const skip = () => cluster.nodes[0].node.cluster.skipEntry(index, { force: true })
-  await expect(skip()).rejects.toThrow('delete only kv/')
+  await expect(skip()).rejects.toThrow('move only kv/')
 
   await cluster.kill(0)
   rmSync(join(directory, cluster.nodes[0].id, 'kv'), { recursive: true })
