@@ -35,9 +35,9 @@ const STEPS: Readonly<Record<string, Step>> = {
   deb: { what: 'the Debian package is made', check: command('make deb'), always: 'builds' },
   build: { what: 'the library is built', check: command('npm run --silent build'), always: 'builds' },
   release: {
-    what: 'executable, Debian package, compose file, library, tutorial and frameworks do what the manual says',
+    what: 'executable, Debian package, compose file, cluster up, library, tutorial and frameworks do what the manual says',
     check: command(
-      'npx vitest run test/release --exclude test/release/{kubernetes,memory}/** --maxWorkers=1',
+      'npx vitest run test/release test/machines --exclude test/release/{kubernetes,memory}/** --maxWorkers=1',
     ),
   },
   kubernetes: {

@@ -40,6 +40,10 @@ const INTERNAL = {
 const ADDED = [
   'debros/DebrosNode.pubsub.publishAllWithReceipt',
   'debros/DebrosNode.pubsub.publishWithReceipt',
+  'debros/NodeOptions.bootstrapWaitMs',
+  'debros/NodeOptions.joinOnly',
+  'testing/ClusterInit.bootstrapWaitMs',
+  'testing/ClusterInit.joinOnly',
 ]
 
 let current: PublicTypes

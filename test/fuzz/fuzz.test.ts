@@ -38,7 +38,6 @@ test('fuzz - generated scripts pass, and reach every oracle', { tags: 'ci', time
     'compared with stock SQLite',
     'compared with the visible rows',
     'compared between readers',
-    'oversized results',
     'undone requests',
     'commits of drafts',
     'applied offline writes',
@@ -47,4 +46,6 @@ test('fuzz - generated scripts pass, and reach every oracle', { tags: 'ci', time
     'rows judged by write rules',
   ])
     expect(reached[what], what).toBeGreaterThan(10)
+  // Few scripts have them, and only those with a small budget exceed it.
+  expect(reached['oversized results']).toBeGreaterThan(2)
 })

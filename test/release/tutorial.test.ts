@@ -34,7 +34,8 @@ const LANDSCAPE = `<body style="margin:0"><svg viewBox="0 0 300 200" width="900"
 
 const blocks = samplesOf('docs/tutorial.md').filter(({ language }) => language === 'sh')
 const terminals: Terminal[] = []
-const unused = new Set(blocks)
+// These machines have no SSH. test/machines runs `cluster up`.
+const unused = new Set(blocks.filter(({ text }) => !text.includes('cluster up')))
 const nodes: Terminal[] = []
 let directory: string
 let network: Awaited<ReturnType<typeof startNetwork>>
@@ -218,9 +219,10 @@ function query(page: Page, sql: string, hasToken = true) {
 
 const valuesOf = async (page: Page, sql: string) => (await query(page, sql)).rows?.flat()
 
-test('tutorial - takes at most eight commands plus one per machine, with five flags each', () => {
-  const commands = blocks.slice(0, -1).flatMap(({ text }) => text.replaceAll('\\\n', '').trim().split('\n'))
-  expect(commands.length).toBeLessThanOrEqual(8 + 1)
+test('tutorial - takes at most seven commands, with five flags each', () => {
+  const path = blocks.slice(0, blocks.findIndex(({ text }) => text.includes('db:generate')))
+  const commands = path.flatMap(({ text }) => text.replaceAll('\\\n', '').trim().split('\n'))
+  expect(commands.length).toBeLessThanOrEqual(7)
   for (const command of commands) expect(command.split(/ --?\w/).length - 1).toBeLessThanOrEqual(5)
 })
 
@@ -268,6 +270,7 @@ test('tutorial - deploys on three hosts, with a certificate', async () => {
   await laptop.run(block('openssl'))
   for (const i of network.hosts.keys()) await startNode(i)
   await laptop.run(block('DEBROS_DEPLOY_KEY'))
+  await laptop.run(block('npm run deploy'))
   await laptop.run(block('npm run logs'))
   for (const host of network.hosts) await untilServing(host)
   await laptop.run(

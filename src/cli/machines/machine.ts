@@ -66,10 +66,16 @@ shift
 for name in ${FILE_NAMES.join(' ')}; do printf %s "$1" > $name; shift; done
 chgrp debros node.yaml backup.json; chmod 640 node.yaml backup.json; chown debros google.json; chmod 644 unit`
 
+/** Validates copies that refer to each other, instead of to the installed files. */
 const CHECK_STAGED = `
 program=${EXECUTABLE}
 if [ -e ${STAGED}/debros ]; then program=${STAGED}/debros; chmod 755 $program; fi
-${AS_NODE} $program config validate ${STAGED}/node.yaml
+cd ${STAGED}; install -d -m 750 -g debros check
+for name in node.yaml backup.json; do
+  sed 's,${CONFIGS}/backup.json,${STAGED}/check/backup.json,; s,${CONFIGS}/google.json,${STAGED}/google.json,' $name > check/$name
+  chmod 644 check/$name
+done
+${AS_NODE} $program config validate check/node.yaml
 ${AS_NODE} $program version --json`
 
 /** Moves the files of the folder `$1` into place. An empty file stands for none. */
@@ -158,8 +164,8 @@ export class Machine {
     const args = [packaged(PACKAGED.prepare), ...FILE_NAMES.map((name) => files[name])]
     await this.ssh.run('prepare the installation', STAGE, { args })
     if (executable !== undefined) await this.ssh.upload(executable, `${STAGED}/debros`)
-    const output = await this.ssh.run('use the new executable and settings', CHECK_STAGED)
     this.#env = variablesIn(files['node.env'])
+    const output = await this.ssh.run('use the new executable and settings', CHECK_STAGED, { env: this.#env })
     return /"commit": *"(.*?)"/.exec(output)?.[1] ?? 'unknown'
   }
 

@@ -2,7 +2,13 @@
  * An open database of a namespace: settings, compiled statements, and the state that SQLite keeps per
  * connection.
  */
-import { CorruptionReport, DamagedVirtualTable, resultsTooLarge, StatementError } from '../errors.ts'
+import {
+  CorruptionReport,
+  DamagedVirtualTable,
+  OutOfMemory,
+  resultsTooLarge,
+  StatementError,
+} from '../errors.ts'
 import {
   SQL_DATABASE_BYTES_MAX,
   SQL_FIRST_DATABASE_BYTES_MAX,
@@ -371,8 +377,11 @@ export class Connection extends RawConnection {
     return error instanceof StatementError || (error instanceof CorruptionReport && this.#isSound())
   }
 
-  /** Checks that all tables can be read. Virtual tables do not count, because their data is in other tables. */
-  #isSound(): boolean {
+  /**
+   * Checks that all tables can be read. Virtual tables do not count, because their data is in other tables. The check
+   * evaluates users' expressions, which can run out of memory. `isFinal` is for callers that cannot retry after that.
+   */
+  #isSound(isFinal = false): boolean {
     const tables = this.#read(
       "SELECT name FROM main.sqlite_schema WHERE type = 'table' AND sql NOT LIKE 'CREATE VIRTUAL%'",
     )
@@ -380,6 +389,7 @@ export class Connection extends RawConnection {
       try {
         return this.#isSoundTable(table)
       } catch (error) {
+        if (isFinal && error instanceof OutOfMemory) return true
         if (!(error instanceof CorruptionReport)) throw error
         // A CHECK can read a virtual table, with `rtreecheck()`. This is not the first choice, because the PRAGMA
         // expires all compiled statements, and compiling is charged to a request's budget.
@@ -422,7 +432,7 @@ export class Connection extends RawConnection {
     try {
       return this.#read(sql, [], bytesMax)
     } catch (error) {
-      throw error instanceof CorruptionReport && this.#isSound() ? new DamagedVirtualTable(error) : error
+      throw error instanceof CorruptionReport && this.#isSound(true) ? new DamagedVirtualTable(error) : error
     }
   }
 
