@@ -60,7 +60,11 @@ const COMMANDS: Readonly<Record<string, (context: CommandContext) => unknown>> =
   key: async (context) => (await import('./access/command-key.ts')).addKeyCommand(context),
   grant: async (context) => (await import('./access/command-grant.ts')).addGrantCommand(context),
   rules: async (context) => (await import('./access/command-rules.ts')).addRulesCommand(context),
-  cluster: async (context) => (await import('./cluster/command-cluster.ts')).addClusterCommand(context),
+  cluster: async (context) => {
+    const { addMachineCommands } = await import('./machines/command-up.ts')
+    const { addClusterCommand } = await import('./cluster/command-cluster.ts')
+    addClusterCommand(context, addMachineCommands)
+  },
   recover: async (context) => (await import('./cluster/command-recover.ts')).addRecoverCommand(context),
   config: async (context) => (await import('./node/command-config.ts')).addConfigCommand(context),
   completion: async (context) =>

@@ -7,8 +7,6 @@ import type { CommandContext } from '../commands.ts'
 import { askAnyNode } from '../connect/any-node.ts'
 import { type ApiOptions, connectionInit, withApi } from '../connect/api-options.ts'
 import { type Io, prettyJson } from '../io.ts'
-import { addHostCommands } from '../machines/command-host.ts'
-import { addExecCommand, addUpCommand } from '../machines/command-up.ts'
 import { durationOption, positiveNumber } from '../option-values.ts'
 import {
   awaitView,
@@ -28,7 +26,11 @@ interface ClusterOptions extends ApiOptions {
   readonly json?: boolean
 }
 
-export function addClusterCommand(context: CommandContext): void {
+/** `addFirst` adds the subcommands that help lists first. */
+export function addClusterCommand(
+  context: CommandContext,
+  addFirst: (parent: Command, context: CommandContext) => void,
+): void {
   const { program, io } = context
   const command = program
     .command('cluster')
@@ -37,9 +39,7 @@ export function addClusterCommand(context: CommandContext): void {
       'Manages cluster membership and leadership. You can use any node: requests are forwarded to the ' +
         'leader when necessary.',
     )
-  addUpCommand(command, context)
-  addExecCommand(command, context)
-  addHostCommands(command, context)
+  addFirst(command, context)
   addNodes(command, io)
   addTransfer(command, io)
   addRemove(command, io)

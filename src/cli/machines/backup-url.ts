@@ -52,7 +52,7 @@ export interface BucketCredentials {
   readonly google: string
 }
 
-const KEYS = ['ACCESS_KEY_ID', 'SECRET_ACCESS_KEY']
+const KEYS = ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY']
 
 /**
  * `installed` is what the members have. The usual variables of AWS and Google never replace that, because a laptop often
@@ -71,9 +71,10 @@ export function bucketCredentials(
     return { ...installed, google: file ? readGivenText(file) : installed.google }
   }
   const hasKeys = 'AWS_ACCESS_KEY_ID' in variablesIn(installed.variables)
-  const isOwn = KEYS.some((key) => env[`DEBROS_BACKUP_${key}`])
+  const own = [env.DEBROS_BACKUP_ACCESS_KEY_ID, env.DEBROS_BACKUP_SECRET_ACCESS_KEY]
+  const isOwn = own.some(Boolean)
   if (hasKeys && !isOwn) return installed
-  const values = KEYS.map((key) => env[`${isOwn ? 'DEBROS_BACKUP' : 'AWS'}_${key}`] ?? '')
+  const values = KEYS.map((key, i) => (isOwn ? own[i] : env[key]) ?? '')
   // A session's keys would expire, and the backups with them.
   if (values.some((value) => !/^[^'\n\r]+$/.test(value)) || (!isOwn && env.AWS_SESSION_TOKEN))
     throw invalidFile(
@@ -81,8 +82,8 @@ export function bucketCredentials(
     )
   const kept = installed.variables
     .split('\n')
-    .filter((line) => line && !KEYS.some((key) => line.startsWith(`AWS_${key}=`)))
-  const lines = [...KEYS.map((key, i) => `AWS_${key}='${values[i]}'`), ...kept]
+    .filter((line) => line && !KEYS.some((key) => line.startsWith(`${key}=`)))
+  const lines = [...KEYS.map((key, i) => `${key}='${values[i]}'`), ...kept]
   return { ...installed, variables: `${lines.join('\n')}\n` }
 }
 

@@ -8,6 +8,7 @@ import { EXIT_FAILURE } from '../exit-codes.ts'
 import { type Io, processStreams } from '../io.ts'
 import { durationOption } from '../option-values.ts'
 import type { ClusterFile, Host } from './cluster-file.ts'
+import { addHostCommands } from './command-host.ts'
 import { invalidFile, stepFailed } from './errors.ts'
 import { AS_NODE, EXECUTABLE } from './layout.ts'
 import type { SshInit } from './ssh.ts'
@@ -61,7 +62,13 @@ function sshOf({ sshConfig }: FileOptions, io: Io): SshInit {
   }
 }
 
-export function addUpCommand(parent: Command, { io, finish }: CommandContext): void {
+export function addMachineCommands(parent: Command, context: CommandContext): void {
+  addUpCommand(parent, context)
+  addClusterExecCommand(parent, context)
+  addHostCommands(parent, context)
+}
+
+function addUpCommand(parent: Command, { io, finish }: CommandContext): void {
   const command = parent
     .command('up')
     .summary('set up, repair or upgrade a cluster of machines over SSH')
@@ -172,7 +179,7 @@ Examples:
   $ debros cluster exec --on node2 --shell -- journalctl -u debros-node -f
 `
 
-export function addExecCommand(parent: Command, { io, finish }: CommandContext): void {
+function addClusterExecCommand(parent: Command, { io, finish }: CommandContext): void {
   const command = parent
     .command('exec')
     .summary('run a debros command on a machine of cluster.yaml')

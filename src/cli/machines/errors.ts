@@ -1,7 +1,7 @@
 import { DebrosError } from '../../base/index.ts'
 
 /** The machines are not in a state in which the command may act. */
-export function refused(reason: string): DebrosError {
+export function upRefused(reason: string): DebrosError {
   return new DebrosError('CLUSTER_UP_REFUSED', `${reason}\nNothing was changed.`)
 }
 

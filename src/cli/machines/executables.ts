@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path'
 import { isSingleExecutable } from '../../base/index.ts'
 import { packageRoot } from '../init/template.ts'
 import { readGivenFile } from '../option-values.ts'
-import { invalidFile, refused } from './errors.ts'
+import { invalidFile, upRefused } from './errors.ts'
 
 export interface Executable {
   readonly path: string
@@ -41,7 +41,7 @@ export class Executables {
     const found = this.find(arch)
     if (found !== undefined) return found
     const make = `ARCH=${arch === 'aarch64' ? 'arm64' : 'x64'} make binary`
-    throw refused(
+    throw upRefused(
       `there is no executable for Linux on ${arch}. In a checkout of debros, run "${make}", and name the file with --executable.`,
     )
   }

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { errorMessage } from '../../base/index.ts'
 import type { Host } from './cluster-file.ts'
-import { refused, stepFailed } from './errors.ts'
+import { stepFailed, upRefused } from './errors.ts'
 import { LOCK } from './layout.ts'
 import { Machine } from './machine.ts'
 import type { Found } from './plan.ts'
@@ -54,7 +54,7 @@ export class Fleet implements Disposable {
       .toSorted((a, b) => a.name.localeCompare(b.name))
     for (const host of reachable)
       if (!(await this.machine(host).ssh.lock(LOCK)))
-        throw refused(
+        throw upRefused(
           `another "debros cluster up" is working on ${host.ssh}, or the file lists that machine twice. Its lock ends with its SSH session; ` +
             `to see that, run on the machine: fuser -v ${LOCK}`,
         )

@@ -6,7 +6,7 @@
  */
 import type { Host } from './cluster-file.ts'
 import type { NodeReport } from './command-host.ts'
-import { refused } from './errors.ts'
+import { upRefused } from './errors.ts'
 import { DATA, RESTORE_STAGES, type RestoreRecord, SERVICE } from './layout.ts'
 import type { MachineFacts } from './machine.ts'
 import { peerAddressOf } from './node-files.ts'
@@ -25,7 +25,7 @@ export type Found = { readonly host: Host } & (
     }
 )
 
-export type Member = Extract<Found, { kind: 'member' }>
+export type MemberHost = Extract<Found, { kind: 'member' }>
 
 export interface Request {
   readonly intent: 'match' | 'new' | 'restore'
@@ -35,12 +35,12 @@ export interface Request {
 }
 
 /** The cluster that the hosts belong to. */
-export interface Cluster {
+export interface FoundCluster {
   readonly id: string
   /** The hosts with its data, the best informed first. */
-  readonly hosts: readonly [Member, ...Member[]]
+  readonly hosts: readonly [MemberHost, ...MemberHost[]]
   /** The hosts with data from before a recovery. */
-  readonly superseded: readonly Member[]
+  readonly superseded: readonly MemberHost[]
   readonly members: NodeReport['members']
   readonly restore: RestoreRecord | undefined
 }
@@ -53,7 +53,7 @@ export interface Difference {
   readonly files: boolean
 }
 
-export type Step =
+export type PlanStep =
   | { readonly do: 'bootstrap' | 'set aside' | 'join' | 'update files'; readonly host: Host }
   /** These nodes do not serve, and may need each other to start. Those in `changed` get new files first. */
   | { readonly do: 'start'; readonly hosts: readonly Host[]; readonly changed: readonly Host[] }
@@ -67,7 +67,7 @@ export type Step =
     }
 
 export interface Plan {
-  readonly steps: readonly Step[]
+  readonly steps: readonly PlanStep[]
   readonly notes: readonly string[]
   /** Why the machines will still not match the file. */
   readonly problems: readonly string[]
@@ -77,26 +77,26 @@ export interface Plan {
 export function clusterOf(
   found: readonly Found[],
   { recordedId }: Pick<Request, 'recordedId'>,
-): Cluster | undefined {
+): FoundCluster | undefined {
   for (const one of found) {
     const { name, ssh } = one.host
     if (one.kind === 'foreign')
-      throw refused(
+      throw upRefused(
         `${ssh} has an installation of debros that "cluster up" did not make. Use another machine, or manage this one by hand.`,
       )
     const installed = one.kind === 'member' ? one.facts.record?.name : name
     if (installed !== name)
-      throw refused(`${ssh} runs the node ${installed}, not ${name}. A member keeps its name.`)
+      throw upRefused(`${ssh} runs the node ${installed}, not ${name}. A member keeps its name.`)
   }
   const all = found.filter((one) => one.kind === 'member').toSorted(byKnowledge)
   const [newest] = all.toSorted((a, b) => b.node.ancestors.length - a.node.ancestors.length)
   if (newest === undefined) return undefined
   const { clusterId: id, ancestors } = newest.node
-  const hosts = all.filter(({ node }) => node.clusterId === id) as [Member, ...Member[]] // includes `newest`
+  const hosts = all.filter(({ node }) => node.clusterId === id) as [MemberHost, ...MemberHost[]] // includes `newest`
   const superseded = all.filter(({ node }) => node.clusterId !== id)
   // An ancestor that still has a leader was only out of reach, and may have newer writes.
   if (superseded.some(({ node }) => !ancestors.includes(node.clusterId) || node.running?.isCaughtUp))
-    throw refused(
+    throw upRefused(
       `the hosts belong to different clusters:\n${all.map(({ host, node }) => `  ${host.name}: ${node.clusterId}`).join('\n')}\n` +
         'Check "hosts". After a recovery, see docs/operating/recovery.md#if-the-others-were-only-unreachable',
     )
@@ -105,15 +105,15 @@ export function clusterOf(
     (a, b) => RESTORE_STAGES.indexOf(b.stage) - RESTORE_STAGES.indexOf(a.stage),
   )
   if (recordedId !== undefined && ![id, ...ancestors, restore?.replaces].includes(recordedId))
-    throw refused(
+    throw upRefused(
       `the hosts belong to another cluster, ${id}, than the file's, ${recordedId}. Check "hosts".`,
     )
   return { id, hosts, superseded, members: hosts[0].node.members, restore }
 }
 
 /** The leader first, then nodes that follow it, then the longest logs. */
-function byKnowledge(a: Member, b: Member): number {
-  const rank = ({ node: { running, position } }: Member): number[] => [
+function byKnowledge(a: MemberHost, b: MemberHost): number {
+  const rank = ({ node: { running, position } }: MemberHost): number[] => [
     Number(running?.isCaughtUp === true),
     Number(running?.isCaughtUp === true && running.isLeader),
     ...position,
@@ -126,7 +126,7 @@ function byKnowledge(a: Member, b: Member): number {
 export function plan(
   found: readonly Found[],
   request: Request,
-  differenceOf: (member: Member) => Difference,
+  differenceOf: (member: MemberHost) => Difference,
 ): Plan {
   const cluster = clusterOf(found, request)
   const problems = found.flatMap((one) => ('why' in one ? `${one.host.name} is ${one.kind}: ${one.why}` : []))
@@ -138,22 +138,22 @@ export function plan(
     2 * of.filter((id) => names.includes(id)).length > of.length
   const names = hosts.map(({ host }) => host.name)
   if (!hosts[0].node.running?.isCaughtUp && !isMajority(names, voters))
-    throw refused(noMajority(cluster, voters, problems))
+    throw upRefused(noMajority(cluster, voters, problems))
 
   const isListed = (name: string): boolean => found.some(({ host }) => host.name === name)
-  const isServing = ({ host, node }: Member): boolean =>
+  const isServing = ({ host, node }: MemberHost): boolean =>
     node.running?.isCaughtUp === true && members.some(({ id }) => id === host.name)
-  const changesOf = (member: Member): readonly string[] => [
+  const changesOf = (member: MemberHost): readonly string[] => [
     ...differenceOf(member).restart,
     ...(member.facts.isUnsettled ? ['an interrupted change'] : []),
   ]
-  const steps: Step[] = []
+  const steps: PlanStep[] = []
   const idle = hosts.filter(
     (one) => !isServing(one) || !one.facts.isEnabled || !voters.includes(one.host.name),
   )
   const changed = idle.filter((one) => !isServing(one) && changesOf(one).length > 0)
   if (idle.length > 0) steps.push({ do: 'start', hosts: idle.map(hostOf), changed: changed.map(hostOf) })
-  const joiners = found.filter((one) => one.kind === 'empty' || superseded.includes(one as Member))
+  const joiners = found.filter((one) => one.kind === 'empty' || superseded.includes(one as MemberHost))
   for (const { kind, host } of joiners)
     steps.push(...(kind === 'member' ? [{ do: 'set aside', host } as const] : []), { do: 'join', host })
   for (const name of request.remove) steps.push({ do: 'remove', name })
@@ -195,34 +195,42 @@ function hostOf({ host }: Found): Host {
 
 function firstPlan(found: readonly Found[], { intent }: Request, problems: readonly string[]): Plan {
   if (problems.length > 0)
-    throw refused(
+    throw upRefused(
       `${problems.join('\n')}\nNo other host has a cluster, and a host that cannot be examined may have one.`,
     )
   if (intent === 'match')
-    throw refused(
+    throw upRefused(
       'all hosts are empty.\n  To start a new cluster:          debros cluster up --new\n  To bring back the lost cluster:  debros cluster up --restore',
     )
-  const steps = found.map(({ host }, i): Step => ({ do: i === 0 ? 'bootstrap' : 'join', host }))
+  const steps = found.map(({ host }, i): PlanStep => ({ do: i === 0 ? 'bootstrap' : 'join', host }))
   return { steps: intent === 'restore' ? [...steps, { do: 'restore' }] : steps, notes: [], problems: [] }
 }
 
 /** Whether this run continues a restore. Throws if the request does not fit the cluster's history. */
-function isRestoring({ restore, id }: Cluster, { intent }: Request, problems: readonly string[]): boolean {
+function isRestoring(
+  { restore, id }: FoundCluster,
+  { intent }: Request,
+  problems: readonly string[],
+): boolean {
   if (restore === undefined && intent === 'restore')
-    throw refused(
+    throw upRefused(
       `the hosts already have a cluster, ${id}. --restore needs empty machines, and never replaces data.`,
     )
   if (restore?.stage !== 'begun' && restore?.stage !== 'restored') return false
   if (intent !== 'restore')
-    throw refused(
+    throw upRefused(
       'a restore was interrupted, so the data may be incomplete. Finish it: debros cluster up --restore',
     )
   // Only the missing host may have recorded that the data is back.
-  if (problems.length > 0) throw refused(`${problems.join('\n')}\nA restore needs every host.`)
+  if (problems.length > 0) throw upRefused(`${problems.join('\n')}\nA restore needs every host.`)
   return true
 }
 
-function noMajority({ hosts, id }: Cluster, voters: readonly string[], problems: readonly string[]): string {
+function noMajority(
+  { hosts, id }: FoundCluster,
+  voters: readonly string[],
+  problems: readonly string[],
+): string {
   const [{ host }] = hosts
   const peers = JSON.stringify([{ id: host.name, address: peerAddressOf(host) }])
   return [

@@ -29,7 +29,7 @@ const PATH = 'PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
 /** Runs its arguments as root. */
 const AS_ROOT = `[ "$(id -u)" = 0 ] || set -- sudo -n "$@"; exec "$@"`
 
-export function quoted(value: string): string {
+export function shellQuoted(value: string): string {
   return `'${value.replaceAll("'", `'\\''`)}'`
 }
 
@@ -45,7 +45,7 @@ export function sshArguments(
   return [
     ...configArguments(init),
     ...options.flatMap((option) => ['-o', option]),
-    ...['--', destination, command.map(quoted).join(' ')],
+    ...['--', destination, command.map(shellQuoted).join(' ')],
   ]
 }
 
@@ -108,11 +108,11 @@ export class SshSession implements Disposable {
 
   /** Runs a script that stops at its first error. */
   async try(script: string, { args = [], env = {} }: RunOptions = {}): Promise<Finished> {
-    const exports = Object.entries(env).map(([name, value]) => `export ${quoted(`${name}=${value}`)}\n`)
+    const exports = Object.entries(env).map(([name, value]) => `export ${shellQuoted(`${name}=${value}`)}\n`)
     // Collecting the output keeps a script from dying of SIGPIPE halfway if the session ends.
-    const body = `set -e -- ${args.map(quoted).join(' ')}\n${exports.join('')}${script}`
+    const body = `set -e -- ${args.map(shellQuoted).join(' ')}\n${exports.join('')}${script}`
     return await this.#send(
-      `out=$(exec 2>&1 </dev/null; eval ${quoted(body)}); code=$?; printf %s "$out"; (exit $code)`,
+      `out=$(exec 2>&1 </dev/null; eval ${shellQuoted(body)}); code=$?; printf %s "$out"; (exit $code)`,
     )
   }
 
@@ -125,12 +125,12 @@ export class SshSession implements Disposable {
 
   /** Takes a lock until the session ends. Returns false if another session has it. */
   async lock(path: string): Promise<boolean> {
-    return (await this.#send(`command exec 9>${quoted(path)} && flock -w 5 9`)).code === 0
+    return (await this.#send(`command exec 9>${shellQuoted(path)} && flock -w 5 9`)).code === 0
   }
 
   async upload(file: string, path: string): Promise<void> {
     const { size } = await stat(file)
-    const target = quoted(path)
+    const target = shellQuoted(path)
     // The shell must have read the whole command before the data arrives. `cat` drains it if the disk is full.
     const receive = `head -c ${size} | { cat 2>&1 >${target} || cat >/dev/null; }; [ "$(wc -c <${target})" -eq ${size} ]`
     await this.#send(`echo "${this.#mark} 0"; ${receive}`)
@@ -175,7 +175,7 @@ export class SshSession implements Disposable {
     if (errors.includes('REMOTE HOST IDENTIFICATION HAS CHANGED')) {
       const [, host = 'HOST'] = /[Hh]ost key for (\S+) has changed/.exec(errors) ?? []
       const [, file] = /Offending \S+ key in (.+):\d+/.exec(errors) ?? []
-      const forget = `ssh-keygen ${file ? `-f ${quoted(file)} ` : ''}-R ${quoted(host)}`
+      const forget = `ssh-keygen ${file ? `-f ${shellQuoted(file)} ` : ''}-R ${shellQuoted(host)}`
       return stepFailed(
         `the host key of ${destination} has changed. If you have rebuilt that machine, run: ${forget}`,
       )

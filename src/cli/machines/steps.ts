@@ -13,7 +13,7 @@ import type { Fleet } from './fleet.ts'
 import { EXECUTABLE, type RestoreRecord } from './layout.ts'
 import type { Machine } from './machine.ts'
 import { nodeFilesOf, type Wanted } from './node-files.ts'
-import type { Cluster, Step } from './plan.ts'
+import type { FoundCluster, PlanStep } from './plan.ts'
 import type { SavedSecrets } from './saved-secrets.ts'
 
 const POLL_MS = 300
@@ -24,7 +24,7 @@ const UPLOAD_WAIT_MS = 60_000
 export interface StepsInit {
   readonly fleet: Fleet
   readonly wanted: Wanted
-  readonly cluster: Cluster | undefined
+  readonly cluster: FoundCluster | undefined
   /** The namespaces of the apps. */
   readonly apps: readonly string[]
   readonly executables: Executables
@@ -52,7 +52,7 @@ export class Steps {
     this.#hosts = init.cluster?.hosts.map(({ host }) => host) ?? []
   }
 
-  async run(step: Step): Promise<void> {
+  async run(step: PlanStep): Promise<void> {
     const { fleet, say } = this.#init
     switch (step.do) {
       case 'bootstrap':

@@ -6,20 +6,21 @@ import { type Io, paint } from '../io.ts'
 import { formatTable } from '../table.ts'
 import { bucketCredentials } from './backup-url.ts'
 import type { ClusterFile, ClusterSpec, Host } from './cluster-file.ts'
-import { refused } from './errors.ts'
+import { upRefused } from './errors.ts'
 import type { Executables } from './executables.ts'
 import type { Fleet } from './fleet.ts'
 import { PORTS } from './layout.ts'
 import { backsUp, changedFiles, nodeFilesOf, type Wanted } from './node-files.ts'
 import {
-  type Cluster,
   clusterOf,
   type Difference,
   type Found,
-  type Member,
+  type FoundCluster,
+  type MemberHost,
+  type Plan,
+  type PlanStep,
   plan,
   type Request,
-  type Step,
 } from './plan.ts'
 import { brokenLinks, dnsWarnings, obstaclesOf } from './preflight.ts'
 import type { SavedSecrets } from './saved-secrets.ts'
@@ -91,8 +92,7 @@ export class Up {
       ...{ apps: this.#apps, upgrades: upgrade, say: (text) => io.out(text) },
       onBootstrapped: (id) => this.#record({ ...recorded, cluster: id }),
     })
-    if (isFirst)
-      await this.#propose(planned.steps, [...planned.notes, ...(await this.#notes(planned.steps, cluster))])
+    if (isFirst) await this.#propose(planned, cluster)
     if (dryRun) for (const problem of planned.problems) io.error(`Would not be done: ${problem}`)
     else {
       // Without the old id, a run that is killed before it has recorded the new one can continue.
@@ -107,7 +107,7 @@ export class Up {
     }
   }
 
-  #wanted(cluster: Cluster | undefined): Wanted {
+  #wanted(cluster: FoundCluster | undefined): Wanted {
     const { hosts, io } = this.#init
     const files = cluster?.hosts[0].facts.files
     const installed = { variables: files?.['node.env'] ?? '', google: files?.['google.json'] ?? '' }
@@ -119,7 +119,7 @@ export class Up {
     }
   }
 
-  #differenceOf(wanted: Wanted, { host, facts }: Member): Difference {
+  #differenceOf(wanted: Wanted, { host, facts }: MemberHost): Difference {
     const { upgrade, executables } = this.#init
     const files = nodeFilesOf(wanted, host)
     const isOlder = upgrade && executables.require(facts.arch).sha256 !== facts.executable
@@ -128,10 +128,10 @@ export class Up {
   }
 
   /** The reachable machines of the members to remove. A destination may by now lead to another machine. */
-  async #leaving(cluster: Cluster | undefined, names: readonly string[]): Promise<Host[]> {
+  async #leaving(cluster: FoundCluster | undefined, names: readonly string[]): Promise<Host[]> {
     const { hosts } = this.#spec.recorded
     const unknown = names.find((name) => !(name in hosts) && !cluster?.members.some(({ id }) => id === name))
-    if (unknown !== undefined) throw refused(`there is no member named ${unknown}.`)
+    if (unknown !== undefined) throw upRefused(`there is no member named ${unknown}.`)
     const found = await this.#examineRecorded(names)
     return found.flatMap((one) =>
       one.kind === 'member' &&
@@ -153,10 +153,14 @@ export class Up {
   }
 
   /** Throws if the steps cannot succeed. */
-  async #check(found: readonly Found[], steps: readonly Step[], cluster: Cluster | undefined): Promise<void> {
+  async #check(
+    found: readonly Found[],
+    steps: readonly PlanStep[],
+    cluster: FoundCluster | undefined,
+  ): Promise<void> {
     const { fleet, executables, hosts } = this.#init
     if (steps.length > 0 && !this.#hasLock)
-      throw refused('changes need SSH access to most hosts, so that no other run can interfere.')
+      throw upRefused('changes need SSH access to most hosts, so that no other run can interfere.')
     if (cluster === undefined) await this.#checkFirst()
     const empty = found.filter((one) => one.kind === 'empty')
     const reachable = hosts.filter((host) => fleet.isReachable(host))
@@ -171,7 +175,7 @@ export class Up {
       ]
     })
     const obstacles = (await Promise.all(checks)).flat()
-    if (obstacles.length > 0) throw refused(`the machines are not ready:\n  ${obstacles.join('\n  ')}`)
+    if (obstacles.length > 0) throw upRefused(`the machines are not ready:\n  ${obstacles.join('\n  ')}`)
     for (const { facts } of empty)
       if (!cluster?.hosts.some((one) => one.facts.arch === facts.arch)) executables.require(facts.arch)
   }
@@ -188,21 +192,21 @@ export class Up {
           [one.node.clusterId, ...one.node.ancestors].includes(recorded.cluster ?? '')),
     )
     if (old !== undefined)
-      throw refused(
+      throw upRefused(
         `${old.host.ssh} still has this file's cluster, which may have newer data than any backup. Put it back into "hosts". ` +
           'For a drill or a second cluster, use another --file.',
       )
     if (intent === 'new' && losesSecret)
-      throw refused(
+      throw upRefused(
         'in CI, name a lasting place for the cluster secret with --secret-file. Without it, no backup can be restored.',
       )
     if (intent === 'restore' && backup === undefined)
-      throw refused('--restore needs the backup destination: "backup" in the file, or --backup.')
+      throw upRefused('--restore needs the backup destination: "backup" in the file, or --backup.')
     if (intent === 'restore' && !secrets.read())
-      throw refused(`--restore needs the old cluster's secret in ${secrets.path}, or in --secret-file.`)
+      throw upRefused(`--restore needs the old cluster's secret in ${secrets.path}, or in --secret-file.`)
   }
 
-  async #notes(steps: readonly Step[], cluster: Cluster | undefined): Promise<string[]> {
+  async #notes(steps: readonly PlanStep[], cluster: FoundCluster | undefined): Promise<string[]> {
     const { hosts, sshHosts, upgrade } = this.#init
     const commits = new Set(cluster?.hosts.map(({ node }) => node.commit))
     const installs = steps.some((step) => step.do === 'bootstrap' || step.do === 'join')
@@ -221,15 +225,20 @@ export class Up {
     ]
   }
 
-  async #propose(steps: readonly Step[], notes: readonly string[]): Promise<void> {
-    const { io, yes, dryRun } = this.#init
-    io.out(
-      steps.length === 0
-        ? 'Nothing to do.'
-        : `Plan:\n${steps.map((step, i) => `  ${i + 1}. ${describeStep(step)}`).join('\n')}`,
+  async #propose({ steps, notes, problems }: Plan, cluster: FoundCluster | undefined): Promise<void> {
+    const { io, yes, dryRun, takeOver, intent } = this.#init
+    const lines = steps.map(describeStep)
+    if (
+      takeOver &&
+      (cluster ? cluster.restore : intent === 'restore') &&
+      cluster?.restore?.stage !== 'taken over'
     )
-    for (const note of notes) io.out(`${paint(io, 'yellow', 'Note:')} ${note}`)
-    if (steps.length > 0 && !yes && !dryRun) await confirm(io, 'Continue?', {})
+      lines.push('Take over the backup destination, and restart the nodes one at a time with backups on.')
+    if (lines.length > 0) io.out(`Plan:\n${lines.map((line, i) => `  ${i + 1}. ${line}`).join('\n')}`)
+    else io.out(problems.length > 0 ? 'Nothing can be done now.' : 'Nothing to do.')
+    for (const note of [...notes, ...(await this.#notes(steps, cluster))])
+      io.out(`${paint(io, 'yellow', 'Note:')} ${note}`)
+    if (lines.length > 0 && !yes && !dryRun) await confirm(io, 'Continue?', {})
   }
 
   /** Asks separately, even with `--yes`, so that a drill cannot overwrite the backups of the real cluster. */
@@ -311,7 +320,7 @@ function describeHost(found: Found): string[] {
   return [name, ssh, address, `${state}, commit ${commit}`]
 }
 
-function describeStep(step: Step): string {
+function describeStep(step: PlanStep): string {
   const names = (hosts: readonly Host[]): string => hosts.map(({ name }) => name).join(', ')
   switch (step.do) {
     case 'bootstrap':

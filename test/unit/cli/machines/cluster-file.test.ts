@@ -1,0 +1,67 @@
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { parse } from 'yaml'
+import { bucketCredentials, variablesIn } from '../../../../src/cli/machines/backup-url.ts'
+import { ClusterFile } from '../../../../src/cli/machines/cluster-file.ts'
+import { nodeFilesOf } from '../../../../src/cli/machines/node-files.ts'
+import { removeDirectory, temporaryDirectory } from '../../../processes/children.ts'
+
+const HOSTS = 'hosts:\n  - { name: a, ssh: root@a }\n'
+const NONE = { variables: '', google: '' }
+
+async function fileWith(text) {
+  const directory = await temporaryDirectory('cluster-file')
+  onTestFinished(() => removeDirectory(directory))
+  writeFileSync(join(directory, 'cluster.yaml'), text)
+  return new ClusterFile(join(directory, 'cluster.yaml'))
+}
+
+test.each([
+  ['hosts: []', /must list a machine/],
+  ['hosts: [{ name: a, ssh: "-oProxyCommand=x" }]', /must be \[USER@\]HOST/],
+  ['hosts: [{ name: "a;b", ssh: a }]', /must be letters/],
+  ['hosts: [{ name: a, ssh: "a:2222" }]', /ssh:\/\//],
+  [`${HOSTS}  - { name: a, ssh: root@b }`, /a is listed twice/],
+  [`${HOSTS}setings: {}`, /setings/],
+  [`${HOSTS}settings: { cluster: { secret: abcdefghijklmnopqrstuvwxyz } }`, /is a secret/],
+  [`${HOSTS}settings: { cluster.bootstrap_expect: 3 }`, /manages cluster.bootstrap_expect/],
+  [`${HOSTS}settings: { node: { require_wallet_grant: false } }`, /manages/],
+  [`${HOSTS}settings: { http.host: 0.0.0.0 }`, /manages/],
+  [`${HOSTS}backup: s3://id:hunter2@bucket/a`, /^(?!.*hunter2).*Credentials belong in the environment/],
+  [`${HOSTS}backup: s3://bucket/a?secret=hunter2`, /^(?!.*hunter2).*Credentials belong in the environment/],
+])('cluster file - rejects %j', async (text, message) => {
+  const file = await fileWith(text)
+  expect(() => file.spec).toThrow(message)
+})
+
+test('cluster file - keeps comments, also if saved on Windows', async () => {
+  const file = await fileWith(`\ufeff# ours\r\n${HOSTS.replaceAll('\n', '\r\n')}`)
+  file.set('recorded', { cluster: 'id', commit: '012345678901' })
+  file.save()
+  expect(readFileSync(file.path, 'utf8')).toContain('# ours')
+  expect(new ClusterFile(file.path).spec.recorded).toMatchObject({ cluster: 'id', commit: '012345678901' })
+})
+
+test('node files - can only join, and differ only in name and address', () => {
+  const hosts = ['a', 'b'].map((name) => ({ name, ssh: name, address: `${name}.test` }))
+  const [a, b] = hosts.map((host) => nodeFilesOf({ hosts, apps: [], settings: {}, credentials: NONE }, host))
+  expect({ ...a, 'node.yaml': '' }).toEqual({ ...b, 'node.yaml': '' })
+  expect(parse(b['node.yaml'])).toEqual({
+    ...parse(a['node.yaml']),
+    'node.id': 'b',
+    'discovery.raft_adv_address': 'b.test',
+    'cluster.join_only': true,
+  })
+})
+
+test("bucket credentials - a laptop's usual keys never replace the installed ones", () => {
+  const keysAfter = (installed, env) => bucketCredentials('s3://b/a', installed, env)
+  const usual = { AWS_ACCESS_KEY_ID: 'usual', AWS_SECRET_ACCESS_KEY: 's' }
+  const own = { DEBROS_BACKUP_ACCESS_KEY_ID: 'own', DEBROS_BACKUP_SECRET_ACCESS_KEY: 's' }
+  const installed = keysAfter({ ...NONE, variables: 'ADDED=1\n' }, own)
+  expect(variablesIn(installed.variables)).toEqual({ ...usual, AWS_ACCESS_KEY_ID: 'own', ADDED: '1' })
+  expect(keysAfter(installed, usual)).toEqual(installed)
+  expect(variablesIn(keysAfter(NONE, usual).variables)).toEqual(usual)
+  expect(() => keysAfter(NONE, { ...usual, AWS_SESSION_TOKEN: 't' })).toThrow(/permanent keys/)
+})
