@@ -10,10 +10,9 @@ import { createTlsFetch, environmentProxy, proxiedFetch } from '../../base/proxy
 import { type DeployCalls, deployFailed, deployKeyOf } from '../../deploy/format/index.ts'
 import { isNotTls } from '../connect/connection-errors.ts'
 import type { Io } from '../io.ts'
-import { urlInClusterFile } from '../machines/cluster-file.ts'
-import { deployKeyFile } from '../machines/saved-secrets.ts'
 import { readGivenText } from '../option-values.ts'
 import { devPortsOf, type Project, readProject } from './project.ts'
+import { deployKeyFile, urlInClusterFile } from './saved-by-up.ts'
 
 const DEV_SECRET = 'data/dev/cluster.secret'
 const RETRY_MS = 1_000

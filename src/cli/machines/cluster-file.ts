@@ -145,11 +145,3 @@ function problemsOf({ hosts, backup, settings }: ClusterSpec): string[] {
       .map((path) => `settings: ${path} is a secret, and this file is public`),
   ]
 }
-
-/** The URL of an app, if this folder's `cluster.yaml` hosts it. */
-export function urlInClusterFile(namespace: string): string | undefined {
-  const file = new ClusterFile('cluster.yaml')
-  return file.exists
-    ? file.spec.apps.map(parseAppSite).find((site) => site?.namespace === namespace)?.url
-    : undefined
-}

@@ -3,13 +3,8 @@ import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from '
 import { basename, dirname, extname, join } from 'node:path'
 import { allSecrets, parseSecrets } from '../../base/system/index.ts'
 import { deployKeyOf } from '../../deploy/format/index.ts'
+import { deployKeyFile, SECRETS_FOLDER } from '../deploy/saved-by-up.ts'
 import { readGivenText } from '../option-values.ts'
-
-export const SECRETS_FOLDER = '.debros'
-
-export function deployKeyFile(app: string, folder = SECRETS_FOLDER): string {
-  return join(folder, `${app}.deploy-key`)
-}
 
 export class SavedSecrets {
   readonly path: string
