@@ -30,6 +30,7 @@ export async function runScenario(scenario: Scenario, init: RunInit): Promise<Sc
   } finally {
     await run.close()
   }
+  const { peerVersions, ...measured } = findings
   return {
     name: scenario.name,
     title: scenario.title,
@@ -38,9 +39,9 @@ export async function runScenario(scenario: Scenario, init: RunInit): Promise<Sc
     tookSeconds: Math.round((performance.now() - started) / 1000),
     options: init.options,
     machine: init.machine,
-    versions: run.versions,
+    versions: { ...run.versions, ...peerVersions },
     missing: run.missing,
-    ...findings,
+    ...measured,
     rows: findings.rows.filter(({ id }) => isSelected(init.options, id)),
     ...(failure !== undefined && { failure }),
   }

@@ -6,7 +6,7 @@ import type { Cluster, ClusterInit } from './systems/types.ts'
 export type SystemName = 'debros' | 'against' | 'twin' | PeerName
 
 /** Other databases. */
-export type PeerName = 'etcd' | 'rqlite' | 'nats'
+export type PeerName = 'postgres' | 'sqlite' | 'etcd' | 'rqlite' | 'nats'
 
 /** Measures one question. Each has a file in scenarios/, and a line in scenarios/index.ts. */
 export interface Scenario {
@@ -25,6 +25,8 @@ export interface Scenario {
 export interface Findings {
   readonly rows: readonly Row[]
   readonly plots?: readonly Plot[]
+  /** Of the peers that the scenario has started itself. */
+  readonly peerVersions?: Readonly<Partial<Record<PeerName, string>>>
   /** Why the scenario ended early. */
   readonly failure?: string
 }

@@ -5,7 +5,7 @@ export const PEERS: readonly PeerName[] = ['etcd', 'rqlite']
 /** Measured like peers, but no target refers to them. */
 export const CONTROLS: readonly SystemName[] = ['twin', 'against']
 /** In the order of the reports. */
-export const SYSTEMS: readonly SystemName[] = ['debros', ...CONTROLS, ...PEERS, 'nats']
+export const SYSTEMS: readonly SystemName[] = ['debros', ...CONTROLS, 'postgres', 'sqlite', ...PEERS, 'nats']
 
 export interface Summary {
   readonly median: number

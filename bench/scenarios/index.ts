@@ -22,6 +22,7 @@ import { namespaces } from './namespaces.ts'
 import { offlineSync } from './offline-sync.ts'
 import { overload } from './overload.ts'
 import { overview } from './overview.ts'
+import { pages } from './pages.ts'
 import { pubsub } from './pubsub.ts'
 import { readFlood } from './read-flood.ts'
 import { reads } from './reads.ts'
@@ -38,6 +39,7 @@ import { webServer } from './web-server.ts'
 import { writes } from './writes.ts'
 
 export const SCENARIOS: readonly Scenario[] = [
+  pages,
   overview,
   app,
   writes,

@@ -1,4 +1,4 @@
-/** Three nodes that host an app, and Caddy beside them. All serve plain HTTP on loopback. */
+/** Nodes that host an app, and Caddy beside them. All serve plain HTTP on loopback. */
 import { type ChildProcess, execFile } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -10,7 +10,6 @@ import { endProcess, spawnTracked } from '../../test/processes/children.ts'
 import type { StatusDocument } from '../../test/processes/status.ts'
 import { LIBRARY } from '../scenarios/clients.ts'
 
-const PROGRAM = join(import.meta.dirname, '../../dist/cli/main.js')
 const SECRET = 'the secret of this benchmark'
 
 export interface WebServer {
@@ -20,16 +19,21 @@ export interface WebServer {
 
 export class WebServers {
   readonly #directory: string
+  readonly #program: string
   readonly #nodes: Record<'http' | 'raft' | 'p2p', number>[] = []
   readonly #children: ChildProcess[] = []
 
-  constructor(directory: string) {
+  /** `root` is the working copy whose build runs. */
+  constructor(directory: string, root = join(import.meta.dirname, '../..')) {
+    this.#program = join(root, 'dist/cli/main.js')
     this.#directory = directory
   }
 
-  async startCluster(): Promise<Record<'leader' | 'follower', WebServer>> {
+  /** A single node is also its own `follower`. */
+  async startCluster(size: 1 | 3 = 3): Promise<Record<'leader' | 'follower', WebServer>> {
     writeFileSync(join(this.#directory, 'secret'), SECRET, { mode: 0o600 })
     const leader = await this.#startNode()
+    if (size === 1) return { leader, follower: leader }
     await this.#startNode()
     return { leader, follower: await this.#startNode() }
   }
@@ -40,25 +44,25 @@ export class WebServers {
     const [first] = this.#nodes
     this.#nodes.push({ http, raft, p2p })
     const args = [
-      ...[PROGRAM, 'node', '--id', id, '--data', id, '--cluster-secret-file', 'secret'],
+      ...[this.#program, 'node', '--id', id, '--data', id, '--cluster-secret-file', 'secret'],
       ...['--app', 'bench=http://localhost', '--gateway-addr', `127.0.0.1:${port}`],
       ...['--rqlite-http-port', `${http}`, '--rqlite-raft-port', `${raft}`],
       ...['--listen-address', `/ip4/127.0.0.1/tcp/${p2p}`, '--raft-host', '127.0.0.1'],
       ...(first ? ['--rqlite-join-address', `127.0.0.1:${first.raft}`] : []),
     ]
-    return await this.#start({ port, path: '/v1/ready' }, process.execPath, args)
+    return await this.start({ port, path: '/v1/ready' }, process.execPath, args)
   }
 
   async restart({ pid, port }: WebServer): Promise<WebServer> {
     const child = this.#children.find((one) => one.pid === pid) as ChildProcess
     await endProcess(child, 'SIGTERM')
-    return await this.#start({ port, path: '/v1/ready' }, child.spawnfile, child.spawnargs.slice(1))
+    return await this.start({ port, path: '/v1/ready' }, child.spawnfile, child.spawnargs.slice(1))
   }
 
   async deploy({ port }: WebServer, cwd: string, project: object): Promise<void> {
     writeFileSync(join(cwd, 'debros.json'), JSON.stringify({ namespace: 'bench', ...project }))
     const env = { DEBROS_URL: `http://localhost:${port}`, DEBROS_DEPLOY_KEY: deployKeyOf(SECRET, 'bench', 1) }
-    await promisify(execFile)(process.execPath, [PROGRAM, 'deploy'], { cwd, env })
+    await promisify(execFile)(process.execPath, [this.#program, 'deploy'], { cwd, env })
   }
 
   async raftStatus(): Promise<StatusDocument['store']['raft']> {
@@ -72,7 +76,7 @@ export class WebServers {
     const [port = 0] = await freePorts(1)
     const config = join(this.#directory, `Caddyfile.${port}`)
     writeFileSync(config, `{\nadmin off\nauto_https off\n}\n:${port} {\nbind 127.0.0.1\n${directive}\n}\n`)
-    return await this.#start({ port }, 'caddy', ['run', '--adapter', 'caddyfile', '--config', config])
+    return await this.start({ port }, 'caddy', ['run', '--adapter', 'caddyfile', '--config', config])
   }
 
   /** Runs a Node server outside the cluster, with its database at the node's gateway. */
@@ -83,7 +87,7 @@ export class WebServers {
     const admin = newClient({ appName: 'bench', bootstrapPeers, credentials: operatorOf(SECRET) })
     const key = await admin.keys().issue()
     await admin[Symbol.asyncDispose]()
-    return await this.#start({ port }, process.execPath, [entry], {
+    return await this.start({ port }, process.execPath, [entry], {
       NODE_ENV: 'production',
       HOST: '127.0.0.1',
       PORT: `${port}`,
@@ -92,7 +96,7 @@ export class WebServers {
   }
 
   /** Waits until the path responds without a 5xx. */
-  async #start(
+  async start(
     { port, path = '/' }: { port: number; path?: string },
     program: string,
     args: string[],

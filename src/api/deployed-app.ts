@@ -51,6 +51,9 @@ export interface AppHealth {
   readonly problems: readonly AppProblem[]
 }
 
+/** How server code reaches the database. All but `http` use a Unix socket. */
+export type QueryPath = 'hook' | 'fetch' | 'library' | 'http'
+
 export interface AppOverview {
   readonly url: string
   readonly current: number | undefined
@@ -66,6 +69,8 @@ export interface AppOverview {
   /** Of the app's host names and its console. Nodes of 0.3.0 send neither this nor the health. */
   readonly certificates?: readonly AppCertificate[]
   readonly health?: AppHealth
+  /** Those that the live version has used so far. Undefined without server code, and from nodes of 0.4.0. */
+  readonly queryPaths?: readonly QueryPath[] | undefined
   /** The cluster's feature level. Nodes of 0.3.0 do not send it. */
   readonly featureLevel?: number
   /** Whether a restored deployment awaits activation. */

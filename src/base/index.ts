@@ -54,6 +54,7 @@ export {
   CLUSTER_LIMITS_LEVEL,
   checkLevel,
   checkRevised,
+  DATABASE_SOCKET_LEVEL,
   DEPLOYMENTS_LEVEL,
   DETERMINISM_LEVEL,
   describeFeatureLevel,

@@ -3,6 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { addAbortListener } from 'node:events'
 import { realpathSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
+import { createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { type Dispatcher, Pool } from 'undici'
 import { errorMessage, isSingleExecutable } from '../base/index.ts'
@@ -46,6 +47,8 @@ export interface AppProcessInit {
   readonly code: CodeTree
   readonly contents: AppContents
   readonly log: AppLog
+  /** Serves the process's connections to its database. */
+  readonly onSocket: (socket: Socket) => void
   /** Aborting this signal kills the process. */
   readonly signal: AbortSignal
 }
@@ -83,7 +86,10 @@ export class AppProcess {
     }
   }
 
-  private constructor(directory: string, { start, code, log, signal }: AppProcessInit) {
+  private constructor(directory: string, { start, code, log, onSocket, signal }: AppProcessInit) {
+    // If it cannot listen, the process fails to connect, and says so.
+    const database = createServer(onSocket).on('error', () => {})
+    if (start.database) database.listen(join(directory, APP_FILES.database)).unref()
     const root = join(directory, APP_FILES.code)
     const script = isSingleExecutable() ? undefined : realpathSync(process.argv[1] ?? '')
     const { NODE_EXTRA_CA_CERTS, SSL_CERT_FILE, SSL_CERT_DIR } = process.env
@@ -132,6 +138,7 @@ export class AppProcess {
       clearInterval(touching)
       aborting[Symbol.dispose]()
       void this.connections.destroy()
+      database.close()
       return removeAppFolder(directory)
     })
   }

@@ -1,7 +1,7 @@
 /** The changes that a deploy key can make to an app. Each computes a new state, which `switchTo` commits. */
 import { randomBytes } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
-import { DETERMINISM_LEVEL, errorMessage } from '../base/index.ts'
+import { DATABASE_SOCKET_LEVEL, DETERMINISM_LEVEL, errorMessage } from '../base/index.ts'
 import { clockOf } from './cluster-clock.ts'
 import {
   ALREADY_ACTIVATED,
@@ -73,13 +73,13 @@ export async function switchTo(
 /** A restore, too, can bring in a version that older nodes would misread. */
 async function checkFeatureLevel({ node, contents }: HostedApp, state: AppState): Promise<void> {
   const content = currentManifestOf(state)
-  if (
-    content &&
-    node.featureLevel.inForce < DETERMINISM_LEVEL &&
-    needsLevel7(await contents.manifest(content))
-  )
+  if (content === undefined || node.featureLevel.inForce >= DATABASE_SOCKET_LEVEL) return
+  const manifest = await contents.manifest(content)
+  const needed =
+    manifest.databaseSocket === false ? DATABASE_SOCKET_LEVEL : needsLevel7(manifest) ? DETERMINISM_LEVEL : 0
+  if (node.featureLevel.inForce < needed)
     throw deployFailed(
-      'this deployment needs feature level 7; upgrade all nodes, and run "debros cluster finalize"',
+      `this deployment needs feature level ${needed}; upgrade all nodes, and run "debros cluster finalize"`,
     )
 }
 

@@ -1,3 +1,4 @@
+import type { Socket } from 'node:net'
 import type { AppHealth, IssuedKey, KeyInit } from '../api/index.ts'
 import { type ResolvedProvider, resolveProviders } from '../auth/index.ts'
 import { pause } from '../base/system/index.ts'
@@ -211,7 +212,7 @@ export class HostedApp {
 
   #start(manifest: Manifest, { secrets }: AppState): AppRelease {
     if (this.#isStopped) throw deployFailed('the node is stopping')
-    const { server, scheduler, memoryMiB, schedules } = manifest
+    const { server, scheduler, memoryMiB, schedules, databaseSocket = true } = manifest
     const { log, site, node, contents } = this
     const peers = node.multiaddrs.filter((address) => !/\/wss?\b/.test(address))
     const common = { ...site, peers, secrets, memoryMiB }
@@ -226,12 +227,16 @@ export class HostedApp {
         signal.throwIfAborted()
         const [url, apiKey] = [node.localGatewayUrl, await this.#apiKey()]
         const variables = url ? databaseVariables({ url, apiKey, namespace: site.namespace }, secrets) : {}
-        const start = { ...common, ...role, port: code.port, apiKey, variables }
-        return await AppProcess.start({ start, code, contents, log, signal })
+        const hasLibsql = Object.keys(code.files).some((path) => path.includes('@libsql/client/'))
+        const database = url && node.serveAppSocket && databaseSocket ? { url, hasLibsql } : undefined
+        const start = { ...common, ...role, port: code.port, apiKey, variables, database }
+        const onSocket = (socket: Socket) =>
+          node.serveAppSocket?.(socket, (kind) => release.socketUses.add(kind))
+        return await AppProcess.start({ start, code, contents, log, onSocket, signal })
       })
     const code = server ? { entry: 'server.mjs', files: { 'server.mjs': server }, links: {} } : manifest.code
     const args = manifest.code && (manifest.code.args ?? [])
-    const release = new AppRelease({
+    const release: AppRelease = new AppRelease({
       manifest,
       spawn: spawnerOf(code, {
         args,

@@ -2,6 +2,7 @@
 
 import type { AppMonitor } from '../api/index.ts'
 import { BackgroundJob, repeat } from '../base/system/index.ts'
+import type { ServeAppSocket } from '../server/gateway/index.ts'
 import { unlessLate } from '../server/http/index.ts'
 import { AppFront } from './app-front.ts'
 import { AppJobs } from './app-jobs.ts'
@@ -21,6 +22,7 @@ export class Hosting extends BackgroundJob {
   readonly #init: HostingInit
   /** By namespace. Empty until the node is open. */
   readonly #apps = new Map<string, HostedApp>()
+  #serveAppSocket: ServeAppSocket | undefined
   #jobs: readonly AppJobs[] = []
 
   constructor(init: HostingInit) {
@@ -29,7 +31,13 @@ export class Hosting extends BackgroundJob {
     this.front = new AppFront(this.#apps, init)
   }
 
-  attach(node: HostingNode): void {
+  /** Call this before `attach`. */
+  serveAppSocketsWith(serve: ServeAppSocket): void {
+    this.#serveAppSocket = serve
+  }
+
+  attach(parts: HostingNode): void {
+    const node = { ...parts, serveAppSocket: this.#serveAppSocket }
     this.localUrl = node.localGatewayUrl
     const certificates = new AppCertificates(
       this.#init.acmeDirectory,

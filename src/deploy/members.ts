@@ -14,6 +14,7 @@ const CALLS = {
   ping: (app: HostedApp, _: null) => app.node.cluster.ready && app.hasSecret,
   clock: (_app: HostedApp, _: null) => Date.now(),
   health: (app: HostedApp, _: null) => app.health,
+  socketUses: (app: HostedApp, _: null) => [...(app.live?.socketUses ?? [])],
   challenge: (app: HostedApp, { host, token }: { readonly host: string; readonly token: string }) =>
     app.certificates.challengeResponse(app, host, token),
   platform: (_app: HostedApp, _: null) => ownPlatform(),

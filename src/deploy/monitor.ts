@@ -1,4 +1,6 @@
-import type { AppHealth, AppMonitor } from '../api/index.ts'
+import type { AppHealth, AppMonitor, AppOverview, QueryPath } from '../api/index.ts'
+import { APP_CONNECTION, LINK_FRAME } from '../base/system/index.ts'
+import { hasServer } from './format/index.ts'
 import { combinedHealth } from './health.ts'
 import type { HostedApp } from './hosted-app.ts'
 import { callMembers } from './members.ts'
@@ -10,10 +12,17 @@ const UNKNOWN: AppHealth = {
   problems: [{ kind: 'process', text: 'does not report its health; upgrade that node' }],
 }
 
+const QUERY_PATHS: Readonly<Record<string, QueryPath>> = {
+  [LINK_FRAME.statement]: 'hook',
+  [LINK_FRAME.pipeline]: 'hook',
+  [LINK_FRAME.fetched]: 'fetch',
+  [APP_CONNECTION.tunnel]: 'library',
+}
+
 export function monitorOf(app: HostedApp): AppMonitor {
   return {
     async overview() {
-      const health = await clusterHealth(app)
+      const [health, queryPaths] = await Promise.all([clusterHealth(app), queryPathsOf(app)])
       const { current, versions, secrets } = app.state
       const expiries = app.certificates.expiries(app)
       return {
@@ -25,6 +34,7 @@ export function monitorOf(app: HostedApp): AppMonitor {
         certificateExpiresMs: expiries[0]?.expiresMs,
         certificates: expiries,
         health,
+        queryPaths,
         featureLevel: app.node.featureLevel.inForce,
         isRestored: app.awaitsActivation,
       }
@@ -39,6 +49,14 @@ export function monitorOf(app: HostedApp): AppMonitor {
       }
     },
   }
+}
+
+async function queryPathsOf(app: HostedApp): Promise<AppOverview['queryPaths']> {
+  const manifest = app.live?.manifest
+  if (manifest === undefined || !hasServer(manifest)) return undefined
+  if (manifest.databaseSocket === false) return ['http']
+  const uses = (await callMembers(app, 'socketUses', null)).flatMap(({ result = [] }) => result)
+  return [...new Set(uses.flatMap((kind) => QUERY_PATHS[kind] ?? []))].sort()
 }
 
 async function clusterHealth(app: HostedApp): Promise<AppHealth> {

@@ -32,6 +32,8 @@ export class AppRelease {
   readonly spawn: ReleaseInit['spawn']
   readonly spawnScheduler: ReleaseInit['spawn']
   readonly ended: Promise<void>
+  /** The kinds of requests that its processes have sent on their database sockets. */
+  readonly socketUses = new Set<string>()
   readonly #lifetime = new AbortController()
   /** The current process, and any replaced ones that are finishing their work. */
   readonly #started = new Set<AppProcess>()

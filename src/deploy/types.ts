@@ -3,6 +3,7 @@ import type { CatchUp, EndUsers, Identity, NamespaceChanges, Quotas } from '../a
 import type { Logger } from '../base/index.ts'
 import type { Consensus, Router } from '../cluster/index.ts'
 import type { Rpc } from '../p2p/index.ts'
+import type { ServeAppSocket } from '../server/gateway/index.ts'
 import type { DeploymentStore } from '../services/index.ts'
 import type { Content } from './format/index.ts'
 
@@ -14,6 +15,8 @@ export interface HostingNode {
   readonly dataDirectory?: string | undefined
   /** The loopback gateway for server code. It always requires a credential. */
   readonly localGatewayUrl?: string | undefined
+  /** The same gateway, for the Unix sockets of the server code. */
+  readonly serveAppSocket?: ServeAppSocket | undefined
   /** Throws if this node lacks the cluster's secret. */
   readonly secret: () => string
   /** Also the next and the retired ones, which may decrypt a record. */

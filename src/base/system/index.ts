@@ -1,3 +1,4 @@
+export * from './app-link.ts'
 export {
   CertificateFiles,
   type CertificatePaths,

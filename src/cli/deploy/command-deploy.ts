@@ -239,6 +239,13 @@ function describeSwitch({ url, current, skipped }: Switched): string {
   return `Version ${current} is live at ${url}${skipped.length > 0 ? others : ''}`
 }
 
+const QUERY_PATHS: Readonly<Record<NonNullable<AppOverview['queryPaths']>[number], string>> = {
+  hook: '@libsql/client over the socket',
+  fetch: 'a bundled or customized libSQL client over the socket, which is slower',
+  library: "debros's client over the socket",
+  http: 'over TCP, because "databaseSocket" is false',
+}
+
 function describeApp({
   current,
   versions,
@@ -247,6 +254,7 @@ function describeApp({
   certificateExpiresMs,
   certificates = [],
   health,
+  queryPaths,
   isRestored,
 }: AppOverview): string {
   const deployed = versions
@@ -268,6 +276,8 @@ function describeApp({
     ...certificates
       .slice(1)
       .map(({ host, expiresMs = 0 }) => `The certificate for ${host} expires at ${timeOf(expiresMs)}.`),
+    queryPaths &&
+      `Queries: ${queryPaths.map((path) => QUERY_PATHS[path]).join('; ') || 'none over the socket so far'}`,
     health &&
       [
         `The app is ${health.state}.`,

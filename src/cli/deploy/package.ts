@@ -89,6 +89,7 @@ export async function packageOf(
     manifest.code = { ...treeOf(server, add), args, port }
     manifest.health = health || undefined
   } else if (server) manifest.server = add(readCode(server.entry))
+  if (project.databaseSocket === false) manifest.databaseSocket = false
   if (scheduler) manifest.scheduler = treeOf(scheduler, add)
   const trees = isLevel7 ? [server, scheduler].filter((one) => one !== undefined) : []
   return {

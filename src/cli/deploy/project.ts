@@ -21,6 +21,7 @@ const PROJECT = z.strictObject({
   port: z.int().min(1).max(65_535).optional(),
   include: z.array(z.union([PATH, z.strictObject({ from: PATH, to: PATH })])).optional(),
   scheduler: PATH.optional(),
+  databaseSocket: z.boolean().optional(),
   health: z.union([HEALTH_PATH, z.literal(false)]).optional(),
   migrations: z.string().optional(),
   devPort: z.int().min(1_024).max(65_000).default(5_173),

@@ -5,8 +5,8 @@ import { planMemory } from '../../base/system/index.ts'
 import type { LoggingSettings } from '../../node/config/index.ts'
 import type { CreateServer, NodeInit } from '../../node/index.ts'
 import { type ConsoleInit, createConsole } from '../../server/console/index.ts'
-import { createNodeGateway, type GatewayInit } from '../../server/gateway/index.ts'
-import { createHttpServer, type HttpApplication, type HttpFront } from '../../server/http/index.ts'
+import { createNodeGateway, type GatewayInit, type ServeAppSocket } from '../../server/gateway/index.ts'
+import { createHttpServer, type HttpApplication } from '../../server/http/index.ts'
 import { createRqliteServer, type RqliteServerInit } from '../../server/rqlite/index.ts'
 import { openIoWorkers } from '../../server/spawn-worker.ts'
 import { httpWorkers } from '../../server/workers/index.ts'
@@ -60,7 +60,8 @@ export async function serveNode(components: ServeNodeComponents, init: ServeNode
       { node, logger: httpLogger },
       { ...http, version: http.build?.version ?? '', appOf: init.node.hosting?.monitorOf, ...own },
     )
-  const front = init.node.hosting?.front
+  const { hosting } = init.node
+  const front = hosting?.front
   const api: CreateServer = (node) =>
     createRqliteServer(
       { node, logger: httpLogger, counters, workers, appTraffic: front?.traffic },
@@ -84,7 +85,7 @@ export async function serveNode(components: ServeNodeComponents, init: ServeNode
     ioWorkers: { open: ioWorkers, threads },
     servers: redirects ? [api, redirects] : [api],
     gateway: apps,
-    localGateway: front && localGateway({ logger: components.logger, counters, front: front.local }, gateway),
+    localGateway: hosting && localGateway({ logger: components.logger, counters }, hosting, gateway),
     gatewayNamespace: gateway?.namespace,
   }
   // Pass the root logger, because each subsystem adds its own `component` field.
@@ -107,10 +108,16 @@ export async function serveNode(components: ServeNodeComponents, init: ServeNode
 
 /** Server code reaches the database here, so that it depends neither on DNS nor on another machine. */
 function localGateway(
-  { logger, ...parts }: { readonly logger: Logger; readonly counters: Counters; readonly front: HttpFront },
+  { logger, counters }: { readonly logger: Logger; readonly counters: Counters },
+  hosting: NonNullable<NodeInit['hosting']>,
   { namespace, build }: Partial<GatewayInit> = {},
 ): CreateServer {
-  const components = { logger: logger.child({ component: 'APP-GATEWAY' }), ...parts }
+  const components = {
+    logger: logger.child({ component: 'APP-GATEWAY' }),
+    counters,
+    front: hosting.front.local,
+    onAppSockets: (serve: ServeAppSocket) => hosting.serveAppSocketsWith(serve),
+  }
   const init = { host: '127.0.0.1', port: 0, requireAuth: true, allowedOrigins: [], namespace, build }
   return (node) => createNodeGateway(node, components, init)
 }

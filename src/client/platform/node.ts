@@ -3,6 +3,9 @@ import type { Platform } from './types.ts'
 
 export const platform: Platform = {
   async newSocket(url, signal) {
+    // A deployed app's process offers a Unix socket to its node.
+    const local = Reflect.get(globalThis, Symbol.for('debros.openSocket'))?.(url)
+    if (local !== undefined) return local
     const agent = (await platform.loadProxy?.())?.agentFor(url, signal)
     // Use the `ws` package, because Node's built-in WebSocket would keep an idle process alive.
     const socket = new (await import('ws')).WebSocket(url, { agent })

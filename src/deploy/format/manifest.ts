@@ -75,6 +75,8 @@ export const MANIFEST = z
     /** What to request before the switch to this deployment. */
     health: HEALTH_PATH.optional(),
     site: SITE_RULES.optional(),
+    /** Set if the code's queries must use HTTP. Needs feature level 8. */
+    databaseSocket: z.literal(false).optional(),
   })
   .superRefine(({ files, server, code, scheduler, schedules }, context) => {
     const all = Object.entries(files)

@@ -24,8 +24,9 @@ export interface FetchModule {
 }
 
 export async function startModule(server: AppServer, init: StartApp): Promise<FetchModule> {
-  const { namespace, url, secrets, apiKey, peers } = init
-  const client = newClient({ appName: namespace, apiKey, bootstrapPeers: peers })
+  const { namespace, url, secrets, apiKey, peers, database } = init
+  const target = database ? { url: database.url } : { bootstrapPeers: peers }
+  const client = newClient({ appName: namespace, apiKey, ...target })
   const env = { client, url, secrets, caller: undefined }
   await client.connect()
   return {

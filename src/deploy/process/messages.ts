@@ -10,7 +10,7 @@ export const CALLER_HEADER = 'x-debros-caller'
  * The files in the process's private directory. `loader` imports the code, because in the single executable,
  * `import()` only works when called from a real file.
  */
-export const APP_FILES = { code: 'app', loader: 'load.cjs', socket: 'http' } as const
+export const APP_FILES = { code: 'app', loader: 'load.cjs', socket: 'http', database: 'db' } as const
 export const HEADER_BYTES_MAX = 256 * 1024
 
 export interface StartApp {
@@ -28,6 +28,8 @@ export interface StartApp {
   /** Environment variables, which secrets of the same name override. */
   readonly variables: Readonly<Record<string, string>>
   readonly apiKey: string
+  /** Set if queries to the gateway at `url` can use the socket. `hasLibsql`: the code has `@libsql/client` as a package. */
+  readonly database?: { readonly url: string; readonly hasLibsql: boolean } | undefined
   readonly secrets: Readonly<Record<string, string>>
   readonly memoryMiB: number
   readonly servesRequests: boolean

@@ -6,6 +6,7 @@ import { pathToFileURL } from 'node:url'
 import { inspect } from 'node:util'
 import type { AppServer, ScheduledEvent } from '../../client/index.ts'
 import { patchBuiltins } from './builtins.ts'
+import { useDatabaseSocket } from './database/index.ts'
 import { deferSigterm, printError } from './lifetime.ts'
 import { AppServers } from './listen.ts'
 import { APP_FILES, type FromApp, machineMs, type StartApp, type ToApp } from './messages.ts'
@@ -56,6 +57,7 @@ async function start(init: StartApp, terminate: () => Promise<void>): Promise<Ru
   const servers = await AppServers.intercept(init.port)
   Object.assign(process.env, SERVER_VARIABLES, { PORT: String(servers.port) }, init.variables, init.secrets)
   patchBuiltins()
+  await useDatabaseSocket(init)
   const exported = await load(init)
   if (init.hasSchedules && typeof exported?.scheduled !== 'function')
     throw new Error(

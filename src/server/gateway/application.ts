@@ -41,11 +41,12 @@ import {
   RouteTable,
   routeFor,
 } from './route.ts'
+import { appSocketServer } from './sockets/app-socket.ts'
 import { CLIENT_PATH, clientSocket } from './sockets/client-socket.ts'
 import { type OpenSocket, type SocketCall, Sockets } from './sockets/connection.ts'
 import { openSharedSocket } from './sockets/shared-socket.ts'
 import { openTopicSocket } from './sockets/topic-socket.ts'
-import type { GatewayServices, GatewaySettings } from './types.ts'
+import type { GatewayServices, GatewaySettings, ServeAppSocket } from './types.ts'
 import { unknownPath } from './unknown-paths.ts'
 
 const SOCKET_ROUTES: ReadonlyMap<string, OpenSocket> = new Map([
@@ -125,6 +126,10 @@ export class GatewayApplication implements HttpApplication {
     this.#lifetime.abort()
     this.#sockets.stop()
     this.#parts.console?.end()
+  }
+
+  get serveAppSocket(): ServeAppSocket {
+    return appSocketServer(this.#context, this.#parts.openTunnel)
   }
 
   hasRoute(url: string): boolean {

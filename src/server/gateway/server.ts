@@ -59,6 +59,7 @@ export function createGatewayServer(components: GatewayComponents, init: Gateway
     )
     configuredKeys.start(services, application.signal)
     requestLog?.begin()
+    components.onAppSockets?.(application.serveAppSocket)
     return application
   }
   const opened = () => connected(services())

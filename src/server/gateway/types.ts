@@ -1,5 +1,6 @@
 /** The interface of the gateway: the services it needs, and its settings. */
 
+import type { Socket } from 'node:net'
 import type {
   AppService,
   GuardedBatches,
@@ -41,6 +42,9 @@ export interface GatewayServices {
   readonly inspection?: Pick<InspectionService, 'refused'>
 }
 
+/** Serves a connection of an app's process. `onUse` gets the kind of each request, or of a tunnel. */
+export type ServeAppSocket = (socket: Socket, onUse: (kind: string) => void) => void
+
 export interface GatewayComponents {
   /** Returns the services, or undefined until the node is open. Until then, requests that need the node get a 503. */
   readonly services: () => GatewayServices | undefined
@@ -50,6 +54,8 @@ export interface GatewayComponents {
   readonly openTunnel?: OpenTunnel
   /** Intercepts requests for deployed apps. If set, the gateway uses no I/O workers. @default none */
   readonly front?: HttpFront | undefined
+  /** Gets the function that serves apps' processes, when the gateway starts. */
+  readonly onAppSockets?: (serve: ServeAppSocket) => void
   /** I/O workers that can serve the port, too. @default the main thread does everything */
   readonly workers?: PlanWorkers<GatewayServices>
 }

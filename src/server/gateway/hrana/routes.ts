@@ -13,7 +13,9 @@ import { type Call, get, json, OK, post, type Route } from '../route.ts'
 import { fromBaton, toBaton } from './baton.ts'
 import { CURSOR, components, PIPELINE, type StreamRequest, V1_BATCH, V1_EXECUTE } from './requests.ts'
 import { hranaErrorOf } from './responses.ts'
+import type { Stream, StreamCall } from './stream.ts'
 
+export const PIPELINE_REFUSAL = 'invalid body: {baton?, requests: [Hrana request]}'
 const V1_REPLIES = { 200: z.object({ result: z.looseObject({}) }) }
 
 export const HRANA_ROUTES: readonly Route[] = [
@@ -39,9 +41,12 @@ export const HRANA_ROUTES: readonly Route[] = [
     post(`${version}/pipeline`, {
       summary: 'Run Hrana requests on a stream',
       note: 'Open a WebSocket at / with the subprotocol hrana1, hrana2 or hrana3',
-      body: { schema: PIPELINE, components, refusal: 'invalid body: {baton?, requests: [Hrana request]}' },
+      body: { schema: PIPELINE, components, refusal: PIPELINE_REFUSAL },
       replies: { 200: z.object({ baton: z.string().nullable(), results: z.array(z.looseObject({})) }) },
-      handle: runPipeline,
+      async handle(call) {
+        const { body, stream } = await runPipeline(call.body, call)
+        return resultsReply(call, body, stream.hasEffects)
+      },
     }),
   ]),
   post('/v3/cursor', {
@@ -88,8 +93,12 @@ export function withHranaError(url: string, reply: ShortReply): ShortReply {
   return { ...reply, body, headers: { ...reply.headers, 'content-type': 'application/json' } }
 }
 
-async function runPipeline(call: Call<z.output<typeof PIPELINE>>): Promise<HttpReply> {
-  const { baton, requests } = call.body
+export type PipelineCall = StreamCall & Pick<Call, 'caller'>
+
+export async function runPipeline(
+  { baton, requests }: z.output<typeof PIPELINE>,
+  call: PipelineCall,
+): Promise<{ body: string; baton: string | null; stream: Stream }> {
   const { stream, texts } = fromBaton(baton, call.caller)
   let isClosed = false
   let results = ''
@@ -116,7 +125,7 @@ async function runPipeline(call: Call<z.output<typeof PIPELINE>>): Promise<HttpR
   }
   const next = isClosed ? null : toBaton({ stream, texts }, call.caller)
   const body = `{"baton":${JSON.stringify(next)},"base_url":null,"results":[${results}]}`
-  return resultsReply(call, body, stream.hasEffects)
+  return { body, baton: next, stream }
 }
 
 /** Serves Hrana 1, which has no batons, and reports a failed request with an error status. */

@@ -83,8 +83,16 @@ export class Stream {
     if (this.state.transaction === BEGIN_FAILED) this.state = { session: this.state.session }
   }
 
-  /** Runs a request and returns its response. `isLast` tells whether the client's next request closes the stream. */
-  async handle(request: ResolvedRequest, call: StreamCall, isLast: () => Promise<boolean>): Promise<object> {
+  /**
+   * Runs a request and returns its response. `isLast` tells whether the client's next request closes the stream. `encode`
+   * may return another form of the response.
+   */
+  async handle(
+    request: ResolvedRequest,
+    call: StreamCall,
+    isLast: () => Promise<boolean>,
+    encode?: (results: readonly StepResult[]) => object | undefined,
+  ): Promise<object> {
     const { type } = request
     const { session, transaction } = this.state
     if (type === 'get_autocommit') {
@@ -114,7 +122,7 @@ export class Stream {
     }
     const isRolledBack = this.isSingleUse && hasDraft(this.state.transaction)
     const shown = isRolledBack ? rolledBack(request.steps, results) : results
-    const response = responseOf(type, shown)
+    const response = encode?.(shown) ?? responseOf(type, shown)
     if (!fitsAsJson(response)) throw await this.#tooLarge(request.steps, shown, transaction, call)
     return response
   }

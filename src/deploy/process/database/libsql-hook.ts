@@ -1,0 +1,189 @@
+/**
+ * Wraps `createClient` of `@libsql/client`, through that package's public interface alone.
+ *
+ * The real client gets a `fetch` that uses the link, so batches, transactions and all errors remain its own work. Only
+ * `execute` with plain values, which is most of an app's calls, skips it.
+ */
+import { readFileSync } from 'node:fs'
+import Module from 'node:module'
+import { LINK_FRAME, type LinkFrame, type LinkRows, type PlainValue } from '../../../base/system/index.ts'
+import { type DatabaseLink, responseIn } from './link.ts'
+
+interface Config {
+  readonly url?: unknown
+  readonly authToken?: unknown
+  readonly intMode?: unknown
+  readonly fetch?: unknown
+}
+
+interface Client {
+  readonly closed: boolean
+  execute(...call: unknown[]): Promise<object>
+}
+
+type CreateClient = (config: Config) => Client
+
+export interface HookInit {
+  readonly link: DatabaseLink
+  readonly url: string
+  readonly apiKey: string
+}
+
+const ENTRY = /^(file:.*\/@libsql\/client\/)lib-(esm|cjs)\/(?:node|http|web)\.js$/
+/** The versions whose `execute` builds the rows of {@link rowOf}. */
+const KNOWN_VERSION = /^0\.(?:[89]|1[0-8])\.\d+$/
+const WRAP = 'debros.libsql.wrap'
+const OPTIONS = new Set(['url', 'authToken', 'intMode'])
+const INTEGERS = new Map<unknown, (value: number) => unknown>([
+  [undefined, Number],
+  ['number', Number],
+  ['bigint', BigInt],
+  ['string', String],
+])
+/** The real client's default. It keeps a thousand calls at once from being shed as overload. */
+const CONCURRENCY = 20
+
+export function hookLibsql(init: HookInit): void {
+  if (!('registerHooks' in Module)) return
+  Object.defineProperty(globalThis, Symbol.for(WRAP), { value: (real: CreateClient) => wrap(real, init) })
+  const wrapper = `globalThis[Symbol.for('${WRAP}')]`
+  Module.registerHooks({
+    // By file, not by specifier, because Next.js imports external packages under other names.
+    load(url, context, next) {
+      const [, folder = '', format] = ENTRY.exec(url) ?? []
+      if (format === undefined || !isKnown(folder)) return next(url, context)
+      if (format === 'cjs') {
+        const loaded = next(url, context)
+        const source = `${loaded.source}\n;exports.createClient = ${wrapper}(exports.createClient)`
+        return loaded.source ? { ...loaded, source } : loaded
+      }
+      const real = JSON.stringify(`${url}?real`)
+      const source = `import { createClient as real } from ${real}; export * from ${real}
+        export const createClient = ${wrapper}(real)`
+      return { format: 'module', source, shortCircuit: true }
+    },
+  })
+}
+
+function isKnown(folder: string): boolean {
+  try {
+    return KNOWN_VERSION.test(JSON.parse(readFileSync(new URL('package.json', folder), 'utf8')).version)
+  } catch {
+    return false
+  }
+}
+
+function wrap(createClient: CreateClient, init: HookInit): CreateClient {
+  const { link } = init
+  const send = async (request: Request): Promise<unknown> => {
+    const body =
+      request.method === 'POST' && request.url === `${init.url}/v2/pipeline` && (await request.text())
+    const frame = body && (await link.call(LINK_FRAME.pipeline, body))
+    if (frame) return quickResponse(frame)
+    const { url, method, headers } = request
+    return await fetch(url, { method, headers: [...headers], body: body || (await request.text()) || null })
+  }
+  /** The prototype of the real result sets, with their `toJSON`. */
+  let prototype: object | undefined
+  return (config) => {
+    if (!isOurs(config, init)) return createClient(config)
+    const given = { ...config }
+    const client = createClient({ ...given, fetch: send })
+    const execute = client.execute.bind(client)
+    const integer = INTEGERS.get(given.intMode) ?? Number
+    const slots = new Slots()
+    const executeOnLink = async (...call: unknown[]): Promise<object> => {
+      const statement = prototype && plainStatement(call.slice(0, execute.length)) // old versions take one argument
+      if (statement === undefined) {
+        const result = await execute(...call)
+        prototype ??= Object.getPrototypeOf(result)
+        return result
+      }
+      await slots.take()
+      const frame = await (client.closed ? undefined : link.call(LINK_FRAME.statement, statement))?.finally(
+        slots.release,
+      )
+      if (frame === undefined) return await execute(...call).finally(slots.release)
+      if (frame[0] === LINK_FRAME.rows)
+        return Object.assign(Object.create(prototype ?? null), resultOf(JSON.parse(frame[2]), integer))
+      // The real client reads this response, as if it had asked for it.
+      return await createClient({ ...given, fetch: async () => quickResponse(frame) }).execute('')
+    }
+    return Object.defineProperty(client, 'execute', {
+      value: executeOnLink,
+      writable: true,
+      configurable: true,
+    })
+  }
+}
+
+/** A secret may point `DATABASE_URL` at another database, and other options may change what the client does. */
+function isOurs(config: Config, { url, apiKey }: HookInit): boolean {
+  if (typeof config !== 'object' || config === null || !INTEGERS.has(config.intMode)) return false
+  if (Object.entries(config).some(([name, value]) => value !== undefined && !OPTIONS.has(name))) return false
+  // A token in the URL takes precedence.
+  const withKey = `${url}?authToken=${encodeURIComponent(apiKey)}`
+  return config.url === withKey || (config.url === url && config.authToken === apiKey)
+}
+
+/** All that the client reads of a successful response. A real one costs two web streams. */
+function quickResponse(frame: LinkFrame): unknown {
+  const [, , text] = frame
+  return text.startsWith('200')
+    ? { ok: true, json: async () => JSON.parse(text.slice(3)) }
+    : responseIn(frame)
+}
+
+/** The JSON of a `LinkStatement`, or undefined if the real client must convert or reject the arguments. */
+function plainStatement([first, second]: readonly unknown[]): string | undefined {
+  const { sql, args = [] } =
+    typeof first === 'string' ? { sql: first, args: second } : ((first ?? {}) as Record<string, unknown>)
+  if (typeof sql !== 'string' || !Array.isArray(args)) return undefined
+  for (const value of args)
+    if (value !== null && typeof value !== 'string' && !Number.isFinite(value)) return undefined
+  return JSON.stringify([sql, args])
+}
+
+function resultOf(
+  [columns, columnTypes, rows, rowsAffected, lastInsertId]: LinkRows,
+  integer: (value: number) => unknown,
+): object {
+  const convert = (value: PlainValue | { readonly real: number }): unknown => {
+    if (typeof value === 'number') return Number.isSafeInteger(value) ? integer(value) : value
+    return typeof value === 'object' && value !== null ? value.real : value
+  }
+  return {
+    columns,
+    columnTypes,
+    rows: rows.map((values) => rowOf(columns, values.map(convert))),
+    rowsAffected,
+    lastInsertRowid: lastInsertId === null ? undefined : BigInt(lastInsertId),
+  }
+}
+
+/** Like an array, but only the names are enumerable. */
+function rowOf(columns: readonly string[], values: readonly unknown[]): object {
+  const row: Record<string, unknown> = Object.defineProperty({}, 'length', { value: values.length })
+  for (let at = 0; at < values.length; at++) {
+    const [name = '', value] = [columns[at], values[at]]
+    Object.defineProperty(row, at, { value })
+    if (!(name in row)) row[name] = value
+    else if (!Object.hasOwn(row, name))
+      Object.defineProperty(row, name, { value, enumerable: true, configurable: true, writable: true })
+  }
+  return row
+}
+
+class Slots {
+  readonly #waiting: (() => void)[] = []
+  #free = CONCURRENCY
+
+  take(): Promise<void> | undefined {
+    return this.#free-- > 0 ? undefined : new Promise((resolve) => this.#waiting.push(resolve))
+  }
+
+  readonly release = (): void => {
+    this.#free++
+    this.#waiting.shift()?.()
+  }
+}

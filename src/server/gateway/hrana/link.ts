@@ -1,0 +1,199 @@
+/**
+ * Hrana on the Unix socket of a deployed app, see `base/system/app-link.ts`. Only HTTP is left out: streams, batons and
+ * errors are those of the routes, so any request may take either way.
+ */
+import { setMaxListeners } from 'node:events'
+import type { Socket } from 'node:net'
+import { hasDraft, type TransactionHandle } from '../../../api/index.ts'
+import { errorMessage } from '../../../base/index.ts'
+import {
+  LINK_FRAME,
+  LINK_LIMITS,
+  type LinkFrame,
+  type LinkRows,
+  type LinkStatement,
+  linkFrameWriter,
+  type PlainValue,
+  readLinkFrames,
+} from '../../../base/system/index.ts'
+import type { StepResult, TypedValue } from '../../../sql/portable/index.ts'
+import { connected, describeError, gatewayErrorReply, invalidRequest } from '../errors.ts'
+import { HRANA_SOCKET_LIMITS } from '../limits.ts'
+import type { GatewayContext } from '../route.ts'
+import { PIPELINE } from './requests.ts'
+import { hranaErrorOf } from './responses.ts'
+import { PIPELINE_REFUSAL, type PipelineCall, runPipeline, withHranaError } from './routes.ts'
+import { Stream } from './stream.ts'
+
+const LOOPBACK = '127.0.0.1'
+const NO_QUERY = new URLSearchParams()
+const CLOSED = { type: 'ok', response: { type: 'close' } }
+/** A frame's kind and id. */
+const HEAD_CHARS = 32
+/** Responses to all pending requests may be unread, but an app that falls this far behind is stuck. */
+const UNREAD_BYTES_MAX = 4 * HRANA_SOCKET_LIMITS.unreadBytesMax
+
+export class HranaLink {
+  readonly #gateway: GatewayContext
+  readonly #socket: Socket
+  readonly #onFrame: (kind: string) => void
+  readonly #send: (...frame: LinkFrame) => void
+  readonly #lifetime = new AbortController()
+  /** The open transactions, by their latest batons. */
+  readonly #open = new Map<string, { readonly handle: TransactionHandle; readonly call: PipelineCall }>()
+  readonly #pending = { frames: 0, chars: 0 }
+  #headers = {}
+
+  constructor(gateway: GatewayContext, socket: Socket, onFrame: (kind: string) => void) {
+    this.#gateway = gateway
+    this.#socket = socket
+    this.#onFrame = onFrame
+    this.#send = linkFrameWriter(socket, process.nextTick)
+    setMaxListeners(0, this.#lifetime.signal)
+  }
+
+  run(): void {
+    readLinkFrames(this.#socket, LINK_LIMITS.frameChars + HEAD_CHARS, (frames) => this.#receive(frames))
+    this.#socket.on('drain', () => this.#regulate())
+    this.#socket.once('close', () => {
+      this.#lifetime.abort()
+      this.#rollBack()
+    })
+  }
+
+  #receive(frames: readonly LinkFrame[]): void {
+    let call: Promise<PipelineCall> | undefined
+    for (const frame of frames) {
+      const [kind, , text] = frame
+      if (kind === LINK_FRAME.key) this.#headers = { authorization: `Bearer ${text}` }
+      else {
+        // These frames were all sent before now, so one look at the key is as current as one for each.
+        call ??= this.#authenticate()
+        void this.#respond(frame, call)
+      }
+    }
+    this.#regulate()
+  }
+
+  async #authenticate(): Promise<PipelineCall> {
+    const gateway = this.#gateway
+    const services = connected(gateway.services())
+    const request = { headers: this.#headers, query: NO_QUERY, isLasting: false, address: LOOPBACK }
+    const caller = await gateway.authentication.identify(services, request)
+    const { principal, namespace } = caller
+    const options = { principal, namespace, signal: this.#lifetime.signal }
+    return { gateway, services, caller, options, remoteAddress: LOOPBACK }
+  }
+
+  /** Never rejects. */
+  async #respond([kind, id, text]: LinkFrame, authenticating: Promise<PipelineCall>): Promise<void> {
+    const pending = this.#pending
+    pending.frames++
+    pending.chars += text.length
+    this.#onFrame(kind)
+    try {
+      const call = await authenticating
+      if (kind === LINK_FRAME.statement) await this.#runStatement(id, JSON.parse(text), call)
+      else this.#send(LINK_FRAME.response, id, `200${await this.#runPipeline(text, call)}`)
+    } catch (error) {
+      this.#fail(id, error)
+    }
+    pending.frames--
+    pending.chars -= text.length
+    this.#regulate()
+  }
+
+  #fail(id: string, error: unknown): void {
+    const { counters, logger } = this.#gateway
+    try {
+      const { status, body } = withHranaError('/v2/', gatewayErrorReply(error))
+      counters.add('gateway', describeError(error).code)
+      this.#send(LINK_FRAME.response, id, `${status}${body}`)
+    } catch {
+      // The app then fails all its pending calls, as after a lost connection.
+      logger.error({ error: errorMessage(error) }, "closing an app's database socket")
+      this.#socket.destroy()
+    }
+  }
+
+  #regulate(): void {
+    const socket = this.#socket
+    const { frames, chars } = this.#pending
+    if (socket.writableLength > UNREAD_BYTES_MAX) socket.destroy()
+    else if (
+      frames > LINK_LIMITS.pendingFrames ||
+      chars > LINK_LIMITS.pendingChars ||
+      socket.writableNeedDrain
+    )
+      socket.pause()
+    else if (socket.isPaused()) socket.resume()
+  }
+
+  async #runStatement(id: string, [sql, args]: LinkStatement, call: PipelineCall): Promise<void> {
+    const steps = [{ sql: sql.toWellFormed(), positional: args.map(argumentOf), named: {}, wantsRows: true }]
+    const stream = new Stream()
+    let result: object
+    try {
+      const response = await stream.handle({ type: 'execute', steps }, call, async () => true, plainRowsOf)
+      result = Array.isArray(response) ? response : { type: 'ok', response }
+    } catch (error) {
+      result = { type: 'error', error: hranaErrorOf(error, call.gateway) }
+    }
+    if (stream.state.transaction !== undefined) await stream.close(call)
+    if (Array.isArray(result)) return this.#send(LINK_FRAME.rows, id, JSON.stringify(result))
+    const body = { baton: null, base_url: null, results: [result, CLOSED] }
+    this.#send(LINK_FRAME.response, id, `200${JSON.stringify(body)}`)
+  }
+
+  async #runPipeline(text: string, call: PipelineCall): Promise<string> {
+    const request = parsePipeline(text)
+    const { body, baton, stream } = await runPipeline(request, call)
+    const open = this.#open
+    const handle = stream.state.transaction
+    open.delete(request.baton ?? '')
+    if (baton !== null && handle !== undefined && hasDraft(handle)) open.set(baton, { handle, call })
+    // The oldest have long timed out, or have ended over HTTP.
+    if (open.size > LINK_LIMITS.pendingFrames) open.delete(open.keys().next().value ?? '')
+    if (this.#lifetime.signal.aborted) this.#rollBack()
+    return body
+  }
+
+  /** Frees the write lease of a process that has died, which other writers would otherwise wait for. */
+  #rollBack(): void {
+    for (const { handle, call } of this.#open.values()) {
+      const { principal, namespace } = call.options
+      call.services.batches.abandon(handle, { principal, namespace }).catch(() => {})
+    }
+    this.#open.clear()
+  }
+}
+
+function parsePipeline(text: string): ReturnType<typeof PIPELINE.parse> {
+  try {
+    return PIPELINE.parse(JSON.parse(text))
+  } catch {
+    throw invalidRequest(PIPELINE_REFUSAL)
+  }
+}
+
+/** libSQL's client sends every number as a real. */
+function argumentOf(value: PlainValue): PlainValue | { real: number } {
+  if (typeof value === 'string') return value.toWellFormed()
+  return typeof value === 'number' && Number.isInteger(value) ? { real: value } : value
+}
+
+function plainRowsOf([result]: readonly StepResult[]): LinkRows | undefined {
+  if (result?.kind !== 'done') return undefined
+  const { columns, values, rowsAffected, lastInsertId } = result
+  if (!values.every((row) => row.every(isPlain))) return undefined
+  const [names, types] = [
+    columns.map(({ name }) => name),
+    columns.map(({ declaredType }) => declaredType ?? ''),
+  ]
+  return [names, types, values as LinkRows[2], rowsAffected, lastInsertId?.toString() ?? null] // all are plain
+}
+
+function isPlain(value: TypedValue): boolean {
+  if (value === null || typeof value === 'string') return true
+  return Number.isFinite(typeof value === 'object' && 'real' in value ? value.real : value)
+}
