@@ -42,7 +42,13 @@ const SETUPS = {
     cases: [
       { id: 'pages-32', label: 'Pages, 32 clients', clients: 32, target: 1.1, warmUp: 20 },
       { id: 'pages-1', label: 'Pages, 1 client', clients: 1, target: 0.85, warmUp: 2 },
-      { id: 'prepared', label: 'Pages, prepared statements, 32 clients', clients: 32, path: '/prepared', warmUp: 4 },
+      {
+        id: 'prepared',
+        label: 'Pages, prepared statements, 32 clients',
+        clients: 32,
+        path: '/prepared',
+        warmUp: 4,
+      },
       { id: 'file', label: 'Pages, 32 clients, beside a local file', clients: 32, peer: 'sqlite', warmUp: 6 },
       { id: 'mixed', ...MIXED, target: 0.9 },
       { id: 'writes-32', label: 'Transactions, 32 clients', clients: 32, writes: 1, warmUp: 15 },
@@ -120,7 +126,10 @@ async function startSites(bench: Bench, setup: Setup, stack: AsyncDisposableStac
   const app = setup === 'next' ? await startApp(join(pg, '.next/standalone/server.js'), url) : hono
   sites.set('postgres', await behindNginx(app, pid))
   if (setup === 'one')
-    sites.set('sqlite', await behindNginx(await fill(await startApp(join(libsql, 'server.js'), 'file:app.db'))))
+    sites.set(
+      'sqlite',
+      await behindNginx(await fill(await startApp(join(libsql, 'server.js'), 'file:app.db'))),
+    )
   return sites
 }
 
@@ -168,7 +177,11 @@ async function turn({ port, pids }: Site, { clients, path = '/page', writes = 0 
   }
   await Promise.all(Array.from({ length: clients }, client))
   const rate = (1_000 * latencies.length) / (performance.now() - sinceMs)
-  return { rate, p99: quantile(latencies, 0.99), memoryMb: pids.reduce((sum, pid) => sum + memoryMbOf(pid), 0) }
+  return {
+    rate,
+    p99: quantile(latencies, 0.99),
+    memoryMb: pids.reduce((sum, pid) => sum + memoryMbOf(pid), 0),
+  }
 }
 
 /** With its children. Shared pages are divided among their users, or PostgreSQL's buffers would count many times. */

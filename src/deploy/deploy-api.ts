@@ -70,6 +70,7 @@ const HANDLERS: Handlers = {
     switchTo(app, (state) => rolledBack(state, read(z.object({ to: z.int().optional() }), body).to)),
   activate: (app) => switchTo(app, (state) => activated(app, state)),
   secret: (app, body) => switchTo(app, (state) => withSecret(app, state, read(SECRET_CHANGE, body))),
+  generation: async (app) => ({ generation: validGeneration(app) }),
   async revoke(app, _, generation) {
     await switchTo(app, (state) => ({ ...state, generation }))
     return { generation }
@@ -112,8 +113,7 @@ export async function serveDeployCall(
     app.records.checkReadable('state') // it says which keys are revoked
     // Starting from scratch would generate new secrets, which cannot decrypt the restored data.
     if (name !== 'list' && app.state.versions.length === 0) app.records.checkReadable('restored')
-    // Check the restored key generation too, so that a restore does not make revoked keys valid again.
-    if (isRetired || generation < Math.max(app.state.generation, restoredOf(app)?.generation ?? 0))
+    if (isRetired || generation < validGeneration(app))
       throw new DebrosError('AUTH_INVALID', 'this deploy key was revoked')
     await keepRestoredSecrets(app) // or the background job would conflict with this call's change
     await app.sync()
@@ -130,6 +130,11 @@ export async function serveDeployCall(
       outcome,
     })
   }
+}
+
+/** A restore must not make revoked keys valid again. */
+function validGeneration(app: HostedApp): number {
+  return Math.max(app.state.generation, restoredOf(app)?.generation ?? 0)
 }
 
 async function bodyOf(request: IncomingRequest): Promise<Buffer> {

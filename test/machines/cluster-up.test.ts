@@ -1,5 +1,13 @@
 /** `debros cluster up` takes an app through its whole life, while customers write. Needs `make binary`. */
-import { appendFileSync, copyFileSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import {
+  appendFileSync,
+  copyFileSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
@@ -57,7 +65,7 @@ test('cluster up - every state of the machines, and their loss', {
 
   // Two commands.
   expect(await up(first, KEYS)).toMatch(
-    /^exit 0.*Keep a copy elsewhere.*1 can fail.*an upload was read back/s,
+    /^exit 0.*Keep a copy elsewhere.*1 can fail.*the bucket has the latest writes/s,
   )
   writeShop(project)
   expect(await debros('deploy')).toMatch(/^exit 0/)
@@ -75,6 +83,16 @@ test('cluster up - every state of the machines, and their loss', {
   expect(await debros(['cluster', 'exec', '--', 'query', "SELECT 'it''s $HOME; `id`'"])).toContain(
     "it's $HOME; `id`",
   )
+
+  expect(await debros('deploy --url other.test')).toMatch(/^exit 1.*give a deploy key/s)
+  const keyFile = join(project, '.debros/shop.deploy-key')
+  const second = await debros('cluster exec -- deploy key shop --generation 2')
+  expect(await debros('deploy revoke', { DEBROS_DEPLOY_KEY: /dk_2_\w+/.exec(second)[0] })).toMatch(/^exit 0/)
+
+  // A node that does not respond is not taken for stopped.
+  a.sh('kill -STOP $(cat /run/service/pid)')
+  expect(await up('--dry-run')).toMatch(/^exit 1.*Nothing can be done.*runs, but does not respond/s)
+  a.sh('kill -CONT $(cat /run/service/pid)')
 
   // The first machine is rebuilt. It gets the members' version, although this computer has another.
   const newer = join(directory, 'newer')
@@ -153,6 +171,7 @@ test('cluster up - every state of the machines, and their loss', {
   expect(await debros(stop)).toMatch(/^exit 0/)
   expect(await debros(recover, {}, peers)).toMatch(/^exit 0/)
   await b.powerOn()
+  b.sh('mkdir -m 700 /opt/debros/data/lost+found')
   customers.resume()
   const recovered = await up()
   expect(recovered).toMatch(/^exit 0.*move its data aside.*1 can fail/s)
@@ -162,6 +181,10 @@ test('cluster up - every state of the machines, and their loss', {
   // A drill needs its own file, and leaves the backups alone.
   await c.rebuild()
   expect(await up(`--restore ${c.ssh}`, KEYS)).toMatch(/^exit 1.*still has this file's cluster/s)
+  const withId = readFileSync(file, 'utf8')
+  edit((spec) => delete spec.recorded)
+  expect(await up(`--restore ${c.ssh}`, KEYS)).toMatch(/^exit 1.*still has this file's cluster/s)
+  writeFileSync(file, withId)
   await customers.pause()
   await expect.poll(() => debros('cluster exec -- doctor')).toMatch(/^exit 0/)
   await sleep(7_000) // the archive is uploaded every three seconds
@@ -172,13 +195,24 @@ test('cluster up - every state of the machines, and their loss', {
   writeFileSync(join(directory, 'wrong.secret'), 'not the secret of that cluster')
   expect(await up(`${drill} ${directory}/wrong.secret`, KEYS)).toMatch(/^exit 1.*could not read the backup/s)
   expect(await up(`${drill} .debros/cluster.secret`, KEYS)).toMatch(
-    /^exit 0.*shop is live again.*Backups are off/s,
+    /^exit 0.*shop is live again.*Backups are off.*up --file drill.yaml --secret-file/s,
   )
   await expectModel(c)
   expect(stored()).toEqual(backups)
   await c.powerOff()
 
+  // A restore that was finished by hand is not repeated.
+  await c.powerOn()
+  await expectModel(c)
+  c.sh('sed -i s/finished/begun/ /opt/debros/managed.json')
+  const refused = await up('--file drill.yaml --restore')
+  expect(refused).toMatch(/^exit 1.*could not restore the data.*--keep-data/s)
+  expect(await debros(/debros (cluster exec .*)/.exec(refused)[1])).toMatch(/^exit 0/)
+  expect(await up('--file drill.yaml --restore --keep-data')).toMatch(/^exit 0/)
+  await c.powerOff()
+
   // All machines are lost. The restore is killed at each of its steps.
+  rmSync(keyFile)
   expect(await up()).toMatch(/^exit 1.*all hosts are empty.*--new.*--restore/s)
   for (const step of ['checking that the secret', 'node2: joining', 'Restoring the data', 'live again']) {
     const run = lab.start(['cluster', 'up', '--restore', '--yes'], KEYS)
@@ -194,7 +228,7 @@ test('cluster up - every state of the machines, and their loss', {
   await expect.poll(() => customers.acknowledged.length).toBeGreaterThan(count)
   expect(await up('--restore')).toMatch(/^exit 0.*Backups are off/s)
   expect(stored()).toEqual(backups)
-  expect(await up('--take-over')).toMatch(/^exit 0.*an upload was read back/s)
+  expect(await up('--take-over')).toMatch(/^exit 0.*the bucket has the latest writes/s)
   await expectModel(a, b, d)
   expect((await askShop(directory, ports[0])).token).toBe(token)
   expect(await debros('deploy')).toMatch(/^exit 0/)

@@ -22,7 +22,8 @@ const QUERIES = {
       .select({ count: count() })
       .from(tasks)
       .where(and(eq(tasks.owner, owner), eq(tasks.done, 0))),
-  comments: (team) => db.select().from(comments).where(eq(comments.team, team)).orderBy(desc(comments.id)).limit(5),
+  comments: (team) =>
+    db.select().from(comments).where(eq(comments.team, team)).orderBy(desc(comments.id)).limit(5),
 }
 
 export const PREPARED = Object.fromEntries(

@@ -12,7 +12,7 @@ import { isNotTls } from '../connect/connection-errors.ts'
 import type { Io } from '../io.ts'
 import { readGivenText } from '../option-values.ts'
 import { devPortsOf, type Project, readProject } from './project.ts'
-import { deployKeyFile, urlInClusterFile } from './saved-by-up.ts'
+import { deployKeyFile, originsInClusterFile } from './saved-by-up.ts'
 
 const DEV_SECRET = 'data/dev/cluster.secret'
 const RETRY_MS = 1_000
@@ -63,7 +63,8 @@ export class DeployClient {
       this.#key = deployKeyOf(readGivenText(DEV_SECRET).trim(), project.namespace, 1)
       return
     }
-    const given = url ?? (io.env.DEBROS_URL || project.url || urlInClusterFile(project.namespace))
+    const origins = originsInClusterFile(project.namespace)
+    const given = url ?? (io.env.DEBROS_URL || project.url || origins[0])
     const parsed = given && URL.parse(given.includes('://') ? given : `https://${given}`)
     if (!parsed)
       throw deployFailed(
@@ -79,7 +80,9 @@ export class DeployClient {
       io.error('Warning: the deploy key is sent unencrypted. Use an https URL.')
     this.url = parsed.origin + parsed.pathname.replace(/\/$/, '')
     const saved = deployKeyFile(project.namespace)
-    const file = keyFile ?? (!io.env.DEBROS_DEPLOY_KEY && existsSync(saved) ? saved : undefined)
+    // The user has not chosen this key, so a mistyped URL must not get it.
+    const usesSaved = !io.env.DEBROS_DEPLOY_KEY && origins.includes(parsed.origin) && existsSync(saved)
+    const file = keyFile ?? (usesSaved ? saved : undefined)
     this.#key = (file === undefined ? (io.env.DEBROS_DEPLOY_KEY ?? '') : readGivenText(file)).trim()
     if (!/^dk_\w+$/.test(this.#key))
       throw deployFailed(

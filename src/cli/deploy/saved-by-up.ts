@@ -5,17 +5,17 @@ import { parseDocument } from 'yaml'
 import { parseAppSite } from '../../node/config/index.ts'
 import { readGivenText } from '../option-values.ts'
 
-const CLUSTER_FILE = 'cluster.yaml'
+export const CLUSTER_FILE = 'cluster.yaml'
 export const SECRETS_FOLDER = '.debros'
 
 export function deployKeyFile(app: string, folder = SECRETS_FOLDER): string {
   return join(folder, `${app}.deploy-key`)
 }
 
-/** The URL of an app, if this folder's cluster hosts it. A file of that name may also belong to another tool. */
-export function urlInClusterFile(namespace: string): string | undefined {
-  if (!existsSync(CLUSTER_FILE)) return undefined
+/** The origins of an app in this folder's cluster, the primary one first. The file may also belong to another tool. */
+export function originsInClusterFile(namespace: string): string[] {
+  if (!existsSync(CLUSTER_FILE)) return []
   const apps: unknown = parseDocument(readGivenText(CLUSTER_FILE)).toJS()?.apps
   const sites = Array.isArray(apps) ? apps.map((app) => parseAppSite(String(app))) : []
-  return sites.find((site) => site?.namespace === namespace)?.url
+  return sites.flatMap((site) => (site?.namespace === namespace ? site.url : []))
 }

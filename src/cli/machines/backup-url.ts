@@ -44,47 +44,72 @@ export function backupConfigOf(text: string): object {
   }
 }
 
+/** Whether two URLs name the same folder, however they are spelled. */
+export function isSameDestination(a: string, b: string | undefined): boolean {
+  const placeOf = (text: string): string => {
+    const url = new URL(text)
+    const server = URL.parse(url.searchParams.get('endpoint') ?? '')?.hostname ?? ''
+    const folder = url.pathname.split('/').filter(Boolean).map(decodeURIComponent)
+    return [url.protocol, server.endsWith('.amazonaws.com') ? '' : server, url.hostname, ...folder].join('/')
+  }
+  return b !== undefined && placeOf(a) === placeOf(b)
+}
+
 /** What a node needs to reach its bucket. */
 export interface BucketCredentials {
-  /** The content of `node.env`. Lines that an operator has added stay. */
+  /** The content of `node.env` for a new machine. */
   readonly variables: string
   /** The content of `google.json`. */
   readonly google: string
 }
 
 const KEYS = ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY']
+const isKey = (line: string): boolean => KEYS.some((key) => line.startsWith(`${key}=`))
+const keysIn = (variables: string): string[] => variables.split('\n').filter(isKey)
+
+/** Puts the bucket's keys of `source` into another `node.env`. Its other lines stay. */
+export function withKeysOf(source: string, variables: string): string {
+  const keys = keysIn(source)
+  if (keys.length === 0 || keys.join() === keysIn(variables).join()) return variables
+  return `${[...keys, ...variables.split('\n').filter((line) => line && !isKey(line))].join('\n')}\n`
+}
 
 /**
- * `installed` is what the members have. The usual variables of AWS and Google never replace that, because a laptop often
+ * `installed` is what each member has. The usual variables of AWS and Google never replace that, because a laptop often
  * has them for something else.
  */
 export function bucketCredentials(
   backup: string | undefined,
-  installed: BucketCredentials,
+  installed: readonly BucketCredentials[],
   env: Environment,
 ): BucketCredentials {
-  if (backup === undefined) return installed
-  if (/^gs:/i.test(backup)) {
-    const file = env.DEBROS_BACKUP_CREDENTIALS || (!installed.google && env.GOOGLE_APPLICATION_CREDENTIALS)
-    if (!file && !installed.google)
-      throw invalidFile("set DEBROS_BACKUP_CREDENTIALS to the file with a service account's key")
-    return { ...installed, google: file ? readGivenText(file) : installed.google }
+  const [first = { variables: '', google: '' }] = installed
+  if (backup === undefined) return first
+  const isGoogle = /^gs:/i.test(backup)
+  const own = isGoogle
+    ? [env.DEBROS_BACKUP_CREDENTIALS]
+    : [env.DEBROS_BACKUP_ACCESS_KEY_ID, env.DEBROS_BACKUP_SECRET_ACCESS_KEY]
+  const isGiven = own.some(Boolean)
+  const found = installed.map(({ variables, google }) => (isGoogle ? google : keysIn(variables).join('\n')))
+  const known = [...new Set(found.filter(Boolean))]
+  const remedy = isGoogle
+    ? "set DEBROS_BACKUP_CREDENTIALS to the file with a service account's key"
+    : 'set DEBROS_BACKUP_ACCESS_KEY_ID and DEBROS_BACKUP_SECRET_ACCESS_KEY to permanent keys for the bucket'
+  if (!isGiven && known.length > 1) throw invalidFile(`the members have different credentials; ${remedy}`)
+  let [credential] = isGiven ? [] : known
+  if (credential === undefined) {
+    const usual = isGoogle ? [env.GOOGLE_APPLICATION_CREDENTIALS] : KEYS.map((key) => env[key])
+    const values = (isGiven ? own : usual).map((value) => value ?? '')
+    // A session's keys would expire, and the backups with them.
+    const isTemporary = !isGiven && !isGoogle && env.AWS_SESSION_TOKEN
+    if (isTemporary || values.some((value) => !/^[^'\n\r]+$/.test(value))) throw invalidFile(remedy)
+    credential = isGoogle
+      ? readGivenText(values.join())
+      : KEYS.map((key, i) => `${key}='${values[i]}'`).join('\n')
   }
-  const hasKeys = 'AWS_ACCESS_KEY_ID' in variablesIn(installed.variables)
-  const own = [env.DEBROS_BACKUP_ACCESS_KEY_ID, env.DEBROS_BACKUP_SECRET_ACCESS_KEY]
-  const isOwn = own.some(Boolean)
-  if (hasKeys && !isOwn) return installed
-  const values = KEYS.map((key, i) => (isOwn ? own[i] : env[key]) ?? '')
-  // A session's keys would expire, and the backups with them.
-  if (values.some((value) => !/^[^'\n\r]+$/.test(value)) || (!isOwn && env.AWS_SESSION_TOKEN))
-    throw invalidFile(
-      'set DEBROS_BACKUP_ACCESS_KEY_ID and DEBROS_BACKUP_SECRET_ACCESS_KEY to permanent keys for the bucket',
-    )
-  const kept = installed.variables
-    .split('\n')
-    .filter((line) => line && !KEYS.some((key) => line.startsWith(`${key}=`)))
-  const lines = [...KEYS.map((key, i) => `${key}='${values[i]}'`), ...kept]
-  return { ...installed, variables: `${lines.join('\n')}\n` }
+  return isGoogle
+    ? { ...first, google: credential }
+    : { ...first, variables: withKeysOf(credential, first.variables) }
 }
 
 /** The variables of a systemd environment file. */

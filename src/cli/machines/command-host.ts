@@ -2,13 +2,20 @@
  * `debros cluster host`: the part of `cluster up` that runs on a machine, as the node's user. The two may be of different
  * versions, so fields are only ever added to these reports.
  */
+import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
+import { connect } from 'node:net'
 import { join } from 'node:path'
 import type { Command } from 'commander'
 import { CLUSTER_SECRET_FILE_NAME } from '../../api/access/index.ts'
 import { errorMessage, silentLogger } from '../../base/index.ts'
 import { parseSecrets } from '../../base/system/index.ts'
-import { ALREADY_ACTIVATED, deployKeyOf, NOTHING_RESTORED } from '../../deploy/format/index.ts'
+import {
+  ALREADY_ACTIVATED,
+  type DeployCalls,
+  deployKeyOf,
+  NOTHING_RESTORED,
+} from '../../deploy/format/index.ts'
 import { withOfflineArchive } from '../backup/archive-source.ts'
 import { fetchStatus, quorumOf } from '../cluster/command-status.ts'
 import type { CommandContext } from '../commands.ts'
@@ -44,6 +51,8 @@ export interface RunningReport {
   /** The apps that it serves now. */
   readonly readyApps: readonly string[]
   readonly isFinalized: boolean
+  /** The log index of the last SQL write that it has applied. */
+  readonly lastWrite: number
   /** Why the last backup or upload has failed. */
   readonly backupProblem?: string | undefined
 }
@@ -52,10 +61,12 @@ export interface RunningReport {
 export interface ArchiveReport {
   /** The clusters that have written it, the latest last. */
   readonly clusters: readonly string[]
+  readonly newestIndex: number
 }
 
 const API = `http://127.0.0.1:${PORTS.api}`
 const TIMEOUT_MS = 4_000
+const LAST_GENERATION = 999_999_999
 const BACKUP_FILE = `${CONFIGS}/backup.json`
 
 export function addHostCommands(parent: Command, { io, build }: CommandContext): void {
@@ -71,13 +82,18 @@ export function addHostCommands(parent: Command, { io, build }: CommandContext):
   )
   reporting('archive', () => readArchive(io))
   reporting('check-archive', () => checkArchive(io))
-  reporting('activate', ([app = '', generation]) => activate(app, Number(generation)))
+  reporting('generation', ([app = '']) => generationOf(app))
+  reporting('activate', ([app = '']) => activate(app))
 }
 
 async function inspect(apps: readonly string[], io: Io): Promise<Omit<NodeReport, 'commit'>> {
   const nothing = { ancestors: [], members: [], position: [0, 0] } as const
   try {
-    const live = await askNode(apps, io).catch(() => undefined)
+    const live = await askNode(apps, io).catch(async (error: unknown) => {
+      // A node that is only slow must not be taken for stopped, and restarted.
+      if (await isListening()) throw stepFailed(`its node runs, but does not respond: ${errorMessage(error)}`)
+      return undefined
+    })
     // Without the directory's lock, so that a node that is just starting is not disturbed.
     const stored = await (await import('../../node/index.ts')).peekDataDir(
       DATA,
@@ -93,6 +109,16 @@ async function inspect(apps: readonly string[], io: Io): Promise<Omit<NodeReport
   } catch (error) {
     return { ...nothing, problem: errorMessage(error) }
   }
+}
+
+async function isListening(): Promise<boolean> {
+  const socket = connect(PORTS.api, '127.0.0.1').setTimeout(TIMEOUT_MS, () => socket.emit('connect'))
+  return await once(socket, 'connect')
+    .then(
+      () => true,
+      () => false,
+    )
+    .finally(() => socket.destroy())
 }
 
 async function askNode(apps: readonly string[], io: Io): Promise<Partial<NodeReport> | undefined> {
@@ -122,6 +148,7 @@ async function askNode(apps: readonly string[], io: Io): Promise<Partial<NodeRep
       canStop: quorumOf(report).can_stop,
       readyApps: apps.filter((_, i) => isServed[i]),
       isFinalized: at('store.feature_level.in_force') === at('store.feature_level.supported'),
+      lastWrite: Number(at('store.db_applied_index')),
       backupProblem: problem ? String(problem) : undefined,
     },
   }
@@ -143,7 +170,7 @@ async function readArchive(io: Io): Promise<ArchiveReport> {
   const { openOffSiteArchive } = await import('../../backup/index.ts')
   const { signal } = new AbortController()
   using archive = await openOffSiteArchive(BACKUP_FILE, io.env, { directory: '', key: undefined, signal })
-  return { clusters: archive.timelines.map(({ cluster }) => cluster) }
+  return { clusters: archive.timelines.map(({ cluster }) => cluster), newestIndex: archive.newestIndex }
 }
 
 /** Downloads and decrypts the newest restore point. */
@@ -155,14 +182,23 @@ async function checkArchive(io: Io): Promise<ArchiveReport> {
   return await readArchive(io)
 }
 
+/** With a key that no revocation has reached. It never leaves the machine. */
+async function deployCall(app: string, name: keyof DeployCalls): Promise<Record<string, unknown>> {
+  const key = deployKeyOf(parseSecrets(secretText()).current, app, LAST_GENERATION)
+  const init = { method: 'POST', headers: { authorization: `Bearer ${key}` }, body: '{}' }
+  return asObject(await (await askGateway(`/v1/deploy/${app}/${name}`, init)).json())
+}
+
+async function generationOf(app: string): Promise<number> {
+  const { generation, error } = await deployCall(app, 'generation')
+  if (typeof generation === 'number') return generation
+  throw stepFailed(String(error))
+}
+
 /** Returns false if there is nothing to activate. */
-async function activate(app: string, generation: number): Promise<boolean> {
-  const headers = {
-    authorization: `Bearer ${deployKeyOf(parseSecrets(secretText()).current, app, generation)}`,
-  }
-  const response = await askGateway(`/v1/deploy/${app}/activate`, { method: 'POST', headers, body: '{}' })
-  const { error } = asObject(await response.json())
-  if (response.ok || error === ALREADY_ACTIVATED) return true
+async function activate(app: string): Promise<boolean> {
+  const { error } = await deployCall(app, 'activate')
+  if (error === undefined || error === ALREADY_ACTIVATED) return true
   if (error === NOTHING_RESTORED) return false
   throw stepFailed(String(error))
 }

@@ -4,14 +4,15 @@ import { once } from 'node:events'
 import { isDeepStrictEqual } from 'node:util'
 import { type Command, Option } from 'commander'
 import type { CommandContext } from '../commands.ts'
+import { CLUSTER_FILE } from '../deploy/saved-by-up.ts'
 import { EXIT_FAILURE } from '../exit-codes.ts'
 import { type Io, processStreams } from '../io.ts'
 import { durationOption } from '../option-values.ts'
 import type { ClusterFile, Host } from './cluster-file.ts'
 import { addHostCommands } from './command-host.ts'
 import { invalidFile, stepFailed } from './errors.ts'
-import { AS_NODE, EXECUTABLE } from './layout.ts'
-import type { SshInit } from './ssh.ts'
+import { AS_NODE, CONFIGS, EXECUTABLE } from './layout.ts'
+import { type SshInit, shellQuoted } from './ssh.ts'
 
 const UP_HELP = `
 The first run writes cluster.yaml. Later runs make the machines match that file:
@@ -39,6 +40,7 @@ interface UpOptions extends FileOptions {
   readonly upgrade?: boolean
   readonly remove?: string[]
   readonly takeOver?: boolean
+  readonly keepData?: boolean
   readonly executable?: string[]
   readonly secretFile?: string
   readonly yes?: boolean
@@ -50,7 +52,7 @@ const repeated = (value: string, earlier: readonly string[] = []): string[] => [
 
 function withFile(command: Command): Command {
   return command
-    .option('-f, --file <file>', 'the description of the cluster', 'cluster.yaml')
+    .option('-f, --file <file>', 'the description of the cluster', CLUSTER_FILE)
     .option('--ssh-config <file>', 'use this instead of ~/.ssh/config')
 }
 
@@ -80,6 +82,7 @@ function addUpCommand(parent: Command, { io, finish }: CommandContext): void {
     .option('--backup <url>', 'back up to s3://BUCKET/FOLDER or gs://BUCKET/FOLDER')
     .option('--upgrade', "install this version's executable, one node at a time")
     .option('--remove <name>', 'remove this member; can be repeated', repeated)
+    .option('--keep-data', 'with --restore: the data is already back, so only finish the other steps')
     .option('--take-over', "after --restore: write to the old cluster's backup destination")
     .option('--executable <file>', 'the Linux executable; repeat it for a second architecture', repeated)
     .option('--secret-file <file>', 'where to keep the cluster secret (default: .debros/cluster.secret)')
@@ -88,8 +91,30 @@ function addUpCommand(parent: Command, { io, finish }: CommandContext): void {
     .addOption(durationOption('-t, --timeout <duration>', 'how long a node may take to catch up', 300_000))
     .addHelpText('after', UP_HELP)
   withFile(command).action(async (destinations: string[], options: UpOptions) => {
-    if (!(await up(destinations, options, io))) finish(EXIT_FAILURE)
+    const own = (text: string): string => withOwnFlags(text, options)
+    const output = {
+      ...io,
+      out: (text: string) => io.out(own(text)),
+      error: (text: string) => io.error(own(text)),
+    }
+    try {
+      if (!(await up(destinations, options, output))) finish(EXIT_FAILURE)
+    } catch (error) {
+      if (error instanceof Error) error.message = own(error.message)
+      throw error
+    }
   })
+}
+
+/** Completes the commands in a message, which would otherwise act on the cluster of the default file. */
+function withOwnFlags(text: string, { file, sshConfig, secretFile }: UpOptions): string {
+  const flag = (name: string, value: string | undefined): string =>
+    value === undefined ? '' : ` ${name} ${/^[\w./-]+$/.test(value) ? value : shellQuoted(value)}`
+  const shared = flag('--file', file === CLUSTER_FILE ? undefined : file) + flag('--ssh-config', sshConfig)
+  return text.replaceAll(
+    /debros cluster (up|exec)\b(?!")/g,
+    (command, name) => command + shared + (name === 'up' ? flag('--secret-file', secretFile) : ''),
+  )
 }
 
 async function up(destinations: readonly string[], options: UpOptions, io: Io): Promise<boolean> {
@@ -127,6 +152,7 @@ async function up(destinations: readonly string[], options: UpOptions, io: Io): 
       dryRun,
       timeoutMs: options.timeout,
     },
+    keepsData: options.keepData === true,
     intent: options.new ? 'new' : options.restore ? 'restore' : 'match',
     executables: new Executables(options.executable ?? []),
     secrets: new SavedSecrets(file.path, secretFile),
@@ -165,10 +191,21 @@ function applyArguments(file: ClusterFile, destinations: readonly string[], opti
       `${file.path} says something else. Edit it and leave out those arguments, or name another --file`,
     )
   if (!hasOtherHosts) return
-  const old = Object.fromEntries(spec.hosts.map(({ name, ssh }) => [name, ssh]))
-  file.set('recorded', { ...spec.recorded, hosts: { ...old, ...spec.recorded.hosts } })
+  // Every machine that may have the old cluster must be examined, also if two have had one name.
+  const old = { ...spec.recorded.hosts }
+  for (const { name, ssh } of spec.hosts)
+    if (!Object.values(old).includes(ssh))
+      old[name in old ? `${name}.${Object.keys(old).length}` : name] = ssh
+  file.set('recorded', { ...spec.recorded, hosts: old })
   file.set('hosts', hosts)
 }
+
+/** With the bucket's keys. The file is read as text, because it is not shell code. */
+const RUN_DEBROS = `cd /var/tmp
+if [ -r ${CONFIGS}/node.env ]; then while read -r line; do
+  case $line in AWS_*=\\'*\\') value=\${line#*=?}; export "\${line%%=*}=\${value%?}" ;; esac
+done < ${CONFIGS}/node.env; fi
+exec ${AS_NODE} ${EXECUTABLE} "$@"`
 
 const EXEC_HELP = `
 The command runs as the node's user, in /var/tmp of that machine.
@@ -203,7 +240,7 @@ function addClusterExecCommand(parent: Command, { io, finish }: CommandContext):
         using fleet = new Fleet(ssh)
         chosen = await fleet.firstServing(hosts)
       }
-      const script = options.shell ? 'exec "$@"' : `cd /var/tmp; exec ${AS_NODE} ${EXECUTABLE} "$@"`
+      const script = options.shell ? 'exec "$@"' : RUN_DEBROS
       const terminal = ssh.isInteractive && io.terminalColumns !== undefined ? '-qt' : '-T'
       const child = spawn('ssh', [terminal, ...sshArguments(ssh, chosen.ssh, script, ...args)], {
         stdio: 'inherit',

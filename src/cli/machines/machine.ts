@@ -40,6 +40,8 @@ export interface MachineFacts {
 }
 
 const SECRET = `${DATA}/${CLUSTER_SECRET_FILE_NAME}`
+/** The directory may be a mount point, so its content moves. From the moment that this folder exists, it counts as moved. */
+const ASIDE = `${DATA}/.aside-new`
 const DEBROS = `${AS_NODE} env TMPDIR=/var/tmp ${EXECUTABLE}`
 const pathOf = (name: string): string => (name === 'unit' ? UNIT : `${CONFIGS}/${name}`)
 
@@ -50,7 +52,7 @@ echo "arch=$(uname -m)"
 show record ${RECORD}
 ${FILE_NAMES.map((name) => `show ${name} ${pathOf(name)}`).join('\n')}
 is hasFiles test -e ${UNIT} -o -e /lib/systemd/system/${SERVICE}.service -o -n "$(find ${HOME}/ ! -type d ! -path ${RECORD}.new 2>/dev/null | head -n 1)"
-is hasLog test -e ${DATA}/raft
+is hasLog test -e ${DATA}/raft -a ! -e ${ASIDE}
 is isEnabled systemctl is-enabled ${SERVICE}
 is isUnsettled test -d ${PREVIOUS}
 if [ -e ${EXECUTABLE} ]; then echo "executable=$(sha256sum < ${EXECUTABLE} | cut -c1-64)"; fi`
@@ -96,10 +98,11 @@ ${FILE_NAMES.map((name) => `  if [ -e ${pathOf(name)} ]; then cp -p ${pathOf(nam
   sync; cd /; mv ${PREVIOUS}.new ${PREVIOUS}
 fi`
 
-/** The directory may be a mount point, so its content moves. A node without `raft` would delete the rest, so that goes last. */
-const SET_ASIDE = `
-systemctl stop ${SERVICE}
-${AS_NODE} sh -ec 'cd ${DATA}; mkdir -m 700 "$1"; for name in *; do [ "$name" = raft ] || mv "$name" "$1"; done; sync; mv raft "$1"; sync' sh "$1"`
+const BEGIN_ASIDE = `systemctl disable ${SERVICE}; systemctl stop ${SERVICE}; ${AS_NODE} mkdir -p -m 700 ${ASIDE}`
+const FINISH_ASIDE = `
+[ -d ${ASIDE} ] || exit 0
+${AS_NODE} sh -ec 'cd ${DATA}; for name in *; do [ "$name" = lost+found ] || [ ! -e "$name" ] || mv "$name" ${ASIDE}; done
+  sync; mv ${ASIDE} "$1"; sync' sh "$1"`
 
 const RECORD_SCHEMA = z.looseObject({
   name: z.string(),
@@ -218,15 +221,27 @@ export class Machine {
 
   /** Returns where the data is now. */
   async setAside(): Promise<string> {
-    const name = `.aside-${new Date().toISOString().replace(/\D/g, '').slice(0, 17)}`
-    await this.ssh.run('move the data aside', SET_ASIDE, { args: [name] })
-    return `${DATA}/${name}`
+    await this.ssh.run('stop the node', BEGIN_ASIDE)
+    return await this.finishSettingAside()
   }
 
-  /** Replaces all data, and records that in the same script, so that no later run does it again. */
+  /** Does nothing unless {@link setAside} has begun. */
+  async finishSettingAside(): Promise<string> {
+    const path = `${DATA}/.aside-${new Date().toISOString().replace(/\D/g, '').slice(0, 17)}`
+    await this.ssh.run('move the data aside', FINISH_ASIDE, { args: [path] })
+    return path
+  }
+
+  /** Restores into a cluster without data, and records that in the same script. */
   async restore(record: MachineRecord): Promise<void> {
-    const script = `${DEBROS} restore --replace --from ${CONFIGS}/backup.json --key-file ${SECRET}\n${WRITE_RECORD}`
-    await this.ssh.run('restore the data', script, { args: [JSON.stringify(record)], env: this.#env })
+    const from = `--from ${CONFIGS}/backup.json --key-file ${SECRET}`
+    const script = `${DEBROS} restore ${from}\n${WRITE_RECORD}`
+    const { code, output } = await this.ssh.try(script, { args: [JSON.stringify(record)], env: this.#env })
+    if (code === 0) return
+    throw stepFailed(
+      `could not restore the data:\n${output}\nRun this command again. If the cluster already has data, that is never replaced unless you do so yourself:\n` +
+        `  debros cluster exec -- restore --replace ${from}\nOnce the data is right: debros cluster up --restore --keep-data`,
+    )
   }
 }
 

@@ -5,7 +5,7 @@ import { basename, join } from 'node:path'
 import { stringify } from 'yaml'
 import { embeddedFile, formatHostPort } from '../../base/index.ts'
 import { packageRoot } from '../init/template.ts'
-import { type BucketCredentials, backupConfigOf } from './backup-url.ts'
+import { type BucketCredentials, backupConfigOf, isSameDestination, withKeysOf } from './backup-url.ts'
 import type { ClusterSpec, Host } from './cluster-file.ts'
 import { CONFIGS, DATA, PACKAGED, PORTS, type RestoreRecord } from './layout.ts'
 
@@ -21,6 +21,8 @@ export type NodeFiles = Readonly<Record<(typeof FILE_NAMES)[number], string>>
 export interface Wanted extends Pick<ClusterSpec, 'apps' | 'backup' | 'settings'> {
   readonly hosts: readonly Host[]
   readonly credentials: BucketCredentials
+  /** Each member's `node.env`, by name. An operator may have added secrets that no other machine has. */
+  readonly ownVariables: ReadonlyMap<string, string>
   readonly restore: RestoreRecord | undefined
 }
 
@@ -36,7 +38,7 @@ export function backsUp({ backup, restore }: Pick<Wanted, 'backup' | 'restore'>)
     backup !== undefined &&
     (restore === undefined ||
       restore.stage === 'taken over' ||
-      (restore.stage === 'finished' && restore.from !== backup))
+      (restore.stage === 'finished' && !isSameDestination(restore.from, backup)))
   )
 }
 
@@ -57,10 +59,11 @@ export function nodeFilesOf(wanted: Wanted, host: Host): NodeFiles {
     ...(backsUp(wanted) && { 'database.auto_backup_file': `${CONFIGS}/backup.json` }),
     ...(restore?.stage === 'taken over' && { 'database.backup_take_over': restore.owner }),
   }
-  const yaml = stringify({ ...own, ...settings }, { lineWidth: 0 })
+  const variables = wanted.ownVariables.get(host.name) ?? credentials.variables
+  const yaml = stringify({ ...settings, ...own }, { lineWidth: 0 })
   return {
     'node.yaml': `# "debros cluster up" overwrites this file. Change "settings" in cluster.yaml instead.\n${yaml}`,
-    'node.env': credentials.variables,
+    'node.env': backup === undefined ? variables : withKeysOf(credentials.variables, variables),
     'backup.json': backup === undefined ? '' : `${JSON.stringify(backupConfigOf(backup), undefined, 2)}\n`,
     'google.json': credentials.google,
     unit: packaged(PACKAGED.unit),

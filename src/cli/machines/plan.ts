@@ -104,11 +104,17 @@ export function clusterOf(
   const [restore] = restores.toSorted(
     (a, b) => RESTORE_STAGES.indexOf(b.stage) - RESTORE_STAGES.indexOf(a.stage),
   )
-  if (recordedId !== undefined && ![id, ...ancestors, restore?.replaces].includes(recordedId))
+  if (!hosts.some((one) => isRecordedCluster(one, recordedId)))
     throw upRefused(
       `the hosts belong to another cluster, ${id}, than the file's, ${recordedId}. Check "hosts".`,
     )
   return { id, hosts, superseded, members: hosts[0].node.members, restore }
+}
+
+/** Whether the member may belong to the file's cluster. A run in CI may not have saved the cluster's id. */
+export function isRecordedCluster({ node, facts }: MemberHost, recordedId: string | undefined): boolean {
+  const ids = [node.clusterId, ...node.ancestors, facts.record?.restore?.replaces]
+  return recordedId === undefined || ids.includes(recordedId)
 }
 
 /** The leader first, then nodes that follow it, then the longest logs. */
@@ -151,7 +157,14 @@ export function plan(
   const idle = hosts.filter(
     (one) => !isServing(one) || !one.facts.isEnabled || !voters.includes(one.host.name),
   )
-  const changed = idle.filter((one) => !isServing(one) && changesOf(one).length > 0)
+  const serving = hosts.filter(isServing).map(({ host }) => host.name)
+  // A voter that lags still acknowledges writes.
+  const isNeeded = ({ host, node }: MemberHost): boolean =>
+    node.running !== undefined &&
+    voters.includes(host.name) &&
+    serving.length > 0 &&
+    !isMajority(serving, voters)
+  const changed = idle.filter((one) => !isServing(one) && !isNeeded(one) && changesOf(one).length > 0)
   if (idle.length > 0) steps.push({ do: 'start', hosts: idle.map(hostOf), changed: changed.map(hostOf) })
   const joiners = found.filter((one) => one.kind === 'empty' || superseded.includes(one as MemberHost))
   for (const { kind, host } of joiners)

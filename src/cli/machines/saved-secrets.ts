@@ -1,5 +1,5 @@
 /** This computer's copy of the cluster secret, and the deploy keys beside it. */
-import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, renameSync, writeFileSync } from 'node:fs'
 import { basename, dirname, extname, join } from 'node:path'
 import { allSecrets, parseSecrets } from '../../base/system/index.ts'
 import { deployKeyOf } from '../../deploy/format/index.ts'
@@ -23,14 +23,17 @@ export class SavedSecrets {
     return existsSync(this.path) ? readGivenText(this.path).trim() : undefined
   }
 
-  /** The generation of the saved key. An operator who has revoked it puts a key of a later one there. */
-  generationOf(app: string): number {
-    const file = deployKeyFile(app, dirname(this.path))
-    return Number(/^dk_(\d+)_/.exec(existsSync(file) ? readFileSync(file, 'utf8') : '')?.[1] ?? 1)
+  keyFileOf(app: string): string {
+    return deployKeyFile(app, dirname(this.path))
+  }
+
+  /** Call this after {@link save}. */
+  saveDeployKey(app: string, generation: number): void {
+    writePrivate(this.keyFileOf(app), deployKeyOf(parseSecrets(this.read() ?? '').current, app, generation))
   }
 
   /** Returns where an earlier file was moved, if it had a secret that the new one lacks: that may open old backups. */
-  save(text: string, apps: readonly string[]): string | undefined {
+  save(text: string): string | undefined {
     mkdirSync(dirname(this.path), { recursive: true, mode: 0o700 })
     if (this.#ignored !== undefined) writeFileSync(join(this.#ignored, '.gitignore'), '*\n')
     const secrets = parseSecrets(text.trim())
@@ -41,11 +44,6 @@ export class SavedSecrets {
     if (aside !== undefined) writePrivate(aside, earlier ?? '')
     // The file may be a read-only mount in CI.
     if (earlier !== text.trim()) writePrivate(this.path, text.trim())
-    for (const app of apps)
-      writePrivate(
-        deployKeyFile(app, dirname(this.path)),
-        deployKeyOf(secrets.current, app, this.generationOf(app)),
-      )
     return aside
   }
 }

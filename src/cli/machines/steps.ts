@@ -30,6 +30,8 @@ export interface StepsInit {
   readonly executables: Executables
   /** Whether restarted nodes get the local executable. */
   readonly upgrades: boolean
+  /** Whether the operator has restored the data by hand. */
+  readonly keepsData: boolean
   readonly secrets: SavedSecrets
   /** Set if a new cluster restores the backup. */
   readonly restores: Pick<RestoreRecord, 'from' | 'replaces'> | undefined
@@ -97,10 +99,10 @@ export class Steps {
   }
 
   async #bootstrap(host: Host): Promise<void> {
-    const { fleet, executables, secrets, restores, apps, say } = this.#init
+    const { fleet, executables, secrets, restores, say } = this.#init
     const machine = fleet.machine(host)
     const secret = restores ? withoutNext(secrets.read() ?? '') : randomBytes(32).toString('hex')
-    const aside = restores ? undefined : secrets.save(secret, apps)
+    const aside = restores ? undefined : secrets.save(secret)
     if (aside !== undefined) say(`The earlier secret is now in ${aside}.`)
     const { arch } = await machine.examine()
     // Backups must be off from the first start. The owner is not known yet, and not needed for that.
@@ -131,6 +133,7 @@ export class Steps {
     const { host } = machine
     this.#init.say(`${host.name}: installing`)
     await machine.writeRecord({ name: host.name, restore: this.#wanted.restore })
+    await machine.finishSettingAside()
     const staged = await machine.stage(nodeFilesOf(this.#wanted, host), executable)
     if (commit !== undefined && staged !== commit)
       throw stepFailed(
@@ -290,21 +293,17 @@ export class Steps {
   }
 
   async #restore(): Promise<void> {
-    const { apps, secrets, say } = this.#init
+    const { apps, keepsData, say } = this.#init
     const { restore } = this.#wanted
     if (restore === undefined) return
     const { machine } = await this.serving()
-    if (restore.stage === 'begun') {
+    if (restore.stage === 'begun' && !keepsData) {
       say('Restoring the data')
       await machine.restore({ name: machine.host.name, restore: { ...restore, stage: 'restored' } })
     }
     await this.recordRestore('restored')
     for (const app of apps) {
-      const isActive = await machine.ask<boolean>(`activate ${app}`, [
-        'activate',
-        app,
-        String(secrets.generationOf(app)),
-      ])
+      const isActive = await machine.ask<boolean>(`activate ${app}`, ['activate', app])
       say(isActive ? `${app} is live again.` : `The backup has no deployment of ${app}.`)
     }
     await this.recordRestore('finished')
@@ -321,25 +320,26 @@ export class Steps {
     return this.#wanted
   }
 
-  /** Reads back what the cluster has uploaded. */
+  /** Waits until the bucket's catalog has all writes so far. */
   async proveUpload(): Promise<void> {
+    const { lastWrite = 0 } = (await this.serving()).running
     let problem = ''
     const isUploaded = async (): Promise<true | undefined> => {
       const { machine, node, running } = await this.serving()
       const archive = await machine.ask<ArchiveReport>('read the bucket', ['archive']).catch(errorMessage)
       problem = running.backupProblem ?? (typeof archive === 'string' ? archive : '')
-      return (
-        (problem === '' && typeof archive !== 'string' && archive.clusters.at(-1) === node.clusterId) ||
-        undefined
-      )
+      if (problem !== '' || typeof archive === 'string') return undefined
+      return (archive.clusters.at(-1) === node.clusterId && archive.newestIndex >= lastWrite) || undefined
     }
-    await this.#until('the cluster runs, but has uploaded no backup', isUploaded, UPLOAD_WAIT_MS).catch(
-      (error: unknown) => {
-        throw stepFailed(
-          `${errorMessage(error)}: ${problem}\nCheck "backup" and its credentials, and run this command again.`,
-        )
-      },
-    )
+    await this.#until(
+      'the cluster runs, but its backup is missing or behind',
+      isUploaded,
+      UPLOAD_WAIT_MS,
+    ).catch((error: unknown) => {
+      throw stepFailed(
+        `${errorMessage(error)}: ${problem}\nCheck "backup" and its credentials, and run this command again.`,
+      )
+    })
   }
 
   async #until<T>(failure: string, look: () => Promise<T | undefined>, waitMs = Infinity): Promise<T> {

@@ -2,20 +2,23 @@
 import { hasErrorCode } from '../../base/index.ts'
 import { parseAppSite } from '../../node/config/index.ts'
 import { confirm } from '../confirm.ts'
+import { CLUSTER_FILE, deployKeyFile } from '../deploy/saved-by-up.ts'
 import { type Io, paint } from '../io.ts'
 import { formatTable } from '../table.ts'
-import { bucketCredentials } from './backup-url.ts'
+import { bucketCredentials, isSameDestination } from './backup-url.ts'
 import type { ClusterFile, ClusterSpec, Host } from './cluster-file.ts'
 import { upRefused } from './errors.ts'
 import type { Executables } from './executables.ts'
 import type { Fleet } from './fleet.ts'
 import { PORTS } from './layout.ts'
+import type { Machine } from './machine.ts'
 import { backsUp, changedFiles, nodeFilesOf, type Wanted } from './node-files.ts'
 import {
   clusterOf,
   type Difference,
   type Found,
   type FoundCluster,
+  isRecordedCluster,
   type MemberHost,
   type Plan,
   type PlanStep,
@@ -23,7 +26,7 @@ import {
   type Request,
 } from './plan.ts'
 import { brokenLinks, dnsWarnings, obstaclesOf } from './preflight.ts'
-import type { SavedSecrets } from './saved-secrets.ts'
+import { SavedSecrets } from './saved-secrets.ts'
 import { Steps } from './steps.ts'
 
 export interface UpInit extends Pick<Request, 'intent' | 'remove'> {
@@ -39,6 +42,7 @@ export interface UpInit extends Pick<Request, 'intent' | 'remove'> {
   readonly losesSecret: boolean
   readonly upgrade: boolean
   readonly takeOver: boolean
+  readonly keepsData: boolean
   readonly yes: boolean
   readonly dryRun: boolean
   readonly timeoutMs: number
@@ -89,7 +93,12 @@ export class Up {
         : undefined
     const steps = new Steps({
       ...{ fleet, cluster, executables, secrets, leaving, restores, timeoutMs, wanted: want() },
-      ...{ apps: this.#apps, upgrades: upgrade, say: (text) => io.out(text) },
+      ...{
+        apps: this.#apps,
+        upgrades: upgrade,
+        keepsData: this.#init.keepsData,
+        say: (text) => io.out(text),
+      },
       onBootstrapped: (id) => this.#record({ ...recorded, cluster: id }),
     })
     if (isFirst) await this.#propose(planned, cluster)
@@ -109,12 +118,16 @@ export class Up {
 
   #wanted(cluster: FoundCluster | undefined): Wanted {
     const { hosts, io } = this.#init
-    const files = cluster?.hosts[0].facts.files
-    const installed = { variables: files?.['node.env'] ?? '', google: files?.['google.json'] ?? '' }
+    const members = cluster?.hosts ?? []
+    const installed = members.map(({ facts: { files } }) => ({
+      variables: files['node.env'],
+      google: files['google.json'],
+    }))
     return {
       ...this.#spec,
       hosts,
       credentials: bucketCredentials(this.#spec.backup, installed, io.env),
+      ownVariables: new Map(members.map(({ host, facts }) => [host.name, facts.files['node.env']])),
       restore: cluster?.restore,
     }
   }
@@ -187,9 +200,7 @@ export class Up {
     const others = await this.#examineRecorded(Object.keys(recorded.hosts))
     const old = others.find(
       (one) =>
-        one.kind === 'unreadable' ||
-        (one.kind === 'member' &&
-          [one.node.clusterId, ...one.node.ancestors].includes(recorded.cluster ?? '')),
+        one.kind === 'unreadable' || (one.kind === 'member' && isRecordedCluster(one, recorded.cluster)),
     )
     if (old !== undefined)
       throw upRefused(
@@ -246,7 +257,7 @@ export class Up {
     const { io, intent, takeOver } = this.#init
     const { restore, backup } = steps.wanted
     if (restore?.stage !== 'finished' || (!takeOver && intent !== 'restore')) return false
-    if (restore.from !== backup) return true
+    if (!isSameDestination(restore.from, backup)) return true
     const question = `Take over ${backup}? Do this only if the old cluster is gone for good, because it could no longer back up there.`
     try {
       if (!takeOver) await confirm(io, question, {})
@@ -259,7 +270,7 @@ export class Up {
   }
 
   async #report(steps: Steps): Promise<void> {
-    const { io, hosts, secrets, remove } = this.#init
+    const { io, hosts, file, remove } = this.#init
     const { machine, node, running } = await steps.serving()
     const listed = {
       ...this.#spec.recorded.hosts,
@@ -269,23 +280,13 @@ export class Up {
       ([name]) => !remove.includes(name) && node.members.some(({ id }) => id === name),
     )
     this.#record({ cluster: node.clusterId, commit: node.commit, hosts: Object.fromEntries(members) })
-    const before = secrets.read()
-    const aside = secrets.save(await machine.readSecret(), this.#apps)
-    if (aside !== undefined) io.out(`The earlier secret is now in ${aside}.`)
-    if (this.#init.intent === 'new' || before !== secrets.read())
-      io.out(
-        paint(
-          io,
-          'bold',
-          `The cluster secret is in ${secrets.path}. Keep a copy elsewhere: without it, no backup can be restored.`,
-        ),
-      )
     const { wanted } = steps
+    const saved = await this.#saveSecrets(machine, wanted)
     if (backsUp(wanted)) await steps.proveUpload()
     io.out(
       `\n${(await machine.debros('cluster', 'nodes')).output}\n${(await machine.debros('doctor')).output}\n`,
     )
-    if (backsUp(wanted)) io.out(`Backups go to ${wanted.backup}, and an upload was read back.`)
+    if (backsUp(wanted)) io.out(`Backups go to ${wanted.backup}, and the bucket has the latest writes.`)
     else if (wanted.backup === undefined)
       io.out('There are no backups. Add "backup: s3://BUCKET/FOLDER" to the file.')
     else
@@ -296,7 +297,31 @@ export class Up {
       io.out(
         'When all nodes run well, finalize the upgrade. It then cannot be undone: debros cluster exec -- cluster finalize',
       )
-    if (this.#init.intent === 'new' && this.#apps.length > 0) io.out('Next: debros deploy')
+    const site = parseAppSite(this.#spec.apps[0] ?? '')
+    if (this.#init.intent !== 'new' || site === undefined) return
+    const keyFile = saved.keyFileOf(site.namespace)
+    const isFound = file.path === CLUSTER_FILE && keyFile === deployKeyFile(site.namespace)
+    io.out(`Next: debros deploy${isFound ? '' : ` --url ${site.url} --key-file ${keyFile}`}`)
+  }
+
+  async #saveSecrets(machine: Machine, { restore }: Wanted): Promise<SavedSecrets> {
+    const { io, file, intent } = this.#init
+    // A drill is given the real cluster's file, which may since have a newer secret.
+    const isDrill = restore !== undefined && restore.stage !== 'taken over'
+    const secrets = isDrill ? new SavedSecrets(file.path, undefined) : this.#init.secrets
+    const before = secrets.read()
+    const aside = secrets.save(await machine.readSecret())
+    for (const app of this.#apps) {
+      // A new app is not hosted until all nodes have restarted.
+      const generation = await machine
+        .ask<number>('get a deploy key', ['generation', app])
+        .catch(() => undefined)
+      if (generation !== undefined) secrets.saveDeployKey(app, generation)
+    }
+    if (aside !== undefined) io.out(`The earlier secret is now in ${aside}.`)
+    const advice = `The cluster secret is in ${secrets.path}. Keep a copy elsewhere: without it, no backup can be restored.`
+    if (intent === 'new' || (before !== secrets.read() && !isDrill)) io.out(paint(io, 'bold', advice))
+    return secrets
   }
 
   #record(recorded: ClusterSpec['recorded']): void {
@@ -334,7 +359,7 @@ function describeStep(step: PlanStep): string {
     case 'remove':
       return `Disable the service of ${step.name}, and remove it from the cluster.`
     case 'restore':
-      return 'Restore the data from the backup unless that is done, and activate the apps.'
+      return 'Restore the backup unless that is done, without replacing any data, and activate the apps.'
     case 'update files':
       return `Update the join addresses of ${step.host.name}, without a restart.`
     case 'restart': {

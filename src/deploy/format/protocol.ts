@@ -41,6 +41,8 @@ export interface DeployCalls {
     { readonly name: string; readonly change: 'set' | 'delete' | 'rotate'; readonly value?: string },
     Switched,
   ]
+  /** The earliest generation of deploy keys that is still valid. */
+  generation: [Nothing, { readonly generation: number }]
   revoke: [Nothing, { readonly generation: number }]
   /** `which` is a host name, `site` for the primary one, or `console`. */
   renew: [{ readonly which: string }, Required<AppCertificate>]

@@ -2,13 +2,14 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { parse } from 'yaml'
-import { bucketCredentials, variablesIn } from '../../../../src/cli/machines/backup-url.ts'
+import { bucketCredentials, isSameDestination, variablesIn } from '../../../../src/cli/machines/backup-url.ts'
 import { ClusterFile } from '../../../../src/cli/machines/cluster-file.ts'
 import { nodeFilesOf } from '../../../../src/cli/machines/node-files.ts'
 import { removeDirectory, temporaryDirectory } from '../../../processes/children.ts'
 
 const HOSTS = 'hosts:\n  - { name: a, ssh: root@a }\n'
 const NONE = { variables: '', google: '' }
+const WANTED = { apps: [], settings: {}, credentials: NONE, ownVariables: new Map() }
 
 async function fileWith(text) {
   const directory = await temporaryDirectory('cluster-file')
@@ -45,7 +46,7 @@ test('cluster file - keeps comments, also if saved on Windows', async () => {
 
 test('node files - can only join, and differ only in name and address', () => {
   const hosts = ['a', 'b'].map((name) => ({ name, ssh: name, address: `${name}.test` }))
-  const [a, b] = hosts.map((host) => nodeFilesOf({ hosts, apps: [], settings: {}, credentials: NONE }, host))
+  const [a, b] = hosts.map((host) => nodeFilesOf({ ...WANTED, hosts }, host))
   expect({ ...a, 'node.yaml': '' }).toEqual({ ...b, 'node.yaml': '' })
   expect(parse(b['node.yaml'])).toEqual({
     ...parse(a['node.yaml']),
@@ -56,12 +57,35 @@ test('node files - can only join, and differ only in name and address', () => {
 })
 
 test("bucket credentials - a laptop's usual keys never replace the installed ones", () => {
-  const keysAfter = (installed, env) => bucketCredentials('s3://b/a', installed, env)
+  const keysAfter = (installed, env) => bucketCredentials('s3://b/a', [installed].flat(), env)
   const usual = { AWS_ACCESS_KEY_ID: 'usual', AWS_SECRET_ACCESS_KEY: 's' }
   const own = { DEBROS_BACKUP_ACCESS_KEY_ID: 'own', DEBROS_BACKUP_SECRET_ACCESS_KEY: 's' }
   const installed = keysAfter({ ...NONE, variables: 'ADDED=1\n' }, own)
   expect(variablesIn(installed.variables)).toEqual({ ...usual, AWS_ACCESS_KEY_ID: 'own', ADDED: '1' })
   expect(keysAfter(installed, usual)).toEqual(installed)
   expect(variablesIn(keysAfter(NONE, usual).variables)).toEqual(usual)
+  expect(() => keysAfter([installed, keysAfter(NONE, usual)], {})).toThrow(/different credentials/)
   expect(() => keysAfter(NONE, { ...usual, AWS_SESSION_TOKEN: 't' })).toThrow(/permanent keys/)
+})
+
+test("node files - keep a machine's own variables, and ignore an empty value for a managed setting", () => {
+  const host = { name: 'a', ssh: 'a', address: 'a' }
+  const files = nodeFilesOf(
+    {
+      ...WANTED,
+      hosts: [host],
+      backup: 's3://b/a',
+      settings: { 'node.require_wallet_grant': null },
+      credentials: { ...NONE, variables: "AWS_ACCESS_KEY_ID='new'\nLEADERS=1\n" },
+      ownVariables: new Map([['a', "AWS_ACCESS_KEY_ID='old'\nOWN=1\n"]]),
+    },
+    host,
+  )
+  expect(variablesIn(files['node.env'])).toEqual({ AWS_ACCESS_KEY_ID: 'new', OWN: '1' })
+  expect(parse(files['node.yaml'])['node.require_wallet_grant']).toBe(true)
+})
+
+test('backup URL - names the same destination in any spelling', () => {
+  const others = ['s3://b/a/?region=x', 's3://b/a?endpoint=https://s3.amazonaws.com', 's3://b/c', 'gs://b/a']
+  expect(others.map((other) => isSameDestination('s3://b/a', other))).toEqual([true, true, false, false])
 })

@@ -136,3 +136,12 @@ test('plan - without a majority, names the newest log', () => {
   const found = [1, 2].map((index) => member(NAMES[index], { state: 'leaderless', voters, index }))
   expect(stepsOf({ found })).toMatch(/no majority.*recover the cluster from c,/s)
 })
+
+test('plan - does not restart a lagging voter that the majority needs', () => {
+  const found = [
+    member('a', { state: 'leader' }),
+    member('b', { state: 'leaderless' }),
+    other('c', 'unreachable'),
+  ]
+  expect(stepsOf({ found, isOutdated: true })).toMatchObject([{ do: 'start', changed: [] }])
+})
