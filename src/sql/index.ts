@@ -1,6 +1,6 @@
 export { type AppliedBatch, batchOutcomeOf, descriptionOf } from './batches/outcome.ts'
-export { batchRequest, checkedPlan, describeRequest, markRequest } from './batches/plan.ts'
-export { beginningOf, onlyReads, readsForeignKeys, setsPragma } from './batches/step-text.ts'
+export { type BatchRequest, batchRequest, checkedPlan, describeRequest, markRequest } from './batches/plan.ts'
+export { beginningOf, isLoneSelect, onlyReads, readsForeignKeys, setsPragma } from './batches/step-text.ts'
 export {
   byColumn,
   type RowEvents,

@@ -38,6 +38,7 @@ test('fuzz - generated scripts pass, and reach every oracle', { tags: 'ci', time
     'compared with stock SQLite',
     'compared with the visible rows',
     'compared between readers',
+    'drafts on a used connection',
     'undone requests',
     'commits of drafts',
     'applied offline writes',

@@ -47,6 +47,7 @@ import { NEW_SESSION } from '../../sql/portable/index.ts'
 import { TransactionCall } from '../../wire/index.ts'
 import type { BatchCaller } from './backend.ts'
 import { Coordinator, expired, nodeOf } from './coordinator.ts'
+import { LoneSelects } from './lone-selects.ts'
 import { followingMarks, MarkedClients, withoutMarks } from './marked-clients.ts'
 import { type BackendComponents, nodeBackend, readingDraft } from './node-backend.ts'
 
@@ -62,18 +63,23 @@ export class Batches implements GuardedBatches {
   readonly #selfId: string
   readonly #coordinator: Coordinator
   readonly #clients: MarkedClients
+  readonly #selects: LoneSelects
 
   constructor(components: BatchesComponents, selfId: string) {
     this.#components = components
     this.#selfId = selfId
     this.#coordinator = new Coordinator(nodeBackend(components), selfId)
     this.#clients = new MarkedClients(components)
+    this.#selects = new LoneSelects(components)
     components.rpc.handle(METHOD, 'member', (bytes) => this.#receive(TransactionCall.decode(bytes)))
   }
 
   run: GuardedBatches['run'] = async (batch, options) => {
     const { database, featureLevel } = this.#components
-    const caller = this.#clients.identify(database.authorizeBatch(batch.steps, options), batch.client)
+    const sender = database.authorizeBatch(batch.steps, options)
+    const read = this.#selects.run(batch, sender, options)
+    if (read !== undefined) return await read
+    const caller = this.#clients.identify(sender, batch.client)
     const response = await this.#run(caller, batch, options)
     const { state, transaction } = response
     const setsKeys = await this.#clients

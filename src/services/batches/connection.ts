@@ -53,7 +53,7 @@ const READ_ONLY = stepErrorOf({
   details: { extendedCode: 8, reason: 'write-in-query', keptChanges: false },
 })
 /** Error codes that mean a transaction could not begin. As in SQLite, they are reported as the result of its first step. */
-const BEGIN_ERRORS = new Set(['SQLITE_BUSY', 'TRANSACTION_BUSY', 'SQL_REFUSED'])
+export const BEGIN_ERRORS = new Set(['SQLITE_BUSY', 'TRANSACTION_BUSY', 'SQL_REFUSED'])
 
 /** Emulates one SQLite connection across batches. Calls must not overlap. */
 export class BatchConnection {
@@ -247,7 +247,7 @@ function remaining({ steps, results }: Progress, end?: number): BatchStep[] {
     .map((step) => (step.condition ? { ...step, condition: rebased(step.condition) } : step))
 }
 
-function stepErrorOf({ code, message, details }: Omit<StepError, 'kind'>): StepError {
+export function stepErrorOf({ code, message, details }: Omit<StepError, 'kind'>): StepError {
   return { kind: 'error', code, message, ...(details && { details }) }
 }
 

@@ -26,8 +26,16 @@ export function onlyReads(steps: readonly Pick<SqlStatement, 'sql'>[]): boolean 
   )
 }
 
+/** Whether the step is one SELECT, which neither depends on a client's marks nor changes its session. */
+export function isLoneSelect({ sql }: Pick<SqlStatement, 'sql'>): boolean {
+  const { segments } = analyses.get(sql)
+  return segments.length === 1 && segments[0]?.verb === 'select' && onlyReads([{ sql }])
+}
+
 export function readsForeignKeys(sql: string): boolean {
-  return /^PRAGMA (?:MAIN \. )?FOREIGN_KEYS(?: ;)?$/.test(headOf(sql, 6).join(' '))
+  return (
+    /foreign_keys/i.test(sql) && /^PRAGMA (?:MAIN \. )?FOREIGN_KEYS(?: ;)?$/.test(headOf(sql, 6).join(' '))
+  )
 }
 
 export function setsPragma({ sql }: Pick<SqlStatement, 'sql'>, name: string): boolean {

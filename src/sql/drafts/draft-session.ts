@@ -3,8 +3,8 @@
  * draft can be rebuilt by replaying its recorded steps: on the same database version, to move it to another thread, or
  * on a newer version, to rebase it.
  */
-import { DebrosError, FAILURES_LEVEL, type SqlReason } from '../../base/index.ts'
-import { commitRequest, type RecordedStep, type RecordedTransaction } from '../batches/plan.ts'
+import { DETERMINISM_LEVEL, DebrosError, FAILURES_LEVEL, type SqlReason } from '../../base/index.ts'
+import { commitRequest, pragmasOf, type RecordedStep, type RecordedTransaction } from '../batches/plan.ts'
 import { Recording } from '../batches/recording.ts'
 import { onlyReads } from '../batches/step-text.ts'
 import { DATABASE_FULL, OutOfMemory } from '../errors.ts'
@@ -17,6 +17,7 @@ import type { AnalysisCache } from '../text/analysis-cache.ts'
 import type { SqlStatement } from '../types.ts'
 import { type OverlayBase, OverlayFile } from './overlay-file.ts'
 import type { DraftInit, DraftOutcome } from './types.ts'
+import type { WarmSessions } from './warm-sessions.ts'
 
 /**
  * The fraction of a transaction's budget that its draft may use. The rest is headroom, because replaying the same steps
@@ -26,11 +27,15 @@ import type { DraftInit, DraftOutcome } from './types.ts'
 const BUDGET_SHARE = 0.9
 /** The encoded size of a parameter that is neither a string nor a blob. */
 const NUMBER_BYTES = 8
+/** The statements that leave nothing behind in a connection. */
+const PLAIN_VERB =
+  /^(?:begin|commit|end|rollback|savepoint|release|select|values|insert|replace|update|delete|with)$/
 
 export interface DraftComponents {
   /** The session factory, with the same SQLite build and settings as the thread that applies log entries. */
   readonly sessions: SessionFactory
   readonly analyses: AnalysisCache
+  readonly warm?: WarmSessions
   /** Milliseconds since the epoch. */
   readonly now: () => number
   /** The memory for a transaction's rows. @default no limit */
@@ -40,6 +45,8 @@ export interface DraftComponents {
 export interface DraftSessionInit extends Pick<DraftInit, 'limits'> {
   /** The transaction so far. */
   readonly replay: RecordedTransaction
+  /** See `SchemaKeys`. Drafts with the same key may use one connection, one after the other. */
+  readonly schemaKey?: string | undefined
   /** Limits for all recorded statements together. Parameters count towards the text size. */
   readonly sizes: SqlLimits & { readonly writtenBytesMax?: number }
 }
@@ -68,6 +75,8 @@ export class DraftSession {
   readonly #databaseBytesMax: number
   #recordedBytes = 0
   #isReusable = true
+  /** Undefined once the connection may differ from a new one. */
+  #warmKey: string | undefined
 
   /** Replays the recorded steps on `base`. Throws `SQLITE_BUSY` if a step's result differs from the recording. */
   constructor(components: DraftComponents, base: OverlayBase, init: DraftSessionInit) {
@@ -77,10 +86,18 @@ export class DraftSession {
     this.#components = components
     this.#init = init
     this.#databaseBytesMax = Math.max(databaseBytesMax, usedBytes(base))
-    this.#file = new OverlayFile(base, (bytes) => {
+    const onGrowth = (bytes: number): void => {
       if (bytes > writtenBytesMax) throw tooLarge(`${writtenBytesMax} bytes of written pages`)
-    })
-    this.#session = components.sessions.open(this.#file, replay.state)
+    }
+    this.#warmKey = warmKeyOf(components, init)
+    const warm = this.#warmKey && components.warm?.take(this.#warmKey)
+    this.#file = warm ? warm.file : new OverlayFile(base, onGrowth)
+    if (this.#warmKey) this.#file.restart(base, onGrowth)
+    this.#session = warm ? warm.session : components.sessions.open(this.#file, replay.state)
+    // In exclusive mode, SQLite never looks at the change counter again.
+    if (this.#warmKey && !warm) this.#session.connection.run('PRAGMA locking_mode = normal')
+    this.#noteSteps(replay.steps)
+    if (this.#warmKey && this.#session.connection.hasVirtualTables()) this.#warmKey = undefined
     this.#session.vfs.begin(components.now(), 'write')
     const guard = stepsMax > 0 ? this.#session.guard : undefined
     guard?.begin({ kind: 'steps', steps: Math.floor(BUDGET_SHARE * stepsMax), countsWork, valueBytesMax })
@@ -110,6 +127,7 @@ export class DraftSession {
   /** See `Draft.run`. */
   run(steps: readonly BatchStep[], { stopsAtWrite = false } = {}): DraftOutcome {
     const recording = this.#recording
+    this.#noteSteps(steps)
     // The check for broken row-level security rules cannot be replayed at commit. So it is only allowed in a rehearsal,
     // a transaction that never commits.
     if (steps.length === 1 && steps[0]?.sql === RULE_CHECK && this.recorded[0]?.sql === BEGIN_REHEARSAL)
@@ -127,6 +145,7 @@ export class DraftSession {
   }
 
   describe(sql: string): ReturnType<Recording['describe']> {
+    this.#noteSteps([{ sql }])
     return this.#limited(() => this.#recording.describe(sql))
   }
 
@@ -137,8 +156,27 @@ export class DraftSession {
   close(): void {
     if (!this.#isReusable || (this.#recording.isInTransaction && this.#file.writtenBytes > 0)) return
     this.#isReusable = false
+    const { sessions, warm } = this.#components
+    const key = this.#isLikeNew() && this.#warmKey
     this.#file.detach() // the base version is no longer pinned
-    this.#components.sessions.release(this.#session)
+    if (!key) sessions.release(this.#session)
+    else {
+      this.#file.discard()
+      warm?.offer(key, { session: this.#session, file: this.#file })
+    }
+  }
+
+  #noteSteps(steps: readonly Pick<SqlStatement, 'sql'>[]): void {
+    const isPlain = ({ sql }: Pick<SqlStatement, 'sql'>): boolean =>
+      this.#components.analyses.get(sql).segments.every(({ verb }) => PLAIN_VERB.test(verb))
+    if (this.#warmKey !== undefined && !steps.every(isPlain)) this.#warmKey = undefined
+  }
+
+  #isLikeNew(): boolean {
+    const { isInTransaction, errors } = this.#recording
+    const { isSound, vfs, connection } = this.#session
+    if (!this.#warmKey || isInTransaction || errors.length > 0 || !isSound || vfs.failure) return false
+    return !connection.bypassesCaches
   }
 
   #brokenRules(): StepResult {
@@ -193,6 +231,14 @@ export class DraftSession {
     if (this.#recordedBytes > sizes.textBytesMax) throw tooLarge(`${sizes.textBytesMax} bytes of statements`)
     return result
   }
+}
+
+function warmKeyOf({ warm, analyses }: DraftComponents, { schemaKey, replay, limits }: DraftSessionInit) {
+  // Older builds of SQLite do not tell when a statement depends on the connection's caches.
+  if (!warm || !schemaKey || analyses.featureLevel < DETERMINISM_LEVEL) return undefined
+  const { settings } = replay.state
+  if (pragmasOf(replay.state).length > 0 || settings.legacy_renames === 1) return undefined
+  return `${schemaKey} ${JSON.stringify([settings, limits])}`
 }
 
 function bytesOf({ sql, positional, named }: SqlStatement): number {

@@ -7,9 +7,11 @@ export type OverlayBase = Pick<DatabaseFile, 'size' | 'read' | 'newTemporary'>
 
 export class OverlayFile implements DatabaseFile {
   size: number
+  /** Set for a connection that may outlive its draft. It then drops its page cache when this changes. */
+  changeCounter?: number
   #base: OverlayBase
-  readonly #written: BlockFile
-  readonly #onGrowth: (writtenBytes: number) => void
+  #written: BlockFile
+  #onGrowth: (writtenBytes: number) => void
   /** The offset in `#written` of each written page. */
   readonly #offsets = new Map<number, number>()
 
@@ -19,6 +21,17 @@ export class OverlayFile implements DatabaseFile {
     this.#base = base
     this.#written = this.newTemporary()
     this.#onGrowth = onGrowth
+  }
+
+  /** Becomes an unwritten overlay on another base. No transaction may be open. */
+  restart(base: OverlayBase, onGrowth: (writtenBytes: number) => void): void {
+    this.size = base.size
+    this.#base = base
+    this.#written = this.newTemporary()
+    this.#onGrowth = onGrowth
+    this.#offsets.clear()
+    // By two, because SQLite has added one at its commit.
+    this.changeCounter = ((this.changeCounter ?? 0) + 2) >>> 0
   }
 
   get writtenBytes(): number {

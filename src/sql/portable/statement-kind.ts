@@ -82,6 +82,7 @@ export type TransactionStep =
   | { readonly kind: 'savepoint' | 'release'; readonly name: string }
 
 export function transactionStepOf(sql: string): TransactionStep {
+  if (/^(?:select|insert|update|delete) /i.test(sql)) return { kind: 'none' } // without the cost of tokens
   // SQLite skips empty statements.
   const head: string[] = []
   for (const token of tokensOf(sql)) if ((token !== ';' || head.length > 0) && head.push(token) === 5) break

@@ -13,6 +13,7 @@ import type { RecordedStep } from '../batches/plan.ts'
 import { onlyReads } from '../batches/step-text.ts'
 import { type DraftSessionInit, draftConflict } from '../drafts/draft-session.ts'
 import type { Draft, DraftInit } from '../drafts/types.ts'
+import { SchemaKeys } from '../drafts/warm-sessions.ts'
 import type { Publication } from '../engine/publication.ts'
 import type { SqlLimits, SqlReadLimits } from '../limits.ts'
 import type { DryRunner } from '../types.ts'
@@ -44,9 +45,15 @@ interface OpenDraft {
   home?: { readonly thread: DraftThread; readonly connection: DraftConnection; workedMs: number } | undefined
 }
 
-function pinOf({ published }: ReaderPool, namespace: string) {
+function pinOf({ published }: ReaderPool, keys: SchemaKeys, namespace: string) {
   const view = published.file(namespace)
-  return { version: published.version, view, changeCounter: view?.changeCounter, file: view?.whole() }
+  return {
+    version: published.version,
+    schemaKey: keys.of(namespace),
+    view,
+    changeCounter: view?.changeCounter,
+    file: view?.whole(),
+  }
 }
 
 function tooManyDrafts(): DebrosError {
@@ -56,6 +63,7 @@ function tooManyDrafts(): DebrosError {
 
 export class DraftPool {
   readonly #readers: ReaderPool
+  readonly #keys: SchemaKeys
   readonly #spawn: () => Worker
   readonly #limits: SqlLimits & SqlReadLimits
   readonly #drafts = new Set<OpenDraft>()
@@ -73,6 +81,7 @@ export class DraftPool {
 
   constructor(readers: ReaderPool, spawn: () => Worker, limits: SqlLimits & SqlReadLimits) {
     this.#readers = readers
+    this.#keys = new SchemaKeys(readers.published)
     this.#spawn = spawn
     this.#limits = limits
     this.#turns = new FairScheduler({
@@ -89,7 +98,7 @@ export class DraftPool {
     const steps: RecordedStep[] = []
     const replay = { state, seed: randomInt(2 ** 32), salt: randomBytes(16).toString('latin1'), steps }
     const init = { limits, replay, sizes: this.#limits }
-    const pin = pinOf(this.#readers, namespace)
+    const pin = pinOf(this.#readers, this.#keys, namespace)
     const draft: OpenDraft = { namespace, holder, init, closed: new AbortController(), releases: [], pin }
     this.#reserve(draft, 0)
     this.#drafts.add(draft)
@@ -127,6 +136,7 @@ export class DraftPool {
   }
 
   publish(publication: Publication, freesMemory: boolean): void {
+    this.#keys.follow(publication)
     for (const thread of this.#threads) thread.publish(publication, freesMemory)
     if (!publication.isReset && !publication.databases.some(({ change }) => change?.isWhole)) return
     for (const draft of this.#drafts) {
@@ -147,7 +157,7 @@ export class DraftPool {
     const view = this.#readers.published.file(draft.namespace)
     if (view === draft.pin.view && view?.changeCounter === draft.pin.changeCounter) return true
     this.#disconnect(draft)
-    draft.pin = pinOf(this.#readers, draft.namespace)
+    draft.pin = pinOf(this.#readers, this.#keys, draft.namespace)
     const reopened = this.#call(draft, (connection) => connection.call('run', [[]]))
     return reopened.then(Boolean, (error) => {
       if (error instanceof DebrosError && error.code === 'SQLITE_BUSY') return false
@@ -176,7 +186,11 @@ export class DraftPool {
         try {
           if (draft.home?.thread === thread) return await work(draft.home.connection)
           this.#disconnect(draft)
-          const connection = await thread.remote.open('open', { ...init, file: pin.file })
+          const connection = await thread.remote.open('open', {
+            ...init,
+            file: pin.file,
+            schemaKey: pin.schemaKey,
+          })
           draft.home = { thread, connection, workedMs: 0 }
           return await work(connection)
         } finally {

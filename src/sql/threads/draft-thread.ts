@@ -6,6 +6,7 @@ import type { Worker } from 'node:worker_threads'
 import { type Remote, timerMs } from '../../base/index.ts'
 import { DraftSession, type DraftSessionInit } from '../drafts/draft-session.ts'
 import { dryRun } from '../drafts/dry-run.ts'
+import { WarmSessions } from '../drafts/warm-sessions.ts'
 import type { Publication } from '../engine/publication.ts'
 import { notRunning, readAbandoned, readFailed, readTooLong } from '../errors.ts'
 import type { FileChange } from '../pages/block-file.ts'
@@ -32,7 +33,13 @@ export function draftCalls(binary: SqliteBinary, init: Extract<WorkerInit, { rol
   const pages = new Pages(init.pageFile && new PageFile(init.pageFile))
   const analyses = Object.assign(new AnalysisCache(), { featureLevel: init.featureLevel })
   const sessions = new SessionFactory(binary, init.foreignKeys, { featureLevel: init.featureLevel })
-  const components = { sessions, analyses, now: Date.now, readMemory: RESULT_MEMORY.read }
+  const components = {
+    sessions,
+    analyses,
+    warm: new WarmSessions(sessions),
+    now: Date.now,
+    readMemory: RESULT_MEMORY.read,
+  }
   return {
     follow(changes: readonly PagesChange[]): void {
       for (const change of changes) pages.apply(change)

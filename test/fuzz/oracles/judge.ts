@@ -78,7 +78,10 @@ export class Judge implements Disposable {
     this.#mayBeInvalid ||= request.statements.some((sql) => INVALIDATING.test(sql))
     if (checkHidden) this.#count('hidden rows that a write has kept', checkHidden())
     if (checkCaptured) this.#count('captured changes', checkCaptured())
-    if (this.#readers) this.#count('compared between readers', this.#readers.check(request))
+    if (this.#readers) {
+      this.#count('compared between readers', this.#readers.check(request))
+      this.#count('drafts on a used connection', this.#readers.drafts.takeReuses())
+    }
     this.#count('statements', request.statements.length)
     for (const result of results) {
       if (result.kind !== 'error') continue

@@ -10,6 +10,7 @@ import { binary, NAMESPACE, stmt } from '../../unit/sql/support.ts'
 import { type Request, type Setup, statementsOf } from '../script.ts'
 import { expectSame } from './finding.ts'
 import { newEngine } from './replica.ts'
+import { WarmDrafts } from './warm-drafts.ts'
 
 const READ_MS = 300
 /** How many of the latest queries are repeated after each write. */
@@ -29,6 +30,7 @@ export class Readers {
   readonly #pool = new ReadEngine(binary, { timeBudgetMs: 0 })
   readonly #fresh = new ReadEngine(binary, { timeBudgetMs: 0 })
   readonly #reads: Read[] = []
+  readonly drafts = new WarmDrafts(this.#state)
 
   constructor(setup: Setup) {
     this.#writer = newEngine(setup, undefined, true)
@@ -39,6 +41,7 @@ export class Readers {
     const publication = this.#writer.publish()
     if (publication === undefined) return
     this.#feed.publish(publication, this.#state.apply(publication))
+    this.drafts.keys.follow(publication)
     this.#pool.follow([publication])
     this.#inline.move(this.#feed.next(), () => {})
   }
@@ -53,6 +56,8 @@ export class Readers {
     const plans = reads.map(({ statement }) => ({
       statement: { ...statement, sql: `EXPLAIN QUERY PLAN ${statement.sql}` },
     }))
+    this.drafts.compare(statementsOf(request))
+    for (const { statement } of plans) this.drafts.compare([statement])
     const checks = own.length > 0 ? [{ statement: stmt('PRAGMA integrity_check') }] : []
     return [...checks, ...reads, ...plans].filter((read) => this.#compare(read)).length
   }

@@ -30,6 +30,7 @@ const NO_QUERY = new URLSearchParams()
 const CLOSED = { type: 'ok', response: { type: 'close' } }
 /** A frame's kind and id. */
 const HEAD_CHARS = 32
+const NUMBER_CHARS = 8
 /** Responses to all pending requests may be unread, but an app that falls this far behind is stuck. */
 const UNREAD_BYTES_MAX = 4 * HRANA_SOCKET_LIMITS.unreadBytesMax
 
@@ -185,7 +186,12 @@ function argumentOf(value: PlainValue): PlainValue | { real: number } {
 function plainRowsOf([result]: readonly StepResult[]): LinkRows | undefined {
   if (result?.kind !== 'done') return undefined
   const { columns, values, rowsAffected, lastInsertId } = result
-  if (!values.every((row) => row.every(isPlain))) return undefined
+  let chars = 0
+  for (const row of values)
+    for (const value of row) {
+      chars += typeof value === 'string' ? value.length + 3 : NUMBER_CHARS
+      if (chars > LINK_LIMITS.frameChars || !isPlain(value)) return undefined
+    }
   const [names, types] = [
     columns.map(({ name }) => name),
     columns.map(({ declaredType }) => declaredType ?? ''),

@@ -35,7 +35,7 @@ export interface StreamState {
 
 /** The initial state of a stream. Foreign keys are on, as in libSQL, because Prisma's cascades rely on them. */
 const NEW_STREAM: StreamState = {
-  session: { ...NEW_SESSION, settings: { foreign_keys: 1, strict_quotes: 1 } },
+  session: Object.freeze({ ...NEW_SESSION, settings: Object.freeze({ foreign_keys: 1, strict_quotes: 1 }) }),
 }
 
 const POINTLESS_PRAGMA =
@@ -85,7 +85,7 @@ export class Stream {
 
   /**
    * Runs a request and returns its response. `isLast` tells whether the client's next request closes the stream. `encode`
-   * may return another form of the response.
+   * may return another form of a small response.
    */
   async handle(
     request: ResolvedRequest,
@@ -122,7 +122,9 @@ export class Stream {
     }
     const isRolledBack = this.isSingleUse && hasDraft(this.state.transaction)
     const shown = isRolledBack ? rolledBack(request.steps, results) : results
-    const response = encode?.(shown) ?? responseOf(type, shown)
+    const encoded = encode?.(shown)
+    if (encoded !== undefined) return encoded
+    const response = responseOf(type, shown)
     if (!fitsAsJson(response)) throw await this.#tooLarge(request.steps, shown, transaction, call)
     return response
   }
