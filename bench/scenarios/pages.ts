@@ -8,7 +8,7 @@ import { isSelected } from '../options.ts'
 import { postgresVersion, startNginx, startPostgres } from '../pages/postgres.ts'
 import { projectFor } from '../pages/project.ts'
 import { quantile } from '../report/statistics.ts'
-import { type WebServer, WebServers } from '../systems/web-servers.ts'
+import { commandOf, type WebServer, WebServers } from '../systems/web-servers.ts'
 import type { Bench, Findings, Row, Scenario, SystemName } from '../types.ts'
 
 export const pages: Scenario = {
@@ -100,7 +100,9 @@ async function startSites(bench: Bench, setup: Setup, stack: AsyncDisposableStac
   const sites = new Map<SystemName, Site>()
   const serversIn = (name: string, root?: string): WebServers => {
     mkdirSync(join(directory, name))
-    return stack.adopt(new WebServers(join(directory, name), root), (servers) => servers.stop())
+    return stack.adopt(new WebServers(join(directory, name), root ? commandOf(root) : undefined), (servers) =>
+      servers.stop(),
+    )
   }
   for (const [name, root] of bench.builds()) {
     const servers = serversIn(name, root)

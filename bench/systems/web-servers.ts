@@ -17,15 +17,23 @@ export interface WebServer {
   readonly port: number
 }
 
+type Library = typeof import('../../src/client/index.ts')
+type Command = readonly [program: string, ...args: string[]]
+
+/** For the build of this working copy. */
+export function commandOf(root: string): Command {
+  return [process.execPath, join(root, 'dist/cli/main.js')]
+}
+
 export class WebServers {
   readonly #directory: string
-  readonly #program: string
+  readonly #command: Command
   readonly #nodes: Record<'http' | 'raft' | 'p2p', number>[] = []
   readonly #children: ChildProcess[] = []
 
-  /** `root` is the working copy whose build runs. */
-  constructor(directory: string, root = join(import.meta.dirname, '../..')) {
-    this.#program = join(root, 'dist/cli/main.js')
+  /** `command` runs debros. */
+  constructor(directory: string, command = commandOf(join(import.meta.dirname, '../..'))) {
+    this.#command = command
     this.#directory = directory
   }
 
@@ -44,25 +52,37 @@ export class WebServers {
     const [first] = this.#nodes
     this.#nodes.push({ http, raft, p2p })
     const args = [
-      ...[this.#program, 'node', '--id', id, '--data', id, '--cluster-secret-file', 'secret'],
+      ...[...this.#command.slice(1), 'node', '--id', id, '--data', id, '--cluster-secret-file', 'secret'],
       ...['--app', 'bench=http://localhost', '--gateway-addr', `127.0.0.1:${port}`],
       ...['--rqlite-http-port', `${http}`, '--rqlite-raft-port', `${raft}`],
       ...['--listen-address', `/ip4/127.0.0.1/tcp/${p2p}`, '--raft-host', '127.0.0.1'],
       ...(first ? ['--rqlite-join-address', `127.0.0.1:${first.raft}`] : []),
     ]
-    return await this.start({ port, path: '/v1/ready' }, process.execPath, args)
+    return await this.start({ port, path: '/v1/ready' }, this.#command[0], args)
   }
 
-  async restart({ pid, port }: WebServer): Promise<WebServer> {
+  async restart({ pid, port }: WebServer, signal: NodeJS.Signals = 'SIGTERM'): Promise<WebServer> {
     const child = this.#children.find((one) => one.pid === pid) as ChildProcess
-    await endProcess(child, 'SIGTERM')
+    await endProcess(child, signal)
     return await this.start({ port, path: '/v1/ready' }, child.spawnfile, child.spawnargs.slice(1))
   }
 
-  async deploy({ port }: WebServer, cwd: string, project: object): Promise<void> {
+  async deploy(node: WebServer, cwd: string, project: object): Promise<void> {
     writeFileSync(join(cwd, 'debros.json'), JSON.stringify({ namespace: 'bench', ...project }))
+    await this.debros(node, cwd, 'deploy')
+  }
+
+  /** Runs a command with the deploy key, and returns its output. */
+  async debros({ port }: WebServer, cwd: string, ...args: string[]): Promise<string> {
+    const [program, ...first] = this.#command
     const env = { DEBROS_URL: `http://localhost:${port}`, DEBROS_DEPLOY_KEY: deployKeyOf(SECRET, 'bench', 1) }
-    await promisify(execFile)(process.execPath, [this.#program, 'deploy'], { cwd, env })
+    return (await promisify(execFile)(program, [...first, ...args], { cwd, env })).stdout
+  }
+
+  async admin(): Promise<ReturnType<Library['newClient']>> {
+    const { newClient }: Library = await import(LIBRARY)
+    const bootstrapPeers = this.#nodes.map(({ p2p }) => `127.0.0.1:${p2p}`)
+    return newClient({ appName: 'bench', bootstrapPeers, credentials: operatorOf(SECRET) })
   }
 
   async raftStatus(): Promise<StatusDocument['store']['raft']> {
@@ -82,9 +102,7 @@ export class WebServers {
   /** Runs a Node server outside the cluster, with its database at the node's gateway. */
   async startOwnServer(node: WebServer, entry: string): Promise<WebServer> {
     const [port = 0] = await freePorts(1)
-    const { newClient }: typeof import('../../src/client/index.ts') = await import(LIBRARY)
-    const bootstrapPeers = this.#nodes.map(({ p2p }) => `127.0.0.1:${p2p}`)
-    const admin = newClient({ appName: 'bench', bootstrapPeers, credentials: operatorOf(SECRET) })
+    const admin = await this.admin()
     const key = await admin.keys().issue()
     await admin[Symbol.asyncDispose]()
     return await this.start({ port }, process.execPath, [entry], {

@@ -339,7 +339,8 @@ async function directorySize(path: string): Promise<number> {
 async function* filesIn(path: string): AsyncGenerator<string> {
   for (const entry of (await ifExists(readdir(path, { withFileTypes: true }))) ?? []) {
     const inner = join(path, entry.name)
-    if (entry.isDirectory()) yield* filesIn(inner)
+    // At the root of a volume, only root may read this one.
+    if (entry.isDirectory() && entry.name !== 'lost+found') yield* filesIn(inner)
     else if (entry.isFile()) yield inner
   }
 }

@@ -53,7 +53,11 @@ export class LoneSelects {
     const request = { statements: [step], batch: this.#last.plan, mode: 'query' } as const
     try {
       const packed = await database.runBatch(request, caller, '', limitsOf(options))
-      return { results: batchOutcomeOf(packed, { steps: [step], state }).results, state, transaction: undefined }
+      return {
+        results: batchOutcomeOf(packed, { steps: [step], state }).results,
+        state,
+        transaction: undefined,
+      }
     } catch (error) {
       if (!(error instanceof DebrosError && BEGIN_ERRORS.has(error.code))) throw error
       return { results: [stepErrorOf(error)], state, transaction: undefined }

@@ -2,9 +2,11 @@
 import { multiaddr } from '@multiformats/multiaddr'
 import WebSocket from 'ws'
 import * as api from '../../../src/api/index.ts'
+import { LINK_FRAME } from '../../../src/base/system/index.ts'
 import { greetingOf } from '../../../src/client/config.ts'
 import { createDialer } from '../../../src/client/link/dialer.ts'
 import { createTcpPeer } from '../../../src/client/link/tcp-peer.ts'
+import { DatabaseLink } from '../../../src/deploy/process/database/link.ts'
 import { STORAGE_OPERATIONS } from '../../../src/server/client-protocol/storage-protocol.ts'
 import { SOCKET_PATHS } from '../../../src/server/gateway/application.ts'
 import * as wire from '../../../src/wire/index.ts'
@@ -21,6 +23,8 @@ export interface Addresses {
   readonly api: string
   readonly gateway: string
   readonly peer: string
+  /** The Unix socket of apps' processes. */
+  readonly socket?: string
 }
 
 export interface Holder {
@@ -78,10 +82,15 @@ export async function connect(at: Addresses, holder: Holder) {
   })
   await rpc.call({ method: 'ping', request: new Uint8Array(), timeoutMs: 30_000 })
   const connection = await peer.dial(multiaddr(at.peer), AbortSignal.timeout(30_000))
+  const link = at.socket && (await DatabaseLink.open(at.socket, holder.apiKey ?? holder.accessToken))
   const probes = new Map([
     ...httpProbes(at, holder),
-    ...transactionProbes(at, holder),
+    ...transactionProbes('gateway POST /v2/pipeline', async (body) => {
+      const init = { method: 'POST', headers: headersOf(holder), body }
+      return await (await fetch(`${at.gateway}/v2/pipeline`, init)).text()
+    }),
     ...socketProbes(at, holder),
+    ...(link ? linkProbes(link) : []),
     ...clientProbes(rpc, holder),
     ...storageProbes(connection, holder),
   ])
@@ -130,7 +139,7 @@ function* httpProbes(at: Addresses, holder: Holder) {
 }
 
 /** Transactions that begin before the withdrawal, and go on after it. */
-function* transactionProbes(at: Addresses, holder: Holder) {
+function* transactionProbes(path: string, post: (body: string) => Promise<string>) {
   const steps = {
     'a new transaction': [[], ['BEGIN', READ]],
     'a write in an open transaction': [['BEGIN'], ['DELETE FROM secrets RETURNING *', 'COMMIT']],
@@ -140,8 +149,7 @@ function* transactionProbes(at: Addresses, holder: Holder) {
     const ask = async (exchange: Exchange) => {
       const send = async (statements: string[], baton?: string) => {
         const requests = statements.map((sql) => ({ type: 'execute', stmt: { sql } }))
-        const init = { method: 'POST', headers: headersOf(holder), body: JSON.stringify({ baton, requests }) }
-        const text = await (await fetch(`${at.gateway}/v2/pipeline`, init)).text()
+        const text = await post(JSON.stringify({ baton, requests }))
         exchange.add(text)
         return JSON.parse(text).baton
       }
@@ -150,8 +158,19 @@ function* transactionProbes(at: Addresses, holder: Holder) {
       await exchange.later
       await send(second, baton)
     }
-    yield [`gateway POST /v2/pipeline, ${name}`, ask]
+    yield [`${path}, ${name}`, ask]
   }
+}
+
+function* linkProbes(link: DatabaseLink) {
+  for (const [name, sql] of Object.entries({ 'a read': READ, 'a write': 'DELETE FROM secrets' })) {
+    const ask = async (exchange: Exchange) =>
+      exchange.add((await link.call(LINK_FRAME.statement, JSON.stringify([sql, []])))[2])
+    yield [`socket statement, ${name}`, ask]
+  }
+  yield* transactionProbes('socket pipeline', async (body) =>
+    (await link.call(LINK_FRAME.pipeline, body))[2].slice(3),
+  )
 }
 
 function* socketProbes(at: Addresses, holder: Holder) {

@@ -1,8 +1,11 @@
 /** A leader and a follower in this process. The follower can be kept from applying entries. */
+import { createServer } from 'node:net'
 import { expect, onTestFinished, vi } from 'vitest'
+import { Counters, silentLogger } from '../../../src/base/index.ts'
 import { newClient } from '../../../src/client/index.ts'
 import { NodeStateMachine } from '../../../src/cluster/state-machine/state-machine.ts'
 import { createAuthorizer, createNode, MemoryDataDir } from '../../../src/index.ts'
+import { createNodeGateway } from '../../../src/server/gateway/index.ts'
 import { startSignedProvider } from '../../signed-provider.ts'
 
 const credentials = { username: 'operator', password: 'a password' }
@@ -28,7 +31,12 @@ export async function startRig(threads: number) {
   })
   const touch = () => leader.storage.put(Buffer.from('touched'), new Uint8Array())
   await touch()
+  const socket = `\0debros-withdrawal-${crypto.randomUUID()}`
+  const sockets = createServer().listen(socket).unref()
+  const onAppSockets = (serve) => sockets.on('connection', (one) => serve(one.unref(), () => {}))
+  const local = { logger: silentLogger, counters: new Counters(), onAppSockets }
   const follower = await createNode({
+    localGateway: (node) => createNodeGateway(node, local, { host: '127.0.0.1', port: 0, requireAuth: true }),
     ...common,
     dataDir: new MemoryDataDir(),
     http: { port: 0, threads },
@@ -40,7 +48,7 @@ export async function startRig(threads: number) {
   const addressesOf = (node) => ({ api: node.apiUrl, gateway: node.gatewayUrl, peer: node.multiaddrs[0] })
   return {
     leader: addressesOf(leader),
-    follower: addressesOf(follower),
+    follower: { ...addressesOf(follower), socket },
     operator,
     nodes: { leader, follower },
     batches: gate.batches,
@@ -59,6 +67,7 @@ export async function startRig(threads: number) {
     async stop() {
       await operator.disconnect()
       await Promise.all([follower.kill(), leader.kill()])
+      sockets.close()
       spy.mockRestore()
       provider.stop()
     },

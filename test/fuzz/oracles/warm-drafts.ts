@@ -45,16 +45,28 @@ export class WarmDrafts {
   }
 
   #run(statements: readonly SqlStatement[], schemaKey: string | undefined): unknown[] {
-    const components = { sessions: this.#sessions, warm: this.#warm, analyses: this.#analyses, now: () => TIME_MS }
+    const components = {
+      sessions: this.#sessions,
+      warm: this.#warm,
+      analyses: this.#analyses,
+      now: () => TIME_MS,
+    }
     const replay = { state: STATE, seed: 1, salt: 'of a warm draft.', steps: [] }
     const file = this.#state.file(NAMESPACE) ?? new FileView()
-    const draft = new DraftSession(components, file, { limits: LIMITS, replay, sizes: DEFAULT_SQL_LIMITS, schemaKey })
+    const draft = new DraftSession(components, file, {
+      limits: LIMITS,
+      replay,
+      sizes: DEFAULT_SQL_LIMITS,
+      schemaKey,
+    })
     const steps = [stmt('BEGIN'), ...statements, stmt('COMMIT')]
     try {
       const { results, state, commit } = draft.run(steps)
       const seen = results.map((result, at) =>
         // The other columns of a plan are addresses of instructions.
-        result.kind === 'done' && steps[at].sql.startsWith('EXPLAIN') ? result.values.map((row) => row.at(-1)) : result,
+        result.kind === 'done' && steps[at].sql.startsWith('EXPLAIN')
+          ? result.values.map((row) => row.at(-1))
+          : result,
       )
       return [...seen.map((one, at) => [one, steps[at].sql]), state, commit !== undefined]
     } catch (error) {
