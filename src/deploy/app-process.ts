@@ -237,6 +237,8 @@ function nodeOptions(
   const known = process.allowedNodeEnvironmentFlags
   const program =
     script === undefined ? [] : ['../..', '../../../package.json'].map((path) => join(script, path))
+  // An ORM makes much short-lived garbage. The young generation takes three times this.
+  const semiSpaceMiB = memoryMiB >= 1024 ? 32 : memoryMiB >= 512 ? 16 : 8
   return [
     known.has('--permission') ? '--permission' : '--experimental-permission',
     ...['--allow-net', '--allow-worker', '--allow-addons'].filter((flag) => known.has(flag)),
@@ -244,6 +246,6 @@ function nodeOptions(
     `--allow-fs-write=${JSON.stringify(directory)}`,
     '--disable-warning=SecurityWarning --disable-warning=ExperimentalWarning',
     // Cap the heap, or V8 would let uncollected garbage exceed the app's memory limit.
-    `--max-old-space-size=${Math.floor(memoryMiB * 0.6)} --max-semi-space-size=8`,
+    `--max-old-space-size=${Math.floor(memoryMiB * 0.6)} --max-semi-space-size=${semiSpaceMiB}`,
   ].join(' ')
 }

@@ -95,7 +95,8 @@ export class Outbound {
     if (autoBackup === undefined) return
     const { full = false, recipients = [] } = autoBackup
     const isFull = full && (hasSecret || recipients.length > 0)
-    this.#backup = this.#createBackup(autoBackup, { isFull })
+    // Without a key, there is no full backup to replace it.
+    if (autoBackup.sqlite !== false || !isFull) this.#backup = this.#createBackup(autoBackup, { isFull })
     if (isFull) this.#fullBackup = this.#createFullBackup(autoBackup)
   }
 
@@ -205,9 +206,10 @@ export class Outbound {
     ])
     await this.#refreshing
     const { settings, deliveredThrough, waiting, waitingBytes } = this.#captured
+    const main = this.#backup ?? this.#fullBackup
     return {
-      autoBackup: this.#backup && {
-        ...this.#backup.status,
+      autoBackup: main && {
+        ...main.status,
         failure: this.backupFailure,
         newestMs: this.newestBackupMs,
         full: this.#fullBackup?.status.name,

@@ -1,4 +1,4 @@
-export { type AppliedBatch, batchOutcomeOf, descriptionOf } from './batches/outcome.ts'
+export { type AppliedBatch, batchOutcomeOf, descriptionOf, localPlans } from './batches/outcome.ts'
 export { type BatchRequest, batchRequest, checkedPlan, describeRequest, markRequest } from './batches/plan.ts'
 export { beginningOf, isLoneSelect, onlyReads, readsForeignKeys, setsPragma } from './batches/step-text.ts'
 export {

@@ -89,6 +89,8 @@ test('cluster up - every state of the machines, and their loss', {
   const second = await debros('cluster exec -- deploy key shop --generation 2')
   expect(await debros('deploy revoke', { DEBROS_DEPLOY_KEY: /dk_2_\w+/.exec(second)[0] })).toMatch(/^exit 0/)
 
+  expect([...bucket.objects.keys()].filter((key) => key.endsWith('.gz'))).toEqual([])
+
   // A node that does not respond is not taken for stopped.
   a.sh('kill -STOP $(cat /run/service/pid)')
   expect(await up('--dry-run')).toMatch(/^exit 1.*Nothing can be done.*runs, but does not respond/s)
@@ -122,6 +124,28 @@ test('cluster up - every state of the machines, and their loss', {
   expect(
     [a, b, c].filter((one) => isNewer(one) || one.read('opt/debros/configs/node.yaml').includes('/proc')),
   ).toEqual([])
+
+  // Mistakes in the file.
+  const good = readFileSync(file, 'utf8').replace(/^settings:.*?log\n/ms, '')
+  const mistake = async (change, flags = '', env = {}) => {
+    writeFileSync(file, good)
+    edit(change)
+    return await up(flags, env).finally(() => writeFileSync(file, good))
+  }
+  await expectModel(a, b, c)
+  expect(await mistake((spec) => (spec.hosts[1].address = '10.79.0.22'))).toMatch(
+    /^exit 1.*cannot reach node2/s,
+  )
+  expect(await mistake((spec) => (spec.hosts[1].address = d.address), '--timeout 15s')).toMatch(
+    /^exit 1.*not at its new address.*earlier executable and settings/s,
+  )
+  await expectModel(b)
+  expect(await mistake((spec) => (spec.hosts[2] = { name: 'node3', ssh: d.ssh }))).toMatch(
+    /^exit 1.*still runs/s,
+  )
+  expect(await mistake((spec) => Object.assign(spec, { apps: [], backup: null }), '--dry-run')).toMatch(
+    /gateway.apps: .*shop.* to unset.*no longer be served.*backups will stop/s,
+  )
 
   // No restart while a voter is missing.
   edit((spec) => (spec.settings = { raft: { snapshot_threshold: 9000 } }))
@@ -204,7 +228,8 @@ test('cluster up - every state of the machines, and their loss', {
   // A restore that was finished by hand is not repeated.
   await c.powerOn()
   await expectModel(c)
-  c.sh('sed -i s/finished/begun/ /opt/debros/managed.json')
+  expect(await up('--file drill.yaml --restore')).toMatch(/^exit 1.*restored earlier/s)
+  c.sh('sed -i "s/finished/begun/; s/isReported/x/" /opt/debros/managed.json')
   const refused = await up('--file drill.yaml --restore')
   expect(refused).toMatch(/^exit 1.*could not restore the data.*--keep-data/s)
   expect(await debros(/debros (cluster exec .*)/.exec(refused)[1])).toMatch(/^exit 0/)
@@ -213,6 +238,7 @@ test('cluster up - every state of the machines, and their loss', {
 
   // All machines are lost. The restore is killed at each of its steps.
   rmSync(keyFile)
+  expect(await up('--new', KEYS)).toMatch(/^exit 1.*which has backups.*--restore/s)
   expect(await up()).toMatch(/^exit 1.*all hosts are empty.*--new.*--restore/s)
   for (const step of ['checking that the secret', 'node2: joining', 'Restoring the data', 'live again']) {
     const run = lab.start(['cluster', 'up', '--restore', '--yes'], KEYS)

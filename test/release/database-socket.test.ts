@@ -79,7 +79,7 @@ test("database socket - the conformance suite's programs pass as an app", async 
     'libsql-client': '',
     'drizzle-app': `${USERS}; ${POSTS}; INSERT INTO users (name) VALUES ('Ada')`,
     'prisma-app': `${await read('prisma-1.sql')}${await read('prisma-2.sql')}; PRAGMA debros_extended_errors = ON`,
-    'kysely-app': USERS,
+    'kysely-app': USERS.replace(', age INTEGER', ''),
     'better-auth-app': '',
   }
   const imports = Object.keys(programs).map((name) => `'/${name}': () => import('./${name}.ts')`)

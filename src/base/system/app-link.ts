@@ -36,6 +36,9 @@ export type LinkRows = readonly [
 /** What does not fit goes over HTTP, so that waiting writers can never keep a COMMIT from reaching the node. */
 export const LINK_LIMITS = { frameChars: 1024 * 1024, pendingFrames: 1_024, pendingChars: 16 * 1024 * 1024 }
 
+/** With more, all requests travel as one convoy, and each side waits while the other works. */
+const FRAMES_PER_WRITE = 8
+
 export type LinkFrame = readonly [kind: string, id: string, text: string]
 
 /** Passes on the frames of each chunk together. Destroys the socket if a frame is too long. */
@@ -62,14 +65,15 @@ export function linkFrameWriter(
   socket: Socket,
   defer: (flush: () => void) => unknown,
 ): (...frame: LinkFrame) => void {
-  let unsent = ''
+  let [unsent, count] = ['', 0]
   const flush = (): void => {
     if (unsent !== '' && socket.writable) socket.write(unsent)
     unsent = ''
+    count = 0
   }
   return (kind, id, text) => {
     if (unsent === '') defer(flush)
     unsent += `${kind}${id} ${text}\n`
-    if (unsent.length > LINK_LIMITS.frameChars) flush()
+    if (++count >= FRAMES_PER_WRITE || unsent.length > LINK_LIMITS.frameChars) flush()
   }
 }

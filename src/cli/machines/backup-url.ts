@@ -30,7 +30,7 @@ export function backupConfigOf(text: string): object {
     throw invalidFile("the backup URL's endpoint must begin with https:// or http://")
   const bucket = url.hostname
   const path = [...url.pathname.split('/').filter(Boolean).map(decodeURIComponent), 'db.sqlite.gz'].join('/')
-  const common = { version: 1, interval: '1h' }
+  const common = { version: 1, interval: '1h', sqlite: false } // only encrypted files
   if (url.protocol === 'gs:')
     return {
       ...common,

@@ -33,7 +33,7 @@ export interface NodeReport {
   /** The cluster's ids before recoveries. */
   readonly ancestors: readonly string[]
   /** Empty if unknown. */
-  readonly members: readonly { readonly id: string; readonly votes: boolean }[]
+  readonly members: readonly { readonly id: string; readonly votes: boolean; readonly address?: string }[]
   /** The term and index of the last log entry. */
   readonly position: readonly [number, number]
   /** Why the directory's cluster is unknown. */
@@ -48,6 +48,8 @@ export interface RunningReport {
   readonly isLeader: boolean
   /** The members without which the others still have a connected majority. */
   readonly canStop: readonly string[]
+  /** The members that respond to it. */
+  readonly reaches: readonly string[]
   /** The apps that it serves now. */
   readonly readyApps: readonly string[]
   readonly isFinalized: boolean
@@ -80,7 +82,7 @@ export function addHostCommands(parent: Command, { io, build }: CommandContext):
   reporting('found', async ([name = '']) =>
     (await import('../../node/index.ts')).prepareBootstrap(DATA, name),
   )
-  reporting('archive', () => readArchive(io))
+  reporting('archive', ([file]) => readArchive(io, file))
   reporting('check-archive', () => checkArchive(io))
   reporting('generation', ([app = '']) => generationOf(app))
   reporting('activate', ([app = '']) => activate(app))
@@ -140,12 +142,17 @@ async function askNode(apps: readonly string[], io: Io): Promise<Partial<NodeRep
     clusterId: String(at('store.cluster_id')),
     members: asArray(at('store.nodes'))
       .map(asObject)
-      .map(({ id, suffrage }) => ({ id: String(id), votes: suffrage === 'voter' })),
+      .map(({ id, suffrage, addr }) => ({
+        id: String(id),
+        votes: suffrage === 'voter',
+        address: String(addr),
+      })),
     position: [Number(at('store.raft.last_log_term')), Number(at('store.raft.last_log_index'))],
     running: {
       isCaughtUp: report.ready,
       isLeader: at('store.raft.state') === 'Leader',
       canStop: quorumOf(report).can_stop,
+      reaches: report.nodes.flatMap(({ id, reachable }) => (reachable === true ? String(id) : [])),
       readyApps: apps.filter((_, i) => isServed[i]),
       isFinalized: at('store.feature_level.in_force') === at('store.feature_level.supported'),
       lastWrite: Number(at('store.db_applied_index')),
@@ -166,10 +173,10 @@ function secretText(): string {
   return readFileSync(join(DATA, CLUSTER_SECRET_FILE_NAME), 'utf8').trim()
 }
 
-async function readArchive(io: Io): Promise<ArchiveReport> {
+async function readArchive(io: Io, file = BACKUP_FILE): Promise<ArchiveReport> {
   const { openOffSiteArchive } = await import('../../backup/index.ts')
   const { signal } = new AbortController()
-  using archive = await openOffSiteArchive(BACKUP_FILE, io.env, { directory: '', key: undefined, signal })
+  using archive = await openOffSiteArchive(file, io.env, { directory: '', key: undefined, signal })
   return { clusters: archive.timelines.map(({ cluster }) => cluster), newestIndex: archive.newestIndex }
 }
 

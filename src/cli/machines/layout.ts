@@ -27,6 +27,8 @@ export interface MachineRecord {
 export interface RestoreRecord {
   /** From `restored` on, no run replaces data. */
   readonly stage: (typeof RESTORE_STAGES)[number]
+  /** Set once a run has reported the restore as successful. */
+  readonly isReported?: boolean | undefined
   /** The backup destination. The cluster does not write to it before `taken over`. */
   readonly from: string
   /** The cluster that wrote the destination. */

@@ -3,7 +3,7 @@ import { z } from 'zod'
 import { CLUSTER_SECRET_FILE_NAME } from '../../api/access/index.ts'
 import { variablesIn } from './backup-url.ts'
 import type { Host } from './cluster-file.ts'
-import type { NodeReport } from './command-host.ts'
+import type { ArchiveReport, NodeReport } from './command-host.ts'
 import { stepFailed } from './errors.ts'
 import {
   AS_NODE,
@@ -109,6 +109,7 @@ const RECORD_SCHEMA = z.looseObject({
   restore: z
     .looseObject({
       stage: z.enum(RESTORE_STAGES),
+      isReported: z.boolean().optional(),
       from: z.string(),
       owner: z.string(),
       replaces: z.string().optional(),
@@ -170,6 +171,12 @@ export class Machine {
     this.#env = variablesIn(files['node.env'])
     const output = await this.ssh.run('use the new executable and settings', CHECK_STAGED, { env: this.#env })
     return /"commit": *"(.*?)"/.exec(output)?.[1] ?? 'unknown'
+  }
+
+  /** Reads the archive's catalog with the staged destination and credentials. Undefined if none can be read. */
+  stagedArchive(): Promise<ArchiveReport | undefined> {
+    const args = ['archive', `${STAGED}/check/backup.json`]
+    return this.ask<ArchiveReport>('read the bucket', args).catch(() => undefined)
   }
 
   /** Installs the staged files. A running node reads them at its next start. */

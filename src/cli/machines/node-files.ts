@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { isIPv6 } from 'node:net'
 import { basename, join } from 'node:path'
-import { stringify } from 'yaml'
+import { parseDocument, stringify } from 'yaml'
 import { embeddedFile, formatHostPort } from '../../base/index.ts'
 import { packageRoot } from '../init/template.ts'
 import { type BucketCredentials, backupConfigOf, isSameDestination, withKeysOf } from './backup-url.ts'
@@ -26,7 +26,8 @@ export interface Wanted extends Pick<ClusterSpec, 'apps' | 'backup' | 'settings'
   readonly restore: RestoreRecord | undefined
 }
 
-const JOIN_ADDRESSES = /^database\.rqlite_join_address: .*$/m
+const JOIN_ADDRESSES = 'database.rqlite_join_address'
+export const OWN_ADDRESS = 'discovery.raft_adv_address'
 
 export function peerAddressOf({ address }: Host): string {
   return formatHostPort({ host: address, port: PORTS.peers })
@@ -52,9 +53,9 @@ export function nodeFilesOf(wanted: Wanted, host: Host): NodeFiles {
     'http.host': '127.0.0.1',
     // Behind NAT, the machine does not have its own public address.
     'raft.host': hosts.some(({ address }) => isIPv6(address)) ? '::' : '0.0.0.0',
-    'discovery.raft_adv_address': host.address,
+    [OWN_ADDRESS]: host.address,
     'cluster.join_only': true,
-    'database.rqlite_join_address': hosts.map(peerAddressOf).join(),
+    [JOIN_ADDRESSES]: hosts.map(peerAddressOf).join(),
     ...(apps.length > 0 && { 'gateway.apps': apps }),
     ...(backsUp(wanted) && { 'database.auto_backup_file': `${CONFIGS}/backup.json` }),
     ...(restore?.stage === 'taken over' && { 'database.backup_take_over': restore.owner }),
@@ -70,9 +71,29 @@ export function nodeFilesOf(wanted: Wanted, host: Host): NodeFiles {
   }
 }
 
-/** The files whose change needs a restart. A member reads its join addresses only at a later start. */
-export function changedFiles(installed: NodeFiles, wanted: NodeFiles): string[] {
-  return FILE_NAMES.filter(
-    (name) => installed[name].replace(JOIN_ADDRESSES, '') !== wanted[name].replace(JOIN_ADDRESSES, ''),
-  )
+/** The installed settings, by name. */
+export function settingsIn(files: NodeFiles): Record<string, unknown> {
+  const flat = (value: unknown, path: string[]): [string, unknown][] =>
+    typeof value === 'object' && value !== null && !Array.isArray(value)
+      ? Object.entries(value).flatMap(([name, inner]) => flat(inner, [...path, name]))
+      : [[path.join('.'), value]]
+  const document = parseDocument(files['node.yaml'])
+  return document.errors.length > 0 ? {} : Object.fromEntries(flat(document.toJS() ?? {}, []))
+}
+
+/** Describes the changes that need a restart. A member reads its join addresses only at a later start. */
+export function changesIn(installed: NodeFiles, wanted: NodeFiles): string[] {
+  const [before, after] = [settingsIn(installed), settingsIn(wanted)]
+  const show = (value: unknown): string => (value === undefined ? 'unset' : JSON.stringify(value))
+  const settings = Object.keys({ ...before, ...after })
+    .filter((name) => name !== JOIN_ADDRESSES && show(before[name]) !== show(after[name]))
+    // An operator may have put a secret into the installed file.
+    .map(
+      (name) =>
+        `${name}: ${/^gateway.apps$|_address$/.test(name) ? `${show(before[name])} to ` : ''}${show(after[name])}`,
+    )
+  return [
+    ...settings,
+    ...FILE_NAMES.filter((name) => name !== 'node.yaml' && installed[name] !== wanted[name]),
+  ]
 }

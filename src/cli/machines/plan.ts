@@ -167,6 +167,13 @@ export function plan(
   const changed = idle.filter((one) => !isServing(one) && !isNeeded(one) && changesOf(one).length > 0)
   if (idle.length > 0) steps.push({ do: 'start', hosts: idle.map(hostOf), changed: changed.map(hostOf) })
   const joiners = found.filter((one) => one.kind === 'empty' || superseded.includes(one as MemberHost))
+  const taken = joiners.find(
+    ({ kind, host }) => kind === 'empty' && hosts[0].node.running?.reaches?.includes(host.name),
+  )
+  if (taken !== undefined)
+    throw upRefused(
+      `${taken.host.name} still runs on another machine than ${taken.host.ssh}. Stop it there first, or give the new machine another name.`,
+    )
   for (const { kind, host } of joiners)
     steps.push(...(kind === 'member' ? [{ do: 'set aside', host } as const] : []), { do: 'join', host })
   for (const name of request.remove) steps.push({ do: 'remove', name })
@@ -199,6 +206,11 @@ export function plan(
   const notes = members
     .filter(({ id }) => !isListed(id) && !request.remove.includes(id))
     .map(({ id }) => `${id} is a member, but not in the file. To remove it: debros cluster up --remove ${id}`)
+  for (const { host } of hosts)
+    if (members.length > 0 && !members.some(({ id }) => id === host.name))
+      notes.push(
+        `${host.name} is not a member, and will rejoin. If you have removed it, take it out of the file.`,
+      )
   return { steps, notes, problems }
 }
 
@@ -228,6 +240,10 @@ function isRestoring(
   if (restore === undefined && intent === 'restore')
     throw upRefused(
       `the hosts already have a cluster, ${id}. --restore needs empty machines, and never replaces data.`,
+    )
+  if (restore?.isReported && intent === 'restore')
+    throw upRefused(
+      'these hosts were restored earlier, and no run replaces data. To restore again, use empty machines.',
     )
   if (restore?.stage !== 'begun' && restore?.stage !== 'restored') return false
   if (intent !== 'restore')

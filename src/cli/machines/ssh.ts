@@ -41,7 +41,17 @@ export function sshArguments(
   ...args: string[]
 ): string[] {
   const options = [...OPTIONS, ...(init.isInteractive ? [] : ['BatchMode=yes'])]
-  const command = ['sh', '-c', AS_ROOT, 'sh', 'sh', '-c', `export ${PATH}; ${script}`, 'sh', ...args]
+  // Encoded, because a login shell such as tcsh or fish reads quoted text differently.
+  const code = Buffer.from(`set -- ${args.map(shellQuoted).join(' ')}\n${script}`).toString('base64')
+  const command = [
+    'sh',
+    '-c',
+    AS_ROOT,
+    'sh',
+    'sh',
+    '-c',
+    `export ${PATH}; eval "$(echo ${code} | base64 -d)"`,
+  ]
   return [
     ...configArguments(init),
     ...options.flatMap((option) => ['-o', option]),

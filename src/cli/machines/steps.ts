@@ -12,7 +12,7 @@ import type { Executables } from './executables.ts'
 import type { Fleet } from './fleet.ts'
 import { EXECUTABLE, type RestoreRecord } from './layout.ts'
 import type { Machine } from './machine.ts'
-import { nodeFilesOf, type Wanted } from './node-files.ts'
+import { backsUp, nodeFilesOf, OWN_ADDRESS, peerAddressOf, settingsIn, type Wanted } from './node-files.ts'
 import type { FoundCluster, PlanStep } from './plan.ts'
 import type { SavedSecrets } from './saved-secrets.ts'
 
@@ -47,6 +47,8 @@ export class Steps {
   #wanted: Wanted
   /** The hosts that have the cluster's data. */
   readonly #hosts: Host[]
+  /** The members that get another peer address. */
+  readonly #moved = new Set<string>()
 
   constructor(init: StepsInit) {
     this.#init = init
@@ -102,13 +104,18 @@ export class Steps {
     const { fleet, executables, secrets, restores, say } = this.#init
     const machine = fleet.machine(host)
     const secret = restores ? withoutNext(secrets.read() ?? '') : randomBytes(32).toString('hex')
-    const aside = restores ? undefined : secrets.save(secret)
-    if (aside !== undefined) say(`The earlier secret is now in ${aside}.`)
     const { arch } = await machine.examine()
     // Backups must be off from the first start. The owner is not known yet, and not needed for that.
     if (restores) this.#wanted = { ...this.#wanted, restore: { ...restores, stage: 'begun', owner: '' } }
     await this.#install(machine, executables.require(arch).path, secret)
-    if (restores) {
+    if (!restores) {
+      if (backsUp(this.#wanted) && (await machine.ask('read the bucket', ['archive']).catch(() => undefined)))
+        throw stepFailed(
+          `${this.#wanted.backup} has the backups of another cluster. Use --restore to bring that back, or another folder for a new one.`,
+        )
+      const aside = secrets.save(secret)
+      if (aside !== undefined) say(`The earlier secret is now in ${aside}.`)
+    } else {
       say(`${host.name}: checking that the secret opens the backup`)
       const { clusters } = await machine.ask<ArchiveReport>('read the backup', ['check-archive'])
       this.#wanted = {
@@ -189,12 +196,19 @@ export class Steps {
 
   async #stage(machine: Machine): Promise<void> {
     const { executables, upgrades } = this.#init
-    const { arch, executable } = await machine.examine()
+    const { host } = machine
+    const { arch, executable, files: before } = await machine.examine()
     const local = upgrades ? executables.require(arch) : undefined
-    await machine.stage(
-      nodeFilesOf(this.#wanted, machine.host),
-      local?.sha256 === executable ? undefined : local?.path,
-    )
+    const files = nodeFilesOf(this.#wanted, host)
+    const hasNewKeys =
+      files['backup.json'] !== '' &&
+      files['backup.json'] === before['backup.json'] &&
+      (files['node.env'] !== before['node.env'] || files['google.json'] !== before['google.json'])
+    const couldRead = hasNewKeys && (await machine.ask('read the bucket', ['archive']).catch(() => undefined))
+    await machine.stage(files, local?.sha256 === executable ? undefined : local?.path)
+    if (couldRead && !(await machine.stagedArchive()))
+      throw stepFailed(`the new credentials cannot read the backups, so ${host.name} keeps its working ones`)
+    if (settingsIn(before)[OWN_ADDRESS] !== host.address) this.#moved.add(host.name)
   }
 
   async #orRollBack(machines: readonly Machine[], change: () => Promise<void>): Promise<void> {
@@ -253,11 +267,14 @@ export class Steps {
     const restarts = await machine.restarts()
     try {
       await this.#until(
-        `${name} has not caught up${apps.length > 0 ? ', or does not serve its apps' : ''}`,
+        `${name} has not caught up${apps.length > 0 ? ', or does not serve its apps' : ''}${this.#moved.has(name) ? ', or is not at its new address' : ''}`,
         async () => {
           const { running, members } = await machine.inspect(apps)
-          const votes = members.some(({ id, votes }) => id === name && votes)
-          if (running?.isCaughtUp && votes && running.readyApps.length === apps.length) return true
+          const own = members.find(({ id }) => id === name)
+          // The cluster takes a new address only if it leads to this node.
+          const isFound = !this.#moved.has(name) || own?.address === peerAddressOf(machine.host)
+          if (running?.isCaughtUp && own?.votes && isFound && running.readyApps.length === apps.length)
+            return true
           if ((await machine.restarts()) - restarts >= CRASHES_MAX)
             throw stepFailed(`${name} ends at every start`)
           return undefined
@@ -301,16 +318,16 @@ export class Steps {
       say('Restoring the data')
       await machine.restore({ name: machine.host.name, restore: { ...restore, stage: 'restored' } })
     }
-    await this.recordRestore('restored')
+    await this.recordRestore({ stage: 'restored' })
     for (const app of apps) {
       const isActive = await machine.ask<boolean>(`activate ${app}`, ['activate', app])
       say(isActive ? `${app} is live again.` : `The backup has no deployment of ${app}.`)
     }
-    await this.recordRestore('finished')
+    await this.recordRestore({ stage: 'finished' })
   }
 
-  async recordRestore(stage: RestoreRecord['stage']): Promise<void> {
-    const restore = this.#wanted.restore && { ...this.#wanted.restore, stage }
+  async recordRestore(change: Partial<RestoreRecord>): Promise<void> {
+    const restore = this.#wanted.restore && { ...this.#wanted.restore, ...change }
     this.#wanted = { ...this.#wanted, restore }
     for (const host of this.#hosts)
       await this.#init.fleet.machine(host).writeRecord({ name: host.name, restore })

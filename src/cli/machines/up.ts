@@ -12,7 +12,7 @@ import type { Executables } from './executables.ts'
 import type { Fleet } from './fleet.ts'
 import { PORTS } from './layout.ts'
 import type { Machine } from './machine.ts'
-import { backsUp, changedFiles, nodeFilesOf, type Wanted } from './node-files.ts'
+import { backsUp, changesIn, nodeFilesOf, OWN_ADDRESS, settingsIn, type Wanted } from './node-files.ts'
 import {
   clusterOf,
   type Difference,
@@ -71,6 +71,7 @@ export class Up {
     const isTakenOver = await this.#takeOver(pass.steps)
     if (isTakenOver || (upgrade && pass.hasJoined)) pass = await this.#pass({ isFirst: false })
     await this.#report(pass.steps)
+    if (this.#init.intent === 'restore') await pass.steps.recordRestore({ isReported: true })
     for (const problem of pass.problems) io.error(`Not done: ${problem}`)
     return pass.problems.length === 0
   }
@@ -136,7 +137,7 @@ export class Up {
     const { upgrade, executables } = this.#init
     const files = nodeFilesOf(wanted, host)
     const isOlder = upgrade && executables.require(facts.arch).sha256 !== facts.executable
-    const restart = [...(isOlder ? ['the executable'] : []), ...changedFiles(facts.files, files)]
+    const restart = [...(isOlder ? ['the executable'] : []), ...changesIn(facts.files, files)]
     return { restart, files: facts.files['node.yaml'] !== files['node.yaml'] }
   }
 
@@ -177,7 +178,11 @@ export class Up {
     if (cluster === undefined) await this.#checkFirst()
     const empty = found.filter((one) => one.kind === 'empty')
     const reachable = hosts.filter((host) => fleet.isReachable(host))
-    const isNew = (host: Host): boolean => empty.some((one) => one.host === host)
+    const isNew = (host: Host): boolean =>
+      empty.some((one) => one.host === host) ||
+      cluster?.hosts.some(
+        (one) => one.host === host && settingsIn(one.facts.files)[OWN_ADDRESS] !== host.address,
+      ) === true
     const checks = reachable.map(async (host) => {
       const machine = fleet.machine(host)
       const facts = empty.find((one) => one.host === host)?.facts
@@ -207,6 +212,11 @@ export class Up {
         `${old.host.ssh} still has this file's cluster, which may have newer data than any backup. Put it back into "hosts". ` +
           'For a drill or a second cluster, use another --file.',
       )
+    if (intent === 'new' && recorded.cluster !== undefined && backup !== undefined)
+      throw upRefused(
+        `the file is that of the cluster ${recorded.cluster}, which has backups. To bring it back: debros cluster up --restore\n` +
+          'To start without its data, delete "recorded" from the file, and name another folder as "backup".',
+      )
     if (intent === 'new' && losesSecret)
       throw upRefused(
         'in CI, name a lasting place for the cluster secret with --secret-file. Without it, no backup can be restored.',
@@ -222,7 +232,15 @@ export class Up {
     const commits = new Set(cluster?.hosts.map(({ node }) => node.commit))
     const installs = steps.some((step) => step.do === 'bootstrap' || step.do === 'join')
     const web = this.#apps.length > 0 ? `, and ${PORTS.web.join(' and ')} to everyone` : ''
+    const installed = cluster && settingsIn(cluster.hosts[0].facts.files)
+    const dropped = [installed?.['gateway.apps'] ?? []]
+      .flat()
+      .filter((app) => !this.#spec.apps.includes(String(app)))
     return [
+      ...dropped.map((app) => `The file lacks the app ${app}, so that will no longer be served.`),
+      ...(installed?.['database.auto_backup_file'] && this.#spec.backup === undefined
+        ? ['The file has no "backup", so backups will stop.']
+        : []),
       ...(commits.size > 1 && !upgrade
         ? ['The members run different versions. To finish the upgrade: debros cluster up --upgrade']
         : []),
@@ -265,7 +283,7 @@ export class Up {
       if (hasErrorCode(error, 'NOT_CONFIRMED')) return false
       throw error
     }
-    await steps.recordRestore('taken over')
+    await steps.recordRestore({ stage: 'taken over' })
     return true
   }
 
@@ -283,9 +301,10 @@ export class Up {
     const { wanted } = steps
     const saved = await this.#saveSecrets(machine, wanted)
     if (backsUp(wanted)) await steps.proveUpload()
-    io.out(
-      `\n${(await machine.debros('cluster', 'nodes')).output}\n${(await machine.debros('doctor')).output}\n`,
-    )
+    const findings = (await machine.debros('doctor')).output
+    io.out(`\n${(await machine.debros('cluster', 'nodes')).output}\n${findings}\n`)
+    if (findings.includes('--adv-addr'))
+      io.out(`Instead of --adv-addr, set the host's "address" in ${file.path}.`)
     if (backsUp(wanted)) io.out(`Backups go to ${wanted.backup}, and the bucket has the latest writes.`)
     else if (wanted.backup === undefined)
       io.out('There are no backups. Add "backup: s3://BUCKET/FOLDER" to the file.')
@@ -366,7 +385,7 @@ function describeStep(step: PlanStep): string {
       const downtime = step.hasDowntime
         ? ' With fewer than three machines, the cluster is unavailable during each restart.'
         : ''
-      return `Restart ${names(step.hosts)} one at a time, the leader last, for: ${step.changes.join(', ')}.${downtime}`
+      return `Restart ${names(step.hosts)} one at a time, the leader last.${downtime}${step.changes.map((one) => `\n       ${one}`).join('')}`
     }
   }
 }

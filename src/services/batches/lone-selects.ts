@@ -5,7 +5,7 @@
 import { type BatchResponse, type GuardedBatches, toStatement } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import { limitsOf } from '../../cluster/index.ts'
-import { type BatchRequest, batchOutcomeOf, batchRequest, isLoneSelect } from '../../sql/index.ts'
+import { type BatchRequest, batchOutcomeOf, batchRequest, isLoneSelect, localPlans } from '../../sql/index.ts'
 import type { BatchStep, SessionState } from '../../sql/portable/index.ts'
 import type { BatchCaller } from './backend.ts'
 import { BEGIN_ERRORS, stepErrorOf } from './connection.ts'
@@ -44,12 +44,11 @@ export class LoneSelects {
   async #read(step: BatchStep, state: SessionState, caller: BatchCaller, options: RunArguments[1]) {
     const { database, featureLevel } = this.#components
     const level = featureLevel.inForce
-    if (this.#last?.state !== state || this.#last.level !== level)
-      this.#last = {
-        state,
-        level,
-        plan: batchRequest({ steps: [], state: withoutMarks(state) }, level).batch,
-      }
+    if (this.#last?.state !== state || this.#last.level !== level) {
+      const { batch: plan } = batchRequest({ steps: [], state: withoutMarks(state) }, level)
+      if (typeof plan !== 'string') localPlans.add(plan)
+      this.#last = { state, level, plan }
+    }
     const request = { statements: [step], batch: this.#last.plan, mode: 'query' } as const
     try {
       const packed = await database.runBatch(request, caller, '', limitsOf(options))

@@ -34,6 +34,7 @@ export interface AppliedBatch extends BatchOutcome {
 
 /** The protobuf tag (field number and wire type) of a value in a `BatchRow`. */
 const VALUE = 0x0a
+const NOT_ENCODED = new Uint8Array()
 /** The codes of errors that roll back a whole request. */
 const CODES: Partial<Record<SqlReason, string>> = {
   'database-full': 'SQLITE_FULL',
@@ -43,6 +44,16 @@ const CODES: Partial<Record<SqlReason, string>> = {
 }
 
 const writer = new ByteWriter()
+
+/**
+ * The plans whose outcome need not be encoded if the batch runs on this thread. Another thread gets a copy of the plan,
+ * which is not in its set. Only for reads whose results go straight to {@link batchOutcomeOf}.
+ */
+export const localPlans = new WeakSet<Uint8Array>()
+
+export function localOutcome(applied: AppliedBatch, time: number): SqlResult[] {
+  return [{ kind: 'batch', outcome: NOT_ENCODED, applied, time }] as unknown as SqlResult[] // see `SqlBatchResult`
+}
 
 /**
  * Encodes a batch's outcome as request results. `errors` lists the errors in `results`, in order, followed by the
@@ -85,6 +96,7 @@ export function batchOutcomeOf(all: readonly SqlResult[], { steps, state }: SqlB
   const [first] = all as readonly AnySqlResult[]
   if (first?.kind === 'rows') return decodeLegacyOutcome(first.values[0]?.[0] as Uint8Array, all[1])
   if (first?.kind !== 'batch') return { results: Array(steps.length).fill(errorOf(all[0])), state }
+  if ('applied' in first) return first.applied as AppliedBatch // see `localOutcome`
   const wire = AppliedSteps.decode(first.outcome)
   collectAfter(first.outcome)
   let failed = 0

@@ -7,7 +7,14 @@ import { encodeLegacyOutcome, legacyRow } from '../legacy/batch-format.ts'
 import { isMet, type StepResult } from '../portable/index.ts'
 import type { SqliteSession } from '../session/session.ts'
 import type { SqlErrorResult, SqlResult, SqlStatement } from '../types.ts'
-import { type AppliedBatch, packDescription, packOutcome, withoutCode } from './outcome.ts'
+import {
+  type AppliedBatch,
+  localOutcome,
+  localPlans,
+  packDescription,
+  packOutcome,
+  withoutCode,
+} from './outcome.ts'
 import { type BatchPlan, type BatchRequest, planOf, type StepRecord } from './plan.ts'
 import { Recording } from './recording.ts'
 import { NO_ROWS, StepRunner, type StepRunnerInit } from './step-runner.ts'
@@ -45,6 +52,7 @@ export function runBatch(
     return [{ kind: 'error', message: outcome.message, details }]
   }
   const time = (init.elapsedMs() - startedMs) / 1000
+  if (!isLegacy && runner.errors.length === 0 && localPlans.has(batch)) return localOutcome(outcome, time)
   if (!isLegacy) return packOutcome(outcome, runner.errors, time)
   const row = legacyRow(encodeLegacyOutcome(outcome), time)
   return runner.failure === undefined ? [row] : [row, withoutCode(runner.failure)]

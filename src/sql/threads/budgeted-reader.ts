@@ -9,7 +9,7 @@
 import { onlyReads } from '../batches/step-text.ts'
 import { stepsOfTexts } from '../limits.ts'
 import { PageFile, type SharedPageFile } from '../pages/page-disk.ts'
-import { Pages, SLOT_BYTES } from '../pages/pages.ts'
+import { Pages, SLAB_SLOTS, SLOT_BYTES } from '../pages/pages.ts'
 import type { SqliteCode } from '../shipped-sqlite.ts'
 import type { Connection } from '../sqlite/connection.ts'
 import { compileSqlite, type SqliteInstance } from '../sqlite/sqlite-binary.ts'
@@ -221,7 +221,13 @@ class Budget extends Pages {
     for (let at = Math.floor(offset / SLOT_BYTES); at * SLOT_BYTES < end; at++) {
       // A page on disk exhausts the budget, because I/O could block this thread. The reader pool reads it instead, and
       // frequently read pages move into memory.
-      this.#pages = this.isInMemory(table[at] as number) ? this.#pages - 1 : -1
+      const slot = table[at] as number
+      if (this.isInMemory(slot)) this.#pages--
+      else {
+        this.#pages = -1
+        // The pool's readers may keep this page in SQLite's own cache, and so never ask for it again.
+        this.disk?.noteUse(Math.floor(slot / SLAB_SLOTS))
+      }
     }
     if (this.#pages < 0) throw new Error('the read has exceeded its budget')
     return super.read(table, size, target, offset)

@@ -186,11 +186,8 @@ export class DraftPool {
         try {
           if (draft.home?.thread === thread) return await work(draft.home.connection)
           this.#disconnect(draft)
-          const connection = await thread.remote.open('open', {
-            ...init,
-            file: pin.file,
-            schemaKey: pin.schemaKey,
-          })
+          const opening = { ...init, file: pin.file, schemaKey: pin.schemaKey }
+          const connection = await thread.remote.open('open', opening)
           draft.home = { thread, connection, workedMs: 0 }
           return await work(connection)
         } finally {

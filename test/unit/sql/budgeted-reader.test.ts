@@ -139,6 +139,18 @@ it('leaves a namespace to the pool for a while after its pages were on disk', ()
   expect(threads.reader.accepts({ ...readOf(ALL), namespace: 'other' })).toBe(true)
 })
 
+it('asks for a page on disk to be loaded, since the pool may never read it again', () => {
+  const threads = new TwoThreads()
+  const noteUse = vi.fn()
+  const isInMemory = vi.spyOn(Pages.prototype, 'isInMemory').mockImplementation(function () {
+    this.disk = { noteUse }
+    return false
+  })
+  onTestFinished(() => isInMemory.mockRestore())
+  threads.newest(ALL)
+  expect(noteUse).toHaveBeenCalledWith(0)
+})
+
 it('tries a text less and less often while it fails', () => {
   const threads = new TwoThreads()
   const sql = 'SELECT * FROM later'

@@ -40,8 +40,8 @@ const INTEGERS = new Map<unknown, (value: number) => unknown>([
   ['bigint', BigInt],
   ['string', String],
 ])
-/** The real client's default. It keeps a thousand calls at once from being shed as overload. */
-const CONCURRENCY = 20
+/** As in the real client, a limit keeps a thousand calls at once from being shed as overload. */
+const CONCURRENCY = 64
 
 export function hookLibsql(init: HookInit): void {
   if (!('registerHooks' in Module)) return

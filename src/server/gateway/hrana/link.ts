@@ -31,6 +31,8 @@ const CLOSED = { type: 'ok', response: { type: 'close' } }
 /** A frame's kind and id. */
 const HEAD_CHARS = 32
 const NUMBER_CHARS = 8
+/** Authenticating also records that a key is in use. */
+const KNOWN_MS = 1_000
 /** Responses to all pending requests may be unread, but an app that falls this far behind is stuck. */
 const UNREAD_BYTES_MAX = 4 * HRANA_SOCKET_LIMITS.unreadBytesMax
 
@@ -43,7 +45,11 @@ export class HranaLink {
   /** The open transactions, by their latest batons. */
   readonly #open = new Map<string, { readonly handle: TransactionHandle; readonly call: PipelineCall }>()
   readonly #pending = { frames: 0, chars: 0 }
-  #headers = {}
+  readonly #headers: { authorization?: string } = {}
+  /** The services still authorize each call, so this only saves hashing the key. */
+  #known:
+    | { readonly call: PipelineCall; readonly revision: number | undefined; readonly untilMs: number }
+    | undefined
 
   constructor(gateway: GatewayContext, socket: Socket, onFrame: (kind: string) => void) {
     this.#gateway = gateway
@@ -66,7 +72,7 @@ export class HranaLink {
     let call: Promise<PipelineCall> | undefined
     for (const frame of frames) {
       const [kind, , text] = frame
-      if (kind === LINK_FRAME.key) this.#headers = { authorization: `Bearer ${text}` }
+      if (kind === LINK_FRAME.key) this.#headers.authorization ??= `Bearer ${text}`
       else {
         // These frames were all sent before now, so one look at the key is as current as one for each.
         call ??= this.#authenticate()
@@ -79,11 +85,18 @@ export class HranaLink {
   async #authenticate(): Promise<PipelineCall> {
     const gateway = this.#gateway
     const services = connected(gateway.services())
+    const revision = services.identity.revision && Atomics.load(services.identity.revision, 0)
+    const nowMs = performance.now()
+    const known = this.#known
+    if (known !== undefined && revision !== undefined && known.revision === revision && nowMs < known.untilMs)
+      return known.call
     const request = { headers: this.#headers, query: NO_QUERY, isLasting: false, address: LOOPBACK }
     const caller = await gateway.authentication.identify(services, request)
     const { principal, namespace } = caller
     const options = { principal, namespace, signal: this.#lifetime.signal }
-    return { gateway, services, caller, options, remoteAddress: LOOPBACK }
+    const call = { gateway, services, caller, options, remoteAddress: LOOPBACK }
+    this.#known = { call, revision, untilMs: nowMs + KNOWN_MS }
+    return call
   }
 
   /** Never rejects. */

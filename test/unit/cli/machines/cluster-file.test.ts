@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
@@ -5,6 +6,7 @@ import { parse } from 'yaml'
 import { bucketCredentials, isSameDestination, variablesIn } from '../../../../src/cli/machines/backup-url.ts'
 import { ClusterFile } from '../../../../src/cli/machines/cluster-file.ts'
 import { nodeFilesOf } from '../../../../src/cli/machines/node-files.ts'
+import { sshArguments } from '../../../../src/cli/machines/ssh.ts'
 import { removeDirectory, temporaryDirectory } from '../../../processes/children.ts'
 
 const HOSTS = 'hosts:\n  - { name: a, ssh: root@a }\n'
@@ -88,4 +90,12 @@ test("node files - keep a machine's own variables, and ignore an empty value for
 test('backup URL - names the same destination in any spelling', () => {
   const others = ['s3://b/a/?region=x', 's3://b/a?endpoint=https://s3.amazonaws.com', 's3://b/c', 'gs://b/a']
   expect(others.map((other) => isSameDestination('s3://b/a', other))).toEqual([true, true, false, false])
+})
+
+test('ssh - no argument is text for the login shell', () => {
+  const argument = "a!b 'c'\n$(d)"
+  const command = sshArguments({ env: {} }, 'host', 'printf %s "$1"', argument).at(-1)
+  expect(command).not.toMatch(/[!\n]/)
+  const asRoot = command.replace('$(id -u)', '0')
+  expect(execFileSync('sh', ['-c', asRoot], { encoding: 'utf8' })).toBe(argument)
 })
