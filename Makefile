@@ -52,8 +52,8 @@ test: install ## Build and run the first tier of tests; see docs/internals/testi
 test-changed: install ## Pass the tests that your changes can reach, the nearest first, within a minute
 	@$(NPM_RUN) test:changed
 
-bench: install ## Measure the main table of docs/performance.md (15 minutes; ETCD=PATH RQLITED=PATH)
-	$(NPM_RUN) bench -- overview --short --pairs 4 --twin --fetch-peers --out bench/results \
+bench: install ## Measure the tables of docs/performance.md (20 minutes; needs PostgreSQL and nginx; ETCD=PATH RQLITED=PATH)
+	$(NPM_RUN) bench -- pages overview --short --pairs 4 --fetch-peers --out bench/results \
 		$(if $(ETCD),--etcd $(ETCD)) $(if $(RQLITED),--rqlited $(RQLITED))
 
 lint: install ## Check formatting, lint rules and types

@@ -65,10 +65,12 @@ async function main(): Promise<void> {
 function store(command: BenchCommand, scenarios: readonly ScenarioReport[]): void {
   const to = destinationOf(command)
   const isPlain = command.only === undefined && command.profile === undefined
-  const isComplete = ({ name, failure, missing }: ScenarioReport): boolean =>
-    name === 'overview' && failure === undefined && Object.keys(missing).length === 0
-  if (to.pages !== undefined && !(isPlain && scenarios.some(isComplete))) {
-    note('the published results are unchanged: only a complete overview with etcd and rqlite replaces them')
+  const isComplete = (wanted: string): boolean =>
+    scenarios.some(({ name, failure, missing }) => name === wanted && failure === undefined && !missing.etcd)
+  if (to.pages !== undefined && !(isPlain && ['pages', 'overview'].every(isComplete))) {
+    note(
+      'the published results are unchanged: only a complete run of pages and overview, with etcd, replaces them',
+    )
     return
   }
   publish({ format: 1, scenarios }, to)

@@ -1,4 +1,4 @@
-/** The tables in docs/performance.md and the README, from one run of `overview`. The text around them is not generated. */
+/** The tables in docs/performance.md and the README, from one run of `pages` and `overview`. The text around them is not generated. */
 import type { PeerName, Row, SystemName } from '../types.ts'
 import type { Column } from './columns.ts'
 import { describeHardware, rowsTable } from './markdown.ts'
@@ -12,52 +12,76 @@ const GENERATED = new RegExp(`${BEGIN}[\\s\\S]*?${END}`)
 
 export type Form = 'full' | 'short'
 
-const PEERS: Readonly<Record<Form, readonly PeerName[]>> = { full: ['rqlite', 'etcd'], short: ['rqlite'] }
 const UNITS = { p99: 'ms', memory: 'MB' } as const
 
-/** The README's rows are fixed, so that it shows wins and losses alike. */
-const HEADLINES: readonly { id: string; label: string; of?: keyof typeof UNITS }[] = [
-  { id: 'app-rqlite-mixed-33', label: 'App, 10 % writes' },
-  { id: 'app-rqlite-mixed-33', label: 'App, p99 latency', of: 'p99' },
-  { id: 'writes-64', label: 'Inserts, 64 clients' },
-  { id: 'reads-leader-weak', label: 'Point reads, 1 client' },
-  { id: 'kill', label: 'Failover after `kill -9` of the leader' },
-  { id: 'app-rqlite-cold', label: 'App, the first 5 s after a restart' },
-  { id: 'app-rqlite-mixed-33', label: 'App, memory of the largest node', of: 'memory' },
+interface Section {
+  readonly scenario: string
+  /** The first is the main peer. Others get a column only if they were measured. */
+  readonly peers: readonly [PeerName, ...PeerName[]]
+  /** The README's rows are fixed, so that it shows wins and losses alike. */
+  readonly headlines: readonly { id: string; label?: string; of?: keyof typeof UNITS }[]
+}
+
+const SECTIONS: readonly Section[] = [
+  {
+    scenario: 'pages',
+    peers: ['postgres', 'sqlite'],
+    headlines: [
+      ...['one-pages-32', 'one-pages-1', 'one-prepared', 'one-file', 'next-pages-32'].map((id) => ({ id })),
+      ...['one-mixed', 'one-writes-1', 'three-pages-32', 'three-mixed'].map((id) => ({ id })),
+      { id: 'one-pages-32', label: 'One node: Memory, with the app', of: 'memory' },
+    ],
+  },
+  {
+    scenario: 'overview',
+    peers: ['etcd', 'rqlite'],
+    headlines: [{ id: 'writes-64' }, { id: 'kill' }, { id: 'clean-stop' }],
+  },
 ]
 
 /** Returns `page` with the part between its two marks replaced. */
 export function renderDocument(page: string, report: Report, form: Form): string {
   const parts = page.split(GENERATED)
   if (parts.length !== 2) throw new Error('the page needs one place for what is generated')
-  const overview = report.scenarios.find(({ name }) => name === 'overview')
-  const text =
-    overview === undefined ? 'Not measured yet: run `make bench`.\n' : renderOverview(overview, form)
+  const tables = SECTIONS.flatMap((section) => {
+    const found = report.scenarios.find(({ name }) => name === section.scenario)
+    return found === undefined ? [] : renderSection(found, section, form)
+  })
+  const text = tables.join('\n') || 'Not measured yet: run `make bench`.\n'
   return `${parts[0]}${BEGIN}\n${text}\n${END}${parts[1]}`
 }
 
-function renderOverview(overview: ScenarioReport, form: Form): string {
-  const others = [...('against' in overview.versions ? (['against'] as const) : []), ...PEERS[form]]
+function renderSection(scenario: ScenarioReport, section: Section, form: Form): string {
+  const isMeasured = (system: SystemName): boolean => scenario.rows.some(({ samples }) => system in samples)
+  const others = (['against', ...section.peers] as const).filter(
+    (system) => system === section.peers[0] || isMeasured(system),
+  )
   const systems = ['debros', ...others] as const
   const columns = [work(systems), ...systems.map(valuesOf), ...others.map(ratioTo)]
   const table =
     form === 'short'
-      ? rowsTable(headlines(overview.rows), [...columns, { head: 'Better is', cell: ({ better }) => better }])
-      : rowsTable(overview.rows, [
+      ? rowsTable(headlines(scenario.rows, section), [
+          ...columns,
+          { head: 'Better is', cell: ({ better }) => better },
+        ])
+      : rowsTable(scenario.rows, [
           ...columns,
           beside('p99', 'p99', systems),
           beside('Memory', 'memory', systems),
         ])
-  return `${circumstances(overview, systems)}\n${table}`
+  // The local file is no program with a version.
+  return `${circumstances(
+    scenario,
+    systems.filter((system) => system !== 'sqlite'),
+  )}\n${table}`
 }
 
-function headlines(rows: readonly Row[]): Row[] {
-  return HEADLINES.flatMap(({ id, label, of }): Row[] => {
-    // The results of 0.3.0 have only the app's rows at the leader.
-    const [row] = [id, id.replace(/-33$/, '-32')].flatMap((one) => rows.filter((found) => found.id === one))
+function headlines(rows: readonly Row[], section: Section): Row[] {
+  return section.headlines.flatMap(({ id, label, of }): Row[] => {
+    const row = rows.find((found) => found.id === id)
     if (row === undefined) return []
-    if (of === undefined) return [{ ...row, label }]
-    return [{ ...row, label, samples: row[of] ?? {}, unit: UNITS[of], better: 'lower' }]
+    if (of === undefined) return [row]
+    return [{ ...row, label: label ?? row.label, samples: row[of] ?? {}, unit: UNITS[of], better: 'lower' }]
   })
 }
 
@@ -74,7 +98,12 @@ function work(systems: readonly SystemName[]): Column {
 }
 
 export function nameOf(system: SystemName): string {
-  return system === 'against' ? 'baseline' : system
+  const names: Partial<Record<SystemName, string>> = {
+    against: 'baseline',
+    postgres: 'PostgreSQL',
+    sqlite: 'local file',
+  }
+  return names[system] ?? system
 }
 
 function valuesOf(system: SystemName): Column {

@@ -89,14 +89,12 @@ describe('reports', () => {
     expect(text).toContain('ENDED EARLY: no leader')
   })
 
-  test('document - shows only the run of the overview, and names the missing peer', () => {
+  test('document - shows only the published scenarios, and the peers that were measured', () => {
     const report: Report = { format: 1, scenarios: [overviewOf({}), WRITES] }
     const text = renderDocument(`by hand\n${GENERATED}gaps\n`, report, 'full')
     expect(text).toMatch(/^by hand\n<!-- .*-->\ngaps\n$/s)
     expect(text).not.toContain('old')
-    expect(text).toContain(
-      '(a processor, 2 cores, 4 GiB, ext4):\ndebros 0.1.0 (abc), etcd 3.4. **Not measured: rqlite.**',
-    )
+    expect(text).toContain('(a processor, 2 cores, 4 GiB, ext4):\ndebros 0.1.0 (abc), etcd 3.4.\n')
     expect(text.match(/^\| .*64 clients.*/gm)).toEqual(['| 64 clients | 2,000/s | 1,000/s | 2.00 |'])
     expect(renderDocument(text, report, 'full')).toBe(text)
     expect(renderDocument(GENERATED, { format: 1, scenarios: [WRITES] }, 'full')).toContain(
@@ -112,18 +110,17 @@ describe('reports', () => {
   })
 
   test('README - shows wins and losses, with ratios of the figures beside them', () => {
-    const overview = overviewOf({
-      id: 'app-rqlite-mixed-33',
-      samples: { debros: [100, 300, 400], rqlite: [200, 100, 800], twin: [1, 1, 1] },
-      p99: { debros: [10], rqlite: [40] },
-      memory: { debros: [500], rqlite: [100] },
-    })
+    const row = {
+      id: 'one-pages-32',
+      samples: { debros: [100, 300, 400], postgres: [200, 100, 800], twin: [1, 1, 1] },
+      memory: { debros: [500], postgres: [100] },
+    }
+    const pages = { ...overviewOf(row), name: 'pages' }
     expect(
-      renderDocument(GENERATED, { format: 1, scenarios: [overview] }, 'short').match(/^\| App.*/gm),
+      renderDocument(GENERATED, { format: 1, scenarios: [pages] }, 'short').match(/^\| [6O].*/gm),
     ).toEqual([
-      '| App, 10 % writes | 300/s | 200/s | 1.50 | higher |',
-      '| App, p99 latency | 10.0 ms | 40.0 ms | 0.25 | lower |',
-      '| App, memory of the largest node | 500 MB | 100 MB | 5.00 | lower |',
+      '| 64 clients | 300/s | 200/s | 1.50 | higher |',
+      '| One node: Memory, with the app | 500 MB | 100 MB | 5.00 | lower |',
     ])
   })
 

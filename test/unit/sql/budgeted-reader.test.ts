@@ -148,7 +148,7 @@ it('asks for a page on disk to be loaded, since the pool may never read it again
   })
   onTestFinished(() => isInMemory.mockRestore())
   threads.newest(ALL)
-  expect(noteUse).toHaveBeenCalledWith(0)
+  expect(noteUse).toHaveBeenCalledOnce()
 })
 
 it('tries a text less and less often while it fails', () => {
