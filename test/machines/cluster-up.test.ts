@@ -89,7 +89,7 @@ test('cluster up - every state of the machines, and their loss', {
   const second = await debros('cluster exec -- deploy key shop --generation 2')
   expect(await debros('deploy revoke', { DEBROS_DEPLOY_KEY: /dk_2_\w+/.exec(second)[0] })).toMatch(/^exit 0/)
 
-  expect([...bucket.objects.keys()].filter((key) => key.endsWith('.gz'))).toEqual([])
+  expect([...bucket.objects.keys()].filter((key) => key.includes('sqlite'))).toEqual([])
 
   // A node that does not respond is not taken for stopped.
   a.sh('kill -STOP $(cat /run/service/pid)')
