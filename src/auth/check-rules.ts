@@ -4,10 +4,15 @@ import type { DatabaseService, ReadOptions } from '../api/index.ts'
 import { sqlFailed } from '../base/index.ts'
 import type { SqlResult } from '../sql/index.ts'
 import {
+  foldCase,
+  IMPLICIT_ROWID_TABLES,
   quoteIdentifier,
   type RowCaller,
+  RULE_ROWID_USERS,
+  SCHEMA_ROWID_USERS,
   stringExpression,
   tryRules,
+  usersOfRowids,
   VISITOR,
 } from '../sql/portable/index.ts'
 import { parseWallet } from './wallets/wallet.ts'
@@ -23,6 +28,8 @@ export interface TableAccess {
   readonly problems: readonly string[]
   /** Rules that scan a table, with the missing indexes. Absent if there are none. */
   readonly scans?: readonly string[]
+  /** Set if the table has no INTEGER PRIMARY KEY, but this view, trigger, rule or index relies on its rowid. */
+  readonly rowidUsedBy?: string | undefined
   /** The rules as they were written, by action. */
   readonly rules: Readonly<Record<string, string>>
 }
@@ -46,6 +53,7 @@ export async function checkRules(
   const tables = rowsOf((await query([TABLES]))[0]).map(([name]) => String(name))
   const ruled = new Map((await tryRules(query, restricted)).map((one) => [one.table, one]))
   const names = [...new Set([...tables, ...ruled.keys()])].sort()
+  const rowids = await usedRowids(query)
   const checked: TableAccess[] = []
   for (let from = 0; from < names.length; from += AT_ONCE) {
     const some = names.slice(from, from + AT_ONCE)
@@ -67,10 +75,21 @@ export async function checkRules(
         problems: found,
         rules,
         ...(scans.length > 0 && { scans }),
+        ...(rowids.has(foldCase(table)) && { rowidUsedBy: rowids.get(foldCase(table)) }),
       })
     }
   }
   return checked
+}
+
+async function usedRowids(
+  query: (statements: readonly string[]) => Promise<readonly SqlResult[]>,
+): Promise<ReadonlyMap<string, string>> {
+  const [tables = [], ...lists] = (
+    await query([IMPLICIT_ROWID_TABLES, SCHEMA_ROWID_USERS, RULE_ROWID_USERS])
+  ).map((result) => valuesOf(result).map((row) => row.map(String)))
+  const users = lists.flat().map(([what = '', owner = '', sql = '']) => ({ what, owner, sql }))
+  return usersOfRowids(tables.flat(), users)
 }
 
 /**

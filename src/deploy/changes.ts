@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import { DATABASE_SOCKET_LEVEL, DETERMINISM_LEVEL, errorMessage } from '../base/index.ts'
+import type { Member } from '../raft/index.ts'
 import { clockOf } from './cluster-clock.ts'
 import {
   ALREADY_ACTIVATED,
@@ -43,16 +44,16 @@ export async function switchTo(
   const isNewDeployment =
     state.versions.at(-1) !== before.versions.at(-1) && state.activatedRestore === before.activatedRestore
   const toPrepare: PreparedState = { ...state, isNewDeployment }
-  const prepared = await callMembers(app, 'prepare', toPrepare, reachable)
-  const failed = prepared.find(({ error }) => error !== undefined)
-  if (failed)
-    throw deployFailed(
-      `the app did not start on ${failed.member.id}, so nothing was switched: ${failed.error}`,
-    )
-  const silent = reachable.filter((one) => !prepared.some(({ member }) => member === one))
-  const [slow] = await callMembers(app, 'ping', null, silent)
-  if (slow) throw deployFailed(`the app did not start in time on ${slow.member.id}, so nothing was switched`)
-  if (prepared.length === 0) throw deployFailed('no node is ready to start the app; retry')
+  const [first, ...others] = reachable.toSorted(
+    (a, b) => Number(b.id === node.selfId) - Number(a.id === node.selfId),
+  )
+  if (first === undefined) throw deployFailed('no node is ready to start the app; retry')
+  // Other code may run its own migrations before it listens, which two nodes must not do at once.
+  const startsAlone = state.current !== before.current
+  if (startsAlone && (await prepareOn(app, toPrepare, [first])) === 0)
+    throw deployFailed(`${first.id} stopped responding while the app started, so nothing was switched; retry`)
+  if ((await prepareOn(app, toPrepare, startsAlone ? others : reachable)) === 0 && !startsAlone)
+    throw deployFailed('no node is ready to start the app; retry')
   const timed = await withScheduleTimes(app, before, state)
   if (node.secret() !== secret)
     throw deployFailed('the cluster secret was rotated; retry with a new deploy key')
@@ -68,6 +69,20 @@ export async function switchTo(
   const switched = new Set(synced.flatMap(({ member, error }) => (error === undefined ? member.id : [])))
   const skipped = node.consensus.config.members.flatMap(({ id }) => (switched.has(id) ? [] : id))
   return { url: site.url, current: state.current, skipped }
+}
+
+/** Returns how many of these members have started the app. The others have gone silent. Throws if a start fails. */
+async function prepareOn(app: HostedApp, state: PreparedState, members: readonly Member[]): Promise<number> {
+  const prepared = await callMembers(app, 'prepare', state, members)
+  const failed = prepared.find(({ error }) => error !== undefined)
+  if (failed)
+    throw deployFailed(
+      `the app did not start on ${failed.member.id}, so nothing was switched: ${failed.error}`,
+    )
+  const silent = members.filter((one) => !prepared.some(({ member }) => member === one))
+  const [slow] = await callMembers(app, 'ping', null, silent)
+  if (slow) throw deployFailed(`the app did not start in time on ${slow.member.id}, so nothing was switched`)
+  return prepared.length
 }
 
 /** A restore, too, can bring in a version that older nodes would misread. */

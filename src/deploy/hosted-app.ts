@@ -21,8 +21,8 @@ import { AppRelease, BACKGROUND_MS } from './release.ts'
 import type { AppSite, AppState, HostingNode } from './types.ts'
 
 const NO_STATE: AppState = { generation: 1, versions: [], secrets: {} }
-/** A version that was started, but never switched to, is stopped after this time. */
-const PREPARED_MS = 5 * APP_START_MS
+/** A version that is never switched to is stopped after this time: the first node's start, then the others'. */
+const PREPARED_MS = 8 * APP_START_MS
 /** A stopping node's wait for background work. Its other steps need the rest of a 60-second grace period. */
 export const STOPPING_MS = 15_000
 const READY_POLL_MS = 200

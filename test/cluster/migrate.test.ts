@@ -228,9 +228,13 @@ test('migrate - the rehearsal finds damage, and nothing else', { tags: 'ci' }, a
       '',
       'broken-rules',
     ],
-    ['ALTER TABLE users DROP name', '', 'broken-rules'],
-    ['ALTER TABLE users DROP name', 'ALTER TABLE users RENAME TO people', 'broken-rules'],
-    ['ALTER TABLE users DROP name', "REPLACE INTO debros_rules VALUES ('users', 'read', '1')"],
+    ['ALTER TABLE users DROP name', '', 'broken-rules', 'lost-columns'],
+    ['ALTER TABLE users DROP name', 'ALTER TABLE users RENAME TO people', 'broken-rules', 'lost-columns'],
+    [
+      'ALTER TABLE users DROP name',
+      "REPLACE INTO debros_rules VALUES ('users', 'read', '1')",
+      'lost-columns',
+    ],
     ["REPLACE INTO debros_rules VALUES ('log', 'read', '1')", LOG, 'broken-rules'],
     ['CREATE TABLE tags (name REFERENCES users (name))', '', 'foreign-keys'],
     [LOG + ADD, 'DROP TABLE log'],
@@ -243,7 +247,8 @@ test('migrate - the rehearsal finds damage, and nothing else', { tags: 'ci' }, a
   ]
   for (const [first, second, ...checks] of cases) {
     const found = await migrate({ '2.sql': first, '3.sql': second }, '--dry-run')
-    expect.soft(found, `${first}; ${found.error}`).toMatchObject({ checks, code: checks.length > 0 ? 3 : 0 })
+    const code = checks.some((check) => check !== 'lost-columns') ? 3 : 0
+    expect.soft(found, `${first}; ${found.error}`).toMatchObject({ checks, code })
   }
   expect(await values('SELECT name FROM debros_migrations')).toEqual(['1'])
   const files = { '2.sql': LOG, '3.sql': 'DELETE FROM posts' }
@@ -436,5 +441,88 @@ test('rehearsal - does not conflict with writers, and cannot commit', async () =
   expect((await run([ADD, 'COMMIT'], transaction)).results).toMatchObject([
     { kind: 'done' },
     { code: 'SQL_REFUSED' },
+  ])
+})
+
+test('migrate - skips undo files, but not a migration that only sounds like one', async () => {
+  const DROP = 'DROP TABLE log;'
+  const files = {
+    ...{ '1.log.sql': LOG, '1.log.rollback.sql': DROP, '2.do.add.sql': ADD, '2.undo.remove.sql': DROP },
+    ...{ '3_add_up.sql': ADD, '3_add_down.sql': DROP, '4_users.sql': 'SELECT 1;', '4_scale_down.sql': ADD },
+  }
+  const { code, applied, error } = await migrate(files)
+  expect([code, applied]).toEqual([0, ['1.log', '2.do.add', '3_add_up', '4_scale_down', '4_users']])
+  expect(error.match(/seems to undo/g)).toHaveLength(3)
+  expect(await migrate()).toMatchObject({ code: 0, applied: [], checks: [] })
+})
+
+const rebuilding = (columns, copy) =>
+  `CREATE TABLE new_t (${columns}); INSERT INTO new_t ${copy} FROM t; DROP TABLE t; ALTER TABLE new_t RENAME TO t;`
+
+test.each([
+  ['ALTER TABLE t DROP COLUMN mail;', ['lost-columns']],
+  [rebuilding('id, unused', 'SELECT id, unused'), ['lost-columns']],
+  ['ALTER TABLE t RENAME TO u; ALTER TABLE u DROP mail;', ['lost-columns']],
+  ['ALTER TABLE t DROP COLUMN unused;', []],
+  [rebuilding('id, address', 'SELECT id, mail'), []],
+  ["ALTER TABLE t RENAME mail TO address; UPDATE t SET address = 'x'; ALTER TABLE t DROP unused;", []],
+])('migrate - checks the columns after %s', async (sql, checks) => {
+  await migrate({ '1.sql': "CREATE TABLE t (id, mail, unused); INSERT INTO t VALUES (1, 'a@b', NULL);" })
+  expect(await migrate({ '2.sql': sql }, '--strict', '--dry-run')).toMatchObject({
+    code: 3 * checks.length,
+    checks,
+  })
+  expect(await migrate()).toMatchObject({ code: 0, applied: ['2'], checks })
+})
+
+test('migrate - stops at a rebuild that renumbers the rows of a search index', async () => {
+  await migrate({
+    '1.sql': `CREATE TABLE t (id TEXT PRIMARY KEY, body); CREATE VIRTUAL TABLE words USING fts5(body);
+      INSERT INTO t (rowid, id, body) VALUES (7, 'ann', 'a diary');
+      INSERT INTO debros_rules VALUES ('t', 'read', 'id = caller() AND rowid IN (SELECT rowid FROM words)');`,
+  })
+  const columns = 'id TEXT PRIMARY KEY, body'
+  expect(await migrate({ '2.sql': rebuilding(columns, 'SELECT *') })).toMatchObject({
+    code: 3,
+    checks: ['renumbered-rows'],
+  })
+  const BOOTSTRAP_PEERS = cluster.nodes[0].node.multiaddrs[0]
+  const { error } = await debrosWith('', ['rules', 'check', '--namespace', namespace], { BOOTSTRAP_PEERS })
+  expect(error).toContain('the read rule of t uses the rowid of t')
+  const { chunks } = await cluster.nodes[0].node.database.backup({ namespace, format: 'sql' })
+  expect(Buffer.concat(await Array.fromAsync(chunks)).toString()).toContain(
+    `("_rowid_","id","body") VALUES(7,`,
+  )
+  expect(
+    await migrate({ '2.sql': rebuilding(columns, '(rowid, id, body) SELECT rowid, id, body') }),
+  ).toMatchObject({ code: 0 })
+  expect(await values('SELECT rowid FROM t')).toEqual([7])
+})
+
+test("migrate - records Drizzle's files in its own table, also those that were applied earlier", async () => {
+  const journal = (count) =>
+    JSON.stringify({ entries: ['a', 'b', 'c'].slice(0, count).map((tag, i) => ({ tag, when: 5 + i })) })
+  await migrate({ 'meta/_journal.json': journal(2), 'a.sql': LOG, 'b.sql': `${ADD}\r\n` })
+  const recorded = () => values('SELECT created_at, hash FROM __drizzle_migrations ORDER BY 1')
+  const expected = [5, hash('sha256', LOG), 6, hash('sha256', `${ADD}\r\n`)]
+  expect(await recorded()).toEqual(expected)
+  await values('DROP TABLE __drizzle_migrations')
+  expect(await migrate()).toMatchObject({ code: 0, applied: [] })
+  expect(await recorded()).toEqual(expected)
+  await migrate({ 'meta/_journal.json': journal(3), 'c.sql': 'DELETE FROM log;' }, '--baseline', 'c')
+  expect(await recorded()).toHaveLength(6)
+})
+
+test('migrate - records the folders of Drizzle 1 by name', async () => {
+  await migrate({
+    ...FOLDERS,
+    '20260101000000_a/snapshot.json': '{}',
+    '20260102000000_b/snapshot.json': '{}',
+  })
+  expect(await values('SELECT name, created_at FROM __drizzle_migrations')).toEqual([
+    '20260101000000_a',
+    Date.UTC(2026, 0, 1),
+    '20260102000000_b',
+    Date.UTC(2026, 0, 2),
   ])
 })

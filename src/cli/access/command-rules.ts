@@ -61,6 +61,11 @@ function describe(io: Io, checked: readonly TableAccess[], id: string | undefine
   }
   for (const problem of open.flatMap(({ problems }) => problems)) io.error(`debros: ${visible(problem)}`)
   for (const scan of open.flatMap(({ scans = [] }) => scans)) io.error(`debros: warning: ${visible(scan)}`)
+  for (const { table, rowidUsedBy } of checked)
+    if (rowidUsedBy !== undefined)
+      io.error(
+        `debros: warning: ${visible(`${rowidUsedBy} uses the rowid of ${table}`)}, which a rebuild renumbers. Use its key, or add an INTEGER PRIMARY KEY`,
+      )
   if (closed.length > 0) io.out(`No rules, so restricted callers are denied access: ${closed.join(', ')}`)
   if (checked.length === 0) io.out('There are no tables.')
 }

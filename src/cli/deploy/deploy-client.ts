@@ -17,7 +17,7 @@ import { deployKeyFile, originsInClusterFile } from './saved-by-up.ts'
 const DEV_SECRET = 'data/dev/cluster.secret'
 const RETRY_MS = 1_000
 /** Long enough for the slowest call, which starts the new version on all nodes. */
-const CALL_MS = 180_000
+const CALL_MS = 300_000
 const READ_MS = 20_000
 /** Stands for a server without TLS. Like other client errors, it is not retried. */
 const MISDIRECTED = 421

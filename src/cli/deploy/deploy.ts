@@ -13,6 +13,10 @@ import { type AppPackage, codeOf, packageOf } from './package.ts'
 
 const UPLOAD_CONCURRENCY = 8
 const HASHES_PER_CALL = 10_000
+const MIGRATOR = /drizzle-orm[/\\]libsql[/\\]migrator\.c?js$/
+const OWN_MIGRATOR =
+  'Warning: the app calls Drizzle\'s migrate(). That is safe with its default table. With a custom "migrationsTable", ' +
+  'each migration would run twice, so remove "migrations" from debros.json.'
 
 /**
  * Deploys the project, and prints progress to `io`. Returns undefined if the dry run of the migrations stopped the
@@ -31,6 +35,11 @@ export async function deployProject(
   const { manifest, chunks, notes, nativeModules } = await packageOf(project, code, { isLevel7 })
   const platforms = nativeModules.length > 0 ? (await client.call('platforms', {})).platforms : []
   for (const note of [...notes, ...nativeWarnings(nativeModules, platforms)]) io.error(note)
+  if (
+    project.migrations !== undefined &&
+    [...(code.server?.files.keys() ?? [])].some((path) => MIGRATOR.test(path))
+  )
+    io.error(OWN_MIGRATOR)
   const due = await missingOf(client, chunks)
   await upload(client, isLevel7 ? batchesOf(due) : due.map((chunk) => [chunk]), io)
   if (project.migrations !== undefined && !(await migrate(client, project.migrations, options, io)))
@@ -73,6 +82,7 @@ export async function migrate(
   io: Io,
 ): Promise<boolean> {
   const { namespace } = deployer.project
+  const strict = options.strict === true || deployer.project.strict === true
   const report = new MigrationReport(io, false, namespace)
   const files = readMigrations(folder, report.warn)
   const key = await deployer.call('session', {})
@@ -83,7 +93,7 @@ export async function migrate(
     timeoutMs: options.timeout,
   })
   try {
-    const isDone = await migrateDatabase(client.services(), files, options, report)
+    const isDone = await migrateDatabase(client.services(), files, { ...options, strict }, report)
     report.end(isDone ? 'done' : 'stopped')
     if (isDone) await warnOfUnenforcedKeys(client, io)
     return isDone

@@ -24,6 +24,8 @@ const PROJECT = z.strictObject({
   databaseSocket: z.boolean().optional(),
   health: z.union([HEALTH_PATH, z.literal(false)]).optional(),
   migrations: z.string().optional(),
+  /** Whether the checks that only warn older projects stop a deployment. */
+  strict: z.boolean().optional(),
   devPort: z.int().min(1_024).max(65_000).default(5_173),
   ...APP_SETTINGS,
   // The default depends on whether `server` is a folder, which is known only after the build.

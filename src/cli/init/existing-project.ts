@@ -48,7 +48,7 @@ export async function initExistingProject(dir: string): Promise<string> {
   const server = findServer(dir, manifest)
   const { migrations, advice } = findMigrations(dir)
   const [namespace, devPort] = await Promise.all([namespaceOf(dir), devPortOf(dir)])
-  const project: ProjectFile = { namespace, ...server.layout, migrations, devPort }
+  const project: ProjectFile = { namespace, ...server.layout, migrations, strict: true, devPort }
   const isIgnored = /^\/?data(?:\/dev)?\/?$/m.test(textOf(dir, '.gitignore'))
   try {
     if (!isIgnored) appendFileSync(join(dir, '.gitignore'), `\n# The cluster of "debros dev"\n${DEV_DATA}\n`)

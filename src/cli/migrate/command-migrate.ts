@@ -38,6 +38,7 @@ export function withMigrationOptions(command: Command): Command {
       `continue despite these, comma-separated: ${MIGRATION_CHECKS.join(', ')}`,
       checkList,
     )
+    .option('--strict', 'also stop if a column with values is dropped')
     .option('--baseline <name>', 'record the migrations up to and including this one without running them')
 }
 

@@ -1,6 +1,8 @@
 /** The reasons to stop before applying migrations. `--allow` takes these names. */
 export const MIGRATION_CHECKS = [
   'lost-rows',
+  'lost-columns',
+  'renumbered-rows',
   'lost-triggers',
   'lost-unique',
   'lost-vector',
@@ -14,6 +16,9 @@ export const MIGRATION_CHECKS = [
   'out-of-order',
   'unknown-history',
 ] as const
+
+/** Without `--strict`, these only warn, because pipelines from before they existed must keep working. */
+export const STRICT_CHECKS = ['lost-columns'] as const
 
 export interface MigrationFinding {
   readonly check: (typeof MIGRATION_CHECKS)[number]

@@ -18,6 +18,10 @@ export interface MigrationFile {
   /** When drizzle-kit generated the migration, according to drizzle-kit's journal. */
   readonly when: number | undefined
   readonly isDbmate: boolean
+  /** Whether drizzle-kit 1 has generated it, as a folder with a snapshot. */
+  readonly isDrizzleFolder?: boolean
+  /** The forward migration that this file seems to undo. */
+  readonly undoes?: string | undefined
 }
 
 const JOURNAL = z.object({ entries: z.array(z.object({ tag: z.string(), when: z.number() })) })
@@ -25,6 +29,7 @@ const SQL = /(?:\.up)?\.sql$/i
 /** Hidden files, and the down migrations of golang-migrate and Flyway. */
 const IGNORED = /^\.|(?:^|\.)down\.sql$|^U[\d._]+__/i
 const NUMBERED = /^\d/
+const UNDO = new Set<string | undefined>(['down', 'undo', 'rollback'])
 
 /** Returns the migrations in the order in which they are applied. */
 export function readMigrations(folder: string, warn: (message: string) => void): MigrationFile[] {
@@ -48,7 +53,23 @@ export function readMigrations(folder: string, warn: (message: string) => void):
     throw invalidMigration(`${folder} has no migrations, such as 001_init.sql or 001_init/migration.sql`)
   for (const [name, { length }] of Map.groupBy(files, (file) => file.name))
     if (length > 1) throw invalidMigration(`${folder} has ${length} migrations named ${name}`)
-  return files
+  return hasJournal ? files : files.map((file) => ({ ...file, undoes: forwardOf(file.name, files) }))
+}
+
+/**
+ * Knows yoyo's `2.mail.rollback`, Postgrator's `2.undo.mail` and `2_mail_down`. A shared version alone is not enough, or
+ * `20260101_scale_down` would never run beside `20260101_users`.
+ */
+function forwardOf(name: string, files: readonly MigrationFile[]): string | undefined {
+  const wordsIn = (text: string): string[] => text.toLowerCase().split(/[._-]+/)
+  const [version, ...rest] = wordsIn(name)
+  if (!NUMBERED.test(name) || ![rest[0], rest.at(-1)].some((word) => UNDO.has(word))) return undefined
+  const own = rest.filter((word) => !UNDO.has(word)).join()
+  return files.find((other) => {
+    const [otherVersion, ...words] = wordsIn(other.name)
+    if (otherVersion !== version || words.some((word) => UNDO.has(word))) return false
+    return words.join() === own || [words[0], words.at(-1)].some((word) => word === 'up' || word === 'do')
+  })?.name
 }
 
 function listedIn(journal: string, folder: string): MigrationFile[] {
@@ -62,7 +83,9 @@ function fileAt(folder: string, entry: string): MigrationFile | [] {
   if (SQL.test(entry)) return readFile(entry.replace(SQL, ''), path)
   const nested = join(path, 'migration.sql')
   const isExpected = NUMBERED.test(entry) && reading(path, () => statSync(path)).isDirectory()
-  return isExpected || existsSync(nested) ? readFile(entry, nested) : []
+  if (!isExpected && !existsSync(nested)) return []
+  const isDrizzleFolder = /^\d{14}_/.test(entry) && existsSync(join(path, 'snapshot.json'))
+  return { ...readFile(entry, nested), isDrizzleFolder }
 }
 
 function readFile(name: string, path: string, when?: number): MigrationFile {

@@ -3,6 +3,7 @@ import type { RowValues } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import { quoteIdentifier, quoteString } from '../../sql/portable/index.ts'
 import type { MigrationConnection, MigrationStep } from './connection.ts'
+import { DRIZZLE_TABLE } from './drizzle-table.ts'
 import type { MigrationFinding } from './findings.ts'
 import type { MigrationFile } from './folder.ts'
 
@@ -58,6 +59,8 @@ export interface MigrationHistory {
   /** The number of rows in `debros_migrations`. */
   readonly recorded: number
   readonly hasTables: boolean
+  /** The applied files that Drizzle's table lacks, and that table's columns. */
+  readonly drizzle: { readonly lacks: Files; readonly columns: readonly string[] }
 }
 
 export async function readMigrationHistory(
@@ -68,6 +71,8 @@ export async function readMigrationHistory(
   const tables = await connection.rows("SELECT name FROM sqlite_schema WHERE type = 'table'")
   const done = new Set<MigrationFile>()
   const findings: MigrationFinding[] = []
+  const inDrizzle = new Set<MigrationFile>()
+  let hasMissing = false
   let recorded = 0
   for (const [table, read] of Object.entries(READERS)) {
     if (!tables.some(({ name }) => name === table)) continue
@@ -75,9 +80,13 @@ export async function readMigrationHistory(
     if (table === TABLE) recorded = rows.length
     for (const [{ name, checksum, matches }, file] of paired(rows, files)) {
       if (file === undefined) {
+        // Drizzle's table repeats ours.
+        if (table === DRIZZLE_TABLE && hasMissing) continue
+        hasMissing ||= table === TABLE
         findings.push({ check: 'missing', migration: name, message: `it is in ${table}, but has no file` })
         continue
       }
+      if (table === DRIZZLE_TABLE) inDrizzle.add(file)
       // If several history tables record the file, use only the first record. `debros_migrations` comes first, and has
       // the updated checksum if the user accepted an edit to the file.
       if (done.has(file)) continue
@@ -97,13 +106,23 @@ export async function readMigrationHistory(
     const message = `the table ${table} suggests that another tool has applied it; pass the last applied migration to --baseline`
     findings.push({ check: 'unknown-history', migration: files[0]?.name ?? '', message })
   }
+  const unapplied = files.filter((file) => !done.has(file))
+  const pending = unapplied.filter(({ undoes }) => undoes === undefined)
+  for (const { path, undoes } of unapplied)
+    if (undoes !== undefined)
+      warn?.(`${path} is skipped, because it seems to undo ${undoes}. To run it, rename it`)
   const last = files.findLastIndex((file) => done.has(file))
-  for (const { name } of files.filter((file, at) => at < last && !done.has(file))) {
+  for (const { name } of pending.filter((file) => files.indexOf(file) < last)) {
     const message = `it comes before ${files[last]?.name}, which is already applied`
     findings.push({ check: 'out-of-order', migration: name, message })
   }
+  const columns = await connection.rows(`SELECT name FROM pragma_table_info('${DRIZZLE_TABLE}')`)
   return {
-    pending: files.filter((file) => !done.has(file)),
+    pending,
+    drizzle: {
+      lacks: files.filter((file) => done.has(file) && !inDrizzle.has(file)),
+      columns: columns.map(({ name }) => String(name)),
+    },
     findings,
     recorded,
     hasTables: tables.length > 0,
@@ -137,10 +156,14 @@ export function acceptingSteps({ name, checksums, path }: MigrationFile): Migrat
  * failing unless the table has exactly `recorded` rows. So concurrent runners and retries cannot apply a migration
  * twice, and need no lock.
  */
-export function recordingSteps({ name, checksums, path }: MigrationFile, recorded: number): MigrationStep[] {
-  return [
+export function recordingSteps(
+  { name, checksums, path, records = [] }: MigrationFile & { readonly records?: readonly MigrationStep[] },
+  recorded: number,
+): MigrationStep[] {
+  const own = [
     CREATE,
     `INSERT INTO ${TABLE} SELECT CASE count(*) WHEN ${recorded} THEN ${quoteString(name)} END,
       '${checksums[0]}', ${NOW} FROM ${TABLE}`,
-  ].map((sql) => ({ sql, place: path }))
+  ]
+  return [...own.map((sql) => ({ sql, place: path })), ...records]
 }

@@ -2,7 +2,8 @@
 import { DebrosError, TIMER_MS_MAX } from '../../base/index.ts'
 import type { NetworkClient } from '../../client/index.ts'
 import { MigrationConnection } from './connection.ts'
-import type { MigrationFinding } from './findings.ts'
+import { DRIZZLE_TABLE, drizzleSteps } from './drizzle-table.ts'
+import { type MigrationFinding, STRICT_CHECKS } from './findings.ts'
 import { invalidMigration, type MigrationFile } from './folder.ts'
 import { acceptingSteps, readMigrationHistory, recordingSteps } from './history.ts'
 import { rehearse } from './rehearsal.ts'
@@ -12,6 +13,7 @@ import { type Migration, parseMigration } from './script.ts'
 export interface MigrateOptions {
   readonly timeout: number
   readonly allow?: readonly string[]
+  readonly strict?: boolean
   readonly dryRun?: boolean
   readonly baseline?: string
 }
@@ -28,7 +30,7 @@ type Services = Pick<ReturnType<NetworkClient['services']>, 'batches' | 'databas
 export async function migrateDatabase(
   { batches, database }: Services,
   files: readonly MigrationFile[],
-  { timeout, allow = [], dryRun = false, baseline }: MigrateOptions,
+  { timeout, allow = [], dryRun = false, strict = false, baseline }: MigrateOptions,
   observer: Omit<MigrationReport, 'end'>,
 ): Promise<boolean> {
   // Turn off strict quotes for dbmate files, because dbmate's SQLite accepts double-quoted strings.
@@ -41,13 +43,14 @@ export async function migrateDatabase(
   for (;;) {
     const plan = await connection.onDraft(prepare)
     if (plan === undefined) return false
-    const { migrations, recorded, next, edited } = plan
+    const { migrations, recorded, next, edited, backfill } = plan
     if (next !== undefined) {
       const message = `${next.name} exceeds the limits of this rehearsal, and needs its own once the earlier migrations are applied`
       if (dryRun) throw new DebrosError('SQL_TOO_LARGE', message)
       observer.warn(message)
     }
     if (dryRun) return true
+    if (backfill.length > 0) await connection.commit(backfill, DRIZZLE_TABLE, timeout)
     let isCurrent = true
     for (const [at, migration] of migrations.entries()) isCurrent &&= await apply(migration, recorded + at)
     if (!isCurrent || next !== undefined) continue
@@ -69,6 +72,7 @@ export async function migrateDatabase(
       findings: all,
       recorded,
       hasTables,
+      drizzle,
     } = await readMigrationHistory(connection, files, observer.warn)
     if (last >= 0 && !hasTables)
       throw invalidMigration('--baseline: the database is empty; omit the option, or check --namespace')
@@ -82,17 +86,21 @@ export async function migrateDatabase(
     const edited = files.filter(({ name }) =>
       findings.some(({ check, migration }) => check === 'changed' && migration === name),
     )
-    if (pending.length === 0) return { migrations: [], recorded, edited }
-    const parsed = pending.map((file) =>
-      baselined.has(file.name) ? { ...file, statements: [] } : parseMigration(file, observer.warn),
-    )
+    const backfill = drizzle.lacks.flatMap((file) => drizzleSteps(file, drizzle.columns))
+    if (pending.length === 0) return { migrations: [], recorded, edited, backfill }
+    const parsed = pending.map((file) => {
+      const { statements } = baselined.has(file.name)
+        ? { statements: [] }
+        : parseMigration(file, observer.warn)
+      return { ...file, statements, records: drizzleSteps(file, drizzle.columns) }
+    })
     const { migrations, findings: damage } = await rehearse(connection, parsed, recorded)
     for (const { name, rehearsalMs: ms } of migrations)
       if (!baselined.has(name)) observer.progress({ name, status: 'rehearsed', ms })
     // Losing an ordinary index is always allowed: migration generators remove indexes by rebuilding the table, and such
     // an index can always be recreated.
-    if (!passes(damage, [...allow, 'lost-indexes'])) return undefined
-    return { migrations, recorded, edited, next: pending[migrations.length] }
+    if (!passes(damage, [...allow, 'lost-indexes', ...(strict ? [] : STRICT_CHECKS)])) return undefined
+    return { migrations, recorded, edited, backfill, next: pending[migrations.length] }
   }
 
   /**

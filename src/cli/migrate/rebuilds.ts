@@ -93,7 +93,11 @@ export function keepingCounters(statements: Statements, path: string): Statement
 }
 
 /** Parses CREATE, DROP or ALTER TABLE; for other statements, `verb` is undefined. `to` is the new name in a rename. */
-function tableChangeOf(sql: string): { verb?: string | undefined; table: string; to?: string | undefined } {
+export function tableChangeOf(sql: string): {
+  verb?: string | undefined
+  table: string
+  to?: string | undefined
+} {
   const [first, second, ...rest] = wordsOf(sql)
   if (second?.word !== 'table') return { table: '' }
   if (rest[0]?.word === 'if') rest.splice(0, rest[1]?.word === 'not' ? 3 : 2)

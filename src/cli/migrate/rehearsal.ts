@@ -14,6 +14,7 @@ import { recordingSteps } from './history.ts'
 import { keepingCounters, keepingViews } from './rebuilds.ts'
 import type { Migration } from './script.ts'
 import { type DatabaseSurvey, surveyDatabase } from './survey.ts'
+import { watchTables } from './table-changes.ts'
 
 interface Rehearsed {
   /**
@@ -57,15 +58,19 @@ export async function rehearse(
   for (const [at, file] of pending.entries()) {
     const statements = before.hasCounters ? keepingCounters(file.statements, file.path) : file.statements
     const migration = { ...file, statements: keepingViews(statements) }
-    const change = await runFile(connection, migration, recorded + at, before).catch((error: unknown) => {
-      if (at === 0 || !hasErrorCode(error, 'SQL_TOO_LARGE')) throw error
-    })
+    const filled = existing.filter((table) => before.rows.get(table))
+    const change = await runFile(connection, migration, recorded + at, before, filled).catch(
+      (error: unknown) => {
+        if (at === 0 || !hasErrorCode(error, 'SQL_TOO_LARGE')) throw error
+      },
+    )
     if (change === undefined) break
     found = found
       .map((one) => ({ ...one, table: change.successors.get(one.table) ?? one.table }))
       .filter(({ isRepaired, table }) => !isRepaired?.(change, table))
     for (const check of [losses, lostIndexes, lostVectorIndexes, brokenStatements, brokenRules, brokenKeys])
       for (const damage of check(change, existing)) found.push({ ...damage, migration: migration.name })
+    for (const damage of change.tableDamage) found.push({ ...damage, migration: migration.name })
     migrations.push({ ...migration, rehearsalMs: change.rehearsalMs })
     existing = existing.flatMap((table) => change.successors.get(table) ?? [])
     before = change.after
@@ -78,7 +83,9 @@ async function runFile(
   migration: Migration,
   recorded: number,
   before: DatabaseSurvey,
-): Promise<Change & { readonly rehearsalMs: number }> {
+  filled: readonly string[],
+): Promise<Change & { readonly rehearsalMs: number; readonly tableDamage: readonly Damage[] }> {
+  const checkTables = await watchTables(connection, migration, filled)
   const steps = [...recordingSteps(migration, recorded), ...migration.statements].flatMap((step) =>
     headOf(step.sql, 1)[0] === 'ALTER' ? [CATALOG, step, CATALOG] : step,
   )
@@ -102,7 +109,15 @@ async function runFile(
   )
   const dropped = droppedBy(migration.statements, after)
   const namesRules = migration.statements.some(({ sql }) => namesIn(sql).has('debros_rules'))
-  return { before, after, successors, dropped, namesRules, rehearsalMs }
+  return {
+    before,
+    after,
+    successors,
+    dropped,
+    namesRules,
+    rehearsalMs,
+    tableDamage: await checkTables(successors),
+  }
 }
 
 /** An index or trigger that is created again is meant to stay, so a later rebuild can still lose it. */

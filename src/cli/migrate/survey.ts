@@ -36,7 +36,7 @@ interface SurveyedIndex extends Readonly<Record<'table' | 'name' | 'origin', str
 
 const TABLES = `SELECT lower(name) AS name, type FROM pragma_table_list
   WHERE schema = 'main' AND type != 'shadow' AND name NOT GLOB 'sqlite_*'
-    AND name NOT IN ('debros_rules', 'debros_migrations')`
+    AND name NOT IN ('debros_rules', 'debros_migrations', '__drizzle_migrations')`
 const TRIGGERS =
   "SELECT lower(name) AS name, lower(tbl_name) AS owner FROM sqlite_schema WHERE type = 'trigger'"
 const COLUMNS = `SELECT lower(t.name) AS owner, lower(c.name) AS name FROM sqlite_schema t, pragma_table_xinfo(t.name) c

@@ -49,7 +49,8 @@ function* tableOf(connection: Connection, table: DumpedTable): Generator<string>
   if (kind === 'covered' || kind === 'own') return
   if (kind === 'shadow') yield* shadowHead(table)
   else yield ended(sql)
-  if (kind !== 'virtual') yield* insertsOf(connection, name, kind === 'documents' ? { key: 'docid' } : {})
+  const key = kind === 'documents' ? 'docid' : table.keepsRowids ? '_rowid_' : undefined
+  if (kind !== 'virtual') yield* insertsOf(connection, name, { key })
 }
 
 /**
@@ -107,7 +108,7 @@ function* numbersOf(connection: Connection): Generator<string> {
 function* insertsOf(
   connection: Connection,
   table: string,
-  { key, where = '' }: { readonly key?: string; readonly where?: string } = {},
+  { key, where = '' }: { readonly key?: string | undefined; readonly where?: string } = {},
 ): Generator<string> {
   const columns = connection
     .texts(`PRAGMA table_info(${quoteIdentifier(table)})`)

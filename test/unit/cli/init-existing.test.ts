@@ -50,6 +50,7 @@ test.each([
     server,
     routes: ['/'],
     include: ['public'],
+    strict: true,
     devPort: expect.any(Number),
   })
 })

@@ -1,0 +1,115 @@
+/** The rehearsal's checks that need more than a survey. They look only at the tables that a file alters or drops. */
+import {
+  IMPLICIT_ROWID_TABLES,
+  quoteIdentifier,
+  quoteString,
+  type RowidUser,
+  RULE_ROWID_USERS,
+  SCHEMA_ROWID_USERS,
+  usersOfRowids,
+  wordsOf,
+} from '../../sql/portable/index.ts'
+import { formatCount } from '../io.ts'
+import type { MigrationConnection } from './connection.ts'
+import type { MigrationFinding } from './findings.ts'
+import { tableChangeOf } from './rebuilds.ts'
+import type { Migration } from './script.ts'
+
+type Finding = Omit<MigrationFinding, 'migration'> & { readonly table: string }
+/** For each stored column, how many values it has, and their total length. */
+type Contents = ReadonlyMap<string, readonly [count: number, length: number]>
+
+/**
+ * Call this before the file runs, with the tables that have real rows. The result makes the checks afterwards, given
+ * each table's new name.
+ */
+export async function watchTables(
+  connection: MigrationConnection,
+  { statements }: Migration,
+  filled: readonly string[],
+): Promise<(successors: ReadonlyMap<string, string | undefined>) => Promise<Finding[]>> {
+  const changes = statements.map(({ sql }) => ({ ...tableChangeOf(sql), words: wordsOf(sql) }))
+  const removals = changes.filter(
+    ({ verb, to, words }) =>
+      verb === 'drop' || to !== undefined || (verb === 'alter' && words.some(({ word }) => word === 'drop')),
+  )
+  const tables = filled.filter((name) => removals.some(({ table }) => table === name))
+  const before = new Map<string, Contents>()
+  for (const table of tables) before.set(table, await contentsOf(connection, table))
+  const rowids = tables.length > 0 ? await usedRowids(connection) : new Map<string, string>()
+  const renamed = changes.flatMap(({ verb, words }) => {
+    const [from, to] = words.filter(({ symbol }) => symbol !== ';').slice(-3)
+    return verb === 'alter' && to?.word === 'to' && from?.word !== 'rename' ? (from?.name ?? []) : []
+  })
+  const copiesRowids = (table: string): boolean =>
+    changes.some(({ words }) => {
+      const copied = words.slice(words.findIndex(({ word }) => word === 'select'))
+      const names = copied.map(({ name }) => name)
+      const isRebuild = changes.some((one) => one.verb === 'create' && one.table === words[2]?.name)
+      return (
+        words[0]?.word === 'insert' &&
+        isRebuild &&
+        names.includes(table) &&
+        names.some((name) => /^_?rowid_?$/.test(name))
+      )
+    })
+
+  return async (successors) => {
+    const findings: Finding[] = []
+    for (const [old, columns] of before) {
+      const table = successors.get(old)
+      if (table === undefined) continue // that is `lost-rows`
+      const after = await contentsOf(connection, table)
+      // A rebuild may rename a column, which shows only in its values.
+      const added = [...after].flatMap(([name, values]) => (columns.has(name) ? [] : values.join()))
+      for (const [name, values] of columns) {
+        if (values[0] === 0 || after.has(name) || renamed.includes(name) || added.includes(values.join()))
+          continue
+        const message = `${table} loses the column ${name} with its ${formatCount(values[0], 'value')}`
+        findings.push({ check: 'lost-columns', table, message })
+      }
+      const isRebuilt = changes.some(
+        (one) => one.table === old && (one.verb === 'drop' || (one.to && table === old)),
+      )
+      if (!isRebuilt || !rowids.has(old) || copiesRowids(old)) continue
+      const message =
+        `the rebuild of ${old} renumbers its rows, but ${rowids.get(old)} uses their rowids, and would find other rows. ` +
+        'Add rowid to both column lists of the INSERT that copies them'
+      findings.push({ check: 'renumbered-rows', table, message })
+    }
+    return findings
+  }
+}
+
+async function contentsOf(connection: MigrationConnection, table: string): Promise<Contents> {
+  const columns = await connection.rows<{ name: string }>(
+    `SELECT lower(c.name) AS name FROM sqlite_schema t, pragma_table_info(t.name) c
+      WHERE lower(t.name) = ${quoteString(table)} AND t.type = 'table' AND t.rootpage > 0`,
+  )
+  if (columns.length === 0) return new Map()
+  // One scan. `octet_length` does not read a large value.
+  const parts = columns.map(({ name }, at) => {
+    const column = quoteIdentifier(name)
+    return `count(${column}) || ' ' || total(octet_length(${column})) AS c${at}`
+  })
+  const [row = {}] = await connection.rows(`SELECT ${parts.join()} FROM ${quoteIdentifier(table)}`)
+  return new Map(
+    columns.map(({ name }, at) => {
+      const [count = 0, length = 0] = String(row[`c${at}`]).split(' ').map(Number)
+      return [name, [count, length]]
+    }),
+  )
+}
+
+async function usedRowids(connection: MigrationConnection): Promise<ReadonlyMap<string, string>> {
+  const tables = await connection.rows<{ name: string }>(IMPLICIT_ROWID_TABLES)
+  const [rules] = await connection.counts([`SELECT count(*) FROM (${RULE_ROWID_USERS})`])
+  const users = [
+    ...(await connection.rows<RowidUser>(SCHEMA_ROWID_USERS)),
+    ...(typeof rules === 'number' ? await connection.rows<RowidUser>(RULE_ROWID_USERS) : []),
+  ]
+  return usersOfRowids(
+    tables.map(({ name }) => name),
+    users,
+  )
+}
