@@ -103,7 +103,8 @@ export class HostedApp {
   }
 
   countResponse(status: number): void {
-    this.#responses.add(status)
+    // Visits before the first deployment must not make it look degraded.
+    if (this.state.current !== undefined) this.#responses.add(status)
   }
 
   get isDeleted(): boolean {
@@ -228,7 +229,8 @@ export class HostedApp {
         const [url, apiKey] = [node.localGatewayUrl, await this.#apiKey()]
         const variables = url ? databaseVariables({ url, apiKey, namespace: site.namespace }, secrets) : {}
         const hasLibsql = Object.keys(code.files).some((path) => path.includes('@libsql/client/'))
-        const database = url && node.serveAppSocket && databaseSocket ? { url, hasLibsql } : undefined
+        const hasSocket = databaseSocket && node.serveAppSocket !== undefined
+        const database = url ? { url, hasSocket, hasLibsql } : undefined
         const start = { ...common, ...role, port: code.port, apiKey, variables, database }
         const onSocket = (socket: Socket) =>
           node.serveAppSocket?.(socket, (kind) => release.socketUses.add(kind))

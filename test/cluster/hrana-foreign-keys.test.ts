@@ -126,6 +126,7 @@ test.for([
   [[script(OFF, LEGACY)], 'SQL_REFUSED'],
   [[script(LEGACY, 'CREATE TABLE t (a)')], 'ok'],
   [[LEGACY, 'CREATE TABLE t (a)'], 'ok'],
+  [['BEGIN', LEGACY, 'ROLLBACK'], 'ok'],
 ])('legacy_alter_table in %j is %s, and does not reach the next migration', async ([requests, result]) => {
   const { run, stream } = await client()
   expect((await stream().run(...requests, CLOSE))[0]).toBe(result)

@@ -15,7 +15,7 @@ test(
       nodes: [node],
       debros,
       directory,
-    } = await hostedApp(1)
+    } = await hostedApp(1, { earlyVisits: 6 })
     expect(await debros('deploy list')).toContain('The app is healthy.')
     expect(await metricsOf(node)).toContain(inState('healthy'))
     expect((await getAs(userOf(node, 'metrics'), `${node.url}/status`)).status).toBe(401)

@@ -24,11 +24,15 @@ export function writeProject(directory: string, settings = {}) {
   writeFileSync(join(directory, 'debros.json'), JSON.stringify({ ...project, ...settings }))
 }
 
-export async function hostedApp(size: number, options: { root?: string } = {}) {
+export async function hostedApp(
+  size: number,
+  { earlyVisits = 0, ...options }: { root?: string; earlyVisits?: number } = {},
+) {
   const cluster = await httpsCluster()
   const ca = await cluster.startCa()
   for (let i = 0; i < size; i++) await cluster.startNode(ca, options)
   for (const node of cluster.nodes) await soon(() => node.serial(ca)).toBeDefined()
+  for (let i = 0; i < earlyVisits; i++) await cluster.nodes[0].visit('/')
   writeProject(cluster.directory)
   expect(await cluster.debros('deploy secret set TOKEN', { input: 'the token' })).toContain('exit 0')
   expect(await cluster.debros('deploy')).toContain('Version 1 is live')

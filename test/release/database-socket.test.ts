@@ -216,10 +216,25 @@ test('database socket - 400 readers cause no election', async () => {
   ])
 })
 
+test('database socket - a burst of large reads succeeds', async () => {
+  expect(await ask('/burst', { count: 64, chars: 12_000_000 })).toEqual([12_000_000])
+})
+
+test('database socket - an aborted BEGIN does not take the write lease later', async () => {
+  expect((await ask('/abort')).error).toContain('TimeoutError')
+  await using admin = await servers.admin()
+  await admin.database().query('INSERT INTO aborted VALUES (2)', [], { timeoutMs: 3_000 })
+})
+
+test('database socket - a cache around fetch swallows no write', async () => {
+  expect(await ask('/cached')).toEqual([true, 2])
+})
+
 test('database socket - can be turned off', async () => {
   await deploy('differential.ts', { databaseSocket: false })
   await expect(ask('/compare', { name: 'esm', calls: [] })).rejects.toThrow('hook takes another path')
   expect(await list()).toContain('Queries: over TCP')
+  expect(await ask('/cached')).toEqual([true, 2])
   await deploy('differential.ts')
 })
 

@@ -1,6 +1,10 @@
 /** Every block of code in the documents is checked in some way, or says why not. */
+import { mkdtempDisposableSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { transformSync } from 'esbuild'
 import { expect, test } from 'vitest'
+import { ClusterFile } from '../../src/cli/machines/cluster-file.ts'
 import { resolveConfig } from '../../src/node/config/resolve.ts'
 import { documentPages } from '../tidy/sources.ts'
 import { type Sample, samplesOf } from './pages.ts'
@@ -10,7 +14,13 @@ const CHECKS: Readonly<Record<string, (sample: Sample) => void>> = {
   '': () => {},
   mermaid: ({ text }) => expect(text).toMatch(/^(flowchart|graph|sequenceDiagram)\b/),
   json: ({ text }) => void JSON.parse(text),
-  yaml: ({ text }) => void resolveConfig({ flags: {}, env: {}, file: { name: 'sample', text } }),
+  yaml({ text }) {
+    if (!text.startsWith('hosts:'))
+      return void resolveConfig({ flags: {}, env: {}, file: { name: 'sample', text } })
+    using directory = mkdtempDisposableSync(join(tmpdir(), 'debros-sample-'))
+    writeFileSync(join(directory.path, 'cluster.yaml'), text)
+    expect(new ClusterFile(join(directory.path, 'cluster.yaml')).spec.hosts).not.toEqual([])
+  },
   // test/conformance/gateway/proxies.test.ts uses it.
   nginx: ({ text }) => expect(text).toContain('proxy_pass http://127.0.0.1:6001/'),
   // test/conformance/libsql runs them.

@@ -14,6 +14,8 @@ export const LINK_FRAME = {
   pipeline: 'p',
   /** The same, from the global `fetch`. */
   fetched: 'f',
+  /** The app has aborted the `fetched` frame with this id. That frame still gets a response. */
+  cancel: 'c',
   /** A `LinkStatement`, which runs on a stream of its own. */
   statement: 's',
   /** The response to a statement that has succeeded with plain values: `LinkRows`. */
@@ -35,6 +37,8 @@ export type LinkRows = readonly [
 
 /** What does not fit goes over HTTP, so that waiting writers can never keep a COMMIT from reaching the node. */
 export const LINK_LIMITS = { frameChars: 1024 * 1024, pendingFrames: 1_024, pendingChars: 16 * 1024 * 1024 }
+
+export const LARGE_FRAME_CHARS = 64 * 1024
 
 /** With more, all requests travel as one convoy, and each side waits while the other works. */
 const FRAMES_PER_WRITE = 8
@@ -67,13 +71,15 @@ export function linkFrameWriter(
 ): (...frame: LinkFrame) => void {
   let [unsent, count] = ['', 0]
   const flush = (): void => {
-    if (unsent !== '' && socket.writable) socket.write(unsent)
+    // A queued string stays on the heap, which a burst of large responses would exhaust.
+    if (unsent !== '' && socket.writable)
+      socket.write(unsent.length > LARGE_FRAME_CHARS ? Buffer.from(unsent) : unsent)
     unsent = ''
     count = 0
   }
   return (kind, id, text) => {
     if (unsent === '') defer(flush)
     unsent += `${kind}${id} ${text}\n`
-    if (++count >= FRAMES_PER_WRITE || unsent.length > LINK_LIMITS.frameChars) flush()
+    if (++count >= FRAMES_PER_WRITE || unsent.length > LARGE_FRAME_CHARS) flush()
   }
 }

@@ -28,8 +28,10 @@ export interface StartApp {
   /** Environment variables, which secrets of the same name override. */
   readonly variables: Readonly<Record<string, string>>
   readonly apiKey: string
-  /** Set if queries to the gateway at `url` can use the socket. `hasLibsql`: the code has `@libsql/client` as a package. */
-  readonly database?: { readonly url: string; readonly hasLibsql: boolean } | undefined
+  /** The gateway, and whether queries to it can use the socket. `hasLibsql`: the code has `@libsql/client` as a package. */
+  readonly database?:
+    | { readonly url: string; readonly hasSocket: boolean; readonly hasLibsql: boolean }
+    | undefined
   readonly secrets: Readonly<Record<string, string>>
   readonly memoryMiB: number
   readonly servesRequests: boolean

@@ -83,7 +83,7 @@ export class Batches implements GuardedBatches {
     const response = await this.#run(caller, batch, options)
     const { state, transaction } = response
     const setsKeys = await this.#clients
-      .follow(caller, { steps: batch.steps, state }, options)
+      .follow(caller, { steps: batch.steps, state, transaction: transaction ?? batch.transaction }, options)
       .catch(async (cause: unknown) => {
         if (transaction !== undefined) await this.abandon(transaction, options)
         const mayHaveWritten = batch.transaction !== undefined || !onlyReads(batch.steps)

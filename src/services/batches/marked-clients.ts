@@ -2,7 +2,7 @@
 
 import { hash } from 'node:crypto'
 import { ownerName } from '../../api/access/index.ts'
-import type { CallOptions, RequestOptions } from '../../api/index.ts'
+import type { CallOptions, RequestOptions, TransactionHandle } from '../../api/index.ts'
 import { DETERMINISM_LEVEL, DebrosError } from '../../base/index.ts'
 import { freshRequestId, limitsOf, namedRequestId } from '../../cluster/index.ts'
 import { markRequest, onlyReads, setsPragma } from '../../sql/index.ts'
@@ -13,6 +13,7 @@ import type { BackendComponents } from './node-backend.ts'
 const CLIENT_CHARS = 16
 
 type Options = CallOptions & RequestOptions
+type FinishedBatch = SqlBatch & { readonly transaction: TransactionHandle | undefined }
 
 export class MarkedClients {
   readonly #components: BackendComponents
@@ -30,8 +31,11 @@ export class MarkedClients {
     return { ...caller, client: client.slice(0, CLIENT_CHARS) }
   }
 
-  /** Updates the marks after a batch, given its final state. Returns whether its `PRAGMA foreign_keys` took effect. */
-  async follow(caller: BatchCaller, batch: SqlBatch, options: Options): Promise<boolean> {
+  /**
+   * Updates the marks after a batch, given its final state and any transaction that it ran in. Returns whether its
+   * `PRAGMA foreign_keys` took effect.
+   */
+  async follow(caller: BatchCaller, batch: FinishedBatch, options: Options): Promise<boolean> {
     if (caller.client === undefined) return false
     const {
       steps,
@@ -41,8 +45,9 @@ export class MarkedClients {
     const setsKeys = !('keeps_children' in settings) && sets('foreign_keys')
     if (setsKeys) await this.#set('keeps_children', settings.foreign_keys === 0, caller, options)
     // Once its own stream has used this PRAGMA, it was not lost, and would only break the renames of another migration.
+    // Nor is it lost in a transaction, whose statements all take one stream.
     const isLegacy = settings.legacy_alter_table === 1
-    const isUsed = isLegacy && !onlyReads(steps)
+    const isUsed = isLegacy && (batch.transaction !== undefined || !onlyReads(steps))
     if (isUsed || (!('legacy_renames' in settings) && sets('legacy_alter_table')))
       await this.#set('legacy_renames', isLegacy && !isUsed, caller, options)
     return setsKeys

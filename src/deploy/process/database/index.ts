@@ -1,6 +1,5 @@
 /** Lets the server code's queries reach its node over a Unix socket instead of HTTP. The code needs no change. */
 import { isUtf8 } from 'node:buffer'
-import { addAbortListener } from 'node:events'
 import { existsSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
@@ -14,32 +13,61 @@ const PLAIN_HEADER = /^(?:authorization|content-type|traceparent|tracestate|bagg
 
 export async function useDatabaseSocket({ directory, apiKey, database }: StartApp): Promise<void> {
   if (database === undefined) return
+  const { url } = database
+  if (!database.hasSocket) return claimQueries(url, fetch)
   const path = join(directory, APP_FILES.database)
-  const init = { link: await DatabaseLink.open(path, apiKey), url: database.url, apiKey }
+  const init = { link: await DatabaseLink.open(path, apiKey), url, apiKey }
   if (database.hasLibsql) hookLibsql(init)
-  carryFetch(init)
-  offerTunnels(path, `${database.url.replace('http', 'ws')}/v1/client`)
+  claimQueries(url, fetchOverLink(init))
+  offerTunnels(path, `${url.replace('http', 'ws')}/v1/client`)
+}
+
+/**
+ * Sends libSQL's requests through `send`, whatever is later assigned to the global `fetch`. Next.js wraps it in a cache,
+ * which under `fetchCache = 'default-cache'` would answer a repeated INSERT without running it.
+ */
+function claimQueries(url: string, send: typeof fetch): void {
+  const isQuery = (target: string): boolean =>
+    target.startsWith(`${url}/v2/`) || target.startsWith(`${url}/v3/`)
+  const claimed = new WeakSet<typeof fetch>()
+  const claim = (other: typeof fetch): typeof fetch => {
+    if (typeof other !== 'function' || claimed.has(other)) return other
+    // A proxy keeps the properties by which frameworks recognize their wrappers.
+    const proxy = new Proxy(other, {
+      apply: (_, self, call) => Reflect.apply(isQuery(urlOf(call[0])) ? send : other, self, call),
+    })
+    claimed.add(proxy)
+    return proxy
+  }
+  let current = claim(fetch)
+  Object.defineProperty(globalThis, 'fetch', {
+    get: () => current,
+    set: (other) => {
+      current = claim(other)
+    },
+  })
+}
+
+function urlOf(input: unknown): string {
+  if (typeof input === 'string') return input
+  return input instanceof Request ? input.url : input instanceof URL ? input.href : ''
 }
 
 /** For a libSQL client that a build has inlined. */
-function carryFetch({ link, url, apiKey }: HookInit): void {
+function fetchOverLink({ link, url, apiKey }: HookInit): typeof globalThis.fetch {
   const { fetch } = globalThis
   const pipelineUrl = `${url}/v2/pipeline`
   const carry = async (...[input, init]: Parameters<typeof fetch>): Promise<Response> => {
     const request = input instanceof Request && init === undefined ? input : new Request(input, init)
     const { method, headers, signal } = request
     const isOurs = method === 'POST' && headers.get('authorization') === `Bearer ${apiKey}`
-    if (!isOurs || signal.aborted || [...headers.keys()].some((name) => !PLAIN_HEADER.test(name)))
-      return await fetch(request)
+    if (!isOurs || [...headers.keys()].some((name) => !PLAIN_HEADER.test(name))) return await fetch(request)
     const body = Buffer.from(await request.arrayBuffer())
-    const called = isUtf8(body) && link.call(LINK_FRAME.fetched, body.toString())
+    const called = isUtf8(body) && !signal.aborted && link.call(LINK_FRAME.fetched, body.toString(), signal)
     if (!called) return await fetch(pipelineUrl, { method, headers, signal, body })
-    const aborted = Promise.withResolvers<never>()
-    using _listening = addAbortListener(signal, () => aborted.reject(signal.reason))
-    return responseIn(await Promise.race([called, aborted.promise]))
+    return responseIn(await called)
   }
-  globalThis.fetch = (input, init) =>
-    (input instanceof Request ? input.url : input) === pipelineUrl ? carry(input, init) : fetch(input, init)
+  return (input, init) => (urlOf(input) === pipelineUrl ? carry(input, init) : fetch(input, init))
 }
 
 /** Gives the client library what it needs of a WebSocket, see `client/platform/node.ts`. */

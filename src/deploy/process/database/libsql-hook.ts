@@ -136,8 +136,10 @@ function quickResponse(frame: LinkFrame): unknown {
 
 /** The JSON of a `LinkStatement`, or undefined if the real client must convert or reject the arguments. */
 function plainStatement([first, second]: readonly unknown[]): string | undefined {
-  const { sql, args = [] } =
-    typeof first === 'string' ? { sql: first, args: second } : ((first ?? {}) as Record<string, unknown>)
+  const { sql, args } =
+    typeof first === 'string'
+      ? { sql: first, args: second ?? [] }
+      : ((first ?? {}) as Record<string, unknown>)
   if (typeof sql !== 'string' || !Array.isArray(args)) return undefined
   for (const value of args)
     if (value !== null && typeof value !== 'string' && !Number.isFinite(value)) return undefined

@@ -1,5 +1,5 @@
 /** The app's end of its link to the node. Nothing that was sent is ever sent again. */
-import { once } from 'node:events'
+import { addAbortListener, once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import {
   APP_CONNECTION,
@@ -14,24 +14,33 @@ interface Pending extends Omit<PromiseWithResolvers<LinkFrame>, 'promise'> {
   readonly chars: number
 }
 
+const RECONNECT_MS = 1_000
+
 export class DatabaseLink {
-  readonly #socket: Socket
-  readonly #send: (...frame: LinkFrame) => void
+  readonly #path: string
+  readonly #apiKey: string
+  #connection: { readonly socket: Socket; readonly send: (...frame: LinkFrame) => void } | undefined
   readonly #pending = new Map<string, Pending>()
   #pendingChars = 0
   #lastId = 0
 
   static async open(path: string, apiKey: string): Promise<DatabaseLink> {
-    const socket = connect(path)
-    await once(socket, 'connect')
-    socket.write(`${APP_CONNECTION.link}${LINK_FRAME.key} ${apiKey}\n`)
-    return new DatabaseLink(socket.unref())
+    const link = new DatabaseLink(path, apiKey)
+    await link.#connect()
+    return link
   }
 
-  private constructor(socket: Socket) {
-    this.#socket = socket
+  private constructor(path: string, apiKey: string) {
+    this.#path = path
+    this.#apiKey = apiKey
+  }
+
+  async #connect(): Promise<void> {
+    const socket = connect(this.#path)
+    await once(socket, 'connect')
+    socket.unref().write(`${APP_CONNECTION.link}${LINK_FRAME.key} ${this.#apiKey}\n`)
     // One write for all requests that the app handles in a turn of its event loop.
-    this.#send = linkFrameWriter(socket, setImmediate)
+    this.#connection = { socket, send: linkFrameWriter(socket, setImmediate) }
     readLinkFrames(socket, Infinity, (frames) => {
       for (const frame of frames) this.#settle(frame[1])?.resolve(frame)
     })
@@ -41,29 +50,37 @@ export class DatabaseLink {
       const cause = new Error('the connection to the node was lost; the request may have been applied')
       for (const id of this.#pending.keys())
         this.#settle(id)?.reject(new TypeError('fetch failed', { cause }))
+      // Calls go over HTTP meanwhile, and for good if this fails.
+      setTimeout(() => this.#connect().catch(() => {}), RECONNECT_MS).unref()
     })
   }
 
   /** Returns undefined, and sends nothing, if the request must go over HTTP. */
-  call(kind: string, text: string): Promise<LinkFrame> | undefined {
+  call(kind: string, text: string, signal?: AbortSignal): Promise<LinkFrame> | undefined {
     const { frameChars, pendingFrames, pendingChars } = LINK_LIMITS
     const chars = text.length
-    if (!this.#socket.writable || chars > frameChars || text.includes('\n')) return undefined
+    const connection = this.#connection
+    if (!connection?.socket.writable || chars > frameChars || text.includes('\n')) return undefined
     if (this.#pending.size >= pendingFrames || this.#pendingChars + chars > pendingChars) return undefined
-    return new Promise((resolve, reject) => {
-      const id = String(++this.#lastId)
-      if (this.#pending.size === 0) this.#socket.ref()
-      this.#pending.set(id, { resolve, reject, chars })
-      this.#pendingChars += chars
-      this.#send(kind, id, text)
+    const id = String(++this.#lastId)
+    const { promise, resolve, reject } = Promise.withResolvers<LinkFrame>()
+    if (this.#pending.size === 0) connection.socket.ref()
+    this.#pending.set(id, { resolve, reject, chars })
+    this.#pendingChars += chars
+    connection.send(kind, id, text)
+    if (signal === undefined) return promise
+    const listening = addAbortListener(signal, () => {
+      connection.send(LINK_FRAME.cancel, id, '')
+      reject(signal.reason)
     })
+    return promise.finally(() => listening[Symbol.dispose]())
   }
 
   #settle(id: string): Pending | undefined {
     const pending = this.#pending.get(id)
     this.#pending.delete(id)
     this.#pendingChars -= pending?.chars ?? 0
-    if (this.#pending.size === 0) this.#socket.unref()
+    if (this.#pending.size === 0) this.#connection?.socket.unref()
     return pending
   }
 }

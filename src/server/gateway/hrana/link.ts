@@ -2,11 +2,12 @@
  * Hrana on the Unix socket of a deployed app, see `base/system/app-link.ts`. Only HTTP is left out: streams, batons and
  * errors are those of the routes, so any request may take either way.
  */
-import { setMaxListeners } from 'node:events'
+import { once, setMaxListeners } from 'node:events'
 import type { Socket } from 'node:net'
 import { hasDraft, type TransactionHandle } from '../../../api/index.ts'
 import { errorMessage } from '../../../base/index.ts'
 import {
+  LARGE_FRAME_CHARS,
   LINK_FRAME,
   LINK_LIMITS,
   type LinkFrame,
@@ -18,7 +19,6 @@ import {
 } from '../../../base/system/index.ts'
 import type { StepResult, TypedValue } from '../../../sql/portable/index.ts'
 import { connected, describeError, gatewayErrorReply, invalidRequest } from '../errors.ts'
-import { HRANA_SOCKET_LIMITS } from '../limits.ts'
 import type { GatewayContext } from '../route.ts'
 import { PIPELINE } from './requests.ts'
 import { hranaErrorOf } from './responses.ts'
@@ -33,8 +33,16 @@ const HEAD_CHARS = 32
 const NUMBER_CHARS = 8
 /** Authenticating also records that a key is in use. */
 const KNOWN_MS = 1_000
-/** Responses to all pending requests may be unread, but an app that falls this far behind is stuck. */
-const UNREAD_BYTES_MAX = 4 * HRANA_SOCKET_LIMITS.unreadBytesMax
+/** With more than this unread, large reads wait for their turn. */
+const UNREAD_BYTES_MAX = 32 * 1024 * 1024
+/** An app that reads none of such a backlog for this long is stuck. */
+const STUCK_MS = 60_000
+
+interface Outcome {
+  readonly kind: string
+  readonly text: string
+  readonly hasEffects: boolean
+}
 
 export class HranaLink {
   readonly #gateway: GatewayContext
@@ -44,6 +52,10 @@ export class HranaLink {
   readonly #lifetime = new AbortController()
   /** The open transactions, by their latest batons. */
   readonly #open = new Map<string, { readonly handle: TransactionHandle; readonly call: PipelineCall }>()
+  /** Aborts the running `fetched` frames, by their ids. */
+  readonly #cancels = new Map<string, AbortController>()
+  /** Settles when the last of the deferred reads has been sent. */
+  #deferred: Promise<unknown> = Promise.resolve()
   readonly #pending = { frames: 0, chars: 0 }
   readonly #headers: { authorization?: string } = {}
   /** The services still authorize each call, so this only saves hashing the key. */
@@ -62,8 +74,13 @@ export class HranaLink {
   run(): void {
     readLinkFrames(this.#socket, LINK_LIMITS.frameChars + HEAD_CHARS, (frames) => this.#receive(frames))
     this.#socket.on('drain', () => this.#regulate())
+    this.#socket.on('timeout', () => {
+      this.#gateway.logger.warn({}, 'closing the database socket of an app that does not read its responses')
+      this.#socket.destroy()
+    })
     this.#socket.once('close', () => {
       this.#lifetime.abort()
+      for (const cancel of this.#cancels.values()) cancel.abort()
       this.#rollBack()
     })
   }
@@ -71,8 +88,9 @@ export class HranaLink {
   #receive(frames: readonly LinkFrame[]): void {
     let call: Promise<PipelineCall> | undefined
     for (const frame of frames) {
-      const [kind, , text] = frame
+      const [kind, id, text] = frame
       if (kind === LINK_FRAME.key) this.#headers.authorization ??= `Bearer ${text}`
+      else if (kind === LINK_FRAME.cancel) this.#cancels.get(id)?.abort()
       else {
         // These frames were all sent before now, so one look at the key is as current as one for each.
         call ??= this.#authenticate()
@@ -105,19 +123,49 @@ export class HranaLink {
     pending.frames++
     pending.chars += text.length
     this.#onFrame(kind)
+    const cancel = kind === LINK_FRAME.fetched ? new AbortController() : undefined
+    if (cancel) this.#cancels.set(id, cancel)
     try {
-      const call = await authenticating
-      if (kind === LINK_FRAME.statement) await this.#runStatement(id, JSON.parse(text), call)
-      else this.#send(LINK_FRAME.response, id, `200${await this.#runPipeline(text, call)}`)
+      const known = await authenticating
+      const call = cancel ? { ...known, options: { ...known.options, signal: cancel.signal } } : known
+      const run = (): Promise<Outcome> =>
+        kind === LINK_FRAME.statement
+          ? this.#runStatement(JSON.parse(text), call)
+          : this.#runPipeline(text, call)
+      if (!(await this.#sendUnlessBacklogged(id, run))) await this.#defer(id, run)
     } catch (error) {
       this.#fail(id, error)
     }
+    this.#cancels.delete(id)
     pending.frames--
     pending.chars -= text.length
     this.#regulate()
   }
 
+  /** Drops a large result that has no effects, and returns false, if much is still unread. */
+  async #sendUnlessBacklogged(id: string, run: () => Promise<Outcome>): Promise<boolean> {
+    const { kind, text, hasEffects } = await run()
+    const isBacklogged = text.length > LARGE_FRAME_CHARS && this.#socket.writableLength > UNREAD_BYTES_MAX
+    if (isBacklogged && !hasEffects) return false
+    this.#send(kind, id, text)
+    return true
+  }
+
+  /** Runs a dropped read again. They go one at a time, so a burst of them takes bounded memory, and none fails. */
+  #defer(id: string, run: () => Promise<Outcome>): Promise<void> {
+    const sent = this.#deferred.then(async () => {
+      const { signal } = this.#lifetime
+      signal.throwIfAborted()
+      if (this.#socket.writableNeedDrain) await once(this.#socket, 'drain', { signal })
+      const { kind, text } = await run()
+      this.#send(kind, id, text)
+    })
+    this.#deferred = sent.catch(() => {})
+    return sent
+  }
+
   #fail(id: string, error: unknown): void {
+    if (this.#lifetime.signal.aborted) return
     const { counters, logger } = this.#gateway
     try {
       const { status, body } = withHranaError('/v2/', gatewayErrorReply(error))
@@ -133,17 +181,15 @@ export class HranaLink {
   #regulate(): void {
     const socket = this.#socket
     const { frames, chars } = this.#pending
-    if (socket.writableLength > UNREAD_BYTES_MAX) socket.destroy()
-    else if (
-      frames > LINK_LIMITS.pendingFrames ||
-      chars > LINK_LIMITS.pendingChars ||
-      socket.writableNeedDrain
-    )
+    // A socket's timeout does not fire while a write makes progress.
+    const timeoutMs = socket.writableLength > UNREAD_BYTES_MAX ? STUCK_MS : 0
+    if (timeoutMs !== (socket.timeout ?? 0)) socket.setTimeout(timeoutMs)
+    if (frames > LINK_LIMITS.pendingFrames || chars > LINK_LIMITS.pendingChars || socket.writableNeedDrain)
       socket.pause()
     else if (socket.isPaused()) socket.resume()
   }
 
-  async #runStatement(id: string, [sql, args]: LinkStatement, call: PipelineCall): Promise<void> {
+  async #runStatement([sql, args]: LinkStatement, call: PipelineCall): Promise<Outcome> {
     const steps = [{ sql: sql.toWellFormed(), positional: args.map(argumentOf), named: {}, wantsRows: true }]
     const stream = new Stream()
     let result: object
@@ -154,12 +200,13 @@ export class HranaLink {
       result = { type: 'error', error: hranaErrorOf(error, call.gateway) }
     }
     if (stream.state.transaction !== undefined) await stream.close(call)
-    if (Array.isArray(result)) return this.#send(LINK_FRAME.rows, id, JSON.stringify(result))
+    const { hasEffects } = stream
+    if (Array.isArray(result)) return { kind: LINK_FRAME.rows, text: JSON.stringify(result), hasEffects }
     const body = { baton: null, base_url: null, results: [result, CLOSED] }
-    this.#send(LINK_FRAME.response, id, `200${JSON.stringify(body)}`)
+    return { kind: LINK_FRAME.response, text: `200${JSON.stringify(body)}`, hasEffects }
   }
 
-  async #runPipeline(text: string, call: PipelineCall): Promise<string> {
+  async #runPipeline(text: string, call: PipelineCall): Promise<Outcome> {
     const request = parsePipeline(text)
     const { body, baton, stream } = await runPipeline(request, call)
     const open = this.#open
@@ -169,7 +216,7 @@ export class HranaLink {
     // The oldest have long timed out, or have ended over HTTP.
     if (open.size > LINK_LIMITS.pendingFrames) open.delete(open.keys().next().value ?? '')
     if (this.#lifetime.signal.aborted) this.#rollBack()
-    return body
+    return { kind: LINK_FRAME.response, text: `200${body}`, hasEffects: stream.hasEffects }
   }
 
   /** Frees the write lease of a process that has died, which other writers would otherwise wait for. */

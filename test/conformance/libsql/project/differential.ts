@@ -2,6 +2,7 @@
 import { createServer } from 'node:http'
 import { createRequire } from 'node:module'
 import { json } from 'node:stream/consumers'
+import { setTimeout } from 'node:timers/promises'
 import { inspect } from 'node:util'
 import * as esm from '@libsql/client'
 import * as web from '@libsql/client/web'
@@ -95,6 +96,42 @@ const ROUTES = {
     const call = { kind: 'execute', statements: [{ sql: 'SELECT * FROM t' }] }
     while (!(await run(clients.http, call)).error);
     return [await ROUTES['/each'](call), await outcomeOf(() => transaction.commit())]
+  },
+  /** Reads many large results at once. */
+  async '/burst'({ count, chars }) {
+    const read = async () =>
+      (await clients.hook.execute(`SELECT printf('%.*c', ${chars}, 'x') AS v`)).rows[0].v.length
+    await read()
+    return [...new Set(await Promise.all(Array.from({ length: count }, read)))]
+  },
+  /** Aborts an INSERT that waits for the write lease. */
+  async '/abort'() {
+    await clients.hook.execute('CREATE TABLE aborted (a)')
+    const holder = await clients.hook.transaction('write')
+    await holder.execute('INSERT INTO aborted VALUES (1)')
+    const signal = AbortSignal.timeout(300)
+    const impatient = esm.createClient({ url, authToken, fetch: (request) => fetch(request, { signal }) })
+    const abandoned = await impatient.transaction('write')
+    const outcome = await outcomeOf(() => abandoned.execute('SELECT 1'))
+    await setTimeout(300)
+    await holder.commit()
+    return outcome
+  },
+  /** Inserts twice through a global `fetch` that caches, as Next.js's can. */
+  async '/cached'() {
+    const [original, cache] = [globalThis.fetch, new Map()]
+    await clients.http.executeMultiple('DROP TABLE IF EXISTS cached; CREATE TABLE cached (a)')
+    const caching = async (request) => {
+      const key = await request.clone().text()
+      if (!cache.has(key)) cache.set(key, await original(request))
+      return cache.get(key).clone()
+    }
+    globalThis.fetch = Object.assign(caching, { isPatched: true })
+    const client = esm.createClient(PATHS.fetch)
+    for (const _ of [1, 2]) await client.execute('INSERT INTO cached VALUES (1)')
+    const { isPatched } = globalThis.fetch
+    globalThis.fetch = original
+    return [isPatched, (await clients.http.execute('SELECT * FROM cached')).rows.length]
   },
   '/exit': () => process.exit(1),
   /** Runs the statement with ever higher numbers on each of many clients. Returns the numbers that were acknowledged. */

@@ -147,7 +147,7 @@ describe('running a node', () => {
   })
 
   test('warnings - of the configuration are logged', async () => {
-    const { stop, resolved, components, logger } = await prepare({ 'adv-addr': '10.0.0.5' })
+    const { stop, resolved, components, logger } = await prepare({ 'http-adv-address': '10.0.0.5' })
     stop.abort()
     await runNode(resolved, components)
     expect(logger.lines.filter(({ level }) => level === 'warn').map(({ message }) => message)).toEqual(

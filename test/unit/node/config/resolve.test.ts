@@ -564,7 +564,8 @@ describe('relations', () => {
   })
 
   test('warnings - for addresses nobody can use', () => {
-    expect(resolveConfig({ flags: { 'adv-addr': '10.0.0.5' } }).warnings).toEqual([
+    expect(resolveConfig({ flags: { 'adv-addr': '10.0.0.5' } }).warnings).toEqual([])
+    expect(resolveConfig({ flags: { 'http-adv-address': '10.0.0.5' } }).warnings).toEqual([
       'discovery.http_adv_address is 10.0.0.5, but the HTTP API listens on 127.0.0.1 only; set http.host to accept remote connections',
     ])
     expect(
