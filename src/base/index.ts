@@ -49,12 +49,12 @@ export { batchesFrom, type EventBatch, EventStream, type Events, eventsIn } from
 export { AttemptFailure, Failover, randomRequestId } from './failover.ts'
 export { FairScheduler, FairSlots, type Holder, SharedLimit, type Sharer } from './fair-shares.ts'
 export {
+  APP_OPTIONS_LEVEL,
   AUTO_UPGRADE_LEVEL_MAX,
   BATCH_LEVEL,
   CLUSTER_LIMITS_LEVEL,
   checkLevel,
   checkRevised,
-  DATABASE_SOCKET_LEVEL,
   DEPLOYMENTS_LEVEL,
   DETERMINISM_LEVEL,
   describeFeatureLevel,

@@ -1,6 +1,6 @@
 /** Takes the apps' requests from the gateway's port, and serves port 80. */
 import type { SecureContext } from 'node:tls'
-import { ClientAddresses } from '../server/gateway/index.ts'
+import { ClientAddresses, GATEWAY_PATHS } from '../server/gateway/index.ts'
 import {
   emptyReply,
   errorReply,
@@ -15,7 +15,7 @@ import { AppHosts } from './app-hosts.ts'
 import { respondPlain, serveApp } from './app-requests.ts'
 import { AppTraffic } from './app-traffic.ts'
 import { serveDeployCall } from './deploy-api.ts'
-import { RESERVED_PATH } from './format/index.ts'
+import { isGatewayPath, isReserved, routesOf } from './format/index.ts'
 import { obstacleOf } from './health.ts'
 import type { HostedApp } from './hosted-app.ts'
 import { callMembers } from './members.ts'
@@ -31,6 +31,9 @@ const DEPLOY_PATH = /^\/v1\/deploy\/([^/]+)\/(\w+)$/
 const CONSOLE_PATH = /^\/console(?:\/|$)/
 const HRANA_PROTOCOL = /(?:^|[ ,])hrana\d/
 const CHALLENGE_PATH = /^\/\.well-known\/acme-challenge\/(.*)/
+
+const sectionOf = (path: string): string => path.split('/', 3).join('/')
+const GATEWAY_SECTIONS = new Set(GATEWAY_PATHS.map(sectionOf))
 
 type Serve = () => void | Promise<void>
 
@@ -88,12 +91,13 @@ export class AppFront implements HttpFront {
     const [path = ''] = url.split('?', 1)
     const [, deployed, call = ''] = DEPLOY_PATH.exec(path) ?? []
     if (deployed !== undefined)
-      return () => serveDeployCall(this.#apps.get(deployed), call, request, response)
+      return () => serveDeployCall(this.#apps, { namespace: deployed, name: call }, request, response)
 
     const host = this.#hosts.find(headers.host)
     // The app's scripts must not share an origin with the console.
     const isHidden = CONSOLE_PATH.test(path) || !path.startsWith('/')
-    if (host === undefined || host.isConsole || (RESERVED_PATH.test(path) && !isHidden)) return undefined
+    if (host === undefined || host.isConsole) return undefined
+    if (!isHidden && this.#goesToGateway(host.namespace, path)) return undefined
     if (isUpgrade && path === '/' && HRANA_PROTOCOL.test(headers['sec-websocket-protocol'] ?? ''))
       return undefined
     const { namespace, origin, redirectTo } = host
@@ -102,13 +106,21 @@ export class AppFront implements HttpFront {
     this.traffic.observe(namespace, exchange)
     return () => {
       const app = this.#apps.get(namespace)
-      if (app === undefined || isHidden) return respondPlain(response, 404, 'not found')
+      if (app === undefined || isHidden || this.#goesToGateway(namespace, path))
+        return respondPlain(response, 404, 'not found')
       if (redirectTo === undefined) return serveApp(app, exchange)
       return respondPlain(response, 308, 'moved', {
         location: redirectTo + url,
         'cache-control': 'max-age=3600',
       })
     }
+  }
+
+  #goesToGateway(namespace: string, path: string): boolean {
+    if (!isReserved(path)) return false
+    // A starting node does not know the app's routes yet. What the gateway has no use for can wait until it does.
+    if (!this.#isOpen) return GATEWAY_SECTIONS.has(sectionOf(path)) || isGatewayPath(path, [path])
+    return isGatewayPath(path, routesOf(this.#apps.get(namespace)?.live?.manifest))
   }
 
   async #serveInTurn(response: OutgoingResponse, serve: Serve): Promise<void> {

@@ -4,7 +4,7 @@
  */
 import { unescape as percentDecoded } from 'node:querystring'
 import type { Readable } from 'node:stream'
-import { inspect } from 'node:util'
+import { inspect, stripVTControlCharacters } from 'node:util'
 import type { AppLogLine } from './format/index.ts'
 
 const LINES_MAX = 2_000
@@ -94,7 +94,9 @@ function valuesInJson(text: string): string[] {
   return values
 }
 
-export function readOutputLines(output: Readable, onLine: (line: string) => void): void {
+/** Removes colors, which many loggers print even to a pipe. */
+export function readOutputLines(output: Readable, take: (line: string) => void): void {
+  const onLine = (line: string): void => take(stripVTControlCharacters(line))
   let rest = ''
   output.setEncoding('utf8').on('data', (text: string) => {
     const lines = (rest + text).split('\n')

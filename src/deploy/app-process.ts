@@ -46,7 +46,8 @@ export interface AppProcessInit {
   readonly start: Omit<StartApp, 'type' | 'directory' | 'entry'>
   readonly code: CodeTree
   readonly contents: AppContents
-  readonly log: AppLog
+  readonly childProcesses?: boolean
+  readonly log: Pick<AppLog, 'add'>
   /** Serves the process's connections to its database. */
   readonly onSocket: (socket: Socket) => void
   /** Aborting this signal kills the process. */
@@ -70,7 +71,9 @@ export class AppProcess {
     const directory = await createAppFolder()
     let app: AppProcess | undefined
     try {
-      await unpack(init.code, join(directory, APP_FILES.code), init.contents, init.signal)
+      await unpack(init.code, join(directory, APP_FILES.code), init.contents, init.signal, {
+        isExecutable: init.childProcesses === true, // packages such as ffmpeg-static bring their own programs
+      })
       await writeFile(join(directory, APP_FILES.loader), 'module.exports = (url) => import(url)')
       // Otherwise Node would look for one in the shared folders above.
       await writeFile(join(directory, 'package.json'), '{}')
@@ -86,7 +89,8 @@ export class AppProcess {
     }
   }
 
-  private constructor(directory: string, { start, code, log, onSocket, signal }: AppProcessInit) {
+  private constructor(directory: string, init: AppProcessInit) {
+    const { start, code, log, onSocket, signal, childProcesses } = init
     // If it cannot listen, the process fails to connect, and says so.
     const database = createServer(onSocket).on('error', () => {})
     if (start.database) database.listen(join(directory, APP_FILES.database)).unref()
@@ -99,11 +103,12 @@ export class AppProcess {
       // Pass Node's flags through the environment, because the single executable ignores them on the command line.
       env: {
         ...inherited,
+        ...(childProcesses && { PATH: process.env.PATH ?? '/usr/local/bin:/usr/bin:/bin' }),
         TZ: 'UTC',
         TMPDIR: directory,
         HOME: directory,
         NODE_ENV: 'production',
-        NODE_OPTIONS: nodeOptions(directory, script, start),
+        NODE_OPTIONS: nodeOptions(directory, script, init),
       },
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
       detached: true, // so that Ctrl-C reaches only the node, which drains requests first
@@ -126,9 +131,10 @@ export class AppProcess {
       log.add(text)
       this.#lastOutput = `${this.#lastOutput}\n${text}`.slice(-ERROR_CHARS_MAX)
     }
-    if (child.stdout) readOutputLines(child.stdout, (line) => log.add(this.#mask(line)))
+    if (child.stdout) readOutputLines(child.stdout, print)
     if (child.stderr) readOutputLines(child.stderr, print)
     child.on('error', (error) => print(error.message))
+    child.on('exit', () => killGroup(child))
     this.ended = new Promise<string>((resolve) => {
       child.on('close', (code, how) =>
         resolve(`the process ended with ${how ?? `exit code ${code}`}${this.#lastOutput}`),
@@ -156,11 +162,11 @@ export class AppProcess {
   }
 
   /** Makes a request of the node's own, which looks to the code like one from a visitor on this machine. */
-  get(url: string, signal: AbortSignal): Promise<Dispatcher.ResponseData> {
+  get(url: string, signal: AbortSignal, accept = '*/*'): Promise<Dispatcher.ResponseData> {
     const { protocol, host, pathname, search } = new URL(url)
     const headers = {
       host,
-      accept: '*/*',
+      accept,
       'user-agent': 'debros',
       'x-forwarded-for': '127.0.0.1',
       'x-forwarded-host': host,
@@ -169,7 +175,7 @@ export class AppProcess {
     return this.connections.request({ method: 'GET', path: pathname + search, headers, signal })
   }
 
-  /** Rejects, with the code's error output, if the URL gets a 5xx status or no response. */
+  /** Rejects, with the code's last output, if the URL gets a 5xx status or no response. */
   async checkHealth(url: string): Promise<void> {
     const signal = AbortSignal.timeout(HEALTH_MS)
     const problem = await this.get(url, signal).then(
@@ -180,10 +186,15 @@ export class AppProcess {
       (error) => `no response (${errorMessage(error)})`,
     )
     if (!problem) return
-    await pause(OUTPUT_MS, this.#lifetime.signal)
     throw deployFailed(
-      `the health check ("health" in debros.json), GET ${url}, got ${problem}${this.#lastOutput}`,
+      `the health check ("health" in debros.json), GET ${url}, got ${problem}${await this.lastOutput()}`,
     )
+  }
+
+  /** The last lines, each after a newline. */
+  async lastOutput(): Promise<string> {
+    await pause(OUTPUT_MS, this.#lifetime.signal)
+    return this.#lastOutput
   }
 
   /** Waits for running handlers and their `waitUntil` work. Returns false if time runs out, or the process exits. */
@@ -202,10 +213,22 @@ export class AppProcess {
   /** Runs a scheduled event in the app. Resolves with the server code's error, if any. Rejects if the process exits. */
   async tick(event: ScheduledEvent, lock: RecordLock): Promise<string | undefined> {
     if (lock.leftMs() <= 0) throw deployFailed('the lock was lost')
+    using _lease = this.#lease(lock)
+    return await this.#call({ type: 'tick', event }, TICK_MS_MAX)
+  }
+
+  /** Runs a process that was started as a script. Resolves with how it ended, unless it has succeeded. */
+  async runScript(lock: RecordLock): Promise<string | undefined> {
+    using _lease = this.#lease(lock)
+    if (lock.leftMs() > 0) this.#send({ type: 'run' })
+    const [how] = (await this.ended).split('\n', 1)
+    return this.#child.exitCode === 0 ? undefined : how
+  }
+
+  #lease(lock: RecordLock): Disposable {
     const sendLease = (): void => this.#send({ type: 'lease', untilMs: machineMs() + lock.leftMs() })
     sendLease()
-    using _timer = setInterval(sendLease, LEASE_RENEWAL_MS)
-    return await this.#call({ type: 'tick', event }, TICK_MS_MAX)
+    return setInterval(sendLease, LEASE_RENEWAL_MS)
   }
 
   #send(message: ToApp): void {
@@ -225,6 +248,15 @@ export class AppProcess {
   }
 }
 
+/** Ends what the process has started, which would also keep its output open. */
+function killGroup({ pid }: ChildProcess): void {
+  try {
+    if (pid !== undefined) process.kill(-pid, 'SIGKILL')
+  } catch {
+    // The group is empty.
+  }
+}
+
 /**
  * The Node flags for an app's process. The permission model keeps well-behaved code out of the data directory, but is
  * not a sandbox.
@@ -232,7 +264,7 @@ export class AppProcess {
 function nodeOptions(
   directory: string,
   script: string | undefined,
-  { memoryMiB }: AppProcessInit['start'],
+  { start: { memoryMiB }, childProcesses }: AppProcessInit,
 ): string {
   const known = process.allowedNodeEnvironmentFlags
   const program =
@@ -242,6 +274,7 @@ function nodeOptions(
   return [
     known.has('--permission') ? '--permission' : '--experimental-permission',
     ...['--allow-net', '--allow-worker', '--allow-addons'].filter((flag) => known.has(flag)),
+    ...(childProcesses ? ['--allow-child-process'] : []),
     ...[directory, ...program, ...SYSTEM_FILES].map((path) => `--allow-fs-read=${JSON.stringify(path)}`),
     `--allow-fs-write=${JSON.stringify(directory)}`,
     '--disable-warning=SecurityWarning --disable-warning=ExperimentalWarning',

@@ -16,7 +16,7 @@ import {
 } from '../server/http/index.ts'
 import type { AppProcess } from './app-process.ts'
 import { openTunnel } from './app-tunnel.ts'
-import { hasServer } from './format/index.ts'
+import { isRouted, routesOf } from './format/index.ts'
 import type { HostedApp } from './hosted-app.ts'
 import { CALLER_HEADER } from './process/index.ts'
 import type { AppRelease } from './release.ts'
@@ -85,16 +85,16 @@ export async function serveApp(app: HostedApp, exchange: AppExchange): Promise<v
       respondPlain(response.setTimeout(IDLE_MS), 504, 'the request timed out; its outcome is unknown'),
     )
   const { manifest } = live
-  const routes = hasServer(manifest) ? manifest.routes : []
-  const isRouted = routes.some((route) => route !== '/' && `${path}/`.startsWith(route.replace(/\/?$/, '/')))
+  const routes = routesOf(manifest)
+  const isForCode = isRouted(path, routes)
   const rendersPages = routes.includes('/')
   if (
-    !isRouted &&
+    !isForCode &&
     !isUpgrade &&
     (await serveFile(app, manifest, { path: decodePath(path), isApp: !rendersPages }, request, response))
   )
     return
-  if (isRouted || rendersPages) await forward(app, live, exchange)
+  if (isForCode || rendersPages) await forward(app, live, exchange)
   else respondPlain(response, 404, 'not found')
 }
 

@@ -1,7 +1,7 @@
 /** The changes that a deploy key can make to an app. Each computes a new state, which `switchTo` commits. */
 import { randomBytes } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
-import { DATABASE_SOCKET_LEVEL, DETERMINISM_LEVEL, errorMessage } from '../base/index.ts'
+import { APP_OPTIONS_LEVEL, DETERMINISM_LEVEL, errorMessage } from '../base/index.ts'
 import type { Member } from '../raft/index.ts'
 import { clockOf } from './cluster-clock.ts'
 import {
@@ -14,6 +14,7 @@ import {
   MANIFEST,
   NOTHING_RESTORED,
   needsLevel7,
+  needsLevel8,
   parseAs,
   type Switched,
 } from './format/index.ts'
@@ -22,6 +23,13 @@ import { callMembers } from './members.ts'
 import { scheduleName } from './schedules.ts'
 import type { AppSecrets, AppState } from './types.ts'
 
+/** Steps that only a new deployment takes. Each stops it by rejecting. */
+export interface DeploymentSteps {
+  beforeStart(state: AppState): Promise<void>
+  /** Runs while only the first node has started it. */
+  afterFirstStart(): Promise<void>
+}
+
 /**
  * Starts the app with the changed state on all reachable nodes. Commits that state only if every start succeeds and
  * there was no concurrent change to the app.
@@ -29,6 +37,7 @@ import type { AppSecrets, AppState } from './types.ts'
 export async function switchTo(
   app: HostedApp,
   change: (state: AppState) => AppState | Promise<AppState>,
+  steps?: DeploymentSteps,
 ): Promise<Switched> {
   const { records, node, site } = app
   const secret = node.secret()
@@ -48,10 +57,12 @@ export async function switchTo(
     (a, b) => Number(b.id === node.selfId) - Number(a.id === node.selfId),
   )
   if (first === undefined) throw deployFailed('no node is ready to start the app; retry')
+  if (isNewDeployment) await steps?.beforeStart(state)
   // Other code may run its own migrations before it listens, which two nodes must not do at once.
   const startsAlone = state.current !== before.current
   if (startsAlone && (await prepareOn(app, toPrepare, [first])) === 0)
     throw deployFailed(`${first.id} stopped responding while the app started, so nothing was switched; retry`)
+  if (isNewDeployment) await steps?.afterFirstStart()
   if ((await prepareOn(app, toPrepare, startsAlone ? others : reachable)) === 0 && !startsAlone)
     throw deployFailed('no node is ready to start the app; retry')
   const timed = await withScheduleTimes(app, before, state)
@@ -88,10 +99,9 @@ async function prepareOn(app: HostedApp, state: PreparedState, members: readonly
 /** A restore, too, can bring in a version that older nodes would misread. */
 async function checkFeatureLevel({ node, contents }: HostedApp, state: AppState): Promise<void> {
   const content = currentManifestOf(state)
-  if (content === undefined || node.featureLevel.inForce >= DATABASE_SOCKET_LEVEL) return
+  if (content === undefined || node.featureLevel.inForce >= APP_OPTIONS_LEVEL) return
   const manifest = await contents.manifest(content)
-  const needed =
-    manifest.databaseSocket === false ? DATABASE_SOCKET_LEVEL : needsLevel7(manifest) ? DETERMINISM_LEVEL : 0
+  const needed = needsLevel8(manifest) ? APP_OPTIONS_LEVEL : needsLevel7(manifest) ? DETERMINISM_LEVEL : 0
   if (node.featureLevel.inForce < needed)
     throw deployFailed(
       `this deployment needs feature level ${needed}; upgrade all nodes, and run "debros cluster finalize"`,

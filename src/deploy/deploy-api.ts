@@ -3,31 +3,30 @@
 import { z } from 'zod'
 import { DebrosError, errorMessage } from '../base/index.ts'
 import type { IncomingRequest, OutgoingResponse } from '../server/http/index.ts'
-import {
-  activated,
-  keepRestoredSecrets,
-  restoredOf,
-  rolledBack,
-  switchTo,
-  withSecret,
-  withVersion,
-} from './changes.ts'
+import { activated, keepRestoredSecrets, restoredOf, rolledBack, switchTo, withSecret } from './changes.ts'
 import {
   CHUNK_HASHES,
   CONTENT,
   DEPLOY_LIMITS,
   type DeployCalls,
+  type DeployProgress,
   decodeChunks,
   deployFailed,
   generationOf,
+  PROGRESS_TYPE,
   parseAs,
   SECRET_NAME,
 } from './format/index.ts'
 import type { HostedApp } from './hosted-app.ts'
 import { callMembers } from './members.ts'
 import { monitorOf } from './monitor.ts'
+import { deploy } from './new-deployment.ts'
 
 const SESSION_MS = 60 * 60_000
+const HEARTBEAT_MS = 10_000
+/** A caller that reads more slowly misses lines of output. */
+const UNREAD_BYTES_MAX = 4 * 1024 * 1024
+const DEPLOYMENT = z.object({ manifest: CONTENT, page: z.enum(['report', 'strict']).optional() })
 const SECRET_CHANGE = z.object({
   name: SECRET_NAME,
   change: z.enum(['set', 'delete', 'rotate']),
@@ -38,7 +37,7 @@ type Handlers = {
   readonly [Name in keyof DeployCalls]: (
     app: HostedApp,
     body: Buffer,
-    generation: number,
+    caller: { readonly generation: number; readonly report: (progress: DeployProgress) => void },
   ) => Promise<DeployCalls[Name][1]>
 }
 
@@ -64,14 +63,23 @@ const HANDLERS: Handlers = {
   async platforms(app) {
     return { platforms: (await callMembers(app, 'platform', null)).flatMap(({ result }) => result ?? []) }
   },
-  deploy: (app, body) =>
-    switchTo(app, (state) => withVersion(app, state, read(z.object({ manifest: CONTENT }), body).manifest)),
+  async deploy(app, body, { report }) {
+    using _heartbeat = setInterval(() => report({}), HEARTBEAT_MS)
+    return await deploy(app, read(DEPLOYMENT, body), report)
+  },
   rollback: (app, body) =>
     switchTo(app, (state) => rolledBack(state, read(z.object({ to: z.int().optional() }), body).to)),
   activate: (app) => switchTo(app, (state) => activated(app, state)),
   secret: (app, body) => switchTo(app, (state) => withSecret(app, state, read(SECRET_CHANGE, body))),
+  secrets: (app, body) =>
+    switchTo(app, (state) =>
+      Object.entries(read(z.object({ values: z.record(SECRET_NAME, z.string()) }), body).values).reduce(
+        (changed, [name, value]) => withSecret(app, changed, { name, change: 'set', value }),
+        state,
+      ),
+    ),
   generation: async (app) => ({ generation: validGeneration(app) }),
-  async revoke(app, _, generation) {
+  async revoke(app, _, { generation }) {
     await switchTo(app, (state) => ({ ...state, generation }))
     return { generation }
   },
@@ -84,12 +92,25 @@ const HANDLERS: Handlers = {
 }
 
 export async function serveDeployCall(
-  app: HostedApp | undefined,
-  name: string,
+  apps: ReadonlyMap<string, HostedApp>,
+  { namespace, name }: { readonly namespace: string; readonly name: string },
   request: IncomingRequest,
   response: OutgoingResponse,
 ): Promise<void> {
+  const app = apps.get(namespace)
+  const report = (progress: DeployProgress): void => {
+    if (!request.headers.accept?.includes(PROGRESS_TYPE) || response.destroyed) return
+    if (progress.output !== undefined && response.writableLength > UNREAD_BYTES_MAX) return
+    if (!response.headersSent)
+      response.writeHead(200, {
+        'content-type': PROGRESS_TYPE,
+        'cache-control': 'no-store',
+        'x-accel-buffering': 'no',
+      })
+    response.write(`${JSON.stringify(progress)}\n`)
+  }
   const send = (status: number, body: object): void => {
+    if (response.headersSent) return void response.end(`${JSON.stringify({ result: { status, body } })}\n`)
     const headers = { 'content-type': 'application/json', 'cache-control': 'no-store' }
     response
       .writeHead(status, { ...headers, ...(!request.complete && { connection: 'close' }) })
@@ -98,11 +119,7 @@ export async function serveDeployCall(
   try {
     const key = request.headers.authorization?.replace(/^Bearer /i, '') ?? ''
     const generation = app && generationOf(app.node.secret(), app.site.namespace, key)
-    if (app === undefined || generation === undefined)
-      throw new DebrosError(
-        'AUTH_INVALID',
-        'this is not a deploy key of this app and cluster, or the node was started without this --app',
-      )
+    if (app === undefined || generation === undefined) throw wrongKey(apps, namespace, key)
     if (request.method !== 'POST' || !Object.hasOwn(HANDLERS, name))
       throw deployFailed('there is no such call')
     const body = await bodyOf(request)
@@ -117,7 +134,7 @@ export async function serveDeployCall(
       throw new DebrosError('AUTH_INVALID', 'this deploy key was revoked')
     await keepRestoredSecrets(app) // or the background job would conflict with this call's change
     await app.sync()
-    send(200, await HANDLERS[name as keyof Handlers](app, body, generation)) // checked above
+    send(200, await HANDLERS[name as keyof Handlers](app, body, { generation, report })) // checked above
   } catch (error) {
     const {
       code = 'DEPLOY_FAILED',
@@ -130,6 +147,18 @@ export async function serveDeployCall(
       outcome,
     })
   }
+}
+
+/** Only the holder of another app's key learns that app's name. */
+function wrongKey(apps: ReadonlyMap<string, HostedApp>, namespace: string, key: string): DebrosError {
+  const [other] =
+    [...apps].find(([name, app]) => app.hasSecret && generationOf(app.node.secret(), name, key)) ?? []
+  return new DebrosError(
+    'AUTH_INVALID',
+    other === undefined
+      ? `this is not a deploy key of this app and cluster, or the node was started without this --app (${namespace})`
+      : `this is the deploy key of the app ${other}, not of ${namespace}. Check "namespace" in debros.json`,
+  )
 }
 
 /** A restore must not make revoked keys valid again. */

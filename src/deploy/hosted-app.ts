@@ -1,9 +1,10 @@
 import type { Socket } from 'node:net'
 import type { AppHealth, IssuedKey, KeyInit } from '../api/index.ts'
 import { type ResolvedProvider, resolveProviders } from '../auth/index.ts'
+import { assert } from '../base/index.ts'
 import { pause } from '../base/system/index.ts'
 import { AppLog } from './app-log.ts'
-import { APP_START_MS, AppProcess } from './app-process.ts'
+import { APP_START_MS, AppProcess, type AppProcessInit } from './app-process.ts'
 import type { AppCertificates } from './certificates/certificates.ts'
 import { AppContents } from './contents.ts'
 import {
@@ -31,6 +32,14 @@ const KEYS_BYTES_MAX = 256 * 1024
 
 /** Only new deployments get a health check. A rollback or a new secret may be the cure for a failing one. */
 export type PreparedState = AppState & { readonly isNewDeployment?: boolean }
+
+interface SpawnInit extends Pick<AppProcessInit, 'code' | 'log' | 'signal'> {
+  readonly manifest: Manifest
+  readonly secrets: AppState['secrets']
+  readonly role: Pick<StartApp, 'args' | 'servesRequests' | 'hasSchedules' | 'isScript'>
+  /** Collects the kinds of requests on the process's database socket. */
+  readonly socketUses?: Set<string>
+}
 
 export class HostedApp {
   readonly node: HostingNode
@@ -120,8 +129,8 @@ export class HostedApp {
   }
 
   /** The prepared version, which other nodes may already be serving. */
-  get upcoming(): Manifest | undefined {
-    return this.#prepared?.release.manifest
+  get upcoming(): AppRelease | undefined {
+    return this.#prepared?.release
   }
 
   /** Resolves once this node has caught up with the cluster, and serves the app's latest committed state. */
@@ -185,13 +194,7 @@ export class HostedApp {
     const content = currentManifestOf(state)
     if (content === undefined || idOf(state) === this.#live?.id) return
     const manifest = await this.contents.manifest(content)
-    this.#providerOf(manifest)
-    // Code that is deployed with a leaked key could read the secret that is to replace it.
-    await this.node.secretWatch.check({ rereads: true })
-    if (this.node.secretWatch.isRotating)
-      throw deployFailed(
-        'this node has a "next:" secret; first run "debros cluster rotate-secret", or remove it',
-      )
+    await this.#checkMayRun(manifest)
     this.dropPrepared()
     const release = this.#start(manifest, state)
     this.#prepared = { id: idOf(state), release, untilMs: performance.now() + PREPARED_MS }
@@ -205,6 +208,29 @@ export class HostedApp {
     }
   }
 
+  async startReleaseScript(
+    manifest: Manifest,
+    { secrets }: AppState,
+    log: AppProcessInit['log'],
+    signal: AbortSignal,
+  ): Promise<AppProcess> {
+    await this.#checkMayRun(manifest)
+    const role = { args: [], servesRequests: false, hasSchedules: false, isScript: true }
+    const { release: code } = manifest
+    assert(code !== undefined, 'the deployment has a release script')
+    return await this.#spawn({ manifest, secrets, code, role, log, signal })
+  }
+
+  async #checkMayRun(manifest: Manifest): Promise<void> {
+    this.#providerOf(manifest)
+    // Code that is deployed with a leaked key could read the secret that is to replace it.
+    await this.node.secretWatch.check({ rereads: true })
+    if (this.node.secretWatch.isRotating)
+      throw deployFailed(
+        'this node has a "next:" secret; first run "debros cluster rotate-secret", or remove it',
+      )
+  }
+
   dropPrepared({ onlyExpired = false } = {}): void {
     if (onlyExpired && performance.now() < (this.#prepared?.untilMs ?? 0)) return
     void this.#prepared?.release.stop()
@@ -213,29 +239,12 @@ export class HostedApp {
 
   #start(manifest: Manifest, { secrets }: AppState): AppRelease {
     if (this.#isStopped) throw deployFailed('the node is stopping')
-    const { server, scheduler, memoryMiB, schedules, databaseSocket = true } = manifest
-    const { log, site, node, contents } = this
-    const peers = node.multiaddrs.filter((address) => !/\/wss?\b/.test(address))
-    const common = { ...site, peers, secrets, memoryMiB }
-    const spawnerOf = (
-      code: CodeTree | undefined,
-      role: Pick<StartApp, 'args' | 'servesRequests' | 'hasSchedules'>,
-    ) =>
+    const { server, scheduler, schedules } = manifest
+    const { log } = this
+    const spawnerOf = (code: CodeTree | undefined, role: SpawnInit['role']) =>
       code &&
-      (async (signal: AbortSignal) => {
-        // Its API key needs a quorum.
-        while (!node.cluster.ready && (await pause(READY_POLL_MS, signal)));
-        signal.throwIfAborted()
-        const [url, apiKey] = [node.localGatewayUrl, await this.#apiKey()]
-        const variables = url ? databaseVariables({ url, apiKey, namespace: site.namespace }, secrets) : {}
-        const hasLibsql = Object.keys(code.files).some((path) => path.includes('@libsql/client/'))
-        const hasSocket = databaseSocket && node.serveAppSocket !== undefined
-        const database = url ? { url, hasSocket, hasLibsql } : undefined
-        const start = { ...common, ...role, port: code.port, apiKey, variables, database }
-        const onSocket = (socket: Socket) =>
-          node.serveAppSocket?.(socket, (kind) => release.socketUses.add(kind))
-        return await AppProcess.start({ start, code, contents, log, onSocket, signal })
-      })
+      ((signal: AbortSignal) =>
+        this.#spawn({ manifest, secrets, code, role, log, signal, socketUses: release.socketUses }))
     const code = server ? { entry: 'server.mjs', files: { 'server.mjs': server }, links: {} } : manifest.code
     const args = manifest.code && (manifest.code.args ?? [])
     const release: AppRelease = new AppRelease({
@@ -255,6 +264,33 @@ export class HostedApp {
     this.#releases.add(release)
     void release.ended.then(() => this.#releases.delete(release))
     return release
+  }
+
+  async #spawn({ manifest, secrets, code, role, log, signal, socketUses }: SpawnInit): Promise<AppProcess> {
+    const { site, node, contents } = this
+    const { memoryMiB, databaseSocket = true, childProcesses = false } = manifest
+    // Its API key needs a quorum.
+    while (!node.cluster.ready && (await pause(READY_POLL_MS, signal)));
+    signal.throwIfAborted()
+    const [url, apiKey] = [node.localGatewayUrl, await this.#apiKey()]
+    const variables = url ? databaseVariables({ url, apiKey, namespace: site.namespace }, secrets) : {}
+    const hasLibsql = Object.keys(code.files).some((path) => path.includes('@libsql/client/'))
+    const hasSocket = databaseSocket && node.serveAppSocket !== undefined
+    const database = url ? { url, hasSocket, hasLibsql } : undefined
+    const peers = node.multiaddrs.filter((address) => !/\/wss?\b/.test(address))
+    const start = {
+      ...site,
+      ...role,
+      peers,
+      secrets,
+      memoryMiB,
+      port: code.port,
+      apiKey,
+      variables,
+      database,
+    }
+    const onSocket = (socket: Socket) => node.serveAppSocket?.(socket, (kind) => socketUses?.add(kind))
+    return await AppProcess.start({ start, code, childProcesses, contents, log, onSocket, signal })
   }
 
   async #apiKey(): Promise<string> {

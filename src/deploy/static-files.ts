@@ -35,10 +35,7 @@ export async function serveFile(
 ): Promise<boolean> {
   if (request.method !== 'GET' && request.method !== 'HEAD') return false
   const existing = inVersion(manifest, path) ?? (await inOtherVersion(app, path))
-  const resolved =
-    byRule(manifest, path, { hasFile: existing !== undefined }) ??
-    existing ??
-    (isApp ? fallback(manifest, path, request) : undefined)
+  const resolved = resolveFile(manifest, { path, isApp, accept: request.headers.accept }, existing)
   if (resolved === undefined) return false
   if ('location' in resolved) {
     response.writeHead(resolved.status, { location: withQuery(resolved.location, request) }).end()
@@ -63,6 +60,22 @@ export async function serveFile(
     headers['cache-control'] = 'no-cache'
   await sendFile(app.contents, { file, status, headers }, request, response)
   return true
+}
+
+/** The file or redirect for a request, as in {@link serveFile}. */
+export function resolveFile(
+  manifest: Manifest,
+  {
+    path,
+    isApp,
+    accept = '',
+  }: { readonly path: string; readonly isApp: boolean; readonly accept: string | undefined },
+  existing = inVersion(manifest, path),
+): Resolved | undefined {
+  const hasFile = existing !== undefined
+  return (
+    byRule(manifest, path, { hasFile }) ?? existing ?? (isApp ? fallback(manifest, path, accept) : undefined)
+  )
 }
 
 function fileAt({ files }: Manifest, path: string): StaticFile | undefined {
@@ -94,7 +107,7 @@ async function inOtherVersion(app: HostedApp, path: string): Promise<Resolved | 
     const kept = files[path] && { status: 200, file: files[path], isImmutable: isImmutable(site, path) }
     return kept && (kept.isImmutable || HASHED.test(path)) ? kept : undefined
   }
-  let kept = app.upcoming && keptIn(app.upcoming)
+  let kept = app.upcoming && keptIn(app.upcoming.manifest)
   for (const { manifest } of app.state.versions.toReversed())
     kept ??= keptIn(await app.contents.manifest(manifest))
   return kept
@@ -121,7 +134,7 @@ function byRule(
   return { status: status === 200 ? 404 : status, file: notFoundPage(manifest, path) }
 }
 
-function fallback(manifest: Manifest, path: string, { headers }: IncomingRequest): Resolved | undefined {
+function fallback(manifest: Manifest, path: string, accept: string): Resolved | undefined {
   const { files, site } = manifest
   if (site) {
     if (path.endsWith('/') && files[`${path.slice(0, -1)}.html`])
@@ -130,7 +143,7 @@ function fallback(manifest: Manifest, path: string, { headers }: IncomingRequest
     if (file || FILE_EXTENSION.test(extname(path)) || isImmutable(site, path)) return { status: 404, file }
   }
   const file = files['/index.html']
-  const isPage = extname(path) === '' || headers.accept?.includes('text/html')
+  const isPage = extname(path) === '' || accept.includes('text/html')
   return file && isPage ? { status: 200, file } : undefined
 }
 

@@ -9,11 +9,16 @@ export async function unpack(
   root: string,
   contents: Pick<AppContents, 'read'>,
   signal: AbortSignal,
+  { isExecutable = false } = {},
 ): Promise<void> {
   const folders = new Set([cwd, ...Object.keys({ ...files, ...links }).map(dirname)])
   for (const folder of folders) await mkdir(join(root, folder), { recursive: true })
   for (const [path, content] of Object.entries(files))
-    await writeFile(join(root, path), contents.read(content), { flag: 'wx', signal })
+    await writeFile(join(root, path), contents.read(content), {
+      flag: 'wx',
+      signal,
+      mode: isExecutable ? 0o777 : 0o666,
+    })
   // Last, so that nothing is written through one.
   for (const [path, target] of Object.entries(links))
     await symlink(relative(dirname(join(root, path)), join(root, target)) || '.', join(root, path))

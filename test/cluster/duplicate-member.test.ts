@@ -88,7 +88,7 @@ test('a copy that replaces a stopped member stops, because it lacks acknowledged
   await cluster.kill(1)
   await expect(start('copy')).rejects.toMatchObject({
     code: 'JOIN_DUPLICATE',
-    message: expect.stringMatching(/its log ends at .* with an empty directory .* raft\/rejected-copy$/),
+    message: expect.stringMatching(/its log ends at .* as after a disk loss .* raft\/rejected-copy$/),
   })
 })
 

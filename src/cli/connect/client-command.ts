@@ -1,11 +1,11 @@
 /** The common part of commands that connect as clients. Each command adds its arguments and its action. */
 import type { Command } from 'commander'
 import { DebrosError, detailsOf, errorMessage } from '../../base/index.ts'
-import type { NetworkClient } from '../../client/index.ts'
+import type { ClientConfig, NetworkClient } from '../../client/index.ts'
 import type { CommandContext } from '../commands.ts'
 import { EXIT_OK, EXIT_UNKNOWN, exitCodeOf } from '../exit-codes.ts'
 import { type Io, processStreams, type Streams } from '../io.ts'
-import { type ClientOptions, clientConfig, wantsJson } from './client-options.ts'
+import { type ClientOptions, clientConfig, projectNamespace, wantsJson } from './client-options.ts'
 import { openClient } from './open-client.ts'
 import { OPERATOR_HINT } from './operator.ts'
 import { NO_RESPONSE, NO_RESPONSE_ADVICE, probePeers } from './probe.ts'
@@ -28,6 +28,8 @@ interface ClientActionInit<Options> {
   readonly offline?: (call: CommandCall<Options>, why: string) => number | undefined
   /** Whether to keep retrying while there is no leader, even without an explicit timeout. @default false */
   readonly waitsForLeader?: boolean
+  /** Whether a user in a project's folder probably means the project's database. @default false */
+  readonly usesTables?: boolean
 }
 
 /**
@@ -46,11 +48,12 @@ export function onCluster<Options, Arguments extends readonly unknown[]>(
   command: Command,
   { io, finish, clientOptions }: CommandContext,
   act: (call: CommandCall<Options>, ...args: Arguments) => Promise<number | undefined> | Promise<void>,
-  { offline = () => undefined, waitsForLeader = false }: ClientActionInit<Options> = {},
+  { offline = () => undefined, waitsForLeader = false, usesTables = false }: ClientActionInit<Options> = {},
 ): Command {
   return clientOptions(command).action(async () => {
     const options = command.optsWithGlobals<Options & ClientOptions>()
     const config = clientConfig(options, io)
+    if (usesTables && options.namespace === undefined) noteProject(config, io)
     // A user who passes --timeout may be waiting for a node to start, so do not fail fast.
     const hasExplicitTimeout = command.getOptionValueSourceWithGlobals('timeout') === 'cli'
     await using client = await openClient({
@@ -71,6 +74,13 @@ export function onCluster<Options, Arguments extends readonly unknown[]>(
       finish(offlineCode ?? (error.outcome === 'unknown' ? EXIT_UNKNOWN : exitCodeOf(error)))
     }
   })
+}
+
+/** Scripts may rely on the default, so it stays. */
+function noteProject({ namespace, apiKey }: ClientConfig, io: Io): void {
+  const own = apiKey === undefined ? projectNamespace() : undefined
+  if (own !== undefined && own !== namespace)
+    io.error(`Note: this uses the namespace ${namespace}. For this project's, ${own}, add "--namespace ."`)
 }
 
 /** Fails fast if nothing is listening, which usually means a wrong address or that no node was started. */

@@ -17,6 +17,7 @@ import { durationOption, readGivenText, wholeNumber } from '../option-values.ts'
 import { visible } from '../shell/display.ts'
 import { formatTable } from '../table.ts'
 import { DeployClient, type DeployTarget } from './deploy-client.ts'
+import { secretsIn } from './env-file.ts'
 
 const FOLLOW_MS = 500
 const count = wholeNumber(1, 999_999_999)
@@ -28,6 +29,7 @@ Examples:
   $ debros deploy key board               on a node's machine
   $ DEBROS_DEPLOY_KEY=dk_1_... debros deploy --url example.org
   $ debros deploy secret set SMTP_URL < smtp-url.txt
+  $ debros deploy secret import .env.production
   $ debros deploy --namespace staging --url staging.example.org
   $ debros deploy rollback
 `
@@ -143,6 +145,30 @@ function addSecretCommands(secret: Command, context: CommandContext): void {
       })
     onApp(command, context, act, (result) => `Saved. ${describeSwitch(result)}`)
   }
+  const imported = secret
+    .command('import')
+    .description('set the variables of a .env file, with one restart')
+    .argument('<file>', 'such as .env.production, or - for standard input')
+  onApp(
+    imported,
+    context,
+    (client) => importSecrets(client, imported.processedArgs[0], context.io),
+    (result) => `Saved ${result.names.join(', ')}. ${describeSwitch(result)}`,
+  )
+}
+
+async function importSecrets(client: DeployClient, file: string, io: Io) {
+  const { values, skipped } = secretsIn(
+    file === '-' ? await readValue(io) : readGivenText(file),
+    client.project,
+  )
+  if (skipped.length > 0)
+    io.error(
+      `Skipped, because debros sets them: ${skipped.join(', ')}. "debros deploy secret set" overrides one.`,
+    )
+  const names = Object.keys(values)
+  if (names.length === 0) throw deployFailed(`${file} has no variables to import`)
+  return { ...(await client.call('secrets', { values })), names }
 }
 
 /** Reads a secret from standard input. An argument would be visible to other users and in the shell's history. */

@@ -7,7 +7,13 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { isLoopback } from '../../api/access/index.ts'
 import { checkNamespace, DebrosError, errorMessage } from '../../base/index.ts'
 import { createTlsFetch, environmentProxy, proxiedFetch } from '../../base/proxy/index.ts'
-import { type DeployCalls, deployFailed, deployKeyOf } from '../../deploy/format/index.ts'
+import {
+  type DeployCalls,
+  type DeployProgress,
+  deployFailed,
+  deployKeyOf,
+  PROGRESS_TYPE,
+} from '../../deploy/format/index.ts'
 import { isNotTls } from '../connect/connection-errors.ts'
 import type { Io } from '../io.ts'
 import { readGivenText } from '../option-values.ts'
@@ -16,7 +22,7 @@ import { deployKeyFile, originsInClusterFile } from './saved-by-up.ts'
 
 const DEV_SECRET = 'data/dev/cluster.secret'
 const RETRY_MS = 1_000
-/** Long enough for the slowest call, which starts the new version on all nodes. */
+/** Long enough to start a version on all nodes. A call that reports progress has this long for each report. */
 const CALL_MS = 300_000
 const READ_MS = 20_000
 /** Stands for a server without TLS. Like other client errors, it is not retried. */
@@ -27,8 +33,12 @@ const NOT_RETRIED: ReadonlySet<keyof DeployCalls> = new Set([
   'rollback',
   'activate',
   'secret',
+  'secrets',
   'renew',
 ])
+
+const RELEASE_UNKNOWN =
+  ' The release script may have done some or all of its work. Only another deploy runs it again.'
 
 export interface DeployTarget {
   readonly url?: string
@@ -37,6 +47,8 @@ export interface DeployTarget {
   readonly dev?: boolean
   readonly timeout: number
 }
+
+type OnProgress = (progress: DeployProgress) => void
 
 export class DeployClient {
   readonly project: Project = readProject()
@@ -94,11 +106,12 @@ export class DeployClient {
   async call<Name extends keyof DeployCalls>(
     name: Name,
     request: DeployCalls[Name][0],
+    onProgress?: OnProgress,
   ): Promise<DeployCalls[Name][1]> {
     if (NOT_RETRIED.has(name)) await this.call('list', {})
     const untilMs = performance.now() + this.#timeoutMs
     for (let attempt = 1; ; attempt++) {
-      const { status, body } = await this.#postToHost(name, request)
+      const { status, body } = await this.#postToHost(name, request, onProgress)
       if (status === 200) return body
       const message = body.error ?? `${this.url} responded with status ${status}`
       if (status === 404) throw deployFailed(`${this.url} hosts no apps; start its nodes with --app`)
@@ -106,7 +119,7 @@ export class DeployClient {
       if (NOT_RETRIED.has(name) && body.outcome !== 'not-applied')
         throw new DebrosError(
           'DEPLOY_FAILED',
-          `${message}\nThe outcome is unknown; check "debros deploy list".`,
+          `${message}\nThe outcome is unknown; check "debros deploy list".${name === 'deploy' && this.project.release ? RELEASE_UNKNOWN : ''}`,
           { outcome: 'unknown' },
         )
       if (performance.now() > untilMs) throw deployFailed(message)
@@ -123,28 +136,42 @@ export class DeployClient {
   }
 
   /** Passes over nodes without TLS, apps (404) or this app (401). They have done nothing, so any call may repeat. */
-  async #postToHost(name: string, request: object) {
+  async #postToHost(name: string, request: object, onProgress?: OnProgress) {
     const isRejection = ({ status }: { status: number }): boolean => [401, 404, MISDIRECTED].includes(status)
-    let response = await this.#post(name, request)
+    let response = await this.#post(name, request, onProgress)
     if (!isRejection(response)) return response
     const addresses = await countAddresses(new URL(this.url).hostname)
     for (let tried = 0; addresses > 1 && tried < addresses && isRejection(response); tried++) {
       this.#useNextAddress()
-      const next = await this.#post(name, request)
+      const next = await this.#post(name, request, onProgress)
       if (next.status !== 404) response = next // a 401 says more
     }
     return response
   }
 
-  async #post(name: string, request: object) {
+  async #post(name: string, request: object, onProgress?: OnProgress) {
+    const silence = new AbortController()
+    const timeoutMs = name === 'logs' || name === 'list' ? READ_MS : CALL_MS
+    using timer = setTimeout(
+      () => silence.abort(new Error(`no response in ${timeoutMs / 1_000} seconds`)),
+      timeoutMs,
+    )
     try {
       const response = await this.#fetch(`${this.url}/v1/deploy/${this.project.namespace}/${name}`, {
         method: 'POST',
-        headers: { authorization: `Bearer ${this.#key}` },
+        headers: { authorization: `Bearer ${this.#key}`, ...(onProgress && { accept: PROGRESS_TYPE }) },
         body: request instanceof Uint8Array ? new Uint8Array(request) : JSON.stringify(request),
         redirect: 'manual',
-        signal: AbortSignal.timeout(name === 'logs' || name === 'list' ? READ_MS : CALL_MS),
+        signal: silence.signal,
       })
+      if (response.body !== null && response.headers.get('content-type') === PROGRESS_TYPE) {
+        for await (const { result, ...progress } of progressIn(response.body)) {
+          if (result !== undefined) return { status: result.status, body: Object(result.body) }
+          timer.refresh()
+          onProgress?.(progress)
+        }
+        throw new Error('the response ended early')
+      }
       const body = response.json()
       return { status: response.status, body: Object(await (response.ok ? body : body.catch(() => ({})))) }
     } catch (error) {
@@ -157,6 +184,15 @@ export class DeployClient {
         body: { error: `cannot reach ${this.url}: ${errorMessage(Object(error).cause ?? error)}` },
       }
     }
+  }
+}
+
+async function* progressIn(body: NonNullable<Response['body']>): AsyncGenerator<DeployProgress> {
+  let rest = ''
+  for await (const text of body.pipeThrough(new TextDecoderStream())) {
+    const lines = (rest + text).split('\n')
+    rest = lines.pop() ?? ''
+    for (const line of lines) yield JSON.parse(line)
   }
 }
 

@@ -1,22 +1,30 @@
-import { DETERMINISM_LEVEL } from '../../base/index.ts'
+import { APP_OPTIONS_LEVEL, DETERMINISM_LEVEL } from '../../base/index.ts'
 import { newClient } from '../../client/index.ts'
-import { batchesOf, encodeChunks, type Switched } from '../../deploy/format/index.ts'
+import {
+  batchesOf,
+  encodeChunks,
+  isGatewayPath,
+  isReserved,
+  type Switched,
+} from '../../deploy/format/index.ts'
 import { type Io, processStreams } from '../io.ts'
 import { readMigrations } from '../migrate/folder.ts'
 import { type MigrateOptions, migrateDatabase } from '../migrate/migrator.ts'
 import { MigrationReport } from '../migrate/report.ts'
+import { visible } from '../shell/display.ts'
 import { describeProgress, formatBytes } from '../shell/progress.ts'
 import { warnOfUnenforcedKeys } from '../unenforced-keys.ts'
 import { nativeWarnings } from './code/native-modules.ts'
 import type { DeployClient, DeployTarget } from './deploy-client.ts'
 import { type AppPackage, codeOf, packageOf } from './package.ts'
+import { describePage, pageWarnings } from './page-report.ts'
 
 const UPLOAD_CONCURRENCY = 8
 const HASHES_PER_CALL = 10_000
 const MIGRATOR = /drizzle-orm[/\\]libsql[/\\]migrator\.c?js$/
 const OWN_MIGRATOR =
   'Warning: the app calls Drizzle\'s migrate(). That is safe with its default table. With a custom "migrationsTable", ' +
-  'each migration would run twice, so remove "migrations" from debros.json.'
+  'each migration would run twice, so name the folder in "include" instead of "migrations".'
 
 /**
  * Deploys the project, and prints progress to `io`. Returns undefined if the dry run of the migrations stopped the
@@ -32,7 +40,10 @@ export async function deployProject(
   const code = await codeOf(project)
   const { featureLevel = 0 } = await client.call('list', {})
   const isLevel7 = featureLevel >= DETERMINISM_LEVEL
-  const { manifest, chunks, notes, nativeModules } = await packageOf(project, code, { isLevel7 })
+  const { manifest, chunks, notes, nativeModules } = await packageOf(project, code, {
+    isLevel7,
+    isLevel8: featureLevel >= APP_OPTIONS_LEVEL,
+  })
   const platforms = nativeModules.length > 0 ? (await client.call('platforms', {})).platforms : []
   for (const note of [...notes, ...nativeWarnings(nativeModules, platforms)]) io.error(note)
   if (
@@ -40,11 +51,28 @@ export async function deployProject(
     [...(code.server?.files.keys() ?? [])].some((path) => MIGRATOR.test(path))
   )
     io.error(OWN_MIGRATOR)
+  if (code.server !== undefined) await warnOfHiddenRoutes(project.routes ?? [], io)
   const due = await missingOf(client, chunks)
   await upload(client, isLevel7 ? batchesOf(due) : due.map((chunk) => [chunk]), io)
   if (project.migrations !== undefined && !(await migrate(client, project.migrations, options, io)))
     return undefined
-  return await client.call('deploy', { manifest })
+  const isStrict = options.strict === true || project.strict === true
+  const page = options.dev || project.health === false ? undefined : isStrict ? 'strict' : 'report'
+  if (code.release !== undefined) io.out(`Running ${project.release} on one node, if this is a new version.`)
+  return await client.call('deploy', { manifest, page }, ({ output, page }) => {
+    if (output !== undefined) io.out(`  ${visible(output)}`)
+    if (page === undefined) return
+    io.out(describePage(page))
+    for (const warning of pageWarnings(page, project, code)) io.error(warning)
+  })
+}
+
+async function warnOfHiddenRoutes(routes: readonly string[], io: Io): Promise<void> {
+  if (!routes.some(isReserved)) return
+  const { GATEWAY_PATHS } = await import('../../server/gateway/index.ts')
+  const hidden = GATEWAY_PATHS.filter((path) => isReserved(path) && !isGatewayPath(path, routes)).sort()
+  if (hidden.length > 0)
+    io.error(`Note: on the app's host names, "routes" hides the gateway's ${hidden.join(', ')}`)
 }
 
 async function missingOf(client: DeployClient, chunks: AppPackage['chunks']): Promise<Buffer[]> {

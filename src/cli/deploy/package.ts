@@ -8,10 +8,12 @@ import {
   deployFailed,
   MANIFEST,
   type Manifest,
+  needsLevel8,
   parseAs,
 } from '../../deploy/format/index.ts'
 import { type CodeFiles, collectCode } from './code/collect.ts'
 import { isFile } from './code/trace.ts'
+import { Transpiler } from './code/transpile.ts'
 import { isBundle, readCode, treeOf } from './code/tree.ts'
 import { isInside } from './code/workspace.ts'
 import { PROJECT_FILE, type Project, publicFoldersOf } from './project.ts'
@@ -23,6 +25,7 @@ const LEVEL_6_NOTE = `Note: the cluster is below feature level 7, so there is no
 export interface AppCode {
   readonly server: CodeFiles | undefined
   readonly scheduler: CodeFiles | undefined
+  readonly release: CodeFiles | undefined
   readonly isFolder: boolean
 }
 
@@ -36,12 +39,15 @@ export interface AppPackage {
 
 /** Finds and checks the project's code, which needs no cluster. */
 export async function codeOf(project: Project): Promise<AppCode> {
-  const server = project.server === undefined ? undefined : built(project.server)
+  const server = project.server === undefined ? undefined : built(withExtension(project.server))
   const folder = server === undefined || isFile(server) ? undefined : server
   checkFields(project, folder !== undefined)
   const entry = folder === undefined ? server : entryOf(folder, project)
-  const scheduler = project.scheduler === undefined ? undefined : built(project.scheduler)
-  if (scheduler !== undefined && !isFile(scheduler)) throw deployFailed('"scheduler" must be a file')
+  const [scheduler, release] = (['scheduler', 'release'] as const).map((field) => {
+    const path = project[field] && built(project[field])
+    if (path !== undefined && !isFile(path)) throw deployFailed(`"${field}" must be a file`)
+    return path
+  })
   const publicFolders = publicFoldersOf(project).flatMap((one) =>
     existsSync(one.folder) ? built(one.folder) : [],
   )
@@ -50,13 +56,31 @@ export async function codeOf(project: Project): Promise<AppCode> {
       `"files" would publish the server's entry; give the static files a folder of their own`,
     )
   const { include = [] } = project
-  const shared = { include: include.filter((one) => typeof one === 'string').map(built), publicFolders }
+  const shared = {
+    include: include.filter((one) => typeof one === 'string').map(built),
+    publicFolders,
+    cwd: built(project.cwd ?? '.'),
+    transpiler: project.transpile ? new Transpiler() : undefined,
+  }
   const copied = include
     .filter((one) => typeof one !== 'string')
     .map(({ from, to }) => ({ from: built(from), to: resolve(to) }))
+  // Many apps also run their ORM's migrator at their start, which reads these files.
+  const { migrations } = project
+  if (migrations !== undefined && existsSync(migrations) && isInside(realpathSync('.'), built(migrations)))
+    copied.push({ from: built(migrations), to: built(migrations) })
   return {
     server: entry === undefined ? undefined : await collectCode({ ...shared, entry, folder, copied }),
     scheduler: scheduler === undefined ? undefined : await collectCode({ ...shared, entry: scheduler }),
+    // A script of the server's build often loads its migrations by name.
+    release:
+      release === undefined
+        ? undefined
+        : await collectCode({
+            ...shared,
+            entry: release,
+            folder: folder && isInside(folder, release) ? folder : undefined,
+          }),
     isFolder: folder !== undefined,
   }
 }
@@ -64,13 +88,13 @@ export async function codeOf(project: Project): Promise<AppCode> {
 export async function packageOf(
   project: Project,
   code: AppCode,
-  { isLevel7 }: { readonly isLevel7: boolean },
+  { isLevel7, isLevel8 = isLevel7 }: { readonly isLevel7: boolean; readonly isLevel8?: boolean },
 ): Promise<AppPackage> {
   const { routes = [code.isFolder ? '/' : '/api'], args, port } = project
   // A bare prefix such as /api is no URL of the app, and modules written for 0.3.0 may well fail there.
   const { health = routes.includes('/') ? '/' : code.isFolder && routes[0] } = project
   const { schedules, login, generatedSecrets, memoryMiB } = project
-  const { server, scheduler } = code
+  const { server, scheduler, release } = code
   if (!isLevel7) checkLevel6(project, code)
   const chunks = new Map<string, Buffer>()
   const add = (data: Buffer): Content => {
@@ -91,7 +115,13 @@ export async function packageOf(
   } else if (server) manifest.server = add(readCode(server.entry))
   if (project.databaseSocket === false) manifest.databaseSocket = false
   if (scheduler) manifest.scheduler = treeOf(scheduler, add)
-  const trees = isLevel7 ? [server, scheduler].filter((one) => one !== undefined) : []
+  if (release) manifest.release = treeOf(release, add)
+  if (project.childProcesses) manifest.childProcesses = true
+  if (!isLevel8 && needsLevel8(manifest))
+    throw deployFailed(
+      `"release", "childProcesses", "databaseSocket" and routes on the gateway's paths need feature level 8; ${UPGRADE}`,
+    )
+  const trees = isLevel7 ? [server, scheduler, release].filter((one) => one !== undefined) : []
   return {
     manifest: add(Buffer.from(JSON.stringify(parseAs(MANIFEST, 'the deployment', manifest)))),
     chunks,
@@ -104,6 +134,7 @@ function checkFields(project: Project, isFolder: boolean): void {
   if (project.entry !== undefined && !isFolder) throw deployFailed('"entry" needs a folder as the "server"')
   for (const field of ['args', 'port', 'health'] as const)
     if (project[field] && project.server === undefined) throw deployFailed(`"${field}" needs a "server"`)
+  if (project.cwd !== undefined && isFile(project.cwd)) throw deployFailed('"cwd" must be a folder')
   if (isFolder && project.schedules.length > 0 && project.scheduler === undefined)
     throw deployFailed(
       'the schedules of a server folder need a "scheduler": a module that exports "scheduled"',
@@ -111,10 +142,17 @@ function checkFields(project: Project, isFolder: boolean): void {
 }
 
 function checkLevel6(project: Project, { server, isFolder }: AppCode): void {
-  const field = (['args', 'port', 'include', 'scheduler', 'health'] as const).find((name) => project[name])
+  const field = (['args', 'port', 'include', 'scheduler', 'health', 'cwd', 'transpile'] as const).find(
+    (name) => project[name],
+  )
   if (field) throw deployFailed(`"${field}" needs feature level 7; ${UPGRADE}`)
   if (server && (isFolder || !isBundle(server)))
     throw deployFailed(`a server other than a single bundle with "fetch" needs feature level 7; ${UPGRADE}`)
+}
+
+/** As in `node dist/main`. */
+function withExtension(path: string): string {
+  return !existsSync(path) && isFile(`${path}.js`) ? `${path}.js` : path
 }
 
 function built(path: string): string {

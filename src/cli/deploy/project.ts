@@ -20,7 +20,13 @@ const PROJECT = z.strictObject({
   args: z.array(z.string()).optional(),
   port: z.int().min(1).max(65_535).optional(),
   include: z.array(z.union([PATH, z.strictObject({ from: PATH, to: PATH })])).optional(),
+  /** The folder that the server runs in, if not the project's. */
+  cwd: PATH.optional(),
+  /** Whether to compile the project's TypeScript, as `tsx` does. */
+  transpile: z.boolean().optional(),
   scheduler: PATH.optional(),
+  release: PATH.optional(),
+  childProcesses: z.boolean().optional(),
   databaseSocket: z.boolean().optional(),
   health: z.union([HEALTH_PATH, z.literal(false)]).optional(),
   migrations: z.string().optional(),
@@ -42,6 +48,11 @@ export function publicFoldersOf({
   return Object.entries(typeof files === 'string' ? { '/': files } : files).flatMap(([prefix, folders]) =>
     [folders].flat().map((folder) => ({ prefix, folder })),
   )
+}
+
+/** The drivers for database files among a project's dependencies. An alias such as `npm:libsql` is another package. */
+export function localDriversIn(dependencies: Readonly<Record<string, string>>): string[] {
+  return ['better-sqlite3', 'sqlite3'].filter((name) => dependencies[name]?.startsWith('npm:') === false)
 }
 
 export function readProject(): Project {

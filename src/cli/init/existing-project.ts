@@ -1,9 +1,11 @@
 /** `debros init` in an existing project: writes its `debros.json`. None of the project's code is run or changed. */
 import { appendFileSync, existsSync, globSync, writeFileSync } from 'node:fs'
-import { join, posix } from 'node:path'
+import { basename, join, posix, sep } from 'node:path'
 import { z } from 'zod'
 import { DebrosError, errorMessage, parseWrittenJson } from '../../base/index.ts'
-import { PROJECT_FILE, type ProjectFile } from '../deploy/project.ts'
+import { isGatewayPath, isReserved } from '../../deploy/format/index.ts'
+import { ancestorsOf, isMonorepo } from '../deploy/code/workspace.ts'
+import { localDriversIn, PROJECT_FILE, type ProjectFile } from '../deploy/project.ts'
 import { readGivenText } from '../option-values.ts'
 import { FRAMEWORKS, type Layout, PLAIN_SERVER } from './frameworks.ts'
 import { devPortOf, namespaceOf } from './project-files.ts'
@@ -21,7 +23,13 @@ type Package = z.output<typeof PACKAGE>
 /** Not all of `data`, where the project may keep files of its own. */
 const DEV_DATA = '/data/dev/'
 
+const ROLE = /^(?:web(?:app|site)?|www|app|site|api|server|backend|frontend)$/
+
 const SQL_FOLDERS = ['migrations', 'db/migrations', 'database/migrations']
+
+const LOADS_BY_PATTERN = ['@nestjs/core', 'typeorm', 'knex', '@mikro-orm/core', '@fastify/autoload', 'umzug']
+const RESERVED_ROUTE =
+  /\b(?:app|server|fastify)\.(?:get|post|put|patch|delete|all|use|route)\(\s*['"`](\/[\w-]+(?:\/[\w-]+)?)/g
 
 const ORMS = [
   {
@@ -47,7 +55,7 @@ export async function initExistingProject(dir: string): Promise<string> {
   const manifest = readPackage(dir)
   const server = findServer(dir, manifest)
   const { migrations, advice } = findMigrations(dir)
-  const [namespace, devPort] = await Promise.all([namespaceOf(dir), devPortOf(dir)])
+  const [namespace, devPort] = await Promise.all([namespaceOf(namingFolderOf(dir)), devPortOf(dir)])
   const project: ProjectFile = { namespace, ...server.layout, migrations, strict: true, devPort }
   const isIgnored = /^\/?data(?:\/dev)?\/?$/m.test(textOf(dir, '.gitignore'))
   try {
@@ -59,13 +67,23 @@ export async function initExistingProject(dir: string): Promise<string> {
   const { dev, build } = manifest.scripts
   return [
     `Wrote ${PROJECT_FILE} for ${server.name}${migrations ? `, with the migrations in ${migrations}` : ''}.`,
-    ...[...server.advice, ...advice].map((line) => `To do: ${line}`),
+    ...[...server.advice, ...advice, ...codeAdvice(dir, manifest, server.layout)].map(
+      (line) => `To do: ${line}`,
+    ),
     '\nDevelop with a local database:',
     `  debros dev -- ${dev ? 'npm run dev' : 'npm start'}`,
     `Deploy to nodes that run with --app ${namespace}=DOMAIN:`,
     `  ${build ? 'npm run build && ' : ''}debros deploy --url DOMAIN`,
+    ...(existsSync(join(dir, '.env'))
+      ? ['.env is not uploaded. Set its production values with: debros deploy secret import FILE']
+      : []),
     'The server is uploaded with its imports. List other files that it reads in "include".',
   ].join('\n')
+}
+
+/** In a monorepo, a folder such as `apps/web` names a role, and the repository names the app. */
+function namingFolderOf(dir: string): string {
+  return (ROLE.test(basename(dir)) && ancestorsOf(dir).find(isMonorepo)) || dir
 }
 
 function readPackage(dir: string): Package {
@@ -85,13 +103,18 @@ function findServer(dir: string, manifest: Package): { name: string; layout: Lay
   const has = (path: string): boolean => existsSync(join(dir, path))
   const uses = (name: string): boolean => name in manifest.dependencies || name in manifest.devDependencies
   const start = readStartScript(manifest.scripts)
-  const framework = FRAMEWORKS.find(({ dependency }) => uses(dependency))
+  const startsOwn = ({ server, entry = 'index.js', cwd }: Layout): boolean =>
+    [server, posix.join(server ?? '', entry), cwd && entry].includes(posix.normalize(start.file ?? ''))
+  const framework =
+    FRAMEWORKS.find(({ dependencies }) => dependencies.some(uses)) ??
+    FRAMEWORKS.find(
+      ({ output, layout }) => output && (has(output) || (output.startsWith('.') && startsOwn(layout))),
+    )
   if (framework !== undefined) {
     const { name, layout, withPublic, needs } = framework
     const unmet = needs.filter(({ files, pattern }) => !pattern.test(textOf(dir, files)))
     const advice = [...unmet.map((need) => need.advice), ...start.advice]
-    const own = [layout.server, posix.join(layout.server ?? '', layout.entry ?? 'index.js')]
-    if (start.file !== undefined && !own.includes(posix.normalize(start.file)))
+    if (start.file !== undefined && !startsOwn(layout))
       advice.push(
         `This deploys ${name}'s own server, not ${start.file}. To keep yours, set "server" in ${PROJECT_FILE}`,
       )
@@ -105,10 +128,18 @@ function findServer(dir: string, manifest: Package): { name: string; layout: Lay
     const names = FRAMEWORKS.map(({ name }) => name).join(', ')
     throw invalid(`this project uses none of ${names}. Name its server in package.json: "start": "node FILE"`)
   }
-  const folders = [...PLAIN_SERVER.folders, ...(uses('config') ? ['config'] : [])]
+  const [top = ''] = posix.normalize(server).split('/', 1)
+  const build = PLAIN_SERVER.builds.find((name) => name === top && LOADS_BY_PATTERN.some(uses))
+  const places = [...new Set(['.', posix.dirname(server)])].filter(
+    (place) => place === '.' || build === undefined,
+  )
+  const patterns = places.flatMap((place) => PLAIN_SERVER.paths.map((path) => posix.join(place, path)))
+  const found = [...patterns, ...(uses('config') ? ['config'] : [])].flatMap((one) =>
+    globSync(one, { cwd: dir }).sort(),
+  )
   const engines = PLAIN_SERVER.viewEngines.filter(uses).map((name) => `node_modules/${name}`)
   // `public` is not served as `files`, because only the server knows where it is mounted, and for whom.
-  const include = [...folders.filter(has), ...engines]
+  const include = [...found.map((path) => path.replaceAll(sep, '/')), ...(build ? [build] : []), ...engines]
   const port = /\.[cm]?[jt]s$/.test(server) ? fixedPortIn(textOf(dir, server)) : undefined
   const check = `Check "port" in ${PROJECT_FILE}: the server on port ${port} will be public`
   return {
@@ -117,11 +148,31 @@ function findServer(dir: string, manifest: Package): { name: string; layout: Lay
       server: posix.normalize(server),
       ...(start.args.length > 0 && { args: start.args }),
       ...(port !== undefined && { port }),
+      ...(start.transpile && { transpile: true }),
       include,
       routes: ['/'],
     },
     advice: port === undefined ? start.advice : [...start.advice, check],
   }
+}
+
+function codeAdvice(dir: string, { dependencies }: Package, { routes }: Layout): string[] {
+  const advice = localDriversIn(dependencies).map(
+    (name) => `Replace ${name}, whose file is lost at every restart, with a libSQL driver and DATABASE_URL`,
+  )
+  if ('typeorm' in dependencies)
+    advice.push(
+      "TypeORM's libSQL driver ignores a token in the URL, so pass it DATABASE_AUTH_TOKEN (see docs/frameworks.md)",
+    )
+  const named = [...textOf(dir, '{*,src/*}.{js,mjs,cjs,ts}').matchAll(RESERVED_ROUTE)].map(
+    ([, path = '']) => path,
+  )
+  const reserved = [...new Set(named)].filter((path) => isReserved(path) && !isGatewayPath(path, [path]))
+  if (routes !== undefined && reserved.length > 0)
+    advice.push(
+      `The gateway gets ${reserved.join(', ')}, unless ${PROJECT_FILE} has "routes": ["${[...routes, ...reserved].join('", "')}"]`,
+    )
+  return advice
 }
 
 /** A proposal for `port`, if the code has one server, and ignores the variable PORT. */

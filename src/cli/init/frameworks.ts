@@ -3,13 +3,15 @@ import type { ProjectFile } from '../deploy/project.ts'
 
 export type Layout = Pick<
   ProjectFile,
-  'server' | 'entry' | 'args' | 'port' | 'include' | 'routes' | 'files' | 'immutable'
+  'server' | 'entry' | 'args' | 'port' | 'include' | 'routes' | 'files' | 'immutable' | 'cwd' | 'transpile'
 >
 
 export interface Framework {
   readonly name: string
-  /** The package by which a project is recognized. */
-  readonly dependency: string
+  /** The packages by which a project is recognized before its first build. */
+  readonly dependencies: readonly string[]
+  /** A file that only its builds have. Many frameworks share the builds of another. */
+  readonly output?: string
   readonly layout: Layout
   /** Overrides `layout` if the project has a `public` folder, for builds that leave it out. */
   readonly withPublic?: Layout
@@ -23,10 +25,13 @@ const inStandalone = (from: string): { from: string; to: string } => ({
   to: `.next/standalone/${from}`,
 })
 
+const NITRO = { server: '.output', entry: 'server/index.mjs', files: '.output/public' }
+
 export const FRAMEWORKS: readonly Framework[] = [
   {
     name: 'SvelteKit',
-    dependency: '@sveltejs/kit',
+    dependencies: ['@sveltejs/kit'],
+    output: 'build/client/_app/version.json',
     layout: { server: 'build', files: 'build/client', immutable: ['/_app/immutable/'] },
     needs: [
       {
@@ -38,7 +43,8 @@ export const FRAMEWORKS: readonly Framework[] = [
   },
   {
     name: 'Next.js',
-    dependency: 'next',
+    dependencies: ['next'],
+    output: '.next/standalone/server.js',
     layout: {
       server: '.next/standalone',
       entry: 'server.js',
@@ -63,13 +69,38 @@ export const FRAMEWORKS: readonly Framework[] = [
   },
   {
     name: 'Nuxt',
-    dependency: 'nuxt',
-    layout: { server: '.output', entry: 'server/index.mjs', files: '.output/public', immutable: ['/_nuxt/'] },
+    dependencies: ['nuxt'],
+    layout: { ...NITRO, immutable: ['/_nuxt/'] },
+    needs: [],
+  },
+  {
+    name: 'Nitro',
+    dependencies: ['nitro', 'nitropack', 'vinxi', '@tanstack/nitro-v2-vite-plugin'],
+    output: '.output/nitro.json',
+    layout: NITRO,
+    needs: [],
+  },
+  {
+    name: 'TanStack Start',
+    dependencies: ['@tanstack/react-start', '@tanstack/solid-start', '@tanstack/vue-start'],
+    layout: {
+      server: 'dist/server/server.js',
+      include: ['dist/server'],
+      routes: ['/'],
+      files: 'dist/client',
+    },
+    needs: [],
+  },
+  {
+    name: 'AdonisJS',
+    dependencies: ['@adonisjs/core'],
+    output: 'build/adonisrc.js',
+    layout: { server: 'build', entry: 'bin/server.js', cwd: 'build' },
     needs: [],
   },
   {
     name: 'Astro',
-    dependency: 'astro',
+    dependencies: ['astro'],
     layout: { server: 'dist', entry: 'server/entry.mjs', files: 'dist/client', immutable: ['/_astro/'] },
     needs: [
       {
@@ -81,7 +112,7 @@ export const FRAMEWORKS: readonly Framework[] = [
   },
   {
     name: 'React Router',
-    dependency: '@react-router/dev',
+    dependencies: ['@react-router/dev'],
     layout: {
       server: 'node_modules/@react-router/serve/dist/cli.js',
       args: ['build/server/index.js'],
@@ -102,6 +133,18 @@ export const FRAMEWORKS: readonly Framework[] = [
 
 /** What a plain server, such as Express, loads by name at run time, so that tracing its imports may not find it. */
 export const PLAIN_SERVER = {
-  folders: ['views', 'public'],
+  /** In the project's folder, and in the server's. */
+  paths: [
+    'views',
+    'templates',
+    'public',
+    'static',
+    'locales',
+    'migrations',
+    'knexfile.{js,cjs,mjs}',
+    '*.html',
+  ],
+  /** A build's modules are often loaded by a pattern, such as TypeORM's entities. */
+  builds: ['dist', 'build'],
   viewEngines: ['ejs', 'pug', 'jade', 'hbs', 'hjs', 'twig', 'vash'],
 } as const

@@ -28,7 +28,7 @@ export function addMigrateCommand(context: CommandContext): void {
     .argument('<dir>', 'folder of SQL files, or the migrations of drizzle-kit, Prisma or dbmate')
     .option('--dry-run', 'only rehearse')
     .addHelpText('after', HELP)
-  onCluster(withMigrationOptions(command), context, migrate, { waitsForLeader: true })
+  onCluster(withMigrationOptions(command), context, migrate, { waitsForLeader: true, usesTables: true })
 }
 
 export function withMigrationOptions(command: Command): Command {
@@ -38,7 +38,7 @@ export function withMigrationOptions(command: Command): Command {
       `continue despite these, comma-separated: ${MIGRATION_CHECKS.join(', ')}`,
       checkList,
     )
-    .option('--strict', 'also stop if a column with values is dropped')
+    .option('--strict', 'also stop for what is otherwise a warning, such as a dropped column with values')
     .option('--baseline <name>', 'record the migrations up to and including this one without running them')
 }
 

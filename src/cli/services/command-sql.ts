@@ -73,7 +73,7 @@ export function addQueryCommand(context: CommandContext): void {
       command.error('error: --from and --count need --live')
     }
   })
-  onCluster(command, context, query)
+  onCluster(command, context, query, { usesTables: true })
 }
 
 export function addExecCommand(context: CommandContext): void {
@@ -84,7 +84,7 @@ export function addExecCommand(context: CommandContext): void {
     .argument('<sql>', 'SQL statements, separated by semicolons; "-" reads them from standard input')
     .argument('[parameters...]')
     .addHelpText('after', EXEC_HELP)
-  onCluster(withRequestId(command), context, exec)
+  onCluster(withRequestId(command), context, exec, { usesTables: true })
 }
 
 async function query(

@@ -9,9 +9,12 @@ import { CODE_TREE } from './code-tree.ts'
 import { CONTENT, type Content, DEPLOY_LIMITS } from './content.ts'
 import { SITE_RULES } from './site-rules.ts'
 
-/** Paths that are reserved for the gateway, even on an app's host name. */
-export const RESERVED_PATH =
+/** Paths that go to the gateway even on an app's host name, unless one of its routes names them. */
+const RESERVED_PATH =
   /^\/(?:v[123](?:-protobuf)?|health|status|metrics|console|\.well-known\/acme-challenge)(?:\/|$)/
+
+/** The cluster could not be managed without these. */
+const ALWAYS_RESERVED_PATH = /^\/(?:v1\/(?:deploy|ready|client)|console|\.well-known\/acme-challenge)(?:\/|$)/
 
 export const SECRET_NAME = z.string().regex(/^[A-Z][A-Z0-9_]{0,99}$/, 'must be like SMTP_URL')
 export const HEALTH_PATH = z.string().regex(/^\/[!-~]*$/, 'must be a path, such as /healthz')
@@ -38,7 +41,7 @@ export const APP_SETTINGS = {
       z
         .string()
         .regex(/^\/[\w./~-]*$/, 'must be a path prefix without wildcards, such as /api')
-        .refine((path) => !RESERVED_PATH.test(path), 'belongs to the gateway'),
+        .refine((path) => !ALWAYS_RESERVED_PATH.test(path), 'belongs to the gateway'),
     )
     .max(100)
     .default(['/api']),
@@ -75,8 +78,11 @@ export const MANIFEST = z
     /** What to request before the switch to this deployment. */
     health: HEALTH_PATH.optional(),
     site: SITE_RULES.optional(),
-    /** Set if the code's queries must use HTTP. Needs feature level 8. */
+    /** Set if the code's queries must use HTTP. */
     databaseSocket: z.literal(false).optional(),
+    /** A script that runs once, before this deployment first starts. */
+    release: CODE_TREE.optional(),
+    childProcesses: z.literal(true).optional(),
   })
   .superRefine(({ files, server, code, scheduler, schedules }, context) => {
     const all = Object.entries(files)
@@ -90,10 +96,10 @@ export const MANIFEST = z
   })
 export type Manifest = z.output<typeof MANIFEST>
 
-export function deployedContents({ files, server, code, scheduler }: Manifest): Content[] {
+export function deployedContents({ files, server, code, scheduler, release }: Manifest): Content[] {
   return [
     server,
-    ...[code, scheduler].flatMap((tree) => Object.values(tree?.files ?? {})),
+    ...[code, scheduler, release].flatMap((tree) => Object.values(tree?.files ?? {})),
     ...Object.values(files).flatMap((file) => [file, file.gzip, file.br]),
   ].filter((one) => one !== undefined)
 }
@@ -105,6 +111,34 @@ export function hasServer({ server, code }: Manifest): boolean {
 /** Whether nodes of 0.3.0 would misread the manifest, and delete chunks that it needs. */
 export function needsLevel7({ files, code, scheduler, health, site }: Manifest): boolean {
   return Boolean(code || scheduler || health || site) || Object.values(files).some(({ br }) => br)
+}
+
+/** Whether nodes of 0.4.0 would ignore a part of the manifest. */
+export function needsLevel8({ databaseSocket, release, childProcesses, routes }: Manifest): boolean {
+  return databaseSocket === false || Boolean(release || childProcesses) || routes.some(isReserved)
+}
+
+export function isReserved(path: string): boolean {
+  return RESERVED_PATH.test(path)
+}
+
+function isUnder(route: string, path: string): boolean {
+  return `${path}/`.startsWith(route.replace(/\/?$/, '/'))
+}
+
+/** Whether a path on the app's host name goes to the gateway, given the routes of the app's server code. */
+export function isGatewayPath(path: string, routes: readonly string[]): boolean {
+  if (!isReserved(path)) return false
+  return ALWAYS_RESERVED_PATH.test(path) || !routes.some((route) => isReserved(route) && isUnder(route, path))
+}
+
+export function routesOf(manifest: Manifest | undefined): readonly string[] {
+  return manifest !== undefined && hasServer(manifest) ? manifest.routes : []
+}
+
+/** Whether the path goes to the server code even if there is a static file. The route `/` only gets what is left. */
+export function isRouted(path: string, routes: readonly string[]): boolean {
+  return routes.some((route) => route !== '/' && isUnder(route, path))
 }
 
 export function deployFailed(message: string): DebrosError {

@@ -22,6 +22,29 @@ export interface NodePlatform {
   readonly abi: string
 }
 
+/** What a browser would get from a deployment's home page. A status of 0 means no response. */
+export interface PageReport {
+  /** After redirects. */
+  readonly path: string
+  readonly status: number
+  /** How many same-origin scripts and styles were fetched. */
+  readonly assets: number
+  readonly missing: readonly { readonly path: string; readonly problem: string }[]
+}
+
+/**
+ * A caller that accepts this type may get the response to `deploy` as lines of `DeployProgress`, with status 200. The
+ * last line has the call's own status and body. Empty objects keep proxies from closing the connection.
+ */
+export const PROGRESS_TYPE = 'application/x-ndjson'
+
+export interface DeployProgress {
+  /** A line of the release script's output. */
+  readonly output?: string
+  readonly page?: PageReport
+  readonly result?: { readonly status: number; readonly body: object }
+}
+
 type Nothing = Record<string, never>
 
 /** The request and the response of each call. */
@@ -34,13 +57,16 @@ export interface DeployCalls {
   /** See `encodeChunks`. Nodes of 0.3.0 lack this call and the next. */
   chunks: [Uint8Array, Nothing]
   platforms: [Nothing, { readonly platforms: readonly NodePlatform[] }]
-  deploy: [{ readonly manifest: Content }, Switched]
+  /** `page` asks for a check of the home page, and says whether missing assets stop the deployment. */
+  deploy: [{ readonly manifest: Content; readonly page?: 'report' | 'strict' | undefined }, Switched]
   rollback: [{ readonly to?: number | undefined }, Switched]
   activate: [Nothing, Switched]
   secret: [
     { readonly name: string; readonly change: 'set' | 'delete' | 'rotate'; readonly value?: string },
     Switched,
   ]
+  /** Sets several with one restart. Nodes of 0.4.0 lack this call. */
+  secrets: [{ readonly values: Readonly<Record<string, string>> }, Switched]
   /** The earliest generation of deploy keys that is still valid. */
   generation: [Nothing, { readonly generation: number }]
   revoke: [Nothing, { readonly generation: number }]

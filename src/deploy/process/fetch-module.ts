@@ -25,7 +25,7 @@ export interface FetchModule {
 
 export async function startModule(server: AppServer, init: StartApp): Promise<FetchModule> {
   const { namespace, url, secrets, apiKey, peers, database } = init
-  const target = database ? { url: database.url } : { bootstrapPeers: peers }
+  const target = database?.hasSocket ? { url: database.url } : { bootstrapPeers: peers }
   const client = newClient({ appName: namespace, apiKey, ...target })
   const env = { client, url, secrets, caller: undefined }
   await client.connect()

@@ -32,3 +32,10 @@ export function deferSigterm(): () => Promise<void> {
 export function printError(error: unknown): void {
   process.stderr.write(`${inspect(error)}\n`)
 }
+
+/** For when the node has gone, which would otherwise end what this process has started. */
+export function exitWithChildren(): never {
+  // Added last, so that the code's own listeners run first.
+  if (process.platform !== 'win32') process.on('exit', () => process.kill(-process.pid, 'SIGKILL'))
+  process.exit()
+}

@@ -36,11 +36,15 @@ export interface StartApp {
   readonly memoryMiB: number
   readonly servesRequests: boolean
   readonly hasSchedules: boolean
+  /** Whether the entry is a script, which waits for `run`. */
+  readonly isScript?: boolean
 }
 
 export type ToApp =
   | StartApp
   | { readonly type: 'tick'; readonly event: ScheduledEvent }
+  /** Runs the script. The process's exit code is the response. */
+  | { readonly type: 'run' }
   /** Asks for a response once the code's work is done. It gets no more requests. */
   | { readonly type: 'finish' }
   /** A lease: the process kills itself at `untilMs` unless the node renews it. So it stops even if the node hangs. */

@@ -7,7 +7,7 @@ import { inspect } from 'node:util'
 import type { AppServer, ScheduledEvent } from '../../client/index.ts'
 import { patchBuiltins } from './builtins.ts'
 import { useDatabaseSocket } from './database/index.ts'
-import { deferSigterm, printError } from './lifetime.ts'
+import { deferSigterm, exitWithChildren, printError } from './lifetime.ts'
 import { AppServers } from './listen.ts'
 import { APP_FILES, type FromApp, machineMs, type StartApp, type ToApp } from './messages.ts'
 import { NodeServer } from './node-server.ts'
@@ -20,7 +20,8 @@ const SERVER_VARIABLES = {
   PROTOCOL_HEADER: 'x-forwarded-proto', // SvelteKit assumes HTTPS otherwise
 }
 
-interface RunningApp extends SocketHandler {
+interface RunningApp extends Partial<SocketHandler> {
+  run?(): void
   tick?(event: ScheduledEvent): Promise<void>
   finish(): Promise<void>
 }
@@ -36,7 +37,7 @@ export function runAppProcess(): Promise<never> {
   const terminate = deferSigterm()
   let app: Promise<RunningApp>
   let watchdog: ReturnType<typeof startWatchdog>
-  process.on('disconnect', () => process.exit())
+  process.on('disconnect', exitWithChildren)
   // An unhandled rejection in one request must not fail all others.
   process.on('unhandledRejection', printError)
   process.on('message', (message: ToApp) => {
@@ -45,6 +46,7 @@ export function runAppProcess(): Promise<never> {
       app = start(message, terminate)
       respond(app)
     } else if (message.type === 'tick') respond(app.then((running) => running.tick?.(message.event)))
+    else if (message.type === 'run') void app.then((running) => running.run?.())
     else if (message.type === 'finish') {
       process.once('exit', () => send({ type: 'debros:done' })) // how most servers end after SIGTERM
       respond(app.then((running) => running.finish()))
@@ -56,14 +58,16 @@ export function runAppProcess(): Promise<never> {
 async function start(init: StartApp, terminate: () => Promise<void>): Promise<RunningApp> {
   const servers = await AppServers.intercept(init.port)
   Object.assign(process.env, SERVER_VARIABLES, { PORT: String(servers.port) }, init.variables, init.secrets)
-  patchBuiltins()
+  await patchBuiltins(join(init.directory, APP_FILES.loader))
+  process.setSourceMapsEnabled(true)
   await useDatabaseSocket(init)
+  if (init.isScript) return { run: () => runScript(init), finish: terminate }
   const exported = await load(init)
   if (init.hasSchedules && typeof exported?.scheduled !== 'function')
     throw new Error(
       'the default export has no function "scheduled"; a Node server needs a "scheduler" in debros.json',
     )
-  let app: RunningApp
+  let app: RunningApp & SocketHandler
   if (exported && (!init.servesRequests || (typeof exported.fetch === 'function' && !servers.usesPort)))
     app = await (await import('./fetch-module.ts')).startModule(exported, init)
   else if (await servers.untilListening()) app = new NodeServer(servers, terminate)
@@ -72,14 +76,23 @@ async function start(init: StartApp, terminate: () => Promise<void>): Promise<Ru
   return app
 }
 
+/** As `node FILE` would: the process ends once it is idle, and an unhandled rejection fails it. */
+function runScript(init: StartApp): void {
+  process.off('unhandledRejection', printError)
+  process.channel?.unref()
+  runMain(init)
+}
+
+/** Many programs only start if `require.main === module`, or its equivalent. */
+function runMain({ entry, args = [] }: StartApp): void {
+  process.argv.splice(1, Infinity, entry, ...args)
+  Module.runMain(entry)
+}
+
 /** Runs the entry, and returns its default export. */
-async function load({ directory, entry, args }: StartApp): Promise<AppServer | undefined> {
-  process.setSourceMapsEnabled(true)
-  if (args !== undefined) {
-    // Many servers only listen if `require.main === module`, or its equivalent.
-    process.argv.splice(1, Infinity, entry, ...args)
-    Module.runMain(entry)
-  }
+async function load(init: StartApp): Promise<AppServer | undefined> {
+  const { directory, entry, args } = init
+  if (args !== undefined) runMain(init)
   const loader = join(directory, APP_FILES.loader)
   return (await createRequire(loader)(loader)(pathToFileURL(entry).href)).default
 }

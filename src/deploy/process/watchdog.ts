@@ -1,4 +1,4 @@
-/** A thread that kills the app's process, even if the main thread is stuck in a loop. */
+/** A thread that kills the app's process group, even if the main thread is stuck in a loop. */
 import { Worker } from 'node:worker_threads'
 
 const CHECK_MS = 100
@@ -11,12 +11,12 @@ const BLOCKED_MS_MAX = 10_000
 const PROGRAM = `
 const { workerData: { checks, parent, memoryMiB }, parentPort } = process.getBuiltinModule('node:worker_threads')
 const end = (why) => {
-  try { process.getBuiltinModule('node:fs').writeSync(2, why + '\\n') } finally { process.kill(process.pid, 'SIGKILL') }
+  try { process.getBuiltinModule('node:fs').writeSync(2, why + '\\n') } finally { process.kill(${process.platform === 'win32' ? '' : '-'}process.pid, 'SIGKILL') }
 }
 let lease
 parentPort.on('message', (leftMs) => {
   clearTimeout(lease)
-  lease = setTimeout(end, leftMs, 'the lock of the schedule was lost')
+  lease = setTimeout(end, leftMs, 'the lock of the schedule or deployment was lost')
 })
 setInterval(() => {
   if (process.ppid !== parent) end('the node has ended')

@@ -2,7 +2,7 @@ import type { NetworkView, NodeServices, OpenTunnel } from '../../api/index.ts'
 import { checkNamespace, DEFAULT_NAMESPACE } from '../../base/index.ts'
 import { createHttpServer, type HttpApplication, type HttpHost, type HttpServer } from '../http/index.ts'
 import { RenewableSubscription } from '../renewable-subscription.ts'
-import { GatewayApplication } from './application.ts'
+import { GatewayApplication, SOCKET_PATHS } from './application.ts'
 import { ConfiguredKeys } from './configured-keys.ts'
 import { connected, errorBody } from './errors.ts'
 import { GATEWAY_CONNECTIONS } from './limits.ts'
@@ -143,3 +143,7 @@ function networkOf({ id, cluster }: NodeServices): NetworkView {
     },
   }
 }
+
+export const GATEWAY_PATHS: readonly string[] = [
+  ...new Set([...ROUTES.map(({ path }) => path), ...SOCKET_PATHS]),
+]

@@ -18,7 +18,7 @@ test.each([
 })
 
 test.each([
-  [{ routes: ['/v1/mine'] }, 'belongs to the gateway'],
+  [{ routes: ['/v1/client'] }, 'belongs to the gateway'],
   [{ routes: ['/api/*'] }, 'without wildcards'],
   [{ schedules: ['0 0 30 2 *'] }, 'never recurs'],
   [{ schedules: [{ cron: '* * * * *', timezone: 'Nowhere' }] }, 'Nowhere'],

@@ -1,7 +1,10 @@
 /** Lists the files of a server or a scheduler: the folders that `debros.json` names, and what their code needs. */
 import { existsSync, lstatSync, readdirSync, readFileSync, realpathSync } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
+import { parseWrittenJson } from '../../../base/index.ts'
+import { localDriversIn } from '../project.ts'
 import { checkImports, isFile, type Trace, trace } from './trace.ts'
+import type { Transpiler } from './transpile.ts'
 import { isInside, isInstalled, Workspace } from './workspace.ts'
 
 const SCRIPT = /(?<!\.d)\.[cm]?[jt]s$/
@@ -18,6 +21,8 @@ export interface CodeSource {
   /** Files or folders that get another place on the nodes, and are not traced. */
   readonly copied?: readonly { readonly from: string; readonly to: string }[]
   readonly publicFolders: readonly string[]
+  readonly cwd: string
+  readonly transpiler?: Transpiler | undefined
 }
 
 export interface CodeFiles {
@@ -26,12 +31,15 @@ export interface CodeFiles {
   readonly files: ReadonlyMap<string, string>
   /** The final target of each symlink. */
   readonly links: ReadonlyMap<string, string>
+  readonly cwd: string
+  /** What to upload in place of a source file. */
+  readonly compiled: ReadonlyMap<string, string>
   readonly traced: Trace
   readonly notes: readonly string[]
 }
 
 export async function collectCode(source: CodeSource): Promise<CodeFiles> {
-  const { entry, folder, include, copied = [], publicFolders } = source
+  const { entry, folder, include, copied = [], publicFolders, cwd, transpiler } = source
   const named = [entry, ...include, ...(folder === undefined ? [] : [folder])]
   const workspace = new Workspace([...named, ...copied.map(({ from }) => from)])
   const listing = new Listing(workspace)
@@ -46,9 +54,9 @@ export async function collectCode(source: CodeSource): Promise<CodeFiles> {
       (include.includes(file) ||
         !(TOOLING.test(relative('.', file)) || untraced.some((one) => isInside(one, file)))),
   )
-  const traced = await trace([entry, ...scripts], workspace, complete)
+  const traced = await trace([entry, ...scripts], workspace, { complete, cwd, transpiler })
   const notes = checkImports(entry, traced)
-  for (const driver of traced.localDatabases)
+  for (const driver of new Set([...traced.localDatabases, ...localDriversOfProject()]))
     notes.push(
       `Warning: what the code writes with ${driver} is lost at every restart. Use @libsql/client with DATABASE_URL.`,
     )
@@ -72,7 +80,15 @@ export async function collectCode(source: CodeSource): Promise<CodeFiles> {
       `Left out, as private or outside the workspace: ${leftOut.join(', ')}. ` +
         'Set variables with "debros deploy secret set", and list files that the server needs in "include".',
     )
-  return { entry, files: sources, links, traced, notes }
+  return { entry, files: sources, links, cwd, compiled: transpiler?.outputs ?? new Map(), traced, notes }
+}
+
+/** Knex and the like import their driver themselves, and name all that they support, so only this tells. */
+function localDriversOfProject(): string[] {
+  const { dependencies } = Object(
+    isFile('package.json') && parseWrittenJson(readFileSync('package.json', 'utf8')),
+  )
+  return localDriversIn(Object(dependencies))
 }
 
 /** Next and Nitro trace their own builds, and know better. Other folders with packages may need hoisted ones too. */

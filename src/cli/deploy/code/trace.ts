@@ -9,6 +9,7 @@ import { basename, join, parse, relative } from 'node:path'
 import { nodeFileTrace, resolve as resolveImport } from '@vercel/nft'
 import { errorMessage } from '../../../base/index.ts'
 import { deployFailed } from '../../../deploy/format/index.ts'
+import { sourceName, type Transpiler } from './transpile.ts'
 import { isInside, isInstalled, type Workspace } from './workspace.ts'
 
 const LOCAL_DATABASE = /^(?:node:sqlite|sqlite3|.*better-sqlite3)$/
@@ -31,8 +32,18 @@ export interface Trace {
   readonly localDatabases: ReadonlySet<string>
 }
 
-/** `complete` is a folder of packages that is uploaded whole, and so needs no analysis. */
-export async function trace(roots: string[], workspace: Workspace, complete?: string): Promise<Trace> {
+interface TraceOptions {
+  /** A folder of packages that is uploaded whole, and so needs no analysis. */
+  readonly complete: string | undefined
+  readonly cwd: string
+  readonly transpiler: Transpiler | undefined
+}
+
+export async function trace(
+  roots: string[],
+  workspace: Workspace,
+  { complete, cwd, transpiler }: TraceOptions,
+): Promise<Trace> {
   const base = parse(workspace.project).root
   const imports: Import[] = []
   const imported = new Set(roots)
@@ -41,7 +52,7 @@ export async function trace(roots: string[], workspace: Workspace, complete?: st
   const localDatabases = new Set<string>()
   const { fileList, esmFileList, warnings } = await nodeFileTrace(roots, {
     base,
-    processCwd: workspace.project,
+    processCwd: cwd,
     mixedModules: true, // bundlers put `require` into ES modules
     moduleSyncCatchall: true, // the nodes' version of Node may differ from this one
     ignore(name) {
@@ -55,6 +66,10 @@ export async function trace(roots: string[], workspace: Workspace, complete?: st
     async readFile(path) {
       if (!isFile(path)) return null
       if (complete !== undefined && isInside(complete, path) && !path.endsWith('.json')) return ''
+      const compiled = await transpiler?.compile(path).catch((error: unknown) => {
+        throw deployFailed(errorMessage(error))
+      })
+      if (compiled !== undefined) return compiled
       const source = readFileSync(path, 'utf8')
       try {
         return /\.[cm]?ts$/.test(path) ? withoutTypes(source) : source
@@ -71,7 +86,8 @@ export async function trace(roots: string[], workspace: Workspace, complete?: st
       )
         localDatabases.add(specifier)
       if (module.isBuiltin(specifier) || /^(?:node|data):/.test(specifier)) return []
-      const name = specifier.replace(/\?.*/, '')
+      const path = specifier.replace(/\?.*/, '')
+      const name = transpiler?.outputs.has(parent) ? sourceName(path) : path
       // Unlike the library, Node adds no extension to an `import`.
       const isMissing = !isRequire && /^\.\.?\//.test(name) && !isFile(join(parent, '..', name))
       const found = isMissing ? [] : await resolveImport(name, parent, job, isRequire).catch(unlessUnreadable)

@@ -5,10 +5,12 @@ import { type CodeTree, type Content, DEPLOY_LIMITS, deployFailed } from '../../
 import type { CodeFiles } from './collect.ts'
 import { withOptionalLibsql } from './libsql.ts'
 import { isStatic } from './trace.ts'
+import { runnableName } from './transpile.ts'
 import { ancestorsOf, isInside } from './workspace.ts'
 
 /** The files keep their places relative to the project, so Node resolves imports as it does here. */
-export function treeOf({ entry, files, links, traced }: CodeFiles, add: (data: Buffer) => Content): CodeTree {
+export function treeOf(code: CodeFiles, add: (data: Buffer) => Content): CodeTree {
+  const { entry, files, links, cwd, compiled, traced } = code
   const paths = [...files.keys()].sort()
   const bytes = [...files.values()].reduce((sum, path) => sum + statSync(path).size, 0)
   if (bytes > DEPLOY_LIMITS.codeBytes)
@@ -17,19 +19,25 @@ export function treeOf({ entry, files, links, traced }: CodeFiles, add: (data: B
   const present = new Set(paths.flatMap(ancestorsOf))
   const used = [...links].filter(([, target]) => present.has(target)).sort()
   // The manifest has no name for the root, so that is above the target of every link.
-  const all = [...paths, ...used.flatMap(([link, target]) => [link, join(target, '..')])]
+  const all = [cwd, ...paths, ...used.flatMap(([link, target]) => [link, join(target, '..')])]
   const root = ancestorsOf(project).find((folder) => all.every((path) => isInside(folder, path)))
   if (root === undefined) throw deployFailed("the server code must be on the project's drive")
   const nameOf = (path: string): string => relative(root, path).replaceAll(sep, '/')
   const scope = ancestorsOf(entry)
     .map((folder) => join(folder, 'package.json'))
     .find((path) => files.has(path))
-  const read = (path: string): Buffer =>
-    path === scope && traced.esModules.has(entry) ? withoutCommonJsType(readCode(path)) : readCode(path)
+  const read = (path: string): Buffer => {
+    const text = compiled.get(path)
+    if (text !== undefined) return Buffer.from(text)
+    return path === scope && traced.esModules.has(entry)
+      ? withoutCommonJsType(readCode(path))
+      : readCode(path)
+  }
+  const fileNameOf = (path: string): string => nameOf(compiled.has(path) ? runnableName(path) : path)
   return {
-    entry: nameOf(entry),
-    ...(root !== project && { cwd: nameOf(project) }),
-    files: Object.fromEntries(paths.map((path) => [nameOf(path), add(read(files.get(path) ?? path))])),
+    entry: fileNameOf(entry),
+    ...(root !== cwd && { cwd: nameOf(cwd) }),
+    files: Object.fromEntries(paths.map((path) => [fileNameOf(path), add(read(files.get(path) ?? path))])),
     links: Object.fromEntries(used.map((pair) => pair.map(nameOf))),
   }
 }

@@ -49,7 +49,7 @@ export class Workspace {
   }
 }
 
-function isMonorepo(folder: string): boolean {
+export function isMonorepo(folder: string): boolean {
   const manifest = join(folder, 'package.json')
   if (existsSync(join(folder, 'pnpm-workspace.yaml'))) return true
   return existsSync(manifest) && /"workspaces"\s*:/.test(readFileSync(manifest, 'utf8'))

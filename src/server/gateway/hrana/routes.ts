@@ -16,6 +16,8 @@ import { hranaErrorOf } from './responses.ts'
 import type { Stream, StreamCall } from './stream.ts'
 
 export const PIPELINE_REFUSAL = 'invalid body: {baton?, requests: [Hrana request]}'
+const TOKEN_ADVICE =
+  '. Some drivers ignore a token in the URL, so pass it as the option authToken; a deployed app has it in DATABASE_AUTH_TOKEN'
 const V1_REPLIES = { 200: z.object({ result: z.looseObject({}) }) }
 
 export const HRANA_ROUTES: readonly Route[] = [
@@ -89,7 +91,8 @@ export function embeddedReplicaReply(path: string): HttpReply | undefined {
 export function withHranaError(url: string, reply: ShortReply): ShortReply {
   if (!/^\/v(?:[23]\/|1\/(?:execute|batch)\b)/.test(url)) return reply
   const fields = JSON.parse(String(reply.body))
-  const body = JSON.stringify({ message: fields.error, ...fields })
+  const advice = fields.code === 'AUTH_REQUIRED' ? TOKEN_ADVICE : ''
+  const body = JSON.stringify({ message: fields.error + advice, ...fields })
   return { ...reply, body, headers: { ...reply.headers, 'content-type': 'application/json' } }
 }
 

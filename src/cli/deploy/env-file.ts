@@ -1,0 +1,30 @@
+/** Reads a `.env` file for `debros deploy secret import`. */
+import { parseEnv } from 'node:util'
+import { databaseVariables, deployFailed, SECRET_NAME } from '../../deploy/format/index.ts'
+import type { Project } from './project.ts'
+
+/** A development value would point the app at a local file, or at a port that gets no visitors. */
+const SET_BY_NODES = new Set([
+  ...Object.keys(databaseVariables({ url: '', namespace: '', apiKey: '' })),
+  ...'PORT HOST HOSTNAME NODE_ENV'.split(' '),
+])
+
+export function secretsIn(
+  text: string,
+  { generatedSecrets }: Project,
+): { values: Record<string, string>; skipped: string[] } {
+  const all = Object.entries(parseEnv(text)).map(([name, value = '']) => [name, value] as const)
+  // A line that is no assignment can end up in a name, so the name may hold a secret.
+  const invalid = all.filter(([name]) => !SECRET_NAME.safeParse(name).success).map(([name]) => name)
+  if (invalid.length > 0) {
+    const named = invalid.filter((name) => /^\w{1,30}$/.test(name)).join(', ')
+    throw deployFailed(`nothing was imported: names must be like SMTP_URL${named && `, unlike ${named}`}`)
+  }
+  // The command's own variables hold credentials that the app must not get.
+  const isSkipped = (name: string): boolean =>
+    SET_BY_NODES.has(name) || name.startsWith('DEBROS_') || generatedSecrets.includes(name)
+  return {
+    values: Object.fromEntries(all.filter(([name]) => !isSkipped(name))),
+    skipped: all.map(([name]) => name).filter(isSkipped),
+  }
+}

@@ -1,0 +1,102 @@
+/** Switches to a new version. One lock in the cluster covers its release script and its first start, which may migrate. */
+import { addAbortListener } from 'node:events'
+import { DebrosError, errorMessage } from '../base/index.ts'
+import { pause } from '../base/system/index.ts'
+import { unlessLate } from '../server/http/index.ts'
+import { switchTo, withVersion } from './changes.ts'
+import { type DeployCalls, type DeployProgress, deployFailed, type Switched } from './format/index.ts'
+import { currentManifestOf, type HostedApp } from './hosted-app.ts'
+import { type RecordLock, withLock } from './locks.ts'
+import { checkPage } from './page-check.ts'
+import type { AppState } from './types.ts'
+
+const LOCK_NAME = 'deployment'
+/** Longer than the lock of a failed node lasts. */
+const LOCK_WAIT_MS = 30_000
+const LOCK_POLL_MS = 250
+const UNLOCK_MS = 2_000
+const RELEASE_MINUTES_MAX = 15
+
+type Report = (progress: DeployProgress) => void
+
+export function deploy(
+  app: HostedApp,
+  { manifest, page }: DeployCalls['deploy'][0],
+  report: Report,
+): Promise<Switched> {
+  return locked(app, async (lock) => {
+    // Another node may take the lock over, and must be the only one that starts new code.
+    using _listening = addAbortListener(lock.signal, () => app.dropPrepared())
+    await app.catchUp()
+    const checkLock = (): void => {
+      if (lock.signal.aborted) throw deployFailed('the cluster had no quorum, so nothing was switched; retry')
+    }
+    return await switchTo(app, (state) => withVersion(app, state, manifest), {
+      async beforeStart(state) {
+        await runRelease(app, state, lock, report)
+        checkLock()
+      },
+      async afterFirstStart() {
+        if (page !== undefined) await lookAtPage(app, page === 'strict', report)
+        checkLock()
+      },
+    })
+  })
+}
+
+async function locked<T>(app: HostedApp, work: (lock: RecordLock) => Promise<T>): Promise<T> {
+  for (const untilMs = performance.now() + LOCK_WAIT_MS; performance.now() < untilMs; ) {
+    const begun = Promise.withResolvers<{ readonly working: Promise<T> } | undefined>()
+    const unlocked = withLock(app.records, LOCK_NAME, {}, async (lock) => {
+      const working = work(lock)
+      begun.resolve({ working })
+      await working.catch(() => {}) // the caller gets the error, and the lock is released all the same
+      return {}
+    }).then(() => begun.resolve(undefined), begun.reject)
+    const { working } = (await begun.promise) ?? {}
+    // Without a quorum, the lock expires by itself.
+    if (working !== undefined) return await working.finally(() => unlessLate(unlocked, UNLOCK_MS))
+    if (!(await pause(LOCK_POLL_MS, app.node.stopping))) throw deployFailed('the node is stopping; retry')
+    await app.records.refresh()
+  }
+  throw deployFailed('another deployment of this app is in progress; retry when it has ended')
+}
+
+async function runRelease(app: HostedApp, state: AppState, lock: RecordLock, report: Report): Promise<void> {
+  const content = currentManifestOf(state)
+  const manifest = content && (await app.contents.manifest(content))
+  if (manifest?.release === undefined) return
+  const add = (output: string): void => {
+    app.log.add(`release: ${output}`)
+    report({ output })
+  }
+  const timeLimit = AbortSignal.timeout(RELEASE_MINUTES_MAX * 60_000)
+  const signal = AbortSignal.any([lock.signal, app.node.stopping, timeLimit])
+  const process = await app.startReleaseScript(manifest, state, { add }, signal).catch((error: unknown) => {
+    throw deployFailed(`the release script did not start, so nothing was switched: ${errorMessage(error)}`)
+  })
+  const failure = await process.runScript(lock)
+  if (failure === undefined) return
+  if (!signal.aborted && lock.leftMs() > 0)
+    throw deployFailed(`the release script failed, so nothing was switched: ${failure}`)
+  const why = timeLimit.aborted
+    ? `after ${RELEASE_MINUTES_MAX} minutes`
+    : 'because its node stopped or lost the quorum'
+  throw new DebrosError('DEPLOY_FAILED', `the release script was killed ${why}, and nothing was switched`, {
+    outcome: 'unknown',
+  })
+}
+
+async function lookAtPage(app: HostedApp, isStrict: boolean, report: Report): Promise<void> {
+  const release = app.upcoming
+  if (release === undefined) throw deployFailed('another change of the app came first; retry')
+  const page = await checkPage(app, release)
+  report({ page })
+  if (!isStrict || page.missing.length === 0) return
+  const output = await (await release.process())?.lastOutput()
+  app.dropPrepared()
+  const log = output ? `\nThe app's last output:${output}` : ''
+  throw deployFailed(
+    `the home page lacks scripts or styles, so nothing was switched ("strict" in debros.json)${log}`,
+  )
+}
