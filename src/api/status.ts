@@ -248,6 +248,8 @@ export interface CheckupFindings {
   readonly unsafeRules?: readonly string[]
   /** Namespaces with a rule that no longer compiles. */
   readonly brokenRules?: readonly string[]
+  /** Namespaces in which a view, trigger, rule or search index relies on a rowid that a rebuild would renumber. */
+  readonly usedRowids?: readonly string[]
   /** Namespaces that declare foreign keys, but do not enforce them by default. */
   readonly unenforcedKeys?: readonly string[]
   /** Namespaces with a foreign key that is violated, or cannot be checked. Only the leader looks for them. */

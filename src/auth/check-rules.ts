@@ -5,14 +5,11 @@ import { sqlFailed } from '../base/index.ts'
 import type { SqlResult } from '../sql/index.ts'
 import {
   foldCase,
-  IMPLICIT_ROWID_TABLES,
   quoteIdentifier,
   type RowCaller,
-  RULE_ROWID_USERS,
-  SCHEMA_ROWID_USERS,
   stringExpression,
   tryRules,
-  usersOfRowids,
+  usedRowids,
   VISITOR,
 } from '../sql/portable/index.ts'
 import { parseWallet } from './wallets/wallet.ts'
@@ -80,16 +77,6 @@ export async function checkRules(
     }
   }
   return checked
-}
-
-async function usedRowids(
-  query: (statements: readonly string[]) => Promise<readonly SqlResult[]>,
-): Promise<ReadonlyMap<string, string>> {
-  const [tables = [], ...lists] = (
-    await query([IMPLICIT_ROWID_TABLES, SCHEMA_ROWID_USERS, RULE_ROWID_USERS])
-  ).map((result) => valuesOf(result).map((row) => row.map(String)))
-  const users = lists.flat().map(([what = '', owner = '', sql = '']) => ({ what, owner, sql }))
-  return usersOfRowids(tables.flat(), users)
 }
 
 /**

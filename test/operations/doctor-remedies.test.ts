@@ -95,6 +95,14 @@ test('remedies - for foreign keys, rules and grants', async () => {
       await exec('ruled', RULED[1])
     },
   })
+  await exec('search', 'CREATE TABLE notes (id TEXT PRIMARY KEY)', 'CREATE VIEW numbered AS SELECT rowid FROM notes')
+  await followRemedy('debros rules check --namespace …', {
+    at,
+    repair: async ({ error }) => {
+      expect(error).toContain('uses the rowid of notes')
+      await exec('search', 'DROP VIEW numbered')
+    },
+  })
   await run('ruled', 'grant', '*', 'read')
   await followRemedy("debros grant '*' rows --namespace …", { at })
 

@@ -272,6 +272,7 @@ function named(
     | 'internalErrors'
     | 'unsafeRules'
     | 'brokenRules'
+    | 'usedRowids'
     | 'openToWallets'
     | 'openedBySignIn'
     | 'claimedByWallets'
@@ -288,6 +289,11 @@ function rules(answering: readonly Answering[]): Finding[] {
       kind: 'rules' as const,
       problem: `the namespace "${namespace}" has rules, but feature level 4 is unsafe for restricted callers: they can read and change hidden rows`,
       next: 'upgrade all members, then: debros cluster finalize',
+    })),
+    ...named(answering, 'usedRowids').map((namespace) => ({
+      kind: 'rules' as const,
+      problem: `the namespace "${namespace}" relies on the rowids of a table without an INTEGER PRIMARY KEY, which a rebuild renumbers`,
+      next: `find the table, and use its key instead: debros rules check --namespace ${namespace}`,
     })),
     ...named(answering, 'brokenRules').map((namespace) => ({
       kind: 'rules' as const,

@@ -103,6 +103,7 @@ export class Checkups {
         claimedByWallets: own(found.claimedByWallets),
         unsafeRules: own(found.unsafeRules),
         brokenRules: own(found.brokenRules),
+        usedRowids: own(found.usedRowids),
         unenforcedKeys: own(found.unenforcedKeys),
         orphanedRows: own(found.orphanedRows),
         appProblems: own(found.appProblems),

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { ROW_SECURITY_LEVEL, STORED_SETTINGS_LEVEL } from '../../base/index.ts'
 import type { FeatureLevel } from '../../cluster/index.ts'
 import type { SqlMachine } from '../../sql/index.ts'
-import { hasUnenforcedKeys, keyViolations, type RowCaller, tryRules } from '../../sql/portable/index.ts'
+import { hasUnenforcedKeys, keyViolations, type RowCaller, tryRules, usedRowids } from '../../sql/portable/index.ts'
 
 interface Components {
   readonly sql: Pick<SqlMachine, 'stats' | 'queryAt'>
@@ -70,7 +70,7 @@ class Scan<Label extends string> {
 /** Finds the namespaces whose rules are broken or unsafe, or whose foreign keys are unenforced or violated. */
 export class DatabaseCheckups {
   readonly #featureLevel: Components['featureLevel']
-  readonly #schemas: Scan<'ruled' | 'broken' | 'unenforced'>
+  readonly #schemas: Scan<'ruled' | 'broken' | 'unenforced' | 'rowids'>
   /** The scan for orphaned rows. It is separate from the schema scan, because reading rows can take much longer. */
   readonly #rows: Scan<'orphans'>
 
@@ -83,6 +83,7 @@ export class DatabaseCheckups {
         tried.length > 0 && 'ruled',
         isBroken && 'broken',
         (await hasUnenforcedKeys(query).catch(() => false)) && 'unenforced',
+        (await usedRowids(query)).size > 0 && 'rowids',
       ]
     })
     this.#rows = new Scan(sql, async (query) => [(await keyViolations(query)).length > 0 && 'orphans'])
@@ -98,7 +99,7 @@ export class DatabaseCheckups {
    * needs to do, because all have the same data.
    */
   async findings(readsRows = false): Promise<
-    Record<'unsafeRules' | 'brokenRules' | 'unenforcedKeys' | 'orphanedRows', string[]> & {
+    Record<'unsafeRules' | 'brokenRules' | 'usedRowids' | 'unenforcedKeys' | 'orphanedRows', string[]> & {
       scanIncomplete: boolean
     }
   > {
@@ -106,6 +107,7 @@ export class DatabaseCheckups {
     return {
       unsafeRules: this.#featureLevel.inForce < ROW_SECURITY_LEVEL ? [...this.ruled] : [],
       brokenRules: this.#schemas.namespaces('broken'),
+      usedRowids: this.#schemas.namespaces('rowids'),
       // Below this feature level, foreign keys cannot be enforced per namespace, so there is nothing to report.
       unenforcedKeys:
         this.#featureLevel.inForce < STORED_SETTINGS_LEVEL ? [] : this.#schemas.namespaces('unenforced'),

@@ -57,6 +57,7 @@ const NO_FINDINGS = {
   claimedByWallets: [],
   unsafeRules: [],
   brokenRules: [],
+  usedRowids: [],
   unenforcedKeys: [],
   orphanedRows: [],
   appProblems: [],

@@ -2,6 +2,7 @@
  * Finds the tables whose implicit rowid the schema or a rule relies on, as a search index does that is joined by `rowid`.
  * Copying such a table's rows renumbers them, and the index then leads to other rows, perhaps another user's.
  */
+import type { keyViolations } from './foreign-keys.ts'
 import { type SqlWord, wordsOf } from './scanner.ts'
 
 /** The rowid tables without an INTEGER PRIMARY KEY. That key is the only kind of primary key that has no index. */
@@ -35,6 +36,14 @@ export function usersOfRowids(tables: readonly string[], users: readonly RowidUs
     for (const table of used) if (tables.includes(table) && !found.has(table)) found.set(table, what)
   }
   return found
+}
+
+/** {@link usersOfRowids} for a database. A query that fails, as for lack of a table of rules, counts as empty. */
+export async function usedRowids(query: Parameters<typeof keyViolations>[0]): Promise<Map<string, string>> {
+  const results = await query([IMPLICIT_ROWID_TABLES, SCHEMA_ROWID_USERS, RULE_ROWID_USERS])
+  const [tables = [], ...lists] = results.map((one) => (one.kind === 'rows' ? one.values.map((row) => row.map(String)) : []))
+  const users = lists.flat().map(([what = '', owner = '', sql = '']) => ({ what, owner, sql }))
+  return usersOfRowids(tables.flat(), users)
 }
 
 function contentTableOf(words: readonly SqlWord[]): string[] {
