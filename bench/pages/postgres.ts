@@ -12,9 +12,14 @@ const NOBODY = 65_534
 /** PostgreSQL refuses to run as root. */
 const USER = process.getuid?.() === 0 ? { uid: NOBODY, gid: NOBODY } : undefined
 
-function program(name: string): string {
+/** Debian's. POSTGRES_BIN names another build, such as one with pgvector. */
+const FOLDER = process.env.POSTGRES_BIN ?? '/usr/lib/postgresql/*/bin'
+
+export const HAS_POSTGRES = globSync(`${FOLDER}/initdb`).length > 0
+
+export function program(name: string): string {
   const newestFirst = (a: string, b: string): number => b.localeCompare(a, 'en', { numeric: true })
-  const [found] = globSync([`/usr/lib/postgresql/*/bin/${name}`, `/usr/sbin/${name}`]).sort(newestFirst)
+  const [found] = globSync([`${FOLDER}/${name}`, `/usr/sbin/${name}`]).sort(newestFirst)
   if (found === undefined) throw new Error(`this scenario needs PostgreSQL and nginx; ${INSTALL}`)
   return found
 }

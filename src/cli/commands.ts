@@ -43,6 +43,7 @@ const COMMANDS: Readonly<Record<string, (context: CommandContext) => unknown>> =
   types: async (context) => (await import('./services/command-types.ts')).addTypesCommand(context),
   backup: async (context) => (await import('./backup/command-backup.ts')).addBackupCommand(context),
   restore: async (context) => (await import('./backup/command-restore.ts')).addRestoreCommand(context),
+  import: async (context) => (await import('./import/command-import.ts')).addImportCommand(context),
   history: async (context) => (await import('./backup/command-history.ts')).addHistoryCommand(context),
   branch: async (context) => (await import('./backup/command-branch.ts')).addBranchCommand(context),
   changes: async (context) => (await import('./services/command-changes.ts')).addChangesCommand(context),

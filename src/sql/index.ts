@@ -12,6 +12,7 @@ export { checkTableFilter } from './changes/change-log.ts'
 export type { ChangeMessage, ChangePage, ChangeSettings, RowHistoryPage } from './changes/types.ts'
 export { draftConflict } from './drafts/draft-session.ts'
 export type { Draft, DraftOutcome } from './drafts/types.ts'
+export { DatabaseBuilder } from './dump/database-builder.ts'
 export { isPlainText } from './dump/inspect-text.ts'
 export { SqlEngine } from './engine/engine.ts'
 export {

@@ -1,10 +1,12 @@
 /** The connection to the HTTP API of any node, which all backup commands use. */
 import { Option } from 'commander'
+import { DebrosError } from '../../base/index.ts'
 import type { ApiOptions } from '../connect/api-options.ts'
 import { type Io, processStreams } from '../io.ts'
 import { positiveNumber } from '../option-values.ts'
 import type { Endpoint } from '../shell/endpoint.ts'
 import { endpointAt } from '../shell/options.ts'
+import { asArray, askJson, asObject } from '../shell/responses.ts'
 import { watchStopSignals } from '../stop-signals.ts'
 
 export interface BackupCall {
@@ -60,6 +62,30 @@ export async function isUnknownNamespace(
   })
   response.discard()
   return response.status === 404
+}
+
+export async function checkEmpty(call: BackupCall, namespace: string | undefined): Promise<void> {
+  const [row] = await queryRows(call, "SELECT count(*) FROM sqlite_schema WHERE type = 'table'", namespace)
+  const count = Number(asArray(row)[0])
+  if (count === 0) return
+  throw new DebrosError(
+    'SHELL_INPUT_INVALID',
+    `the database has ${count} ${count === 1 ? 'table' : 'tables'}, which would be lost. Nothing was changed. Save the data with "debros backup", then use --replace to overwrite it`,
+  )
+}
+
+export async function queryRows(
+  { endpoint, signal }: BackupCall,
+  sql: string,
+  namespace: string | undefined,
+): Promise<readonly unknown[]> {
+  const query: Record<string, string> = namespace === undefined ? {} : { namespace }
+  const headers = { 'Content-Type': 'application/json' }
+  const body = JSON.stringify([sql])
+  const response = asObject(
+    await askJson(endpoint, { method: 'POST', path: 'db/query', query, headers, body, signal }),
+  )
+  return asArray(asObject(asArray(response.results)[0]).values)
 }
 
 export const ACTIVATE_APP =

@@ -10,11 +10,13 @@ import { type ApiOptions, withApi } from '../connect/api-options.ts'
 import { EXIT_FAILURE } from '../exit-codes.ts'
 import type { Io } from '../io.ts'
 import { loadFile } from '../shell/commands-data.ts'
-import { asArray, askJson, asObject, readJson, requestFailed, responseText } from '../shell/responses.ts'
+import { asArray, asObject, readJson, requestFailed, responseText } from '../shell/responses.ts'
 import {
   ACTIVATE_APP,
   type BackupCall,
+  checkEmpty,
   isUnknownNamespace,
+  queryRows,
   SAVE_NEW_SECRET,
   skipEntryOption,
   withEndpoint,
@@ -201,20 +203,10 @@ async function restoreDatabase(
   return false
 }
 
-async function checkEmpty(call: BackupCall, namespace: string | undefined): Promise<void> {
-  const [row] = await rowsOf(call, "SELECT count(*) FROM sqlite_schema WHERE type = 'table'", namespace)
-  const count = Number(asArray(row)[0])
-  if (count === 0) return
-  throw new DebrosError(
-    'SHELL_INPUT_INVALID',
-    `the database has ${count} ${count === 1 ? 'table' : 'tables'}, which would be lost. Nothing was changed. Save the data with "debros backup", then use --replace to overwrite it`,
-  )
-}
-
 /** SQL that empties the database, to prepend to a dump. It has no line breaks, so line numbers in errors stay correct. */
 async function dropAll(call: BackupCall, namespace: string | undefined): Promise<string> {
   // Drop virtual tables first, because dropping a virtual table also drops its shadow tables.
-  const rows = await rowsOf(
+  const rows = await queryRows(
     call,
     `SELECT type, name FROM sqlite_schema WHERE type IN ('table', 'view') AND name NOT LIKE 'sqlite~_%' ESCAPE '~'
       ORDER BY type DESC, sql NOT LIKE 'CREATE VIRTUAL%', name`,
@@ -225,18 +217,4 @@ async function dropAll(call: BackupCall, namespace: string | undefined): Promise
     return `DROP ${type === 'view' ? 'VIEW' : 'TABLE'} IF EXISTS ${quoteIdentifier(String(name))};`
   })
   return drops.length === 0 ? '' : `PRAGMA foreign_keys=OFF;${drops.join('')}`
-}
-
-async function rowsOf(
-  { endpoint, signal }: BackupCall,
-  sql: string,
-  namespace: string | undefined,
-): Promise<readonly unknown[]> {
-  const query: Record<string, string> = namespace === undefined ? {} : { namespace }
-  const headers = { 'Content-Type': 'application/json' }
-  const body = JSON.stringify([sql])
-  const response = asObject(
-    await askJson(endpoint, { method: 'POST', path: 'db/query', query, headers, body, signal }),
-  )
-  return asArray(asObject(asArray(response.results)[0]).values)
 }

@@ -17,6 +17,7 @@ import { visible } from './display.ts'
 import { type DotCommand, expandHome, usageError } from './dot-command.ts'
 import { type CompletenessCheck, dumpCheck, saveWhole, sqliteCheck } from './download.ts'
 import type { NodeResponse } from './endpoint.ts'
+import { POSTGRES_DUMP, USE_IMPORT } from './postgres-dump.ts'
 import { TransferProgress } from './progress.ts'
 import {
   askJson,
@@ -25,6 +26,7 @@ import {
   invalidResponse,
   parseResult,
   requestFailed,
+  requestRejected,
   responseText,
   resultsOf,
   type ShellResult,
@@ -186,7 +188,7 @@ function targetOf({ endpoint, signal }: Transfer, { namespace, note }: LoadFileO
 async function loadResult(response: NodeResponse): Promise<Loaded['result']> {
   if (response.status === 413) {
     const reason = (await responseText(response)).trim()
-    throw requestFailed(
+    throw requestRejected(
       `${reason}. Nothing was changed. Raise http.load_limit on the node to import larger files`,
     )
   }
@@ -276,6 +278,11 @@ async function openUpload(path: string): Promise<Upload> {
     )
   if (beginning.length === 0) throw new DebrosError('SHELL_FILE_INVALID', `${path} is empty`)
   const kind = isSqliteFile(beginning) ? 'sqlite' : 'sql'
+  if (kind === 'sql' && POSTGRES_DUMP.test(beginning.toString('latin1')))
+    throw new DebrosError(
+      'SHELL_FILE_INVALID',
+      `${path} is a PostgreSQL dump, whose values would change. ${USE_IMPORT}`,
+    )
   // A gzipped database cannot be validated up front: its size and checksum are only known at the end.
   const database = kind === 'sqlite' && !zipped ? await openSqliteReading(path) : undefined
   const size = database?.size ?? (await stat(path)).size

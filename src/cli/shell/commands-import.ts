@@ -1,4 +1,4 @@
-/** `.import`, which atomically inserts the rows of a CSV file into a table. */
+/** `.import`, which atomically inserts the rows of a CSV or JSON file into a table. */
 
 import { createReadStream } from 'node:fs'
 import { parse } from 'csv-parse'
@@ -21,19 +21,19 @@ import {
 import { type CommandArguments, type DotCommand, expandHome, usageError } from './dot-command.ts'
 import { loadStatements, TransactionSize } from './large-transaction.ts'
 import { renderRows } from './render.ts'
-import { requestFailed } from './responses.ts'
+import { requestRejected } from './responses.ts'
 import type { PlacedStatement, ShellSession } from './session.ts'
 import { postTransaction, readRows } from './statements.ts'
 
 export const IMPORT: DotCommand = {
   name: '.import',
   usage: '[--dry-run] [--yes] FILE TABLE',
-  summary: 'Import a CSV file into a table, which is created if it does not exist',
+  summary: 'Import a CSV or JSON file into a table, which is created if it does not exist',
   completes: 'files',
-  run: (session, args) => importCsv(session, optionsOf(args)),
+  run: (session, args) => importTable(session, optionsOf(args)),
 }
 
-interface ImportCommand extends Omit<ImportOptions, 'columns'> {
+export interface ImportCommand extends Omit<ImportOptions, 'columns'> {
   readonly path: string
   readonly table: string
   readonly acceptsDoubts: boolean
@@ -104,7 +104,7 @@ const VALUED: ReadonlySet<string> = new Set([
 ])
 const SWITCHES: ReadonlySet<string> = new Set(['exported', 'dry-run', 'yes'])
 
-async function importCsv(session: ShellSession, command: ImportCommand): Promise<void> {
+export async function importTable(session: ShellSession, command: ImportCommand): Promise<void> {
   const { path, table, acceptsDoubts, isDryRun } = command
   const { signal } = session
   const columns = await columnsOf(session, table)
@@ -174,7 +174,7 @@ async function load(
 ): Promise<Written | undefined> {
   const loaded = await loadStatements(session, () => statementsOf(plan, command))
   if (loaded === undefined) {
-    throw requestFailed(
+    throw requestRejected(
       'this file is too large for a user without the permission load; give one with --user-file',
     )
   }

@@ -7,10 +7,12 @@ import {
   StatementCollector,
   tokensOf,
   withLineFeeds,
+  wordsOf,
 } from '../../sql/portable/index.ts'
 import { isCommand, runCommand } from './commands.ts'
 import { usageError } from './dot-command.ts'
 import { readLines } from './lines.ts'
+import { PostgresDump, USE_IMPORT } from './postgres-dump.ts'
 import type { ShellSession } from './session.ts'
 import { TransactionBuffer } from './transaction.ts'
 
@@ -32,6 +34,7 @@ export class Interpreter {
   readonly #origin: Origin
   readonly #collector = new StatementCollector()
   /** While set, lines are skipped up to and including the first match. */
+  readonly #dump = new PostgresDump()
   #skipUntil: RegExp | undefined
 
   constructor(
@@ -78,6 +81,7 @@ export class Interpreter {
     if (this.#linesEndStatements && collector.open && !collector.enclosed) {
       if (beginsAnother(line, () => collector.unfinished)) await this.#endStatement()
     }
+    if (!collector.open && !this.#isTyped) this.#dump.notice(line)
     if (!collector.open && (await this.#takeCommand(line))) return
     collector.push(line)
     if (!collector.open) await this.#run()
@@ -154,10 +158,18 @@ export class Interpreter {
     const limit = `${STATEMENT_CHARS_MAX / 1024 / 1024} Mi`
     const foreign =
       sql === undefined ? { message: `a statement of more than ${limit} characters` } : foreignStatement(sql)
-    if (sql !== undefined && foreign === undefined)
-      return await this.#transaction.take({ sql: withoutPublic(sql), place: this.#session.place })
+    const own = sql === undefined || foreign !== undefined ? undefined : withoutPublic(sql)
+    const change = own && this.#dump.changeIn(own)
+    if (own !== undefined && !change)
+      return await this.#transaction.take({ sql: own, place: this.#session.place })
     this.#transaction.markRollbackOnly()
     if (foreign !== undefined) await this.#skip(foreign)
+    else {
+      await this.#session.reportError(
+        `stopped, because this PostgreSQL dump's value ${change} would change. ${USE_IMPORT}`,
+      )
+      this.#session.quit = true
+    }
     return false
   }
 
@@ -254,10 +266,23 @@ function withoutPublic(sql: string): string {
 function foreignStatement(sql: string): Foreign | undefined {
   const [verb] = headOf(sql, 1)
   if (verb === 'SET') return { message: 'SET is not supported by SQLite; use PRAGMA' }
+  if (verb === 'CREATE') return unfinishedBody(sql)
   if (verb !== 'COPY') return undefined
-  const message = 'COPY is a PostgreSQL statement; pg_dump --inserts writes INSERT instead'
+  const message = 'COPY is a PostgreSQL statement; "debros import" reads the live database'
   if (!/\bFROM\s+STDIN\b/i.test(sql)) return { message }
   return { message: `${message}. Its data, up to the next "\\.", is skipped`, until: /^\\\.\s*$/ }
+}
+
+/** The statements in these bodies are not quoted, so the first semicolon seems to end the definition. */
+function unfinishedBody(sql: string): Foreign | undefined {
+  const kind = headOf(sql, 4).find((word, at) => at > 0 && word !== 'OR' && word !== 'REPLACE')
+  if (kind !== 'FUNCTION' && kind !== 'PROCEDURE' && kind !== 'RULE') return undefined
+  const words = wordsOf(sql)
+  const message = `CREATE ${kind} is a PostgreSQL statement, so its body is skipped`
+  const depth = words.reduce((sum, { symbol }) => sum + Number(symbol === '(') - Number(symbol === ')'), 0)
+  if (kind === 'RULE') return depth > 0 ? { message, until: /^\);\s*$/ } : undefined
+  const isAtomic = words.some(({ word }, at) => word === 'atomic' && words[at - 1]?.word === 'begin')
+  return isAtomic && !/(?:\n|ATOMIC\s+)END;$/i.test(sql) ? { message, until: /^END;\s*$/i } : undefined
 }
 
 const BEGINNINGS = new Set(

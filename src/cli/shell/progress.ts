@@ -41,9 +41,12 @@ export class TransferProgress implements Disposable {
 export function describeProgress(bytes: number, totalBytes: number | undefined, elapsedMs: number): string {
   const rate = `${formatBytes(bytes / (elapsedMs / 1_000))}/s`
   if (!totalBytes) return `${formatBytes(bytes)}  ${rate}`
-  const part = Math.min(1, bytes / totalBytes)
-  const bar = '#'.repeat(Math.floor(part * 20)).padEnd(20, '.')
-  return `[${bar}] ${Math.floor(part * 100)}%  ${formatBytes(bytes)} of ${formatBytes(totalBytes)}  ${rate}`
+  return `${progressBar(bytes / totalBytes)}  ${formatBytes(bytes)} of ${formatBytes(totalBytes)}  ${rate}`
+}
+
+export function progressBar(fraction: number): string {
+  const part = Math.min(1, fraction)
+  return `[${'#'.repeat(Math.floor(part * 20)).padEnd(20, '.')}] ${Math.floor(part * 100)}%`
 }
 
 export function formatBytes(bytes: number): string {

@@ -64,13 +64,21 @@ export async function succeeded(
     response.discard()
     const { permission } = response
     const next = `: this needs a user with the permission ${permission}; give one with --user-file or DEBROS_USER`
-    throw requestFailed(permission === undefined ? 'unauthorized' : `unauthorized${next}`)
+    throw requestRejected(permission === undefined ? 'unauthorized' : `unauthorized${next}`)
   }
   const text = (await responseText(response)).trim().slice(0, MESSAGE_CHARS_MAX)
-  throw requestFailed(`server responded with ${response.statusLine}${text === '' ? '' : `: ${text}`}`)
+  const isRejected = response.status >= 400 && response.status < 500 && response.status !== 408
+  throw (isRejected ? requestRejected : requestFailed)(
+    `server responded with ${response.statusLine}${text === '' ? '' : `: ${text}`}`,
+  )
 }
 
-/** The error for a request that the server rejected. */
+/** The error for a request that has changed nothing. */
+export function requestRejected(message: string): DebrosError {
+  return new DebrosError('SHELL_REQUEST_REJECTED', message)
+}
+
+/** The error for a request that failed, perhaps after it was applied. */
 export function requestFailed(message: string): DebrosError {
   return new DebrosError('SHELL_REQUEST_FAILED', message, { outcome: 'unknown' })
 }

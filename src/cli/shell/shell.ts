@@ -91,7 +91,11 @@ export async function runShell(
 }
 
 /** Detects whether the server is debros or rqlite, and prints the welcome message. */
-async function connect(session: ShellSession, name: ShellName, namespace: string | undefined): Promise<void> {
+export async function connect(
+  session: ShellSession,
+  name: ShellName,
+  namespace: string | undefined,
+): Promise<void> {
   const { endpoint, output, signal } = session
   const response = await endpoint.call({ path: 'status', signal })
   // Tolerate a denied request: a user who may not read `/status` can still use the rest of the API.

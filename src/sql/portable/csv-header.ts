@@ -133,7 +133,7 @@ function guessedTargets(header: CsvRow, columns: readonly ImportColumn[]): CsvLa
   return targets
 }
 
-function chosen(into: readonly string[], columns: readonly ImportColumn[]): CsvLayout['targets'] {
+export function chosen(into: readonly string[], columns: readonly ImportColumn[]): CsvLayout['targets'] {
   const names = columns.map(({ name }) => name)
   const targets = into.map((name) => (name === '' ? undefined : columns[indexIn(names, name)]))
   for (const [i, name] of into.entries()) {

@@ -1,5 +1,5 @@
 /**
- * The CSV importer of the shell and the console. It reads the whole file before anything is written, and returns a plan:
+ * The CSV and JSON importer of the shell and the console. It reads the whole file before anything is written, and returns a plan:
  * the column mapping, the first rows as they would be stored, and the doubts that the user has to accept. Files are
  * streamed, and read again for the statements, so their size does not matter.
  */
@@ -9,6 +9,8 @@ import { asFlag, Findings, invalidCsv, type NameOption } from './csv-findings.ts
 import { type CsvLayout, type HeaderOptions, layoutOf, type NumberedRow } from './csv-header.ts'
 import { type CsvParse, type CsvRow, csvRows, filled, separatorOf } from './csv-rows.ts'
 import { ColumnReader, type ValueOptions } from './csv-values.ts'
+import { planJsonImport } from './json-import.ts'
+import { isJson, jsonRecords } from './json-records.ts'
 import { quoteIdentifier, quoteString } from './quote.ts'
 
 export interface ImportOptions extends HeaderOptions, ValueOptions {
@@ -50,12 +52,22 @@ export async function planImport(
   options: ImportOptions,
 ): Promise<ImportPlan> {
   const ofFile = new Findings()
-  const { from, hasExactQuotes, separator, assumedEncoding, read } = await openCsv(
-    bytes,
-    parse,
-    options,
-    ofFile,
-  )
+  const { option = asFlag } = options
+  const encoding = options.encoding ?? (await encodingOf(bytes, ofFile, option))
+  const assumedEncoding =
+    options.encoding === undefined && encoding === 'windows-1252' ? 'Windows-1252' : undefined
+  const texts = (): AsyncGenerator<string> => textsOf(bytes, encoding, { option })
+  let sample = ''
+  for await (const text of texts()) {
+    sample += text.slice(0, SAMPLE_CHARS)
+    if (sample.length >= SAMPLE_CHARS) break
+  }
+  if (options.separator === undefined && isJson(sample)) {
+    const plan = await planJsonImport(() => jsonRecords(texts()), options)
+    const [notes, doubts] = [ofFile.messages('note'), ofFile.messages('doubt')]
+    return { ...plan, assumedEncoding, notes: [...notes, ...plan.notes], doubts: [...doubts, ...plan.doubts] }
+  }
+  const { from, hasExactQuotes, separator, read } = await openCsv({ texts, sample }, parse, options, ofFile)
   const first: NumberedRow[] = []
   for await (const row of read()) {
     const fields = from === 'console' ? row.fields.map(unescapeFormula) : row.fields
@@ -71,7 +83,7 @@ export async function planImport(
       const { line, fields, quoted } = row
       if (fields.some((text) => text.includes('\0'))) throw invalidCsv(`line ${line} has a NUL character`)
       if (line <= (layout.header?.line ?? 0)) continue
-      checkShape(row, layout, from === 'console' ? undefined : findings, options.option ?? asFlag)
+      checkShape(row, layout, from === 'console' ? undefined : findings, option)
       if (separator === '\t' && fields.some((text) => text.includes('\t') && /[\r\n]/.test(text)))
         findings?.add('doubt', line, 'a quote that may have swallowed the next rows: they become one value')
       const values = readers.map((reader, i) => {
@@ -107,7 +119,7 @@ export async function planImport(
   return changed.length > 0 ? await survey() : plan
 }
 
-interface CsvFile extends Pick<ValueOptions, 'from'>, Pick<ImportPlan, 'assumedEncoding'> {
+interface CsvFile extends Pick<ValueOptions, 'from'> {
   readonly hasExactQuotes: boolean
   readonly separator: string
   /** Yields the rows that are neither skipped nor empty. */
@@ -115,24 +127,16 @@ interface CsvFile extends Pick<ValueOptions, 'from'>, Pick<ImportPlan, 'assumedE
 }
 
 async function openCsv(
-  bytes: CsvBytes,
+  { texts, sample }: { readonly texts: () => AsyncGenerator<string>; readonly sample: string },
   parse: CsvParse,
   options: ImportOptions,
   ofFile: Findings,
 ): Promise<CsvFile> {
-  const { option = asFlag } = options
-  const encoding = options.encoding ?? (await encodingOf(bytes, ofFile, option))
-  let sample = ''
-  for await (const text of textsOf(bytes, encoding, { option })) {
-    sample += text.slice(0, SAMPLE_CHARS)
-    if (sample.length >= SAMPLE_CHARS) break
-  }
   const found = separatorOf(
     sample,
     options.columns?.map(({ name }) => name),
   )
-  const rows = (separator: string): AsyncGenerator<CsvRow> =>
-    csvRows(textsOf(bytes, encoding, { option }), { ...found, separator }, parse)
+  const rows = (separator: string): AsyncGenerator<CsvRow> => csvRows(texts(), { ...found, separator }, parse)
   let { from } = options
   const hasExactQuotes = (from ?? 'console') === 'console' && (await isConsoleExport(sample, rows(',')))
   if (from === undefined && hasExactQuotes) {
@@ -158,9 +162,7 @@ async function openCsv(
       else findings?.add('note', row.line, 'no values: empty rows are not imported')
     }
   }
-  const assumedEncoding =
-    options.encoding === undefined && encoding === 'windows-1252' ? 'Windows-1252' : undefined
-  return { from, hasExactQuotes, separator, assumedEncoding, read }
+  return { from, hasExactQuotes, separator, read }
 }
 
 function checkShape(
@@ -206,7 +208,9 @@ export async function* importStatements(
 ): AsyncGenerator<ImportStatement> {
   const names = targets.flatMap((column) => (column ? quoteIdentifier(column.name) : []))
   if (isNew) {
-    const types = names.map((name) => `${name} TEXT`).join(', ')
+    const types = targets
+      .flatMap((column) => (column ? `${quoteIdentifier(column.name)} ${column.type}`.trimEnd() : []))
+      .join(', ')
     yield { sql: `CREATE TABLE ${quoteIdentifier(table)}(${types})`, line: undefined }
   }
   const insert = `INSERT INTO ${quoteIdentifier(table)}(${names.join(', ')})`

@@ -58,3 +58,20 @@ export class ColumnNumbers {
     return examples.some((text, i) => this.read(text) !== before[i])
   }
 }
+
+const NUMBER_CHARS_MAX = 400
+
+/** Whether SQLite stores this decimal number without losing a digit: as an INTEGER, or unless `asInteger`, as a REAL. */
+export function fitsSqlite(number: string, { asInteger = false } = {}): boolean {
+  if (/^-?\d{1,19}$/.test(number) && BigInt.asIntN(64, BigInt(number)) === BigInt(number)) return true
+  const digitsOf = (text: string): string =>
+    text.replace(/e.*/i, '').replace(/\D/g, '').replace(/^0+/, '').replace(/0+$/, '')
+  if (asInteger || number.length > NUMBER_CHARS_MAX || !Number.isFinite(Number(number))) return false
+  const digits = digitsOf(number)
+  // Programs print a double with its shortest digits, or with a fixed count of them.
+  const forms = [
+    String(Number(number)),
+    Number(number).toExponential(Math.min(Math.max(digits.length - 1, 0), 16)),
+  ]
+  return forms.some((form) => digitsOf(form) === digits)
+}

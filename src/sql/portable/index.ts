@@ -2,6 +2,7 @@
 export * from './batch.ts'
 export { consoleField } from './csv-exports.ts'
 export * from './csv-import.ts'
+export { fitsSqlite } from './csv-numbers.ts'
 export * from './csv-target.ts'
 export * from './denials.ts'
 export * from './foreign-keys.ts'

@@ -141,10 +141,13 @@ function ImportDialog({
     <Dialog title="Import a CSV file" close={close} isWide>
       <Form submit={() => act(run)}>
         <fieldset disabled={isBusy}>
-          <Field label="File" hint="Separated by commas, semicolons or tabs.">
+          <Field
+            label="File"
+            hint="Separated by commas, semicolons or tabs. A JSON array or NDJSON works too."
+          >
             <input
               type="file"
-              accept=".csv,.tsv,.txt,text/csv"
+              accept=".csv,.tsv,.txt,.json,.jsonl,.ndjson,text/csv"
               required
               onChange={({ currentTarget }) => {
                 const [chosen] = currentTarget.files ?? []

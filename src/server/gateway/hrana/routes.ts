@@ -13,6 +13,7 @@ import { type Call, get, json, OK, post, type Route } from '../route.ts'
 import { fromBaton, toBaton } from './baton.ts'
 import { CURSOR, components, PIPELINE, type StreamRequest, V1_BATCH, V1_EXECUTE } from './requests.ts'
 import { hranaErrorOf } from './responses.ts'
+import { STATEMENTS_ROUTE } from './statements-route.ts'
 import type { Stream, StreamCall } from './stream.ts'
 
 export const PIPELINE_REFUSAL = 'invalid body: {baton?, requests: [Hrana request]}'
@@ -21,6 +22,7 @@ const TOKEN_ADVICE =
 const V1_REPLIES = { 200: z.object({ result: z.looseObject({}) }) }
 
 export const HRANA_ROUTES: readonly Route[] = [
+  STATEMENTS_ROUTE,
   post('/v1/execute', {
     summary: 'Run a statement on a stream of its own (Hrana 1)',
     body: { schema: V1_EXECUTE, components, refusal: 'invalid body: {stmt: {sql, args?: [Hrana value]}}' },

@@ -97,7 +97,15 @@ export async function handleLoad(context: RequestContext): Promise<HttpReply> {
   const redirect = await redirectRequest(context, node)
   if (redirect !== undefined) return redirect
   try {
-    return documentReply(context, 'execute', await node.database.load(body.stream(), loadOptions(context)))
+    const reply = documentReply(
+      context,
+      'execute',
+      await node.database.load(body.stream(), loadOptions(context)),
+    )
+    return {
+      ...reply,
+      headers: { ...reply.headers, 'x-debros-load-limit': String(server.host.limits.loadBytesMax) },
+    }
   } catch (error) {
     return failure(error, context)
   }

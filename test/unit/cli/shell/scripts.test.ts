@@ -307,7 +307,7 @@ describe('transactions', () => {
     [
       ['COPY t FROM stdin;', 'a', 'DELETE FROM t;'],
       [
-        'Error: COPY is a PostgreSQL statement; pg_dump --inserts writes INSERT instead. Its data, up to the next "\\.", is skipped (line 1)',
+        'Error: COPY is a PostgreSQL statement; "debros import" reads the live database. Its data, up to the next "\\.", is skipped (line 1)',
         'ERR! the rest was skipped: unterminated COPY or DELIMITER block (line 1)',
       ],
     ],

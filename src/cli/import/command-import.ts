@@ -1,0 +1,112 @@
+/** `debros import`: moves data in from PostgreSQL, or from a CSV or JSON file. */
+import { parse } from 'node:path'
+import { Option } from 'commander'
+import { checkNamespace, DEFAULT_NAMESPACE, DebrosError, errorMessage } from '../../base/index.ts'
+import { type BackupCall, withEndpoint } from '../backup/backup-call.ts'
+import type { CommandContext } from '../commands.ts'
+import { type ApiOptions, withApi } from '../connect/api-options.ts'
+import { projectNamespace } from '../connect/client-options.ts'
+import { EXIT_FAILURE, EXIT_UNKNOWN } from '../exit-codes.ts'
+import type { Io } from '../io.ts'
+
+const HELP = `
+From PostgreSQL, it reads one snapshot, prints its plan, and builds a SQLite file in TMPDIR. Once row counts and
+checksums match, that file replaces the namespace's database. The password can be in PGPASSWORD or ~/.pgpass.
+
+A file's rows are added to a table, which is created if need be. Either way, all is imported or nothing.
+
+Examples:
+  $ debros import postgres://user@host/shop --dry-run
+  $ debros import postgres://user@host/shop --namespace shop
+  $ debros import postgres://user@host/shop --namespace shop --schema public --schema billing --exclude audit_log
+  $ debros import orders.ndjson --table orders
+`
+
+interface ImportOptions extends ApiOptions {
+  readonly namespace: string
+  readonly dryRun?: boolean
+  readonly schema?: readonly string[]
+  readonly exclude?: readonly string[]
+  readonly replace?: boolean
+  readonly json?: boolean
+  readonly table?: string
+  readonly yes?: boolean
+  readonly null?: string
+  readonly colsep?: string
+  readonly encoding?: string
+}
+
+const FOR_POSTGRES = ['schema', 'exclude', 'replace', 'json'] as const
+const FOR_FILES = ['table', 'yes', 'null', 'colsep', 'encoding'] as const
+
+export function addImportCommand({ program, io, finish }: CommandContext): void {
+  const repeated = (flags: string, description: string): Option =>
+    new Option(flags, `${description}; can be repeated`).argParser((one, all: readonly string[] = []) => [
+      ...all,
+      one,
+    ])
+  const command = program
+    .command('import')
+    .summary('import a PostgreSQL database, or a CSV or JSON file')
+    .description('Imports the tables of a PostgreSQL database, or the rows of a CSV, JSON or NDJSON file.')
+    .argument('<source>', 'a postgres:// URL, or a file')
+    .option('--namespace <name>', 'namespace to import into, or . for that in debros.json', DEFAULT_NAMESPACE)
+    .option('--dry-run', 'only show the plan')
+    .addOption(repeated('--schema <name>', 'PostgreSQL: a schema to import, by default public'))
+    .addOption(repeated('--exclude <table>', 'PostgreSQL: a table to leave out'))
+    .option('--replace', "PostgreSQL: overwrite the namespace's tables and rules")
+    .option('--json', 'PostgreSQL: print the plan and the result as JSON')
+    .option('--table <name>', "file: the table to add the rows to (default: the file's name)")
+    .option('--yes', 'file: import despite doubtful values')
+    .option('--null <text>', 'CSV: the unquoted text that means NULL')
+    .option('--colsep <character>', 'CSV: the separator, which is otherwise detected')
+    .option('--encoding <name>', 'file: the encoding, which is otherwise detected')
+    .addHelpText('after', HELP)
+  withApi(command).action(async (source: string, options: ImportOptions) => {
+    const isPostgres = /^postgres(?:ql)?:/.test(source)
+    // Not repeated in the message, since it may hold a password.
+    if (!isPostgres && /:\/\/|password=/i.test(source))
+      command.error('error: the source must be a postgres:// URL, or a file')
+    const misplaced = (isPostgres ? FOR_FILES : FOR_POSTGRES).find((name) => options[name] !== undefined)
+    if (misplaced !== undefined)
+      command.error(`error: --${misplaced} is only for ${isPostgres ? 'files' : 'PostgreSQL'}`)
+    const namespace = checkNamespace((options.namespace === '.' && projectNamespace()) || options.namespace)
+    await withEndpoint(options, io, async (call) => {
+      try {
+        if (!(await run(call, source, { ...options, namespace }, isPostgres, io))) finish(EXIT_FAILURE)
+      } catch (error) {
+        if (!call.endpoint.writes || (error instanceof DebrosError && error.outcome !== 'unknown'))
+          throw error
+        io.error(
+          `debros: ${errorMessage(error)}\nThe outcome is unknown: ${namespace} has all of the import, or none of it. Check before you retry.`,
+        )
+        finish(EXIT_UNKNOWN)
+      }
+    })
+  })
+}
+
+/** The importers are loaded lazily, to keep --help fast. */
+async function run(
+  call: BackupCall,
+  source: string,
+  options: ImportOptions,
+  isPostgres: boolean,
+  io: Io,
+): Promise<boolean> {
+  const common = { namespace: options.namespace, isDryRun: options.dryRun === true }
+  if (!isPostgres) {
+    const { table = parse(source).name, yes = false, null: nullText, colsep, encoding } = options
+    const format = { nullText, encoding, separator: colsep?.replace('\\t', '\t') || undefined }
+    const { importFile } = await import('./import-file.ts')
+    return await importFile(call, { ...common, ...format, path: source, table, acceptsDoubts: yes }, io)
+  }
+  const { schema = ['public'], exclude: excluded = [], replace = false, json: isJson = false } = options
+  const { importPostgres } = await import('./postgres/index.ts')
+  await importPostgres(
+    call,
+    { ...common, url: source, schemas: [...new Set(schema)], excluded, replace, isJson },
+    io,
+  )
+  return true
+}
