@@ -33,6 +33,7 @@ const TOUCH_MS = 6 * 60 * 60_000
 const HEALTH_MS = 20_000
 /** How long a failed request's error may take to appear in the output. */
 const OUTPUT_MS = 200
+const LAST_OUTPUT_MS = 1_000
 /** What libraries read to choose a native module, a time zone or a font. */
 const SYSTEM_FILES = [
   '/usr/bin/ldd',
@@ -134,7 +135,11 @@ export class AppProcess {
     if (child.stdout) readOutputLines(child.stdout, print)
     if (child.stderr) readOutputLines(child.stderr, print)
     child.on('error', (error) => print(error.message))
-    child.on('exit', () => killGroup(child))
+    child.on('exit', () => {
+      killGroup(child)
+      // A child in another group may keep the output open.
+      setTimeout(() => child.stdio.map((stream) => stream?.destroy()), LAST_OUTPUT_MS).unref()
+    })
     this.ended = new Promise<string>((resolve) => {
       child.on('close', (code, how) =>
         resolve(`the process ended with ${how ?? `exit code ${code}`}${this.#lastOutput}`),
@@ -213,22 +218,17 @@ export class AppProcess {
   /** Runs a scheduled event in the app. Resolves with the server code's error, if any. Rejects if the process exits. */
   async tick(event: ScheduledEvent, lock: RecordLock): Promise<string | undefined> {
     if (lock.leftMs() <= 0) throw deployFailed('the lock was lost')
-    using _lease = this.#lease(lock)
+    const sendLease = (): void => this.#send({ type: 'lease', untilMs: machineMs() + lock.leftMs() })
+    sendLease()
+    using _timer = setInterval(sendLease, LEASE_RENEWAL_MS)
     return await this.#call({ type: 'tick', event }, TICK_MS_MAX)
   }
 
   /** Runs a process that was started as a script. Resolves with how it ended, unless it has succeeded. */
-  async runScript(lock: RecordLock): Promise<string | undefined> {
-    using _lease = this.#lease(lock)
-    if (lock.leftMs() > 0) this.#send({ type: 'run' })
+  async runScript(): Promise<string | undefined> {
+    this.#send({ type: 'run' })
     const [how] = (await this.ended).split('\n', 1)
     return this.#child.exitCode === 0 ? undefined : how
-  }
-
-  #lease(lock: RecordLock): Disposable {
-    const sendLease = (): void => this.#send({ type: 'lease', untilMs: machineMs() + lock.leftMs() })
-    sendLease()
-    return setInterval(sendLease, LEASE_RENEWAL_MS)
   }
 
   #send(message: ToApp): void {
@@ -248,7 +248,7 @@ export class AppProcess {
   }
 }
 
-/** Ends what the process has started, which would also keep its output open. */
+/** Ends what the process has started. */
 function killGroup({ pid }: ChildProcess): void {
   try {
     if (pid !== undefined) process.kill(-pid, 'SIGKILL')

@@ -20,7 +20,7 @@ import {
 import type { HostedApp } from './hosted-app.ts'
 import { callMembers } from './members.ts'
 import { monitorOf } from './monitor.ts'
-import { deploy } from './new-deployment.ts'
+import { type DeployCaller, deploy } from './new-deployment.ts'
 
 const SESSION_MS = 60 * 60_000
 const HEARTBEAT_MS = 10_000
@@ -37,7 +37,7 @@ type Handlers = {
   readonly [Name in keyof DeployCalls]: (
     app: HostedApp,
     body: Buffer,
-    caller: { readonly generation: number; readonly report: (progress: DeployProgress) => void },
+    caller: DeployCaller & { readonly generation: number },
   ) => Promise<DeployCalls[Name][1]>
 }
 
@@ -63,9 +63,9 @@ const HANDLERS: Handlers = {
   async platforms(app) {
     return { platforms: (await callMembers(app, 'platform', null)).flatMap(({ result }) => result ?? []) }
   },
-  async deploy(app, body, { report }) {
-    using _heartbeat = setInterval(() => report({}), HEARTBEAT_MS)
-    return await deploy(app, read(DEPLOYMENT, body), report)
+  async deploy(app, body, caller) {
+    using _heartbeat = setInterval(() => caller.report({}), HEARTBEAT_MS)
+    return await deploy(app, read(DEPLOYMENT, body), caller)
   },
   rollback: (app, body) =>
     switchTo(app, (state) => rolledBack(state, read(z.object({ to: z.int().optional() }), body).to)),
@@ -123,18 +123,21 @@ export async function serveDeployCall(
     if (request.method !== 'POST' || !Object.hasOwn(HANDLERS, name))
       throw deployFailed('there is no such call')
     const body = await bodyOf(request)
-    await app.catchUp()
-    // The secret may have been rotated while the body arrived, or while this node lagged.
-    await app.node.secretWatch.check()
-    const isRetired = generationOf(app.node.secret(), app.site.namespace, key) === undefined
-    app.records.checkReadable('state') // it says which keys are revoked
-    // Starting from scratch would generate new secrets, which cannot decrypt the restored data.
-    if (name !== 'list' && app.state.versions.length === 0) app.records.checkReadable('restored')
-    if (isRetired || generation < validGeneration(app))
-      throw new DebrosError('AUTH_INVALID', 'this deploy key was revoked')
+    const authorize = async (): Promise<void> => {
+      await app.catchUp()
+      // The secret may have been rotated while the call waited, or while this node lagged.
+      await app.node.secretWatch.check()
+      const isRetired = generationOf(app.node.secret(), app.site.namespace, key) === undefined
+      app.records.checkReadable('state') // it says which keys are revoked
+      // Starting from scratch would generate new secrets, which cannot decrypt the restored data.
+      if (name !== 'list' && app.state.versions.length === 0) app.records.checkReadable('restored')
+      if (isRetired || generation < validGeneration(app))
+        throw new DebrosError('AUTH_INVALID', 'this deploy key was revoked')
+    }
+    await authorize()
     await keepRestoredSecrets(app) // or the background job would conflict with this call's change
     await app.sync()
-    send(200, await HANDLERS[name as keyof Handlers](app, body, { generation, report })) // checked above
+    send(200, await HANDLERS[name as keyof Handlers](app, body, { generation, report, authorize })) // checked above
   } catch (error) {
     const {
       code = 'DEPLOY_FAILED',

@@ -8,9 +8,10 @@ import { type DeployCalls, type DeployProgress, deployFailed, type Switched } fr
 import { currentManifestOf, type HostedApp } from './hosted-app.ts'
 import { type RecordLock, withLock } from './locks.ts'
 import { checkPage } from './page-check.ts'
-import type { AppState } from './types.ts'
+import type { AppSecrets, AppState } from './types.ts'
 
 const LOCK_NAME = 'deployment'
+const PENDING_SECRETS = 'pending secrets'
 /** Longer than the lock of a failed node lasts. */
 const LOCK_WAIT_MS = 30_000
 const LOCK_POLL_MS = 250
@@ -19,19 +20,27 @@ const RELEASE_MINUTES_MAX = 15
 
 type Report = (progress: DeployProgress) => void
 
+export interface DeployCaller {
+  readonly report: Report
+  /** Catches up with the cluster, and rejects if the caller's key has been revoked. */
+  readonly authorize: () => Promise<void>
+}
+
 export function deploy(
   app: HostedApp,
   { manifest, page }: DeployCalls['deploy'][0],
-  report: Report,
+  { report, authorize }: DeployCaller,
 ): Promise<Switched> {
   return locked(app, async (lock) => {
     // Another node may take the lock over, and must be the only one that starts new code.
     using _listening = addAbortListener(lock.signal, () => app.dropPrepared())
-    await app.catchUp()
+    await authorize()
     const checkLock = (): void => {
       if (lock.signal.aborted) throw deployFailed('the cluster had no quorum, so nothing was switched; retry')
     }
-    return await switchTo(app, (state) => withVersion(app, state, manifest), {
+    const change = async (state: AppState) =>
+      await withLastingSecrets(app, state, await withVersion(app, state, manifest))
+    const switched = await switchTo(app, change, {
       async beforeStart(state) {
         await runRelease(app, state, lock, report)
         checkLock()
@@ -41,7 +50,24 @@ export function deploy(
         checkLock()
       },
     })
+    const { version, value } = app.records.get<AppSecrets>(PENDING_SECRETS)
+    if (Object.keys(value ?? {}).some((name) => name in app.state.secrets)) {
+      const left = Object.entries(value ?? {}).filter(([name]) => !(name in app.state.secrets))
+      await app.records.swap(PENDING_SECRETS, version, Object.fromEntries(left)).catch(() => {}) // the next one retries
+    }
+    return switched
   })
+}
+
+/** Code may encrypt data with a new generated secret before the deployment fails, so the retry must get the same one. */
+async function withLastingSecrets(app: HostedApp, before: AppState, after: AppState): Promise<AppState> {
+  const { version, value: pending = {} } = app.records.get<AppSecrets>(PENDING_SECRETS)
+  const added = Object.entries(after.secrets).filter(([name]) => !(name in before.secrets))
+  const lasting = Object.fromEntries(added.map(([name, value]) => [name, pending[name] ?? value]))
+  const isStored = added.every(([name]) => name in pending)
+  if (!isStored && !(await app.records.swap(PENDING_SECRETS, version, { ...pending, ...lasting })))
+    throw deployFailed('another change of the app came first; retry')
+  return { ...after, secrets: { ...after.secrets, ...lasting } }
 }
 
 async function locked<T>(app: HostedApp, work: (lock: RecordLock) => Promise<T>): Promise<T> {
@@ -75,7 +101,7 @@ async function runRelease(app: HostedApp, state: AppState, lock: RecordLock, rep
   const process = await app.startReleaseScript(manifest, state, { add }, signal).catch((error: unknown) => {
     throw deployFailed(`the release script did not start, so nothing was switched: ${errorMessage(error)}`)
   })
-  const failure = await process.runScript(lock)
+  const failure = await process.runScript()
   if (failure === undefined) return
   if (!signal.aborted && lock.leftMs() > 0)
     throw deployFailed(`the release script failed, so nothing was switched: ${failure}`)

@@ -1,5 +1,6 @@
 /** Looks at a version that is not live yet as a browser would: its home page, and the scripts and styles that it names. */
 import { unescape as decodePath } from 'node:querystring'
+import { setImmediate } from 'node:timers/promises'
 import { isGatewayPath, isRouted, type PageReport, routesOf } from './format/index.ts'
 import type { HostedApp } from './hosted-app.ts'
 import type { AppRelease } from './release.ts'
@@ -9,7 +10,7 @@ const CHECK_MS = 20_000
 const REDIRECTS_MAX = 5
 const ASSETS_MAX = 200
 const CONCURRENCY = 6
-/** The page is parsed on Raft's thread. */
+const STEP_CHARS = 4_096
 const PAGE_BYTES_MAX = 1024 * 1024
 const HTML = 'text/html'
 const RUN_SCRIPT = /^(?:module|(?:text|application)\/(?:java|ecma)script|)$/i
@@ -34,7 +35,7 @@ export async function checkPage(app: HostedApp, release: AppRelease): Promise<Pa
   const visit = { app, release, signal: AbortSignal.timeout(CHECK_MS) }
   const home = new URL('/', app.site.url)
   const { url, status, html } = await follow(visit, home, HTML)
-  const assets = html === undefined || status !== 200 ? [] : await assetsIn(html, url)
+  const assets = html === undefined || status !== 200 ? [] : await assetsIn(html, url, visit.signal)
   const due = assets.filter((asset) => isOwn(visit, asset)).slice(0, ASSETS_MAX)
   const missing: { path: string; problem: string }[] = []
   let fetched = 0
@@ -108,13 +109,13 @@ async function textOf(body: AsyncIterable<Uint8Array>): Promise<string> {
 }
 
 /** The scripts and styles that a browser would load, without duplicates. */
-export async function assetsIn(html: string, page: URL): Promise<URL[]> {
+async function assetsIn(html: string, page: URL, signal: AbortSignal): Promise<URL[]> {
   const { Parser } = await import('htmlparser2')
   const references: string[] = []
   let base: string | undefined
   let inertDepth = 0
   const isInert = (name: string): boolean => name === 'template' || name === 'noscript'
-  new Parser({
+  const parser = new Parser({
     onopentag(name, { src, href, rel = '', type = '', nomodule }) {
       if (isInert(name)) inertDepth++
       if (inertDepth > 0) return
@@ -126,7 +127,12 @@ export async function assetsIn(html: string, page: URL): Promise<URL[]> {
     onclosetag(name) {
       if (isInert(name)) inertDepth--
     },
-  }).end(html)
+  })
+  // In steps, because this is Raft's thread, and some markup takes quadratic time.
+  for (let at = 0; at < html.length && !signal.aborted; at += STEP_CHARS) {
+    parser.write(html.slice(at, at + STEP_CHARS))
+    await setImmediate()
+  }
   const { href } = URL.parse(base ?? '', page.href) ?? page
   const urls = references.flatMap((reference) => URL.parse(reference, href) ?? [])
   return [...new Map(urls.map((url) => [url.href, url])).values()]

@@ -444,6 +444,11 @@ test('rehearsal - does not conflict with writers, and cannot commit', async () =
   ])
 })
 
+test('migrate - a date is one version, so count_down does not undo sign_up', async () => {
+  const files = { '2026_02_03_sign_up.sql': LOG, '2026_09_20_count_down.sql': ADD }
+  expect((await migrate(files)).applied).toHaveLength(2)
+})
+
 test('migrate - skips undo files, but not a migration that only sounds like one', async () => {
   const DROP = 'DROP TABLE log;'
   const files = {
@@ -482,10 +487,12 @@ test('migrate - stops at a rebuild that renumbers the rows of a search index', a
       INSERT INTO debros_rules VALUES ('t', 'read', 'id = caller() AND rowid IN (SELECT rowid FROM words)');`,
   })
   const columns = 'id TEXT PRIMARY KEY, body'
-  expect(await migrate({ '2.sql': rebuilding(columns, 'SELECT *') })).toMatchObject({
-    code: 3,
-    checks: ['renumbered-rows'],
-  })
+  for (const copy of [
+    rebuilding(columns, 'SELECT *'),
+    rebuilding(columns, 'SELECT *').replace(/FROM t\b/, 'FROM t ORDER BY rowid'),
+    rebuilding(`${columns}, old`, 'SELECT *, rowid'),
+  ])
+    expect(await migrate({ '2.sql': copy }), copy).toMatchObject({ code: 3, checks: ['renumbered-rows'] })
   const BOOTSTRAP_PEERS = cluster.nodes[0].node.multiaddrs[0]
   const { error } = await debrosWith('', ['rules', 'check', '--namespace', namespace], { BOOTSTRAP_PEERS })
   expect(error).toContain('the read rule of t uses the rowid of t')
@@ -511,6 +518,10 @@ test("migrate - records Drizzle's files in its own table, also those that were a
   expect(await recorded()).toEqual(expected)
   await migrate({ 'meta/_journal.json': journal(3), 'c.sql': 'DELETE FROM log;' }, '--baseline', 'c')
   expect(await recorded()).toHaveLength(6)
+  // Drizzle would run a file again that has a later time.
+  const regenerated = { 'meta/_journal.json': journal(3).replace('"when":7', '"when":9') }
+  for (const _ of [1, 2]) expect(await migrate(regenerated)).toMatchObject({ code: 0, applied: [] })
+  expect(await values('SELECT max(created_at) FROM __drizzle_migrations')).toEqual([9])
 })
 
 test('migrate - records the folders of Drizzle 1 by name', async () => {

@@ -1,7 +1,10 @@
 /** What a new deployment goes through, and what its code may do. */
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
+import { deployKeyOf } from '../../src/deploy/format/index.ts'
+import { SECRET } from '../processes/https-cluster.ts'
 import { hostedApp, soon, WITH_PEBBLE, writeProject } from './hosted-app.ts'
 
 const EXECUTE = `
@@ -16,8 +19,8 @@ async function execute(sql) {
 
 test('release - runs once for each new version, and alone', WITH_PEBBLE, async () => {
   const { nodes, debros, directory } = await hostedApp(3)
-  const write = (rest: string) => {
-    writeProject(directory, { server: 'runs.mjs', release: 'release.mjs' })
+  const write = (rest: string, settings = {}) => {
+    writeProject(directory, { server: 'runs.mjs', release: 'release.mjs', ...settings })
     const server = `export default { fetch: async () => new Response((await execute('SELECT * FROM runs')).length) }`
     writeFileSync(join(directory, 'runs.mjs'), `${EXECUTE}\n${server}`)
     const record = `await execute('CREATE TABLE IF NOT EXISTS runs (a)'); await execute('INSERT INTO runs VALUES (1)')`
@@ -74,6 +77,43 @@ createServer(async (request, response) => {
   const body = await Promise.resolve().then(ROUTES[request.url]).catch((error) => error.code)
   response.writeHead(body === undefined ? 404 : 200, { 'content-type': 'text/html' }).end(body)
 }).listen(process.env.PORT)`
+
+test(
+  'release - may block, keeps its secrets, and a key that waits for it can be revoked',
+  WITH_PEBBLE,
+  async () => {
+    const { debros, directory, nodes } = await hostedApp(1)
+    const write = (script: string) => {
+      writeProject(directory, {
+        release: 'release.mjs',
+        childProcesses: true,
+        generatedSecrets: ['AUTH', 'NEW'],
+      })
+      writeFileSync(
+        join(directory, 'release.mjs'),
+        `import { execSync, spawn } from 'node:child_process'; ${script}`,
+      )
+    }
+    write(
+      `console.log('key', btoa(process.env.NEW)); spawn('sleep', ['100'], { detached: true, stdio: 'inherit' }); process.exit(1)`,
+    )
+    const keys = [await debros('deploy'), await debros('deploy')].map((output) => /key (\S+)/.exec(output)[1])
+    expect(keys[1]).toBe(keys[0])
+
+    write(`console.log('begun'); execSync('sleep 13'); console.log('slept'); process.exit(1)`)
+    const first = debros('deploy')
+    await soon(() => debros('logs')).toContain('begun')
+    write('')
+    const waiting = debros('deploy')
+    await sleep(5_000)
+    writeFileSync(join(directory, 'next.key'), deployKeyOf(SECRET, 'shop', 2))
+    expect(await debros('deploy revoke --key-file next.key')).toContain('exit 0')
+    expect(await first).toContain('slept')
+    expect(await waiting).toMatch(/^exit 1.*revoked/s)
+    expect(await debros('deploy --key-file next.key')).toContain('Version 2 is live')
+    expect(await nodes[0].visit('/api')).toContain(atob(keys[0]))
+  },
+)
 
 test('deployment - is checked like a page, and may own more paths and processes', WITH_PEBBLE, async () => {
   const {

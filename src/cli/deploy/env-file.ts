@@ -9,10 +9,26 @@ const SET_BY_NODES = new Set([
   ...'PORT HOST HOSTNAME NODE_ENV'.split(' '),
 ])
 
+/** A value and the rest of its last line. A quoted one ends at the first quote, as for `parseEnv`. */
+const ASSIGNMENT = /^[ \t]*(?:export[ \t]+)?(\w+)[ \t]*=[ \t]*("[^"]*"|'[^']*'|`[^`]*`|[^#\r\n]*)(.*)/gm
+
+/** Tools disagree on these, and `parseEnv` would silently cut the value short. */
+function checkValues(text: string): void {
+  for (const [, name, value = '', rest = ''] of text.matchAll(ASSIGNMENT)) {
+    const isQuoted = /^["'`]/.test(value)
+    const isClosed = value.length > 1 && value.endsWith(value.charAt(0))
+    if (isQuoted ? isClosed && /^\s*(?:#.*)?$/.test(rest) : rest === '' || /(?:^|\s)$/.test(value)) continue
+    throw deployFailed(
+      `nothing was imported: the value of ${name} has a quote or # that would cut it short. Put it in single quotes, or use "secret set"`,
+    )
+  }
+}
+
 export function secretsIn(
   text: string,
   { generatedSecrets }: Project,
 ): { values: Record<string, string>; skipped: string[] } {
+  checkValues(text)
   const all = Object.entries(parseEnv(text)).map(([name, value = '']) => [name, value] as const)
   // A line that is no assignment can end up in a name, so the name may hold a secret.
   const invalid = all.filter(([name]) => !SECRET_NAME.safeParse(name).success).map(([name]) => name)

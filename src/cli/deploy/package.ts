@@ -79,6 +79,7 @@ export async function codeOf(project: Project): Promise<AppCode> {
         : await collectCode({
             ...shared,
             entry: release,
+            copied,
             folder: folder && isInside(folder, release) ? folder : undefined,
           }),
     isFolder: folder !== undefined,

@@ -61,14 +61,19 @@ export function readMigrations(folder: string, warn: (message: string) => void):
  * `20260101_scale_down` would never run beside `20260101_users`.
  */
 function forwardOf(name: string, files: readonly MigrationFile[]): string | undefined {
-  const wordsIn = (text: string): string[] => text.toLowerCase().split(/[._-]+/)
-  const [version, ...rest] = wordsIn(name)
-  if (!NUMBERED.test(name) || ![rest[0], rest.at(-1)].some((word) => UNDO.has(word))) return undefined
-  const own = rest.filter((word) => !UNDO.has(word)).join()
+  const partsOf = (text: string) => {
+    const [, version = '', rest = ''] = /^(\D?\d+(?:[._-]+\d+)*)(.*)$/s.exec(text.toLowerCase()) ?? []
+    return { version, words: rest.split(/[._-]+/).filter(Boolean) }
+  }
+  const { version, words: own } = partsOf(name)
+  if (!NUMBERED.test(name) || ![own[0], own.at(-1)].some((word) => UNDO.has(word))) return undefined
+  const title = (words: readonly string[]): string =>
+    words.filter((word) => !UNDO.has(word) && word !== 'up' && word !== 'do').join()
   return files.find((other) => {
-    const [otherVersion, ...words] = wordsIn(other.name)
+    const { version: otherVersion, words } = partsOf(other.name)
     if (otherVersion !== version || words.some((word) => UNDO.has(word))) return false
-    return words.join() === own || [words[0], words.at(-1)].some((word) => word === 'up' || word === 'do')
+    // Postgrator pairs files by their version alone.
+    return title(words) === title(own) || (own[0] === 'undo' && words[0] === 'do')
   })?.name
 }
 

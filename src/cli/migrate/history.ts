@@ -80,13 +80,15 @@ export async function readMigrationHistory(
     if (table === TABLE) recorded = rows.length
     for (const [{ name, checksum, matches }, file] of paired(rows, files)) {
       if (file === undefined) {
-        // Drizzle's table repeats ours.
-        if (table === DRIZZLE_TABLE && hasMissing) continue
+        // Drizzle's table repeats ours, and has a second row for a file that was generated again.
+        const isRepeated = hasMissing || files.some(({ checksums }) => checksums.includes(checksum ?? ''))
+        if (table === DRIZZLE_TABLE && isRepeated) continue
         hasMissing ||= table === TABLE
         findings.push({ check: 'missing', migration: name, message: `it is in ${table}, but has no file` })
         continue
       }
-      if (table === DRIZZLE_TABLE) inDrizzle.add(file)
+      // Drizzle itself goes by time or name, and not by content.
+      if (table === DRIZZLE_TABLE && (file.name === name || matches?.(file))) inDrizzle.add(file)
       // If several history tables record the file, use only the first record. `debros_migrations` comes first, and has
       // the updated checksum if the user accepted an edit to the file.
       if (done.has(file)) continue

@@ -41,18 +41,18 @@ export async function watchTables(
     const [from, to] = words.filter(({ symbol }) => symbol !== ';').slice(-3)
     return verb === 'alter' && to?.word === 'to' && from?.word !== 'rename' ? (from?.name ?? []) : []
   })
-  const copiesRowids = (table: string): boolean =>
-    changes.some(({ words }) => {
-      const copied = words.slice(words.findIndex(({ word }) => word === 'select'))
-      const names = copied.map(({ name }) => name)
-      const isRebuild = changes.some((one) => one.verb === 'create' && one.table === words[2]?.name)
-      return (
-        words[0]?.word === 'insert' &&
-        isRebuild &&
-        names.includes(table) &&
-        names.some((name) => /^_?rowid_?$/.test(name))
-      )
-    })
+  const numberings = new Map<string, Numbering>()
+  for (const table of tables)
+    if (rowids.has(table)) numberings.set(table, await numberingOf(connection, table))
+  // Rowids without gaps also survive a plain copy, but a row may be deleted before the real run.
+  const selectsRowids = changes.some(({ words }) => {
+    const list = words.slice(words.findIndex(({ word }) => word === 'select'))
+    const selected = list.slice(
+      0,
+      list.findIndex(({ word }) => word === 'from'),
+    )
+    return words[0]?.word === 'insert' && selected.some(({ name }) => /^_?rowid_?$/.test(name))
+  })
 
   return async (successors) => {
     const findings: Finding[] = []
@@ -71,14 +71,62 @@ export async function watchTables(
       const isRebuilt = changes.some(
         (one) => one.table === old && (one.verb === 'drop' || (one.to && table === old)),
       )
-      if (!isRebuilt || !rowids.has(old) || copiesRowids(old)) continue
+      const numbering = numberings.get(old)
+      if (!isRebuilt || numbering === undefined) continue
+      if (selectsRowids && (await keepsNumbering(connection, table, numbering))) continue
       const message =
         `the rebuild of ${old} renumbers its rows, but ${rowids.get(old)} uses their rowids, and would find other rows. ` +
-        'Add rowid to both column lists of the INSERT that copies them'
+        'Add rowid to both column lists of the INSERT that copies them. If the file rebuilds the index, use --allow renumbered-rows'
       findings.push({ check: 'renumbered-rows', table, message })
     }
     return findings
   }
+}
+
+/** Closing a gap changes the sum of the rowids, and another order changes the keys of a sample of them. */
+interface Numbering {
+  readonly key: readonly string[]
+  readonly digest: string
+}
+
+async function numberingOf(connection: MigrationConnection, table: string): Promise<Numbering> {
+  const columns = await connection.rows<{ name: string; pk: number }>(
+    `SELECT name, pk FROM pragma_table_info(${quoteString(table)})`,
+  )
+  const primary = columns.filter(({ pk }) => pk > 0)
+  const key = (primary.length > 0 ? primary : columns.slice(0, 1)).map(({ name }) => name)
+  return { key, digest: await digestOf(connection, table, key) }
+}
+
+async function keepsNumbering(
+  connection: MigrationConnection,
+  table: string,
+  { key, digest }: Numbering,
+): Promise<boolean> {
+  const [count] = await connection.counts([
+    `SELECT count(*) FROM (SELECT _rowid_, ${qualified(key).join()} FROM ${quoteIdentifier(table)} t LIMIT 1)`,
+  ])
+  return typeof count === 'number' && (await digestOf(connection, table, key)) === digest
+}
+
+const qualified = (columns: readonly string[]): string[] =>
+  columns.map((name) => `t.${quoteIdentifier(name)}`)
+
+async function digestOf(
+  connection: MigrationConnection,
+  table: string,
+  key: readonly string[],
+): Promise<string> {
+  const name = quoteIdentifier(table)
+  const values = qualified(key)
+    .map((column) => `substr(hex(${column}), 1, 200)`)
+    .join()
+  const sample = (order: string): string => `(SELECT json_group_array(json_array(n, v)) FROM
+    (SELECT _rowid_ AS n, json_array(${values}) AS v FROM ${name} t ORDER BY _rowid_ ${order} LIMIT 100))`
+  const [row] = await connection.rows(
+    `SELECT total(_rowid_) || ${sample('ASC')} || ${sample('DESC')} AS digest FROM ${name}`,
+  )
+  return String(row?.digest)
 }
 
 async function contentsOf(connection: MigrationConnection, table: string): Promise<Contents> {

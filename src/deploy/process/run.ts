@@ -42,7 +42,7 @@ export function runAppProcess(): Promise<never> {
   process.on('unhandledRejection', printError)
   process.on('message', (message: ToApp) => {
     if (message.type === 'start') {
-      watchdog = startWatchdog(message.memoryMiB)
+      watchdog = startWatchdog(message.memoryMiB, { mayBlock: message.isScript === true })
       app = start(message, terminate)
       respond(app)
     } else if (message.type === 'tick') respond(app.then((running) => running.tick?.(message.event)))

@@ -9,29 +9,32 @@ const BLOCKED_MS_MAX = 10_000
  * that a suspended machine does not look like an endless loop.
  */
 const PROGRAM = `
-const { workerData: { checks, parent, memoryMiB }, parentPort } = process.getBuiltinModule('node:worker_threads')
+const { workerData: { checks, parent, memoryMiB, mayBlock }, parentPort } = process.getBuiltinModule('node:worker_threads')
 const end = (why) => {
   try { process.getBuiltinModule('node:fs').writeSync(2, why + '\\n') } finally { process.kill(${process.platform === 'win32' ? '' : '-'}process.pid, 'SIGKILL') }
 }
 let lease
 parentPort.on('message', (leftMs) => {
   clearTimeout(lease)
-  lease = setTimeout(end, leftMs, 'the lock of the schedule or deployment was lost')
+  lease = setTimeout(end, leftMs, 'the lock of the schedule was lost')
 })
 setInterval(() => {
   if (process.ppid !== parent) end('the node has ended')
   if (process.memoryUsage.rss() > memoryMiB * 2 ** 20) end('the app exceeded its memory limit, "memoryMiB": ' + memoryMiB)
-  if (Atomics.add(checks, 0, 1) > ${BLOCKED_MS_MAX / CHECK_MS}) end('the app blocked its event loop for ${BLOCKED_MS_MAX / 1_000} seconds')
+  if (!mayBlock && Atomics.add(checks, 0, 1) > ${BLOCKED_MS_MAX / CHECK_MS}) end('the app blocked its event loop for ${BLOCKED_MS_MAX / 1_000} seconds')
 }, ${CHECK_MS})`
 
 /**
  * Starts the watchdog thread. Posting a number to the returned worker sets a lease: the process is killed after that
  * many milliseconds, unless the lease is renewed.
  */
-export function startWatchdog(memoryMiB: number): Worker {
+export function startWatchdog(memoryMiB: number, { mayBlock = false } = {}): Worker {
   const checks = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT))
   setInterval(() => Atomics.store(checks, 0, 0), 5 * CHECK_MS).unref()
-  const worker = new Worker(PROGRAM, { eval: true, workerData: { checks, parent: process.ppid, memoryMiB } })
+  const worker = new Worker(PROGRAM, {
+    eval: true,
+    workerData: { checks, parent: process.ppid, memoryMiB, mayBlock },
+  })
   worker.unref()
   return worker
 }

@@ -12,6 +12,11 @@ import { ancestorsOf, isInstalled } from './workspace.ts'
 
 const SOURCE = /(?<!\.d)\.(?:[cm]?ts|[jt]sx)$/
 
+const SOURCE_EXTENSION = /\.[cm]?[jt]sx?$/
+/** esbuild would bundle every file that such a name may mean. A prefix hides it, and is removed afterwards. */
+const COMPUTED_IMPORT = /\b(?:import|require)\(\s*(?=`\.[^`]*\$\{|['"`]\.[^'"`\n]*['"`]\s*\+)/g
+const COMPUTED = '__debrosComputed'
+
 export class Transpiler {
   readonly #esbuild = projectEsbuild()
   /** The compiled code, by the path of its source. */
@@ -33,6 +38,7 @@ export class Transpiler {
       write: false,
       bundle: true, // only so that imports are resolved
       treeShaking: false,
+      keepNames: true, // ORMs derive tables from the names of classes
       platform: 'node',
       target: 'node22',
       format: isModule ? 'esm' : 'cjs',
@@ -41,7 +47,7 @@ export class Transpiler {
       logLevel: 'silent',
       plugins: [EXACT_IMPORTS],
     })
-    return outputFiles[0]?.text ?? ''
+    return (outputFiles[0]?.text ?? '').replaceAll(new RegExp(`${COMPUTED} ?\\+ ?`, 'g'), '')
   }
 }
 
@@ -58,11 +64,16 @@ export function sourceName(path: string): string {
 const EXACT_IMPORTS: Esbuild.Plugin = {
   name: 'exact-imports',
   setup(build) {
+    build.onLoad({ filter: SOURCE_EXTENSION }, ({ path }) => ({
+      contents: readFileSync(path, 'utf8').replaceAll(COMPUTED_IMPORT, `$&${COMPUTED}+`),
+      loader: 'default',
+    }))
     build.onResolve({ filter: /./ }, async ({ path, kind, importer, resolveDir, pluginData }) => {
       if (kind === 'entry-point' || pluginData) return undefined
       const found = await build.resolve(path, { kind, importer, resolveDir, pluginData: true })
       if (found.errors.length > 0 || found.external || isInstalled(found.path))
         return { path, external: true }
+      if (found.path.endsWith('.json')) return { path: found.path } // inlined, since Node would want an attribute
       const way = relative(dirname(importer), runnableName(found.path)).replaceAll(sep, '/')
       return { path: way.startsWith('../') ? way : `./${way}`, external: true }
     })

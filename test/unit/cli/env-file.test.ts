@@ -1,0 +1,16 @@
+import { expect, test } from 'vitest'
+import { secretsIn } from '../../../src/cli/deploy/env-file.ts'
+
+const read = (text: string) => secretsIn(text, { generatedSecrets: [] }).values
+
+test.each([String.raw`A="{\"k\":1}"`, 'A="{"k":1}"', 'A=pass#word', 'A="open\nB=1'])(
+  '.env - rejects %s, which would be cut short',
+  (text) => {
+    expect(() => read(text)).toThrow('the value of A')
+  },
+)
+
+test('.env - reads quotes, comments and several lines', () => {
+  const text = `A='{"k":"#"}' # JSON\r\nB=plain # comment\nC="one\nD=x#y"\nE=\n`
+  expect(read(text)).toEqual({ A: '{"k":"#"}', B: 'plain', C: 'one\nD=x#y', E: '' })
+})
