@@ -2,7 +2,15 @@
 import { readFileSync } from 'node:fs'
 import type { Readable } from 'node:stream'
 import { InvalidArgumentError, Option } from 'commander'
-import { DebrosError, decodeKeyFile, errorMessage, formatDuration, parseDuration } from '../base/index.ts'
+import {
+  DebrosError,
+  decodeKeyFile,
+  errorMessage,
+  formatDuration,
+  isNamespace,
+  parseDuration,
+  parseWrittenJson,
+} from '../base/index.ts'
 import type { ClientCredentials } from '../client/index.ts'
 
 export function timeoutMs(value: string): number {
@@ -70,4 +78,21 @@ export async function readValue(
       throw new DebrosError('CONFIG_INVALID', `standard input has more than ${READ_MIB_MAX} MiB`)
   }
   return Buffer.concat(chunks)
+}
+
+/** The namespace of the project in this folder, if there is one. */
+export function projectNamespace(): string | undefined {
+  try {
+    const { namespace } = Object(parseWrittenJson(readGivenText('debros.json')))
+    return typeof namespace === 'string' && isNamespace(namespace) ? namespace : undefined
+  } catch {
+    return undefined // "debros deploy" reports a broken file
+  }
+}
+
+/** Parses `--namespace`, for which `.` means the project's. */
+export function namespaceNamed(name: string): string {
+  const namespace = name === '.' ? projectNamespace() : name
+  if (namespace !== undefined) return namespace
+  throw new InvalidArgumentError('That needs a debros.json with a "namespace" in this folder.')
 }

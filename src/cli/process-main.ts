@@ -42,6 +42,9 @@ export function commandRunner(io: Io) {
       .configureOutput({
         writeOut: (text) => io.out(text.replace(/\n$/, '')),
         writeErr: (text) => io.error(text.replace(/\n$/, '')),
+        // A usage error repeats the arguments, which may hold a URL with a password.
+        outputError: (text, write) =>
+          write(text.replace(/(?<=\w:)(?!\/\/)\S+(?=@)|(?<=password=)\S+/gi, '***')),
       })
   const parse = async (command: Command, given: readonly string[]): Promise<number> => {
     try {

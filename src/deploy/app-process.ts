@@ -82,7 +82,7 @@ export class AppProcess {
       app = new AppProcess(directory, init)
       const entry = join(directory, APP_FILES.code, init.code.entry)
       const error = await app.#call({ ...init.start, type: 'start', directory, entry }, APP_START_MS)
-      if (error !== undefined) throw deployFailed(error + app.#lastOutput)
+      if (error !== undefined) throw deployFailed(withAdvice(error + app.#lastOutput))
       return app
     } catch (error) {
       await (app?.kill() ?? removeAppFolder(directory))
@@ -130,7 +130,7 @@ export class AppProcess {
     const print = (line: string): void => {
       const text = this.#mask(line)
       log.add(text)
-      this.#lastOutput = `${this.#lastOutput}\n${text}`.slice(-ERROR_CHARS_MAX)
+      this.#lastOutput = `\n${`${this.#lastOutput}\n${text}`.slice(1).slice(-ERROR_CHARS_MAX)}`
     }
     if (child.stdout) readOutputLines(child.stdout, print)
     if (child.stderr) readOutputLines(child.stderr, print)
@@ -241,11 +241,20 @@ export class AppProcess {
       if (response?.type === 'debros:done')
         resolve(response.error && this.#mask(response.error).slice(0, ERROR_CHARS_MAX))
     })
-    void this.ended.then((why) => reject(deployFailed(why)))
+    void this.ended.then((why) => reject(deployFailed(withAdvice(why))))
     const timer = setTimeout(() => resolve(`it timed out after ${timeoutMs / 1_000} seconds`), timeoutMs)
     this.#send(message)
     return await promise.finally(() => clearTimeout(timer))
   }
+}
+
+function withAdvice(error: string): string {
+  if (error.includes('--allow-child-process'))
+    return `${error}\nTo allow that, set "childProcesses": true in debros.json`
+  const lacksFile = /Cannot find (?:module|package)|ENOENT/.test(error)
+  return lacksFile
+    ? `${error}\nIf the file exists in the project, list it in "include" in debros.json`
+    : error
 }
 
 /** Ends what the process has started. */

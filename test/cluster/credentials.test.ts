@@ -20,7 +20,7 @@ import { startGateway } from './gateway.ts'
 
 /** Open to everybody. They ignore credentials, so that an app whose token has ended can get a new one. */
 const PUBLIC = new Set([
-  ...['/health', '/v1/health', '/status', '/v1/status', '/v1/version', '/v2', '/v3'].map(
+  ...['/health', '/v1/health', '/status', '/v1/status', '/v1/version', '/v2', '/v3', '/version'].map(
     (path) => `GET ${path}`,
   ),
   ...['/', '/v1/docs', '/v1/openapi.json', '/v1/auth/login'].map((path) => `GET ${path}`),

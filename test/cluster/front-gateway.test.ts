@@ -136,7 +136,8 @@ describe('a front thread of the gateway', () => {
       )
     }
     expect((await ask(agent, '/v1/auth/token')).status).toBe(401)
-    expect(passed).toEqual(['/connection/0', '/v1/auth/token'])
+    expect((await ask(agent, '/', '', {}, 'GET')).status).toBe(302)
+    expect(passed).toEqual(['/connection/0', '/v1/auth/token', '/'])
   })
 
   test('looks up rows itself, as they are after the last write, until the key is revoked', async () => {

@@ -23,6 +23,7 @@ test('POST / runs its statements as one transaction, with exact values', async (
     await post(`"CREATE TABLE t (a UNIQUE, b)",${insert('[9223372036854775807,{"base64":"AP8"}]')}`),
   ).toMatch(/^200 .*"rows_written":1/)
   expect(await post(`${insert('[1,true]')},${insert('[1,null]')}`)).toMatch(/^400 \{"error":".*UNIQUE/)
+  expect(await post('"INSERT OR FAIL INTO t (a) VALUES (1), (2), (1)"')).toMatch(/^400 .*UNIQUE/)
   expect(await post('"BEGIN"')).toMatch(/^400 .*auto-commit/)
   expect(await post('"SELECT 1"', 'wrong')).toMatch(/^401 /)
   expect(await post('{"q":"SELECT *, :c AS c FROM t","params":{":c":0.5}}')).toContain(

@@ -506,6 +506,30 @@ test('migrate - stops at a rebuild that renumbers the rows of a search index', a
   expect(await values('SELECT rowid FROM t')).toEqual([7])
 })
 
+test('migrate - stops a rebuild that takes the integer key from under a search index', async () => {
+  await migrate({
+    '1.sql': `CREATE TABLE d (id INTEGER PRIMARY KEY, b); INSERT INTO d VALUES (2, 'two'), (3, 'three');
+      CREATE VIRTUAL TABLE s USING fts5(b, content=d); INSERT INTO s (s) VALUES ('rebuild');`,
+  })
+  const rebuild = (type) => ({
+    '2.sql': `CREATE TABLE n (id ${type} PRIMARY KEY, b); INSERT INTO n SELECT * FROM d; DROP TABLE d; ALTER TABLE n RENAME TO d;`,
+  })
+  expect(await migrate(rebuild('TEXT'))).toMatchObject({ code: 3, checks: ['renumbered-rows'] })
+  expect(await migrate(rebuild('INTEGER'))).toMatchObject({ code: 0 })
+})
+
+test('migrate - runs no undo file or section, and sorts as Flyway does', async () => {
+  const add = (n) => `INSERT INTO t VALUES (${n});`
+  const undo = 'DELETE FROM t;'
+  await migrate({
+    '1_t.sql': `CREATE TABLE t (n); ${add(1)}\n-- //@UNDO\n${undo}`,
+    '2_x.sql': `${add(2)}\n---- create above / drop below ----\n${undo}`,
+    ...{ '2_x.revert.sql': undo, 'down_2_x.sql': undo },
+    ...{ 'R__last.sql': add(5), 'V1_2__b.sql': add(4), 'V1.1__a.sql': add(3) },
+  })
+  expect(await values('SELECT n FROM t')).toEqual([1, 2, 3, 4, 5])
+})
+
 test("migrate - records Drizzle's files in its own table, also those that were applied earlier", async () => {
   const journal = (count) =>
     JSON.stringify({ entries: ['a', 'b', 'c'].slice(0, count).map((tag, i) => ({ tag, when: 5 + i })) })

@@ -206,6 +206,36 @@ describe.skipIf(!HAS_POSTGRES)('import from PostgreSQL (needs the package postgr
     expect(limited).not.toContain('hunter2')
   })
 
+  test('whatever is not carried over is listed', async () => {
+    const { url } = await database(
+      'listed',
+      `CREATE SCHEMA api; CREATE VIEW api.one AS SELECT 1; CREATE SCHEMA kinds; CREATE DOMAIN kinds.positive int CHECK (VALUE > 0);
+      CREATE COLLATION ci (provider = icu, locale = 'und-u-ks-level2', deterministic = false); CREATE SEQUENCE ids;
+      CREATE TABLE a (id int PRIMARY KEY DEFAULT nextval('ids'), email text, n kinds.positive, code numeric UNIQUE, price numeric(10, 2));
+      CREATE UNIQUE INDEX emails ON a (email COLLATE ci);
+      CREATE TABLE b (id int PRIMARY KEY DEFAULT nextval('ids'), a int REFERENCES a DEFERRABLE, code numeric REFERENCES a (code));
+      INSERT INTO a (code, price) VALUES (1.50, 10), (0.12345678901234567890123, 2); INSERT INTO b (code) VALUES (1.5)`,
+    )
+    const output = await debros(`import ${server}?dbname=listed&pgbouncer=true --namespace listed`)
+    for (const line of [
+      'exit 0: From the database listed at',
+      'schema: api',
+      'positive_check',
+      'collation of a unique key: emails',
+      'sharing of a sequence',
+      'initially immediate: b_a_fkey',
+      'compares differently: b_code_fkey',
+    ])
+      expect(output).toContain(line)
+    expect(await queriesOf('listed')('SELECT price / 4 FROM a')).toEqual([[2.5], [0.5]])
+    for (const [query, why] of [
+      ['ssl=true', 'does not support SSL'],
+      ['channel_binding=require', 'channel binding'],
+      ['hostaddr=127.0.0.1', 'only these parameters'],
+    ])
+      expect(await debros(`import ${url}?${query} --dry-run`)).toMatch(new RegExp(`^exit 1.*${why}`))
+  })
+
   test('a failure changes nothing, and a lost response is called unknown', async () => {
     const { url, client } = await database(
       'faulty',
@@ -224,6 +254,9 @@ describe.skipIf(!HAS_POSTGRES)('import from PostgreSQL (needs the package postgr
       'postgres://u:se/cret@127.0.0.1:1/d',
       'postgres://u:secret@127.0.0.1:1/d',
       'postgress://u:secret@127.0.0.1:1/d',
+      'u:secret@127.0.0.1:1/d',
+      'postgres://u:secret@127.0.0.1:1/d extra',
+      'x --from=postgres://u:secret@127.0.0.1:1/d',
     ])
       expect(await debros(`import ${wrong} --dry-run`)).toMatch(/^exit [12](?!.*cret)/s)
 
@@ -271,6 +304,7 @@ test('import from files - NDJSON creates a table, and CSV and JSON add to it', a
     'orders.ndjson':
       '{"id":9223372036854775807,"zip":"007"}\r\n\r\n{"id":2,"paid":true,"lines":[{"n": 1.10}]}\r\n',
     'more.json': '[\n  {"ID": 3, "zip": null}\n]',
+    'dump.txt': 'PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nCOMMIT;\n',
     'more.csv': 'id,zip\n4,1000\n',
     'other.json': '[{"id": 5, "color": "red"}]',
   }
@@ -278,6 +312,7 @@ test('import from files - NDJSON creates a table, and CSV and JSON add to it', a
   expect(await debros('import orders.ndjson --namespace files')).toMatch(
     /^exit 0: 2 rows imported into the new table orders/,
   )
+  expect(await debros('import dump.txt --namespace files')).toMatch(/^exit 1.*debros restore/)
   for (const name of ['more.json', 'more.csv'])
     expect(await debros(`import ${name} --table orders --namespace files`)).toContain('exit 0')
   expect(await debros('import other.json --table orders --namespace files')).toMatch(

@@ -65,7 +65,11 @@ export async function isUnknownNamespace(
 }
 
 export async function checkEmpty(call: BackupCall, namespace: string | undefined): Promise<void> {
-  const [row] = await queryRows(call, "SELECT count(*) FROM sqlite_schema WHERE type = 'table'", namespace)
+  const [row] = await queryRows(
+    call,
+    "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name <> 'sqlite_sequence'",
+    namespace,
+  )
   const count = Number(asArray(row)[0])
   if (count === 0) return
   throw new DebrosError(

@@ -15,7 +15,7 @@ import { readBuildInfo } from '../build-info.ts'
 import type { CommandContext } from '../commands.ts'
 import { type ApiOptions, withApi } from '../connect/api-options.ts'
 import { type Io, prettyJson } from '../io.ts'
-import { readGivenText } from '../option-values.ts'
+import { namespaceNamed, readGivenText } from '../option-values.ts'
 import { dumpCheck, saveWhole, sqliteCheck } from '../shell/download.ts'
 import { formatBytes, TransferProgress } from '../shell/progress.ts'
 import { describeLeftOut, succeeded } from '../shell/responses.ts'
@@ -57,7 +57,11 @@ export function addBackupCommand({ program, io }: CommandContext): void {
       '--all',
       'include databases, key-value data, durable topics, API keys and secrets, of all namespaces or of --namespace',
     )
-    .option('--namespace <name>', 'namespace to back up (default: "default", or all with --all)')
+    .option(
+      '--namespace <name>',
+      'namespace to back up (default: "default", or all with --all)',
+      namespaceNamed,
+    )
     .addOption(new Option('--sql', 'write a SQL dump instead of a SQLite file').conflicts('all'))
     .addOption(atOption('with --all: back up this restore point (a time or a log index)'))
     .addOption(skipEntryOption())

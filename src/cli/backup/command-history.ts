@@ -5,7 +5,7 @@ import { checkNamespace, DEFAULT_NAMESPACE, DebrosError, hasErrorCode, suggest }
 import type { CommandContext } from '../commands.ts'
 import { type ApiOptions, withApi } from '../connect/api-options.ts'
 import { prettyJson } from '../io.ts'
-import { wholeNumber } from '../option-values.ts'
+import { namespaceNamed, wholeNumber } from '../option-values.ts'
 import { formatTable } from '../table.ts'
 import { nodeArchives, withReplay } from './archive-source.ts'
 import { type BackupCall, skipEntryOption, withEndpoint } from './backup-call.ts'
@@ -42,7 +42,7 @@ export function addHistoryCommand({ program, io }: CommandContext): void {
     .argument('<table>', 'table name; the table may have been dropped')
     .summary('list the writes that changed a table')
     .description('Lists the writes that changed a table, newest first, as far back as the archive reaches.')
-    .option('--namespace <name>', 'namespace of the table', DEFAULT_NAMESPACE)
+    .option('--namespace <name>', 'namespace of the table', namespaceNamed, DEFAULT_NAMESPACE)
     .option('--request <key>', 'show only the request with this Idempotency-Key')
     .option('-n, --count <number>', 'maximum number of writes to list', wholeNumber(1, 10_000), COUNT)
     .option('--json', 'print JSON, with full statements')

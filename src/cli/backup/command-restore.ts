@@ -1,4 +1,5 @@
 /** `debros restore`: restores any kind of backup, or a restore point. */
+
 import { createReadStream } from 'node:fs'
 import { Readable } from 'node:stream'
 import { InvalidArgumentError, Option } from 'commander'
@@ -9,6 +10,7 @@ import type { CommandContext } from '../commands.ts'
 import { type ApiOptions, withApi } from '../connect/api-options.ts'
 import { EXIT_FAILURE } from '../exit-codes.ts'
 import type { Io } from '../io.ts'
+import { namespaceNamed } from '../option-values.ts'
 import { loadFile } from '../shell/commands-data.ts'
 import { asArray, asObject, readJson, requestFailed, responseText } from '../shell/responses.ts'
 import {
@@ -80,6 +82,7 @@ export function addRestoreCommand({ program, io, finish }: CommandContext): void
     .option(
       '--namespace <name>',
       'the namespace to restore from a cluster backup, or the target namespace of a database',
+      namespaceNamed,
     )
     .addOption(keyFileOption())
     .addOption(skipEntryOption())

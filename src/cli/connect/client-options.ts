@@ -1,17 +1,10 @@
 /** Options of all commands that connect to a cluster as a client: nodes, credentials, and output. */
 import { statSync } from 'node:fs'
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import {
-  DEFAULT_NAMESPACE,
-  DebrosError,
-  errorMessage,
-  isNamespace,
-  parseWrittenJson,
-  tcpMultiaddr,
-} from '../../base/index.ts'
+import { DEFAULT_NAMESPACE, DebrosError, errorMessage, tcpMultiaddr } from '../../base/index.ts'
 import type { ClientConfig } from '../../client/index.ts'
 import type { Io } from '../io.ts'
-import { durationOption, readGivenText, toCredentials } from '../option-values.ts'
+import { durationOption, namespaceNamed, readGivenText, toCredentials } from '../option-values.ts'
 
 const TIMEOUT_MS = 30_000
 const GROUP = 'Connection:'
@@ -43,7 +36,7 @@ export function addClientOptions(command: Command): Command {
     new Option(
       '--namespace <name>',
       'namespace to use, or . for that in debros.json (default: the API key\'s namespace, otherwise "default")',
-    ),
+    ).argParser(namespaceNamed),
     new Option('--key-file <file>', 'file containing an API key; use mode 0600'),
     new Option('--key <key>', 'API key; may be visible to other users of this machine').conflicts('keyFile'),
     new Option('--user-file <file>', 'file containing name:password').conflicts(['key', 'keyFile']),
@@ -95,13 +88,7 @@ export function clientConfig(options: ClientOptions, io: Pick<Io, 'env' | 'error
     given(options.key, options.keyFile, io) ?? (hasUser(options) ? undefined : io.env.DEBROS_API_KEY?.trim())
   const user = given(options.user, options.userFile, io) ?? io.env.DEBROS_USER
   // Default to the same namespace as `debros shell` and the HTTP API, so that they all show the same tables.
-  const named = options.namespace === '.' ? projectNamespace() : options.namespace
-  if (named === undefined && options.namespace !== undefined)
-    throw new DebrosError(
-      'CONFIG_INVALID',
-      '--namespace . needs a debros.json with a "namespace" in this folder',
-    )
-  const namespace = named ?? (apiKey?.split(':')[1] || DEFAULT_NAMESPACE)
+  const namespace = options.namespace ?? (apiKey?.split(':')[1] || DEFAULT_NAMESPACE)
   const url = options.url ?? (peers ? undefined : io.env.DEBROS_URL || undefined)
   return {
     appName: 'debros',
@@ -111,16 +98,6 @@ export function clientConfig(options: ClientOptions, io: Pick<Io, 'env' | 'error
       ? { bootstrapPeers: peers ?? peersOfEnvironment(io.env.BOOTSTRAP_PEERS) }
       : { url: url.split(',') }),
     ...(apiKey ? { apiKey } : user ? { credentials: toCredentials(user) } : {}),
-  }
-}
-
-/** The namespace of the project in this folder, if there is one. */
-export function projectNamespace(): string | undefined {
-  try {
-    const { namespace } = Object(parseWrittenJson(readGivenText('debros.json')))
-    return typeof namespace === 'string' && isNamespace(namespace) ? namespace : undefined
-  } catch {
-    return undefined // "debros deploy" reports a broken file
   }
 }
 

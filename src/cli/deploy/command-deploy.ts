@@ -13,7 +13,7 @@ import { findLocalPeer, readNodeFile } from '../connect/local-nodes.ts'
 import { EXIT_NO, EXIT_UNKNOWN } from '../exit-codes.ts'
 import { type Io, prettyJson, processStreams } from '../io.ts'
 import { withMigrationOptions } from '../migrate/command-migrate.ts'
-import { durationOption, readGivenText, wholeNumber } from '../option-values.ts'
+import { durationOption, namespaceNamed, readGivenText, wholeNumber } from '../option-values.ts'
 import { visible } from '../shell/display.ts'
 import { formatTable } from '../table.ts'
 import { DeployClient, type DeployTarget } from './deploy-client.ts'
@@ -42,6 +42,7 @@ function withTarget(command: Command): Command {
     .option(
       '--namespace <name>',
       'another app than that in debros.json, such as staging; needs its URL and key',
+      namespaceNamed,
     )
     .option('--key-file <file>', 'file containing the deploy key (env: DEBROS_DEPLOY_KEY)')
     .addOption(
@@ -186,7 +187,7 @@ function addKeyCommands(deploy: Command, context: CommandContext): void {
   deploy
     .command('key')
     .description("derive an app's deploy key from the cluster's secret")
-    .argument('<app>', 'its namespace')
+    .argument('<app>', 'its namespace, or . for that in debros.json', namespaceNamed)
     .option(
       '--cluster-secret-file <file>',
       'default: DEBROS_CLUSTER_SECRET, or the secret of the node in DATA_DIR or ./data',

@@ -58,7 +58,10 @@ export async function deployProject(
     return undefined
   const isStrict = options.strict === true || project.strict === true
   const page = options.dev || project.health === false ? undefined : isStrict ? 'strict' : 'report'
-  if (code.release !== undefined) io.out(`Running ${project.release} on one node, if this is a new version.`)
+  if (code.release !== undefined)
+    io.out(
+      `Running ${project.release} on one node, if this is a new version. Ctrl-C does not cancel the deployment.`,
+    )
   return await client.call('deploy', { manifest, page }, ({ output, page }) => {
     if (output !== undefined) io.out(`  ${visible(output)}`)
     if (page === undefined) return

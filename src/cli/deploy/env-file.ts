@@ -14,6 +14,12 @@ const ASSIGNMENT = /^[ \t]*(?:export[ \t]+)?(\w+)[ \t]*=[ \t]*("[^"]*"|'[^']*'|`
 
 /** Tools disagree on these, and `parseEnv` would silently cut the value short. */
 function checkValues(text: string): void {
+  const others = text.replace(ASSIGNMENT, (all) => all.replace(/[^\n]/g, '')).split('\n')
+  const stray = others.findIndex((line) => !/^\s*(?:#|$)/.test(line))
+  if (stray >= 0)
+    throw deployFailed(
+      `nothing was imported: line ${stray + 1} is not like NAME=value. Quote a value of several lines`,
+    )
   for (const [, name, value = '', rest = ''] of text.matchAll(ASSIGNMENT)) {
     const isQuoted = /^["'`]/.test(value)
     const isClosed = value.length > 1 && value.endsWith(value.charAt(0))
@@ -31,11 +37,8 @@ export function secretsIn(
   checkValues(text)
   const all = Object.entries(parseEnv(text)).map(([name, value = '']) => [name, value] as const)
   // A line that is no assignment can end up in a name, so the name may hold a secret.
-  const invalid = all.filter(([name]) => !SECRET_NAME.safeParse(name).success).map(([name]) => name)
-  if (invalid.length > 0) {
-    const named = invalid.filter((name) => /^\w{1,30}$/.test(name)).join(', ')
-    throw deployFailed(`nothing was imported: names must be like SMTP_URL${named && `, unlike ${named}`}`)
-  }
+  if (all.some(([name]) => !SECRET_NAME.safeParse(name).success))
+    throw deployFailed('nothing was imported: names must be in upper case, like SMTP_URL')
   // The command's own variables hold credentials that the app must not get.
   const isSkipped = (name: string): boolean =>
     SET_BY_NODES.has(name) || name.startsWith('DEBROS_') || generatedSecrets.includes(name)

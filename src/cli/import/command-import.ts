@@ -5,9 +5,9 @@ import { checkNamespace, DEFAULT_NAMESPACE, DebrosError, errorMessage } from '..
 import { type BackupCall, withEndpoint } from '../backup/backup-call.ts'
 import type { CommandContext } from '../commands.ts'
 import { type ApiOptions, withApi } from '../connect/api-options.ts'
-import { projectNamespace } from '../connect/client-options.ts'
 import { EXIT_FAILURE, EXIT_UNKNOWN } from '../exit-codes.ts'
 import type { Io } from '../io.ts'
+import { namespaceNamed } from '../option-values.ts'
 
 const HELP = `
 From PostgreSQL, it reads one snapshot, prints its plan, and builds a SQLite file in TMPDIR. Once row counts and
@@ -33,11 +33,13 @@ interface ImportOptions extends ApiOptions {
   readonly yes?: boolean
   readonly null?: string
   readonly colsep?: string
+  readonly decimal?: string
+  readonly skip?: string
   readonly encoding?: string
 }
 
 const FOR_POSTGRES = ['schema', 'exclude', 'replace', 'json'] as const
-const FOR_FILES = ['table', 'yes', 'null', 'colsep', 'encoding'] as const
+const FOR_FILES = ['table', 'yes', 'null', 'colsep', 'decimal', 'skip', 'encoding'] as const
 
 export function addImportCommand({ program, io, finish }: CommandContext): void {
   const repeated = (flags: string, description: string): Option =>
@@ -50,7 +52,12 @@ export function addImportCommand({ program, io, finish }: CommandContext): void 
     .summary('import a PostgreSQL database, or a CSV or JSON file')
     .description('Imports the tables of a PostgreSQL database, or the rows of a CSV, JSON or NDJSON file.')
     .argument('<source>', 'a postgres:// URL, or a file')
-    .option('--namespace <name>', 'namespace to import into, or . for that in debros.json', DEFAULT_NAMESPACE)
+    .option(
+      '--namespace <name>',
+      'namespace to import into, or . for that in debros.json',
+      namespaceNamed,
+      DEFAULT_NAMESPACE,
+    )
     .option('--dry-run', 'only show the plan')
     .addOption(repeated('--schema <name>', 'PostgreSQL: a schema to import, by default public'))
     .addOption(repeated('--exclude <table>', 'PostgreSQL: a table to leave out'))
@@ -60,22 +67,30 @@ export function addImportCommand({ program, io, finish }: CommandContext): void 
     .option('--yes', 'file: import despite doubtful values')
     .option('--null <text>', 'CSV: the unquoted text that means NULL')
     .option('--colsep <character>', 'CSV: the separator, which is otherwise detected')
+    .addOption(
+      new Option('--decimal <mark>', 'CSV: the decimal mark, which is otherwise inferred').choices([
+        'point',
+        'comma',
+      ]),
+    )
+    .option('--skip <rows>', 'CSV: how many rows to skip, the header included')
     .option('--encoding <name>', 'file: the encoding, which is otherwise detected')
     .addHelpText('after', HELP)
   withApi(command).action(async (source: string, options: ImportOptions) => {
     const isPostgres = /^postgres(?:ql)?:/.test(source)
     // Not repeated in the message, since it may hold a password.
-    if (!isPostgres && /:\/\/|password=/i.test(source))
+    if (!isPostgres && /:\/\/|:.*@|password=/i.test(source))
       command.error('error: the source must be a postgres:// URL, or a file')
     const misplaced = (isPostgres ? FOR_FILES : FOR_POSTGRES).find((name) => options[name] !== undefined)
     if (misplaced !== undefined)
       command.error(`error: --${misplaced} is only for ${isPostgres ? 'files' : 'PostgreSQL'}`)
-    const namespace = checkNamespace((options.namespace === '.' && projectNamespace()) || options.namespace)
+    if (!/^\d{1,9}$/.test(options.skip ?? '0')) command.error('error: --skip needs a number of rows')
+    const namespace = checkNamespace(options.namespace)
     await withEndpoint(options, io, async (call) => {
       try {
         if (!(await run(call, source, { ...options, namespace }, isPostgres, io))) finish(EXIT_FAILURE)
       } catch (error) {
-        if (!call.endpoint.writes || (error instanceof DebrosError && error.outcome !== 'unknown'))
+        if (!call.endpoint.writes || (error instanceof DebrosError && error.outcome === 'not-applied'))
           throw error
         io.error(
           `debros: ${errorMessage(error)}\nThe outcome is unknown: ${namespace} has all of the import, or none of it. Check before you retry.`,
@@ -97,7 +112,14 @@ async function run(
   const common = { namespace: options.namespace, isDryRun: options.dryRun === true }
   if (!isPostgres) {
     const { table = parse(source).name, yes = false, null: nullText, colsep, encoding } = options
-    const format = { nullText, encoding, separator: colsep?.replace('\\t', '\t') || undefined }
+    const decimal =
+      options.decimal === undefined
+        ? undefined
+        : options.decimal === 'comma'
+          ? (',' as const)
+          : ('.' as const)
+    const skip = options.skip === undefined ? undefined : Number(options.skip)
+    const format = { nullText, encoding, decimal, skip, separator: colsep?.replace('\\t', '\t') || undefined }
     const { importFile } = await import('./import-file.ts')
     return await importFile(call, { ...common, ...format, path: source, table, acceptsDoubts: yes }, io)
   }

@@ -1,9 +1,28 @@
 /** Imports a CSV or JSON file with the shell's `.import`. */
+import { createReadStream } from 'node:fs'
+import { stat } from 'node:fs/promises'
+import { text } from 'node:stream/consumers'
+import { DebrosError } from '../../base/index.ts'
 import type { BackupCall } from '../backup/backup-call.ts'
 import { type Io, processStreams } from '../io.ts'
 import { type ImportCommand, importTable } from '../shell/commands-import.ts'
+import { POSTGRES_DUMP, USE_IMPORT } from '../shell/postgres-dump.ts'
 import { ShellOutput, ShellSession } from '../shell/session.ts'
 import { connect } from '../shell/shell.ts'
+
+/** A dump would otherwise pass as CSV with one column and the separator `;`. */
+const DATABASE =
+  /^\ufeff?(?:SQLite format 3|(?:\s|--.*\n|\/\*.*?\*\/)*(?:PRAGMA \w+ ?=|BEGIN(?: TRANSACTION)?;|(?:CREATE|DROP) TABLE |INSERT INTO ))/
+const START_BYTES = 4_096
+
+async function checkIsRows(path: string): Promise<void> {
+  const invalid = (why: string): DebrosError => new DebrosError('SHELL_FILE_INVALID', `${path} ${why}`)
+  if (!(await stat(path)).isFile()) throw invalid('must be a regular file, because it is read more than once')
+  const beginning = await text(createReadStream(path, { end: START_BYTES }))
+  if (POSTGRES_DUMP.test(beginning)) throw invalid(`is a PostgreSQL dump. ${USE_IMPORT}`)
+  if (DATABASE.test(beginning) || /\.sql(?:\.gz)?$/i.test(path))
+    throw invalid('is a database or its dump, not CSV or JSON. Use "debros restore"')
+}
 
 /** Returns false after it has reported a failure that changed nothing. */
 export async function importFile(
@@ -11,13 +30,14 @@ export async function importFile(
   command: ImportCommand & { readonly namespace: string },
   io: Io,
 ): Promise<boolean> {
+  await checkIsRows(command.path)
   const { output: stdout, error: errors } = io.streams ?? processStreams()
   const output = new ShellOutput(stdout)
   const settings = {
     actsAsRqlite: false,
     interactive: false,
     bail: true,
-    paint: (_: unknown, text: string) => text,
+    paint: (_: unknown, plain: string) => plain,
   }
   const session = new ShellSession({
     ...settings,

@@ -128,19 +128,22 @@ function findServer(dir: string, manifest: Package): { name: string; layout: Lay
     const names = FRAMEWORKS.map(({ name }) => name).join(', ')
     throw invalid(`this project uses none of ${names}. Name its server in package.json: "start": "node FILE"`)
   }
-  const [top = ''] = posix.normalize(server).split('/', 1)
+  // A launcher gets the app's own file as an argument.
+  const isLauncher = server.startsWith('node_modules/')
+  const own = (isLauncher && start.args.find((word) => /\.[cm]?[jt]s$/.test(word))) || server
+  const [top = ''] = posix.normalize(own).split('/', 1)
   const build = PLAIN_SERVER.builds.find((name) => name === top && LOADS_BY_PATTERN.some(uses))
-  const places = [...new Set(['.', posix.dirname(server)])].filter(
+  const places = [...new Set(['.', posix.dirname(own)])].filter(
     (place) => place === '.' || build === undefined,
   )
   const patterns = places.flatMap((place) => PLAIN_SERVER.paths.map((path) => posix.join(place, path)))
-  const found = [...patterns, ...(uses('config') ? ['config'] : [])].flatMap((one) =>
-    globSync(one, { cwd: dir }).sort(),
-  )
+  const configs = uses('config') || uses('@feathersjs/configuration') ? ['config'] : []
+  const launched = isLauncher && build === undefined ? [own, 'plugins', 'routes'] : []
+  const found = [...patterns, ...configs, ...launched].flatMap((one) => globSync(one, { cwd: dir }).sort())
   const engines = PLAIN_SERVER.viewEngines.filter(uses).map((name) => `node_modules/${name}`)
   // `public` is not served as `files`, because only the server knows where it is mounted, and for whom.
   const include = [...found.map((path) => path.replaceAll(sep, '/')), ...(build ? [build] : []), ...engines]
-  const port = /\.[cm]?[jt]s$/.test(server) ? fixedPortIn(textOf(dir, server)) : undefined
+  const port = !isLauncher && /\.[cm]?[jt]s$/.test(server) ? fixedPortIn(textOf(dir, server)) : undefined
   const check = `Check "port" in ${PROJECT_FILE}: the server on port ${port} will be public`
   return {
     name: 'a Node server',

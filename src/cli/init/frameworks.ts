@@ -99,6 +99,19 @@ export const FRAMEWORKS: readonly Framework[] = [
     needs: [],
   },
   {
+    name: 'Waku',
+    dependencies: ['waku'],
+    layout: { server: 'dist/serve-node.js', include: ['dist'], routes: ['/'] },
+    needs: [],
+  },
+  {
+    name: 'Sails',
+    dependencies: ['sails'],
+    // It finds its hooks and adapters by reading `node_modules`.
+    layout: { server: '.', entry: 'app.js', include: ['node_modules', '.sailsrc'], routes: ['/'] },
+    needs: [],
+  },
+  {
     name: 'Astro',
     dependencies: ['astro'],
     layout: { server: 'dist', entry: 'server/entry.mjs', files: 'dist/client', immutable: ['/_astro/'] },

@@ -14,11 +14,12 @@ export interface StartScript {
   readonly advice: string[]
 }
 
-/** NestJS's `start` compiles first, and its `start:prod` runs the build. */
+/** NestJS's `start` compiles first, and its `start:prod` runs the build. Qwik's is `serve`. */
 export function readStartScript(scripts: Readonly<Record<string, string>>): StartScript {
   const usual = readScript(scripts.start, scripts.prestart)
   const production = readScript(scripts['start:prod'], scripts['prestart:prod'])
-  return usual.file === undefined && production.file !== undefined ? production : usual
+  const serve = readScript(scripts.serve, scripts.preserve)
+  return [usual, production, serve].find(({ file }) => file !== undefined) ?? usual
 }
 
 function readScript(start = '', prestart = ''): StartScript {
@@ -35,6 +36,7 @@ function readScript(start = '', prestart = ''): StartScript {
     if (!PROVIDED.test(word))
       advice.push(`Set the start script's variable: debros deploy secret set ${word.split('=')[0]}`)
   }
+  if (words[0] === 'fastify') words.splice(0, 1, 'node', 'node_modules/fastify-cli/cli.js')
   const node = words.findIndex((word) => /^node(?:mon)?$/.test(word) || LOADER.test(word))
   if (node < 0) return { args: [], advice }
   const dropped = [take(node)]

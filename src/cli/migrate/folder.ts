@@ -29,7 +29,7 @@ const SQL = /(?:\.up)?\.sql$/i
 /** Hidden files, and the down migrations of golang-migrate and Flyway. */
 const IGNORED = /^\.|(?:^|\.)down\.sql$|^U[\d._]+__/i
 const NUMBERED = /^\d/
-const UNDO = new Set<string | undefined>(['down', 'undo', 'rollback'])
+const UNDO = new Set<string | undefined>(['down', 'downgrade', 'undo', 'rollback', 'revert', 'reverse'])
 
 /** Returns the migrations in the order in which they are applied. */
 export function readMigrations(folder: string, warn: (message: string) => void): MigrationFile[] {
@@ -44,7 +44,7 @@ export function readMigrations(folder: string, warn: (message: string) => void):
   // Sort numerically, unless the folder belongs to a tool with its own order. For example, Prisma and dbmate sort
   // bytewise, which puts 20260101120000_a before 20260102_b.
   if (!hasJournal && !isDbmate && !entries.includes('migration_lock.toml'))
-    files.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }))
+    files.sort((a, b) => sortKeyOf(a).localeCompare(sortKeyOf(b), 'en', { numeric: true }))
   for (const path of entries.filter((entry) => SQL.test(entry)).map((entry) => join(folder, entry))) {
     if (files.some((file) => file.path === path)) continue
     warn(`${path} is ignored, because it ${hasJournal ? `is not in ${journal}` : 'has no version number'}`)
@@ -56,19 +56,25 @@ export function readMigrations(folder: string, warn: (message: string) => void):
   return hasJournal ? files : files.map((file) => ({ ...file, undoes: forwardOf(file.name, files) }))
 }
 
+/** Flyway takes `V1_2` as `V1.2`, and runs the repeatable files last. */
+function sortKeyOf({ name }: MigrationFile): string {
+  return name.replace(/^V[\d._]+?(?=__)/, (version) => version.replaceAll('_', '.')).replace(/^R__/, 'W__')
+}
+
 /**
  * Knows yoyo's `2.mail.rollback`, Postgrator's `2.undo.mail` and `2_mail_down`. A shared version alone is not enough, or
  * `20260101_scale_down` would never run beside `20260101_users`.
  */
 function forwardOf(name: string, files: readonly MigrationFile[]): string | undefined {
   const partsOf = (text: string) => {
-    const [, version = '', rest = ''] = /^(\D?\d+(?:[._-]+\d+)*)(.*)$/s.exec(text.toLowerCase()) ?? []
-    return { version, words: rest.split(/[._-]+/).filter(Boolean) }
+    const [, prefix = '', version = '', rest = ''] =
+      /^([a-z]+[._-])?(\D?\d+(?:[._-]+\d+)*)(.*)$/s.exec(text.toLowerCase()) ?? []
+    return { version, words: (prefix + rest).split(/[._-]+/).filter(Boolean) }
   }
   const { version, words: own } = partsOf(name)
-  if (!NUMBERED.test(name) || ![own[0], own.at(-1)].some((word) => UNDO.has(word))) return undefined
+  if (/^V\d/i.test(name) || ![own[0], own.at(-1)].some((word) => UNDO.has(word))) return undefined
   const title = (words: readonly string[]): string =>
-    words.filter((word) => !UNDO.has(word) && word !== 'up' && word !== 'do').join()
+    words.filter((word) => !UNDO.has(word) && !/^(?:up|upgrade|do)$/.test(word)).join()
   return files.find((other) => {
     const { version: otherVersion, words } = partsOf(other.name)
     if (otherVersion !== version || words.some((word) => UNDO.has(word))) return false

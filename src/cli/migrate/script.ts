@@ -19,6 +19,8 @@ export interface Migration extends MigrationFile {
  */
 const SECTION =
   /^\s*--\s*(?:migrate:\s*|\+goose\s+|\+migrate\s+|(?=\w+(?: migration)?\s*$))(up|down)(?![\w-])/i
+/** MyBatis, Play and tern. These cannot be ordinary comments, so they need no up marker. */
+const UNDO_SECTION = /^\s*--+\s*(?:\/\/\s*@UNDO|!Downs|create above \/ drop below)/i
 /** Drizzle's statement separator, which ends a statement even without a semicolon. */
 const BREAKPOINT = /^--> statement-breakpoint/
 /** PRAGMAs that only concern a local database file, and cannot run in a transaction. */
@@ -60,6 +62,7 @@ function upSections({ text, path }: MigrationFile): string {
     .split('\n')
     .map((line, at) => {
       const [, direction] = SECTION.exec(line) ?? []
+      if (UNDO_SECTION.test(line)) isUp = false
       if (direction === undefined) return isUp === false ? '' : line
       // Reject a down marker with no up marker before it. It may be an ordinary comment, so we cannot tell whether to
       // run the rest of the file or skip it.

@@ -36,14 +36,17 @@ export async function watchTables(
   const tables = filled.filter((name) => removals.some(({ table }) => table === name))
   const before = new Map<string, Contents>()
   for (const table of tables) before.set(table, await contentsOf(connection, table))
-  const rowids = tables.length > 0 ? await usedRowids(connection) : new Map<string, string>()
+  const rowids = tables.length > 0 ? await usedRowids(connection, tables) : new Map<string, string>()
+  const implicit = () => connection.rows<{ name: string }>(IMPLICIT_ROWID_TABLES)
+  const wereImplicit = rowids.size > 0 ? await implicit() : []
   const renamed = changes.flatMap(({ verb, words }) => {
     const [from, to] = words.filter(({ symbol }) => symbol !== ';').slice(-3)
     return verb === 'alter' && to?.word === 'to' && from?.word !== 'rename' ? (from?.name ?? []) : []
   })
   const numberings = new Map<string, Numbering>()
   for (const table of tables)
-    if (rowids.has(table)) numberings.set(table, await numberingOf(connection, table))
+    if (rowids.has(table) && (await hasRowids(connection, table)))
+      numberings.set(table, await numberingOf(connection, table))
   // Rowids without gaps also survive a plain copy, but a row may be deleted before the real run.
   const selectsRowids = changes.some(({ words }) => {
     const list = words.slice(words.findIndex(({ word }) => word === 'select'))
@@ -73,6 +76,11 @@ export async function watchTables(
       )
       const numbering = numberings.get(old)
       if (!isRebuilt || numbering === undefined) continue
+      // An INTEGER PRIMARY KEY is copied like any column, as long as it stays one.
+      const isImplicit = [...wereImplicit, ...(await implicit())].some(
+        ({ name }) => name === old || name === table,
+      )
+      if (!isImplicit) continue
       if (selectsRowids && (await keepsNumbering(connection, table, numbering))) continue
       const message =
         `the rebuild of ${old} renumbers its rows, but ${rowids.get(old)} uses their rowids, and would find other rows. ` +
@@ -103,10 +111,18 @@ async function keepsNumbering(
   table: string,
   { key, digest }: Numbering,
 ): Promise<boolean> {
+  return (await hasRowids(connection, table, key)) && (await digestOf(connection, table, key)) === digest
+}
+
+async function hasRowids(
+  connection: MigrationConnection,
+  table: string,
+  key: readonly string[] = [],
+): Promise<boolean> {
   const [count] = await connection.counts([
-    `SELECT count(*) FROM (SELECT _rowid_, ${qualified(key).join()} FROM ${quoteIdentifier(table)} t LIMIT 1)`,
+    `SELECT count(*) FROM (SELECT ${['_rowid_', ...qualified(key)].join()} FROM ${quoteIdentifier(table)} t LIMIT 1)`,
   ])
-  return typeof count === 'number' && (await digestOf(connection, table, key)) === digest
+  return typeof count === 'number'
 }
 
 const qualified = (columns: readonly string[]): string[] =>
@@ -149,15 +165,14 @@ async function contentsOf(connection: MigrationConnection, table: string): Promi
   )
 }
 
-async function usedRowids(connection: MigrationConnection): Promise<ReadonlyMap<string, string>> {
-  const tables = await connection.rows<{ name: string }>(IMPLICIT_ROWID_TABLES)
+async function usedRowids(
+  connection: MigrationConnection,
+  tables: readonly string[],
+): Promise<ReadonlyMap<string, string>> {
   const [rules] = await connection.counts([`SELECT count(*) FROM (${RULE_ROWID_USERS})`])
   const users = [
     ...(await connection.rows<RowidUser>(SCHEMA_ROWID_USERS)),
     ...(typeof rules === 'number' ? await connection.rows<RowidUser>(RULE_ROWID_USERS) : []),
   ]
-  return usersOfRowids(
-    tables.map(({ name }) => name),
-    users,
-  )
+  return usersOfRowids(tables, users)
 }

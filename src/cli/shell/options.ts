@@ -14,7 +14,7 @@ import {
 } from '../../base/index.ts'
 import type { Environment } from '../../base/system/index.ts'
 import { type ApiOptions, apiOption, defaultApis, LOCAL_APIS } from '../connect/api-options.ts'
-import { timeoutMs } from '../option-values.ts'
+import { namespaceNamed, timeoutMs } from '../option-values.ts'
 import { Endpoint } from './endpoint.ts'
 
 export type ShellName = 'debros shell' | 'rqlite'
@@ -57,7 +57,10 @@ export function addShellOptions(command: Command, name: ShellName): Command {
   const options: Readonly<Record<ShellName, readonly Option[]>> = {
     'debros shell': [
       apiOption(` (default: ${LOCAL_APIS})`),
-      new Option('--namespace <name>', 'namespace to use; ".namespace" switches (default: "default")'),
+      new Option(
+        '--namespace <name>',
+        'namespace to use; ".namespace" switches (default: "default")',
+      ).argParser(namespaceNamed),
       new TimeoutOption(name === 'rqlite' ? '--timeout <duration>' : '-t, --timeout <duration>'),
     ],
     rqlite: [

@@ -1,9 +1,9 @@
 /** Watches a script that `pg_dump` wrote for values that SQLite would store differently. */
 import { fitsSqlite, type SqlWord, unquote, wordsOf } from '../../sql/portable/index.ts'
 
-/** Supabase's command strips the comments, and begins with the settings. */
+/** Not by its first comment, which Supabase's command strips, and which a converted dump may still have. */
 export const POSTGRES_DUMP =
-  /^(?:PGDMP|-- PostgreSQL database (?:cluster )?dump|SET (?:statement_timeout|session_replication_role) = )/m
+  /^(?:PGDMP|SET (?:statement_timeout|session_replication_role|default_transaction_read_only) = )/m
 export const USE_IMPORT =
   'Use "debros import postgres://…", which reads the live database, and checks every value'
 

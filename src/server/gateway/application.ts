@@ -132,8 +132,9 @@ export class GatewayApplication implements HttpApplication {
     return appSocketServer(this.#context, this.#parts.openTunnel)
   }
 
-  hasRoute(url: string): boolean {
-    return this.#table.find(splitUrl(url)[0] ?? '') !== undefined
+  hasRoute({ method, url }: HttpRequest): boolean {
+    const found = this.#table.find(splitUrl(url)[0] ?? '')
+    return found !== undefined && (method === 'OPTIONS' || routeFor(found.routes, method) !== undefined)
   }
 
   async upgrade(upgrade: HttpUpgrade): Promise<ShortReply | undefined> {
@@ -309,7 +310,7 @@ export class GatewayApplication implements HttpApplication {
     }
     const found = this.#table.find(path)
     const { publicDir } = this.#parts
-    if (publicDir !== undefined && (found === undefined || path === '/')) {
+    if (publicDir !== undefined && (found === undefined || path === '/' || path === '/version')) {
       const file = await publicFile(publicDir, decodePart(path), request)
       if (file !== undefined) return file
     }

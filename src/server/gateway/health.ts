@@ -65,6 +65,16 @@ export const HEALTH_ROUTES: readonly Route[] = [
       return { status: 200, type: 'metrics', body: await call.gateway.host.metrics.text() }
     },
   }),
+  get('/version', {
+    access: 'public',
+    summary: "Get the version in sqld's form, which DBeaver reads",
+    replies: { 200: 'text/plain' },
+    handle: ({ gateway: { build } }) => ({
+      status: 200,
+      type: 'text',
+      body: `debros ${build.version} (${build.commit})`,
+    }),
+  }),
   get('/v1/version', {
     access: 'public',
     summary: 'Get the version of the gateway',

@@ -60,7 +60,7 @@ function createApplication(context: HttpWorkerContext, data: HttpWorkerData): Ht
   return {
     headers: application.headers,
     answer: (request) => {
-      if (!application.hasRoute(request.url)) return main.answer(request)
+      if (!application.hasRoute(request)) return main.answer(request)
       return node.services ? application.answer(request) : node.open().then(() => application.answer(request))
     },
     upgrade: async (upgrade) => {

@@ -68,6 +68,9 @@ export function fitsSqlite(number: string, { asInteger = false } = {}): boolean 
     text.replace(/e.*/i, '').replace(/\D/g, '').replace(/^0+/, '').replace(/0+$/, '')
   if (asInteger || number.length > NUMBER_CHARS_MAX || !Number.isFinite(Number(number))) return false
   const digits = digitsOf(number)
+  // A numeric column would store the double as the integer that it is, which shows digits that were never written.
+  if (!/e/i.test(number) && Math.abs(Number(number)) > Number.MAX_SAFE_INTEGER)
+    return digitsOf(String(BigInt(Number(number)))) === digits
   // Programs print a double with its shortest digits, or with a fixed count of them.
   const forms = [
     String(Number(number)),

@@ -4,7 +4,7 @@
  */
 import { blobFromShell, fromConsole, type ImportedValue, unescapeFormula } from './csv-exports.ts'
 import { asFlag, type Findings, type NameOption } from './csv-findings.ts'
-import { AMBIGUOUS, ColumnNumbers, type DecimalMark, PLAIN_NUMBER } from './csv-numbers.ts'
+import { AMBIGUOUS, ColumnNumbers, type DecimalMark, fitsSqlite, PLAIN_NUMBER } from './csv-numbers.ts'
 
 export interface ImportColumn {
   readonly name: string
@@ -219,5 +219,5 @@ function isInexact(number: string): boolean {
   if (/^[-+]?\d+$/.test(number)) return isRounded(number)
   const digitsOf = (text: string): string | undefined =>
     /[1-9](?:\d*[1-9])?/.exec(text.replaceAll(/e.*|\./gi, ''))?.[0]
-  return digitsOf(number) !== digitsOf(String(Number(number)))
+  return digitsOf(number) !== digitsOf(String(Number(number))) || !fitsSqlite(number)
 }

@@ -129,17 +129,17 @@ function readerOf(column: ImportColumn | undefined, options: ImportOptions) {
     if (text.includes('\0') || !text.isWellFormed())
       throw invalidCsv(`line ${line} has a NUL character, or half of a surrogate pair`)
     if (isText) {
-      if (isNumber(json))
+      if (/^[-\dtf]/.test(json))
         findings?.add(
           'note',
           line,
-          `a number in the text column ${column.name}: it is stored as written`,
+          `a number or boolean in the text column ${column.name}: it is stored as written`,
           json,
         )
       return text
     }
     const kind = kindOf(json)
-    if (kind === 'wide' && isReal)
+    if (isReal && /^-?\d+$/.test(text) && kindOf(text) === 'wide')
       findings?.add('doubt', line, `an integer that the column ${column.name} rounds`, json)
     if (kind !== 'text') return { number: json === 'true' ? '1' : json === 'false' ? '0' : json }
     if (isNumber(json)) {
@@ -153,6 +153,17 @@ function readerOf(column: ImportColumn | undefined, options: ImportOptions) {
       )
     }
     // As in CSV, a string in a typed column is converted if it fits, and is doubtful otherwise.
-    return column.type === '' || isNumber(json) ? text : reader.read(text, true, line, findings)
+    if (column.type === '' || isNumber(json)) return text
+    const value = reader.read(text, true, line, findings)
+    if (value === null)
+      findings?.add('doubt', line, `a string that becomes NULL in the column ${column.name}`, json)
+    else if (typeof value === 'object' && /^\s*(?:\+|-?0\d|-?\d[\d.]*[^\d.e])/i.test(text.trimEnd()))
+      findings?.add(
+        'doubt',
+        line,
+        `a string with a leading zero, a plus sign or a separator, which becomes a number in the column ${column.name}`,
+        json,
+      )
+    return value
   }
 }

@@ -5,6 +5,7 @@ import { invalidCsv, shown } from './csv-findings.ts'
 const RECORD_CHARS_MAX = 64 * 1024 * 1024
 const BEGINS_AS_JSON =
   /^\ufeff?\s*(?:\{\s*(?:\}|"(?:[^"\\\n]|\\.){0,1000}"\s*:)|\[\s*(?:[[{"\]]|-?[\d.]+\s*,))/
+const FIRST_OF_SEVERAL_CELLS = /^[^\t\n]*[\]}]\t+[^\s,\]}]/
 const NOTABLE = /["\\[\]{}]/g
 
 export interface JsonRecord {
@@ -14,7 +15,7 @@ export interface JsonRecord {
 }
 
 export function isJson(beginning: string): boolean {
-  return BEGINS_AS_JSON.test(beginning)
+  return BEGINS_AS_JSON.test(beginning) && !FIRST_OF_SEVERAL_CELLS.test(beginning)
 }
 
 export async function* jsonRecords(texts: AsyncIterable<string>): AsyncGenerator<JsonRecord> {

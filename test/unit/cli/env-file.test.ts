@@ -14,3 +14,10 @@ test('.env - reads quotes, comments and several lines', () => {
   const text = `A='{"k":"#"}' # JSON\r\nB=plain # comment\nC="one\nD=x#y"\nE=\n`
   expect(read(text)).toEqual({ A: '{"k":"#"}', B: 'plain', C: 'one\nD=x#y', E: '' })
 })
+
+test.each(['A=1\nB: secret', 'A=-----BEGIN-----\nsecret\nsecret==', 'A=1\nsecret=='])(
+  '.env - rejects %j without repeating it',
+  (text) => {
+    expect(() => read(text)).toThrow(/^nothing was imported(?!.*secret)/)
+  },
+)

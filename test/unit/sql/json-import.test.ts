@@ -64,6 +64,19 @@ test('JSON import - doubts a wrapped list, and values that do not fit their colu
   expect((await planOf('{"data":[{"a":1}]}')).doubts).toHaveLength(1)
   const columns = ['INTEGER', 'REAL'].map((type, at) => ({ name: 'ab'[at], type, isRequired: false }))
   expect((await planOf('{"a":"n/a","b":9007199254740993}', { columns })).doubts).toHaveLength(2)
+  for (const record of [
+    '{"a":""}',
+    '{"a":"007"}',
+    '{"b":"1,234"}',
+    '{"b":"NULL"}',
+    '{"b":"9007199254740993"}',
+  ])
+    expect((await planOf(record, { columns })).doubts, record).toHaveLength(1)
+})
+
+test('JSON import - leaves a TSV file alone whose first cell is JSON', async () => {
+  const columns = ['a', 'b'].map((name) => ({ name, type: 'TEXT', isRequired: false }))
+  expect((await planOf('{"a":1}\tfoo\n{"a":2}\tbar\n', { columns })).separator).toBe('\t')
 })
 
 test.each([
@@ -71,6 +84,8 @@ test.each([
   ['9223372036854775809', false],
   ['0.10000000000000001', true],
   ['123456789012345678.91', false],
+  ['1234567890123456800.00', false],
+  ['12345678901234567000', false],
   ['1.50', true],
   ['0.0', true],
   ['1e-400', false],

@@ -43,7 +43,7 @@ export interface SourceIndex {
   readonly isUnique: boolean
   /** Whether it is a valid B-tree or hash index on columns, without a condition. */
   readonly isPlain: boolean
-  /** Whether it is deferrable, or takes NULLs as equal. */
+  /** Whether it is deferrable, takes NULLs as equal, or has a collation under which different texts are equal. */
   readonly hasUniqueOptions: boolean
   readonly columns: readonly number[]
   readonly descending: readonly boolean[]
@@ -61,6 +61,7 @@ export interface SourceConstraint {
   readonly onUpdate: string
   readonly onDelete: string
   readonly isDeferred: boolean
+  readonly isDeferrable: boolean
   readonly isFullMatch: boolean
   /** False if it is NOT VALID, or its action names columns. */
   readonly isPlain: boolean
@@ -96,10 +97,12 @@ export function readTables(source: PostgresSource, schemas: readonly string[]): 
   )
 }
 
-export async function schemasWithTables(source: PostgresSource): Promise<string[]> {
+export async function usedSchemas(source: PostgresSource): Promise<string[]> {
+  const isUsers = "nspname !~ '^pg_' AND nspname <> 'information_schema'"
   const rows = await source.rows<{ name: string }>(
-    `SELECT DISTINCT nspname AS name FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
-    WHERE relkind IN ('r', 'p') AND nspname !~ '^pg_' AND nspname <> 'information_schema' ORDER BY 1`,
+    `SELECT nspname AS name FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+    WHERE relkind IN ('r', 'p', 'v', 'm', 'f', 'S') AND ${isUsers}
+    UNION SELECT nspname FROM pg_proc p JOIN pg_namespace n ON n.oid = pronamespace WHERE ${isUsers} ORDER BY 1`,
   )
   return rows.map(({ name }) => name)
 }
@@ -139,7 +142,8 @@ const INDEXES = `
 SELECT indrelid AS "table", relname AS name, pg_get_indexdef(indexrelid) AS definition,
   indisprimary AS "isPrimary", indisunique AS "isUnique",
   amname IN ('btree', 'hash') AND indisvalid AND indpred IS NULL AND indexprs IS NULL AS "isPlain",
-  NOT indimmediate OR coalesce((to_jsonb(i) ->> 'indnullsnotdistinct')::boolean, false) AS "hasUniqueOptions",
+  NOT indimmediate OR coalesce((to_jsonb(i) ->> 'indnullsnotdistinct')::boolean, false)
+    OR indisunique AND EXISTS (SELECT FROM pg_collation WHERE oid = ANY (indcollation) AND NOT collisdeterministic) AS "hasUniqueOptions",
   ARRAY(SELECT indkey[k]::int FROM generate_series(0, indnkeyatts - 1) k) AS columns,
   ARRAY(SELECT indoption[k] & 1 = 1 FROM generate_series(0, indnkeyatts - 1) k) AS descending
 FROM pg_index i JOIN pg_class c ON c.oid = indexrelid JOIN pg_am am ON am.oid = relam
@@ -148,10 +152,11 @@ const CONSTRAINTS = `
 SELECT conrelid AS "table", format('%s on %s', conname, conrelid::regclass) AS name,
   format('ALTER TABLE %s ADD CONSTRAINT %I %s', conrelid::regclass, conname, pg_get_constraintdef(c.oid)) AS definition,
   confrelid AS parent, confrelid::regclass::text AS "parentReference", conkey::int[] AS columns, confkey::int[] AS "parentColumns",
-  confupdtype AS "onUpdate", confdeltype AS "onDelete", condeferred AS "isDeferred",
+  confupdtype AS "onUpdate", confdeltype AS "onDelete", condeferred AS "isDeferred", condeferrable AS "isDeferrable",
   confmatchtype = 'f' AND cardinality(conkey) > 1 AS "isFullMatch",
   convalidated AND to_jsonb(c) ->> 'confdelsetcols' IS NULL AS "isPlain"
-FROM pg_constraint c WHERE conrelid IN ${WITH_PARTITIONS} AND contype IN ('f', 'c', 'x') AND conparentid = 0
+FROM pg_constraint c WHERE conrelid IN ${WITH_PARTITIONS} AND conparentid = 0
+  AND (contype IN ('f', 'c') OR conindid IN (SELECT indexrelid FROM pg_index WHERE indisexclusion))
   AND (conislocal OR conrelid = ANY ($1)) ORDER BY conname`
 
 const OTHERS = `
@@ -177,7 +182,7 @@ FROM pg_policies WHERE schemaname = ANY ($1)
 UNION ALL SELECT 'rule', format('%s on %I.%I', rulename, schemaname, tablename), definition FROM pg_rules WHERE schemaname = ANY ($1)
 UNION ALL SELECT 'constraint', format('%s on %s', conname, contypid::regtype),
   format('ALTER DOMAIN %s ADD CONSTRAINT %I %s', contypid::regtype, conname, pg_get_constraintdef(oid))
-FROM pg_constraint WHERE contypid <> 0 AND contype = 'c' AND ${inSchemas('connamespace')}
+FROM pg_constraint WHERE contypid <> 0 AND contype = 'c' AND connamespace <> 'information_schema'::regnamespace
 UNION ALL SELECT 'sequence', format('%I.%I', schemaname, sequencename),
   format('CREATE SEQUENCE %I.%I INCREMENT %s', schemaname, sequencename, increment_by)
     || coalesce(' START ' || last_value::numeric + increment_by, '')

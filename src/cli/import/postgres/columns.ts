@@ -9,6 +9,8 @@ export interface PlannedColumn extends SourceColumn {
   /** SQLite's expression. Undefined if there is none, or it cannot be carried over. */
   readonly default: string | undefined
   readonly notes: readonly string[]
+  /** Whether values that are equal in PostgreSQL may differ in SQLite, like 1.5 and 1.50 as text. */
+  readonly comparesDifferently: boolean
 }
 
 export interface SurveyedTable {
@@ -75,7 +77,17 @@ export async function surveyTable(
       column.isGenerated && 'keeps its values, but is no longer computed',
       ...exceptions.map(({ found, what }) => found() > 0 && `${found()} ${what}`),
     ].filter((note) => typeof note === 'string')
-    planned.push({ ...column, mapping, notes, default: await defaultOf(source, column, mapping) })
+    const comparesDifferently =
+      column.hasLooseCollation ||
+      (isNumeric(column) && mapping.type === 'TEXT') ||
+      (column.base === 'citext' && exceptions.some(({ found }) => found() > 0))
+    planned.push({
+      ...column,
+      mapping,
+      notes,
+      comparesDifferently,
+      default: await defaultOf(source, column, mapping),
+    })
   }
   return { rows: rows(), bytesMin: questions.reduce((sum, { bytes }) => sum + bytes(), 0), columns: planned }
 }

@@ -115,6 +115,8 @@ async function compare(
     onRow()
   })
   const [expected] = await asked
+  // A partition can be attached meanwhile, with rows that the plan has not surveyed.
+  if (count !== table.rows) throw new Error('its partitions have changed during the import; retry')
   if (expected?.count !== String(count))
     throw new Error(`the copy has ${count} rows, but the source has ${expected?.count}`)
   if (expected.sum !== String(sum))

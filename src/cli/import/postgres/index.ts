@@ -38,7 +38,12 @@ export async function importPostgres(call: BackupCall, job: PostgresImport, io: 
       if (!job.replace) await checkEmpty(call, job.namespace)
       isSent = true
     }
-    const { result } = await loadFile(call, path, { namespace: job.namespace, prepare, note: io.error })
+    const loading = loadFile(call, path, { namespace: job.namespace, prepare, note: io.error })
+    const { result } = await loading.catch((error: unknown) => {
+      if (!(error instanceof DebrosError && error.outcome === 'applied')) throw error
+      io.error(`warning: ${error.message}`)
+      return { result: undefined }
+    })
     if (result?.kind === 'error') throw importFailed(result.message)
     io.out(
       job.isJson
@@ -85,7 +90,7 @@ async function build(
   await using source = await PostgresSource.connect(job.url, io.env, signal)
   showProgress?.('reading the schema, and surveying the values')
   const plan = await planPostgresImport(source, job).finally(() => showProgress?.(''))
-  if (!job.isJson) io.out(describePlan(plan))
+  if (!job.isJson) io.out(`From the database ${visible(source.description)}\n\n${describePlan(plan)}`)
   checkSize(plan.tables.reduce((sum, { bytesMin }) => sum + bytesMin, 0))
   if (!job.isDryRun)
     await copyTables(source, plan, { path, checkSize, onProgress }).finally(() => showProgress?.(''))

@@ -177,10 +177,15 @@ function numeric({ modifier }: SourceColumn, { hasValues, areWhole, areExact }: 
   // The modifier's low bits are the scale, plus four.
   const isDeclaredWhole = modifier >= 0 && (modifier & 0xffff) === 4
   let mapping = text({ note: 'some values have too many digits for REAL, so it sorts and compares as text' })
-  if (hasValues ? areWhole : isDeclaredWhole) {
+  const isDeclaredFractional = modifier >= 0 && !isDeclaredWhole
+  if (hasValues ? areWhole && !(isDeclaredFractional && areExact) : isDeclaredWhole) {
     const note = isDeclaredWhole ? {} : { note: 'all values are whole, so dividing by an integer truncates' }
     mapping = { ...INTEGER, ...note, text: (value) => unlessNan(value, `${value}::int8::text`) }
-  } else if (areExact) mapping = real((value) => `${value}::float8`)
+  } else if (areExact) {
+    // Its high bits are the precision.
+    const note = modifier >> 16 > DIGITS_SAFE ? { note: `later values keep only ${DIGITS_SAFE} digits` } : {}
+    mapping = { ...real((value) => `${value}::float8`), ...note }
+  }
   const exceptions = [{ ...IS_NAN, when: (value: string) => IS_NAN.when(`${value}::numeric`) }]
   return { ...mapping, text: (value) => mapping.text(`${value}::numeric`), exceptions }
 }

@@ -8,7 +8,7 @@ import {
   type SourceConstraint,
   type SourceIndex,
   type SourceTable,
-  schemasWithTables,
+  usedSchemas,
 } from './catalog.ts'
 import { type PlannedColumn, type SurveyedTable, surveyTable } from './columns.ts'
 import { importFailed, type PostgresSource } from './source.ts'
@@ -55,11 +55,11 @@ export async function planPostgresImport(
     [table.name, `${table.schema}.${table.name}`].includes(name)
   const isWanted = (table: SourceTable): boolean => !excluded.some((name) => isNamed(table, name))
   const before = await readTables(source, schemas)
-  const existing = await schemasWithTables(source)
+  const existing = await usedSchemas(source)
   const empty = schemas.find((schema) => !existing.includes(schema))
   if (empty !== undefined)
     throw importFailed(
-      `the schema ${empty} has no tables. Choose with --schema from: ${existing.join(', ') || 'none'}`,
+      `the schema ${empty} is empty, or does not exist. Choose with --schema from: ${existing.join(', ') || 'none'}`,
     )
   const unknown = excluded.find((name) => !before.some((table) => isNamed(table, name)))
   if (unknown !== undefined) throw importFailed(`--exclude names ${unknown}, but there is no such table`)
@@ -181,8 +181,15 @@ class Planner {
     else if (!constraint.isPlain)
       this.leave('foreign key that is NOT VALID, or whose action names columns', name, definition)
     else {
-      if (constraint.isFullMatch) this.leave('MATCH FULL of a foreign key', name, definition)
       const [from, to] = [columnsAt(table, constraint.columns), columnsAt(parent, constraint.parentColumns)]
+      const formsDiffer = from.some(({ mapping }, at) => mapping.clock !== to[at]?.mapping.clock)
+      if (formsDiffer || [...from, ...to].some(({ comparesDifferently }) => comparesDifferently)) {
+        this.leave('foreign key whose values SQLite compares differently', name, definition)
+        return []
+      }
+      if (constraint.isFullMatch) this.leave('MATCH FULL of a foreign key', name, definition)
+      if (constraint.isDeferrable && !constraint.isDeferred)
+        this.leave('DEFERRABLE of a foreign key that is initially immediate', name, definition)
       const parts = [
         `FOREIGN KEY (${listOf(from)}) REFERENCES ${quoteIdentifier(parent.name)} (${listOf(to)})`,
         ACTIONS[onUpdate] && `ON UPDATE ${ACTIONS[onUpdate]}`,
@@ -198,7 +205,7 @@ class Planner {
     const { isUnique, isPlain, definition, descending } = index
     if (!isPlain) this.leave(isUnique ? 'unique index' : 'index', index.name, definition)
     else if (index.hasUniqueOptions)
-      this.leave('DEFERRABLE or NULLS NOT DISTINCT of a unique key', index.name, definition)
+      this.leave('DEFERRABLE, NULLS NOT DISTINCT or collation of a unique key', index.name, definition)
     if (!isPlain || isKey) return []
     let name = RESERVED_NAME.test(index.name) ? `index_${index.name}` : index.name
     while (this.#names.has(foldCase(name))) name += '_'
@@ -222,6 +229,8 @@ class Planner {
       )
       return []
     }
+    if (this.#carriedSequences.has(sequence))
+      this.leave('sharing of a sequence (each table now counts alone)', sequence)
     this.#carriedSequences.add(sequence)
     const name = quoteString(table.name)
     return [

@@ -1,11 +1,24 @@
 /** A read-only connection to PostgreSQL. No message shows its URL, which may hold a password. */
 import { addAbortListener } from 'node:events'
+import { TLSSocket } from 'node:tls'
 import pg from 'pg'
 import pgpass from 'pgpass'
 import { DebrosError, errorMessage } from '../../../base/index.ts'
 
 /** An `@`, `/`, `?` or `#` in a password would make its rest look like a host or database, which errors name. */
 const WELL_FORMED = /^postgres(?:ql)?:\/\/[^/?#]*(?:\/[^?#@]*)?(?:\?\w+=[^#]*)?$/
+const PARAMETERS =
+  'dbname host port user password options ssl sslmode sslrootcert sslcert sslkey channel_binding'.split(' ')
+/** These tune other programs' connections. Any other parameter might choose the database, or secure the connection. */
+const IGNORED =
+  /^(?:(?:application_name|connect_timeout|pgbouncer|connection_limit|pool_timeout|supa)=|schema=public$)/
+const FROM_ENV = {
+  sslmode: 'PGSSLMODE',
+  sslrootcert: 'PGSSLROOTCERT',
+  sslcert: 'PGSSLCERT',
+  sslkey: 'PGSSLKEY',
+  channel_binding: 'PGCHANNELBINDING',
+}
 const CONNECT_MS = 30_000
 const VERSION_MIN = 120_000
 const NO_MATCHING_RULE = '28000'
@@ -38,24 +51,22 @@ export class PostgresSource implements AsyncDisposable {
   readonly #aborting: Disposable
 
   static async connect(url: string, env: NodeJS.ProcessEnv, signal: AbortSignal): Promise<PostgresSource> {
-    if (!WELL_FORMED.test(url))
-      throw importFailed(
-        'the URL must be like postgres://user@host:5432/database. Put the password in PGPASSWORD, or percent-encode it',
-      )
+    const { base, parameters } = parseUrl(url, env)
+    const mustBind = parameters.get('channel_binding') === 'require'
     // As in libpq, which the driver follows only on request, and never for `prefer`.
-    const [base = '', query] = url.split(/\?(.*)/)
-    const parameters = new URLSearchParams(query)
-    const mode = parameters.get('sslmode') ?? env.PGSSLMODE ?? 'prefer'
+    const mode = parameters.get('sslmode') ?? 'prefer'
     const open = async (sslmode: string): Promise<pg.Client> => {
       parameters.set('sslmode', sslmode)
       parameters.set('uselibpqcompat', 'true')
       const settings = {
         connectionTimeoutMillis: CONNECT_MS,
         keepAlive: true,
+        enableChannelBinding: mustBind,
         application_name: 'debros import',
       }
       const client = new pg.Client({ ...settings, connectionString: `${base}?${parameters}` })
       if (!client.password) Object.assign(client, { password: savedPassword })
+      if (mustBind) requireChannelBinding(client)
       client.on('error', () => {}) // the next query fails
       await client.connect().catch((error: unknown) => {
         client.connection.stream.destroy()
@@ -71,9 +82,9 @@ export class PostgresSource implements AsyncDisposable {
       })
       .catch((error: unknown) => {
         const [first = error] = error instanceof AggregateError ? error.errors : []
-        throw importFailed(
-          `cannot connect to PostgreSQL: ${errorMessage(first)}. A password can be in PGPASSWORD or ~/.pgpass`,
-        )
+        const why = errorMessage(first)
+        const advice = why.includes('password') ? '. A password can be in PGPASSWORD or ~/.pgpass' : ''
+        throw importFailed(`cannot connect to PostgreSQL: ${why}${advice}`)
       })
     return new PostgresSource(client, signal)
   }
@@ -83,8 +94,10 @@ export class PostgresSource implements AsyncDisposable {
     this.#aborting = addAbortListener(signal, () => client.connection.stream.destroy())
   }
 
-  get database(): string {
-    return this.#client.database ?? ''
+  /** Which database this is, for people. */
+  get description(): string {
+    const { database, host, port } = this.#client
+    return `${database} at ${host}:${port}`
   }
 
   /** Begins the snapshot. TRUNCATE and ALTER TABLE ignore snapshots, so the tables are locked against them first. */
@@ -136,6 +149,49 @@ export class PostgresSource implements AsyncDisposable {
     this.#aborting[Symbol.dispose]()
     await this.#client.end()
   }
+}
+
+/** Reads the URL as libpq does, where the driver would differ. */
+function parseUrl(url: string, env: NodeJS.ProcessEnv): { base: string; parameters: URLSearchParams } {
+  if (!WELL_FORMED.test(url))
+    throw importFailed(
+      'the URL must be like postgres://user@host:5432/database. Put the password in PGPASSWORD, or percent-encode it',
+    )
+  const [base = '', query] = url.split(/\?(.*)/)
+  const given = [...new URLSearchParams(query)].filter((pair) => !IGNORED.test(pair.join('=')))
+  if (given.some(([name]) => !PARAMETERS.includes(name)))
+    throw importFailed(`the URL may have only these parameters: ${PARAMETERS.join(', ')}`)
+  const { ssl, dbname, ...rest } = Object.fromEntries(given)
+  const parameters = new URLSearchParams(rest)
+  if (ssl !== undefined && !/^(?:false|0)$/.test(ssl) && !/^verify/.test(rest.sslmode ?? ''))
+    parameters.set('sslmode', 'require')
+  for (const [name, variable] of Object.entries(FROM_ENV))
+    if (env[variable] && !parameters.has(name)) parameters.set(name, env[variable])
+  if (parameters.get('sslrootcert') === 'system') {
+    parameters.delete('sslrootcert')
+    parameters.set('sslmode', 'verify-full')
+  }
+  const server = base.split('/', 3).join('/')
+  return { base: dbname === undefined ? base : `${server}/${encodeURI(dbname)}`, parameters }
+}
+
+/** The driver only prefers channel binding. Without it, the connection ends before the password is used. */
+function requireChannelBinding({ connection }: pg.Client): void {
+  let isBound = false
+  const reject = (): void => {
+    connection.emit('error', new Error('the server does not offer channel binding, which is required'))
+    connection.stream.destroy()
+  }
+  connection
+    .on('authenticationCleartextPassword', reject)
+    .on('authenticationMD5Password', reject)
+    .on('authenticationSASL', ({ mechanisms }: { mechanisms: string[] }) => {
+      if (!(connection.stream instanceof TLSSocket && mechanisms.includes('SCRAM-SHA-256-PLUS'))) reject()
+    })
+    .on('authenticationSASLFinal', () => {
+      isBound = true
+    })
+    .on('authenticationOk', () => isBound || reject())
 }
 
 function savedPassword(connection: object): Promise<string> {

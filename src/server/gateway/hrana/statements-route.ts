@@ -1,7 +1,7 @@
 /** sqld's first HTTP API, which DBeaver's driver uses. A request is one transaction, on a Hrana stream of its own. */
 import { z } from 'zod'
 import { exactInteger } from '../../../base/index.ts'
-import { type BatchStep, type RowValue, transactionStepOf } from '../../../sql/portable/index.ts'
+import { type BatchStep, type RowValue, transactionStepOf, wordsOf } from '../../../sql/portable/index.ts'
 import type { HttpReply } from '../../http/index.ts'
 import { invalidRequest } from '../errors.ts'
 import { type Call, post, type Route } from '../route.ts'
@@ -14,6 +14,8 @@ const BODY = z.object({
   statements: z.array(z.union([z.string(), z.object({ q: z.string(), params: PARAMETERS.nullish() })])),
 })
 const BLOB = z.strictObject({ base64: z.string().regex(/^[A-Za-z0-9+/]*={0,2}$/) })
+/** Any other statement needs a transaction even alone, or `OR FAIL` would keep its first rows. */
+const RUNS_ALONE = new Set(['select', 'explain', 'pragma', 'vacuum'])
 
 interface HranaValue {
   readonly type: string
@@ -48,7 +50,7 @@ async function runStatements(call: Call<z.output<typeof BODY>>): Promise<HttpRep
     throw invalidRequest(
       'each request is one transaction, so it cannot begin or end another. In DBeaver, turn auto-commit on',
     )
-  const isWrapped = given.length > 1
+  const isWrapped = given.length > 1 || given.some(({ sql }) => !RUNS_ALONE.has(wordsOf(sql)[0]?.word ?? ''))
   const all = isWrapped ? [stepOf('BEGIN'), ...given, stepOf('COMMIT')] : given
   const steps = all.map((step, at) =>
     at === 0 ? step : { ...step, condition: { type: 'ok', step: at - 1 } as const },
