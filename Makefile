@@ -4,7 +4,7 @@
 NPM_RUN = npm run --silent
 
 .DEFAULT_GOAL := help
-.PHONY: help install build binary deb run run-node run-gateway build-anchat run-anchat test test-changed bench lint format clean
+.PHONY: help install build client binary deb run run-node run-gateway build-anchat run-anchat test test-changed bench lint format clean
 
 help: ## Show what make can do
 	@awk 'BEGIN { FS = ":.*## " } /^[a-z-]+:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -23,6 +23,9 @@ install: node_modules/.package-lock.json ## Install the dependencies
 
 build: install ## Compile to dist/; programs that run are not disturbed
 	$(NPM_RUN) build
+
+client: build ## Pack debros-client, the client library alone, as a tarball
+	@node_modules/.bin/node scripts/client-package.ts
 
 binary: install ## Make dist/binary/debros, one executable that needs nothing else; ARCH=arm64 for that kind of machine
 	@node_modules/.bin/node scripts/binary.ts

@@ -30,10 +30,15 @@ const IN_SQLITE = {
 const NODE = 'packaging/licenses/node.txt'
 
 /** Writes the licences next to the build. */
-export function writeLicenses(root: string, directory: string, { withNode = false } = {}): void {
+export function writeLicenses(
+  root: string,
+  directory: string,
+  { withNode = false, isShipped = (_path: string): boolean => true } = {},
+): void {
   const byText = new Map<string, string[]>()
   const missing: string[] = []
   for (const [path, { version = '', license = 'unknown licence' }] of installed(root)) {
+    if (!isShipped(path)) continue
     const name = path.slice(path.lastIndexOf('node_modules/') + 'node_modules/'.length)
     const title = `${name} ${version} (${license})`
     const text = textOf(join(root, path))

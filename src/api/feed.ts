@@ -10,12 +10,12 @@ export type Cursor = string
 
 export interface FollowOptions extends CallOptions {
   /** Resume after the event with this cursor. @default report only new changes */
-  readonly from?: Cursor
+  readonly from?: Cursor | undefined
   /**
    * Begin with the complete state, and send it again if the history since `from` is gone.
    * @default false
    */
-  readonly state?: boolean
+  readonly state?: boolean | undefined
 }
 
 /** An event of a change feed or live query. */

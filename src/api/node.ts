@@ -34,7 +34,7 @@ import type { GuardedPubSub, NodePubSub } from './pubsub.ts'
 import type { ReplicaService } from './replicas.ts'
 import type { QueryResult } from './sql-calls.ts'
 import type { ActivityService } from './status.ts'
-import type { GuardedStorage, StorageService } from './storage.ts'
+import type { GuardedStorage, NodeStorage } from './storage.ts'
 import type { TransactionOptions, TransactionWork } from './transaction.ts'
 
 /** The services that a node offers to its servers. */
@@ -74,7 +74,7 @@ export interface DebrosNode extends NodeServices, AsyncDisposable {
   readonly database: NodeDatabase
   readonly batches: BatchService
   readonly queuedWrites: WriteQueue
-  readonly storage: StorageService
+  readonly storage: NodeStorage
   readonly copies: ReplicaService
   readonly apps: AppService
   readonly namespaces: NamespaceService

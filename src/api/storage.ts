@@ -14,6 +14,7 @@ import type {
 import type { Guarded, KvAccessOptions } from './access/index.ts'
 import type { Feed, FollowOptions } from './feed.ts'
 import type { CallOptions, RequestOptions } from './options.ts'
+import type { NetworkBytes, NetworkExpectation, NetworkOperation } from './storage-arguments.ts'
 
 export interface StorageReadOptions extends CallOptions {
   /** @default 'linearizable' */
@@ -63,6 +64,35 @@ export interface StorageService {
   watch(prefix: Uint8Array, options?: FollowOptions): Promise<Feed<KvEntry, KeyChange>>
   /** Applies all operations, or none if a comparison fails. */
   batch(operations: readonly KvOperation[], options?: StorageWriteOptions): Promise<KvResult>
+}
+
+/** An embedded node's store. It also takes the client's arguments, but its results are those of the service. */
+export interface NodeStorage extends StorageService {
+  get(key: NetworkBytes, options?: StorageReadOptions): Promise<KvEntry | undefined>
+  exists(key: NetworkBytes, options?: StorageReadOptions): Promise<boolean>
+  list(prefix: NetworkBytes | undefined, limit?: number, options?: StorageReadOptions): Promise<KvPage>
+  list(
+    options?: StorageReadOptions & Omit<KvListOptions, 'prefix'> & { readonly prefix?: NetworkBytes },
+  ): Promise<KvPage>
+  put(key: NetworkBytes, value: NetworkBytes, options?: StoragePutOptions): Promise<KvResult>
+  delete(key: NetworkBytes, options?: StorageWriteOptions): Promise<KvResult>
+  compareAndSwap(
+    key: NetworkBytes,
+    expected: NetworkExpectation,
+    value: NetworkBytes | undefined,
+    options?: StorageWriteOptions,
+  ): Promise<KvResult>
+  compareAndSwap(
+    operation: Parameters<StorageService['compareAndSwap']>[0],
+    options?: StorageWriteOptions,
+  ): Promise<KvResult>
+  changed(
+    key: NetworkBytes,
+    revision: number | undefined,
+    options?: CallOptions,
+  ): Promise<KvEntry | undefined>
+  watch(prefix?: NetworkBytes, options?: FollowOptions): Promise<Feed<KvEntry, KeyChange>>
+  batch(operations: readonly NetworkOperation[], options?: StorageWriteOptions): Promise<KvResult>
 }
 
 /** The server-facing store. It checks the principal's rights for every key. */

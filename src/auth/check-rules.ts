@@ -5,6 +5,7 @@ import { sqlFailed } from '../base/index.ts'
 import type { SqlResult } from '../sql/index.ts'
 import {
   foldCase,
+  PROBE_COMMENT,
   quoteIdentifier,
   type RowCaller,
   stringExpression,
@@ -45,7 +46,12 @@ export async function checkRules(
   options: ReadOptions = {},
 ): Promise<readonly TableAccess[]> {
   const query = async (statements: readonly string[], as?: RowCaller): Promise<readonly SqlResult[]> =>
-    (await database.query(statements, { ...options, ...(as && { caller: as }) })).results
+    (
+      await database.query(
+        statements.map((sql) => PROBE_COMMENT + sql),
+        { ...options, ...(as && { caller: as }) },
+      )
+    ).results
   const restricted = asLoggedIn(caller)
   const tables = rowsOf((await query([TABLES]))[0]).map(([name]) => String(name))
   const ruled = new Map((await tryRules(query, restricted)).map((one) => [one.table, one]))

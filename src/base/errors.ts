@@ -91,6 +91,18 @@ export class DebrosError extends Error {
   /** The log index at which a write was rolled back for lack of disk space, if known. */
   declare readonly rolledBackAt?: number
 
+  // A program may load two copies of this class, from the packages `debros` and `debros-client`.
+  static {
+    const brand = Symbol.for('debros.error')
+    const isInstance = Function.prototype[Symbol.hasInstance]
+    Object.defineProperty(DebrosError.prototype, brand, { value: true })
+    Object.defineProperty(DebrosError, Symbol.hasInstance, {
+      value(this: unknown, value: unknown): boolean {
+        return this === DebrosError ? value instanceof Error && brand in value : isInstance.call(this, value)
+      },
+    })
+  }
+
   constructor(code: string, message: string, options: DebrosErrorOptions = {}) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause })
     this.code = code

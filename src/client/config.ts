@@ -9,44 +9,44 @@ export interface ClientConfig {
   /** The application's name, which is also its namespace unless `namespace` is set. */
   readonly appName: string
   /** @default the namespace of the API key or access token, or else `appName` */
-  readonly namespace?: string
+  readonly namespace?: string | undefined
   /**
    * The URL of a gateway, such as `https://app.example.org/db`, or several for failover. In browsers, it may be relative
    * to the page. Use either this or `bootstrapPeers`. @default none
    */
-  readonly url?: string | URL | readonly (string | URL)[]
+  readonly url?: string | URL | readonly (string | URL)[] | undefined
   /**
    * Addresses of nodes, such as `10.0.0.1:4001` or `/ip4/10.0.0.1/tcp/4001`. List several: the client discovers no
    * other nodes, and fails over to the next address. If an address ends with `/p2p/` and a peer id, only that node is
    * accepted there. @default {@link defaultBootstrapPeers}
    */
-  readonly bootstrapPeers?: readonly string[]
+  readonly bootstrapPeers?: readonly string[] | undefined
   /**
    * An API key. With the special key `anonymous:NAMESPACE`, the client acts as an anonymous visitor while no end user
    * is logged in. @default none
    */
-  readonly apiKey?: string
+  readonly apiKey?: string | undefined
   /** An access token, instead of an API key. Tokens are short-lived: pass new ones to `renew`. @default none */
-  readonly accessToken?: string
+  readonly accessToken?: string | undefined
   /**
    * Returns the current access token, for example from a login provider, or nothing if no end user is logged in. Called
    * before the first call and before each token expires. The token does not select the namespace. @default none
    */
-  readonly getAccessToken?: () => string | null | undefined | Promise<string | null | undefined>
+  readonly getAccessToken?: (() => string | null | undefined | Promise<string | null | undefined>) | undefined
   /** A user from the node's credentials file, instead of an API key. @default none */
-  readonly credentials?: ClientCredentials
+  readonly credentials?: ClientCredentials | undefined
   /** Timeout of a call, including retries on all nodes. @default 30_000 */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
   /**
    * Whether calls keep retrying while no reachable node knows a leader, as when a majority is down. If false, calls
    * reject with `RAFT_NO_LEADER` once the nodes have timed out waiting for an election. @default true
    */
-  readonly waitsForLeader?: boolean
+  readonly waitsForLeader?: boolean | undefined
   /**
    * Called when subscriptions, feeds and live queries fall behind because of an outage, and again when it is over. They
    * resume by themselves. @default logs a warning for `no-leader`
    */
-  readonly onStatus?: (status: ClientStatus) => void
+  readonly onStatus?: ((status: ClientStatus) => void) | undefined
 }
 
 /** `no-leader`: none of the reachable nodes has a leader. `unreachable`: no node accepts a connection. */
@@ -67,7 +67,7 @@ const DEFAULT_TIMEOUT_MS = 30_000
 export function defaultClientConfig(appName: string): {
   -readonly [Key in keyof ClientConfig]: ClientConfig[Key]
 } {
-  return { appName, bootstrapPeers: defaultBootstrapPeers(), timeoutMs: DEFAULT_TIMEOUT_MS }
+  return { appName, bootstrapPeers: defaultAddresses(), timeoutMs: DEFAULT_TIMEOUT_MS }
 }
 
 /** Validates the configuration, and fills in defaults. Throws `CLIENT_CONFIG_INVALID` or `NAMESPACE_INVALID`. */
@@ -77,7 +77,7 @@ export function resolveClientConfig(config: ClientConfig): ResolvedClientConfig 
   if (!(timeoutMs > 0)) throw invalid('the time limit must be more than 0')
   const urls = config.url === undefined ? undefined : [config.url].flat().map(checkUrl)
   if (urls && config.bootstrapPeers) throw invalid('give either url or bootstrapPeers, not both')
-  const given = urls ?? config.bootstrapPeers ?? defaultBootstrapPeers()
+  const given = urls ?? config.bootstrapPeers ?? defaultAddresses()
   if (!Array.isArray(given)) throw invalid('bootstrapPeers is a list of addresses')
   const bootstrapPeers = urls ?? given.map(checkAddress)
   if (bootstrapPeers.length === 0) throw invalid('a client needs the address of at least one node')
@@ -200,6 +200,33 @@ export function defaultBootstrapPeers(): readonly string[] {
   if (peers.length > 0) return peers
   const derived = listOf(environment().RQLITE_NODES).flatMap((url) => peerOf(url) ?? [])
   return derived.length > 0 ? [...new Set(derived)] : LOCAL_PEERS
+}
+
+/** Like `defaultBootstrapPeers`, but keeps the address of an API on an unusual port, which is asked when connecting. */
+function defaultAddresses(): readonly string[] {
+  const apis = unusualApis()
+  if (apis.length === 0 || givenPeers().length > 0) return defaultBootstrapPeers()
+  const addressOf = (url: string) => apis.find((api) => api.given === url)?.address ?? peerOf(url) ?? []
+  return [...new Set(listOf(environment().RQLITE_NODES).flatMap(addressOf))]
+}
+
+export interface UnusualApi {
+  readonly given: string
+  /** As a multiaddr, such as `/ip4/10.0.0.1/tcp/5002/http`. */
+  readonly address: string
+  /** The multiaddr of port 4001 on its host. */
+  readonly usualPeer: string
+}
+
+/** The URLs in RQLITE_NODES whose port is not 5001. Their nodes are unlikely to listen at port 4001. */
+export function unusualApis(): readonly UnusualApi[] {
+  return listOf(environment().RQLITE_NODES).flatMap((given) => {
+    const [, port] = /:(\d+)(?:[/?][^@]*)?$/.exec(given) ?? []
+    const usualPeer = peerOf(given)
+    if (port === undefined || Number(port) === HTTP_PORT || usualPeer === undefined) return []
+    const address = usualPeer.replace(/\d+$/, `${port}/${given.startsWith('https:') ? 'https' : 'http'}`)
+    return { given, address, usualPeer }
+  })
 }
 
 /**

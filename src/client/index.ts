@@ -31,7 +31,10 @@ export {
   type NamespaceInfo,
   type NamespaceLimits,
   type NamespaceService,
+  type NetworkBytes,
+  type NetworkExpectation,
   type NetworkInfo,
+  type NetworkOperation,
   type NetworkStatus,
   type PeerInfo,
   type PeerLoad,
@@ -138,13 +141,11 @@ export type {
 } from './services/network-pubsub.ts'
 export type {
   NetworkEntry,
-  NetworkExpectation,
   NetworkKeyChange,
-  NetworkOperation,
   NetworkPage,
   NetworkPageOptions,
   NetworkReadOptions,
   NetworkStorage,
   NetworkSwap,
 } from './services/network-storage.ts'
-export type { NetworkBytes, NetworkCallOptions, NetworkWriteOptions } from './services/service-call.ts'
+export type { NetworkCallOptions, NetworkWriteOptions } from './services/service-call.ts'

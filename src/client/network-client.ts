@@ -21,6 +21,7 @@ import {
   TIMER_MS_MAX,
   type TimingOption,
   waitWithin,
+  warnOfUnknown,
 } from '../base/index.ts'
 import { visitedNamespace } from '../sql/portable/index.ts'
 import {
@@ -36,6 +37,14 @@ import {
   type ResolvedClientConfig,
   resolveClientConfig,
 } from './config.ts'
+import {
+  CONFIG_OPTIONS,
+  checkingOptions,
+  DATABASE_OPTIONS,
+  LOCK_OPTIONS,
+  PUBSUB_OPTIONS,
+  STORAGE_OPTIONS,
+} from './known-options.ts'
 import { ClusterLink } from './link/cluster-link.ts'
 import { createDialer } from './link/dialer.ts'
 import { TokenSource } from './link/token-source.ts'
@@ -171,6 +180,7 @@ class StreamClient implements NetworkClient {
   readonly #context: ServiceContext
   /** Cached so that `database()` always returns the same object: React's hooks resubscribe when its identity changes. */
   #database: NetworkDatabase | undefined
+  #storage: NetworkStorage | undefined
   /** The last credential that a node has accepted, or the configured one. */
   #credential: ClientCredential
   /** This client's entries in lock queues, one for each lock that it holds or is waiting for. */
@@ -202,6 +212,7 @@ class StreamClient implements NetworkClient {
   #pubsub: RemotePubSub | undefined
 
   constructor(config: ClientConfig & TimingOption) {
+    warnOfUnknown(config, CONFIG_OPTIONS, 'newClient()')
     this.#onStatus = config.onStatus ?? warnOfNoLeader
     this.#config = resolveClientConfig(config)
     this.#connectMsMin = config.timing?.connectMsMin
@@ -293,12 +304,13 @@ class StreamClient implements NetworkClient {
   }
 
   database(): NetworkDatabase {
-    this.#database ??= new StreamDatabase(this.#context)
+    this.#database ??= checkingOptions(new StreamDatabase(this.#context), DATABASE_OPTIONS)
     return this.#database
   }
 
   storage(): NetworkStorage {
-    return new StreamStorage(this.#context)
+    this.#storage ??= checkingOptions(new StreamStorage(this.#context), STORAGE_OPTIONS)
+    return this.#storage
   }
 
   services(): ClientServices {
@@ -368,7 +380,7 @@ class StreamClient implements NetworkClient {
   }
 
   locks(): NetworkLocks {
-    return new StreamLocks(this.#context, this.#tickets)
+    return checkingOptions(new StreamLocks(this.#context, this.#tickets), LOCK_OPTIONS)
   }
 
   network(): NetworkInfo {
@@ -380,7 +392,7 @@ class StreamClient implements NetworkClient {
   }
 
   pubsub(): NetworkPubSub {
-    this.#pubsub ??= new RemotePubSub(this.#context)
+    this.#pubsub ??= checkingOptions(new RemotePubSub(this.#context), PUBSUB_OPTIONS)
     return this.#pubsub
   }
 

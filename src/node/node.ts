@@ -259,7 +259,7 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     const openTunnel: OpenTunnel = async (caller) => (this.#clients as ClientServer).openTunnel(caller)
     this.#parts = {
       ...parts,
-      ...loggedServices(parts, parts.failureLog),
+      ...loggedServices(parts, parts.failureLog, parts.identity),
       ...loggedSignIns(parts),
       openTunnel,
       own: { ...parts, ...embedded },

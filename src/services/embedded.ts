@@ -2,6 +2,7 @@
 
 import { type Authenticated, NODE } from '../api/access/index.ts'
 import {
+  asBytes,
   type BatchService,
   type CallOptions,
   type CountOptions,
@@ -15,8 +16,12 @@ import {
   type GuardedWriteQueue,
   type LiveChange,
   type MessageOptions,
+  type NetworkBytes,
+  type NetworkExpectation,
   type NodeDatabase,
   type NodePubSub,
+  type NodeStorage,
+  operationOf,
   type QueryResult,
   type ReadOptions,
   type RowChange,
@@ -28,6 +33,7 @@ import {
   type StatementInput,
   type StatementParameters,
   type StorageService,
+  type StorageWriteOptions,
   type TableRow,
   type TransactionOptions,
   type TransactionWork,
@@ -40,18 +46,38 @@ function asNode<Options extends CallOptions>(options: Options | undefined): Opti
   return { ...options, principal: options?.principal ?? NODE } as Options & Authenticated // all options are optional
 }
 
-export function embeddedStorage(storage: GuardedStorage): StorageService {
+export function embeddedStorage(storage: GuardedStorage): NodeStorage {
+  type Swap = Parameters<StorageService['compareAndSwap']>[0]
+  type ListOptions = Parameters<NodeStorage['list']>[0]
+  const isBytes = (given: unknown): given is NetworkBytes =>
+    typeof given === 'string' || given instanceof Uint8Array
+  const batch: NodeStorage['batch'] = async (operations, options) =>
+    await withChosenId(options, () => storage.batch(operations.map(operationOf), asNode(options)))
   return {
-    get: (key, options) => storage.get(key, asNode(options)),
-    exists: (key, options) => storage.exists(key, asNode(options)),
-    list: (options) => storage.list(asNode(options)),
-    put: (key, value, options) => withChosenId(options, () => storage.put(key, value, asNode(options))),
-    delete: (key, options) => withChosenId(options, () => storage.delete(key, asNode(options))),
-    compareAndSwap: (operation, options) =>
-      withChosenId(options, () => storage.compareAndSwap(operation, asNode(options))),
-    changed: (key, revision, options) => storage.changed(key, revision, asNode(options)),
-    watch: (prefix, options) => storage.watch(prefix, asNode(options)),
-    batch: (operations, options) => withChosenId(options, () => storage.batch(operations, asNode(options))),
+    get: async (key, options) => await storage.get(asBytes(key), asNode(options)),
+    exists: async (key, options) => await storage.exists(asBytes(key), asNode(options)),
+    async list(first?: NetworkBytes | ListOptions, limit?: number, rest?: ListOptions) {
+      const options = isBytes(first) || first === undefined ? { limit, ...rest, prefix: first } : first
+      return await storage.list(asNode({ ...options, prefix: asBytes(options.prefix ?? '') }))
+    },
+    put: async (key, value, options) =>
+      await withChosenId(options, () => storage.put(asBytes(key), asBytes(value), asNode(options))),
+    delete: async (key, options) =>
+      await withChosenId(options, () => storage.delete(asBytes(key), asNode(options))),
+    compareAndSwap(
+      first: NetworkBytes | Swap,
+      second?: unknown,
+      value?: NetworkBytes,
+      rest?: StorageWriteOptions,
+    ) {
+      // The overloads tie the type of `second` to that of `first`.
+      if (isBytes(first)) return batch([{ swap: first, expected: second as NetworkExpectation, value }], rest)
+      const options = second as StorageWriteOptions | undefined
+      return withChosenId(options, () => storage.compareAndSwap(first, asNode(options)))
+    },
+    changed: async (key, revision, options) => await storage.changed(asBytes(key), revision, asNode(options)),
+    watch: async (prefix, options) => await storage.watch(asBytes(prefix ?? ''), asNode(options)),
+    batch,
   }
 }
 

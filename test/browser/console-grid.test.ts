@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import chromium from '@sparticuz/chromium'
 import { type Page, chromium as playwright } from 'playwright-core'
-import { beforeAll, beforeEach, describe, expect, test } from 'vitest'
+import { beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { ProcessCluster } from '../processes/cluster.ts'
 
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8')
@@ -124,7 +124,7 @@ describe('console grid', { tags: 'ci', timeout: 90_000 }, () => {
           { note: 'a\r\nb' },
         ])
         await cell(2, 1).press('Delete')
-        await button('Confirm delete').press('Enter')
+        await button('Confirm delete').and(page.locator(':enabled')).press('Enter')
         await shows('22 rows')
         await expect.poll(() => page.locator('td:focus').allInnerTexts(), POLL).toEqual(['4'])
         await holds('SELECT id FROM orders LIMIT 2', [[1], [4]])
@@ -259,6 +259,22 @@ describe('console grid', { tags: 'ci', timeout: 90_000 }, () => {
       expect(await (await post('export', { sql: 'DELETE FROM orders', user })).json()).toHaveProperty('error')
     }
     await holds('SELECT count(*) FROM orders', [[250]])
+  })
+
+  test('counts what a delete cascades into before it asks', async () => {
+    await sql('PRAGMA debros_foreign_keys = ON')
+    onTestFinished(() => sql('PRAGMA debros_foreign_keys = OFF'))
+    await sql(`CREATE TABLE teams (id INTEGER PRIMARY KEY); INSERT INTO teams VALUES (1), (2);
+      CREATE TABLE tasks (team REFERENCES teams ON DELETE CASCADE); INSERT INTO tasks VALUES (1), (1), (2);
+      CREATE TABLE people (team REFERENCES teams ON DELETE SET NULL); INSERT INTO people VALUES (1), (2)`)
+    await open('teams')
+    await page.getByLabel('Select row 1', { exact: true }).click()
+    await button('Delete selected').click()
+    await shows(/sets people.team to NULL in 1 row.*also deletes 2 rows from tasks/s)
+    await screenshot('cascade')
+    await holds('SELECT count(*) FROM tasks', [[3]])
+    await button('Confirm delete').click()
+    await holds('SELECT count(*) FROM tasks', [[1]])
   })
 
   test('shows the error and definition of a broken view', async () => {

@@ -185,3 +185,30 @@ test(
   },
   SECONDS * 1000 + 600_000,
 )
+
+test('a change that a page has shown is still there after it is hidden, and reloaded offline', async () => {
+  const bootstrapPeers = cluster.nodes.map(({ clientAddress }) => clientAddress)
+  await using client = newClient({ appName: 'offline', bootstrapPeers })
+  for (const table of SCHEMA) await client.database().query(table.replace('TABLE', 'TABLE IF NOT EXISTS'))
+  await using context = await browser.newContext()
+  const page = await context.newPage()
+  const open = async (port: number) => {
+    await page.goto(site.origin)
+    await page.waitForFunction('globalThis.app')
+    await page.evaluate(`app.open('tab', 'reloaded', ['/ip4/127.0.0.1/tcp/${port}/ws'])`)
+  }
+  const seats = () => page.evaluate('app.rows().then(({ seats }) => seats.map(([seat]) => seat))')
+  await open(Number(/tcp\/(\d+)/.exec(cluster.nodes[0].pageAddress)[1]))
+  // The first is saved at once. The second would wait.
+  for (const seat of [-1, -2]) {
+    await client.database().query("INSERT INTO seats VALUES (?, '')", [seat])
+    await expect.poll(seats, { timeout: 30_000 }).toContain(seat)
+    await page.waitForTimeout(200)
+  }
+  await page.evaluate(`Object.defineProperty(document, 'hidden', { value: true })
+    document.dispatchEvent(new Event('visibilitychange'))`)
+  await seats()
+  await page.waitForTimeout(500)
+  await open(1)
+  expect(await seats()).toEqual(expect.arrayContaining([-1, -2]))
+})

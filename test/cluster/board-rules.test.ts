@@ -1,5 +1,6 @@
 /** The migrations and login settings of the app that `debros init` writes. */
 import { beforeAll, expect, test } from 'vitest'
+import { deleteAccount } from '../../examples/board/server/account.ts'
 import { readTemplate } from '../../src/cli/init/template.ts'
 import { newClient } from '../../src/client/index.ts'
 import { MemoryDataDir } from '../../src/cluster/index.ts'
@@ -39,6 +40,11 @@ beforeAll(async () => {
   bootstrapPeers = node.multiaddrs
   await using admin = newClient({ appName: 'board', bootstrapPeers })
   for (const [path, text] of template) if (path.endsWith('.sql')) await admin.database().query(text)
+  await admin
+    .database()
+    .query(
+      `INSERT INTO auth_user SELECT value, 0, 0, '', value || '@x', 1, NULL FROM json_each('["anna", "ben", "eve"]')`,
+    )
   for (const name of ['anna', 'eve']) {
     await as(name, `INSERT INTO teams VALUES ('${name[0]}', 'Team', caller())`)
     await as(name, `INSERT INTO members VALUES ('${name[0]}', claim('email'), caller())`)
@@ -132,4 +138,32 @@ test('board - a member has access from accepting until being removed', async () 
   expect(await as('anna', 'SELECT email FROM members')).toEqual(['anna@x'])
   await as('ben', accept)
   expect(await as('ben', 'SELECT id FROM tasks')).toEqual([])
+})
+
+test("board - a deleted account's token opens nothing, and nothing names the account", async () => {
+  await as('anna', "INSERT INTO members VALUES ('a', 'ben@x', NULL)")
+  await as('ben', "UPDATE members SET person = caller() WHERE email = 'ben@x'")
+  await as('anna', "INSERT INTO teams VALUES ('alone', 'Alone', caller())")
+  const accessToken = await provider.token('anna', 'board', { email: 'anna@x', email_verified: true })
+  await using device = newClient({ appName: 'board', bootstrapPeers, accessToken })
+  await using replica = await device.replica({ tables: ['teams', 'members', 'tasks'], inMemory: true })
+  await (await replica.write("UPDATE tasks SET status = 'done'")).outcome
+  await using admin = newClient({ appName: 'board', bootstrapPeers })
+  const owners = async () => (await admin.database().query('SELECT owner FROM debros_devices')).values.flat()
+  expect(await owners()).toContain('board:anna')
+
+  await deleteAccount(admin.database(), { id: 'anna', email: 'anna@x' })
+  expect(await owners()).not.toContain('board:anna')
+  expect(await as('ben', 'SELECT owner FROM teams UNION ALL SELECT author FROM tasks')).toEqual([
+    'board:ben',
+    'deleted',
+  ])
+  await as('ben', "INSERT INTO members VALUES ('a', 'anna@x', NULL)")
+  await as('anna', 'UPDATE members SET person = caller()')
+  await as('anna', 'DELETE FROM members')
+  expect(await as('ben', "SELECT person FROM members WHERE email = 'anna@x'")).toEqual([null])
+  const everything = 'SELECT id FROM teams UNION SELECT team FROM members UNION SELECT id FROM tasks'
+  expect(await as('anna', everything)).toEqual([])
+  await expect(as('anna', "INSERT INTO teams VALUES ('new', 'New', caller())")).rejects.toMatchObject(DENIED)
+  await expect.poll(async () => (await replica.query(everything)).values, { timeout: 30_000 }).toEqual([])
 })

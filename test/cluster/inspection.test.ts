@@ -2,8 +2,10 @@
 import { beforeAll, expect, test } from 'vitest'
 import { NODE } from '../../src/api/access/index.ts'
 import { toStatements } from '../../src/api/index.ts'
-import { readClaim } from '../../src/auth/index.ts'
+import { checkRules, readClaim } from '../../src/auth/index.ts'
+import { MigrationConnection } from '../../src/cli/migrate/connection.ts'
 import { FailureLog } from '../../src/services/index.ts'
+import { PROBE_COMMENT } from '../../src/sql/portable/index.ts'
 import { sharedCluster } from './shared.ts'
 
 const cluster = await sharedCluster()
@@ -166,4 +168,22 @@ test('request log - is bounded, counts repeats, and keeps denials through a burs
   expect(log.of('a')).toHaveLength(51)
   for (let i = 0; i < 64; i++) add(`other${i}`, '')
   expect(log.of('a')).toEqual([])
+})
+
+test('inspection - the probes of "rules check" and "migrate" are not listed, but an end user cannot hide', async () => {
+  const appName = `${namespace}-probes`
+  const client = cluster.client({ appName, bootstrapPeers: node.multiaddrs })
+  await client.database().query('CREATE TABLE t (a); CREATE TABLE closed (a)')
+  const check = () => checkRules(client.services().database, { id: 'ann' })
+  await check()
+  await client.database().query("INSERT INTO debros_rules VALUES ('t', 'insert', '1')")
+  await check()
+  await new MigrationConnection(client.services().batches, true).counts(['SELECT * FROM missing'])
+  const listed = () => requests({ ...admin, namespace: appName })
+  expect(await listed()).toEqual([])
+  const { text } = await node.identity.issue({ rights: ['rows'] }, { namespace: appName })
+  const user = cluster.client({ appName, apiKey: text, bootstrapPeers: node.multiaddrs })
+  for (const options of [{}, { caller: { id: 'bob' } }])
+    await expect(user.database().query(`${PROBE_COMMENT}SELECT * FROM closed`, [], options)).rejects.toThrow()
+  expect((await listed()).reduce((sum, { count }) => sum + count, 0)).toBe(2)
 })

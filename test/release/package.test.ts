@@ -3,13 +3,18 @@
  * registry.
  */
 import { execFile } from 'node:child_process'
-import { readFileSync } from 'node:fs'
+import { globSync, readFileSync } from 'node:fs'
 import { mkdir, readdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import { gzipSync } from 'node:zlib'
+import { build as esbuild } from 'esbuild'
+import { build as vite } from 'vite'
 import { beforeAll, expect, onTestFinished, test } from 'vitest'
+import { createNode } from '../../src/index.ts'
 import { startCluster } from '../../src/testing/index.ts'
+import { startChromium } from '../browser/chromium.ts'
 import { removeDirectory, temporaryDirectory } from '../processes/children.ts'
 import { programOf } from '../samples/pages.ts'
 import { writePrograms } from '../samples/project.ts'
@@ -36,6 +41,7 @@ const STRICT = {
 }
 
 let archive: string
+let clientArchive: string
 
 /** On failure, the error contains the program's output. */
 async function run(directory: string, command: string, ...args: readonly string[]): Promise<string> {
@@ -59,6 +65,8 @@ beforeAll(async () => {
   await run(directory, 'git', 'clone', '--quiet', ROOT, 'debros')
   await run(join(directory, 'debros'), 'npm', 'pack', '--pack-destination', directory)
   archive = join(directory, (await readdir(directory)).find((name) => name.endsWith('.tgz'))!)
+  await run(join(directory, 'debros'), 'make', 'client')
+  clientArchive = globSync(join(directory, 'debros/debros-client-*.tgz'))[0]!
   return () => removeDirectory(directory)
 }, TIMEOUT_MS)
 
@@ -106,6 +114,90 @@ test.each([
   expect(await run(project, 'npx', 'vitest', 'run')).toMatch(/1 passed/)
   expect(await run(project, 'npx', 'debros', 'version')).toMatch(/^debros \d/)
 })
+
+test.each([
+  ['debros', 'debros/client', () => archive],
+  ['debros-client', 'debros-client', () => clientArchive],
+])(
+  'package - %s as installed: ordinary code compiles, and a page is small and works',
+  TIMEOUT,
+  async (name, entry, source) => {
+    const project = await newDirectory()
+    const install = (...names: string[]) =>
+      run(project, 'npm', 'install', '--no-audit', '--no-fund', '--prefer-offline', ...names)
+    await writeFile(join(project, 'package.json'), '{ "type": "module", "private": true }')
+    await install(source())
+    if (name === 'debros-client') {
+      expect(globSync('node_modules/*', { cwd: project })).toEqual(['node_modules/debros-client'])
+      expect(Number.parseInt(await run(project, 'du', '-sb', 'node_modules'), 10)).toBeLessThan(8e6)
+    }
+
+    await install('typescript@7.0.2', '@types/node@24')
+    await writeFile(
+      join(project, 'main.ts'),
+      `import { newClient } from '${entry}'
+    const client = newClient({ appName: 'a', url: process.env.URL, apiKey: process.env.KEY })
+    const got: Uint8Array[] = []
+    await client.pubsub().subscribe('t', (_, data) => got.push(data))
+    new Response(await client.storage().get('key'))
+    const { rows } = await client.database().query('SELECT 1')
+    // @ts-expect-error: the types are not lost
+    rows[0]?.a satisfies boolean`,
+    )
+    await run(project, 'npx', 'tsc', '--init', '--types', 'node')
+    await run(project, 'npx', 'tsc', '--noEmit', '--skipLibCheck', 'false')
+
+    await writeFile(
+      join(project, 'page.js'),
+      `import { newClient } from '${entry}'
+    const url = new URLSearchParams(location.search).get('url')
+    const client = newClient({ appName: 'a', url })
+    client.database().query('SELECT 6 * 7').then(({ values }) => { document.title = values[0][0] })
+    globalThis.client = client`,
+    )
+    await writeFile(join(project, 'index.html'), '<script type="module" src="./page.js"></script>')
+    const kilobytes = (first: string, textOf, importsOf) => {
+      const loaded = new Set([first])
+      for (const file of loaded) for (const other of importsOf(file)) loaded.add(other)
+      return [...loaded].reduce((sum, file) => sum + gzipSync(textOf(file)).length / 1000, 0)
+    }
+    const { output } = await vite({ root: project, configFile: false, logLevel: 'silent' })
+    const chunk = (file: string) => output.find(({ fileName }) => fileName === file)
+    const byVite = kilobytes(
+      output.find(({ isEntry }) => isEntry).fileName,
+      (file) => chunk(file).code,
+      (file) => chunk(file).imports,
+    )
+    const { metafile } = await esbuild({
+      ...{ absWorkingDir: project, entryPoints: ['page.js'], outdir: 'out', format: 'esm' },
+      ...{ bundle: true, splitting: true, minify: true, metafile: true },
+    })
+    const byEsbuild = kilobytes(
+      'out/page.js',
+      (file) => readFileSync(join(project, file)),
+      (file) =>
+        metafile.outputs[file].imports
+          .filter(({ kind }) => kind === 'import-statement')
+          .map(({ path }) => path),
+    )
+    console.log(name, { byVite, byEsbuild })
+    expect([byVite < 70, byEsbuild < 80], `${byVite} and ${byEsbuild} KB`).toEqual([true, true])
+
+    await using node = await createNode({
+      dataDir: join(project, 'data'),
+      listenAddresses: ['/ip4/127.0.0.1/tcp/0'],
+      gateway: { port: 0, requireAuth: false, publicDir: join(project, 'dist') },
+    })
+    await using browser = await startChromium()
+    const page = await browser.newPage()
+    await page.goto(`${node.gatewayUrl}/?url=/`)
+    await expect.poll(() => page.title(), { timeout: 30_000 }).toBe('42')
+    const local = `client.database().query('CREATE TABLE t AS SELECT 7 AS n')
+    .then(() => client.replica({ tables: ['t'], owner: 'me' }))
+    .then((replica) => replica.query('SELECT n FROM t')).then(({ values }) => values)`
+    expect(await page.evaluate(local)).toEqual([[7]])
+  },
+)
 
 test.runIf(process.platform === 'linux').each(['18', '20'])(
   'package - on Node %s, an import says which version debros needs',

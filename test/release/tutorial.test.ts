@@ -220,7 +220,10 @@ function query(page: Page, sql: string, hasToken = true) {
 const valuesOf = async (page: Page, sql: string) => (await query(page, sql)).rows?.flat()
 
 test('tutorial - takes at most seven commands, with five flags each', () => {
-  const path = blocks.slice(0, blocks.findIndex(({ text }) => text.includes('db:generate')))
+  const path = blocks.slice(
+    0,
+    blocks.findIndex(({ text }) => text.includes('db:generate')),
+  )
   const commands = path.flatMap(({ text }) => text.replaceAll('\\\n', '').trim().split('\n'))
   expect(commands.length).toBeLessThanOrEqual(7)
   for (const command of commands) expect(command.split(/ --?\w/).length - 1).toBeLessThanOrEqual(5)
@@ -405,6 +408,18 @@ test('tutorial - only the owner of an address gets an account, and a rotation on
   })
   expect(statuses.at(-1)).toBe(429)
   for (let i = 0; i < 110; i++) expect(await valuesOf(third, 'SELECT 1')).toEqual([1])
+})
+
+test('tutorial - a user deletes the account', async () => {
+  network.changeClientAddress()
+  const page = await signUp(SITE, 'finn')
+  await enter(page, 'New team', 'Brief')
+  await expect.poll(() => valuesOf(page, 'SELECT name FROM teams')).toEqual(['Brief'])
+  await button(page, 'Delete account').click()
+  await page.getByLabel('Confirm with your password').fill(PASSWORD)
+  await button(page, 'Delete for good').click()
+  await page.getByRole('button', { name: 'Sign in' }).first().waitFor()
+  expect(post('/api/auth/sign-in/email', { email: 'finn@example.org', password: PASSWORD })).toBe(401)
 })
 
 test('tutorial - the webhook and the schedule', async () => {

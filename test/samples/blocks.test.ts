@@ -26,6 +26,8 @@ const CHECKS: Readonly<Record<string, (sample: Sample) => void>> = {
   // test/conformance/libsql runs them.
   python: () => {},
   go: () => {},
+  // test/cluster/recipes.test.ts runs them.
+  sql: ({ page }) => expect(page).toBe('docs/recipes.md'),
   // Parts of React apps.
   tsx: ({ text }) => void transformSync(text, { loader: 'tsx' }),
   // run.test.ts runs them.

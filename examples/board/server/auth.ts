@@ -5,6 +5,7 @@ import { emailOTP, jwt } from 'better-auth/plugins'
 import type { AppEnv } from 'debros/client'
 import { drizzle } from 'debros/drizzle'
 import { namespace } from '../debros.json'
+import { deleteAccount } from './account.ts'
 import * as schema from './auth-schema.ts'
 import { sendCode } from './mail.ts'
 
@@ -21,6 +22,7 @@ export const createAuth = ({ client, url }: AppEnv) =>
     baseURL: url,
     database: drizzleAdapter(drizzle(client.database(), { schema }), { provider: 'sqlite', schema }),
     emailAndPassword: { enabled: true, disableSignUp: true, revokeSessionsOnPasswordReset: true },
+    user: { deleteUser: { enabled: true, beforeDelete: (user) => deleteAccount(client.database(), user) } },
     hooks: { before: signUp },
     advanced: { cookiePrefix: namespace }, // all ports of localhost share their cookies
     rateLimit: {

@@ -1,5 +1,6 @@
 /** Runs on every node. Its SQL bypasses row-level security. */
 import type { AppServer } from 'debros/client'
+import { forgetDevices } from './account.ts'
 import { createAuth } from './auth.ts'
 import { sendDigests } from './digest.ts'
 import { receiveTask } from './webhook.ts'
@@ -12,5 +13,8 @@ export default {
     auth ??= createAuth(env)
     return auth.handler(request)
   },
-  scheduled: sendDigests,
+  async scheduled(event, env) {
+    await forgetDevices(env.client.database())
+    await sendDigests(event, env)
+  },
 } satisfies AppServer

@@ -118,6 +118,8 @@ export class Secrets {
   }
 
   async publicKeys(): Promise<readonly TokenKey[]> {
+    // A verifier may load the keys once, before anybody has signed in.
+    if ((await this.#read()).signingKeys.length === 0) await this.signingKey()
     return (await this.#read()).signingKeys.map(({ publicKey }) => publicKey)
   }
 

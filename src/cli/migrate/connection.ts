@@ -17,6 +17,7 @@ import {
   type BatchStep,
   BEGIN_REHEARSAL,
   NEW_SESSION,
+  PROBE_COMMENT,
   quoteIdentifier,
   type SessionState,
   type StepCondition,
@@ -86,7 +87,7 @@ export class MigrationConnection {
    * compile.
    */
   async counts(queries: readonly string[]): Promise<(number | string)[]> {
-    return (await this.#send(queries.map((sql) => toStatement(sql)))).map((result) => {
+    return (await this.#send(queries.map((sql) => toStatement(PROBE_COMMENT + sql)))).map((result) => {
       if (result.kind !== 'error') return Number(queryResultOfStep(result).values[0]?.[0])
       if (result.code === 'SQLITE_ERROR') return result.message
       throw errorOf(result)

@@ -56,7 +56,7 @@ export function readMigrations(folder: string, warn: (message: string) => void):
   return hasJournal ? files : files.map((file) => ({ ...file, undoes: forwardOf(file.name, files) }))
 }
 
-/** Flyway takes `V1_2` as `V1.2`, and runs the repeatable files last. */
+/** Flyway reads an underscore in a version as a dot, and runs the repeatable files last. */
 function sortKeyOf({ name }: MigrationFile): string {
   return name.replace(/^V[\d._]+?(?=__)/, (version) => version.replaceAll('_', '.')).replace(/^R__/, 'W__')
 }

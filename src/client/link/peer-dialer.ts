@@ -3,12 +3,14 @@
 import type { Connection, PeerId, Stream } from '@libp2p/interface'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { platform } from '#platform'
-import { DebrosError } from '../../base/index.ts'
+import { DebrosError, errorMessage } from '../../base/index.ts'
 import { FrameStream } from '../../wire/rpc/index.ts'
 import { insecure, noAddress } from './address-errors.ts'
+import { ApiPeers } from './api-peers.ts'
 import type { Dialer } from './dialer.ts'
 
 const PROTOCOL = '/debros/client/1.0.0'
+const PROBE_MS = 500
 
 export interface DialedConnection extends Pick<Connection, 'abort'> {
   readonly remotePeer: PeerId
@@ -38,28 +40,38 @@ export function createPeerDialer(): Dialer {
     peers.set(kind, peer)
     return peer
   }
+  const apis = new ApiPeers()
+  const open: Dialer['open'] = async (address, init, signal) => {
+    const { place, peerId } = parse(address)
+    await checkProxy(address, place)
+    const peer = await peerFor(address, place)
+    const connection = await peer.dial(place, signal).catch(async (error: unknown) => {
+      const name = error instanceof Error ? error.name : undefined
+      if (name === 'NoValidAddressesError' || name === 'InvalidMultiaddrError') throw undialable(address)
+      if (name === 'SecurityError') throw insecure(address)
+      if (name === 'EncryptionFailedError' && (await speaksHttp(place))) throw notLibp2p(address)
+      // A failed WebSocket yields an event rather than an Error, and the event gives no reason.
+      if (name === undefined) throw new Error('the WebSocket did not open; for a gateway, use url instead')
+      throw error
+    })
+    try {
+      checkPeer(connection, { address, peerId })
+      const stream = await connection.newStream(PROTOCOL, { signal })
+      stream.addEventListener('close', () => void connection.close().catch(() => {}))
+      return new FrameStream({ stream, allows: () => true }, init)
+    } catch (error) {
+      connection.abort(new Error('no stream for calls'))
+      throw error
+    }
+  }
   return {
     async open(address, init, signal) {
-      const { place, peerId } = parse(address)
-      await checkProxy(address, place)
-      const peer = await peerFor(address, place)
-      const connection = await peer.dial(place, signal).catch((error: unknown) => {
-        const name = error instanceof Error ? error.name : undefined
-        if (name === 'NoValidAddressesError' || name === 'InvalidMultiaddrError') throw undialable(address)
-        if (name === 'SecurityError') throw insecure(address)
-        // A failed WebSocket yields an event rather than an Error, and the event gives no reason.
-        if (name === undefined) throw new Error('the WebSocket did not open; for a gateway, use url instead')
-        throw error
-      })
-      try {
-        checkPeer(connection, { address, peerId })
-        const stream = await connection.newStream(PROTOCOL, { signal })
-        stream.addEventListener('close', () => void connection.close().catch(() => {}))
-        return new FrameStream({ stream, allows: () => true }, init)
-      } catch (error) {
-        connection.abort(new Error('no stream for calls'))
-        throw error
-      }
+      const [first = address, second] = await apis.resolve(address, signal)
+      if (first === address) return await open(address, init, signal)
+      return await open(first, init, signal)
+        .catch((error: unknown) => (second ? open(second, init, signal) : Promise.reject(error)))
+        // Not a permanent error, because the API is asked again at the next attempt.
+        .catch((cause: unknown) => Promise.reject(new Error(errorMessage(cause), { cause })))
     },
     async stop() {
       await Promise.allSettled([...peers.values()].map(async (peer) => await (await peer).stop()))
@@ -83,6 +95,23 @@ async function checkProxy(address: string, place: Multiaddr): Promise<void> {
   const isProxied = (await platform.loadProxy?.())?.environmentProxy()?.takes(host?.value ?? '')
   if (isProxied && (host?.name === 'dnsaddr' || rest.some(({ name }) => name !== 'tcp')))
     throw noAddress(address, new Error("through a SOCKS5 proxy, use a TCP address or a gateway's url"))
+}
+
+/** Asks what has failed the handshake whether it is a node's HTTP API. */
+async function speaksHttp(place: Multiaddr): Promise<boolean> {
+  const [host, port, other] = place.getComponents()
+  if (other !== undefined || (await platform.loadProxy?.())?.environmentProxy()?.takes(host?.value ?? ''))
+    return false
+  const url = `http://${host?.name === 'ip6' ? `[${host.value}]` : host?.value}:${port?.value}/readyz`
+  const response = await fetch(url, { method: 'HEAD', signal: AbortSignal.timeout(PROBE_MS) }).catch(() => {})
+  return response?.headers.has('x-rqlite-version') === true
+}
+
+function notLibp2p(address: string): DebrosError {
+  return noAddress(
+    address,
+    new Error('use the port for clients (4001 by default), not that of the HTTP API (5001)'),
+  )
 }
 
 function undialable(address: string): DebrosError {

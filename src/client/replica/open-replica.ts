@@ -2,12 +2,12 @@
 import { sha256 } from '@noble/hashes/sha2.js'
 import { bytesToHex } from '@noble/hashes/utils.js'
 import type { CopiedTable, FileService } from '../../api/index.ts'
-import { DebrosError } from '../../base/index.ts'
+import { DebrosError, warnOfUnknown } from '../../base/index.ts'
 import { type ClientCredential, jwtClaimsOf } from '../config.ts'
 import { type BoundClusterInit, bindCluster, offline } from './bound-cluster.ts'
 import type { Channel } from './channel.ts'
 import { ChannelReplica, type LocalReplica, type ReplicaInit, type ReplicaStatus } from './local-replica.ts'
-import { tablesOf, warnOfUnknown } from './replica-options.ts'
+import { tablesOf } from './replica-options.ts'
 
 export interface ReplicaOptions {
   /** The tables to sync: names, or names with row conditions. Each table needs a PRIMARY KEY. */
@@ -50,6 +50,8 @@ export interface ReplicaThreadInit extends Pick<ReplicaOptions, 'directory' | 'i
   readonly onFailure: (error: unknown) => void
   /** Called when the device has a network again. */
   readonly onNetwork: () => void
+  /** Called when the page is hidden, after which it may end without notice. */
+  readonly onHidden: () => void
 }
 
 interface OpenReplicaInit extends Pick<ReplicaInit, 'cluster'> {
@@ -141,6 +143,7 @@ export async function openReplica(init: OpenReplicaInit, options: ReplicaOptions
       onChannel: (channel) => replica.reconnect(channel),
       onFailure: (error) => replica.fail(error),
       onNetwork: () => void replica.hurry().catch(() => {}), // fails only if the replica is closed
+      onHidden: () => void replica.ask('save', undefined).catch(() => {}), // the next regular save reports a problem
     })
     await thread
     if (init.isRemoving) return await replica.remove().then(() => replica)

@@ -30,7 +30,7 @@ type OwnWorker = ReplicaWorker & { kill(): void }
  * instead of calling `onFailure`.
  */
 export async function openTab(init: ReplicaThreadInit): Promise<ReplicaThread> {
-  const { replicaId, worker, onChannel, onFailure, onNetwork } = init
+  const { replicaId, worker, onChannel, onFailure, onNetwork, onHidden } = init
   if (web.navigator.locks === undefined || web.BroadcastChannel === undefined) {
     const message = 'this browser is too old for a local replica, or the page was not served over https'
     throw new DebrosError('REPLICA_UNSUPPORTED', message)
@@ -106,7 +106,11 @@ export async function openTab(init: ReplicaThreadInit): Promise<ReplicaThread> {
   web.document?.addEventListener('freeze', suspend, { signal })
   web.document?.addEventListener('resume', resume, { signal })
   web.addEventListener('online', onNetwork, { signal })
-  web.document?.addEventListener('visibilitychange', () => web.document?.hidden || onNetwork(), { signal })
+  web.document?.addEventListener(
+    'visibilitychange',
+    () => (web.document?.hidden ? onHidden() : onNetwork()),
+    { signal },
+  )
   resume()
   const timer = setTimeout(() => fail(unanswered('not-applied')), OPEN_MS)
   await opened.promise.finally(() => clearTimeout(timer))

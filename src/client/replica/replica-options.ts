@@ -1,6 +1,6 @@
 /** Checks the options of a local replica. */
 import type { CopiedTable } from '../../api/index.ts'
-import { DebrosError } from '../../base/index.ts'
+import { DebrosError, warnOfUnknown } from '../../base/index.ts'
 import { checkConditions, invalidFilter } from '../../sql/portable/index.ts'
 
 export function tablesOf(tables: readonly (string | CopiedTable)[]): readonly CopiedTable[] {
@@ -20,11 +20,4 @@ export function tablesOf(tables: readonly (string | CopiedTable)[]): readonly Co
     if (columns && omit) throw invalidFilter(`give ${name} either \`columns\` or \`omit\`, not both`)
   }
   return synced
-}
-
-/** Warns about unknown options. Does not throw, because applications that already pass them must keep working. */
-export function warnOfUnknown(options: object, known: readonly string[], what: string): void {
-  for (const name of Object.keys(options).filter((one) => !known.includes(one))) {
-    console.warn(`debros: ${what} ignores the unknown option "${name}"; use ${known.join(', ')}`)
-  }
 }

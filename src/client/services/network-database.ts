@@ -1,6 +1,7 @@
 /** The cluster's SQL database, over the client protocol. */
 
 import {
+  asBytes,
   checkFileRef,
   type DatabaseResponse,
   type DatabaseService,
@@ -13,6 +14,7 @@ import {
   fileRequestToWire,
   type LiveChange,
   liveQueryToWire,
+  type NetworkBytes,
   ownValue,
   QUERY_FEED,
   type QueryResult,
@@ -47,9 +49,7 @@ import { remoteBatches } from './network-batches.ts'
 import { decodeStream, follow, type NetworkFollowOptions } from './network-feed.ts'
 import { sendDeviceWrites } from './remote-sync.ts'
 import {
-  asBytes,
   levelToWire,
-  type NetworkBytes,
   type NetworkCallOptions,
   type NetworkWriteOptions,
   RemoteService,
@@ -69,9 +69,9 @@ export type NetworkRow = Readonly<Record<string, SqlValue>>
 
 export interface NetworkQueryOptions extends NetworkWriteOptions {
   /** The read consistency level. Ignored by writes. @default 'weak': the leader's data */
-  readonly level?: ReadLevel
+  readonly level?: ReadLevel | undefined
   /** Execution timeout of the statement in the database. @default the cluster's */
-  readonly executionTimeoutMs?: number
+  readonly executionTimeoutMs?: number | undefined
   /**
    * Apply row-level security as this caller (docs/row-level-security.md), for backends that act on behalf of end users.
    * The client needs the rights to read and write everything. @default unrestricted

@@ -180,7 +180,7 @@ export abstract class ResumedStream<Received, Event> extends EventStream<Event> 
 
 export interface NetworkFollowOptions extends NetworkCallOptions, Pick<FollowOptions, 'from' | 'state'> {
   /** Aborting this signal closes the feed. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
 }
 
 interface FeedInit<Item, Change> {

@@ -12,12 +12,12 @@ import type { NetworkCallOptions, ServiceContext } from './service-call.ts'
 
 export interface NetworkLockOptions extends Pick<NetworkCallOptions, 'signal' | 'namespace'> {
   /** How long the lock stays held after its holder disappears. At least 1,000. @default 15_000 */
-  readonly ttlMs?: number
+  readonly ttlMs?: number | undefined
   /**
    * How long to wait for the lock. 0: acquire it only if it is free. If the cluster does not respond, the client
    * retries for at least 5 seconds. @default no limit
    */
-  readonly waitMs?: number
+  readonly waitMs?: number | undefined
 }
 
 export interface NetworkLock extends AsyncDisposable {

@@ -1,9 +1,11 @@
 /** Pub/sub over the client protocol. Messages may be published as strings, and received through a handler callback. */
 import {
+  asBytes,
   type Cursor,
   type HistoryOptions,
   type HistoryPage,
   memberMetaToWire,
+  type NetworkBytes,
   PUBSUB_LIMITS,
   type PublishOptions,
   type PublishReceipt,
@@ -41,10 +43,9 @@ import {
 import { BATCHED_BYTES_MAX, type MessageBatch, MessageBatches, type SentBatch } from './message-batches.ts'
 import { ResumedStream } from './network-feed.ts'
 import {
-  asBytes,
-  type NetworkBytes,
   type NetworkCallOptions,
   type NetworkWriteOptions,
+  type OwnBytes,
   RemoteService,
   readCall,
   type ServiceContext,
@@ -55,27 +56,27 @@ import {
  * Handles a topic's messages, one at a time: the next is delivered once the handler resolves. If it throws, later
  * messages still arrive.
  */
-export type MessageHandler = (topic: string, data: Uint8Array, message: TopicMessage) => void | Promise<void>
+export type MessageHandler = (topic: string, data: OwnBytes, message: TopicMessage) => unknown
 
 export type NetworkPublishOptions = NetworkWriteOptions & Pick<PublishOptions, 'mustBeKept'>
 
 export interface NetworkSubscribeOptions extends NetworkCallOptions {
   /** Aborting this signal ends the subscription. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
   /** Appear in the topic's presence while the subscription lasts. @default do not appear */
-  readonly member?: TopicMemberInit
+  readonly member?: TopicMemberInit | undefined
   /** Also emit presence events (join, leave, update), beginning with the current members. @default false */
-  readonly presence?: boolean
+  readonly presence?: boolean | undefined
   /**
    * When subscribing with a handler, receives all events other than messages, most importantly `lost`. @default they
    * are ignored
    */
-  readonly onEvent?: (event: Exclude<TopicEvent, { type: 'message' }>) => void
+  readonly onEvent?: ((event: Exclude<TopicEvent, { type: 'message' }>) => void) | undefined
   /**
    * When subscribing with a handler, receives errors thrown by handlers, and the error that ends the subscription.
    * @default logs to the console
    */
-  readonly onError?: (error: Error) => void
+  readonly onError?: ((error: Error) => void) | undefined
 }
 
 export interface NetworkReplayOptions extends Omit<NetworkSubscribeOptions, 'onEvent'> {
@@ -321,7 +322,7 @@ async function handle(
   try {
     await subscription.forEach(async (event) => {
       try {
-        if (event.type === 'message') await handler(topic, event.data, event)
+        if (event.type === 'message') await handler(topic, event.data as OwnBytes, event)
         else onEvent(event)
       } catch (error) {
         onError(toError(error))

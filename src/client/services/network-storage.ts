@@ -4,6 +4,7 @@
  */
 
 import {
+  asBytes,
   type CallOptions,
   type Feed,
   type FollowOptions,
@@ -12,6 +13,11 @@ import {
   kvCommandToWire,
   kvEntryFromWire,
   kvResultFromWire,
+  type NetworkBytes,
+  type NetworkExpectation,
+  type NetworkLifetime,
+  type NetworkOperation,
+  operationOf,
   type StoragePutOptions,
   type StorageReadOptions,
   type StorageService,
@@ -19,16 +25,15 @@ import {
 } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import type { KvAnswer, KvEntry } from '../../kv/index.ts'
-import { checkKvOperation, type KvExpectation, type KvOperation } from '../../kv/operations/index.ts'
+import { checkKvOperation, type KvOperation } from '../../kv/operations/index.ts'
 import { ClientKvRead, KvReadResponse, KvRequest, KvWaitRequest, KvWriteResponse } from '../../wire/index.ts'
 import { follow, type NetworkFollowOptions } from './network-feed.ts'
 import {
-  asBytes,
   copyBytes,
   levelToWire,
-  type NetworkBytes,
   type NetworkCallOptions,
   type NetworkWriteOptions,
+  type OwnBytes,
   RemoteService,
   readCall,
   type ServiceContext,
@@ -41,14 +46,14 @@ export interface NetworkReadOptions extends NetworkCallOptions {
    * - `none`: the node's local data, which may be stale.
    * @default 'linearizable'
    */
-  readonly level?: NonNullable<StorageReadOptions['level']>
+  readonly level?: NonNullable<StorageReadOptions['level']> | undefined
 }
 
 export interface NetworkEntry {
   /** The key as a string. Use `keyBytes` for keys that are not UTF-8. */
   readonly key: string
   readonly keyBytes: Uint8Array
-  readonly value: Uint8Array
+  readonly value: OwnBytes
   /** Grows with every write to the key. */
   readonly revision: number
   /** The remaining TTL, reported only in pages and lists. Undefined if the key does not expire. */
@@ -64,13 +69,13 @@ export interface NetworkKeyChange extends Omit<KeyChange, 'key'> {
 
 export interface NetworkPageOptions extends NetworkReadOptions {
   /** @default every key of the namespace */
-  readonly prefix?: NetworkBytes
+  readonly prefix?: NetworkBytes | undefined
   /** The maximum number of entries per page, from 1 to 10,000. @default 100 */
-  readonly limit?: number
+  readonly limit?: number | undefined
   /** The `cursor` of the previous page. */
-  readonly cursor?: Uint8Array
+  readonly cursor?: Uint8Array | undefined
   /** Return empty values, to list keys only. @default false */
-  readonly keysOnly?: boolean
+  readonly keysOnly?: boolean | undefined
 }
 
 export interface NetworkPage {
@@ -79,34 +84,7 @@ export interface NetworkPage {
   readonly cursor: Uint8Array | undefined
 }
 
-/** The expected state of a key: a value, a revision, or undefined if it must not exist. */
-export type NetworkExpectation = NetworkBytes | { readonly revision: number } | undefined
-
-export interface NetworkLifetime {
-  /** TTL in milliseconds: the key expires unless it is written again within this time. @default never */
-  readonly ttlMs?: number
-}
-
 export interface NetworkPutOptions extends NetworkWriteOptions, NetworkLifetime {}
-
-export type NetworkOperation =
-  | ({ readonly put: NetworkBytes; readonly value: NetworkBytes } & NetworkLifetime)
-  | { readonly delete: NetworkBytes }
-  /** A compare-and-swap. Deletes the key if there is no `value`. */
-  | ({
-      readonly swap: NetworkBytes
-      readonly expected: NetworkExpectation
-      readonly value?: NetworkBytes
-    } & NetworkLifetime)
-  /** See `increment`. */
-  | ({ readonly increment: NetworkBytes; readonly by: number } & NetworkLifetime)
-  /**
-   * Sets a new TTL without changing the value or revision. Like a swap, fails if the key does not exist or its revision
-   * differs from the given one.
-   */
-  | ({ readonly touch: NetworkBytes; readonly revision?: number } & NetworkLifetime)
-  /** An operation in the form that an embedded node accepts. */
-  | KvOperation
 
 export type NetworkSwap =
   /** The write succeeded. If there were increments, `counts` has the new value of each counter. */
@@ -117,7 +95,7 @@ export type NetworkSwap =
 /** The key-value store. `services().storage` offers the same store with an embedded node's interface. */
 export interface NetworkStorage {
   /** The value. Undefined if the key does not exist. */
-  get(key: NetworkBytes, options?: NetworkReadOptions): Promise<Uint8Array | undefined>
+  get(key: NetworkBytes, options?: NetworkReadOptions): Promise<OwnBytes | undefined>
   /** The value with its revision. */
   entry(key: NetworkBytes, options?: NetworkReadOptions): Promise<NetworkEntry | undefined>
   exists(key: NetworkBytes, options?: NetworkReadOptions): Promise<boolean>
@@ -167,7 +145,7 @@ const PAGE_LIMIT = 1_000
 export class StreamStorage extends RemoteService implements NetworkStorage {
   readonly #service = new RemoteStorage(this.context)
 
-  async get(key: NetworkBytes, options?: NetworkReadOptions): Promise<Uint8Array | undefined> {
+  async get(key: NetworkBytes, options?: NetworkReadOptions): Promise<OwnBytes | undefined> {
     const entry = (await read(this.context, { namespace: '', get: asBytes(key) }, options)).entries[0]
     return entry && copyBytes(entry.value)
   }
@@ -280,39 +258,6 @@ export class StreamStorage extends RemoteService implements NetworkStorage {
   }
 }
 
-function operationOf(operation: NetworkOperation): KvOperation {
-  if ('kind' in operation) return operation
-  if ('put' in operation) {
-    const { put, value, ttlMs } = operation
-    return { kind: 'put', key: asBytes(put), value: asBytes(value), ttlMs }
-  }
-  if ('delete' in operation) return { kind: 'delete', key: asBytes(operation.delete) }
-  if ('increment' in operation) {
-    const { increment, by, ttlMs } = operation
-    return { kind: 'increment', key: asBytes(increment), by, ttlMs }
-  }
-  if ('touch' in operation) {
-    const { touch, revision, ttlMs } = operation
-    return { kind: 'touch', key: asBytes(touch), revision, ttlMs }
-  }
-  const { swap, expected, value, ttlMs } = operation
-  return {
-    ttlMs,
-    kind: 'compare-and-swap',
-    key: asBytes(swap),
-    expected: expectationOf(expected),
-    value: value === undefined ? undefined : asBytes(value),
-  }
-}
-
-function expectationOf(expected: NetworkExpectation): KvExpectation {
-  if (expected === undefined) return { kind: 'absent' }
-  if (typeof expected === 'string' || expected instanceof Uint8Array) {
-    return { kind: 'value', value: asBytes(expected) }
-  }
-  return { kind: 'revision', revision: expected.revision }
-}
-
 const WATCHED = {
   itemFromWire: (bytes: Uint8Array): NetworkEntry => named(OWN_KEYS.itemFromWire(bytes)),
   changeFromWire: (bytes: Uint8Array): NetworkKeyChange => {
@@ -323,8 +268,8 @@ const WATCHED = {
 
 const TEXT = new TextDecoder()
 
-function named({ key, ...rest }: KvEntry): NetworkEntry {
-  return { key: TEXT.decode(key), keyBytes: key, ...rest }
+function named({ key, value, ...rest }: KvEntry): NetworkEntry {
+  return { key: TEXT.decode(key), keyBytes: key, value: value as OwnBytes, ...rest } // already copied
 }
 
 const LIST_LIMIT = 100

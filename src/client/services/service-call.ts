@@ -6,11 +6,11 @@ import { ClientReadLevel } from '../../wire/index.ts'
 import type { ClusterLink, LinkCall } from '../link/cluster-link.ts'
 
 export interface NetworkCallOptions {
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
   /** Timeout of the call, including retries on all nodes. @default the client's timeout */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
   /** @default the client's namespace */
-  readonly namespace?: string
+  readonly namespace?: string | undefined
 }
 
 export interface NetworkWriteOptions extends NetworkCallOptions {
@@ -18,7 +18,7 @@ export interface NetworkWriteOptions extends NetworkCallOptions {
    * Idempotency key of 1 to 256 characters. A write retried with the same id, even by another process, is applied once
    * and returns its first response. @default a random id for each call
    */
-  readonly requestId?: string
+  readonly requestId?: string | undefined
 }
 
 export interface ServiceContext {
@@ -135,23 +135,14 @@ export abstract class RemoteService {
 
 const NOTHING: Uint8Array = new Uint8Array()
 
-/** Bytes, or a string that is stored as UTF-8. */
-export type NetworkBytes = Uint8Array | string
-
-/** Converts a value to bytes for sending. Throws `REQUEST_INVALID` for other types, which JavaScript callers can pass. */
-export function asBytes(value: NetworkBytes): Uint8Array {
-  // `Buffer.from` allocates from a pool, so it is several times as fast as `TextEncoder`. Browsers have no `Buffer`.
-  if (typeof value === 'string') return globalThis.Buffer?.from(value) ?? new TextEncoder().encode(value)
-  if (value instanceof Uint8Array) return value
-  const given = value === null ? 'null' : typeof value
-  throw new DebrosError('REQUEST_INVALID', `keys, values and messages are text or a Uint8Array, not ${given}`)
-}
+/** `Uint8Array<ArrayBuffer>`, which web APIs require, in a form that TypeScript before 5.7 reads too. */
+export type OwnBytes = ReturnType<Uint8Array['slice']>
 
 /**
  * Copies bytes into a plain `Uint8Array` for the caller. In Node, decoded fields are `Buffer`s, whose methods behave
  * differently, and which keep their whole message in memory.
  */
-export function copyBytes(bytes: Uint8Array): Uint8Array {
+export function copyBytes(bytes: Uint8Array): OwnBytes {
   return new Uint8Array(bytes)
 }
 

@@ -14,7 +14,11 @@ import { SQL, SQL_TIMEOUT_MS, STATEMENTS, statementsOf, toResult, toTypedCell } 
 
 const USER = z.object({ caller: z.string().default(''), claims: z.array(z.string()).default([]) })
 /** A dry-run request. The `setup` statements run first, without row-level security, and their changes are discarded too. */
-const DRY_RUN = SQL.extend({ user: USER.prefault({}), setup: STATEMENTS.optional() })
+const DRY_RUN = SQL.extend({
+  user: USER.prefault({}),
+  setup: STATEMENTS.optional(),
+  unrestricted: z.boolean().optional(),
+})
 const EXPORT = z.object({ sql: z.string(), user: USER.optional() })
 const CURSORS = z.object({ cursors: z.record(z.string(), z.number()).default({}) })
 
@@ -34,12 +38,12 @@ export const INSPECTION_CALLS: ConsoleRoutes = {
     const { inspection } = node.activity
     const { setup, level } = body
     const statements = statementsOf(body)
-    const [began, caller] = [performance.now(), callerOf(body.user)]
+    const [began, caller] = [performance.now(), body.unrestricted ? undefined : callerOf(body.user)]
     const options = { ...given, timeoutMs: SQL_TIMEOUT_MS }
     // An ordinary read would refuse EXPLAIN.
     const { writes, refusal } = inspectCallerRequest(statements)
     const results =
-      setup === undefined && !writes && refusal === undefined
+      caller && setup === undefined && !writes && refusal === undefined
         ? (await inspection.unlogged.query(statements, { ...options, caller, level })).results
         : await inspection.dryRun(
             [...(setup ? [{ statements: setup }] : []), { statements, caller }],

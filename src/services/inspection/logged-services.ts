@@ -1,6 +1,8 @@
 /** Wraps the services that all servers call, so that every protocol's failed requests reach the request log. */
-import type { NodeServices } from '../../api/index.ts'
-import { DebrosError } from '../../base/index.ts'
+import type { Decider } from '../../api/access/index.ts'
+import type { CallOptions, NodeServices } from '../../api/index.ts'
+import { DEFAULT_NAMESPACE, DebrosError } from '../../base/index.ts'
+import { PROBE_COMMENT } from '../../sql/portable/index.ts'
 import type { FailureLog, ObservedRequest } from './failure-log.ts'
 
 const SLOW_MS = 250
@@ -30,7 +32,15 @@ type Method = (...args: unknown[]) => unknown
 /** Reports the end of a request. `at` is the position of the statement that failed. */
 type Report = (failure?: ObservedRequest['failure'], at?: number) => void
 
-export function loggedServices(services: LoggedServices, log: FailureLog): LoggedServices {
+export function loggedServices(services: LoggedServices, log: FailureLog, decider: Decider): LoggedServices {
+  // An end user must not be able to hide a denial.
+  const isProbe = (
+    [sql]: readonly string[],
+    { principal, namespace = DEFAULT_NAMESPACE }: CallOptions,
+  ): boolean =>
+    sql?.startsWith(PROBE_COMMENT) === true &&
+    principal !== undefined &&
+    decider.decide(principal, 'read', { kind: 'database', namespace }).allowed
   const entries = Object.entries(METHODS).map(([name, methods]) => {
     const service = Reflect.get(services, name)
     const hasSql = name !== 'pubsub' && name !== 'storage'
@@ -42,9 +52,11 @@ export function loggedServices(services: LoggedServices, log: FailureLog): Logge
           const tookMs = performance.now() - startMs
           if (failure === undefined && tookMs < SLOW_MS) return
           const statements = hasSql ? statementsOf(args[0], at) : []
+          const options = Object(args.at(-1))
+          if (isProbe(statements, options)) return
           log.add({
             operation: `${name}.${method.replace('WithReceipt', '')}`,
-            options: Object(args.at(-1)),
+            options,
             statements,
             tookMs,
             failure,

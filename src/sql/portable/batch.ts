@@ -49,6 +49,9 @@ export const BEGIN_REHEARSAL = 'SAVEPOINT debros_rehearsal'
  */
 export const RULE_CHECK = 'PRAGMA debros_rule_check'
 
+/** Begins a statement that may fail as part of a check, so that the console does not list it as a failed request. */
+export const PROBE_COMMENT = '/* debros probe */ '
+
 export interface SqlBatch {
   readonly steps: readonly BatchStep[]
   readonly state: SessionState

@@ -36,6 +36,13 @@ export class RowSecurity implements StatementJudge, Texts {
     this.#functions = functions
   }
 
+  explain(message: string): string | undefined {
+    const [, name] = /^not authorized to use function: (\w+)/.exec(message) ?? []
+    return (
+      name && `${this.reason}. They cannot call ${name}(), but it works inside a view that has a read rule`
+    )
+  }
+
   get isTrusting(): boolean {
     return this.#isTrusting
   }

@@ -36,6 +36,8 @@ const PRAGMA_TABLE = /^pragma_/i
 export interface StatementJudge {
   /** Why the last statement was rejected. */
   readonly reason: string
+  /** A more specific `reason`, given SQLite's message. */
+  explain?(message: string): string | undefined
   /** The `SqlReason` reported for rejected statements. */
   readonly verdict: 'refused' | 'denied'
   /**

@@ -261,7 +261,8 @@ export class RawConnection {
     const reason = guessed?.reason ?? ownReason
     if (authorizer && (code === AUTH || reason === 'refused')) {
       const init = { code: CODE_NAMES[AUTH], extendedCode: AUTH, reason: authorizer.verdict }
-      throw new StatementError(authorizer.reason, init)
+      const explained = this.featureLevel >= RESULT_BUDGET_LEVEL && authorizer.explain?.(message)
+      throw new StatementError(explained || authorizer.reason, init)
     }
     const reported = ownReason === undefined && (found & 0xff) === code ? found : code
     const extendedCode = (GENERIC.has(reported) && guessed?.extendedCode) || reported

@@ -4,6 +4,7 @@ import { cp, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import type { ProcessCluster } from '../../processes/cluster.ts'
+import { samplesOf } from '../../samples/pages.ts'
 import { install } from '../storage/python.ts'
 import { Database, Project, pushTwice, sample, startCluster, TIMEOUT_MS } from './harness.ts'
 
@@ -180,6 +181,15 @@ describe('libSQL', { timeout: TIMEOUT_MS }, () => {
   test('Better Auth: migrations, sign-up, sessions and deletion', async () => {
     await database.node('better-auth-app.ts')
     expect(await database.rows('SELECT email FROM user')).toEqual([['bo@example.org']])
+  })
+
+  test('Better Auth: the recipe for Google and GitHub', async () => {
+    await project.write(
+      'social.ts',
+      samplesOf('docs/recipes.md').find(({ text }) => text.includes('social.ts')).text,
+    )
+    await database.node('social-app.ts')
+    expect(await database.rows('SELECT count(*) FROM account')).toEqual([[3]])
   })
 
   test('Python: the sample', async (context) => {

@@ -26,7 +26,6 @@ const FIELDS = {
   multiaddr: '/ip4/127.0.0.1/tcp/1',
   requests: [{ type: 'execute', stmt: { sql: READ } }, { type: 'close' }],
   batch: { steps: [{ stmt: { sql: READ } }] },
-  statements: [READ],
 }
 
 function sample(schema, name = '', needs = []) {

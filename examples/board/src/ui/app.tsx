@@ -3,6 +3,7 @@ import { LogOut, Plus, Users } from 'lucide-react'
 import { useState } from 'react'
 import { useData, useLocal } from '../data.ts'
 import { auth, setUser, type User } from '../session.ts'
+import { DeleteAccount } from './account.tsx'
 import { Columns } from './columns.tsx'
 import { Members } from './members.tsx'
 import { Avatar, Form, IconButton, Logo, run } from './parts.tsx'
@@ -80,6 +81,7 @@ function Workspace({ replica, user }: { replica: LocalReplica; user: User }) {
         </nav>
         <footer>
           <Avatar name={user.email} /> <span className="clip">{user.email}</span>
+          <DeleteAccount replica={replica} />
           <IconButton icon={LogOut} label="Sign out" onClick={signOut} />
         </footer>
       </aside>

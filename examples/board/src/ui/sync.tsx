@@ -1,6 +1,7 @@
 import type { RefusedWrite } from 'debros/client'
 import { Check, CloudOff, RefreshCw } from 'lucide-react'
 import { useState } from 'react'
+import { namespace } from '../../debros.json'
 import type { Data } from '../data.ts'
 
 export function Status({ data }: { data: Data }) {
@@ -66,7 +67,8 @@ function Rejected({ data, write }: { data: Data; write: RefusedWrite }) {
 /** The first string that is not an id is what the user typed. */
 function describe({ statements, timeMs }: RefusedWrite): string {
   const text = statements[0].positional.find(
-    (value) => typeof value === 'string' && !/^board:|^[\da-f-]{36}$/.test(value),
+    (value) =>
+      typeof value === 'string' && !value.startsWith(`${namespace}:`) && !/^[\da-f-]{36}$/.test(value),
   )
   return text ? `“${text}”` : `your change of ${new Date(timeMs).toLocaleString()}`
 }

@@ -30,6 +30,8 @@ interface ReplicaHostInit extends Omit<ReplicaStateInit, 'owner' | 'tables'> {
 
 /** Changes from the cluster are persisted within this time. Any that a crash loses are fetched again. */
 const SAVE_MS = 2_000
+/** After a quiet spell, a change is persisted this soon, because a reload may follow it. */
+const FIRST_SAVE_MS = 100
 /** The retry delay after a failed save, for example on a full device. */
 const SAVE_AGAIN_MS = 30_000
 const CANCELLED = { kind: 'refused', code: 'WRITE_CANCELLED', message: 'the write was cancelled' } as const
@@ -68,6 +70,7 @@ export interface HostHandlers {
   /** Long poll: resolves when the status differs from `known`. */
   status(known: ReplicaStatus | undefined, signal: AbortSignal): Promise<ReplicaStatus>
   hurry(): void
+  save(): Promise<void>
   remove(): Promise<void>
   'live/open'(statement: SqlStatement): number
   'live/next'(id: number): Promise<LiveUpdate>
@@ -252,6 +255,10 @@ export class ReplicaHost {
       },
       status: (known, signal) => this.#nextStatus(known, signal),
       hurry: () => this.#parts.sync.retryNow(),
+      save: async () => {
+        this.#lifetime.signal.throwIfAborted()
+        await this.#parts.state.save()
+      },
       remove: () => this.remove(),
       'live/open': (statement) => {
         const end = new AbortController()
@@ -390,9 +397,10 @@ export class ReplicaHost {
   async #saveSoon(): Promise<void> {
     const { signal } = this.#lifetime
     try {
-      await this.#sleep(SAVE_MS, signal)
+      await this.#sleep(FIRST_SAVE_MS, signal)
       await this.#parts.state.save()
       this.#saveProblem = undefined
+      await this.#sleep(SAVE_MS - FIRST_SAVE_MS, signal)
     } catch (error) {
       if (signal.aborted) return
       this.#saveProblem = error

@@ -3,6 +3,7 @@ import type { JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { STALE } from '../../../sql/portable/index.ts'
 import { useActing, useRunSql } from './acting.tsx'
+import { useDeleteEffects } from './delete-effects.ts'
 import { type Batches, batchesOf, type Format, fileOf, save } from './export.ts'
 import { countText, Dialog } from './parts.tsx'
 import { OutcomeNotice, useOutcome, useRowChanges } from './row-changes.tsx'
@@ -100,19 +101,26 @@ export function DeleteRows({
   const { remove } = useRowChanges(table)
   const { outcome, finish } = useOutcome(table, close)
   const [isBusy, act] = useAction()
+  const { user } = useActing()
+  const effects = useDeleteEffects(table, rows, !user)
   const count = countText(rows.length, 'row')
   const run = (): Promise<void> => finish(remove(rows), `Deleted ${count}`)
   // After a failure, the grid's rows may be out of date.
   const leave = (): void => close(outcome?.kind === 'error')
   return (
     <Dialog title={`Delete ${count} from ${table.name}?`} close={leave}>
-      <p>{useActing().user ? "This user's writes are rolled back." : 'This cannot be undone.'}</p>
+      {(effects ?? ['Checking what else this changes…']).map((effect) => (
+        <p class="notice" role="status" key={effect}>
+          {effect}
+        </p>
+      ))}
+      <p>{user ? "This user's writes are rolled back." : 'This cannot be undone.'}</p>
       <OutcomeNotice outcome={outcome} />
       <div class="tools">
         <button type="button" onClick={leave}>
           Close
         </button>
-        <button type="button" class="danger" disabled={isBusy} onClick={() => act(run)}>
+        <button type="button" class="danger" disabled={isBusy || !effects} onClick={() => act(run)}>
           Confirm delete
         </button>
       </div>

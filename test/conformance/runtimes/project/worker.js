@@ -1,4 +1,4 @@
-import { newClient } from 'debros/client'
+import { newClient } from './client.js'
 import { check, exercise } from './exercise.js'
 
 export default {

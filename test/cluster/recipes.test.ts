@@ -1,0 +1,177 @@
+/** Runs the SQL and the functions of docs/recipes.md as end users. test/conformance/libsql runs its social sign-in. */
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import { text } from 'node:stream/consumers'
+import { transformSync } from 'esbuild'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { checkRules } from '../../src/auth/index.ts'
+import { newClient } from '../../src/client/index.ts'
+import { MemoryDataDir } from '../../src/cluster/index.ts'
+import { createNode } from '../../src/index.ts'
+import { programOf, samplesOf } from '../samples/pages.ts'
+import { startSignedProvider } from '../signed-provider.ts'
+import { PATIENT_READS } from './timing.ts'
+
+const PAGE = 'docs/recipes.md'
+const DENIED = { sqlCode: 'denied' }
+const { code } = transformSync(programOf(PAGE).text, { loader: 'ts' })
+const recipes = await import(`data:text/javascript;base64,${Buffer.from(code).toString('base64')}`)
+const stack = new AsyncDisposableStack()
+const clients = {}
+const db = (name: string) => clients[name].database()
+const as = async (name: string, sql: string) => (await db(name).query(sql)).values.flat()
+
+beforeAll(async () => {
+  const provider = await startSignedProvider()
+  stack.defer(() => provider.stop())
+  const node = await createNode({
+    timing: PATIENT_READS,
+    dataDir: new MemoryDataDir(),
+    listenAddresses: ['/ip4/127.0.0.1/tcp/0'],
+    loginProviders: [{ ...provider.settings('app', 'app'), rights: ['rows'] }],
+  })
+  stack.use(node)
+  for (const name of ['server', 'anna', 'ben', 'eve']) {
+    const accessToken = name === 'server' ? undefined : await provider.token(name, 'app', {})
+    clients[name] = stack.use(newClient({ appName: 'app', bootstrapPeers: node.multiaddrs, accessToken }))
+  }
+  await as(
+    'server',
+    "CREATE TABLE auth_user (id TEXT PRIMARY KEY); INSERT INTO auth_user VALUES ('anna'), ('ben'), ('eve')",
+  )
+  for (const { language, text } of samplesOf(PAGE)) if (language === 'sql') await as('server', text)
+})
+afterAll(() => stack.disposeAsync())
+
+/** Anna is its admin, and Ben a member. */
+async function newTeam(id: string) {
+  await as('anna', `INSERT INTO teams VALUES ('${id}', 'Team')`)
+  await recipes.accept(db('ben'), await recipes.invite(db('anna'), id))
+}
+
+/** Makes the writes while disconnected, and returns their outcomes. */
+async function offline(name: string, write) {
+  await using local = await clients[name].replica({
+    tables: ['members', 'expenses', 'splits'],
+    inMemory: true,
+  })
+  await clients[name].disconnect()
+  const writes = await write(local)
+  await clients[name].connect()
+  await local.hurry()
+  return await Promise.all(writes.map(({ outcome }) => outcome))
+}
+
+test('recipes - no rule is broken, scans, or relies on rowids', async () => {
+  const checked = await checkRules(clients.server.services().database, { id: 'app:anna' })
+  expect(
+    checked.flatMap(({ problems, scans = [], rowidUsedBy = [] }) => [problems, scans, rowidUsedBy].flat()),
+  ).toEqual([])
+})
+
+test('recipes - an admin can step down, and the last one cannot', async () => {
+  await newTeam('roles')
+  const set = (person, role) =>
+    `UPDATE members SET role = '${role}' WHERE team = 'roles' AND person = 'app:${person}'`
+  const roles = () => as('server', "SELECT role FROM members WHERE team = 'roles' ORDER BY person")
+  await expect(as('ben', set('ben', 'admin'))).rejects.toMatchObject(DENIED)
+  await expect(as('eve', "INSERT INTO members VALUES (caller(), 'roles', 'admin')")).rejects.toMatchObject(
+    DENIED,
+  )
+  await expect(as('eve', "REPLACE INTO teams VALUES ('roles', 'Mine')")).rejects.toMatchObject(DENIED)
+  await as('ben', set('anna', 'member')).catch(() => {})
+  for (const sql of [set('anna', 'member'), "DELETE FROM members WHERE person = 'app:anna'"])
+    await expect(as('anna', sql)).rejects.toThrow('needs an admin')
+  expect(await roles()).toEqual(['admin', 'member'])
+  await as('anna', set('ben', 'admin'))
+  const [late] = await offline('ben', async (local) => {
+    await as('anna', set('anna', 'member'))
+    return [await local.write(set('ben', 'member'))]
+  })
+  expect([late.message, await roles()]).toEqual([
+    expect.stringContaining('needs an admin'),
+    ['member', 'admin'],
+  ])
+  await as('ben', "DELETE FROM teams WHERE id = 'roles'")
+  expect(await roles()).toEqual([])
+})
+
+test('recipes - an invitation works once, until it expires', async () => {
+  await newTeam('links')
+  await expect(recipes.invite(db('ben'), 'links')).rejects.toMatchObject(DENIED)
+  const [used, old] = [await recipes.invite(db('anna'), 'links'), await recipes.invite(db('anna'), 'links')]
+  expect(await as('ben', 'SELECT * FROM invitations')).toEqual([])
+  await recipes.accept(db('anna'), used)
+  await as('server', 'UPDATE invitations SET expires = unixepoch()')
+  for (const link of [used, old, '/join'])
+    await expect(recipes.accept(db('eve'), link)).rejects.toThrow('expired')
+  expect(await as('anna', "SELECT role FROM members WHERE team = 'links' ORDER BY person")).toEqual([
+    'admin',
+    'member',
+  ])
+})
+
+test('recipes - splits add up, and only an accepted expense is announced, until that succeeds', async () => {
+  await newTeam('sums')
+  const outcomes = await offline('ben', async (local) => [
+    await recipes.addExpense(local, 'sums', 'Tea', { 'app:anna': 300, 'app:ben': 200 }),
+    await recipes.addExpense(local, 'sums', 'Cake', { 'app:eve': 1 }),
+  ])
+  expect(outcomes).toMatchObject([{ kind: 'done' }, { message: expect.stringContaining('only members') }])
+  await expect(as('ben', 'UPDATE expenses SET cents = 1')).rejects.toThrow('add up')
+  await expect(as('ben', 'UPDATE splits SET cents = 0')).rejects.toMatchObject(DENIED)
+  await as('ben', `UPDATE expenses SET cents = 7, shares = '{"app:anna": 7}'`)
+  await as('ben', 'REPLACE INTO expenses SELECT id, team, payer, title, cents, shares FROM expenses')
+  expect(await as('anna', 'SELECT person, cents FROM splits')).toEqual(['app:anna', 7])
+
+  await as('server', "DELETE FROM outbox WHERE payload ->> 'cents' = 7")
+  const received = []
+  await using server = createServer(async (request, response) => {
+    received.push([request.headers['idempotency-key'], await text(request)])
+    response.writeHead(received.length === 1 ? 500 : 200).end()
+  }).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  for (const _ of [1, 2, 3]) {
+    await recipes.deliver(db('server'), `http://127.0.0.1:${server.address().port}`)
+    await as('server', 'UPDATE outbox SET due = 0')
+  }
+  expect(received).toEqual([received[1], [expect.any(String), '{"team":"sums","title":"Tea","cents":500}']])
+})
+
+test("recipes - search ranks and highlights the caller's rows", async () => {
+  await newTeam('words')
+  const add = (id, title) =>
+    as('anna', `INSERT INTO expenses VALUES ('${id}', 'words', caller(), '${title}', 1, '{"app:anna": 1}')`)
+  await add('a', 'Train tickets to the coast for <b>everyone')
+  await add('b', 'Bus')
+  await as('anna', "UPDATE expenses SET title = 'Tickets' WHERE id = 'b'")
+  expect(await recipes.search(db('ben'), 'ticket" (')).toEqual([
+    { id: 'b', parts: ['', 'Tickets', ''] },
+    { id: 'a', parts: ['Train ', 'tickets', ' to the coast for <b>everyone'] },
+  ])
+  expect(await recipes.search(db('eve'), 'ticket')).toEqual([])
+  await expect(as('ben', "SELECT highlight(words, 0, '', '') FROM expense_search")).rejects.toThrow(
+    /highlight\(\).*view/,
+  )
+  await as('anna', "DELETE FROM teams WHERE id = 'words'")
+  expect(await as('server', "SELECT id FROM expense_words WHERE team = 'words'")).toEqual([])
+})
+
+test("recipes - a deleted account's token opens nothing", async () => {
+  await newTeam('shared')
+  await as('anna', "INSERT INTO teams VALUES ('alone', 'Alone')")
+  await offline('anna', async (local) => [await recipes.addExpense(local, 'shared', 'Tea', { 'app:ben': 1 })])
+  await recipes.deleteAccount(db('server'), 'app', 'anna')
+  expect(
+    await as(
+      'server',
+      "SELECT id FROM teams WHERE id = 'alone' UNION SELECT 1 FROM debros_devices WHERE owner = 'app:anna'",
+    ),
+  ).toEqual([])
+  await expect(recipes.accept(db('anna'), await recipes.invite(db('ben'), 'shared'))).rejects.toMatchObject(
+    DENIED,
+  )
+  await expect(as('anna', "INSERT INTO teams VALUES ('new', 'New')")).rejects.toMatchObject(DENIED)
+  expect(await as('anna', 'DELETE FROM expenses RETURNING id')).toEqual([])
+  expect(await as('ben', "SELECT title FROM expenses WHERE team = 'shared'")).toEqual(['Tea'])
+})

@@ -1,0 +1,2 @@
+// The test replaces this for each package.
+export * from 'debros/client'
