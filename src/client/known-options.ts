@@ -25,6 +25,7 @@ export const STORAGE_OPTIONS: Methods = {
   watch: [1, 'from state'],
   delete: [1, 'requestId'],
   page: [0, PAGE],
+  compareAndSwap: [3, 'requestId'],
   batch: [1, 'requestId'],
 }
 

@@ -39,8 +39,10 @@ import {
   type TransactionWork,
   type WriteQueue,
 } from '../api/index.ts'
-import { withChosenId } from '../base/index.ts'
+import { warnOfUnknown, withChosenId } from '../base/index.ts'
 import type { SqlValue } from '../sql/index.ts'
+
+const PUT_OPTIONS = 'ttlMs requestId signal timeoutMs namespace principal credentials'.split(' ')
 
 function asNode<Options extends CallOptions>(options: Options | undefined): Options & Authenticated {
   return { ...options, principal: options?.principal ?? NODE } as Options & Authenticated // all options are optional
@@ -60,8 +62,10 @@ export function embeddedStorage(storage: GuardedStorage): NodeStorage {
       const options = isBytes(first) || first === undefined ? { limit, ...rest, prefix: first } : first
       return await storage.list(asNode({ ...options, prefix: asBytes(options.prefix ?? '') }))
     },
-    put: async (key, value, options) =>
-      await withChosenId(options, () => storage.put(asBytes(key), asBytes(value), asNode(options))),
+    async put(key, value, options) {
+      warnOfUnknown(options ?? {}, PUT_OPTIONS, 'put()')
+      return await withChosenId(options, () => storage.put(asBytes(key), asBytes(value), asNode(options)))
+    },
     delete: async (key, options) =>
       await withChosenId(options, () => storage.delete(asBytes(key), asNode(options))),
     compareAndSwap(

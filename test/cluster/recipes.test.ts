@@ -28,7 +28,7 @@ beforeAll(async () => {
     timing: PATIENT_READS,
     dataDir: new MemoryDataDir(),
     listenAddresses: ['/ip4/127.0.0.1/tcp/0'],
-    loginProviders: [{ ...provider.settings('app', 'app'), rights: ['rows'] }],
+    loginProviders: [{ ...provider.settings('app', 'app'), rights: ['rows'], claims: ['sub'] }],
   })
   stack.use(node)
   for (const name of ['server', 'anna', 'ben', 'eve']) {
@@ -39,6 +39,7 @@ beforeAll(async () => {
     'server',
     "CREATE TABLE auth_user (id TEXT PRIMARY KEY); INSERT INTO auth_user VALUES ('anna'), ('ben'), ('eve')",
   )
+  await as('server', 'CREATE TABLE auth_session (userId); CREATE TABLE auth_account (userId)')
   for (const { language, text } of samplesOf(PAGE)) if (language === 'sql') await as('server', text)
 })
 afterAll(() => stack.disposeAsync())
@@ -102,13 +103,21 @@ test('recipes - an invitation works once, until it expires', async () => {
   const [used, old] = [await recipes.invite(db('anna'), 'links'), await recipes.invite(db('anna'), 'links')]
   expect(await as('ben', 'SELECT * FROM invitations')).toEqual([])
   await recipes.accept(db('anna'), used)
-  await as('server', 'UPDATE invitations SET expires = unixepoch()')
+  await as('server', 'UPDATE invitations SET created = created - 8 * 86400')
   for (const link of [used, old, '/join'])
     await expect(recipes.accept(db('eve'), link)).rejects.toThrow('expired')
   expect(await as('anna', "SELECT role FROM members WHERE team = 'links' ORDER BY person")).toEqual([
     'admin',
     'member',
   ])
+})
+
+test('recipes - a removed admin cannot return by a link', async () => {
+  await newTeam('return')
+  await as('anna', "UPDATE members SET role = 'admin' WHERE team = 'return'")
+  const link = await recipes.invite(db('ben'), 'return')
+  await as('anna', "DELETE FROM members WHERE team = 'return' AND person = 'app:ben'")
+  await expect(recipes.accept(db('ben'), link)).rejects.toThrow('expired')
 })
 
 test('recipes - splits add up, and only an accepted expense is announced, until that succeeds', async () => {

@@ -51,7 +51,14 @@ const BY_RULES = new Set([
     'GET /v1/db/live',
     'GET /v1/db/changes',
   ],
-  ...['POST /v1/execute', 'POST /v1/batch', 'POST /v2/pipeline', 'POST /v3/pipeline', 'POST /v3/cursor'],
+  ...[
+    'POST /',
+    'POST /v1/execute',
+    'POST /v1/batch',
+    'POST /v2/pipeline',
+    'POST /v3/pipeline',
+    'POST /v3/cursor',
+  ],
 ])
 /** Open to every caller: they tell nothing of what a namespace contains, or only what the caller may follow. */
 const OPEN = new Set([
@@ -179,7 +186,11 @@ test.each(routes.flatMap(({ methods, ...route }) => methods.map((method) => ({ .
     const needed = needs === undefined ? '' : `&${needs}=${needs === 'sql' ? encodeURIComponent(SQL) : 'x'}`
     const url = `${node.gatewayUrl}${path.replaceAll(/\{\w+\}/g, 'x')}?state=true${needed}`
     const file = `${node.gatewayUrl}/v1/files/letters/text?key=1`
-    const { status, text } = await knock(path.startsWith('/v1/files/') ? file : url, method, BODY)
+    const { status, text } = await knock(
+      path.startsWith('/v1/files/') ? file : url,
+      method,
+      path === '/' ? { statements: [SQL] } : BODY,
+    )
     const isRefused = STATEMENTS.test(path)
       ? status === 400 && text.includes('"sql_code":"denied"')
       : status === 403

@@ -4,18 +4,18 @@ PRAGMA debros_foreign_keys = ON;
 -- Row-level security. End users are denied whatever has no rule here, including all auth_ tables.
 -- claim('email') is a verified address: debros.json rejects other tokens.
 -- A token outlives its account by up to 15 minutes. So each rule needs a membership, which is deleted with the account,
--- or the account itself: caller() is the namespace, a colon and the account's id.
+-- or the account itself, whose id is claim('sub').
 -- Rules also check types and sizes, because rows sync to other people's devices. length() would stop at a NUL.
 INSERT INTO debros_rules (on_table, action, allow) VALUES
   ('teams', 'read', 'id IN (SELECT team FROM members WHERE email IN
-    (SELECT email FROM auth_user WHERE id = substr(caller(), instr(caller(), '':'') + 1)))'),
+    (SELECT email FROM auth_user WHERE id = claim(''sub'')))'),
   ('teams', 'insert', 'owner = caller() AND claim(''email'') IN
-    (SELECT email FROM auth_user WHERE id = substr(caller(), instr(caller(), '':'') + 1))
+    (SELECT email FROM auth_user WHERE id = claim(''sub''))
     AND typeof(id) = ''text'' AND octet_length(id) <= 36
     AND typeof(name) = ''text'' AND octet_length(name) BETWEEN 1 AND 240'),
 
   ('members', 'read', 'team IN (SELECT team FROM members WHERE person = caller()) OR email IN
-    (SELECT email FROM auth_user WHERE id = substr(caller(), instr(caller(), '':'') + 1))'),
+    (SELECT email FROM auth_user WHERE id = claim(''sub''))'),
   -- Only the owner invites, and cannot accept for anyone else.
   ('members', 'insert', 'team IN (SELECT id FROM teams WHERE owner = caller())
     AND typeof(email) = ''text'' AND octet_length(email) <= 254

@@ -14,7 +14,7 @@ export default {
     return auth.handler(request)
   },
   async scheduled(event, env) {
-    await forgetDevices(env.client.database())
+    await forgetDevices(env.client.database()).catch(console.error)
     await sendDigests(event, env)
   },
 } satisfies AppServer

@@ -14,11 +14,13 @@ interface ConfiguredNode {
 /** Creates a client. Without a credential, it signs in to a local node as its operator. */
 export async function openClient(config: ClientConfig, node?: ConfiguredNode): Promise<NetworkClient> {
   // Imported lazily, so that usage errors do not wait for libp2p to load.
-  const { defaultBootstrapPeers, newClient } = await import('../../client/index.ts')
+  const { defaultClientConfig, newClient } = await import('../../client/index.ts')
   if (config.url !== undefined) return newClient(config)
   const own = config.bootstrapPeers === undefined ? ownCluster() : undefined
   const bootstrapPeers =
-    config.bootstrapPeers ?? own?.peers ?? defaultPeers(defaultBootstrapPeers(), node?.addresses)
+    config.bootstrapPeers ??
+    own?.peers ??
+    defaultPeers(defaultClientConfig('debros').bootstrapPeers ?? [], node?.addresses)
   const operator = own ?? operatorAtPeers(bootstrapPeers, node?.dataDir)
   if (operator === undefined || (config.apiKey ?? config.credentials) !== undefined)
     return newClient({ ...config, bootstrapPeers })

@@ -6,7 +6,8 @@ import { type UnusualApi, unusualApis } from '../config.ts'
 const ASK_MS = 2_000
 
 export class ApiPeers {
-  #hasAnswered = false
+  /** The nodes that the URLs have led to. Behind a load balancer, the connection may reach another one than the request. */
+  readonly peerIds: Set<string> = new Set()
   #hasWarned = false
 
   /** The multiaddrs to try for this address, in order. */
@@ -19,10 +20,10 @@ export class ApiPeers {
     } catch (error) {
       await Promise.any(all.filter((one) => one !== api).map((one) => this.#ask(one, signal))).catch(() => {})
       // Port 4001 may belong to another cluster, so it is only for programs whose URLs have never worked.
-      if (this.#hasAnswered || signal.aborted) throw error
+      if (this.peerIds.size > 0 || signal.aborted) throw error
       if (!this.#hasWarned)
         console.warn(
-          `debros: ${address} from RQLITE_NODES does not answer (${errorMessage(error)}). Trying ${api.usualPeer}, which may be another cluster; set BOOTSTRAP_PEERS`,
+          `debros: ${address} from RQLITE_NODES does not name its node (${errorMessage(error)}). Trying ${api.usualPeer}, which may be another cluster; set BOOTSTRAP_PEERS`,
         )
       this.#hasWarned = true
       return [api.usualPeer]
@@ -41,10 +42,11 @@ export class ApiPeers {
       signal: AbortSignal.any([signal, AbortSignal.timeout(ASK_MS)]),
     })
     const { addr, peer_id: peerId } = Object(Object(await response.json().catch(() => {})).store)
+    if ([401, 403].includes(response.status))
+      throw new Error('its URL needs a user with the permission status')
     if (typeof peerId !== 'string') throw new Error(`status ${response.status}, without a peer id`)
-    this.#hasAnswered = true
+    this.peerIds.add(peerId)
     // The node's own host name may not resolve here, and a firewall may admit clients only at the usual port.
-    const peers = [usualPeer.replace(/\d+$/, String(addr).replace(/.*:/, '')), usualPeer]
-    return peers.map((peer) => `${peer}/p2p/${peerId}`)
+    return [usualPeer.replace(/\d+$/, String(addr).replace(/.*:/, '')), usualPeer]
   }
 }

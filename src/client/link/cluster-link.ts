@@ -88,7 +88,7 @@ const TIMED_OUT = new Set(['PEER_CALL_TIMEOUT', 'CALL_TIMEOUT'])
 const AUTH_REJECTED = new Set(['AUTH_INVALID', 'AUTH_REQUIRED', 'NOT_AUTHORIZED'])
 
 /** Permanent errors: retrying at the same address cannot succeed. */
-const ADDRESS_WRONG = new Set(['CLIENT_CONFIG_INVALID', 'PEER_ID_WRONG'])
+const ADDRESS_WRONG = new Set(['CLIENT_CONFIG_INVALID', 'PEER_ID_WRONG', 'PEER_PORT_WRONG'])
 
 const BACKOFF = { delayMs: 25, delayMaxMs: 1_000 }
 

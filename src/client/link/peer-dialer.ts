@@ -10,7 +10,8 @@ import { ApiPeers } from './api-peers.ts'
 import type { Dialer } from './dialer.ts'
 
 const PROTOCOL = '/debros/client/1.0.0'
-const PROBE_MS = 500
+/** How libp2p fails on an HTTP response, whose first letter it reads as a length. */
+const READ_HTTP = /Missing newline|while reading \d+\/72 bytes/
 
 export interface DialedConnection extends Pick<Connection, 'abort'> {
   readonly remotePeer: PeerId
@@ -41,21 +42,23 @@ export function createPeerDialer(): Dialer {
     return peer
   }
   const apis = new ApiPeers()
-  const open: Dialer['open'] = async (address, init, signal) => {
+  const open = async (...[address, init, signal, allowed]: [...Parameters<Dialer['open']>, Set<string>?]) => {
     const { place, peerId } = parse(address)
     await checkProxy(address, place)
     const peer = await peerFor(address, place)
-    const connection = await peer.dial(place, signal).catch(async (error: unknown) => {
+    const connection = await peer.dial(place, signal).catch((error: unknown) => {
       const name = error instanceof Error ? error.name : undefined
       if (name === 'NoValidAddressesError' || name === 'InvalidMultiaddrError') throw undialable(address)
       if (name === 'SecurityError') throw insecure(address)
-      if (name === 'EncryptionFailedError' && (await speaksHttp(place))) throw notLibp2p(address)
+      if (name === 'EncryptionFailedError' && READ_HTTP.test(errorMessage(error))) throw notLibp2p(address)
       // A failed WebSocket yields an event rather than an Error, and the event gives no reason.
       if (name === undefined) throw new Error('the WebSocket did not open; for a gateway, use url instead')
       throw error
     })
     try {
       checkPeer(connection, { address, peerId })
+      if (allowed?.size && !allowed.has(connection.remotePeer.toString()))
+        throw new Error(`the node at ${address} is none that RQLITE_NODES leads to`)
       const stream = await connection.newStream(PROTOCOL, { signal })
       stream.addEventListener('close', () => void connection.close().catch(() => {}))
       return new FrameStream({ stream, allows: () => true }, init)
@@ -68,8 +71,10 @@ export function createPeerDialer(): Dialer {
     async open(address, init, signal) {
       const [first = address, second] = await apis.resolve(address, signal)
       if (first === address) return await open(address, init, signal)
-      return await open(first, init, signal)
-        .catch((error: unknown) => (second ? open(second, init, signal) : Promise.reject(error)))
+      return await open(first, init, signal, apis.peerIds)
+        .catch((error: unknown) =>
+          second ? open(second, init, signal, apis.peerIds) : Promise.reject(error),
+        )
         // Not a permanent error, because the API is asked again at the next attempt.
         .catch((cause: unknown) => Promise.reject(new Error(errorMessage(cause), { cause })))
     },
@@ -97,20 +102,11 @@ async function checkProxy(address: string, place: Multiaddr): Promise<void> {
     throw noAddress(address, new Error("through a SOCKS5 proxy, use a TCP address or a gateway's url"))
 }
 
-/** Asks what has failed the handshake whether it is a node's HTTP API. */
-async function speaksHttp(place: Multiaddr): Promise<boolean> {
-  const [host, port, other] = place.getComponents()
-  if (other !== undefined || (await platform.loadProxy?.())?.environmentProxy()?.takes(host?.value ?? ''))
-    return false
-  const url = `http://${host?.name === 'ip6' ? `[${host.value}]` : host?.value}:${port?.value}/readyz`
-  const response = await fetch(url, { method: 'HEAD', signal: AbortSignal.timeout(PROBE_MS) }).catch(() => {})
-  return response?.headers.has('x-rqlite-version') === true
-}
-
 function notLibp2p(address: string): DebrosError {
-  return noAddress(
-    address,
-    new Error('use the port for clients (4001 by default), not that of the HTTP API (5001)'),
+  const advice = 'Use the port for clients (4001 by default), not that of the HTTP API (5001)'
+  return new DebrosError(
+    'PEER_PORT_WRONG',
+    `something other than a node listens at ${address}: it speaks HTTP. ${advice}`,
   )
 }
 

@@ -241,21 +241,22 @@ export class StreamStorage extends RemoteService implements NetworkStorage {
     value: NetworkBytes | undefined,
     options?: NetworkWriteOptions,
   ): Promise<NetworkSwap> {
-    return await this.batch([{ swap: key, expected, value }], options)
+    return swapOf(await this.#write([{ swap: key, expected, value }], options))
   }
 
   async batch(operations: readonly NetworkOperation[], options?: NetworkWriteOptions): Promise<NetworkSwap> {
-    const result = await this.#write(operations, options)
-    if (result.kind === 'applied') {
-      const { revision, counts } = result
-      return { swapped: true, revision, ...(counts !== undefined && { counts }) }
-    }
-    return { swapped: false, actual: result.actual && named(result.actual) }
+    return swapOf(await this.#write(operations, options))
   }
 
   #write(operations: readonly NetworkOperation[], options?: NetworkWriteOptions): Promise<KvAnswer> {
     return this.#service.batch(operations.map(operationOf), options)
   }
+}
+
+function swapOf(result: KvAnswer): NetworkSwap {
+  if (result.kind !== 'applied') return { swapped: false, actual: result.actual && named(result.actual) }
+  const { revision, counts } = result
+  return { swapped: true, revision, ...(counts !== undefined && { counts }) }
 }
 
 const WATCHED = {

@@ -19,7 +19,7 @@ const SECRET = 'secret'
 const START_MS = Date.UTC(2030, 0, 1, 0, 0, 1)
 /** Version 1 lacks the schedule; 2 and 3 have it. */
 const VERSIONS = [1, 2, 3].map((number) => ({ number, manifest: { size: number, chunks: [] } }))
-const manifestOf = (number) => ({ files: {}, schedules: number > 1 ? [SCHEDULE] : [] })
+const manifestOf = (number) => ({ files: {}, routes: [], schedules: number > 1 ? [SCHEDULE] : [] })
 
 /** The node whose code is running, which decides what `Date.now` returns. */
 const running = new AsyncLocalStorage()

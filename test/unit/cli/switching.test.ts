@@ -97,6 +97,6 @@ test('clients - recognise a port that is not that of a libp2p listener', async (
   const { code, error } = await debros(['peers', '--peers', new URL(api).host])
   expect([code, error]).toEqual([
     1,
-    expect.stringMatching(/something other than a node listens.*\n--peers takes/),
+    expect.stringMatching(/something other than a node listens.*not that of the HTTP API/s),
   ])
 })

@@ -36,7 +36,11 @@ export function useDeleteEffects(
       return [
         ...(others > 0 ? [`This also deletes ${countText(others, 'row')} from ${name}.`] : []),
         ...references.flatMap(({ from }, i) => {
+          // Exact unless the table also loses rows whose key was NULL already.
           const count = (cleared[i] ?? 0) - Math.max(lost, 0)
+          const isLowerBound = lost > 0 && numbers[at]?.[0] !== numbers[at]?.[i + 1]
+          if (isLowerBound && count + lost > 0 && references[i]?.table === table.name && others === 0)
+            return `This may set ${name}.${from} to NULL in other rows.`
           return count > 0 ? `This sets ${name}.${from} to NULL in ${countText(count, 'row')}.` : []
         }),
       ]

@@ -5,7 +5,7 @@ import { betterAuth } from 'better-auth'
 import { getMigrations } from 'better-auth/db/migration'
 import { jwt } from 'better-auth/plugins'
 import { connection } from './connection.ts'
-import { socialProviders } from './social.ts'
+import { social } from './social.ts'
 
 let person = { id: 0, email: '', verified: false }
 const encoded = (value: object) => Buffer.from(JSON.stringify(value)).toString('base64url')
@@ -35,7 +35,7 @@ const options = {
   baseURL: 'http://localhost',
   secret: crypto.randomUUID(),
   database: { dialect: new LibsqlDialect(connection), type: 'sqlite', transaction: true },
-  socialProviders: socialProviders(new Proxy({}, { get: () => 'set' })),
+  ...social(new Proxy({}, { get: () => 'set' })),
   plugins: [
     jwt({
       jwt: { definePayload: ({ user }) => ({ email: user.email, email_verified: user.emailVerified }) },
@@ -43,8 +43,8 @@ const options = {
   ],
 }
 await (await getMigrations(options)).runMigrations()
-betterAuth({ ...options, socialProviders: socialProviders({}) })
-const { api, handler } = betterAuth(options)
+betterAuth({ ...options, ...social({}) })
+const { api, handler, $context } = betterAuth(options)
 const cookiesOf = (headers: Headers) => ({
   cookie: headers
     .getSetCookie()
@@ -68,7 +68,14 @@ const first = await signIn('github', ada)
 assert.deepEqual([first.email, first.email_verified], [ada.email, true])
 assert.equal((await signIn('google', ada)).sub, first.sub)
 await assert.rejects(signIn('github', { ...ada, id: 2, verified: false }))
-assert.equal(
-  (await signIn('github', { id: 3, email: 'bo@example.org', verified: false })).email_verified,
-  false,
-)
+const bo = { id: 3, email: 'bo@example.org', verified: false }
+for (const provider of ['github', 'google']) await assert.rejects(signIn(provider, bo))
+// As the template does when a code is requested.
+const { id } = await (await $context).internalAdapter.createUser({
+  email: bo.email,
+  name: '',
+  emailVerified: false,
+})
+await assert.rejects(signIn('github', bo))
+const owner = await signIn('github', { ...bo, id: 4, verified: true })
+assert.deepEqual([owner.sub, owner.email_verified], [id, true])
