@@ -21,7 +21,7 @@ import {
   toError,
 } from '../base/index.ts'
 import type { SocksProxy } from '../base/proxy/index.ts'
-import { encryption } from '../wire/rpc/index.ts'
+import { encryption } from '../wire/noise/index.ts'
 import { addressInvalid, hostPortOf, multiaddrOf, parseMultiaddr } from './address.ts'
 import {
   CERTIFICATE_PROTOCOL,

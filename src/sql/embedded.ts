@@ -7,10 +7,10 @@ export {
   type LocalDatabasesInit,
   type LocalTransaction,
 } from './local-databases.ts'
+export { NEWEST_BUILD } from './newest-build.ts'
 export type { DurableDisk } from './pages/page-disk.ts'
 export { namesIn } from './portable/index.ts'
 export { claimEntries } from './row-security/changed-claims.ts'
-export { NEWEST_BUILD } from './newest-build.ts'
 export { compileSqlite, type SqliteBinary } from './sqlite/sqlite-binary.ts'
 export { type CurrentColumns, columnConflict } from './sync/column-conflicts.ts'
 export { idsInDigest, idsOf } from './sync/column-ids.ts'

@@ -2,8 +2,8 @@ import { readFileSync } from 'node:fs'
 import { Worker, type WorkerOptions } from 'node:worker_threads'
 import { embeddedFile } from '../base/index.ts'
 import { planMemory } from '../base/system/index.ts'
-import { BUILD_NAMES, type BuildName, buildFor, sqliteCode } from './shipped-sqlite.ts'
 import { NEWEST_BUILD } from './newest-build.ts'
+import { BUILD_NAMES, type BuildName, buildFor, sqliteCode } from './shipped-sqlite.ts'
 import type { WorkerData, WorkerInit } from './threads/protocol.ts'
 
 /**

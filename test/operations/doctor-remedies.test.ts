@@ -95,7 +95,11 @@ test('remedies - for foreign keys, rules and grants', async () => {
       await exec('ruled', RULED[1])
     },
   })
-  await exec('search', 'CREATE TABLE notes (id TEXT PRIMARY KEY)', 'CREATE VIEW numbered AS SELECT rowid FROM notes')
+  await exec(
+    'search',
+    'CREATE TABLE notes (id TEXT PRIMARY KEY)',
+    'CREATE VIEW numbered AS SELECT rowid FROM notes',
+  )
   await followRemedy('debros rules check --namespace …', {
     at,
     repair: async ({ error }) => {

@@ -12,7 +12,7 @@ import { gzipSync } from 'node:zlib'
 import { build as esbuild } from 'esbuild'
 import { build as vite } from 'vite'
 import { beforeAll, expect, onTestFinished, test } from 'vitest'
-import { createNode } from '../../src/index.ts'
+import { createNode, newClient } from '../../src/index.ts'
 import { startCluster } from '../../src/testing/index.ts'
 import { startChromium } from '../browser/chromium.ts'
 import { removeDirectory, temporaryDirectory } from '../processes/children.ts'
@@ -150,8 +150,7 @@ test.each([
     await writeFile(
       join(project, 'page.js'),
       `import { newClient } from '${entry}'
-    const url = new URLSearchParams(location.search).get('url')
-    const client = newClient({ appName: 'a', url })
+    const client = newClient({ appName: 'a', url: '/', apiKey: location.hash.slice(1) })
     client.database().query('SELECT 6 * 7').then(({ values }) => { document.title = values[0][0] })
     globalThis.client = client`,
     )
@@ -180,17 +179,18 @@ test.each([
           .filter(({ kind }) => kind === 'import-statement')
           .map(({ path }) => path),
     )
-    console.log(name, { byVite, byEsbuild })
-    expect([byVite < 70, byEsbuild < 80], `${byVite} and ${byEsbuild} KB`).toEqual([true, true])
+    expect([byVite < 70, byEsbuild < 75], `${byVite} and ${byEsbuild} KB`).toEqual([true, true])
 
     await using node = await createNode({
       dataDir: join(project, 'data'),
       listenAddresses: ['/ip4/127.0.0.1/tcp/0'],
-      gateway: { port: 0, requireAuth: false, publicDir: join(project, 'dist') },
+      gateway: { port: 0, publicDir: join(project, 'dist') },
     })
+    await using operator = newClient({ appName: 'a', bootstrapPeers: node.multiaddrs })
+    const key = await operator.keys().issue()
     await using browser = await startChromium()
     const page = await browser.newPage()
-    await page.goto(`${node.gatewayUrl}/?url=/`)
+    await page.goto(`${node.gatewayUrl}/#${key.text}`)
     await expect.poll(() => page.title(), { timeout: 30_000 }).toBe('42')
     const local = `client.database().query('CREATE TABLE t AS SELECT 7 AS n')
     .then(() => client.replica({ tables: ['t'], owner: 'me' }))

@@ -418,7 +418,7 @@ test('tutorial - a user deletes the account', async () => {
   await button(page, 'Delete account').click()
   await page.getByLabel('Confirm with your password').fill(PASSWORD)
   await button(page, 'Delete for good').click()
-  await page.getByRole('button', { name: 'Sign in' }).first().waitFor()
+  await button(page, 'Create account').waitFor()
   expect(post('/api/auth/sign-in/email', { email: 'finn@example.org', password: PASSWORD })).toBe(401)
 })
 

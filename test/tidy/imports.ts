@@ -32,6 +32,7 @@ export const LAYERS: readonly string[] = [
 const SEPARATE = [
   'base/system',
   'base/proxy',
+  'wire/noise',
   'wire/rpc',
   'wire/steps',
   'raft/dedup',
@@ -61,6 +62,7 @@ const PORTABLE = [
   'base',
   'base/proxy',
   'wire',
+  'wire/noise',
   'wire/rpc',
   'sql/portable',
   'kv/operations',

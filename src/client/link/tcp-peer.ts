@@ -6,7 +6,7 @@ import { type TCPComponents, tcp } from '@libp2p/tcp'
 import { createLibp2p } from 'libp2p'
 import { platform } from '#platform'
 import { CONNECTING } from '../../base/index.ts'
-import { encryption } from '../../wire/rpc/index.ts'
+import { encryption } from '../../wire/noise/index.ts'
 import type { DialingPeer } from './peer-dialer.ts'
 
 export async function createTcpPeer(): Promise<DialingPeer> {

@@ -15,7 +15,8 @@ import { select } from '@libp2p/multistream-select'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { webSockets } from '@libp2p/websockets'
 import { toError } from '../../base/index.ts'
-import { encryption, NO_LOGS } from '../../wire/rpc/index.ts'
+import { encryption } from '../../wire/noise/index.ts'
+import { NO_LOGS } from '../../wire/rpc/index.ts'
 import type { DialedConnection, DialingPeer } from './peer-dialer.ts'
 
 export async function createWebPeer(): Promise<DialingPeer> {

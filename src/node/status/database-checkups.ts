@@ -3,7 +3,13 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { ROW_SECURITY_LEVEL, STORED_SETTINGS_LEVEL } from '../../base/index.ts'
 import type { FeatureLevel } from '../../cluster/index.ts'
 import type { SqlMachine } from '../../sql/index.ts'
-import { hasUnenforcedKeys, keyViolations, type RowCaller, tryRules, usedRowids } from '../../sql/portable/index.ts'
+import {
+  hasUnenforcedKeys,
+  keyViolations,
+  type RowCaller,
+  tryRules,
+  usedRowids,
+} from '../../sql/portable/index.ts'
 
 interface Components {
   readonly sql: Pick<SqlMachine, 'stats' | 'queryAt'>

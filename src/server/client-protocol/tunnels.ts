@@ -13,14 +13,8 @@ import type { ClientTunnel, TunnelCaller } from '../../api/index.ts'
 import { errorMessage, type Logger, PacedWarning, toError, Waker } from '../../base/index.ts'
 import { environmentProxy } from '../../base/proxy/index.ts'
 import { muxer, TCP_OPTIONS, tcpTransport } from '../../p2p/index.ts'
-import {
-  ByteStream,
-  ChunkQueue,
-  encryption,
-  pauseReading,
-  resumeReading,
-  unreachable,
-} from '../../wire/rpc/index.ts'
+import { encryption } from '../../wire/noise/index.ts'
+import { ByteStream, ChunkQueue, pauseReading, resumeReading, unreachable } from '../../wire/rpc/index.ts'
 
 export const RELAY_PROTOCOL = '/debros/client-relay/1.0.0'
 /** Timeout for opening a relay to one node. Clients wait five seconds, so there is time left to try a second node. */

@@ -41,7 +41,9 @@ export function usersOfRowids(tables: readonly string[], users: readonly RowidUs
 /** {@link usersOfRowids} for a database. A query that fails, as for lack of a table of rules, counts as empty. */
 export async function usedRowids(query: Parameters<typeof keyViolations>[0]): Promise<Map<string, string>> {
   const results = await query([IMPLICIT_ROWID_TABLES, SCHEMA_ROWID_USERS, RULE_ROWID_USERS])
-  const [tables = [], ...lists] = results.map((one) => (one.kind === 'rows' ? one.values.map((row) => row.map(String)) : []))
+  const [tables = [], ...lists] = results.map((one) =>
+    one.kind === 'rows' ? one.values.map((row) => row.map(String)) : [],
+  )
   const users = lists.flat().map(([what = '', owner = '', sql = '']) => ({ what, owner, sql }))
   return usersOfRowids(tables.flat(), users)
 }

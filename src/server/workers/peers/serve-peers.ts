@@ -20,7 +20,8 @@ import {
   pageTransport,
   TCP_OPTIONS,
 } from '../../../p2p/index.ts'
-import { encryption, NO_LOGS } from '../../../wire/rpc/index.ts'
+import { encryption } from '../../../wire/noise/index.ts'
+import { NO_LOGS } from '../../../wire/rpc/index.ts'
 import type { PeerMainMessage, PeerWorkerData, PeerWorkerMessage } from './messages.ts'
 import { type WorkerProtocol, WorkerStreams } from './worker-streams.ts'
 

@@ -1,8 +1,8 @@
 import type { MessageStream } from '@libp2p/interface'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { expect, test, vi } from 'vitest'
-import { readingCheaply } from '../../../../../src/wire/rpc/libp2p/encryption.ts'
-import { Cleanup, connect, heartbeat, linked, rounds, startNode, until } from '../../../p2p/support.ts'
+import { readingCheaply } from '../../../../src/wire/noise/encryption.ts'
+import { Cleanup, connect, heartbeat, linked, rounds, startNode, until } from '../../p2p/support.ts'
 
 test('cheap records - data from a socket causes no exceptions', async () => {
   await using cleanup = new Cleanup()

@@ -1,8 +1,8 @@
 import { noise, pureJsCrypto } from '@chainsafe/libp2p-noise'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { expect, test } from 'vitest'
-import { silentLogger } from '../../../../../src/base/index.ts'
-import { type Cipher, withNativeCipher } from '../../../../../src/wire/rpc/libp2p/encryption.ts'
+import { silentLogger } from '../../../../src/base/index.ts'
+import { type Cipher, withNativeCipher } from '../../../../src/wire/noise/encryption.ts'
 
 const encrypter = noise()({ logger: { forComponent: () => silentLogger } } as never)
 const { crypto: own } = encrypter as unknown as { crypto: Cipher }

@@ -1,7 +1,7 @@
 import type { MessageStream } from '@libp2p/interface'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { describe, expect, test } from 'vitest'
-import { gatheringWrites } from '../../../../../src/wire/rpc/libp2p/gathered-writes.ts'
+import { gatheringWrites } from '../../../../src/wire/noise/gathered-writes.ts'
 
 /** The parts of a connection that are used. It records what it is given to send. */
 class FakeConnection {

@@ -11,8 +11,8 @@
  */
 import type { ConnectionEncrypter, MessageStream } from '@libp2p/interface'
 import { Uint8ArrayList } from 'uint8arraylist'
-import { toError } from '../../../base/index.ts'
-import { takeShortcuts } from './shortcuts.ts'
+import { toError } from '../../base/index.ts'
+import { takeShortcuts } from '../rpc/index.ts'
 
 /** This much buffered data is flushed immediately, which bounds the buffer. */
 const GATHERED_BYTES_MAX = 64 * 1024
