@@ -193,7 +193,8 @@ test.each([
     const page = await browser.newPage()
     await page.goto(`${node.gatewayUrl}/#${key.text}`)
     await expect.poll(() => page.title(), { timeout: 30_000 }).toBe('42')
-    const local = `client.database().query('CREATE TABLE t AS SELECT 7 AS n')
+    const local = `client.database().query('CREATE TABLE t (n INTEGER PRIMARY KEY)')
+    .then(() => client.database().query('INSERT INTO t VALUES (7)'))
     .then(() => client.replica({ tables: ['t'], owner: 'me' }))
     .then((replica) => replica.query('SELECT n FROM t')).then(({ values }) => values)`
     expect(await page.evaluate(local)).toEqual([[7]])
