@@ -116,6 +116,7 @@ writeLicenses(root, folder.path, { isShipped: (path) => modules.some((id) => id.
 for (const path of Object.values(ENTRIES)) copyTypes(folder.path, join(build, `${path}.d.ts`))
 cpSync(join(build, 'replica-worker.js'), join(folder.path, 'replica-worker.js'))
 cpSync(join(root, 'LICENSE'), join(folder.path, 'LICENSE'))
+cpSync(join(root, 'packaging/client/README.md'), join(folder.path, 'README.md'))
 writeFileSync(join(folder.path, 'package.json'), JSON.stringify(manifest(), undefined, 2))
 const destination = resolve(process.argv[2] ?? '.')
 const name = execFileSync('npm', ['pack', '--silent', '--pack-destination', destination], {

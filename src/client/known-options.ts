@@ -47,6 +47,8 @@ export const PUBSUB_OPTIONS: Methods = {
   history: [1, 'before limit'],
 }
 
+export const KEY_OPTIONS: Methods = { issue: [0, 'name rights patterns lifetimeMs'] }
+
 export const LOCK_OPTIONS: Methods = { acquire: [1, 'ttlMs waitMs'] }
 
 /** Makes these methods warn of unknown options. The service's other methods pass their options to these. */

@@ -41,6 +41,7 @@ import {
   CONFIG_OPTIONS,
   checkingOptions,
   DATABASE_OPTIONS,
+  KEY_OPTIONS,
   LOCK_OPTIONS,
   PUBSUB_OPTIONS,
   STORAGE_OPTIONS,
@@ -388,7 +389,7 @@ class StreamClient implements NetworkClient {
   }
 
   keys(): NetworkKeys {
-    return new RemoteKeys(this.#context)
+    return checkingOptions(new RemoteKeys(this.#context), KEY_OPTIONS)
   }
 
   pubsub(): NetworkPubSub {

@@ -4,7 +4,7 @@ import net from 'node:net'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream'
 import { setTimeout } from 'node:timers/promises'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { freePorts } from '../../src/testing/free-ports.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { debrosWith } from '../unit/cli/fake-io.ts'
@@ -335,4 +335,12 @@ test('rules - shows what a caller can see and do, and which rules are wrong', { 
     may: ['insert'],
     rows: 3,
   })
+})
+
+test('commands do not warn of their own flags', async () => {
+  using warn = vi.spyOn(console, 'warn')
+  const lines = ['storage put own 1 --ttl 1h', 'storage get own', 'storage list', 'storage increment own']
+  for (const line of [...lines, 'storage delete own', 'query VALUES(1)', 'key issue --name own'])
+    expect(await d(`${line} --json --timeout 20s`), line).toMatchObject({ code: 0 })
+  expect(warn.mock.calls).toEqual([])
 })

@@ -36,6 +36,7 @@ test('an unknown option is reported once, and the call goes on', async () => {
   await client.storage().batch([{ put: 'three', value: '', TTLms: 1 }])
   await client.database().query('SELECT 1', [], { timeout: 1, level: 'none' })
   await client.locks().hold('lock', async () => {}, { forever: true })
+  await client.keys().issue({ lifetime: 1000 })
   expect(await client.storage().list()).toEqual(['one', 'three', 'two'])
   expect(warn.mock.calls.flat()).toEqual([
     'debros: newClient() ignores the unknown option "BootstrapPeers"; did you mean "bootstrapPeers"?',
@@ -43,6 +44,7 @@ test('an unknown option is reported once, and the call goes on', async () => {
     'debros: batch() ignores the unknown option "TTLms"; did you mean "ttlMs"?',
     'debros: query() ignores the unknown option "timeout"; did you mean "timeoutMs"?',
     'debros: acquire() ignores the unknown option "forever"',
+    'debros: issue() ignores the unknown option "lifetime"; did you mean "lifetimeMs"?',
   ])
 })
 

@@ -40,7 +40,16 @@ beforeAll(async () => {
     "CREATE TABLE auth_user (id TEXT PRIMARY KEY); INSERT INTO auth_user VALUES ('anna'), ('ben'), ('eve')",
   )
   await as('server', 'CREATE TABLE auth_session (userId); CREATE TABLE auth_account (userId)')
-  for (const { language, text } of samplesOf(PAGE)) if (language === 'sql') await as('server', text)
+  for (const { language, text } of samplesOf(PAGE)) {
+    if (text.includes('CREATE TABLE search_keys')) {
+      await as('eve', "INSERT INTO teams VALUES ('early', 'Early')")
+      await as(
+        'eve',
+        `INSERT INTO expenses VALUES ('early', 'early', caller(), 'Tiếng Việt किताब', 1, '{"app:eve": 1}')`,
+      )
+    }
+    if (language === 'sql') await as('server', text)
+  }
 })
 afterAll(() => stack.disposeAsync())
 
@@ -102,10 +111,11 @@ test('recipes - an invitation works once, until it expires', async () => {
   await expect(recipes.invite(db('ben'), 'links')).rejects.toMatchObject(DENIED)
   const [used, old] = [await recipes.invite(db('anna'), 'links'), await recipes.invite(db('anna'), 'links')]
   expect(await as('ben', 'SELECT * FROM invitations')).toEqual([])
-  await recipes.accept(db('anna'), used)
+  for (const name of ['anna', 'eve']) await recipes.accept(db(name), used)
+  await as('eve', "DELETE FROM members WHERE team = 'links' AND person = caller()")
+  await expect(recipes.accept(db('eve'), used)).rejects.toThrow('expired')
   await as('server', 'UPDATE invitations SET created = created - 8 * 86400')
-  for (const link of [used, old, '/join'])
-    await expect(recipes.accept(db('eve'), link)).rejects.toThrow('expired')
+  for (const link of [old, '/join']) await expect(recipes.accept(db('eve'), link)).rejects.toThrow('expired')
   expect(await as('anna', "SELECT role FROM members WHERE team = 'links' ORDER BY person")).toEqual([
     'admin',
     'member',
@@ -122,10 +132,15 @@ test('recipes - a removed admin cannot return by a link', async () => {
 
 test('recipes - splits add up, and only an accepted expense is announced, until that succeeds', async () => {
   await newTeam('sums')
-  const outcomes = await offline('ben', async (local) => [
-    await recipes.addExpense(local, 'sums', 'Tea', { 'app:anna': 300, 'app:ben': 200 }),
-    await recipes.addExpense(local, 'sums', 'Cake', { 'app:eve': 1 }),
-  ])
+  const outcomes = await offline('ben', async (local) => {
+    await as('server', 'ALTER TABLE expenses ADD COLUMN note TEXT')
+    return [
+      await recipes.addExpense(local, 'sums', 'Tea', { 'app:anna': 300, 'app:ben': 200 }),
+      await recipes.addExpense(local, 'sums', 'Cake', { 'app:eve': 1 }),
+    ]
+  })
+  await as('server', 'ALTER TABLE expenses DROP COLUMN note')
+  await expect(as('ben', `UPDATE expenses SET shares = '{"app:anna": 500,}'`)).rejects.toThrow('CHECK')
   expect(outcomes).toMatchObject([{ kind: 'done' }, { message: expect.stringContaining('only members') }])
   await expect(as('ben', 'UPDATE expenses SET cents = 1')).rejects.toThrow('add up')
   await expect(as('ben', 'UPDATE splits SET cents = 0')).rejects.toMatchObject(DENIED)
@@ -137,14 +152,18 @@ test('recipes - splits add up, and only an accepted expense is announced, until 
   const received = []
   await using server = createServer(async (request, response) => {
     received.push([request.headers['idempotency-key'], await text(request)])
-    response.writeHead(received.length === 1 ? 500 : 200).end()
+    response.writeHead([500, 301][received.length - 1] ?? 200, { location: '/new' }).end()
   }).listen(0, '127.0.0.1')
   await once(server, 'listening')
-  for (const _ of [1, 2, 3]) {
+  for (const _ of [1, 2, 3, 4]) {
     await recipes.deliver(db('server'), `http://127.0.0.1:${server.address().port}`)
     await as('server', 'UPDATE outbox SET due = 0')
   }
-  expect(received).toEqual([received[1], [expect.any(String), '{"team":"sums","title":"Tea","cents":500}']])
+  expect(received).toEqual([
+    received[2],
+    received[2],
+    [expect.any(String), '{"team":"sums","title":"Tea","cents":500}'],
+  ])
 })
 
 test("recipes - search ranks and highlights the caller's rows", async () => {
@@ -159,6 +178,10 @@ test("recipes - search ranks and highlights the caller's rows", async () => {
     { id: 'a', parts: ['Train ', 'tickets', ' to the coast for <b>everyone'] },
   ])
   expect(await recipes.search(db('eve'), 'ticket')).toEqual([])
+  for (const typed of ['tieng किताब', 'Tiếng किताब'.normalize('NFD')])
+    expect(await recipes.search(db('eve'), typed)).toEqual([
+      { id: 'early', parts: ['', 'Tiếng', ' Việt ', 'किताब', ''] },
+    ])
   await expect(as('ben', "SELECT highlight(words, 0, '', '') FROM expense_search")).rejects.toThrow(
     /highlight\(\).*view/,
   )

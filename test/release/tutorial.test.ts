@@ -413,12 +413,13 @@ test('tutorial - only the owner of an address gets an account, and a rotation on
 test('tutorial - a user deletes the account', async () => {
   network.changeClientAddress()
   const page = await signUp(SITE, 'finn')
-  await enter(page, 'New team', 'Brief')
-  await expect.poll(() => valuesOf(page, 'SELECT name FROM teams')).toEqual(['Brief'])
+  const other = await withCode(await visit(SITE), 'Use a code', 'finn')
+  await enter(other, 'New team', 'Brief')
+  await button(page, 'Brief').waitFor()
   await button(page, 'Delete account').click()
   await page.getByLabel('Confirm with your password').fill(PASSWORD)
   await button(page, 'Delete for good').click()
-  await button(page, 'Create account').waitFor()
+  for (const device of [page, other]) await button(device, 'Create account').waitFor()
   expect(post('/api/auth/sign-in/email', { email: 'finn@example.org', password: PASSWORD })).toBe(401)
 })
 

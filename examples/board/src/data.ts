@@ -23,6 +23,9 @@ export function useData(replica: LocalReplica, { id: person, email }: User) {
   const status = useSyncStatus(replica)
   const [refused, setRefused] = useState<readonly RefusedWrite[]>([])
   useEffect(() => void replica.refused().then(setRefused, console.error), [replica, status])
+  // The cluster forgets the writes of a deleted account. Asking for a token reveals that the session has ended.
+  const hasUnknown = refused.some(({ outcome }) => outcome.kind === 'unknown')
+  useEffect(() => void (hasUnknown && getAccessToken().catch(console.error)), [hasUnknown])
   const member = (team: string, email: string) => and(eq(members.team, team), eq(members.email, email))
   return {
     replica,

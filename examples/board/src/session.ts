@@ -14,10 +14,16 @@ export function setUser(next: User | null): void {
   location.reload()
 }
 
+let endSession: () => void
+/** Resolves when the session has expired or was revoked, for example with its account. */
+export const sessionEnded = new Promise<void>((resolve) => {
+  endSession = resolve
+})
+
 export async function getAccessToken(): Promise<string | undefined> {
   const { data, error } = await auth.token()
   // Better Auth also answers 401 while its database is down. Only getSession tells the two apart.
   const session = error?.status === 401 && (await auth.getSession())
-  if (session && !session.data && !session.error) setUser(null) // pending writes wait for the next sign-in
+  if (session && !session.data && !session.error) endSession()
   return data?.token
 }

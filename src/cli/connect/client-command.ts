@@ -1,6 +1,6 @@
 /** The common part of commands that connect as clients. Each command adds its arguments and its action. */
 import type { Command } from 'commander'
-import { DebrosError, detailsOf, errorMessage } from '../../base/index.ts'
+import { DebrosError, detailsOf, errorMessage, HAS_OTHER_OPTIONS } from '../../base/index.ts'
 import type { ClientConfig, NetworkClient } from '../../client/index.ts'
 import type { CommandContext } from '../commands.ts'
 import { EXIT_OK, EXIT_UNKNOWN, exitCodeOf } from '../exit-codes.ts'
@@ -52,7 +52,7 @@ export function onCluster<Options, Arguments extends readonly unknown[]>(
   { offline = () => undefined, waitsForLeader = false, usesTables = false }: ClientActionInit<Options> = {},
 ): Command {
   return clientOptions(command).action(async () => {
-    const options = command.optsWithGlobals<Options & ClientOptions>()
+    const options = { ...command.optsWithGlobals<Options & ClientOptions>(), [HAS_OTHER_OPTIONS]: true }
     const config = clientConfig(options, io)
     if (usesTables && options.namespace === undefined) noteProject(config, io)
     // A user who passes --timeout may be waiting for a node to start, so do not fail fast.

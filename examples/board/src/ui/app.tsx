@@ -1,8 +1,8 @@
 import type { LocalReplica } from 'debros/client'
 import { LogOut, Plus, Users } from 'lucide-react'
-import { useState } from 'react'
+import { useEffect, useState } from 'react'
 import { useData, useLocal } from '../data.ts'
-import { auth, setUser, type User } from '../session.ts'
+import { auth, sessionEnded, setUser, type User } from '../session.ts'
 import { DeleteAccount } from './account.tsx'
 import { Columns } from './columns.tsx'
 import { Members } from './members.tsx'
@@ -11,6 +11,12 @@ import { Problems, Status } from './sync.tsx'
 
 export function App({ user }: { user: User }) {
   const { replica, error } = useLocal(user)
+  useEffect(() => {
+    if (!replica && !error) return
+    void sessionEnded
+      .then(() => (replica?.status.waiting === 0 ? replica.remove() : undefined)) // pending writes wait for the next sign-in
+      .finally(() => setUser(null))
+  }, [replica, error])
   if (replica) return <Workspace replica={replica} user={user} />
   return (
     <main className="welcome">
