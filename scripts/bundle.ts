@@ -48,7 +48,7 @@ export async function bundlePrograms(build: string): Promise<void> {
     to: join(build, 'sql'),
   })
   await bundle({
-    input: { front: join(build, 'server/workers/worker.js') },
+    input: { 'io-worker': join(build, 'server/workers/worker.js') },
     format: 'cjs',
     isWhole: true,
     isLean: true,
@@ -66,7 +66,7 @@ export async function bundleForBinary(root: string, to: string, assets: string):
   await bundle({ input: { start: join(root, 'packaging/binary/start.ts') }, format: 'cjs', to })
   await bundle({ input: { worker: join(root, 'src/sql/threads/worker.ts') }, format: 'cjs', to: assets })
   await bundle({
-    input: { front: join(root, 'src/server/workers/worker.ts') },
+    input: { 'io-worker': join(root, 'src/server/workers/worker.ts') },
     format: 'cjs',
     isWhole: true,
     isLean: true,

@@ -10,7 +10,7 @@ import { transform } from 'esbuild'
 import { rolldown } from 'rolldown'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
-const page = join(root, 'src/server/console/page')
+const page = join(root, 'src/console')
 
 export async function writeConsole(directory: string): Promise<void> {
   const { html, highlighter } = await buildConsole()

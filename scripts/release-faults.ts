@@ -18,7 +18,7 @@ const NODES_MIN = 5
 const MINUTES_MIN = 60
 
 /** The sources whose changes are late fixes, as pathspecs of git. */
-const GUARDED = ['src', ':!src/cli', ':!src/server/console']
+const GUARDED = ['src', ':!src/cli', ':!src/console', ':!src/server/console']
 /** Begins the last section of a report. */
 const LATE_FIXES = '\n## Late fixes\n'
 

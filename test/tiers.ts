@@ -14,8 +14,8 @@ export const PROCESSES = [
   'anchat/test/page.test.ts',
   'test/conformance/{libsql,runtimes}/*.test.ts',
   // Each of these tests starts several I/O workers.
-  'test/cluster/front-*.test.ts',
-  'test/unit/server/workers/peers/front-threads.test.ts',
+  'test/cluster/io-worker-*.test.ts',
+  'test/unit/server/workers/peers/peer-threads.test.ts',
   // Compatibility with other versions, and tests that run the compiler.
   'test/cluster/{foreign-keys,revision,released-programs,released-stored,released-types}.test.ts',
   'test/unit/api/{access/authorize,row-types}.test.ts',

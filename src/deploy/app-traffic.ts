@@ -2,7 +2,7 @@
 
 import { Counter, Gauge, Histogram, Registry } from 'prom-client'
 import { APP_PROBLEM_KINDS, APP_STATES } from '../api/index.ts'
-import { BUCKETS_SECONDS, CALLER_LEFT, type FrontTraffic } from '../server/http/index.ts'
+import { BUCKETS_SECONDS, CALLER_LEFT, type InterceptedTraffic } from '../server/http/index.ts'
 import { type AppExchange, outcomeOf } from './app-requests.ts'
 import { awaitsFirstDeployment } from './health.ts'
 import type { HostedApp } from './hosted-app.ts'
@@ -14,8 +14,8 @@ const DECLARED_STATUSES = [200, 500, 502, 503, 504]
 const SIGN_IN_PATH = /\/(?:sign|log)-?in(?:\/|$)/
 const SIGN_IN_REFUSALS = new Set([400, 401, 403, 429])
 
-export class AppTraffic implements FrontTraffic {
-  log: FrontTraffic['log']
+export class AppTraffic implements InterceptedTraffic {
+  log: InterceptedTraffic['log']
   readonly #apps: ReadonlyMap<string, HostedApp>
   readonly #registry = new Registry()
   readonly #requests = new Counter({

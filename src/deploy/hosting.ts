@@ -4,8 +4,8 @@ import type { AppMonitor } from '../api/index.ts'
 import { BackgroundJob, repeat } from '../base/system/index.ts'
 import type { ServeAppSocket } from '../server/gateway/index.ts'
 import { unlessLate } from '../server/http/index.ts'
-import { AppFront } from './app-front.ts'
 import { AppJobs } from './app-jobs.ts'
+import { AppRouter } from './app-router.ts'
 import { AppCertificates } from './certificates/certificates.ts'
 import { findingsOf } from './health.ts'
 import { HostedApp, STOPPING_MS } from './hosted-app.ts'
@@ -16,7 +16,7 @@ import type { HostingInit, HostingNode } from './types.ts'
 const POLL_MS = 500
 
 export class Hosting extends BackgroundJob {
-  readonly front: AppFront
+  readonly router: AppRouter
   /** The URL of the gateway on loopback, once the node is open. */
   localUrl: string | undefined
   readonly #init: HostingInit
@@ -28,7 +28,7 @@ export class Hosting extends BackgroundJob {
   constructor(init: HostingInit) {
     super()
     this.#init = init
-    this.front = new AppFront(this.#apps, init)
+    this.router = new AppRouter(this.#apps, init)
   }
 
   /** Call this before `attach`. */
@@ -53,7 +53,7 @@ export class Hosting extends BackgroundJob {
   protected async run(): Promise<void> {
     const apps = [...this.#apps.values()]
     this.#jobs = apps.map((app) => new AppJobs(app, this.signal))
-    void Promise.all(this.#jobs.map(({ loaded }) => loaded)).then(() => this.front.open())
+    void Promise.all(this.#jobs.map(({ loaded }) => loaded)).then(() => this.router.open())
     await repeat(POLL_MS, this.signal, async () => {
       for (const one of this.#jobs) one.poll()
     })

@@ -1,6 +1,6 @@
 import type { Logger } from '../base/index.ts'
 import { SocksProxy } from '../base/proxy/index.ts'
-import { planLastingIoWorkers } from '../base/system/index.ts'
+import { planIoWorkers } from '../base/system/index.ts'
 import type { ClusterSecret, DataDir, JoinHandler } from '../cluster/index.ts'
 import {
   CertificateGuard,
@@ -47,7 +47,7 @@ export async function openNetwork(
   if (guard !== undefined) cleanup.add('certificate', () => guard.stop())
   const proxy = await openProxy({ logger }, init)
   const { ioWorkers } = init
-  const plan = ioWorkers && planLastingIoWorkers(ioWorkers.threads)
+  const plan = ioWorkers && planIoWorkers(ioWorkers.threads)
   const workers = ioWorkers && plan && { ...plan, open: ioWorkers.open, callable, trustedOrigins }
   const threads = workers && (() => new PeerThreads({ identity, logger }, workers))
   const host = new PeerHost(

@@ -15,7 +15,7 @@ const YOUNG_MB = 3 * planMemory().semiSpaceMb
  */
 export function openIoWorkers(): OpenIoWorker {
   const options = {
-    name: 'front',
+    name: 'io',
     execArgv: [] as string[],
     resourceLimits: { maxYoungGenerationSizeMb: YOUNG_MB },
   }
@@ -26,7 +26,8 @@ export function openIoWorkers(): OpenIoWorker {
     const module = new URL('./workers/worker.ts', import.meta.url)
     return createIoWorkerPool(() => new Worker(module, options))
   }
-  const file = embeddedFile('front.cjs') ?? readFileSync(new URL('../server/front.cjs', import.meta.url))
+  const file =
+    embeddedFile('io-worker.cjs') ?? readFileSync(new URL('../server/io-worker.cjs', import.meta.url))
   const program = file.toString('latin1') // the bundle is pure ASCII
   return createIoWorkerPool(
     () => new Worker(program, { ...options, eval: true, execArgv: ['--input-type=commonjs'] }),

@@ -1,7 +1,6 @@
 /**
  * The builds of SQLite that replicas run, see sqlite/. Two builds can store different bytes for the same
- * statement, so a node rejects any unlisted build, such as one substituted by a package manager or a patch. The list
- * also holds each build's precomputed `areDrawsAlike`, which every thread needs and known-builds.test.ts verifies.
+ * statement, so a node rejects any unlisted build, such as one substituted by a package manager or a patch.
  *
  * This module must stay directly in src/sql, so that the builds folder has the same relative path for the executables
  * and for the library.
@@ -19,39 +18,14 @@ import {
 } from '../base/index.ts'
 import { NEWEST_BUILD } from './newest-build.ts'
 
-export interface BuildFacts {
-  /** The build's checksum, as printed by `npm run sqlite`. */
-  readonly sha256: string
-  /**
-   * Whether a statement gets the same random numbers even if it is not its transaction's first write. Precomputed by
-   * the function `areDrawsAlike`.
-   */
-  readonly areDrawsAlike: boolean
-}
-
-/** Each build is named after the lowest feature level that uses it. */
+/** The checksums, as printed by `npm run sqlite`. Each build is named after the lowest feature level that uses it. */
 const BUILDS = {
-  'rules-0': {
-    sha256: '73d823ac3bdf271c91d69517f3f32e0346a4d923b29874197fe4caeda1674e34',
-    areDrawsAlike: true,
-  },
-  'rules-4': {
-    sha256: '50f145cc257272f1ce43c9d8bcd8a58deb930681b4326db6de0ce2436597c1ac',
-    areDrawsAlike: true,
-  },
-  'rules-5': {
-    sha256: '9dba1520c857c67fac9e75e6afe157c5adb9aabbf1ebd9d0581676be7f95b8ba',
-    areDrawsAlike: true,
-  },
-  'rules-6': {
-    sha256: 'b1ef59a73e0696a28decf3833b917d1cf9e9723beb7a176b634551cd20b54a65',
-    areDrawsAlike: true,
-  },
-  'rules-7': {
-    sha256: '62e4b6a499c6204dee6a610ca58ed61f267593cb2a4a244c63119ec4b7689983',
-    areDrawsAlike: true,
-  },
-} as const satisfies Readonly<Record<string, BuildFacts>>
+  'rules-0': '73d823ac3bdf271c91d69517f3f32e0346a4d923b29874197fe4caeda1674e34',
+  'rules-4': '50f145cc257272f1ce43c9d8bcd8a58deb930681b4326db6de0ce2436597c1ac',
+  'rules-5': '9dba1520c857c67fac9e75e6afe157c5adb9aabbf1ebd9d0581676be7f95b8ba',
+  'rules-6': 'b1ef59a73e0696a28decf3833b917d1cf9e9723beb7a176b634551cd20b54a65',
+  'rules-7': '62e4b6a499c6204dee6a610ca58ed61f267593cb2a4a244c63119ec4b7689983',
+} as const
 
 export type BuildName = keyof typeof BUILDS
 export const BUILD_NAMES: readonly BuildName[] = Object.keys(BUILDS) as BuildName[]
@@ -64,16 +38,12 @@ export function buildFor(featureLevel: number): BuildName {
   return featureLevel >= SQLITE_BUILD_LEVEL ? 'rules-4' : 'rules-0'
 }
 
-export function factsAbout(build: BuildName): BuildFacts {
-  return BUILDS[build]
-}
-
 /** Throws `SQL_BUILD_UNKNOWN` on a checksum mismatch. */
 function checkBuild(
   { build, wasm }: { readonly build: BuildName; readonly wasm: Uint8Array },
   path: string,
 ): void {
-  if (createHash('sha256').update(wasm).digest('hex') === BUILDS[build].sha256) return
+  if (createHash('sha256').update(wasm).digest('hex') === BUILDS[build]) return
   throw new DebrosError(
     'SQL_BUILD_UNKNOWN',
     `the SQLite in ${path} is not the one that came with this version of debros, but all nodes must run the same one to ` +

@@ -48,8 +48,8 @@ export async function startGateway(
       counters,
       workers: httpWorkers(ioWorkers),
     },
-    // With `FRONT_THREADS=2`, the same tests show that callers do not notice such threads.
-    { host: '127.0.0.1', port: 0, threads: Number(process.env.FRONT_THREADS ?? 0), ...init },
+    // With `IO_WORKERS=2`, the same tests show that callers do not notice such threads.
+    { host: '127.0.0.1', port: 0, threads: Number(process.env.IO_WORKERS ?? 0), ...init },
   )
   await server.start()
   onTestFinished(() => server.stop())

@@ -73,39 +73,36 @@ test('a login - does not claim an empty namespace with a provider', async () => 
   expect([await status(gateway, access_token, 'SELECT 1'), api_key]).toEqual([403, undefined])
 })
 
-test.each([0, 1])(
-  'the grant of a login - loses SQL when rules arrive (%d front threads)',
-  async (threads) => {
-    const namespace = `later${threads}`
-    const gateway = await gatewayFor(namespace, threads)
-    const { access_token, api_key, refresh_token } = await logIn(gateway)
-    const client = cluster.client({ apiKey: api_key })
-    // Changes of the schema do not interrupt it.
-    for (const sql of TABLE) await client.database().query(sql)
-    expect(await status(gateway, access_token)).toBe(200)
-    const feed = await client.database().changes({ tables: ['notes'] })
-    const ended = Array.fromAsync(feed).catch((error) => error)
+test.each([0, 1])('the grant of a login - loses SQL when rules arrive (%d I/O workers)', async (threads) => {
+  const namespace = `later${threads}`
+  const gateway = await gatewayFor(namespace, threads)
+  const { access_token, api_key, refresh_token } = await logIn(gateway)
+  const client = cluster.client({ apiKey: api_key })
+  // Changes of the schema do not interrupt it.
+  for (const sql of TABLE) await client.database().query(sql)
+  expect(await status(gateway, access_token)).toBe(200)
+  const feed = await client.database().changes({ tables: ['notes'] })
+  const ended = Array.fromAsync(feed).catch((error) => error)
 
-    await run(namespace, [RULE])
-    await node(1).database.query(['SELECT 1'], { namespace, level: 'linearizable' })
-    await node(1).login.grants({ namespace }) // waits until this node has applied the rule
-    const refreshed = (await gateway.ask('POST', '/v1/auth/refresh', { body: { refresh_token } })).json.token
-    for (const text of [access_token, api_key, refreshed, (await logIn(gateway)).access_token]) {
-      expect(await query(gateway, text)).toMatchObject({
-        status: 403,
-        json: { error: expect.stringContaining('has rules') },
-      })
-      expect(await status(gateway, text, 'DROP TABLE debros_rules')).toBe(403)
-    }
-    expect(await ended).toMatchObject({ code: 'NOT_AUTHORIZED' })
-    const put = await gateway.ask('POST', '/v1/storage/put?key=a', { headers: bearer(api_key), body: 'b' })
-    expect(put.status).toBe(201)
-    expect(await findings(namespace)).toEqual([])
+  await run(namespace, [RULE])
+  await node(1).database.query(['SELECT 1'], { namespace, level: 'linearizable' })
+  await node(1).login.grants({ namespace }) // waits until this node has applied the rule
+  const refreshed = (await gateway.ask('POST', '/v1/auth/refresh', { body: { refresh_token } })).json.token
+  for (const text of [access_token, api_key, refreshed, (await logIn(gateway)).access_token]) {
+    expect(await query(gateway, text)).toMatchObject({
+      status: 403,
+      json: { error: expect.stringContaining('has rules') },
+    })
+    expect(await status(gateway, text, 'DROP TABLE debros_rules')).toBe(403)
+  }
+  expect(await ended).toMatchObject({ code: 'NOT_AUTHORIZED' })
+  const put = await gateway.ask('POST', '/v1/storage/put?key=a', { headers: bearer(api_key), body: 'b' })
+  expect(put.status).toBe(201)
+  expect(await findings(namespace)).toEqual([])
 
-    await node(1).login.grant('*', ['rows'], { namespace })
-    expect(await query(gateway, api_key)).toMatchObject({ status: 200, json: { items: [] } })
-  },
-)
+  await node(1).login.grant('*', ['rows'], { namespace })
+  expect(await query(gateway, api_key)).toMatchObject({ status: 200, json: { items: [] } })
+})
 
 test('the grant of a login - loses SQL to a provider, and to rules that come with a load', async () => {
   const gateway = await gatewayFor('loaded')

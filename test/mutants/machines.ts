@@ -216,16 +216,8 @@ export const MACHINES: readonly Bug[] = [
             'this.vfs.onJournal = (drawn) => this.#generator.takeBack(drawn)',
             '',
           ),
-          edit('src/sql/engine/sharing.ts', 'known.set(binary, alike)\n  return alike', 'return true'),
         ],
         caughtBy: [unit(SHARING_RULES, 'draws what it would draw alone')],
-      },
-      {
-        what: 'it goes unnoticed that random numbers cannot be rolled back',
-        edits: [edit('src/sql/engine/sharing.ts', 'known.set(binary, alike)\n  return alike', 'return true')],
-        caughtBy: [
-          unit(SHARING_RULES, 'is disabled with a build of SQLite whose random numbers work differently'),
-        ],
       },
       {
         what: 'requests of an undone transaction count as carried out',

@@ -10,7 +10,7 @@ import { startChromium } from '../browser/chromium.ts'
 import { removeDirectory, temporaryDirectory } from '../processes/children.ts'
 import { SECRET } from '../processes/https-cluster.ts'
 import { ProcessNode } from '../processes/node.ts'
-import { PEM } from '../unit/deploy/front-harness.ts'
+import { PEM } from '../unit/deploy/router-harness.ts'
 
 const DEPLOY_KEY = deployKeyOf(SECRET, 'shop', 1)
 const FILES = {

@@ -17,6 +17,7 @@ export const LAYERS: readonly string[] = [
   'services',
   'backup',
   'server',
+  'console',
   'client',
   'deploy',
   'node',
@@ -37,6 +38,7 @@ const SEPARATE = [
   'wire/steps',
   'raft/dedup',
   'sql/portable',
+  'sql/legacy',
   'kv/operations',
   'api/access',
   'api/namespaces',
@@ -54,8 +56,8 @@ const SEPARATE = [
   'node/config',
 ]
 
-/** `server` only groups its subfolders, and nothing imports `cli`. */
-const WITHOUT_ENTRY = ['server', 'cli', 'index.ts']
+/** `server` only groups its subfolders, and nothing imports `cli` or `console`. */
+const WITHOUT_ENTRY = ['server', 'console', 'cli', 'index.ts']
 
 /** These also run in browsers, so they load neither Node's modules nor any other unit. */
 const PORTABLE = [

@@ -35,7 +35,6 @@ export { Outbox, ownBytes } from './threads/outbox.ts'
 export {
   type IoWorkerPlan,
   planIoWorkers,
-  planLastingIoWorkers,
   threadsForConnections,
 } from './threads/plan.ts'
 export {

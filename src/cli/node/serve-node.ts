@@ -61,10 +61,10 @@ export async function serveNode(components: ServeNodeComponents, init: ServeNode
       { ...http, version: http.build?.version ?? '', appOf: init.node.hosting?.monitorOf, ...own },
     )
   const { hosting } = init.node
-  const front = hosting?.front
+  const interceptor = hosting?.router
   const api: CreateServer = (node) =>
     createRqliteServer(
-      { node, logger: httpLogger, counters, workers, appTraffic: front?.traffic },
+      { node, logger: httpLogger, counters, workers, appTraffic: interceptor?.traffic },
       { ...http, console: consoleOf(node) },
     )
   const apps: CreateServer | undefined =
@@ -72,7 +72,11 @@ export async function serveNode(components: ServeNodeComponents, init: ServeNode
     ((node) => {
       const logger = components.logger.child({ component: 'GATEWAY' })
       const console = consoleOf(node, { isGateway: true, requireAuth: gateway.requireAuth })
-      return createNodeGateway(node, { logger, counters, workers, front }, { threads, ...gateway, console })
+      return createNodeGateway(
+        node,
+        { logger, counters, workers, interceptor },
+        { threads, ...gateway, console },
+      )
     })
   const redirects: CreateServer | undefined =
     plainHttp &&
@@ -115,7 +119,7 @@ function localGateway(
   const components = {
     logger: logger.child({ component: 'APP-GATEWAY' }),
     counters,
-    front: hosting.front.local,
+    interceptor: hosting.router.local,
     onAppSockets: (serve: ServeAppSocket) => hosting.serveAppSocketsWith(serve),
   }
   const init = { host: '127.0.0.1', port: 0, requireAuth: true, allowedOrigins: [], namespace, build }

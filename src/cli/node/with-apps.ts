@@ -35,7 +35,7 @@ export async function withApps(init: ServeNodeInit, config: NodeConfig): Promise
       ...(users && { authorizer: users, onClusterSecret: (secret) => users.use(secret) }),
     },
     plainHttp: redirectsHttp
-      ? { headers: {}, answer: (request) => hosting.front.answerPlain(request) }
+      ? { headers: {}, answer: (request) => hosting.router.answerPlain(request) }
       : undefined,
   }
 }

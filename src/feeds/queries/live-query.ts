@@ -55,7 +55,7 @@ export class LiveQuery {
   readonly #feeds = new Set<LiveFeed>()
   /** Subscribers that are still being set up. */
   #joining = 0
-  readonly #rerun: VisibleChanges
+  readonly #changes: VisibleChanges
   /**
    * The applied index when the query's change filter was last built. The filter accounts for all changes up to this
    * index.
@@ -75,14 +75,14 @@ export class LiveQuery {
   constructor(components: LiveQueryComponents, init: LiveQueryInit) {
     this.#components = components
     this.#init = init
-    this.#rerun = new VisibleChanges({ ...init, takeQuery: undefined }, () => true)
+    this.#changes = new VisibleChanges({ ...init, takeQuery: undefined }, () => true)
     this.started = this.#start()
     this.started.catch(() => {}) // its subscribers get the error
   }
 
   async #start(): Promise<void> {
     try {
-      await this.#rerun.subscribe()
+      await this.#changes.subscribe()
       await this.#prepare(Date.now())
       void this.#rerunOnChanges()
     } catch (error) {
@@ -93,7 +93,7 @@ export class LiveQuery {
 
   /** How long the query pauses after each run. */
   get intervalMs(): number {
-    return this.#rerun.intervalMs
+    return this.#changes.intervalMs
   }
 
   get result(): LiveResult {
@@ -126,7 +126,7 @@ export class LiveQuery {
 
   /** Adds a subscriber. Throws if the query has ended. */
   add(feed: LiveFeed): void {
-    this.#rerun.signal.throwIfAborted()
+    this.#changes.signal.throwIfAborted()
     this.#feeds.add(feed)
   }
 
@@ -141,8 +141,8 @@ export class LiveQuery {
   }
 
   stop(reason: Error = ended()): void {
-    if (this.#rerun.signal.aborted) return
-    this.#rerun.stop(reason)
+    if (this.#changes.signal.aborted) return
+    this.#changes.stop(reason)
     this.#releaseMemory?.()
     this.#components.onEnded()
   }
@@ -150,13 +150,13 @@ export class LiveQuery {
   /** Whether an entry may have changed the result. */
   touches({ changes, reset }: Pick<FeedEntry<RowChange>, 'changes' | 'reset'>): boolean {
     if (reset !== undefined || !this.#knowsTables) return true
-    const { names } = this.#rerun.reads
+    const { names } = this.#changes.reads
     return changes.some((change) => change.kind === 'schema' || names.has(change.table.toLowerCase()))
   }
 
   /** Whether the result can change without a matching row change in the history, so that the query has to be polled. */
   get canChangeSilently(): boolean {
-    return this.#rerun.reads.isSilent
+    return this.#changes.reads.isSilent
   }
 
   /** Returns the diff from an earlier result to the current one. Subscribers that saw the same result share the diff. */
@@ -176,7 +176,7 @@ export class LiveQuery {
   async #prepare(timeMs: number): Promise<void> {
     this.#knowsTables = false
     this.#preparedAt = this.#components.applied()
-    await this.#rerun.prepareQuery(this.#init.statement.sql)
+    await this.#changes.prepareQuery(this.#init.statement.sql)
     this.#knowsTables = true
     // Wait for any run in flight, and then start a fresh one. A change made after that run began but before the new
     // filter was built could otherwise be missed by both.
@@ -185,25 +185,25 @@ export class LiveQuery {
   }
 
   async #rerunOnChanges(): Promise<void> {
-    const rerun = this.#rerun
+    const changes = this.#changes
     try {
       for (;;) {
-        const events = await rerun.read()
+        const events = await changes.read()
         const last = events.findLast(({ type }) => type === 'changes' || type === 'reset')
         const isOutdated = events.some(
           (event) =>
             event.type === 'reset' ||
             (event.type === 'changes' &&
               parseCursor(event.cursor).index > this.#preparedAt &&
-              event.changes.some((change) => rerun.outdatesFilter(change))),
+              event.changes.some((change) => changes.outdatesFilter(change))),
         )
         if (isOutdated) this.#knowsTables = false
         const index = last === undefined ? 0 : parseCursor(last.cursor).index
-        if (index <= rerun.index && !rerun.isDue && !isOutdated) continue
-        await rerun.rest()
+        if (index <= changes.index && !changes.isDue && !isOutdated) continue
+        await changes.rest()
         const timeMs = last?.type === 'changes' ? last.timeMs : Date.now()
         if (isOutdated) await this.#prepare(timeMs)
-        else if (rerun.isDue) await this.#runShared(timeMs)
+        else if (changes.isDue) await this.#runShared(timeMs)
         await this.reach(index, timeMs)
       }
     } catch (error) {
@@ -212,7 +212,7 @@ export class LiveQuery {
   }
 
   #fail(error: Error): void {
-    if (this.#rerun.signal.aborted) return
+    if (this.#changes.signal.aborted) return
     // Stop first, so that no new subscriber joins the failed query.
     this.stop(error)
     for (const feed of [...this.#feeds]) feed.fail(error)
@@ -222,13 +222,13 @@ export class LiveQuery {
     const { sql, applied } = this.#components
     const { namespace, statement, caller, publicCaller } = this.#init
     const before = applied()
-    const options = { runMs, deadlineMs: monotonicMs() + queuedMs, signal: this.#rerun.signal }
+    const options = { runMs, deadlineMs: monotonicMs() + queuedMs, signal: this.#changes.signal }
     const { index, results } = await sql.queryAt(namespace, [statement], { ...options, publicCaller, caller })
     const [result] = results
     const list = listOf(result)
     this.#reserve(list)
     const at = Math.max(before, index)
-    this.#rerun.hasRun(at, result !== undefined && 'time' in result ? result.time * 1_000 : 0)
+    this.#changes.hasRun(at, result !== undefined && 'time' in result ? result.time * 1_000 : 0)
     this.unchangedSince = at
     const known = this.#result
     const { rows, keys, columns } = known !== undefined && areListsEqual(known, list) ? known : list
@@ -241,7 +241,7 @@ export class LiveQuery {
     const bytes = keys.reduce((sum, { length }) => sum + length, 0)
     if (bytes > resultBytesMax)
       throw failed(`its result takes more than ${resultBytesMax} bytes: select less`)
-    this.#rerun.signal.throwIfAborted()
+    this.#changes.signal.throwIfAborted()
     this.#releaseMemory?.()
     this.#releaseMemory = feedMemory.take(this.#init.holder, bytes)
     if (this.#releaseMemory !== undefined) return

@@ -1,3 +1,3 @@
 export { type ConsoleInit, createConsole } from './console.ts'
-export type { Result, TransactionAnswer, TransactionRequest } from './contract.ts'
+export type * from './contract.ts'
 export { createSignpost } from './signpost.ts'

@@ -46,7 +46,7 @@ import { CLIENT_PATH, clientSocket } from './sockets/client-socket.ts'
 import { type OpenSocket, type SocketCall, Sockets } from './sockets/connection.ts'
 import { openSharedSocket } from './sockets/shared-socket.ts'
 import { openTopicSocket } from './sockets/topic-socket.ts'
-import type { GatewayServices, GatewaySettings, ServeAppSocket } from './types.ts'
+import type { DataServices, GatewaySettings, ServeAppSocket } from './types.ts'
 import { unknownPath } from './unknown-paths.ts'
 
 const SOCKET_ROUTES: ReadonlyMap<string, OpenSocket> = new Map([
@@ -59,19 +59,22 @@ export const SOCKET_PATHS: ReadonlySet<string> = new Set(SOCKET_ROUTES.keys())
 
 type Decider = Pick<IdentityService, 'decide'>
 
-interface ApplicationParts
-  extends Pick<GatewayContext, 'host' | 'logger' | 'counters' | 'services' | 'resolveName' | 'subscribe'> {
-  readonly routes: readonly Route[]
+interface ApplicationParts<Services>
+  extends Pick<
+    GatewayContext<Services>,
+    'host' | 'logger' | 'counters' | 'services' | 'resolveName' | 'subscribe'
+  > {
+  readonly routes: readonly Route<unknown, Services>[]
   readonly nodeWide: NodeWide
   readonly openTunnel: OpenTunnel
   readonly publicDir?: string | undefined
   readonly console?: HttpPart | undefined
-  /**
-   * Prefetches a caller's authorization decisions. Needed in I/O workers, which cannot make those decisions
-   * synchronously.
-   * @default the identity service decides
-   */
-  readonly deciderFor?: (principal: Principal, namespace: string) => Decider | Promise<Decider>
+  /** Returns what authorizes a caller. An I/O worker cannot decide synchronously, so it prefetches the decisions. */
+  readonly deciderFor: (
+    services: Services,
+    principal: Principal,
+    namespace: string,
+  ) => Decider | Promise<Decider>
 }
 
 type RequestLine = Pick<HttpRequest, 'method' | 'url' | 'receivedAt'> & {
@@ -87,18 +90,18 @@ interface RequestSource {
   caller?: GatewayCaller
 }
 
-export class GatewayApplication implements HttpApplication {
+export class GatewayApplication<Services extends DataServices> implements HttpApplication {
   readonly #lifetime = new AbortController()
-  readonly #context: GatewayContext
+  readonly #context: GatewayContext<Services>
   readonly #origins: Origins
   readonly #addresses: ClientAddresses
-  readonly #table: RouteTable
+  readonly #table: RouteTable<Route<unknown, Services>>
   readonly #sockets = new Sockets()
-  readonly #parts: ApplicationParts
+  readonly #parts: ApplicationParts<Services>
   readonly #logsRequests: boolean
   readonly headers: Readonly<Record<string, string>>
 
-  constructor(parts: ApplicationParts, settings: GatewaySettings) {
+  constructor(parts: ApplicationParts<Services>, settings: GatewaySettings) {
     const origins = new Origins(settings.allowedOrigins)
     this.#context = {
       ...parts,
@@ -339,11 +342,12 @@ export class GatewayApplication implements HttpApplication {
     source.caller = caller
     const body = route.body && parseBody(await request.body.read(), route.body, route.exactNumbers)
     // Authorize after reading the body, because rights may be revoked while it arrives.
-    const { deciderFor } = this.#parts
-    let decider = await deciderFor?.(caller.principal, caller.namespace)
-    const { may, check } = rightsOf(() => decider ?? connected(services).identity, caller)
+    const decide = (): Decider | Promise<Decider> | undefined =>
+      services && this.#parts.deciderFor(services, caller.principal, caller.namespace)
+    let decider = await decide()
+    const { may, check } = rightsOf(() => connected(decider), caller)
     const options = callerOptionsOf(request, caller)
-    const call: Call = {
+    const call: Call<unknown, Services> = {
       gateway,
       request,
       remoteAddress,
@@ -363,14 +367,14 @@ export class GatewayApplication implements HttpApplication {
       body,
       readBody: async () => {
         const bytes = await request.body.read()
-        decider = await deciderFor?.(caller.principal, caller.namespace)
+        decider = await decide()
         return bytes
       },
       options:
         route.isLasting || route.waits
           ? { ...options, signal: AbortSignal.any([request.signal, this.#lifetime.signal]) }
           : options,
-      services: services as GatewayServices, // if undefined, replaced below by a getter that throws
+      services: services as Services, // if undefined, replaced below by a getter that throws
     }
     // Define the throwing getter only if `services` is missing. A getter in the object literal would deoptimize the
     // call object for every request.

@@ -3,7 +3,7 @@
 import { z } from 'zod'
 import type { App } from '../../api/index.ts'
 import { GatewayError, invalidRequest } from './errors.ts'
-import { get, json, OK, post, type Route, route } from './route.ts'
+import { get, json, type MainRoute, OK, post, route } from './route.ts'
 
 const APP = z.object({
   app_id: z.string(),
@@ -21,7 +21,7 @@ const CHANGES = APP_INIT.meta({
   not: { properties: { name: { type: 'null' }, public_key: { type: 'null' } } },
 })
 
-export const APP_ROUTES: readonly Route[] = [
+export const APP_ROUTES: readonly MainRoute[] = [
   get('/v1/apps', {
     summary: 'List the apps of the namespace, newest first',
     replies: { 200: z.object({ items: z.array(APP), count: z.int() }) },

@@ -9,7 +9,7 @@ import { hasCredentialInUrl, readCredentials } from '../http/index.ts'
 import { isConfigured, keyTextOf } from './configured-keys.ts'
 import { GatewayError } from './errors.ts'
 import type { NodeWide } from './node-wide.ts'
-import type { GatewayServices, GatewaySettings } from './types.ts'
+import type { DataServices, GatewaySettings } from './types.ts'
 
 /**
  * Who may call a route:
@@ -67,7 +67,7 @@ export class Authentication {
   }
 
   /** Authenticates the request's caller. Throws a 401 on failure, or a 429 after too many wrong passwords. */
-  async identify(services: GatewayServices, request: AuthenticationRequest): Promise<GatewayCaller> {
+  async identify(services: DataServices, request: AuthenticationRequest): Promise<GatewayCaller> {
     const caller =
       (await this.recognize(services, request)) ?? (await this.#admitAnonymous(services, request))
     if (this.#unreserved.has(caller.namespace)) await this.#reserve(caller)
@@ -84,7 +84,7 @@ export class Authentication {
     }
   }
 
-  async #admitAnonymous(services: GatewayServices, request: AuthenticationRequest): Promise<GatewayCaller> {
+  async #admitAnonymous(services: DataServices, request: AuthenticationRequest): Promise<GatewayCaller> {
     const { requireAuth } = this.#settings
     if (requireAuth === true) throw missingKey()
     // By default, anonymous access depends on the caller's address. An explicit `requireAuth: false` admits everybody.
@@ -94,7 +94,7 @@ export class Authentication {
 
   /** Like `identify`, but returns undefined if the caller presents no credential. */
   async recognize(
-    services: GatewayServices,
+    services: DataServices,
     { headers, query, isLasting, address }: AuthenticationRequest,
   ): Promise<GatewayCaller | undefined> {
     const { token, keys, user } = readCredentials(headers, isLasting ? query : undefined)
@@ -194,7 +194,7 @@ async function verifyToken(
   }
 }
 
-async function admit({ identity }: GatewayServices, address: string): Promise<void> {
+async function admit({ identity }: DataServices, address: string): Promise<void> {
   try {
     await identity.authenticate({ kind: 'none' }, address)
   } catch (error) {

@@ -1,7 +1,7 @@
 /** Generates the API reference, as OpenAPI 3.1 and as a web page, from the schemas that validate requests. */
 import { z } from 'zod'
 import { escapeHtml, type HttpReply } from '../http/index.ts'
-import { get, type JsonBody, json, type Route } from './route.ts'
+import { get, type JsonBody, json, type MainRoute } from './route.ts'
 
 const ERROR = z.object({
   error: z.string(),
@@ -17,7 +17,7 @@ const ERROR = z.object({
 const CREDENTIALS = [{ key: [] }, { bearer: [] }, { user: [] }]
 
 export function describeRoutes(
-  routes: readonly Route[],
+  routes: readonly MainRoute[],
   { version, requireAuth }: { readonly version: string; readonly requireAuth: boolean },
 ): Json {
   const paths = [...Map.groupBy(routes, ({ path }) => path)].map(([path, same]) => {
@@ -54,7 +54,7 @@ export function describeRoutes(
  * Returns the schema of a route's server-sent events as a named component. OpenAPI cannot describe such events, so the
  * route just mentions that name.
  */
-function eventOf({ path, event }: Route): [name: string, schema: Json][] {
+function eventOf({ path, event }: MainRoute): [name: string, schema: Json][] {
   return event === undefined ? [] : [[eventName(path), schemaOf(event, 'output')]]
 }
 
@@ -65,14 +65,14 @@ function eventName(path: string): string {
 }
 
 /** The group that a path belongs to: `storage` in `/v1/storage/get`. */
-function groupOf({ path }: Route): string {
+function groupOf({ path }: MainRoute): string {
   const [, first = '', second = ''] = path.split('/')
   if (first === 'v2' || first === 'v3') return 'libsql'
   if (first !== 'v1') return first === '.well-known' ? 'auth' : 'gateway'
   return ['health', 'status', 'version', 'ws', 'openapi.json', 'docs'].includes(second) ? 'gateway' : second
 }
 
-function describeRoute(route: Route, method: string, requireAuth: boolean): Json {
+function describeRoute(route: MainRoute, method: string, requireAuth: boolean): Json {
   const { path, summary, query = {}, replies, event } = route
   const note = event === undefined ? route.note : `The data of each event is a ${eventName(path)}, in JSON`
   const parts = [...path.matchAll(/\{(\w+)\}/g)].map(([, name]) => name)
@@ -110,14 +110,14 @@ function describeRoute(route: Route, method: string, requireAuth: boolean): Json
  * otherwise never send them.
  */
 function securityOf(
-  { access, takesCredential = access !== 'public' }: Route,
+  { access, takesCredential = access !== 'public' }: MainRoute,
   requireAuth: boolean,
 ): readonly Json[] {
   if (!takesCredential) return []
   return requireAuth && access !== 'public' ? CREDENTIALS : [...CREDENTIALS, {}]
 }
 
-function describeBody({ body, rawBody }: Route): Json {
+function describeBody({ body, rawBody }: MainRoute): Json {
   if (body !== undefined) {
     const content = { 'application/json': { schema: schemaOfBody(body) } }
     return { requestBody: { required: true, content } }
@@ -226,7 +226,7 @@ function nullableOf(schema: Json): Json {
 }
 
 /** The routes that serve the API reference, as OpenAPI and as a web page. */
-export function documentationRoutes(routes: readonly Route[]): readonly Route[] {
+export function documentationRoutes(routes: readonly MainRoute[]): readonly MainRoute[] {
   return [
     get('/v1/openapi.json', {
       access: 'public',
@@ -260,7 +260,7 @@ p{margin:.25rem 0}dl{display:grid;grid-template-columns:10rem 1fr;gap:0 1rem;mar
 dd{margin:0;overflow-wrap:anywhere}
 @media(prefers-color-scheme:dark){body{background:#111;color:#ddd}article{border-color:#333}b{color:#6bf}}`
 
-function pageOf(routes: readonly Route[]): HttpReply {
+function pageOf(routes: readonly MainRoute[]): HttpReply {
   const sections = [...Map.groupBy(routes, groupOf)].map(([group, list]) => {
     return `<section><h2>${escapeHtml(group)}</h2>${list.map(articleOf).join('')}</section>`
   })
@@ -271,7 +271,7 @@ function pageOf(routes: readonly Route[]): HttpReply {
   return { status: 200, type: 'html', body, headers: { 'content-security-policy': policy } }
 }
 
-function articleOf({ path, methods, summary, note, access, query = {}, body, rawBody }: Route): string {
+function articleOf({ path, methods, summary, note, access, query = {}, body, rawBody }: MainRoute): string {
   const facts = [
     ...Object.entries(query).map(([name, given]) => {
       return [`?${name}=`, typeof given === 'string' ? given : given.description]

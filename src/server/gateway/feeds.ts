@@ -24,7 +24,7 @@ import { describeError, invalidRequest } from './errors.ts'
 import { flagIn, requiredIn, toBase64 } from './parameters.ts'
 import { type Call, get, type Route } from './route.ts'
 import { toJson, toParameter } from './sql/values.ts'
-import type { GatewayServices } from './types.ts'
+import type { DataServices } from './types.ts'
 
 export interface FeedKind<Item = unknown, Change = unknown> {
   readonly path: string
@@ -40,7 +40,7 @@ export interface FeedKind<Item = unknown, Change = unknown> {
    */
   readonly supportsRowSecurity?: boolean
   readonly follow: (
-    services: GatewayServices,
+    services: DataServices,
     query: URLSearchParams,
     options: FollowOptions & Authenticated,
   ) => Promise<Feed<Item, Change>>

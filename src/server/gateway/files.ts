@@ -5,7 +5,7 @@
 import { type FileRef, safeMediaType } from '../../api/index.ts'
 import type { HttpReply } from '../http/index.ts'
 import { asSqlError, GatewayError, invalidRequest } from './errors.ts'
-import { type Call, get, type Route } from './route.ts'
+import { get, type MainCall, type MainRoute } from './route.ts'
 
 const HEADERS = {
   'cache-control': 'private, no-cache',
@@ -14,7 +14,7 @@ const HEADERS = {
   'access-control-expose-headers': 'ETag, Content-Range, Accept-Ranges',
 }
 
-export const FILE_ROUTE: Route = get('/v1/files/{table}/{column}', {
+export const FILE_ROUTE: MainRoute = get('/v1/files/{table}/{column}', {
   summary: "Download a row's file",
   note: 'Supports HEAD, If-Match, If-None-Match, Range and If-Range. Missing rows, hidden rows and NULL get 404',
   query: { key: 'The primary key. For a composite key or a view, pass key.COLUMN for each column instead' },
@@ -23,7 +23,7 @@ export const FILE_ROUTE: Route = get('/v1/files/{table}/{column}', {
   handle: serveFile,
 })
 
-async function serveFile({ parts, query, request, services, options }: Call): Promise<HttpReply> {
+async function serveFile({ parts, query, request, services, options }: MainCall): Promise<HttpReply> {
   const { table = '', column = '' } = parts
   const { 'if-none-match': cached = '', 'if-match': expected = '*', 'if-range': partial } = request.headers
   const wanted = { table, column, key: keyIn(query), known: /"(\w+)"/.exec(cached)?.[1] }

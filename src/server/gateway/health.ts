@@ -4,7 +4,7 @@ import { z } from 'zod'
 import { NODE } from '../../api/access/index.ts'
 import { DebrosError, formatDuration, hostKind, parseHostPort } from '../../base/index.ts'
 import type { HttpReply } from '../http/index.ts'
-import { type Call, type GatewayContext, get, json, OK, post, type Route } from './route.ts'
+import { type GatewayContext, get, json, type MainCall, type MainRoute, OK, post } from './route.ts'
 import type { GatewayServices } from './types.ts'
 
 const PROBE_TIMEOUT_MS = 2_000
@@ -39,7 +39,7 @@ const STATUS = z.object({ server: SERVER, network: NETWORK_STATUS, healthy: z.bo
 
 const VERSION = SERVER.extend({ version: z.string(), commit: z.string(), build_time: z.string() })
 
-export const HEALTH_ROUTES: readonly Route[] = [
+export const HEALTH_ROUTES: readonly MainRoute[] = [
   ...['/health', '/v1/health'].map((path) =>
     get(path, {
       access: 'public',
@@ -87,7 +87,7 @@ export const HEALTH_ROUTES: readonly Route[] = [
 ]
 
 /** Anyone can sign in, so that alone does not reveal the nodes' addresses or the cluster's traffic. */
-function checkInsider({ caller: { principal }, check }: Call): void {
+function checkInsider({ caller: { principal }, check }: MainCall): void {
   const isPublicKey = principal.kind === 'key' && principal.rights.every((right) => right === 'rows')
   if (isPublicKey || principal.kind === 'wallet' || principal.kind === 'person')
     check('read', { kind: 'namespace' })
@@ -98,7 +98,7 @@ function describeServer({ startedAt }: GatewayContext): z.output<typeof SERVER> 
 }
 
 /** Always responds with 200, even if the cluster is unhealthy. */
-async function describeHealth({ gateway }: Call): Promise<HttpReply> {
+async function describeHealth({ gateway }: MainCall): Promise<HttpReply> {
   const services = gateway.services()
   return json({
     status: 'ok',
@@ -151,7 +151,7 @@ async function check(what: () => Promise<unknown>): Promise<string> {
   }
 }
 
-async function describeStatus({ gateway, services, request }: Call): Promise<HttpReply> {
+async function describeStatus({ gateway, services, request }: MainCall): Promise<HttpReply> {
   const network = await networkStatus(services, request.signal)
   const server = describeServer(gateway)
   return json({ server, network, healthy: network.connected, peers: network.peer_count })
@@ -187,7 +187,7 @@ const PEERS = z.object({
   count: z.int(),
 })
 
-export const NETWORK_ROUTES: readonly Route[] = [
+export const NETWORK_ROUTES: readonly MainRoute[] = [
   get('/v1/network/status', {
     access: 'caller',
     summary: "Get the status of the gateway's node",
@@ -234,7 +234,7 @@ export const NETWORK_ROUTES: readonly Route[] = [
   }),
 ]
 
-async function listPeers({ services, request }: Call): Promise<z.output<typeof PEERS>['peers']> {
+async function listPeers({ services, request }: MainCall): Promise<z.output<typeof PEERS>['peers']> {
   const { network } = services
   const { signal } = request
   const [peers, own] = await Promise.all([network.getPeers({ signal }), network.getStatus({ signal })])

@@ -4,7 +4,7 @@
  */
 import { appendFile } from 'node:fs/promises'
 import { errorMessage, type Logger } from '../../base/index.ts'
-import type { FrontRequest } from '../http/index.ts'
+import type { InterceptedRequest } from '../http/index.ts'
 import { LOG_LINES_WAITING } from './limits.ts'
 
 const FLUSH_MS = 1_000
@@ -42,7 +42,7 @@ export class RequestLog {
     )
   }
 
-  add(request: LoggedRequest | FrontRequest): void {
+  add(request: LoggedRequest | InterceptedRequest): void {
     if (this.#lines.length >= LOG_LINES_WAITING) {
       this.#dropped += 1
       return

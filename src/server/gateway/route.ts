@@ -7,12 +7,12 @@ import type { Subscribe } from '../renewable-subscription.ts'
 import type { Authentication, GatewayCaller, RouteAccess } from './authentication.ts'
 import type { CallerOptions, CallerRights } from './caller-rights.ts'
 import type { Origins } from './origins.ts'
-import type { GatewayServices, GatewaySettings, ResolveName } from './types.ts'
+import type { DataServices, GatewayServices, GatewaySettings, ResolveName } from './types.ts'
 
 type Method = 'GET' | 'POST' | 'PUT' | 'DELETE'
 
 /** The information about the gateway that handlers need. */
-export interface GatewayContext
+export interface GatewayContext<Services = DataServices>
   extends Pick<GatewaySettings, 'build' | 'namespace' | 'wsFormat' | 'socksProxy'> {
   readonly host: HttpHost
   readonly logger: Logger
@@ -22,17 +22,17 @@ export interface GatewayContext
   readonly resolveName: ResolveName
   readonly authentication: Authentication
   readonly origins: Origins
-  readonly services: () => GatewayServices | undefined
+  readonly services: () => Services | undefined
   /** Subscribes to a topic. The subscription can later switch to another credential. */
   readonly subscribe: Subscribe
 }
 
 /** The information about a request that handlers need. */
-export interface Call<Body = unknown> extends CallerRights {
-  readonly gateway: GatewayContext
+export interface Call<Body = unknown, Services = DataServices> extends CallerRights {
+  readonly gateway: GatewayContext<Services>
   readonly request: HttpRequest
   /** The node's services. Reading this property throws a 503 while the node is not open. */
-  readonly services: GatewayServices
+  readonly services: Services
   /** The authenticated caller. Always anonymous on public routes. */
   readonly caller: GatewayCaller
   /** For public routes: identifies the caller if it presents a credential. Throws a 401 if that is not valid. */
@@ -62,7 +62,7 @@ export interface JsonBody<Body = unknown> {
   readonly components?: Readonly<Record<string, object>>
 }
 
-export interface Route<Body = unknown> {
+export interface Route<Body = unknown, Services = DataServices> {
   /** The URL path, in which `{name}` marks a path parameter. */
   readonly path: string
   readonly methods: readonly [Method, ...Method[]]
@@ -93,21 +93,36 @@ export interface Route<Body = unknown> {
   readonly isLasting?: boolean
   /** Whether the request may wait long, and is therefore aborted as soon as the gateway stops. @default false */
   readonly waits?: boolean
-  readonly handle: (call: Call<Body>) => Promise<HttpReply> | HttpReply
+  readonly handle: (call: Call<Body, Services>) => Promise<HttpReply> | HttpReply
 }
 
-type Described<Body> = Omit<Route<Body>, 'path' | 'methods' | 'access'> & Partial<Pick<Route, 'access'>>
+/** A route that needs more than an I/O worker has. Workers pass its requests to the main thread. */
+export type MainRoute = Route<unknown, GatewayServices>
+export type MainCall<Body = unknown> = Call<Body, GatewayServices>
+
+type Described<Body, Services> = Omit<Route<Body, Services>, 'path' | 'methods' | 'access'> &
+  Partial<Pick<Route, 'access'>>
 
 /** Defines a route, and type-checks its handler against its schema. `access` is `owner` by default. */
-export function route<Body>(path: string, methods: Route['methods'], described: Described<Body>): Route {
-  return { path, methods, access: 'owner', ...described } as Route // safe: `handle` only gets a parsed body
+export function route<Body, Services = DataServices>(
+  path: string,
+  methods: Route['methods'],
+  described: Described<Body, Services>,
+): Route<unknown, Services> {
+  return { path, methods, access: 'owner', ...described } as Route<unknown, Services> // safe: `handle` only gets a parsed body
 }
 
-export function get<Body>(path: string, described: Described<Body>): Route {
+export function get<Body, Services = DataServices>(
+  path: string,
+  described: Described<Body, Services>,
+): Route<unknown, Services> {
   return route(path, ['GET'], described)
 }
 
-export function post<Body>(path: string, described: Described<Body>): Route {
+export function post<Body, Services = DataServices>(
+  path: string,
+  described: Described<Body, Services>,
+): Route<unknown, Services> {
   return route(path, ['POST'], described)
 }
 
@@ -118,12 +133,12 @@ export function json(value: unknown, status = 200): HttpReply {
 }
 
 /** Finds the routes for a path. */
-export class RouteTable {
+export class RouteTable<One extends Pick<Route, 'path'>> {
   /** The routes without path parameters, by path. */
-  readonly #exact = new Map<string, readonly Route[]>()
-  readonly #patterns = new Map<RegExp, readonly Route[]>()
+  readonly #exact = new Map<string, readonly One[]>()
+  readonly #patterns = new Map<RegExp, readonly One[]>()
 
-  constructor(routes: readonly Route[]) {
+  constructor(routes: readonly One[]) {
     for (const [path, same] of Map.groupBy(routes, (route) => route.path)) {
       if (path.includes('{')) this.#patterns.set(patternOf(path), same)
       else this.#exact.set(path, same)
@@ -131,7 +146,7 @@ export class RouteTable {
   }
 
   /** Returns the matching routes and the path parameters, or undefined if no route matches. */
-  find(path: string): { readonly routes: readonly Route[]; readonly parts: Call['parts'] } | undefined {
+  find(path: string): { readonly routes: readonly One[]; readonly parts: Call['parts'] } | undefined {
     const exact = this.#exact.get(path) ?? this.#exact.get(path.replace(/(?<=.)\/$/, ''))
     if (exact !== undefined) return { routes: exact, parts: {} }
     for (const [pattern, routes] of this.#patterns) {
@@ -148,11 +163,14 @@ function patternOf(path: string): RegExp {
 }
 
 /** Picks the route for an HTTP method. HEAD is handled as a GET without the body. */
-export function routeFor(routes: readonly Route[], method: string): Route | undefined {
+export function routeFor<One extends Pick<Route, 'methods'>>(
+  routes: readonly One[],
+  method: string,
+): One | undefined {
   const wanted = method === 'HEAD' ? 'GET' : method
   return routes.find(({ methods }) => methods.includes(wanted as Method))
 }
 
-export function allowedMethods(routes: readonly Route[]): string {
+export function allowedMethods(routes: readonly Pick<Route, 'methods'>[]): string {
   return [...new Set([...routes.flatMap(({ methods }) => methods), 'OPTIONS'])].join(', ')
 }

@@ -13,11 +13,11 @@ import { PAGE_ROUTES } from './login/page.ts'
 import { TOKEN_ROUTES, WALLET_ROUTES } from './login/wallets.ts'
 import { PROXY_ROUTES } from './proxy/routes.ts'
 import { PUBSUB_ROUTES } from './pubsub.ts'
-import type { Route } from './route.ts'
+import type { MainRoute } from './route.ts'
 import { SQL_ROUTES } from './sql/routes.ts'
 import { STORAGE_ROUTES } from './storage.ts'
 
-const DESCRIBED: readonly Route[] = [
+const DESCRIBED: readonly MainRoute[] = [
   ...HEALTH_ROUTES,
   ...WALLET_ROUTES,
   ...TOKEN_ROUTES,
@@ -36,4 +36,4 @@ const DESCRIBED: readonly Route[] = [
   ...PROXY_ROUTES,
 ]
 
-export const ROUTES: readonly Route[] = [...DESCRIBED, ...documentationRoutes(DESCRIBED)]
+export const ROUTES: readonly MainRoute[] = [...DESCRIBED, ...documentationRoutes(DESCRIBED)]

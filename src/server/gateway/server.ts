@@ -24,13 +24,13 @@ const UNKNOWN_BUILD: GatewayBuild = { version: 'dev', commit: '', buildTime: '' 
 
 /** The network's HTTP and WebSocket API. Does no I/O until `start`. */
 export function createGatewayServer(components: GatewayComponents, init: GatewayInit): HttpServer {
-  const { services, logger, counters, front } = components
-  const workers = front === undefined ? components.workers : undefined
+  const { services, logger, counters, interceptor } = components
+  const workers = interceptor === undefined ? components.workers : undefined
   const openTunnel: OpenTunnel = (caller) => connected(components.openTunnel)(caller)
   const settings = settingsOf(init)
   const configuredKeys = new ConfiguredKeys(settings.apiKeys, logger)
   const requestLog = init.requestLog === undefined ? undefined : new RequestLog(init.requestLog, logger)
-  if (front?.traffic && requestLog) front.traffic.log = (request) => requestLog.add(request)
+  if (interceptor?.traffic && requestLog) interceptor.traffic.log = (request) => requestLog.add(request)
   const nodeWide = createNodeWide(
     configuredKeys,
     requestLog,
@@ -52,6 +52,7 @@ export function createGatewayServer(components: GatewayComponents, init: Gateway
         publicDir: init.publicDir,
         console: init.console,
         resolveName: init.resolveName ?? resolveName,
+        deciderFor: ({ identity }) => identity,
         subscribe: (topic, options) =>
           RenewableSubscription.open(connected(services()).pubsub, topic, options),
       },
@@ -64,7 +65,7 @@ export function createGatewayServer(components: GatewayComponents, init: Gateway
   }
   const opened = () => connected(services())
   return createHttpServer(
-    { logger, counters, createApplication, front, onDrained: () => requestLog?.flush() },
+    { logger, counters, createApplication, interceptor, onDrained: () => requestLog?.flush() },
     {
       ...init,
       build: settings.build,

@@ -16,19 +16,27 @@ import type {
   PeerService,
 } from '../../api/index.ts'
 import type { Counters, Logger } from '../../base/index.ts'
-import type { HttpFront, HttpPart, HttpServerInit, PlanWorkers } from '../http/index.ts'
+import type { HttpInterceptor, HttpPart, HttpServerInit, PlanWorkers } from '../http/index.ts'
 
-/**
- * The services behind the gateway. A node provides them (`servicesOfNode`), and so does the client library. Each call
- * carries the caller's principal, which the services authorize.
- */
-export interface GatewayServices {
-  readonly database: Pick<GuardedDatabase, 'execute' | 'request' | 'query' | 'changes' | 'live' | 'readFile'>
+/** The services that I/O workers have, too. Routes and sockets get only these, unless they ask for more. */
+export interface DataServices {
+  readonly database: Pick<GuardedDatabase, 'execute' | 'request' | 'query' | 'changes' | 'live'>
   readonly batches: GuardedBatches
   readonly storage: Pick<
     GuardedStorage,
     'get' | 'exists' | 'list' | 'put' | 'delete' | 'batch' | 'changed' | 'watch'
   >
+  readonly pubsub: Omit<GuardedPubSub, 'subscribe'>
+  readonly identity: Pick<IdentityService, 'authenticate' | 'watch'> &
+    Partial<Pick<IdentityService, 'revision'>>
+}
+
+/**
+ * The services behind the gateway. A node provides them (`servicesOfNode`), and so does the client library. Each call
+ * carries the caller's principal, which the services authorize.
+ */
+export interface GatewayServices extends DataServices {
+  readonly database: DataServices['database'] & Pick<GuardedDatabase, 'readFile'>
   readonly pubsub: GuardedPubSub
   readonly identity: Pick<IdentityService, 'authenticate' | 'decide' | 'watch' | 'register'> &
     Partial<Pick<IdentityService, 'revision' | 'holderOf'>>
@@ -53,7 +61,7 @@ export interface GatewayComponents {
   /** Connects a client of `/v1/client` to a node. @default such clients get a 503 */
   readonly openTunnel?: OpenTunnel
   /** Intercepts requests for deployed apps. If set, the gateway uses no I/O workers. @default none */
-  readonly front?: HttpFront | undefined
+  readonly interceptor?: HttpInterceptor | undefined
   /** Gets the function that serves apps' processes, when the gateway starts. */
   readonly onAppSockets?: (serve: ServeAppSocket) => void
   /** I/O workers that can serve the port, too. @default the main thread does everything */

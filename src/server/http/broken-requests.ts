@@ -79,15 +79,13 @@ export function limitHeads(limits: HttpLimits, shared: HttpCounts, init: Refusal
   let bytes = 0
   const holding: { readonly socket: Socket; readonly bytes: number }[] = []
   for (const [socket, connection] of init.connections.all()) {
+    // No HTTP/1 parser reads these any more.
+    if (connection.isUpgraded || connection.isMultiplexed) continue
+    const { heads } = connection
     // Large trailers arrive too late for the response to close the connection.
-    if (
-      connection.holdsLargeHeads &&
-      connection.answer === 'done' &&
-      !connection.isUpgraded &&
-      socket.writable
-    )
+    if (heads.areLarge && connection.answer === 'done' && socket.writable)
       closeLingering(socket, limits.lingerMs)
-    const held = Math.min(connection.partialHeadBytes(socket.bytesRead), limits.headerBytesMax)
+    const held = Math.min(heads.partialBytes(socket.bytesRead), limits.headerBytesMax)
     if (held <= LARGE_HEAD_BYTES) continue
     bytes += held
     holding.push({ socket, bytes: held })
@@ -101,7 +99,7 @@ export function limitHeads(limits: HttpLimits, shared: HttpCounts, init: Refusal
     if (bytes <= limits.partialHeadBytesMax || most.bytes < shared.highest('longestHeadBytes')) return
     bytes -= most.bytes
     // A 503 says that nothing was applied, which is not known once a handler has the request.
-    if (init.connections.of(most.socket).arriving !== undefined) most.socket.destroy()
+    if (init.connections.of(most.socket).heads.isArriving) most.socket.destroy()
     else refuseConnection(most.socket, '503 Service Unavailable', TOO_MUCH_DATA, init)
   }
 }

@@ -3,14 +3,14 @@
  * per request would be the most expensive part of a small request.
  */
 
-import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Writable } from 'node:stream'
 import { assert, DebrosError, Linked, LinkedList } from '../../base/index.ts'
 import { clearFreedParser } from './clear-parser.ts'
 import type { HttpCounts } from './counts.ts'
-import { LARGE_HEAD_BYTES, ORDINARY_HEAD_BYTES } from './defaults.ts'
+import { probeCaller } from './half-close.ts'
 import type { OutgoingResponse } from './messages.ts'
+import { RequestHeads } from './request-heads.ts'
 
 /** A request that is being served. */
 export abstract class Served extends Linked {
@@ -47,16 +47,6 @@ class Tracked extends Served {
   end(): void {}
 }
 
-/**
- * Eviction of idle connections starts once this fraction of the connection limit is in use. {@link EVICT_FRACTION} sets
- * how many are evicted at a time, also as a fraction of the limit.
- */
-const EVICT_THRESHOLD = 0.9
-const EVICT_FRACTION = 0.1
-const IDLE_MS_MIN = 1_000
-/** The most that Node reads from a socket at once. */
-const READ_BYTES = 64 * 1024
-
 let lastId = 0
 
 export class HttpConnection {
@@ -65,14 +55,7 @@ export class HttpConnection {
   readonly #requests = new LinkedList<Served>()
   /** Number of requests so far. */
   #begun = 0
-  /** The socket's `bytesRead` when the parser last delivered something: a head, a part of a body, or a request's end. */
-  deliveredBytes: number
-  /** The bytes read for the latest head; see `countHead`. */
-  headWireBytes = 0
-  /** The request whose end the parser has yet to reach. */
-  arriving: IncomingMessage | undefined
-  /** By how much all heads and trailers so far exceeded the ordinary size. The parser may still hold them. */
-  #excessHeadBytes = 0
+  readonly heads: RequestHeads
   /** Whether an earlier response will close the connection. */
   isClosing = false
   readonly remoteAddress: string
@@ -86,15 +69,10 @@ export class HttpConnection {
   isMultiplexed = false
   /** Begins to close a connection that neither node:http nor the application would close. */
   dismiss: (() => void) | undefined
-  /**
-   * The number of consecutive responses to requests other than database reads. It decides when to close the connection,
-   * so that the client may reconnect to a better-suited thread.
-   */
-  sinceRead = 0
 
   constructor({ remoteAddress = '', bytesRead }: Pick<Socket, 'remoteAddress' | 'bytesRead'>) {
     this.remoteAddress = remoteAddress
-    this.deliveredBytes = bytesRead
+    this.heads = new RequestHeads(bytesRead)
   }
 
   /** Aborted when the client disconnects or the server stops. */
@@ -112,7 +90,7 @@ export class HttpConnection {
     this.#begun++
   }
 
-  /** Counts a front's request, or an HTTP/2 stream, as in progress until its response closes. */
+  /** Counts an interceptor's request, or an HTTP/2 stream, as in progress until its response closes. */
   track(response: OutgoingResponse): void {
     const request = new Tracked(response)
     this.begin(request)
@@ -156,31 +134,6 @@ export class HttpConnection {
     return first.isAnswered ? 'begun' : 'owed'
   }
 
-  /**
-   * How many bytes of an incomplete head or of incomplete trailers the parser holds, apart from those of one read. A
-   * chunked body that Node discards after its response counts too, because it cannot be told from its trailers.
-   */
-  partialHeadBytes(bytesRead: number): number {
-    if (this.isUpgraded || this.isMultiplexed) return 0
-    const isPlainBody = this.arriving?.headers['content-length'] !== undefined
-    return isPlainBody ? 0 : bytesRead - this.deliveredBytes
-  }
-
-  /**
-   * Counts a complete head or complete trailers. `wireBytes` includes padding that `fields` lack, but also whatever
-   * followed in the same read.
-   */
-  countHead(fields: readonly string[], wireBytes: number, url = ''): void {
-    let bytes = url.length
-    for (const field of fields) bytes += field.length
-    this.#excessHeadBytes += Math.max(0, Math.max(bytes, wireBytes - READ_BYTES) - ORDINARY_HEAD_BYTES)
-  }
-
-  /** Whether the connection must end, because only that frees the heads in its parser (see clear-parser.ts). */
-  get holdsLargeHeads(): boolean {
-    return this.#excessHeadBytes > LARGE_HEAD_BYTES - ORDINARY_HEAD_BYTES
-  }
-
   /** Whether a new request could get no response, and therefore must not run. */
   isEnding(socket: Writable): boolean {
     return this.isClosing || socket.writableEnded
@@ -205,9 +158,14 @@ export class Connections {
     this.#shared = shared
   }
 
+  /** The number of this thread's connections. */
+  get size(): number {
+    return this.#connections.size
+  }
+
   /** The number of connections across all threads. */
   get total(): number {
-    return this.#connections.size + this.#shared.others('connections')
+    return this.size + this.#shared.others('connections')
   }
 
   of(socket: Socket): HttpConnection {
@@ -216,7 +174,9 @@ export class Connections {
     const connection = new HttpConnection(socket)
     this.#connections.set(socket, connection)
     this.#count()
-    socket.once('end', () => probeCaller(socket, connection))
+    socket.once('end', () => {
+      if (!connection.isMultiplexed) probeCaller(socket, connection)
+    })
     socket.once('close', () => {
       this.forget(socket)
       // Node's listener was added before this one, so it has just freed the parser.
@@ -228,29 +188,6 @@ export class Connections {
 
   all(): Iterable<readonly [Socket, HttpConnection]> {
     return this.#connections
-  }
-
-  /**
-   * Near the connection limit, evicts the connections that have been idle longest. Idle connections accumulate because
-   * load balancers need a long keep-alive timeout. Recently used connections are spared, as they may be about to get a
-   * request.
-   */
-  makeRoom(connectionsMax: number): void {
-    const { total } = this
-    if (total < connectionsMax * EVICT_THRESHOLD) return
-    const beforeMs = performance.now() - IDLE_MS_MIN
-    const idle = [...this.#connections].flatMap(([socket, { idleSinceMs }]) =>
-      idleSinceMs !== undefined && idleSinceMs < beforeMs ? [{ socket, idleSinceMs }] : [],
-    )
-    idle.sort((a, b) => a.idleSinceMs - b.idleSinceMs)
-    // Each thread evicts in proportion to the number of connections that it holds.
-    const closed = Math.ceil((connectionsMax * EVICT_FRACTION * this.#connections.size) / total)
-    for (const { socket } of idle.slice(0, closed)) {
-      const { dismiss } = this.of(socket)
-      dismiss?.()
-      if (dismiss === undefined) socket.destroy()
-      else setImmediate(() => socket.destroy()) // once the GOAWAY is written
-    }
   }
 
   /** Stops tracking a socket, because it has closed or has been replaced by a wrapper (see raw-url.ts). */
@@ -274,44 +211,4 @@ export class Connections {
  */
 export function requestAborted(message: string): DebrosError {
   return new DebrosError('REQUEST_ABORTED', message, { outcome: 'unknown' })
-}
-
-const RESPONSE_PREFIX = 'HTTP/1.1 '
-
-/**
- * How long `probeCaller` waits before sending its first probe byte to a half-closed client. The delay doubles for each
- * further byte. Most responses are ready sooner, and so need no probe.
- */
-const FIRST_PROBE_MS = 100
-
-/**
- * Detects whether a client that has half-closed the connection is still there. Some clients (`nc`, HTTP/1.0 scripts,
- * some proxies) half-close after the request, and still wait for the response. The only way to tell them from a dead
- * client is to send data, which a dead client answers with a TCP reset. So while the request runs, this sends the
- * constant prefix of the status line, one byte at a time. Those bytes are then omitted from the real response.
- */
-function probeCaller(socket: Socket, connection: HttpConnection): void {
-  if (connection.answer === 'done' || connection.isMultiplexed) return
-  let sentLength = 0
-  let delayMs = FIRST_PROBE_MS
-
-  const { write } = socket
-  const leaveOut = (chunk: string, ...rest: []): boolean => {
-    const toSend = chunk.slice(sentLength) // the first chunk is the response head, a string
-    sentLength = 0
-    socket.write = write
-    return socket.write(toSend, ...rest)
-  }
-  const probe = (): void => {
-    const { answer } = connection
-    if (answer === 'done') return
-    if (answer === 'owed' && sentLength < RESPONSE_PREFIX.length) {
-      socket.write = leaveOut as Socket['write']
-      write.call(socket, RESPONSE_PREFIX[sentLength++] as string, 'latin1')
-    }
-    delayMs *= 2
-    timer = setTimeout(probe, delayMs).unref()
-  }
-  let timer = setTimeout(probe, delayMs).unref()
-  socket.once('close', () => clearTimeout(timer))
 }

@@ -32,7 +32,7 @@ interface ExchangeInit {
   readonly inFlight: SharedBudget
   readonly isStopping: () => boolean
   /** Whether the connection closes after this response, so that the client reconnects to another thread. */
-  readonly shouldRebalance: (sinceRead: number) => boolean
+  readonly shouldRebalance: (isRead: boolean) => boolean
   readonly errorBody: HttpServerInit['errorBody']
 }
 
@@ -217,9 +217,7 @@ class Exchange extends Served implements HttpRequest {
 
   #isLast({ isRead = false }: HttpReply): boolean {
     const { isStopping, shouldRebalance } = this.#shared
-    const connection = this.#connection
-    connection.sinceRead = isRead ? 0 : connection.sinceRead + 1
-    return isStopping() || shouldRebalance(connection.sinceRead) || this.#request.socket.readableEnded
+    return isStopping() || shouldRebalance(isRead) || this.#request.socket.readableEnded
   }
 
   #fail(error: unknown): void {

@@ -21,11 +21,9 @@ export {
 export { cutOff } from './send.ts'
 export { ApplicationServer, createHttpServer } from './server.ts'
 export type {
-  FrontRequest,
-  FrontTraffic,
   HttpApplication,
-  HttpFront,
   HttpHost,
+  HttpInterceptor,
   HttpLimits,
   HttpPart,
   HttpRequest,
@@ -34,6 +32,8 @@ export type {
   HttpTlsInit,
   HttpUpgrade,
   HttpWorkers,
+  InterceptedRequest,
+  InterceptedTraffic,
   OpenConnection,
   PlanWorkers,
   RequestBody,

@@ -11,7 +11,7 @@ import { callbackify } from 'node:util'
 import { errorMessage, formatHostPort, type Logger } from '../../base/index.ts'
 import type { TlsMaterial } from '../../base/system/index.ts'
 import { continueOnRead } from './body.ts'
-import type { HttpFront, HttpLimits, HttpTlsInit } from './types.ts'
+import type { HttpInterceptor, HttpLimits, HttpTlsInit } from './types.ts'
 import type { UpgradeListener } from './upgrade.ts'
 
 /**
@@ -45,7 +45,7 @@ export interface ListenersInit {
   readonly limits: HttpLimits
   /** Whether other threads listen on the same port. */
   readonly sharesPort: boolean
-  readonly secureContextOf?: HttpFront['secureContextOf']
+  readonly secureContextOf?: HttpInterceptor['secureContextOf']
   /** The TLS settings. If this and `secureContextOf` are both undefined, the server uses plain HTTP. */
   readonly tls: (HttpTlsInit & { readonly material: TlsMaterial }) | undefined
 }

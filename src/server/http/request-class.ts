@@ -1,6 +1,7 @@
 import { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
-import type { Connections, HttpConnection } from './connections.ts'
+import type { Connections } from './connections.ts'
+import type { RequestHeads } from './request-heads.ts'
 import { asksForWebSocket } from './upgrade.ts'
 
 /**
@@ -12,28 +13,21 @@ export function createRequestClass(connections: Connections): typeof IncomingMes
   return class Request extends IncomingMessage {
     /** `socket` is no substitute: `pipeline` and `for await` set it to null when they destroy a request. */
     readonly #socket: Socket
-    readonly #connection: HttpConnection
+    readonly #heads: RequestHeads
     /** Not private, because the base class sets `upgrade` before private fields exist. */
     declare offersUpgrade: boolean | null
 
     constructor(socket: Socket) {
       super(socket)
       this.#socket = socket
-      this.#connection = connections.of(socket)
-      this.#connection.headWireBytes = this.#connection.partialHeadBytes(socket.bytesRead)
-      this.#connection.deliveredBytes = socket.bytesRead
-      this.#connection.arriving = this
+      this.#heads = connections.of(socket).heads
+      this.#heads.onHead(this, socket.bytesRead)
     }
 
     override push(chunk: unknown, encoding?: BufferEncoding): boolean {
-      const [socket, connection] = [this.#socket, this.#connection]
-      if (chunk === null) {
-        const { rawTrailers } = this
-        if (rawTrailers.length > 0)
-          connection.countHead(rawTrailers, connection.partialHeadBytes(socket.bytesRead))
-        connection.arriving = undefined
-      }
-      connection.deliveredBytes = socket.bytesRead
+      const socket = this.#socket
+      if (chunk === null) this.#heads.onEnd(this, socket.bytesRead)
+      else this.#heads.onBody(socket.bytesRead)
       // A client that was sent a rejection may retry, so the rest of its request must not reach the handler.
       return socket.writableEnded || super.push(chunk, encoding)
     }

@@ -15,6 +15,7 @@ import { clearFreedParser } from './clear-parser.ts'
 import { Connections, type HttpConnection, requestAborted } from './connections.ts'
 import { HTTP_COUNTED, type HttpCounts, SharedBudget } from './counts.ts'
 import { DEFAULT_LIMITS } from './defaults.ts'
+import { evictIdle } from './eviction.ts'
 import { createRequestListener } from './exchange.ts'
 import { HttpMetrics } from './http-metrics.ts'
 import { Http2Sessions } from './http2.ts'
@@ -134,11 +135,11 @@ export class ApplicationServer implements HttpServer, HttpHost {
   }
 
   /**
-   * Evicts idle connections near the connection limit; see {@link Connections.makeRoom}. I/O workers call this
+   * Evicts idle connections near the connection limit; see {@link evictIdle}. I/O workers call this
    * periodically, because all threads share the limit.
    */
   makeRoom(): void {
-    this.#connections.makeRoom(this.limits.connectionsMax)
+    evictIdle(this.#connections, this.limits.connectionsMax)
   }
 
   closeConnection(id: number): boolean {
@@ -244,7 +245,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
   }
 
   get #scheme(): 'http' | 'https' {
-    return (this.#init.tls ?? this.#components.front?.secureContextOf) === undefined ? 'http' : 'https'
+    return (this.#init.tls ?? this.#components.interceptor?.secureContextOf) === undefined ? 'http' : 'https'
   }
 
   #openWorkers(application: HttpApplication, { port }: HttpAddress): void {
@@ -273,14 +274,15 @@ export class ApplicationServer implements HttpServer, HttpHost {
       this.#dropped.note({ remoteAddress, connectionsMax })
       this.makeRoom()
     }
-    const { front } = this.#components
+    const { interceptor } = this.#components
     const toApplication = this.#createRequestListener(application)
     const sessions =
-      front &&
+      interceptor &&
       new Http2Sessions({
         limits: this.limits,
-        hasCertificatePerHost: front.secureContextOf !== undefined,
-        onRequest: (request, response) => front.handle(request, response) || toApplication(request, response),
+        hasCertificatePerHost: interceptor.secureContextOf !== undefined,
+        onRequest: (request, response) =>
+          interceptor.handle(request, response) || toApplication(request, response),
       })
     return new Listeners(
       {
@@ -289,7 +291,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
         onRequest: (request, response) => {
           const connection = this.#connections.of(request.socket)
           if (!this.#admit(request, response, connection)) return
-          if (front?.handle(request, response)) connection.track(response)
+          if (interceptor?.handle(request, response)) connection.track(response)
           else toApplication(request, response)
         },
         // Node would send the 417 itself, but then nothing would count the head.
@@ -311,7 +313,11 @@ export class ApplicationServer implements HttpServer, HttpHost {
             connection.isUpgraded = true
             clearFreedParser(request.socket)
             if (connection.isEnding(socket)) socket.destroy()
-            else if (front !== undefined && !this.#stopping && offerUpgrade(front, request, socket, head))
+            else if (
+              interceptor !== undefined &&
+              !this.#stopping &&
+              offerUpgrade(interceptor, request, socket, head)
+            )
               connection.dismiss = () => socket.destroy()
             else onUpgrade(request, socket, head)
           }),
@@ -332,7 +338,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
         },
         onDropped,
       },
-      { limits: this.limits, secureContextOf: front?.secureContextOf, ...init },
+      { limits: this.limits, secureContextOf: interceptor?.secureContextOf, ...init },
     )
   }
 
@@ -345,11 +351,11 @@ export class ApplicationServer implements HttpServer, HttpHost {
       response.writeHead(503).end()
       return false
     }
-    connection.countHead(request.rawHeaders, connection.headWireBytes, request.url)
+    const { heads } = connection
+    heads.count(request)
     // Node calls this after the last response, which may be sent while the body is still arriving.
-    if (connection.holdsLargeHeads) socket.destroySoon = () => closeLingering(socket, this.limits.lingerMs)
-    connection.isClosing =
-      connection.holdsLargeHeads || (this.#components.front !== undefined && this.#stopping)
+    if (heads.areLarge) socket.destroySoon = () => closeLingering(socket, this.limits.lingerMs)
+    connection.isClosing = heads.areLarge || (this.#components.interceptor !== undefined && this.#stopping)
     if (connection.isClosing) response.shouldKeepAlive = false
     return true
   }
@@ -390,9 +396,7 @@ export class ApplicationServer implements HttpServer, HttpHost {
       connections: this.#connections,
       inFlight: this.#inFlight,
       isStopping: () => this.#stopping,
-      shouldRebalance: (sinceRead) =>
-        this.#workers?.takeOver(sinceRead === 0, this.#inFlight) ??
-        sinceRead >= (this.#init.writesMax ?? Infinity),
+      shouldRebalance: (isRead) => this.#workers?.takeOver(isRead, this.#inFlight) ?? false,
       errorBody: this.#init.errorBody,
     })
   }

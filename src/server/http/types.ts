@@ -85,9 +85,9 @@ export interface HttpPart {
 
 /**
  * Intercepts requests before the application. Intercepted requests get none of the application's headers or limits. A
- * server with a front and TLS also offers HTTP/2.
+ * server with an interceptor and TLS also offers HTTP/2.
  */
-export interface HttpFront {
+export interface HttpInterceptor {
   /**
    * Returns true if the request was intercepted, in which case the application never sees it. To accept a WebSocket
    * upgrade, send status 101 without ending the response, and then use the request's socket.
@@ -95,18 +95,18 @@ export interface HttpFront {
   handle(request: IncomingRequest, response: OutgoingResponse, isUpgrade?: boolean): boolean
   /** Makes the server use TLS, with a certificate for each host name. */
   readonly secureContextOf: ((host: string) => Promise<SecureContext>) | undefined
-  readonly traffic?: FrontTraffic
+  readonly traffic?: InterceptedTraffic
 }
 
-/** Reports the requests that a front has intercepted. */
-export interface FrontTraffic {
+/** Reports the requests that an interceptor has intercepted. */
+export interface InterceptedTraffic {
   /** Set by a server that has a request log. */
-  log: ((request: FrontRequest) => void) | undefined
+  log: ((request: InterceptedRequest) => void) | undefined
   /** Returns the metrics in the Prometheus text format. */
   metrics(): Promise<string>
 }
 
-export interface FrontRequest {
+export interface InterceptedRequest {
   readonly app: string
   readonly method: string
   readonly path: string
@@ -163,11 +163,11 @@ export interface HttpHost {
 }
 
 export interface HttpServerComponents {
-  readonly front?: HttpFront | undefined
+  readonly interceptor?: HttpInterceptor | undefined
   /** Called by `stop` after the last request has ended. */
   readonly onDrained?: () => Promise<void> | undefined
   /** Metrics to serve after the server's own. */
-  readonly moreMetrics?: Pick<FrontTraffic, 'metrics'> | undefined
+  readonly moreMetrics?: Pick<InterceptedTraffic, 'metrics'> | undefined
   /** Creates the application each time the server starts. */
   readonly createApplication: (host: HttpHost) => HttpApplication
   readonly logger: Logger
@@ -193,11 +193,6 @@ export interface HttpServerInit {
   readonly limits?: Partial<HttpLimits>
   /** I/O workers that serve the port, too. Only on Linux. @default none */
   readonly threads?: HttpWorkerPlan | undefined
-  /**
-   * In an I/O worker, a connection is closed after this many consecutive non-read requests, so that its client may
-   * reconnect to the main thread. @default never
-   */
-  readonly writesMax?: number | undefined
 }
 
 /** The TLS settings. The files are PEM, and are reloaded when they change. Clients need at least TLS 1.2. */

@@ -5,7 +5,7 @@ import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { errorMessage, type Logger } from '../../base/index.ts'
 import { HttpError, type ShortReply, serverErrorReply } from './reply.ts'
-import type { HttpApplication, HttpFront, HttpServerInit, HttpUpgrade } from './types.ts'
+import type { HttpApplication, HttpInterceptor, HttpServerInit, HttpUpgrade } from './types.ts'
 
 export type UpgradeListener = (request: IncomingMessage, socket: Duplex, head: Buffer) => void
 
@@ -36,9 +36,9 @@ export function createUpgradeListener(init: UpgradeInit): UpgradeListener {
   }
 }
 
-/** Offers an upgrade to the front, as a request with a response. Returns true if the front has taken it. */
+/** Offers an upgrade to the interceptor, as a request with a response. Returns true if the interceptor has taken it. */
 export function offerUpgrade(
-  front: HttpFront,
+  interceptor: HttpInterceptor,
   request: IncomingMessage,
   socket: Duplex,
   head: Buffer,
@@ -46,7 +46,7 @@ export function offerUpgrade(
   if (request.method !== 'GET' || !asksForWebSocket(request) || socket !== request.socket) return false
   const response = new ServerResponse(request)
   response.shouldKeepAlive = false
-  if (!front.handle(request, response, true)) return false
+  if (!interceptor.handle(request, response, true)) return false
   // node:http has let go of the socket, so its part is done here.
   socket.on('error', () => socket.destroy())
   socket.on('drain', () => response.emit('drain'))

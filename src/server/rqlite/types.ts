@@ -3,7 +3,7 @@
 import type { Authorizer, LoginLimits } from '../../api/access/index.ts'
 import type { ClusterService, GuardedDatabase, GuardedWriteQueue, LookupService } from '../../api/index.ts'
 import type { Counters, Logger } from '../../base/index.ts'
-import type { FrontTraffic, HttpLimits, HttpPart, HttpServerInit, PlanWorkers } from '../http/index.ts'
+import type { HttpLimits, HttpPart, HttpServerInit, InterceptedTraffic, PlanWorkers } from '../http/index.ts'
 
 /** The part of a node that the HTTP API needs. A `DebrosNode` provides it. */
 export interface HttpNode {
@@ -27,7 +27,7 @@ export interface RqliteServerComponents {
   /** I/O workers that can serve the port, too. @default the main thread does everything */
   readonly workers?: PlanWorkers<HttpNode>
   /** The requests to the node's apps, for `/metrics`. @default none */
-  readonly appTraffic?: FrontTraffic | undefined
+  readonly appTraffic?: InterceptedTraffic | undefined
 }
 
 export interface HttpBuildInfo {

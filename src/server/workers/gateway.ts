@@ -12,7 +12,6 @@ import {
   errorBody,
   FEED_ROUTES,
   GatewayApplication,
-  type GatewayServices,
   type GatewaySettings,
   HRANA_ROUTES,
   LOCK_ROUTES,
@@ -26,7 +25,7 @@ import { BridgedNode, type HasServices, type WorkerServices } from './bridge/ind
 import type { HttpWorkerData } from './http/messages.ts'
 import { type HttpWorkerContext, serveHttp } from './http/serve.ts'
 
-/** The routes that need only {@link WorkerServices}. */
+/** The routes that workers serve. One that needs more than {@link WorkerServices} does not compile. */
 const ROUTES = [SQL_ROUTES, HRANA_ROUTES, STORAGE_ROUTES, FEED_ROUTES, LOCK_ROUTES, PUBSUB_ROUTES].flat()
 
 export function serveGateway(port: MessagePort, data: HttpWorkerData): void {
@@ -36,7 +35,7 @@ export function serveGateway(port: MessagePort, data: HttpWorkerData): void {
 function createApplication(context: HttpWorkerContext, data: HttpWorkerData): HttpApplication {
   const { main, calls, host, logger, counters } = context
   const node = new BridgedNode(calls.root<HasServices>(), counters)
-  const application = new GatewayApplication(
+  const application = new GatewayApplication<WorkerServices>(
     {
       host,
       logger,
@@ -47,13 +46,11 @@ function createApplication(context: HttpWorkerContext, data: HttpWorkerData): Ht
         const { call, close } = await calls.root<{ openTunnel: OpenTunnel }>().open('openTunnel', caller)
         return { write: (bytes) => call('write', bytes), read: () => call('read', undefined), close }
       },
-      services: () => node.services as unknown as GatewayServices | undefined, // ROUTES use only this subset
+      services: () => node.services,
       resolveName: async () => [], // unused: the proxy route runs on the main thread
       subscribe: (topic, options) => connected(node.services).subscribe(topic, options),
-      deciderFor: (principal, namespace) => {
-        const { identity } = connected(node.services)
-        return identity.cachedDecider(principal, namespace) ?? identity.deciderFor(principal, namespace)
-      },
+      deciderFor: ({ identity }, principal, namespace) =>
+        identity.cachedDecider(principal, namespace) ?? identity.deciderFor(principal, namespace),
     },
     data.settings as GatewaySettings, // sent by gateway/server.ts
   )

@@ -9,7 +9,7 @@ import { ByteReader } from '../bytes/byte-reader.ts'
 import { ByteWriter } from '../bytes/byte-writer.ts'
 import { readParameter, writeParameter } from '../bytes/packed-statement.ts'
 import { errorResult } from '../errors.ts'
-import { decodeLegacyOutcome } from '../legacy/batch-format.ts'
+import { decodeLegacyOutcome } from '../legacy/index.ts'
 import { noteUnusedTable } from '../pages/shared-memory.ts'
 import {
   type BatchOutcome,

@@ -9,7 +9,7 @@
  */
 import { DebrosError, FAILURES_LEVEL } from '../../base/index.ts'
 import { type BatchCondition, type BatchState, StepsPlan } from '../../wire/steps/index.ts'
-import { decodeLegacyPlan, encodeLegacyPlan } from '../legacy/batch-format.ts'
+import { decodeLegacyPlan, encodeLegacyPlan } from '../legacy/index.ts'
 import { CONDITION_DEPTH_MAX } from '../limits.ts'
 import {
   type BatchStep,

@@ -3,7 +3,7 @@
  * unchanged.
  */
 import { CONFLICT, errorResult } from '../errors.ts'
-import { encodeLegacyOutcome, legacyRow } from '../legacy/batch-format.ts'
+import { encodeLegacyOutcome, legacyRow } from '../legacy/index.ts'
 import { isMet, type StepResult } from '../portable/index.ts'
 import type { SqliteSession } from '../session/session.ts'
 import type { SqlErrorResult, SqlResult, SqlStatement } from '../types.ts'

@@ -40,7 +40,7 @@ import {
   type EngineSnapshot,
   SqlState,
 } from './replicated-state.ts'
-import { areDrawsAlike, Sharing } from './sharing.ts'
+import { Sharing } from './sharing.ts'
 import { CHUNK_BYTES } from './snapshot-format.ts'
 
 export interface SqlEngineComponents {
@@ -89,8 +89,6 @@ export class SqlEngine implements SqlOperations {
     readonly factory: SessionFactory
   }
   readonly #analyses = new AnalysisCache()
-  /** Whether this build of SQLite allows several commands to share a transaction. */
-  readonly sharesTransactions: boolean
 
   constructor(components: SqlEngineComponents, init: SqlEngineInit = {}) {
     const { binary, isShared = false, disk, now, elapsedMs } = components
@@ -110,12 +108,7 @@ export class SqlEngine implements SqlOperations {
         elapsedMs,
       })
       this.#state = new SqlState(shared, { isShared, disk }, init.outcomeLimits)
-      this.sharesTransactions = areDrawsAlike(this.#sessions.binary, this.#sessions.factory)
-      this.#applier = new SqlApplier(
-        this.#state,
-        new Sharing(this.#analyses, this.sharesTransactions),
-        components.onEntry,
-      )
+      this.#applier = new SqlApplier(this.#state, new Sharing(this.#analyses), components.onEntry)
       this.#emptyDatabase = new Database(shared, new BlockFile())
     } catch (error) {
       throw engineFailed('the SQL engine cannot start', error)

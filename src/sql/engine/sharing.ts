@@ -2,12 +2,7 @@
 
 import { foreignKeysOf, hasSettings } from '../batches/plan.ts'
 import type { PragmaMarks } from '../batches/pragma-marks.ts'
-import { BlockFile } from '../pages/block-file.ts'
-import type { SessionFactory, SqliteSession } from '../session/session.ts'
-import { NOTHING_STICKY } from '../sqlite/connection.ts'
 import { isEstimated } from '../sqlite/execution-guard.ts'
-import { statementSeed } from '../sqlite/random.ts'
-import type { SqliteBinary } from '../sqlite/sqlite-binary.ts'
 import type { AnalysisCache } from '../text/analysis-cache.ts'
 import type { SqlCommand } from '../types.ts'
 import type { EngineItem } from './applier.ts'
@@ -36,17 +31,14 @@ export interface SharingItem extends EngineItem {
 
 export class Sharing {
   readonly #analyses: AnalysisCache
-  readonly #isAllowed: boolean
   /** The number of statements that have run in shared transactions since a shared transaction last failed. */
   #sinceFailure = 0
   /** The backoff after frequent failures: how many more statements must run without sharing a transaction. */
   #aloneLeft = 0
   #penalty = 0
 
-  /** `isAllowed` says whether this SQLite build supports shared transactions, see {@link areDrawsAlike}. */
-  constructor(analyses: AnalysisCache, isAllowed: boolean) {
+  constructor(analyses: AnalysisCache) {
     this.#analyses = analyses
-    this.#isAllowed = isAllowed
   }
 
   /**
@@ -92,7 +84,6 @@ export class Sharing {
 
   #canShare(item: EngineItem): item is SharingItem {
     const { command } = item
-    if (!this.#isAllowed) return false
     if (command.mode === 'load' || command.mode === 'query') return false
     if (command.device !== undefined || command.deviceSeed !== undefined) return false
     if (command.caller !== undefined || command.qualifyColumns === true || !isEstimated(command)) return false
@@ -115,49 +106,4 @@ function usesSameConnection([first]: readonly SharingItem[], { command }: Sharin
 
 function statementsIn(items: readonly SharingItem[]): number {
   return items.reduce((sum, { command }) => sum + command.statements.length, 0)
-}
-
-/**
- * Test cases for {@link areDrawsAlike}: how many random bytes a statement consumes before SQLite starts its journal.
- * They fall inside one block of the random generator, and around the block boundary.
- */
-const DRAWN_BEFORE = [1, 59, 60, 61, 62, 63, 64, 65] as const
-
-const known = new WeakMap<SqliteBinary, boolean>()
-
-/**
- * Tests, once per SQLite build, that sharing a transaction does not change a statement's random numbers. If it does,
- * sharing is disabled.
- *
- * SQLite consumes four random bytes when a transaction starts its journal, which would affect only the first statement
- * that writes. `Generator.takeBack` compensates for this, but relies on how the build uses its generator and what it
- * writes into a journal.
- */
-export function areDrawsAlike(binary: SqliteBinary, sessions: SessionFactory): boolean {
-  const before = binary.facts?.areDrawsAlike ?? known.get(binary)
-  if (before !== undefined) return before
-  const session = sessions.open(new BlockFile(), NOTHING_STICKY)
-  session.vfs.begin(0, 'write')
-  session.connection.run('CREATE TABLE draws (drawn)')
-  const alike = DRAWN_BEFORE.every((bytes) => isSame(session, bytes))
-  known.set(binary, alike)
-  return alike
-}
-
-/** Checks that a write generates the same random bytes as a read with the same seed. */
-function isSame(session: SqliteSession, bytes: number): boolean {
-  const { connection } = session
-  const draw = `SELECT hex(randomblob(${bytes})) FROM (VALUES (1), (2))`
-  const run = <T>(take: () => T): T => {
-    connection.seed(statementSeed(bytes, 1, 2))
-    return take()
-  }
-  const expected = run(() => connection.texts(draw))
-  connection.run('DELETE FROM draws')
-  run(() => connection.run(`INSERT INTO draws ${draw}`))
-  connection.control('BEGIN')
-  for (let i = 0; i < 2; i++) run(() => connection.run(`INSERT INTO draws ${draw}`))
-  connection.control('COMMIT')
-  const drawn = connection.texts('SELECT drawn FROM draws ORDER BY rowid')
-  return drawn.join() === [...expected, ...expected, ...expected].join()
 }

@@ -8,11 +8,14 @@ import { ChangeHook } from '../changes/change-hook.ts'
 import type { ChangeRecorder, ChangeSource } from '../changes/change-recorder.ts'
 import type { ChangeWatch } from '../changes/types.ts'
 import { EngineFailure, StatementError } from '../errors.ts'
-import { ChangeTriggers } from '../legacy/change-triggers.ts'
-import { ColumnOrigins } from '../legacy/column-origins.ts'
-import { Level4Access, RowPlan } from '../legacy/row-access.ts'
-import { RowAuthorizer } from '../legacy/row-authorizer.ts'
-import { checkedRule } from '../legacy/rule-text.ts'
+import {
+  ChangeTriggers,
+  ColumnOrigins,
+  checkedRule,
+  Level4Access,
+  RowAuthorizer,
+  RowPlan,
+} from '../legacy/index.ts'
 import type { RowCaller, StoredSetting } from '../portable/index.ts'
 import { CallerFunctions } from '../row-security/caller-functions.ts'
 import { RowSecurity } from '../row-security/row-security.ts'

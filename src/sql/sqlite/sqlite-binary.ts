@@ -1,13 +1,5 @@
 /** Creates SQLite instances from a self-contained WebAssembly module, which is compiled once. */
-import {
-  BUILD_NAMES,
-  type BuildFacts,
-  type BuildName,
-  buildFor,
-  factsAbout,
-  type SqliteCode,
-  sqliteCode,
-} from '../shipped-sqlite.ts'
+import { BUILD_NAMES, type BuildName, buildFor, type SqliteCode, sqliteCode } from '../shipped-sqlite.ts'
 import {
   addCallback,
   InstanceMemory,
@@ -184,19 +176,16 @@ export interface SqliteInstance {
 /** Creates instances. */
 export interface SqliteBinary {
   instantiate(): SqliteInstance
-  /** Known properties of the build. If absent, the build is probed before use. */
-  readonly facts?: BuildFacts | undefined
 }
 
 /** Compiles SQLite lazily. Compilation and the first statements take about 0.1 s, a cost that threads share. */
-export function compileSqlite({ build, wasm }: SqliteCode = sqliteCode()): SqliteBinary {
+export function compileSqlite({ wasm }: SqliteCode = sqliteCode()): SqliteBinary {
   let module: WasmModule | undefined
   return {
     instantiate: () => {
       module ??= new Wasm.Module(wasm)
       return instantiate(module)
     },
-    facts: factsAbout(build),
   }
 }
 

@@ -23,7 +23,7 @@ import {
   StatementError,
   StepsInDoubt,
 } from '../errors.ts'
-import { standAlone } from '../legacy/stand-alone.ts'
+import { standAlone } from '../legacy/index.ts'
 import { isTyped } from '../portable/index.ts'
 import type { RowSecurity } from '../row-security/row-security.ts'
 import { keepingRules } from '../row-security/schema-change.ts'

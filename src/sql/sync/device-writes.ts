@@ -18,7 +18,7 @@ import {
 } from '../../base/index.ts'
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
 import { crashedIn, replicatedDetails, resultOfError, SKIPPED, StatementError } from '../errors.ts'
-import { inspectLevel4Request } from '../legacy/caller-statement.ts'
+import { inspectLevel4Request } from '../legacy/index.ts'
 import { stepsOfTexts } from '../limits.ts'
 import { namesIn, quoteString, type RowCaller } from '../portable/index.ts'
 import { forbiddenVerb, inspectCallerRequest } from '../row-security/caller-request.ts'

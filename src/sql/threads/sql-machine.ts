@@ -84,9 +84,6 @@ export interface SqlMachineInit {
 /** After these errors, the machine must be restarted or restored. */
 const FAILURES = ['SQL_ENGINE_FAILED', 'SQL_DATABASE_DAMAGED']
 
-const UNSHARED =
-  'write batching is disabled, because random() would not be deterministic with this SQLite build; writes take about twice as long to apply'
-
 /** The most bytes of a snapshot in flight to the worker. */
 const RESTORE_WINDOW_BYTES = 1024 * 1024
 
@@ -178,9 +175,8 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
     if (this.#init.readsInline) this.#inline = new InlineReads(this.#readers, this.#pageFile?.shared)
     this.#drafts = this.#makeDrafts(this.#readers)
     try {
-      const { sharesTransactions, build } = await this.#engine.call('start', undefined)
+      const { build } = await this.#engine.call('start', undefined)
       this.#build = build
-      if (!sharesTransactions) this.#logger.warn({}, UNSHARED)
     } catch (error) {
       const isOurs = this.#worker === worker // false if `stop` has already taken the worker
       if (isOurs) this.#worker = undefined

@@ -49,7 +49,7 @@ function engineCalls(engine: SqlEngine, digests: DigestQueue) {
   }
   return {
     /** Responds when the engine is ready. */
-    start: () => ({ sharesTransactions: engine.sharesTransactions, build: engine.build }),
+    start: () => ({ build: engine.build }),
     apply({ items, readers }: ApplyArgs): PackedOutcomes {
       digests.stateChanges()
       const outcomes: RequestOutcome<readonly SqlResult[]>[] = []

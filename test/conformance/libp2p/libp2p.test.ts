@@ -15,7 +15,7 @@ const TIMEOUT_MS = 900_000
 
 // Two threads get 32 of 33 connections.
 test.for([0, 2])(
-  'a program on go-libp2p pings a node with %i front threads, and stores and reads keys',
+  'a program on go-libp2p pings a node with %i I/O workers, and stores and reads keys',
   {
     timeout: TIMEOUT_MS,
   },

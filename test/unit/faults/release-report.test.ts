@@ -111,7 +111,7 @@ const fix = (n) => commit(`raft: fix ${n}`, { [LOG]: `${SOURCE}export const b = 
 
 test.each([
   ['the command line', { 'src/cli/main.ts': 'run()' }],
-  ['the console', { 'src/server/console/page/app.tsx': 'run()' }],
+  ['the console', { 'src/console/app.tsx': 'run()' }],
   ['tests', { 'test/a.ts': 'run()' }],
   ['comments', { [LOG]: SOURCE.replace('Old.', 'New,\n * and longer.').replace('1n,', '1n, // One.\n') }],
 ])('late fixes - a release may follow its report by changes to %s', (_, files) => {

@@ -51,11 +51,11 @@ export interface NodeInit extends Settings {}
   'server/workers/worker.ts': 'export {}\n',
   'cli/shell/main.ts': 'export {}\n',
   'cli/rqlited/main.ts': 'export {}\n',
-  'server/console/page/index.html': '<main></main>',
-  'server/console/page/main.tsx': 'export {}\n',
-  'server/console/page/highlighter.ts': 'export {}\n',
-  'server/console/page/style.css': 'main {}\n',
-  'server/console/page/tsconfig.json': '{}',
+  'console/index.html': '<main></main>',
+  'console/main.tsx': 'export {}\n',
+  'console/highlighter.ts': 'export {}\n',
+  'console/style.css': 'main {}\n',
+  'console/tsconfig.json': '{}',
   'cli/main.ts': `import { VERSION } from '../version.ts'
 console.log(VERSION)
 if (process.argv[2] === 'wait') await new Promise((resolve) => process.stdin.once('data', resolve))

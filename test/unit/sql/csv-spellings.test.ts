@@ -3,7 +3,7 @@ import { DatabaseSync } from 'node:sqlite'
 import { parse } from 'csv-parse'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { toCsv } from '../../../src/server/console/page/export.ts'
+import { toCsv } from '../../../src/console/export.ts'
 import { toCell } from '../../../src/server/gateway/sql/values.ts'
 import { importStatements, planImport } from '../../../src/sql/portable/index.ts'
 

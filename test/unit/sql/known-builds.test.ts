@@ -4,17 +4,61 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { expect, it, onTestFinished } from 'vitest'
-import { areDrawsAlike } from '../../../src/sql/engine/sharing.ts'
+import { BlockFile } from '../../../src/sql/pages/block-file.ts'
 import { SessionFactory } from '../../../src/sql/session/session.ts'
 import { BUILD_NAMES, readSqliteCode, sqliteCode } from '../../../src/sql/shipped-sqlite.ts'
+import { NOTHING_STICKY } from '../../../src/sql/sqlite/connection.ts'
+import { statementSeed } from '../../../src/sql/sqlite/random.ts'
 import { compileSqlite, type SqliteBinary } from '../../../src/sql/sqlite/sqlite-binary.ts'
 import { TestEngine } from './support.ts'
 
-it.each(BUILD_NAMES)('the build %s - behaves as recorded', (name) => {
-  const { instantiate, facts } = compileSqlite(sqliteCode(name))
-  const examined: SqliteBinary = { instantiate }
-  const sessions = new SessionFactory(examined, false)
-  expect(facts).toMatchObject({ areDrawsAlike: areDrawsAlike(examined, sessions) })
+/**
+ * SQLite draws four random bytes when a transaction starts its journal, which would affect only the first statement
+ * that writes. `Generator.takeBack` compensates for this, but relies on how the build uses its generator and what it
+ * writes into a journal. Without it, replicas that batch entries differently would store different random numbers.
+ */
+function areDrawsAlike(binary: SqliteBinary): boolean {
+  const { connection, vfs } = new SessionFactory(binary, false).open(new BlockFile(), NOTHING_STICKY)
+  vfs.begin(0, 'write')
+  connection.run('CREATE TABLE draws (drawn)')
+  // Draws that end inside one block of the generator, and around the block's boundary.
+  return [1, 59, 60, 61, 62, 63, 64, 65].every((bytes) => {
+    const draw = `SELECT hex(randomblob(${bytes})) FROM (VALUES (1), (2))`
+    const run = (take) => {
+      connection.seed(statementSeed(bytes, 1, 2))
+      return take()
+    }
+    const expected = run(() => connection.texts(draw))
+    connection.run('DELETE FROM draws')
+    run(() => connection.run(`INSERT INTO draws ${draw}`))
+    connection.control('BEGIN')
+    for (let i = 0; i < 2; i++) run(() => connection.run(`INSERT INTO draws ${draw}`))
+    connection.control('COMMIT')
+    const drawn = connection.texts('SELECT drawn FROM draws ORDER BY rowid')
+    return drawn.join() === [...expected, ...expected, ...expected].join()
+  })
+}
+
+it.each(BUILD_NAMES)('the build %s - draws the same random numbers in a shared transaction', (name) => {
+  expect(areDrawsAlike(compileSqlite(sqliteCode(name)))).toBe(true)
+})
+
+it('a build that writes its journals differently - would be noticed', () => {
+  const journalMagic = Buffer.from('d9d505f920a163d7', 'hex')
+  const instantiate = () => {
+    const instance = compileSqlite().instantiate()
+    const { api, memory } = instance
+    const addFunction = (callback, signature) => {
+      if (signature !== 'iiiij') return api.addFunction(callback, signature) // not a file's read or write
+      return api.addFunction((...values) => {
+        const start = memory.bytes.subarray(Number(values[1]), Number(values[1]) + journalMagic.length)
+        if (journalMagic.equals(start)) start.fill(0)
+        return callback(...values)
+      }, signature)
+    }
+    return { ...instance, api: { ...api, addFunction } }
+  }
+  expect(areDrawsAlike({ instantiate })).toBe(false)
 })
 
 it.each([

@@ -10,31 +10,20 @@ import { binary, resultsOf, snapshotOf, stmt, tag, timeless } from './support.ts
 
 /** The signature of functions that read from a file, and of those that write to one. */
 const FILE_CALL = 'iiiij'
-/** The beginning of a journal. */
-const JOURNAL_MAGIC = Buffer.from('d9d505f920a163d7', 'hex')
 
 /** Counts instances and their file operations. */
 class WatchedBinary implements SqliteBinary {
   instances = 0
   fileCalls = 0
-  /** Whether journals are written in an unknown way. */
-  readonly #hidesJournals: boolean
-
-  constructor({ hidesJournals = false } = {}) {
-    this.#hidesJournals = hidesJournals
-  }
 
   instantiate(): ReturnType<SqliteBinary['instantiate']> {
     this.instances++
     const instance = binary.instantiate()
-    const { api, memory } = instance
+    const { api } = instance
     const addFunction: typeof api.addFunction = (callback, signature) => {
       if (signature !== FILE_CALL) return api.addFunction(callback, signature)
       const watched = (...values: never[]): number | undefined => {
         this.fileCalls++
-        const at = Number(values[1])
-        const start = memory.bytes.subarray(at, at + JOURNAL_MAGIC.length)
-        if (this.#hidesJournals && JOURNAL_MAGIC.equals(start)) start.fill(0)
         return callback(...values)
       }
       return api.addFunction(watched, signature)
@@ -162,7 +151,7 @@ describe('sql sharing', () => {
   })
 
   it('is rarely tried where most fail, and always again once they no longer do', () => {
-    const sharing = new Sharing(new AnalysisCache(), true)
+    const sharing = new Sharing(new AnalysisCache())
     const items = inserts(20).map((statement, i) => itemOf(statement, i))
     const triesIn = (batches: number, succeed: boolean): number => {
       let tries = 0
@@ -179,15 +168,5 @@ describe('sql sharing', () => {
     expect(triesIn(100, true)).toBe(100)
     sharing.failed([]) // after many successes
     expect(triesIn(1, true)).toBe(1)
-  })
-
-  it('is disabled with a build of SQLite whose random numbers work differently', () => {
-    const unknown = new Batches({ binary: new WatchedBinary({ hidesJournals: true }) })
-    const known = new Batches()
-    expect([unknown.engine.sharesTransactions, known.engine.sharesTransactions]).toEqual([false, true])
-    const alone = new Batches({ binary: new WatchedBinary({ hidesJournals: true }) })
-    unknown.apply(inserts(10))
-    for (const insert of inserts(10)) alone.apply([insert])
-    expect(snapshotOf(unknown.engine).equals(snapshotOf(alone.engine))).toBe(true)
   })
 })

@@ -4,7 +4,6 @@ import { OUTCOME_LIMITS } from '../../../src/raft/dedup/index.ts'
 import { createSqlMachine, type SqlApplyItem, type SqlMachine } from '../../../src/sql/index.ts'
 import { SQL_PATTERN_BYTES_MAX } from '../../../src/sql/limits.ts'
 import type { SqlMachineInit } from '../../../src/sql/threads/sql-machine.ts'
-import { recordingLogger } from '../cli/recording-logger.ts'
 import {
   resultsOf,
   rewritten,
@@ -293,16 +292,6 @@ describe('sql machine - lifecycle', () => {
     await expect(machine.start()).rejects.toThrow(/SQL worker failed: no engine today/)
     await expect(machine.query('default', [])).rejects.toThrow()
     await expect(machine.start()).rejects.toEqual(FAILED)
-  })
-
-  it('an engine that cannot share transactions says so when it starts', async () => {
-    const logger = recordingLogger()
-    const machine = createSqlMachine({ logger }, { worker: worker('unshared-worker') })
-    machines.push(machine)
-    await machine.start()
-    expect(logger.lines).toContainEqual(
-      expect.objectContaining({ message: expect.stringMatching(/write batching is disabled/) }),
-    )
   })
 
   it('an engine that fails while applying - none of its changes can be read', async () => {

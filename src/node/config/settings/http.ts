@@ -42,7 +42,7 @@ export const HTTP_SETTINGS = {
     fallback: undefined,
     fills: 'http.threads',
     group: 'HTTP API',
-    help: 'I/O workers for the HTTP API, gateway and client library, started immediately (Linux only); 0 or 1 uses the main thread. Default: one per CPU, 2 to 8, as memory allows, started when reads saturate the main thread and a CPU is idle; from 4 CPUs on, also for other loads',
+    help: 'I/O workers for the HTTP API, gateway and client library, started immediately (Linux only); 0 or 1 uses the main thread. Default: none below 4 CPUs; otherwise one per CPU, up to 8, as memory allows, started when the main thread is saturated and a CPU is idle',
     value: 'n',
     flag: 'http-threads',
     env: ['DEBROS_HTTP_THREADS'],

@@ -3,7 +3,7 @@
 import { z } from 'zod'
 import { RIGHTS } from '../../../api/access/index.ts'
 import { claimsIn } from '../authentication.ts'
-import { type Call, get, json, OK, type Route, route } from '../route.ts'
+import { get, json, type MainCall, type MainRoute, OK, route } from '../route.ts'
 
 const COMMON = { authenticated: z.boolean(), namespace: z.string(), require_auth: z.boolean() }
 const ADDRESS = { address: z.string().optional().describe('The wallet, if any') }
@@ -34,7 +34,7 @@ const GRANT = z.object({
   rights: z.array(z.enum(RIGHTS)).describe('Replaces the previous rights; empty denies everything'),
 })
 
-export const IDENTITY_ROUTES: readonly Route[] = [
+export const IDENTITY_ROUTES: readonly MainRoute[] = [
   get('/v1/auth/whoami', {
     access: 'caller',
     summary: 'Get the identity of the caller',
@@ -70,7 +70,7 @@ export const IDENTITY_ROUTES: readonly Route[] = [
   }),
 ]
 
-function describe({ caller, gateway }: Call): object {
+function describe({ caller, gateway }: MainCall): object {
   const { method, principal, namespace, credential = '' } = caller
   const common = { authenticated: method !== 'none', namespace, require_auth: gateway.requireAuth }
   const address = principal.kind === 'wallet' ? { address: principal.wallet } : {}

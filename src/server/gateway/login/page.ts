@@ -12,14 +12,14 @@ import { isLoopback } from '../../../api/access/index.ts'
 import { checkNamespace, DEFAULT_NAMESPACE } from '../../../base/index.ts'
 import { pageHeaders } from '../../http/index.ts'
 import { invalidRequest } from '../errors.ts'
-import { type Call, get, type Route } from '../route.ts'
+import { get, type MainCall, type MainRoute } from '../route.ts'
 
 /** The callback URL's schema, used only for the documentation. `checkCallback` does the validation. */
 const CALLBACK = z
   .string()
   .regex(/^https?:\/\/(?:localhost|127\.0\.0\.1|\[::1\])(?::[1-9]\d{0,3})?(?:\/[\w./-]*)?$/)
 
-export const PAGE_ROUTES: readonly Route[] = [
+export const PAGE_ROUTES: readonly MainRoute[] = [
   get('/v1/auth/login', {
     access: 'public',
     summary: 'Get the wallet login page for an application on the same machine',
@@ -37,7 +37,7 @@ export const PAGE_ROUTES: readonly Route[] = [
   }),
 ]
 
-function showPage({ query }: Call): ReturnType<Route['handle']> {
+function showPage({ query }: MainCall): ReturnType<MainRoute['handle']> {
   const callback = checkCallback(query.get('callback') ?? '')
   checkNamespace(query.get('namespace') || DEFAULT_NAMESPACE)
   const nonce = randomBytes(16).toString('base64')

@@ -8,7 +8,7 @@ import { DEFAULT_NAMESPACE } from '../../../base/index.ts'
 import type { HttpReply } from '../../http/index.ts'
 import { GatewayError, invalidRequest } from '../errors.ts'
 import type { Origins } from '../origins.ts'
-import { type Call, get, json, post, type Route } from '../route.ts'
+import { get, json, type MainCall, type MainRoute, post } from '../route.ts'
 
 /** The error for JSON that is not an object, or has a field of the wrong type. */
 const REFUSAL = 'invalid json body'
@@ -47,7 +47,7 @@ const CHAINS: Readonly<Record<string, WalletChain>> = {
 }
 
 /** Extracts the wallet's signed challenge from the body. Throws a 400 if a required field is missing. */
-function proofIn({ gateway, request, body }: Call<z.output<typeof PROOF>>): WalletProof {
+function proofIn({ gateway, request, body }: MainCall<z.output<typeof PROOF>>): WalletProof {
   const { wallet, nonce, signature, message, chain_type } = body
   if (!wallet || !nonce || !signature) throw invalidRequest('wallet, nonce and signature are required')
   return {
@@ -69,7 +69,7 @@ function chainIn(type: string | null | undefined): { readonly chain?: WalletChai
 
 /** The options for the login service: the requested namespace, and whether it is shared. */
 function optionsFor(
-  { gateway, options, remoteAddress: address }: Pick<Call, 'gateway' | 'options' | 'remoteAddress'>,
+  { gateway, options, remoteAddress: address }: Pick<MainCall, 'gateway' | 'options' | 'remoteAddress'>,
   wanted: string | null | undefined,
 ) {
   const namespace = wanted || gateway.namespace
@@ -162,7 +162,7 @@ const REGISTERED = z.object({
 
 const KEY = z.object({ api_key: z.string(), namespace: z.string(), plan: z.string(), wallet: z.string() })
 
-export const WALLET_ROUTES: readonly Route[] = [
+export const WALLET_ROUTES: readonly MainRoute[] = [
   post('/v1/auth/challenge', {
     access: 'public',
     summary: 'Get a nonce for a wallet to sign',
@@ -193,7 +193,7 @@ export const WALLET_ROUTES: readonly Route[] = [
   }),
 ]
 
-async function challenge(call: Call<z.output<typeof CHALLENGE>>): Promise<HttpReply> {
+async function challenge(call: MainCall<z.output<typeof CHALLENGE>>): Promise<HttpReply> {
   const { wallet, purpose, namespace, chain_type } = call.body
   const site = siteOf(call.request.headers)
   const init = { site, ...chainIn(chain_type), ...(wallet && { wallet }) }
@@ -208,11 +208,11 @@ async function challenge(call: Call<z.output<typeof CHALLENGE>>): Promise<HttpRe
   })
 }
 
-async function logIn(call: Call<z.output<typeof PROOF>>): Promise<Login> {
+async function logIn(call: MainCall<z.output<typeof PROOF>>): Promise<Login> {
   return await call.services.login.verify(proofIn(call), optionsFor(call, call.body.namespace))
 }
 
-async function verify(call: Call<z.output<typeof PROOF>>): Promise<HttpReply> {
+async function verify(call: MainCall<z.output<typeof PROOF>>): Promise<HttpReply> {
   const { accessToken, refreshToken, apiKey } = await logIn(call)
   return json({
     ...tokenReply(accessToken),
@@ -225,7 +225,7 @@ async function verify(call: Call<z.output<typeof PROOF>>): Promise<HttpReply> {
 }
 
 async function register(
-  call: Call<z.output<typeof PROOF> & { readonly name?: string | null | undefined }>,
+  call: MainCall<z.output<typeof PROOF> & { readonly name?: string | null | undefined }>,
 ): Promise<HttpReply> {
   const { accessToken, wallet, publicKey } = await logIn(call)
   const { identity, apps } = call.services
@@ -239,7 +239,7 @@ async function register(
 }
 
 async function giveKey(
-  call: Call<z.output<typeof PROOF> & { readonly plan?: string | null | undefined }>,
+  call: MainCall<z.output<typeof PROOF> & { readonly plan?: string | null | undefined }>,
 ): Promise<HttpReply> {
   const { accessToken, apiKey, wallet } = await logIn(call)
   if (apiKey === undefined) throw notAnOwner()
@@ -275,7 +275,7 @@ const KEYS = z.object({
   ),
 })
 
-export const TOKEN_ROUTES: readonly Route[] = [
+export const TOKEN_ROUTES: readonly MainRoute[] = [
   post('/v1/auth/refresh', {
     access: 'public',
     summary: 'Exchange a refresh token for a new access token',
@@ -302,12 +302,12 @@ export const TOKEN_ROUTES: readonly Route[] = [
       access: 'public',
       summary: 'Get the public keys that verify access tokens (RFC 7517)',
       replies: { 200: KEYS },
-      handle: async ({ services }) => json({ keys: await services.login.tokenKeys() }),
+      handle: async ({ services }: MainCall) => json({ keys: await services.login.tokenKeys() }),
     }),
   ),
 ]
 
-async function refresh({ services, body, options }: Call<z.output<typeof REFRESH>>): Promise<HttpReply> {
+async function refresh({ services, body, options }: MainCall<z.output<typeof REFRESH>>): Promise<HttpReply> {
   const { refresh_token: refreshToken, namespace } = body
   if (!refreshToken) throw invalidRequest('refresh_token is required')
   const { signal } = options
@@ -321,7 +321,7 @@ async function logout({
   body,
   recognize,
   options,
-}: Call<z.output<typeof LOGOUT>>): Promise<HttpReply> {
+}: MainCall<z.output<typeof LOGOUT>>): Promise<HttpReply> {
   const { refresh_token: refreshToken, all } = body
   if (refreshToken) {
     await services.login.logout(refreshToken, { signal: options.signal })
@@ -336,7 +336,7 @@ async function logout({
   return json({ status: 'ok', revoked: 'all' })
 }
 
-async function exchangeKey({ services, caller, options }: Call): Promise<HttpReply> {
+async function exchangeKey({ services, caller, options }: MainCall): Promise<HttpReply> {
   if (caller.method === 'api_key') return json(tokenReply(await services.login.issueToken(options)))
   throw new GatewayError('AUTH_REQUIRED', 401, 'missing API key')
 }

@@ -97,12 +97,12 @@ export class CallerCache {
   }
 
   /** Changes whenever keys or rights do. */
-  get revision(): number {
+  get currentRevision(): number {
     return this.#revision === undefined ? Number.NaN : Atomics.load(this.#revision, 0)
   }
 
   #clearIfStale(): void {
-    const { revision } = this
+    const revision = this.currentRevision
     const nowMs = performance.now()
     const generation = this.#generation
     if (revision === generation.revision && nowMs < generation.untilMs && generation.count < ENTRIES_MAX)

@@ -116,7 +116,7 @@ export class WorkerDatabase {
     const { level = 'weak', transaction } = options
     if (lookups === undefined || level === 'strong' || needsMainThread(options)) return {}
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
-    const { revision } = callers
+    const revision = callers.currentRevision
     let access: SqlAccess = 'full'
     if (options.byPermissions !== true) {
       const decider =
@@ -134,7 +134,9 @@ export class WorkerDatabase {
     const approval = approvalFor(principal, access === 'read-only' ? 'query' : mode)
     const attempt = await lookups.attempt(level, read, countedAs(options, caller), approval)
     // Catching up may have revealed a revocation.
-    return isBound(principal) && callers.revision !== revision ? { ...attempt, results: undefined } : attempt
+    return isBound(principal) && callers.currentRevision !== revision
+      ? { ...attempt, results: undefined }
+      : attempt
   }
 }
 

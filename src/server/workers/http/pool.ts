@@ -40,11 +40,6 @@ import { PassedRequests } from './passed-requests.ts'
  * going through a worker only adds two thread wake-ups to each request.
  */
 const CONCURRENCY_MIN = 8
-/**
- * After this many consecutive writes, a worker closes the connection, so that the client may reconnect to the main
- * thread. On a machine without spare cores, writes are 25% faster when sent directly to the main thread.
- */
-export const WRITES_MAX = 64
 /** How long to wait for the workers' reports. A late report is left out of the response. */
 const COLLECT_MS = 1_000
 /** How long workers may take to stop after their grace period. */
@@ -98,8 +93,7 @@ export class HttpWorkerPool implements HttpWorkers {
   /** Call this for each response of the main thread. Returns whether the connection should move to a worker. */
   takeOver(isRead: boolean, inFlight: { readonly total: number }): boolean {
     const { when, count } = this.#init
-    const helps =
-      isRead || when === 'always' || (when === 'for any load' && inFlight.total >= CONCURRENCY_MIN)
+    const helps = isRead || when === 'always' || inFlight.total >= CONCURRENCY_MIN
     if (!helps || this.#isStopping) return false
     if (this.#started < count && this.#saturation.wantsThreads()) this.#grow(count)
     for (const { isListening } of this.#workers.values()) if (isListening) return true
@@ -187,9 +181,8 @@ export class HttpWorkerPool implements HttpWorkers {
 
   #add(row: number): void {
     assert(!this.#workers.has(row), 'a worker is only replaced after it has ended')
-    const { open, part, settings, callable, when } = this.#init
-    const { logger, counts, application } = this.#server
-    const init = { ...this.#server.init, writesMax: when === 'for reads' ? WRITES_MAX : undefined }
+    const { open, part, settings, callable } = this.#init
+    const { logger, counts, application, init } = this.#server
     const { headers } = application
     const logsDebug = logger.wantsDebug?.() ?? true
     const data: HttpWorkerData = { part, thread: row, init, counts, headers, settings, logsDebug }

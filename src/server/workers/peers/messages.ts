@@ -58,7 +58,7 @@ export type PeerMainMessage =
   | { readonly kind: 'stop' }
 
 /** Generates 32-bit ids: even for the main thread and odd for the worker, so that they never collide. */
-export function relayIds(side: 'main' | 'front'): () => number {
+export function relayIds(side: 'main' | 'worker'): () => number {
   let last = side === 'main' ? 0 : 1
   return () => {
     last = (last + 2) >>> 0

@@ -32,7 +32,7 @@ export class WorkerStreams {
    */
   readonly #proposal: Buffer
   readonly #muxers = new Map<number, StreamMuxer>()
-  readonly #nextId = relayIds('front')
+  readonly #nextId = relayIds('worker')
 
   constructor(components: WorkerStreamsComponents) {
     this.#components = components

@@ -80,7 +80,7 @@ const query = {
   request: ClientSqlRequest.encode({ sql, level: ClientReadLevel.NONE }),
 }
 
-test('client limits - count what front threads hold, until such a thread ends', async () => {
+test('client limits - count what I/O workers hold, until such a thread ends', async () => {
   const { connect, server } = await serve({ allRequestsBytesMax: 1_000 })
   const caller = connect()
   await caller.call(ping)

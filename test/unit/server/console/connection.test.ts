@@ -1,6 +1,6 @@
 /** Failover of the console's page. */
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { Connection } from '../../../../src/server/console/page/connection.ts'
+import { Connection } from '../../../../src/console/connection.ts'
 
 const REJECTION = { error: 'no leader', code: 'RAFT_NO_LEADER', outcome: 'not-applied', retryable: true }
 

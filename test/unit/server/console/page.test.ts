@@ -2,12 +2,12 @@
 import { execFileSync } from 'node:child_process'
 import { DatabaseSync } from 'node:sqlite'
 import { expect, test } from 'vitest'
-import { servedFrom } from '../../../../src/server/console/page/connection.ts'
-import { toCsv, toJson } from '../../../../src/server/console/page/export.ts'
-import { mergeEvents } from '../../../../src/server/console/page/recent-metrics.tsx'
-import { snippetsOf } from '../../../../src/server/console/page/snippets.ts'
-import { batchOf, splitStatements } from '../../../../src/server/console/page/statements.ts'
-import { type Place, pageOf, type Table } from '../../../../src/server/console/page/table-sql.ts'
+import { servedFrom } from '../../../../src/console/connection.ts'
+import { toCsv, toJson } from '../../../../src/console/export.ts'
+import { mergeEvents } from '../../../../src/console/recent-metrics.tsx'
+import { snippetsOf } from '../../../../src/console/snippets.ts'
+import { batchOf, splitStatements } from '../../../../src/console/statements.ts'
+import { type Place, pageOf, type Table } from '../../../../src/console/table-sql.ts'
 
 const TRIGGER = `CREATE TRIGGER cheap AFTER UPDATE ON orders BEGIN
   UPDATE totals SET kind = CASE WHEN new.v > 1 THEN 'dear' ELSE 'cheap' END;

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { RiskyWrites } from '../../../../src/server/console/page/risky-writes.ts'
+import { RiskyWrites } from '../../../../src/console/risky-writes.ts'
 
 test.each([
   ['delete from t -- WHERE id = 1', 1],

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { dateFormatOf } from '../../../../src/server/console/page/dates.ts'
-import { cellOfText } from '../../../../src/server/console/page/typed-values.ts'
+import { dateFormatOf } from '../../../../src/console/dates.ts'
+import { cellOfText } from '../../../../src/console/typed-values.ts'
 
 test.each([
   ['007', '', null, '007'],

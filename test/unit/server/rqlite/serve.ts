@@ -38,8 +38,8 @@ export async function serve(
   const { open = true, logger = silentLogger, ...init } = options
   const node = new FakeNode()
   const counters = new Counters()
-  // With `FRONT_THREADS=2`, the same tests show that callers do not notice such threads.
-  const threads = Number(process.env.FRONT_THREADS ?? 0)
+  // With `IO_WORKERS=2`, the same tests show that callers do not notice such threads.
+  const threads = Number(process.env.IO_WORKERS ?? 0)
   const server = createRqliteServer(
     { node: () => (open ? node : undefined), logger, counters, workers: httpWorkers(openIoWorkers()) },
     {

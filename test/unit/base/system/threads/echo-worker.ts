@@ -1,4 +1,4 @@
-/** A front thread whose parts answer with its id, or fail. */
+/** An I/O worker whose parts answer with its id, or fail. */
 import { parentPort, threadId } from 'node:worker_threads'
 import { serveParts } from '../../../../../src/base/system/index.ts'
 

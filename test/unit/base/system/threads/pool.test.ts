@@ -23,7 +23,7 @@ function pool() {
   return { part, workers }
 }
 
-describe('front threads', () => {
+describe('I/O workers', () => {
   test('are shared by the parts of all ports, and end with their last', async () => {
     const { part, workers } = pool()
     const [api, gateway, other] = [part(1), part(1), part(2)]

@@ -4,21 +4,21 @@ import { describe, expect, test, vi } from 'vitest'
 import { Relay } from '../../../../../src/base/system/index.ts'
 
 function pair() {
-  const packets = { toFront: [], toMain: [] }
-  const front = new Relay((packet) => packets.toMain.push(packet))
-  const main = new Relay((packet) => packets.toFront.push(packet))
+  const packets = { toWorker: [], toMain: [] }
+  const worker = new Relay((packet) => packets.toMain.push(packet))
+  const main = new Relay((packet) => packets.toWorker.push(packet))
   const deliver = () => {
     for (
-      front.flush(), main.flush();
-      packets.toMain.length + packets.toFront.length > 0;
-      front.flush(), main.flush()
+      worker.flush(), main.flush();
+      packets.toMain.length + packets.toWorker.length > 0;
+      worker.flush(), main.flush()
     ) {
       for (const packet of packets.toMain.splice(0)) main.receive(packet)
-      for (const packet of packets.toFront.splice(0)) front.receive(packet)
+      for (const packet of packets.toWorker.splice(0)) worker.receive(packet)
     }
   }
-  const connect = (id) => [front, main].map((relay) => endOf(relay, id))
-  return { front, main, packets, deliver, connect }
+  const connect = (id) => [worker, main].map((relay) => endOf(relay, id))
+  return { worker, main, packets, deliver, connect }
 }
 
 function endOf(relay, id) {

@@ -36,7 +36,7 @@ function serve(principal = KEY) {
   return { identity, callers: new CallerCache(link(bridgeTo({ identity })).remote, identity.revision) }
 }
 
-describe('callers in a front thread', () => {
+describe('callers in an I/O worker', () => {
   test('are asked about once, for each credential and address', async () => {
     const { identity, callers } = serve()
     await Promise.all([1, 2, 3].map(() => callers.authenticate(TEXT, '10.0.0.1')))

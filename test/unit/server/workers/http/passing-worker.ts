@@ -1,4 +1,4 @@
-/** A front thread that answers nothing itself. */
+/** An I/O worker that answers nothing itself. */
 import { parentPort } from 'node:worker_threads'
 import { serveParts } from '../../../../../src/base/system/index.ts'
 import { serveHttp } from '../../../../../src/server/workers/http/serve.ts'

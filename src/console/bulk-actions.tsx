@@ -1,0 +1,129 @@
+/** Exports or deletes many rows of a table. */
+import type { JSX } from 'preact'
+import { useEffect, useRef, useState } from 'preact/hooks'
+import { STALE } from '../sql/portable/index.ts'
+import { useActing, useRunSql } from './acting.tsx'
+import { useDeleteEffects } from './delete-effects.ts'
+import { type Batches, batchesOf, type Format, fileOf, save } from './export.ts'
+import { countText, Dialog } from './parts.tsx'
+import { OutcomeNotice, useOutcome, useRowChanges } from './row-changes.tsx'
+import { assertUnchanged, rowOf, type ShownRow, selectAll } from './row-sql.ts'
+import { useAction, useShared } from './state.tsx'
+import { withStrictNames } from './statements.ts'
+import { readSchema, type Table } from './table-sql.ts'
+
+interface Selected {
+  readonly table: Table
+  readonly rows: readonly ShownRow[]
+}
+
+/** Exports the selected rows or, if there are none, all rows of the clause `from`. */
+export function ExportRows({ table, rows, from }: Selected & { readonly from: string }): JSX.Element {
+  const { connection, say } = useShared()
+  const { user } = useActing()
+  const runSql = useRunSql()
+  const [count, setCount] = useState(0)
+  const [isBusy, act] = useAction((problem) => say(`Nothing was exported: ${problem}`, true))
+  const running = useRef<AbortController>(undefined)
+  const cancel = (): void => running.current?.abort(new Error('the export was cancelled'))
+  useEffect(() => cancel, [])
+
+  /** Reads the rows again, because the grid has only the start of long values. */
+  async function* selectedRows(signal: AbortSignal): Batches {
+    const statements = [
+      ...rows.map((row) => assertUnchanged(table, row)),
+      ...rows.map((row) => rowOf(table, row)),
+    ]
+    // This node serves a linearizable read itself. An older leader would ignore `typed`.
+    const { results } = await runSql(
+      { statements, transaction: true, typed: true, level: 'linearizable' },
+      signal,
+    )
+    const message = results.find((result) => result.kind === 'error')?.message
+    if (message && !message.includes(STALE)) throw new Error(message)
+    const found = results.slice(rows.length).flatMap((result) => (result.kind === 'rows' ? result.rows : []))
+    if (message || found.length !== rows.length) throw new Error('a row has changed. Refresh, and try again.')
+    yield found
+  }
+  async function checkColumns(signal: AbortSignal): Promise<void> {
+    const current = (await readSchema(connection, signal)).find(({ name }) => name === table.name)
+    if (JSON.stringify(current?.columns) !== JSON.stringify(table.columns))
+      throw new Error('the columns have changed. Refresh, and try again.')
+  }
+  async function run(format: Format): Promise<void> {
+    running.current = new AbortController()
+    const { signal } = running.current
+    setCount(0)
+    await checkColumns(signal)
+    const sql = withStrictNames(`${selectAll(table)} ${from}`)
+    const batches =
+      rows.length > 0
+        ? selectedRows(signal)
+        : batchesOf(await connection.open('export', { sql, user }, signal))
+    const columns = table.columns.map(({ name }) => name)
+    const { file, total } = await fileOf(format, columns, batches, setCount)
+    // A column may have been added between the first check and the snapshot.
+    await checkColumns(signal)
+    signal.throwIfAborted()
+    save(`${table.name}.${format.toLowerCase()}`, file)
+    say(`Exported ${countText(total, 'row')}`)
+  }
+  const label = rows.length > 0 ? 'Export selected' : 'Export all'
+  return (
+    <span class="copy-as">
+      {isBusy ? `Exporting, ${countText(count, 'row')} so far` : label}
+      {(['CSV', 'JSON'] as const).map((format) => (
+        <button
+          type="button"
+          class="plain"
+          key={format}
+          aria-label={`${label} as ${format}`}
+          aria-disabled={isBusy}
+          onClick={() => act(() => run(format))}
+        >
+          {format}
+        </button>
+      ))}
+      {isBusy && (
+        <button type="button" class="plain" onClick={cancel}>
+          Cancel
+        </button>
+      )}
+    </span>
+  )
+}
+
+export function DeleteRows({
+  table,
+  rows,
+  close,
+}: Selected & { readonly close: (isChanged: boolean) => void }): JSX.Element {
+  const { remove } = useRowChanges(table)
+  const { outcome, finish } = useOutcome(table, close)
+  const [isBusy, act] = useAction()
+  const { user } = useActing()
+  const effects = useDeleteEffects(table, rows, !user)
+  const count = countText(rows.length, 'row')
+  const run = (): Promise<void> => finish(remove(rows), `Deleted ${count}`)
+  // After a failure, the grid's rows may be out of date.
+  const leave = (): void => close(outcome?.kind === 'error')
+  return (
+    <Dialog title={`Delete ${count} from ${table.name}?`} close={leave}>
+      {(effects ?? ['Checking what else this changes…']).map((effect) => (
+        <p class="notice" role="status" key={effect}>
+          {effect}
+        </p>
+      ))}
+      <p>{user ? "This user's writes are rolled back." : 'This cannot be undone.'}</p>
+      <OutcomeNotice outcome={outcome} />
+      <div class="tools">
+        <button type="button" onClick={leave}>
+          Close
+        </button>
+        <button type="button" class="danger" disabled={isBusy || !effects} onClick={() => act(run)}>
+          Confirm delete
+        </button>
+      </div>
+    </Dialog>
+  )
+}

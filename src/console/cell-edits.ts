@@ -1,0 +1,76 @@
+/** Saves edited cells in order and in the background, so that the user can keep typing. */
+import { useRef, useState } from 'preact/hooks'
+import type { Cell } from '../server/console/index.ts'
+import { type Outcome, useRowChanges } from './row-changes.tsx'
+import type { ShownRow } from './row-sql.ts'
+import { textOf, useIsClosed, useShared } from './state.tsx'
+import type { Column, Table } from './table-sql.ts'
+import { cellOfText } from './typed-values.ts'
+
+export interface SheetRow extends ShownRow {
+  /** Unique on the page. */
+  readonly id: string
+}
+
+export interface Edit {
+  /** The row as it was when editing began. */
+  readonly row: SheetRow
+  readonly column: Column
+  readonly text: string
+  /** Why it was not saved. */
+  readonly outcome?: Outcome
+}
+
+export interface CellEdits {
+  /** Edits that are being saved or have failed, at most one per cell. */
+  readonly unsaved: readonly Edit[]
+  readonly commit: (edit: Edit) => void
+  readonly discard: (edit: Edit) => void
+}
+
+/** `onSaved` gets the row as stored, or undefined if the rows must be read again. */
+export function useCellEdits(table: Table, onSaved: (row: SheetRow | undefined) => void): CellEdits {
+  const { say } = useShared()
+  const { save } = useRowChanges(table)
+  const [unsaved, setUnsaved] = useState<readonly Edit[]>([])
+  const queue = useRef(Promise.resolve())
+  // What our own saves made of each row. Otherwise the next edit would take them for someone else's change.
+  const successors = useRef(new WeakMap<SheetRow, SheetRow>()).current
+  const latest = (row: SheetRow): SheetRow => {
+    const next = successors.get(row)
+    return next ? latest(next) : row
+  }
+  const isClosed = useIsClosed()
+  const replace = ({ row, column }: Edit, ...next: Edit[]): void =>
+    setUnsaved((all) => [...all.filter((one) => !isAt(one, row, column)), ...next])
+
+  async function write({ row, column, text }: Edit): Promise<Outcome> {
+    const at = table.columns.indexOf(column)
+    const seen: Cell = row.cells[at] ?? null
+    const to = cellOfText(text, column, seen)
+    if (to === seen) return { kind: 'done' }
+    const known = latest(row)
+    const outcome = await save({ ...known, cells: known.cells.with(at, seen) }, [{ column: column.name, to }])
+    if (outcome.kind === 'done') {
+      const stored = outcome.cells && { ...known, cells: outcome.cells }
+      if (stored) successors.set(known, stored)
+      onSaved(stored)
+    }
+    if (outcome.kind === 'error' && outcome.isInDoubt) onSaved(undefined)
+    return outcome
+  }
+  function commit(edit: Edit): void {
+    replace(edit, edit)
+    queue.current = queue.current.then(async () => {
+      const outcome = await write(edit).catch((error): Outcome => ({ kind: 'error', message: textOf(error) }))
+      if (outcome.kind === 'done') replace(edit)
+      else if (!isClosed()) replace(edit, { ...edit, outcome })
+      else if (outcome.kind === 'error') say(`${table.name}.${edit.column.name}: ${outcome.message}`, true)
+    })
+  }
+  return { unsaved, commit, discard: (edit) => replace(edit) }
+}
+
+export function isAt(edit: Edit, row: SheetRow, column: Column): boolean {
+  return edit.row.id === row.id && edit.column.name === column.name
+}

@@ -1,0 +1,108 @@
+/** Writes rows, for both the grid and the row dialog, and explains why nothing was written. */
+import type { JSX } from 'preact'
+import { useState } from 'preact/hooks'
+import type { Cell, Result } from '../server/console/index.ts'
+import { NOT_DELETED, STALE } from '../sql/portable/index.ts'
+import { DenyingRules, StatementError, useActing, useRunSql } from './acting.tsx'
+import { mayBeApplied } from './connection.ts'
+import {
+  assertUnchanged,
+  type Change,
+  deleteAllOf,
+  insertOf,
+  rowOf,
+  type ShownRow,
+  updateOf,
+} from './row-sql.ts'
+import { textOf, useIsClosed, useShared } from './state.tsx'
+import type { Statement, Table } from './table-sql.ts'
+
+/** Only `done` means that the write was applied. `allowed` and `skipped` come from acting as a user. */
+export type Outcome =
+  | {
+      readonly kind: 'done' | 'allowed'
+      /** The saved row, unless its key changed. */
+      readonly cells?: readonly Cell[] | undefined
+    }
+  | { readonly kind: 'skipped'; readonly table: string; readonly action: string }
+  | (Extract<Result, { kind: 'error' }> & { readonly isInDoubt?: true })
+
+/** The promises never reject. */
+interface RowChanges {
+  readonly insert: (values: readonly Change[]) => Promise<Outcome>
+  readonly save: (row: ShownRow, changes: readonly Change[]) => Promise<Outcome>
+  /** Deletes exactly these rows, or none. */
+  readonly remove: (rows: readonly ShownRow[]) => Promise<Outcome>
+}
+
+export function useRowChanges(table: Table): RowChanges {
+  const runSql = useRunSql()
+  const { user } = useActing()
+  async function run(action: string, statements: readonly Statement[]): Promise<Outcome> {
+    try {
+      const { results } = await runSql({ statements, transaction: true, cutAt: 400 })
+      const error = results.find((result) => result.kind === 'error')
+      if (error?.message.includes(STALE))
+        throw new Error(
+          'Nothing was changed: a row was modified or deleted concurrently. Reload it and try again.',
+        )
+      if (error && !error.message.includes(NOT_DELETED)) return error
+      const last = results.at(-1)
+      const cells = action === 'update' && last?.kind === 'rows' ? last.rows[0] : undefined
+      if (!error && results.some((result) => result.kind === 'write' && result.rowsAffected > 0))
+        return { kind: user ? 'allowed' : 'done', cells }
+      if (user) return { kind: 'skipped', table: table.name, action }
+      throw new Error(`A trigger, rule or ON CONFLICT clause of this table prevented the ${action}.`)
+    } catch (error) {
+      if (user || !mayBeApplied(error)) return { kind: 'error', message: textOf(error) }
+      // Even a request that was applied may have failed its assertion.
+      const message = `The ${action} may have succeeded. Check the table before you retry: ${textOf(error)}`
+      return { kind: 'error', message, isInDoubt: true }
+    }
+  }
+  // The assertions tell a stale row from one that a rule or trigger skips.
+  return {
+    insert: (values) => run('insert', [insertOf(table, values)]),
+    save: (row, changes) =>
+      run('update', [assertUnchanged(table, row, changes), updateOf(table, row, changes), rowOf(table, row)]),
+    remove: (rows) => run('delete', deleteAllOf(table, rows)),
+  }
+}
+
+/** The outcome of a dialog's write. If the dialog has been closed meanwhile, the page reports a failure. */
+export function useOutcome(
+  table: Table,
+  close: (mustReload: boolean) => void,
+): {
+  readonly outcome: Outcome | undefined
+  readonly setOutcome: (outcome: Outcome | undefined) => void
+  readonly finish: (write: Promise<Outcome>, done: string) => Promise<void>
+} {
+  const { say } = useShared()
+  const isClosed = useIsClosed()
+  const [outcome, setOutcome] = useState<Outcome>()
+  async function finish(write: Promise<Outcome>, done: string): Promise<void> {
+    setOutcome(undefined)
+    const result = await write
+    if (result.kind === 'done') say(done)
+    else if (result.kind === 'error' && isClosed()) say(`${table.name}: ${result.message}`, true)
+    else return setOutcome(result)
+    close(true)
+  }
+  return { outcome, setOutcome, finish }
+}
+
+export function OutcomeNotice({ outcome }: { readonly outcome: Outcome | undefined }): JSX.Element | null {
+  if (outcome === undefined || outcome.kind === 'done') return null
+  if (outcome.kind === 'error') return <StatementError result={outcome} />
+  return (
+    <>
+      <p class="notice" role="status">
+        {outcome.kind === 'allowed'
+          ? 'Allowed, and rolled back.'
+          : 'No row would change: the rule skips a row for this user.'}
+      </p>
+      {outcome.kind === 'skipped' && <DenyingRules table={outcome.table} actions={[outcome.action]} />}
+    </>
+  )
+}
