@@ -21,11 +21,11 @@ export interface KeyHash {
   readonly hash: Uint8Array
 }
 
-export interface NewKey extends KeyHash {
+interface NewKey extends KeyHash {
   readonly text: string
 }
 
-export interface PresentedKey {
+interface PresentedKey {
   readonly id: string
   readonly secret: string
   readonly namespace: string | undefined
@@ -61,7 +61,7 @@ function randomText(length: number): string {
 }
 
 /** The parts of a wallet's API key. Only nodes can create and check these. */
-export interface WalletKeyParts {
+interface WalletKeyParts {
   /** `e` for Ethereum, `s` for Solana. */
   readonly kind: string
   readonly number: number

@@ -37,7 +37,7 @@ const NOTHING: QueryResult = Object.freeze({
 })
 
 /** The part of `DatabaseService` that {@link SqlCalls} needs, over any transport. */
-export interface SqlBackend<Options> {
+interface SqlBackend<Options> {
   request(
     statements: readonly SqlStatement[],
     options: Options & { readonly transaction?: boolean },

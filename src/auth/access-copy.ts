@@ -85,7 +85,7 @@ export interface AccessRow {
   readonly row: SystemRow
 }
 
-export interface Origin {
+interface Origin {
   readonly id: string
   readonly ancestors: readonly string[]
 }

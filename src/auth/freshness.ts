@@ -9,7 +9,7 @@ const CHECK_INTERVAL_MS = 1_000
 /** The read scope for authentication, which waits only for log entries of `_system`, and not for tenants' writes. */
 export const CREDENTIALS = sqlScope(SYSTEM_NAMESPACE)
 
-export interface RevocationFreshnessComponents {
+interface RevocationFreshnessComponents {
   readonly consensus: Pick<Consensus, 'status'>
   readonly catchUp: Pick<CatchUp, 'appliedForAll'>
   readonly clock: Pick<Clock, 'now' | 'every'>

@@ -76,7 +76,7 @@ import { CredentialRotation, KeyWatch, RightsWatch, type Validity } from './watc
 const RELOAD_PAUSE_MS = 100
 const ALL_USERS = '*'
 
-export interface IdentityComponents {
+interface IdentityComponents {
   readonly system: Pick<SystemDatabase, 'read' | 'write'>
   readonly consensus: Pick<
     Consensus,

@@ -1,4 +1,4 @@
-export interface BackoffInit {
+interface BackoffInit {
   readonly delayMs: number
   readonly delayMaxMs: number
   /** Returns a random number in `[0, 1)`, for the jitter. @default Math.random */

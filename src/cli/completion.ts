@@ -78,7 +78,7 @@ const FORMATS: Readonly<Record<Shell, (candidate: Candidate) => string>> = {
 }
 
 /** Returns the completions for the last word. */
-export function nextWords(program: Command, words: readonly string[]): readonly Candidate[] {
+function nextWords(program: Command, words: readonly string[]): readonly Candidate[] {
   const before = words.slice(0, -1)
   const word = words.at(-1) ?? ''
   let command = program

@@ -2,7 +2,7 @@
 import { type Command, Option } from 'commander'
 import { type FlagValues, SETTING_PATHS, type SettingDefinition, settingAt } from '../node/config/index.ts'
 
-export interface ConfigFlags {
+interface ConfigFlags {
   /** The value of `--config`. */
   readonly file: string | undefined
   readonly flags: FlagValues

@@ -4,13 +4,13 @@ import { EXIT_FAILURE } from './exit-codes.ts'
 /** The exit code that shells report for a process ended by a signal. */
 export const SIGNAL_EXIT_CODES = { SIGINT: 130, SIGTERM: 143, SIGHUP: 129 } as const
 
-export interface StopSignals extends Disposable {
+interface StopSignals extends Disposable {
   /** Aborted by the first signal. */
   readonly signal: AbortSignal
 }
 
 /** The required parts of `process`. */
-export interface SignalSource {
+interface SignalSource {
   on(event: string, listener: () => void): unknown
   off(event: string, listener: () => void): unknown
   exit(code: number): void

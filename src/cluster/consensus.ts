@@ -20,7 +20,7 @@ import { DEFAULT_TIMEOUT_MS } from './defaults.ts'
 const POLL_MS = 10
 
 /** Called when this node is about to transfer leadership. */
-export interface HandoverHooks {
+interface HandoverHooks {
   /** Completes before leadership is transferred. */
   readonly prepare: () => Promise<void>
   readonly failed: () => void

@@ -12,10 +12,8 @@ export {
 export {
   authorizationFromWire,
   authorizationToWire,
-  type PrincipalFields,
   type ProviderRights,
   principalFromWire,
-  principalToWire,
 } from './codec/principal-codec.ts'
 export { responseFromWire, responseToWire } from './codec/response-codec.ts'
 export { type CallLimits, Consensus, callAborted, callTimeout, limitsOf } from './consensus.ts'

@@ -44,7 +44,7 @@ export function mayBeApplied(error: unknown): boolean {
   return error instanceof CallFailed && error.outcome !== 'not-applied'
 }
 
-export interface CallOptions {
+interface CallOptions {
   readonly signal?: AbortSignal | undefined
   /** Disables the timeout. @default false */
   readonly slow?: boolean

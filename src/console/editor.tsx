@@ -84,7 +84,7 @@ export function Editor({ area, text, change, run, tables }: EditorInit): JSX.Ele
  * Returns completions for the word at the cursor. Columns of the tables named in `text` come first. After `table.`,
  * only that table's columns are offered.
  */
-export function complete(before: string, text: string, tables: readonly Table[]): readonly string[] {
+function complete(before: string, text: string, tables: readonly Table[]): readonly string[] {
   const [, owner, begun = ''] = /(?:([\w$]+)\.)?([\w$]*)$/.exec(before) ?? []
   if (owner === undefined && begun === '') return []
   const named = tables.filter(({ name }) => new RegExp(`\\b${escaped(name)}\\b`, 'i').test(text))

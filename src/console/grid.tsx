@@ -8,7 +8,7 @@ import { isNumeric, Text, Value } from './values.tsx'
 
 const STEP = 200
 
-export type Rows = Pick<Extract<Result, { kind: 'rows' }>, 'columns' | 'types' | 'rows'>
+type Rows = Pick<Extract<Result, { kind: 'rows' }>, 'columns' | 'types' | 'rows'>
 
 export interface Sorting {
   readonly sort?: Sort | undefined

@@ -60,7 +60,7 @@ export function Scroll({
  * A table column's heading. Use `{ number }` for a right-aligned column, and `{ unseen }` for a heading that only
  * screen readers announce.
  */
-export type Column = string | { readonly number: string } | { readonly unseen: string }
+type Column = string | { readonly number: string } | { readonly unseen: string }
 
 /** A table with a row for each child. */
 export function Listing({

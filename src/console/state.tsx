@@ -6,7 +6,7 @@ import { CallFailed, type Connection, type Member } from './connection.ts'
 import { withStrictNames } from './statements.ts'
 import { readSchema, type Statement, type Table } from './table-sql.ts'
 
-export interface Shared {
+interface Shared {
   readonly connection: Connection
   readonly session: Session
   /** Shows a message, which screen readers also read out. */
@@ -54,7 +54,7 @@ export function repeat(
   return () => ended.abort()
 }
 
-export interface Answer<T> {
+interface Answer<T> {
   readonly data: T | undefined
   readonly error: string | undefined
   readonly isLoading: boolean

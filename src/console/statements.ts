@@ -9,7 +9,7 @@ export function splitStatements(text: string): string[] {
   return collector.take().flatMap(({ sql }) => sql ?? [])
 }
 
-export interface Batch {
+interface Batch {
   readonly statements: readonly string[]
   /** Whether to run the statements as one transaction. */
   readonly transaction: boolean

@@ -2,7 +2,7 @@
 import { hostOf } from '../server/http/index.ts'
 import type { AppSite } from './types.ts'
 
-export interface AppHost {
+interface AppHost {
   /** In the form that `hostOf` returns. */
   readonly name: string
   readonly namespace: string

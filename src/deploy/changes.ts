@@ -24,7 +24,7 @@ import { scheduleName } from './schedules.ts'
 import type { AppSecrets, AppState } from './types.ts'
 
 /** Steps that only a new deployment takes. Each stops it by rejecting. */
-export interface DeploymentSteps {
+interface DeploymentSteps {
   beforeStart(state: AppState): Promise<void>
   /** Runs while only the first node has started it. */
   afterFirstStart(): Promise<void>

@@ -4,7 +4,7 @@ import { unsealRecord } from '../services/index.ts'
 import { deployFailed } from './format/index.ts'
 import type { HostingNode } from './types.ts'
 
-export interface Versioned<T> {
+interface Versioned<T> {
   /** 0 if the record was never written. */
   readonly version: number
   /** Undefined if the record is absent or unreadable. */

@@ -34,14 +34,14 @@ interface EnterComponents {
   readonly logger: Logger
 }
 
-export interface EnterOptions {
+interface EnterOptions {
   readonly self: Member
   /** The cluster that the data directory belongs to. */
   readonly stored: NodeIdentity | undefined
   readonly signal: AbortSignal
 }
 
-export interface Entered {
+interface Entered {
   readonly clusterId: string
   /** This node is the cluster's first member. */
   readonly bootstraps: boolean
@@ -88,7 +88,7 @@ export async function enterCluster(
   }
 }
 
-export interface AskToJoinOptions {
+interface AskToJoinOptions {
   readonly self: Member
   /** The cluster that the node must join. Undefined accepts any cluster. */
   readonly clusterId: string | undefined

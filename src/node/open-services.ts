@@ -88,7 +88,7 @@ import { Maintenance } from './status/maintenance.ts'
 /** The parts that are built on Raft. */
 export type Services = Awaited<ReturnType<typeof openServices>>
 
-export interface OpenServicesComponents {
+interface OpenServicesComponents {
   readonly dataDir: DataDir
   readonly network: Network
   readonly raft: Raft
@@ -98,7 +98,7 @@ export interface OpenServicesComponents {
   readonly logger: Logger
 }
 
-export interface OpenServicesInit extends ClusterPlace {
+interface OpenServicesInit extends ClusterPlace {
   /** Base URL of the HTTP API, or undefined if it is off. */
   readonly apiUrl: () => string | undefined
   /** Base URL of the gateway, or undefined if it is off. */

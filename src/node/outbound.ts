@@ -28,7 +28,7 @@ import {
 } from '../feeds/index.ts'
 import { type ChangePage, createSqlScratch, type SqlMachine } from '../sql/index.ts'
 
-export interface OutboundComponents {
+interface OutboundComponents {
   readonly consensus: Consensus
   readonly sql: SqlMachine
   readonly database: Pick<DatabaseService, 'backup' | 'load'>
@@ -44,7 +44,7 @@ export interface OutboundComponents {
   readonly proxy: SocksProxy | undefined
 }
 
-export interface OutboundInit extends Omit<Owners, 'takeOver'> {
+interface OutboundInit extends Omit<Owners, 'takeOver'> {
   readonly nodeId: string
   /** Whether the cluster secret is private, and so can encrypt backups. */
   readonly hasSecret: boolean

@@ -44,7 +44,7 @@ import { isWebAddress, pageTransport } from './web-pages.ts'
  */
 export type LinkFilter = (peerId: string, direction: 'inbound' | 'outbound') => boolean
 
-export interface PeerHostComponents {
+interface PeerHostComponents {
   readonly identity: PeerIdentity
   readonly logger: Logger
   readonly linkFilter?: LinkFilter

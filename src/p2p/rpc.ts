@@ -33,7 +33,7 @@ const RPC_PROTOCOL = '/debros/rpc/1.0.0'
 /** Only one RPC stream is in use at a time; the rest allow for broken streams that have not been detected yet. */
 const RPC_STREAM_LIMITS = Object.freeze({ streamsMax: 4 })
 
-export interface RpcComponents {
+interface RpcComponents {
   readonly host: PeerHost
   /** The peers that may call methods with the access `member`. */
   readonly members: { has(peerId: string): boolean }

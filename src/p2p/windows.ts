@@ -35,7 +35,7 @@ const ROUND_TRIP_MS_MAX = 400
  */
 const SLACK_MS = 200
 
-export interface AdaptiveWindowInit {
+interface AdaptiveWindowInit {
   readonly bytesMin: number
   readonly bytesMax: number
   /** The maximum window for a peer whose round-trip time is short or unknown. @default bytesMin */

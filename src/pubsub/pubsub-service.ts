@@ -45,7 +45,7 @@ import { checkMember, checkMessage, checkTopic } from './gossip/checks.ts'
 import type { Topics } from './gossip/topics.ts'
 import type { TopicAccess, TopicRight } from './topic-access.ts'
 
-export interface PubSubComponents {
+interface PubSubComponents {
   readonly consensus: { readonly retired: boolean }
   readonly topics: Topics
   readonly durable: DurableTopics

@@ -57,7 +57,7 @@ const STALE_AFTER_MS = 15_000
 /** The smallest factor by which a member scales its snapshot thresholds. */
 const THRESHOLD_FACTOR_MIN = 0.5
 
-export interface SnapshotKeeperInit {
+interface SnapshotKeeperInit {
   /** This node's id. It seeds the jitter of the node's snapshot thresholds. */
   readonly id: NodeId
   readonly settings: RaftSettings

@@ -10,7 +10,7 @@ import type { RaftDriverComponents, Timer } from './types.ts'
 
 type SnapshotMessage = Extract<Message, { type: 'snapshot' }>
 
-export interface SnapshotSendsInit {
+interface SnapshotSendsInit {
   readonly settings: Pick<RaftSettings, 'snapshotSendsMax' | 'snapshotRetryMs' | 'snapshotRetryMaxMs'>
   /**
    * Called when the transfer to `to` is dequeued. Returns the snapshot to send, or undefined if none is needed any

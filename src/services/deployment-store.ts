@@ -39,7 +39,7 @@ interface Fingerprint {
 }
 
 /** What depends on the cluster secret, at one log index. */
-export interface SealedState {
+interface SealedState {
   readonly fingerprint: string | undefined
   /** The fingerprints of rotated secrets, which must never return. */
   readonly retired: readonly string[]

@@ -49,7 +49,7 @@ import {
 import { type CallLimits, type FeatureLevel, limitsOf, principalIn } from '../cluster/index.ts'
 import type { ClusterUsage } from './cluster-usage.ts'
 
-export interface NamespacesComponents {
+interface NamespacesComponents {
   readonly quotas: Pick<Quotas, 'storedBytes'>
   readonly identity: Identity
   readonly namespaceChanges: NamespaceChanges

@@ -1,12 +1,7 @@
 /** A second entry point to this folder, with what local replicas need. It uses no threads, so that it runs in browsers. */
 
 export { checkSqlSize, DEVICE_DAYS_MAX } from './limits.ts'
-export {
-  type LocalDatabase,
-  LocalDatabases,
-  type LocalDatabasesInit,
-  type LocalTransaction,
-} from './local-databases.ts'
+export { type LocalDatabase, LocalDatabases, type LocalTransaction } from './local-databases.ts'
 export { NEWEST_BUILD } from './newest-build.ts'
 export type { DurableDisk } from './pages/page-disk.ts'
 export { namesIn } from './portable/index.ts'
@@ -19,4 +14,4 @@ export { withoutLost } from './sync/removed-rows.ts'
 export { isWithin } from './sync/row-set.ts'
 export { changedBy, tagOf, WriteRun } from './sync/write-run.ts'
 export { AnalysisCache } from './text/analysis-cache.ts'
-export { TABLES_QUESTIONS, type TablesRead, tablesRead } from './text/tables-read.ts'
+export { TABLES_QUESTIONS, tablesRead } from './text/tables-read.ts'

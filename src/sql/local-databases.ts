@@ -22,7 +22,7 @@ import { RowKeeper } from './statements/row-keeper.ts'
 import { AnalysisCache } from './text/analysis-cache.ts'
 import type { SqlCommand, SqlResult, SqlStatement } from './types.ts'
 
-export interface LocalDatabasesInit {
+interface LocalDatabasesInit {
   readonly binary: SqliteBinary
   /** Holds evicted pages and the checkpoint. */
   readonly disk: DurableDisk

@@ -111,7 +111,7 @@ interface User extends Credentials {
   readonly permissions: ReadonlySet<Permission>
 }
 
-export interface CredentialsFile {
+interface CredentialsFile {
   readonly authorizer: Authorizer
   /** Warnings about the file for the operator, without secrets. */
   readonly warnings: readonly string[]

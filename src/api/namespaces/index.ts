@@ -41,7 +41,7 @@ export type LimitName = keyof NamespaceLimits
 /** Changes to a namespace's limits. `null` removes a limit, even a default one. Omitted limits stay unchanged. */
 export type LimitChanges = { readonly [Name in LimitName]?: number | null | 'default' }
 
-export interface LimitDescription {
+interface LimitDescription {
   /** The option of `debros namespace limit`, without `--`. */
   readonly flag: string
   readonly unit: 'ms' | 'bytes' | 'perSecond'

@@ -6,7 +6,7 @@ import { errorMessage, type Logger } from '../../base/index.ts'
 import { BackgroundJob, repeat } from '../../base/system/index.ts'
 import { KEY_USE_PRECISION_MS, KEY_USES_WRITTEN_MS } from '../limits.ts'
 
-export interface KeyUsesComponents {
+interface KeyUsesComponents {
   /** Returns the key's stored last-use time, if any. */
   readonly stored: (id: string) => number | undefined
   readonly write: (uses: Readonly<Record<string, number>>, signal: AbortSignal) => Promise<void>

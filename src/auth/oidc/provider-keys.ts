@@ -30,7 +30,7 @@ export interface ProviderKeysComponents {
   readonly clock: Pick<Clock, 'now' | 'every'>
 }
 
-export interface ProviderKeysInit {
+interface ProviderKeysInit {
   readonly name: string
   readonly issuer: string
   readonly jwks_uri?: string | undefined

@@ -20,7 +20,7 @@ export const APPS_SCHEMA = {
 }
 const COLUMNS = 'app, namespace, app_name, public_key, created'
 
-export interface AppsComponents {
+interface AppsComponents {
   readonly system: Pick<SystemDatabase, 'read' | 'write'>
   readonly identity: Pick<Identity, 'decide' | 'recheck' | 'settling' | 'writeLimitsOf'>
   readonly catchUp: CatchUp

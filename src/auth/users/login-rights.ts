@@ -22,7 +22,7 @@ import { GATEWAY_RESERVATION, LOGIN_CLAIM } from '../statements.ts'
 
 const WALLET = 'wallet:'
 
-export interface LoginRightsComponents {
+interface LoginRightsComponents {
   readonly ring: KeyRing
   readonly ruled: RuledNamespaces
   readonly endUsers: Pick<EndUsers, 'serves' | 'rightsOf'>

@@ -55,7 +55,7 @@ const IS_FREE = `NOT EXISTS (SELECT 1 FROM owners WHERE namespace = :namespace)
   AND NOT EXISTS (SELECT 1 FROM grants WHERE namespace = :namespace)
   AND NOT EXISTS (SELECT 1 FROM keys WHERE namespace = :namespace)`
 
-export interface LoginValues {
+interface LoginValues {
   readonly nonce: string
   readonly expires: number
   /** Identifies this attempt. */

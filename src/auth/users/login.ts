@@ -67,7 +67,7 @@ import { issueToken, type TokenSubject } from './tokens.ts'
 
 const MESSAGE_LENGTH_MAX = 4_096
 
-export interface LoginComponents {
+interface LoginComponents {
   readonly system: Pick<SystemDatabase, 'read' | 'write'>
   readonly identity: Identity
   readonly authorizer: Authorizer
@@ -79,7 +79,7 @@ export interface LoginComponents {
   readonly holdsData: (namespace: string) => Promise<boolean>
 }
 
-export interface LoginInit {
+interface LoginInit {
   /** Only wallets that already have rights in a namespace may log in to it. */
   readonly requireWalletGrant: boolean
   /** A login with `shared` may open its namespace to every wallet. */

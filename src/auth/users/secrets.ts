@@ -47,7 +47,7 @@ interface Content {
   readonly signingKeys: readonly SigningKey[]
 }
 
-export interface SecretsComponents {
+interface SecretsComponents {
   readonly system: Pick<SystemDatabase, 'read' | 'write'>
   readonly catchUp: CatchUp
 }

@@ -28,7 +28,7 @@ const ALPHABET = '0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz
 const BASE = BigInt(ALPHABET.length)
 const FORM = new RegExp(`^[0-9A-Za-z]{${NONCE_LENGTH},}$`)
 
-export interface NonceBinding {
+interface NonceBinding {
   readonly namespace: string
   /** The wallet's address, as normalized by `parseWallet`. Empty if the caller had not named a wallet yet. */
   readonly wallet: string

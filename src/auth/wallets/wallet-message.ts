@@ -8,7 +8,7 @@ import type { LoginSite } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import type { Wallet } from './wallet.ts'
 
-export interface LoginMessage {
+interface LoginMessage {
   readonly site: LoginSite
   readonly nonce: string
   readonly issuedMs: number

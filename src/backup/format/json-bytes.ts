@@ -4,7 +4,7 @@
 const DECODER = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
 /** Bytes in JSON: a string if they are valid UTF-8, and otherwise base64. */
-export type JsonBytes = string | { readonly base64: string }
+type JsonBytes = string | { readonly base64: string }
 
 export function bytesToJson(bytes: Uint8Array): JsonBytes {
   try {

@@ -45,7 +45,7 @@ export async function* encrypted(chunks: AsyncIterable<Uint8Array>, lock: Lock):
   yield* await encrypter.encrypt(webStreamOf(chunks))
 }
 
-export interface OpenedLayers {
+interface OpenedLayers {
   /** The first bytes of the stream. They are only peeked at, so `chunks` includes them. */
   readonly start: Buffer
   readonly chunks: AsyncIterable<Uint8Array>

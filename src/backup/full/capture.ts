@@ -21,7 +21,7 @@ interface CapturedDatabase {
   readonly snapshot: SqlSnapshot
 }
 
-export interface Captured {
+interface Captured {
   readonly index: number
   readonly files: AsyncIterable<BackupFile>
   /** Releases the snapshots. Idempotent. */

@@ -5,7 +5,7 @@
 import type { ArchiveStatus } from '../../api/index.ts'
 import type { ArchiveFile, ArchiveLogFile, BaseFile } from './archive-file.ts'
 
-export interface BaseSnapshot {
+interface BaseSnapshot {
   readonly index: number
   /** A time at which the snapshot was the node's current state. Undefined if no entry has a timestamp yet. */
   readonly timeMs: number | undefined

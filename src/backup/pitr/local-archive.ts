@@ -60,7 +60,7 @@ async function logBeside(archive: string): Promise<Tail | undefined> {
   return { ...tail, entries: withoutSkipped(tail.entries, skipped), unsettledFrom }
 }
 
-export class LocalArchive {
+class LocalArchive {
   readonly #directory: string
   readonly #store: ArchiveStore
   readonly #tail: Tail

@@ -28,7 +28,7 @@ const NAMES = [
 ] as const
 type Name = (typeof NAMES)[number]
 
-export interface AutoBackupComponents {
+interface AutoBackupComponents {
   readonly store: ObjectStore
   /** Rejects if the file is not a database that could be loaded. */
   readonly check: (path: string, signal: AbortSignal) => Promise<void>

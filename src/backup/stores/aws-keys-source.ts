@@ -33,7 +33,7 @@ export type AwsKeysSource =
   /** Role credentials from the instance metadata service. */
   | { readonly kind: 'instance'; readonly url: string }
 
-export const KEYS_MISSING =
+const KEYS_MISSING =
   'sub needs access_key_id and secret_access_key, or the environment must say where keys are: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, a credentials file, or a role'
 
 export const INSTANCE_VARIABLE = 'AWS_EC2_METADATA_SERVICE_ENDPOINT'

@@ -252,7 +252,7 @@ function validityOf(pem: Buffer): Validity {
   return { beginsMs: validFromDate.getTime(), endsMs: validToDate.getTime() }
 }
 
-export function isValid({ beginsMs, endsMs }: Validity, nowMs = Date.now()): boolean {
+function isValid({ beginsMs, endsMs }: Validity, nowMs = Date.now()): boolean {
   return beginsMs <= nowMs && nowMs < endsMs
 }
 

@@ -44,7 +44,7 @@ export function quorumOf({ nodes }: StatusReport) {
   return { can_fail: nodes.length > 0 ? canFail : null, can_stop: canStop, broken_links: brokenLinks }
 }
 
-export interface StatusReport {
+interface StatusReport {
   readonly url: string
   readonly ready: boolean
   /** The response body of `/readyz`. */

@@ -17,7 +17,7 @@ export function defaultApis(): readonly string[] {
 }
 
 /** The user and the certificates for requests. */
-export interface ConnectionOptions {
+interface ConnectionOptions {
   readonly user?: string
   readonly userFile?: string
   readonly caCert?: string

@@ -30,7 +30,7 @@ export class LineSplitter {
   }
 }
 
-export interface RunningDevNode {
+interface RunningDevNode {
   readonly node: DevNode
   readonly pid: number | undefined
 }

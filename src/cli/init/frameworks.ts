@@ -6,7 +6,7 @@ export type Layout = Pick<
   'server' | 'entry' | 'args' | 'port' | 'include' | 'routes' | 'files' | 'immutable' | 'cwd' | 'transpile'
 >
 
-export interface Framework {
+interface Framework {
   readonly name: string
   /** The packages by which a project is recognized before its first build. */
   readonly dependencies: readonly string[]

@@ -5,7 +5,7 @@ const TAKES_VALUE = /^(?:-[rCwe]|--(?:require|import|(?:experimental-)?loader|co
 const PROVIDED = /^(?:PORT=|HOST=|NODE_ENV=production$|--enable-source-maps$|cross-env$|npx$)/
 const LOADER = /^(?:(?:-r|--(?:import|require|loader))[ =])?tsx(?:\/\w+)?$/
 
-export interface StartScript {
+interface StartScript {
   /** What Node runs. Undefined if the script starts another program. */
   readonly file?: string | undefined
   readonly args: string[]

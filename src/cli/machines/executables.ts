@@ -7,7 +7,7 @@ import { packageRoot } from '../init/template.ts'
 import { readGivenFile } from '../option-values.ts'
 import { invalidFile, upRefused } from './errors.ts'
 
-export interface Executable {
+interface Executable {
   readonly path: string
   /** As `uname -m` prints it. */
   readonly arch: string | undefined

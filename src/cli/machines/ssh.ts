@@ -72,7 +72,7 @@ export async function sshHostOf(init: SshInit, destination: string): Promise<str
   return /^hostname (\S+)/m.exec(stdout)?.[1] ?? destination
 }
 
-export interface RunOptions {
+interface RunOptions {
   /** `$1` and so on. */
   readonly args?: readonly string[]
   readonly env?: Readonly<Record<string, string>>

@@ -21,7 +21,7 @@ const POLL_MS = 300
 const CRASHES_MAX = 2
 const UPLOAD_WAIT_MS = 60_000
 
-export interface StepsInit {
+interface StepsInit {
   readonly fleet: Fleet
   readonly wanted: Wanted
   readonly cluster: FoundCluster | undefined

@@ -29,7 +29,7 @@ import { brokenLinks, dnsWarnings, obstaclesOf } from './preflight.ts'
 import { SavedSecrets } from './saved-secrets.ts'
 import { Steps } from './steps.ts'
 
-export interface UpInit extends Pick<Request, 'intent' | 'remove'> {
+interface UpInit extends Pick<Request, 'intent' | 'remove'> {
   readonly io: Io
   readonly file: ClusterFile
   readonly hosts: readonly Host[]

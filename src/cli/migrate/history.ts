@@ -53,7 +53,7 @@ function halfApplied(name: unknown, advice: string): DebrosError {
   return new DebrosError('SQL_FAILED', `${name} may be partly applied: complete or undo it, and ${advice}`)
 }
 
-export interface MigrationHistory {
+interface MigrationHistory {
   readonly pending: Files
   readonly findings: readonly MigrationFinding[]
   /** The number of rows in `debros_migrations`. */

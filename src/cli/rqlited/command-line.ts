@@ -15,7 +15,7 @@ export interface RqlitedCommandLine {
   readonly notes: readonly string[]
 }
 
-export type ParsedCommandLine =
+type ParsedCommandLine =
   | { readonly kind: 'help' }
   | { readonly kind: 'version' }
   | ({ readonly kind: 'run' } & RqlitedCommandLine)

@@ -2,7 +2,7 @@
 import { formatDuration } from '../../base/index.ts'
 import type { GoFlag, GoFlagKind } from './go-flags.ts'
 
-export interface RqlitedFlag extends GoFlag {
+interface RqlitedFlag extends GoFlag {
   readonly group: string
   /** Why the flag has no effect. Logged at startup if the value is not the default. */
   readonly noEffect?: string

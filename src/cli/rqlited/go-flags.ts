@@ -17,7 +17,7 @@ export interface GoFlag {
   readonly usage: string
 }
 
-export interface GoCommandLine {
+interface GoCommandLine {
   /** The given values. If a flag is given twice, the last one counts. Durations are in milliseconds. */
   readonly given: ReadonlyMap<string, GoFlagValue>
   /** The arguments after the flags. */

@@ -56,7 +56,7 @@ async function run(args: readonly string[], io: Io, build: BuildInfo): Promise<n
 }
 
 /** Returns the exit code; rejects if the node could not be started. */
-export async function startRqlited(
+async function startRqlited(
   line: RqlitedCommandLine,
   config: Pick<NodeConfig, 'clusterSecret'>,
   { build, env }: { readonly build: BuildInfo; readonly env: Environment },

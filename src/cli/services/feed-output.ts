@@ -11,7 +11,7 @@ export interface FeedOptions {
   readonly count?: number
 }
 
-export interface FeedStyle<Item, Change> {
+interface FeedStyle<Item, Change> {
   readonly itemToJson: (item: Item) => object
   readonly changeToJson: (change: Change) => object
   /** Formats an item as one line, without a line feed. */

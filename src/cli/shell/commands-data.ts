@@ -117,7 +117,7 @@ interface LoadFileOptions extends Pick<RestoreTarget, 'note'> {
   readonly prepare?: (kind: Upload['kind']) => Promise<string | undefined>
 }
 
-export interface Loaded {
+interface Loaded {
   readonly kind: Upload['kind']
   /** The result of the import. Undefined if the SQL file has no statements. */
   readonly result: ShellResult | undefined

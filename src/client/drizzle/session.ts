@@ -87,7 +87,7 @@ export class DrizzleSession extends SQLiteSession<'async', unknown, Values, Tabl
 
 class OpenTransaction extends SQLiteTransaction<'async', unknown, Values, TablesRelationalConfig> {}
 
-export class DrizzleStatement extends SQLitePreparedQuery<PreparedQueryConfig & { type: 'async' }> {
+class DrizzleStatement extends SQLitePreparedQuery<PreparedQueryConfig & { type: 'async' }> {
   /** Which joined tables cannot be null in a result row. Drizzle sets this field, and uses it to map rows. */
   declare readonly joinsNotNullableMap: unknown
   readonly isWrite: boolean

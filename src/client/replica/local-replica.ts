@@ -75,7 +75,7 @@ export interface ReplicaProblem {
   readonly retryable: boolean
 }
 
-export interface StoredWrite {
+interface StoredWrite {
   readonly id: string
   readonly statements: readonly SqlStatement[]
   /** When the write was made, in milliseconds since the epoch. */

@@ -226,7 +226,7 @@ export function encodeCommand(command: Command): Uint8Array {
 }
 
 /** A SQL command whose full decoding is deferred until it is applied. */
-export interface SqlEntryCommand {
+interface SqlEntryCommand {
   readonly kind: 'sql-entry'
   readonly head: SqlEntryHead
 }

@@ -3,7 +3,7 @@
  * all reach each other, because only the one with the longest log can win the election, and that may be any of them.
  */
 
-export interface LinkedMember {
+interface LinkedMember {
   readonly id: string
   readonly voter: boolean
   readonly reachable: boolean
@@ -11,7 +11,7 @@ export interface LinkedMember {
   readonly connected?: readonly string[] | undefined
 }
 
-export interface Tolerance {
+interface Tolerance {
   /** How many voters can fail, whichever they are. Undefined if that depends on links that no member reports. */
   readonly canFail: number | undefined
   /** The voters of which any one is known to be able to stop, because the others keep a quorum. */

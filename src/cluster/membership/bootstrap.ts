@@ -53,7 +53,7 @@ export type BootstrapQuestion =
   | { readonly founding: 'notify' }
   | { readonly founding: 'claim'; readonly foundingId: string }
 
-export interface BootstrapComponents {
+interface BootstrapComponents {
   readonly store: {
     readBootstrap(): Promise<FoundingRecord | undefined>
     writeBootstrap(record: FoundingRecord | undefined): Promise<void>
@@ -65,7 +65,7 @@ export interface BootstrapComponents {
   readonly logger: Logger
 }
 
-export interface BootstrapInit {
+interface BootstrapInit {
   readonly self: Member
   /** The credentials that this node presents. @default none */
   readonly credentials?: Credentials | undefined

@@ -38,7 +38,7 @@ export interface ClusterChangesComponents {
   readonly logger: Logger
 }
 
-export interface ClusterChangesInit {
+interface ClusterChangesInit {
   readonly selfId: string
   /** Returns the value of `servedBy` for requests that this node handles itself. */
   readonly servedBy: () => string

@@ -37,7 +37,7 @@ export function isHopeless(error: unknown): boolean {
   return error instanceof DebrosError && PERMANENT_ERRORS.has(error.code) && !error.retryable
 }
 
-export interface JoinInit {
+interface JoinInit {
   /** `host:port` of members, asked in turn and looked up again for each round. */
   readonly addresses: () => Promise<readonly string[]>
   readonly secret: string

@@ -34,7 +34,7 @@ export interface JoinResponderComponents {
   readonly logger: Logger
 }
 
-export interface JoinResponderInit {
+interface JoinResponderInit {
   readonly clusterId: string
   /** Ids the cluster had before it was recovered. */
   readonly ancestors: readonly string[]
@@ -42,7 +42,7 @@ export interface JoinResponderInit {
   readonly olderForeignKeys?: boolean
 }
 
-export interface JoinContext {
+interface JoinContext {
   /** Where the node connects from. */
   readonly remoteHost: string
   /** Aborts when the joining node stops waiting for the response. Steps that have not started by then are skipped. */

@@ -45,7 +45,7 @@ export interface LeaderPriorityComponents {
   readonly logger: Logger
 }
 
-export interface LeaderPriorityInit {
+interface LeaderPriorityInit {
   readonly selfId: string
   readonly priority: number
   readonly settings: Pick<RaftSettings, 'electionTimeoutMs'>

@@ -5,7 +5,7 @@ import { type Discovery, isPeerId, type MemberTable, nodeAddressOf, type PeerHos
 import { limitsOf } from '../consensus.ts'
 import { principalIn } from '../log/forwarded.ts'
 
-export interface PeersComponents {
+interface PeersComponents {
   readonly host: PeerHost
   readonly members: MemberTable
   readonly discovery: Discovery

@@ -9,7 +9,7 @@ const REMOVAL_TIMEOUT_MS = 10_000
 /** The pause before a failed removal is retried. */
 const RETRY_MS = 10_000
 
-export interface ReaperComponents {
+interface ReaperComponents {
   readonly consensus: {
     readonly isLeader: boolean
     readonly status: { readonly term: number }
@@ -28,7 +28,7 @@ export interface ReaperComponents {
   readonly logger: Logger
 }
 
-export interface ReaperInit {
+interface ReaperInit {
   readonly selfId: string
   /** Milliseconds without contact after which a voter is removed. 0: never. */
   readonly nodeTimeoutMs: number

@@ -33,12 +33,12 @@ const COPY_ROUNDS_MAX = 12
 
 type Rpc = Pick<RpcService, 'handle' | 'call'>
 
-export interface ClusterSecretComponents {
+interface ClusterSecretComponents {
   readonly dataDir: Pick<DataDir, 'clusterSecret' | 'replacedSecrets' | 'firstSecret' | 'location'>
   readonly logger: Logger
 }
 
-export interface ClusterSecretInit {
+interface ClusterSecretInit {
   readonly given: string | undefined
   /** Reads `given` again, if it came from a file. */
   readonly reread?: (() => Promise<string | undefined>) | undefined
@@ -300,7 +300,7 @@ function digestOf(secret: string): string {
   return fingerprintOf(`first:${secret}`)
 }
 
-export interface ShareInit {
+interface ShareInit {
   readonly featureLevel: () => number
   readonly selfId: string
   readonly members: () => readonly Member[]

@@ -48,7 +48,7 @@ export interface FeatureLevelComponents {
   readonly logger: Logger
 }
 
-export interface FeatureLevelInit {
+interface FeatureLevelInit {
   readonly selfId: string
   /** Whether this node has just bootstrapped the cluster. */
   readonly bootstraps: boolean

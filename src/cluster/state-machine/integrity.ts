@@ -25,7 +25,7 @@ const REPAIR = 'cluster/repair'
 
 type Peer = PeerAddress & { readonly id: string }
 
-export interface IntegrityComponents {
+interface IntegrityComponents {
   readonly consensus: Consensus
   readonly rpc: Rpc
   readonly digests: StateDigests
@@ -35,7 +35,7 @@ export interface IntegrityComponents {
   readonly logger: Logger
 }
 
-export interface IntegrityInit {
+interface IntegrityInit {
   readonly selfId: string
   /** The interval between consistency checks; 0 disables them. */
   readonly intervalMs: number

@@ -7,7 +7,7 @@ import { effectsOf } from './effects.ts'
 import { type OpenSnapshot, SectionReader, type SnapshotAbout } from './snapshot-sections.ts'
 import { Tombstones } from './tombstones.ts'
 
-export interface KvOriginComponents {
+interface KvOriginComponents {
   readonly driver: Pick<RaftDriver, 'role' | 'log' | 'transferLeadership'>
   readonly openSnapshot: OpenSnapshot
   readonly messages: Pick<MessageOutcomes, 'isStored' | 'through'>

@@ -9,7 +9,7 @@ const RETRY_MS = 100
 /** Upper bound for random clock ids, small enough for them to be exact integers. */
 const SOURCES = 2 ** 48
 
-export interface LogTimeComponents {
+interface LogTimeComponents {
   readonly consensus: Pick<Consensus, 'isLeader' | 'propose'>
   readonly kv: Pick<KvMachine, 'clock' | 'nextExpiryMs'>
   readonly logger: Logger

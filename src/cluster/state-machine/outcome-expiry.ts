@@ -19,7 +19,7 @@ import type { NodeStateMachine } from './state-machine.ts'
 
 const CHECK_INTERVAL_MS = 60_000
 
-export interface OutcomeExpiryComponents {
+interface OutcomeExpiryComponents {
   readonly consensus: Pick<Consensus, 'isLeader' | 'propose'>
   readonly stateMachine: Pick<NodeStateMachine, 'requests' | 'featureLevel'>
   /** Persists the times at which log indexes were applied, across process restarts. */
@@ -31,7 +31,7 @@ export interface OutcomeExpiryComponents {
   readonly now?: () => number
 }
 
-export interface OutcomeExpiryInit {
+interface OutcomeExpiryInit {
   /** This cluster's id. Apply times that were stored for another cluster's log are ignored. */
   readonly clusterId: string
 }

@@ -15,7 +15,7 @@ export interface ScrubVerdict {
   readonly isCorrupt: boolean
 }
 
-export interface ScrubComponents {
+interface ScrubComponents {
   readonly sql: Pick<SqlMachine, 'scrub'>
   readonly archive: { scrub(signal: AbortSignal): Promise<void> } | undefined
   readonly logger: Logger

@@ -11,7 +11,7 @@ import { frameLength, HEADER_BYTES, SectionReader } from './snapshot-sections.ts
 /** Matches the block size used to hash databases. */
 const BLOCK_BYTES = 32 * 1024
 
-export interface BlocksInit {
+interface BlocksInit {
   /** How many leading bytes to skip. */
   readonly offset: number
   /** How many bytes precede the first frame. @default 0 */

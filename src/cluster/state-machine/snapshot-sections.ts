@@ -13,7 +13,7 @@ import type { SnapshotMeta } from '../../raft/index.ts'
 import type { NamespaceRecord } from './tombstones.ts'
 
 const SECTIONS = { meta: 1, sql: 2, kv: 3, end: 255 } as const
-export type Section = keyof typeof SECTIONS
+type Section = keyof typeof SECTIONS
 
 export const HEADER_BYTES = 5
 /** Sanity limit on a frame's length. The state machines produce chunks of only 64 KiB. */

@@ -14,7 +14,7 @@ export interface StateDigest {
   readonly kv: string
 }
 
-export interface StateDigestsComponents {
+interface StateDigestsComponents {
   readonly sql: Pick<SqlMachine, 'digest'>
   readonly kv: Pick<KvMachine, 'digest' | 'appliedIndex'>
 }

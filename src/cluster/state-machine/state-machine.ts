@@ -42,7 +42,7 @@ const KV_INDEX_LAG_MAX = 1_000
 /** Errors that mean local corruption, which can be repaired with another member's data. */
 const REPLACEABLE = ['SQL_DATABASE_DAMAGED', 'KV_DAMAGED', 'RAFT_SNAPSHOT_DAMAGED', 'RAFT_SNAPSHOT_MISSING']
 
-export interface NodeStateMachineComponents {
+interface NodeStateMachineComponents {
   readonly sql: SqlMachine
   readonly kv: KvMachine
   readonly openSnapshot: OpenSnapshot
@@ -50,7 +50,7 @@ export interface NodeStateMachineComponents {
   readonly now?: () => number
 }
 
-export interface NodeStateMachineInit {
+interface NodeStateMachineInit {
   /** Whether a caller on this node waits for the entry's result. */
   readonly awaited: (entry: Entry) => boolean
   /**

@@ -1,4 +1,4 @@
-export type Variables = Readonly<Record<string, string>>
+type Variables = Readonly<Record<string, string>>
 
 /**
  * The environment variables with which server code finds its database. A pair is left out if `overridden` has its URL,

@@ -17,7 +17,7 @@ let unfinished = 0
 const FINISH_POLL_MS = 20
 const AFTER_RESPONSE: AppContext = { waitUntil: (work) => void track(work).catch(printError) }
 
-export interface FetchModule {
+interface FetchModule {
   readonly onRequest: RequestListener
   tick(event: ScheduledEvent): Promise<void>
   finish(): Promise<void>

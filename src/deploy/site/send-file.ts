@@ -17,7 +17,7 @@ const ENCODINGS = (['br', 'gzip'] as const).map((name) => ({
 
 export type StaticFile = Manifest['files'][string]
 
-export interface FileReply {
+interface FileReply {
   readonly file: StaticFile
   readonly status: number
   /** `sendFile` adds to them. */

@@ -43,7 +43,7 @@ export interface ChangeSenderComponents {
   readonly logger: Logger
 }
 
-export interface ChangeSenderInit {
+interface ChangeSenderInit {
   readonly nodeId: string
   readonly config: ChangeCaptureConfig
 }
@@ -52,7 +52,7 @@ export function declareChangeCounters(counters: Counters): void {
   counters.declare(CHANGE_COUNTERS, NAMES)
 }
 
-export function settingsOf(config: ChangeCaptureConfig): ChangeSettings {
+function settingsOf(config: ChangeCaptureConfig): ChangeSettings {
   const { serviceId = '', rowIdsOnly, tableFilter = '' } = config
   return { serviceId, rowIdsOnly, tableFilter }
 }

@@ -23,7 +23,7 @@ import type { LocalStream } from './local-feed.ts'
 import type { FeedSource, FeedState } from './source.ts'
 import type { Subscriber } from './subscriber.ts'
 
-export interface FeedsComponents {
+interface FeedsComponents {
   readonly consensus: Pick<Consensus, 'readIndex' | 'resume'>
   readonly router: Pick<Router, 'attempt' | 'onLeaderLost'>
   readonly identity: Pick<

@@ -44,7 +44,7 @@ export interface SubscribeInit<Item, Change> {
   readonly state?: (() => Promise<FeedState<Item>>) | undefined
 }
 
-export interface FeedHistoryComponents<Change> {
+interface FeedHistoryComponents<Change> {
   readonly source: FeedSource<Change>
   /** The name that identifies this cluster's log in cursors. */
   readonly log?: string

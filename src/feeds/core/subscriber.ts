@@ -19,7 +19,7 @@ import type { FeedEntry } from './source.ts'
 
 const { pageEntriesMax, pageBytesMax } = FEED_LIMITS
 
-export type SubscriberInit<Item, Change> = Omit<SubscribeInit<Item, Change>, 'from'> & {
+type SubscriberInit<Item, Change> = Omit<SubscribeInit<Item, Change>, 'from'> & {
   readonly from: Position | undefined
 }
 

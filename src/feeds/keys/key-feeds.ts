@@ -20,7 +20,7 @@ import { type LeaseComponents, Leases } from '../core/leases.ts'
 import type { FeedEntry, FeedPage, FeedReadLimits, FeedSource } from '../core/source.ts'
 import { KEY_HISTORY } from '../limits.ts'
 
-export interface KeyFeedsComponents extends LeaseComponents {
+interface KeyFeedsComponents extends LeaseComponents {
   readonly kv: KvMachine
   readonly logTime: Pick<LogTime, 'stamp'>
 }

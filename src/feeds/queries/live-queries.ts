@@ -15,7 +15,7 @@ const { queriesMax } = LIVE_QUERY_LIMITS
  */
 const SEARCH = { entriesMax: 1_000, bytesMax: 512 * 1024 }
 
-export interface LiveQueriesComponents {
+interface LiveQueriesComponents {
   readonly sql: Pick<SqlMachine, 'queryAt' | 'rowHistory'>
   /** The name that identifies this cluster's log in cursors. */
   readonly log: string
@@ -27,7 +27,7 @@ export interface LiveQueriesComponents {
  * A subscription to a live query. If several subscribers share a query, it counts only against the quota of the first
  * subscriber's `holder`.
  */
-export interface LiveSubscription extends Omit<LiveQueryInit, 'statement'> {
+interface LiveSubscription extends Omit<LiveQueryInit, 'statement'> {
   readonly statement: StatementInput
   readonly since: number
   readonly from: string | undefined

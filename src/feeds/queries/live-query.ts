@@ -44,7 +44,7 @@ export interface LiveQueryInit extends VisibleChangesInit {
 }
 
 /** A query result, and the log index as of which it was read. */
-export interface LiveResult extends RowList {
+interface LiveResult extends RowList {
   readonly index: number
   readonly timeMs: number
 }

@@ -29,7 +29,7 @@ type Event = FeedEvent<TableRow, RowChange>
 
 const { pageRowsMax, resultBytesMax, rowsMax } = LIVE_QUERY_LIMITS
 
-export interface AllowedFeedInit extends AllowedRowsInit {
+interface AllowedFeedInit extends AllowedRowsInit {
   /** The tables that the caller named. */
   readonly named: readonly string[] | undefined
   readonly wantsState: boolean

@@ -6,7 +6,7 @@ import type { ColumnCondition } from '../../api/index.ts'
 import type { SqlValue } from '../../sql/index.ts'
 import type { ColumnComparison } from './schema-cache.ts'
 
-export const COMPARISONS: Readonly<Record<ColumnCondition['is'], (order: number) => boolean>> = {
+const COMPARISONS: Readonly<Record<ColumnCondition['is'], (order: number) => boolean>> = {
   '=': (order) => order === 0,
   '!=': (order) => order !== 0,
   '<': (order) => order < 0,

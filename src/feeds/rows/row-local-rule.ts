@@ -49,7 +49,7 @@ export interface CallerSet {
   readonly keys: Set<string>
 }
 
-export interface ReadRule extends RowMatch {
+interface ReadRule extends RowMatch {
   readonly sets: readonly CallerSet[]
   /** The rows that the rule's subqueries depend on. `sets` stay valid until one of these rows changes. */
   readonly members: readonly RowMatch[]

@@ -23,7 +23,7 @@ import {
 /** Roughly how many bytes of memory a decoded entry takes for each captured byte. */
 const DECODED_FACTOR = 4
 
-export interface RowSourceComponents {
+interface RowSourceComponents {
   readonly sql: Pick<SqlMachine, 'rowHistory'>
   /** Returns this node's applied index. */
   readonly applied: () => number

@@ -37,11 +37,11 @@ export interface SchemaDescription {
   readonly tables: readonly DescribedTable[]
 }
 
-export type RowQuery = (
+type RowQuery = (
   statements: readonly string[],
 ) => Promise<{ readonly index: number; readonly results: readonly SqlResult[] }>
 
-export interface SchemaCacheComponents {
+interface SchemaCacheComponents {
   readonly sql: Pick<SqlMachine, 'queryAt'>
   /** Returns this node's applied index. */
   readonly applied: () => number

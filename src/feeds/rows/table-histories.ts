@@ -12,7 +12,7 @@ import type { VisibleChangesInit } from './visible-changes.ts'
 
 const NOTHING = { entriesMax: 0, bytesMax: 0 }
 
-export interface TableHistoriesComponents extends LeaseComponents {
+interface TableHistoriesComponents extends LeaseComponents {
   readonly sql: Pick<SqlMachine, 'queryAt' | 'rowHistory'>
 }
 

@@ -33,7 +33,7 @@ import { type KeyedTable, plain, type TouchedRow, touchedRows } from '../rows/to
 import { type FeedStep, VisibleChanges, type VisibleChangesInit } from '../rows/visible-changes.ts'
 import { inTurn, readAhead } from './replica-turns.ts'
 
-export interface ReplicaFeedInit extends VisibleChangesInit {
+interface ReplicaFeedInit extends VisibleChangesInit {
   readonly request: ReplicaRequest
   readonly sql: Pick<SqlMachine, 'readForReplica' | 'queryAt'>
   /** The owner that the client's `DeviceRow` must have. */

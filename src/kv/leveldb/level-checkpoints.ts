@@ -195,7 +195,7 @@ export async function revertToCheckpointAt(path: string, index: number): Promise
 }
 
 /** Returns the checkpoint directory of the database at `path`. */
-export function directoryOf(path: string): string {
+function directoryOf(path: string): string {
   return `${path}.checkpoint`
 }
 

@@ -50,7 +50,7 @@ export function putExpiry(expiring: Expiring): KvDatabasePut {
 }
 
 /** Decodes a record of the expiry index. Throws {@link Damage} if it is corrupt. */
-export function readExpiry(key: Uint8Array, record: Uint8Array): Expiring {
+function readExpiry(key: Uint8Array, record: Uint8Array): Expiring {
   const storedKey = key.subarray(PREFIX_BYTES + DEADLINE_BYTES)
   if (verifyRecord(key, record)?.byteLength !== 0 || !isNamespacedKey(storedKey)) {
     throw new Damage('the list of keys that expire is not what was written')

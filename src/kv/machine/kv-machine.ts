@@ -39,7 +39,7 @@ import { contentsOf, digestOf, readState, type StateView } from './state-view.ts
 
 const DIGEST_REST_MS_MAX = 50
 
-export interface KvMachineComponents {
+interface KvMachineComponents {
   /** Creates the database without opening it. Called by every `start`. See `levelDatabase`. */
   readonly database: () => KvDatabase
   readonly logger: Logger
@@ -64,7 +64,7 @@ export interface KvMachineComponents {
   readonly isDeleted?: (namespace: string) => boolean
 }
 
-export interface KvMachineInit {
+interface KvMachineInit {
   /** Path of the database, for messages. */
   readonly location: string
   /** Limits on the request outcomes kept for deduplication. Must be the same on all replicas. @default OUTCOME_LIMITS */

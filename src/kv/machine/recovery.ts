@@ -32,12 +32,12 @@ export interface Recovered {
 }
 
 /** The request deduplication state, which recovery loads from the database. */
-export interface RecoveredParts {
+interface RecoveredParts {
   readonly history: DedupTable
   readonly records: OutcomeRecords
 }
 
-export interface RecoverInit {
+interface RecoverInit {
   /** The operating system's boot id, or undefined if it has none. */
   readonly bootId: string | undefined
   readonly location: string

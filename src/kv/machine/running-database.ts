@@ -16,7 +16,7 @@ import { EMPTY } from './recovery.ts'
 
 const DAMAGED = 'it was corrupt'
 
-export interface RunningDatabaseComponents {
+interface RunningDatabaseComponents {
   /** Creates the database without opening it. */
   readonly database: () => KvDatabase
   readonly logger: Logger

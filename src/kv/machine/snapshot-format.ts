@@ -124,7 +124,7 @@ interface SnapshotParts {
  * Yields a snapshot's records, including its request outcomes, and collects its other contents in `parts`. Throws
  * `KV_SNAPSHOT_INVALID` if the snapshot is incomplete or invalid.
  */
-export async function* decodeKvSnapshot(
+async function* decodeKvSnapshot(
   chunks: AsyncIterable<Uint8Array>,
   parts: SnapshotParts,
 ): AsyncGenerator<readonly [Uint8Array, Uint8Array], void> {

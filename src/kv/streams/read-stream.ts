@@ -12,7 +12,7 @@ const STEP_RECORDS = 32
 const STEP_HEADS = 1024
 const STEP_BYTES = 256 * 1024
 
-export interface StreamView {
+interface StreamView {
   readonly db: KvDatabase
   readonly snapshot: KvDatabaseSnapshot
   /** The snapshot includes everything up to this index. */

@@ -35,7 +35,7 @@ export interface RecordGroup {
   checksum: number
 }
 
-export interface AddedRecord {
+interface AddedRecord {
   readonly index: number
   readonly bytes: number
   readonly checksum: number

@@ -1,7 +1,7 @@
 import { homedir } from 'node:os'
 import type { Environment } from '../../base/system/index.ts'
 
-export type PathExpansion = { readonly path: string } | { readonly unsetVariable: string }
+type PathExpansion = { readonly path: string } | { readonly unsetVariable: string }
 
 /** Replaces a leading `~` with the home directory and `$NAME` or `${NAME}` with their values in the environment. */
 export function expandPath(path: string, env: Readonly<Record<string, string | undefined>>): PathExpansion {

@@ -11,7 +11,7 @@ import { gatewaySettings, resolveConfig } from './resolve.ts'
 import { SETTING_PATHS, type SettingPath, settingAt } from './settings.ts'
 import type { FlagValues, GatewaySection, LoggingSettings, ResolvedConfig } from './types.ts'
 
-export interface ReadConfigOptions {
+interface ReadConfigOptions {
   /** The YAML file, if there is one. */
   readonly file?: string | undefined
   readonly flags?: FlagValues
@@ -37,7 +37,7 @@ export function readConfig(options: ReadConfigOptions): ResolvedConfig {
   return resolved
 }
 
-export function readConfigFile(name: string): string {
+function readConfigFile(name: string): string {
   try {
     return decodeText(readFileSync(name))
   } catch (cause) {

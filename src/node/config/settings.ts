@@ -19,7 +19,7 @@ import { RAFT_SETTINGS } from './settings/raft.ts'
 import { SECURITY_SETTINGS } from './settings/security.ts'
 import type { SettingDefinition } from './settings/setting.ts'
 
-export type { SettingDefinition, SettingGroup, SettingKind } from './settings/setting.ts'
+export type { SettingDefinition, SettingKind } from './settings/setting.ts'
 
 /** All settings, by path. Each has one schema, which validates values from the file, flags and the environment alike. */
 export const SETTINGS = {

@@ -34,7 +34,7 @@ export interface HttpTlsSettings {
 }
 
 /** The certificate with which nodes authenticate each other, in addition to their keys. */
-export interface NodeCertificateSettings extends HttpTlsSettings {
+interface NodeCertificateSettings extends HttpTlsSettings {
   readonly noVerify: boolean
   readonly verifyServerName: string | undefined
 }

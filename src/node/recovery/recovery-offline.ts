@@ -52,7 +52,7 @@ export interface PlanReport {
   readonly after: readonly Member[]
 }
 
-export interface PeersText {
+interface PeersText {
   readonly text: string
   /** The file's name, for messages. */
   readonly where: string

@@ -84,7 +84,7 @@ export function planRecovery(stored: StoredNode, peers: readonly PeerEntry[]): R
  * Derives the new id from the membership, as a version 8 UUID. So all survivors that are recovered with the
  * same membership get the same id and find each other, and nodes that were left behind are kept out.
  */
-export function recoveredClusterId(from: string, members: readonly Member[]): string {
+function recoveredClusterId(from: string, members: readonly Member[]): string {
   const named = members.map(({ id, peerId, address, voter }) => [id, peerId, address, voter])
   const digest = createHash('sha256')
     .update(JSON.stringify(['debros recovery 1', from, named]))

@@ -26,7 +26,7 @@ interface Fingerprints {
 
 type MemberFingerprints = Fingerprints & { readonly id: string; readonly error?: string }
 
-export interface SecretChangesComponents {
+interface SecretChangesComponents {
   readonly selfId: string
   readonly secret: ClusterSecret
   readonly secretWatch: SecretWatch

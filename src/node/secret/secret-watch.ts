@@ -18,7 +18,7 @@ const STALE =
   "is configured with a secret that is not the cluster's, and ignores it. Update its secret's file or variable; " +
   'only "debros cluster rotate-secret" changes the secret'
 
-export interface SecretWatchComponents {
+interface SecretWatchComponents {
   readonly secret: ClusterSecret
   readonly deployments: Pick<DeploymentReader, 'fingerprint' | 'sealedState'>
   readonly consensus: Pick<Consensus, 'resumed' | 'status'>

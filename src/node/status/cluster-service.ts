@@ -50,7 +50,7 @@ import type { Outbound } from '../outbound.ts'
 import type { SecretChanges } from '../secret/secret-changes.ts'
 import { type CheckupComponents, Checkups } from './checkups.ts'
 
-export interface ClusterComponents {
+interface ClusterComponents {
   readonly consensus: Consensus
   readonly changes: ClusterChanges
   readonly guard: CheckupComponents['guard']

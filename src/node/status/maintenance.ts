@@ -15,7 +15,7 @@ export interface MaintenanceIntervals {
   readonly optimizeMs?: number
 }
 
-export interface MaintenanceComponents {
+interface MaintenanceComponents {
   readonly database: Pick<DatabaseService, 'execute'>
   readonly isLeader: () => boolean
   readonly namespaces: () => Promise<readonly string[]>

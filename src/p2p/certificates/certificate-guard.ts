@@ -63,7 +63,7 @@ export interface CertificateGuardInit extends NodeCertificateInit {
   readonly pollMs?: number
 }
 
-export interface CertificateGuardComponents {
+interface CertificateGuardComponents {
   /** This node's identity. */
   readonly identity: { readonly peerId: string }
   readonly logger: Logger

@@ -20,7 +20,7 @@ const CLOSE_TIMEOUT_MS = 1_000
 const VERDICT_BYTES_MAX = 2_048
 const REASON_CHARS_MAX = 500
 
-export interface ProofInit {
+interface ProofInit {
   readonly material: TlsMaterial
   /** Peer id of the end that has opened the stream. */
   readonly client: string
@@ -31,11 +31,11 @@ export interface ProofInit {
 /** Returns why the other end's certificate is not trusted. Undefined if it is. */
 type Judge<Verdict> = (socket: TLSSocket) => Verdict
 
-export interface ClientProofInit extends ProofInit {
+interface ClientProofInit extends ProofInit {
   readonly judge: Judge<string | undefined>
 }
 
-export interface ServerProofInit extends ProofInit {
+interface ServerProofInit extends ProofInit {
   readonly judge: Judge<Promise<string | undefined>>
   /** Whether to ask the client for a certificate. */
   readonly asks: boolean

@@ -35,7 +35,7 @@ const ASKED_PER_ROUND = 3
 const SETTLE_MS = 50
 const MISSING = 'missing members'
 
-export interface DiscoveryComponents {
+interface DiscoveryComponents {
   readonly host: PeerHost
   readonly rpc: Rpc
   readonly members: Pick<MemberTable, 'has' | 'list' | 'watch'>

@@ -12,7 +12,7 @@ export interface PeerBookStore {
   write(text: string): Promise<void>
 }
 
-export interface Place {
+interface Place {
   readonly peerId: string
   /** `host:port`. */
   readonly address: string

@@ -85,8 +85,8 @@ export interface WaitingNode {
 }
 
 /** How credentials are encrypted and decrypted. */
-export type Seal = (credentials: JoinerCredentials) => Uint8Array
-export type Unseal = (sealed: Uint8Array) => JoinerCredentials
+type Seal = (credentials: JoinerCredentials) => Uint8Array
+type Unseal = (sealed: Uint8Array) => JoinerCredentials
 
 export function encodeJoinRequest(request: JoinRequest, seal: Seal): Uint8Array {
   const { clusterId = '', credentials, founding, foundingId = '', ...rest } = request

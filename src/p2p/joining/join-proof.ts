@@ -39,7 +39,7 @@ export function memberProof(secret: string, exchange: JoinExchange, response: Ui
 }
 
 /** The key for encrypting credentials. Valid for this exchange only, because both sides contribute a new nonce. */
-export function sealingKey(secret: string, exchange: Parties): Uint8Array {
+function sealingKey(secret: string, exchange: Parties): Uint8Array {
   return prove(secret, 'debros/join/1/credentials', { ...exchange, request: new Uint8Array() })
 }
 

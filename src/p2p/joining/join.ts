@@ -32,14 +32,14 @@ import {
   sealCredentials,
 } from './join-proof.ts'
 
-export interface JoinServerComponents {
+interface JoinServerComponents {
   readonly rpc: Rpc
   /** This node's own peer id, which is part of every proof. */
   readonly host: { readonly peerId: string }
   readonly logger: Logger
 }
 
-export interface JoinServerInit {
+interface JoinServerInit {
   /** The cluster's secret, which should be long and random. Undefined while this node does not have it. */
   readonly secret: () => string | undefined
   /**
@@ -280,7 +280,7 @@ export interface JoinClientComponents {
   readonly host: { readonly peerId: string }
 }
 
-export interface JoinOptions {
+interface JoinOptions {
   /** `host:port` of any member. */
   readonly address: string
   readonly secret: string

@@ -18,7 +18,7 @@ import {
 } from '../../wire/index.ts'
 import type { OutboundFrame } from './raft-link.ts'
 
-export type AppendMessage = Extract<Message, { type: 'append' }>
+type AppendMessage = Extract<Message, { type: 'append' }>
 
 /** The codec for Raft log records. Each record is checksummed, and cached in `entry.record` once encoded. */
 export interface EntryCodec {

@@ -16,7 +16,7 @@ import { decodeAppend, decodeControl, type EntryCodec, type StreamContext } from
 import { decodeHello, encodeWelcome, RAFT_PROTOCOLS, RAFT_STREAM_LIMITS } from './raft-stream.ts'
 import type { SnapshotReceiver } from './snapshot-receiver.ts'
 
-export interface RaftInboundComponents {
+interface RaftInboundComponents {
   readonly host: PeerHost
   readonly members: MemberTable
   readonly codec: EntryCodec
@@ -24,7 +24,7 @@ export interface RaftInboundComponents {
   readonly logger: Logger
 }
 
-export interface RaftInboundInit {
+interface RaftInboundInit {
   readonly nodeId: string
   readonly clusterId: string
   readonly group: number

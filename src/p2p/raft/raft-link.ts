@@ -8,12 +8,12 @@ import type { MemberPeer } from '../members.ts'
 import { encodePing } from './raft-codec.ts'
 import { openRaftStream, RAFT_PROTOCOLS, type StreamIdentity } from './raft-stream.ts'
 
-export interface RaftLinkComponents {
+interface RaftLinkComponents {
   readonly host: PeerHost
   readonly logger: Logger
 }
 
-export interface RaftLinkInit {
+interface RaftLinkInit {
   readonly member: MemberPeer
   readonly identity: StreamIdentity
   readonly timings: LinkTimings

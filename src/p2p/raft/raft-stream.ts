@@ -34,7 +34,7 @@ export interface StreamIdentity {
   readonly dedicated?: boolean
 }
 
-export interface OpenRaftStreamInit {
+interface OpenRaftStreamInit {
   readonly connection: Connection
   readonly protocol: string
   readonly identity: StreamIdentity

@@ -13,7 +13,7 @@ import type { StreamIdentity } from './raft-stream.ts'
 import { SnapshotReceiver } from './snapshot-receiver.ts'
 import { BytePacer, sendSnapshot, snapshotNotSent } from './snapshot-sender.ts'
 
-export interface RaftTransportComponents {
+interface RaftTransportComponents {
   readonly host: PeerHost
   /** The member table, shared with the RPC service. `setMembers` replaces its content. */
   readonly members: MemberTable
@@ -24,7 +24,7 @@ export interface RaftTransportComponents {
   readonly logger: Logger
 }
 
-export interface RaftTransportInit {
+interface RaftTransportInit {
   readonly nodeId: string
   readonly clusterId: string
   /** The Raft group; a 32-bit number, the same on all members. */

@@ -13,7 +13,7 @@ import { ChunkReader } from '../../base/index.ts'
 import type { KnownBlocks, ListedBlock } from '../../raft/index.ts'
 import { malformed } from '../../wire/index.ts'
 
-export const SNAPSHOT_BLOCK_BYTES = 32 * 1024
+const SNAPSHOT_BLOCK_BYTES = 32 * 1024
 const DIGEST_BYTES = 32
 /** Blocks shorter than this are always sent, because listing their digest would cost as much. */
 const DIGESTED_BYTES_MIN = 256
@@ -24,7 +24,7 @@ const DIGESTED_BYTES_MIN = 256
 const LISTED_BYTES = 4 * 1024 * 1024
 const LISTED_MAX = 2048
 
-export interface BlockList {
+interface BlockList {
   readonly list: Uint8Array
   readonly blocks: readonly Uint8Array[]
 }

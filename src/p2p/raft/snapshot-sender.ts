@@ -19,7 +19,7 @@ import { snapshotMetaToWire } from './raft-codec.ts'
 import { openRaftStream, RAFT_PROTOCOLS, type StreamIdentity } from './raft-stream.ts'
 import { isLacking, listBlocks } from './snapshot-blocks.ts'
 
-export interface SnapshotSenderComponents {
+interface SnapshotSenderComponents {
   readonly host: PeerHost
   readonly store: SnapshotTransferStore
   readonly clock: Clock
@@ -27,7 +27,7 @@ export interface SnapshotSenderComponents {
   readonly pacer: BytePacer
 }
 
-export interface SnapshotSendInit {
+interface SnapshotSendInit {
   readonly connection: Connection
   readonly identity: StreamIdentity
   readonly group: number

@@ -68,7 +68,7 @@ const METHOD = 'topics/write'
 const { keptTopicsMax, keptMessagesMax, keptBytesMax, keptBytesDefault } = PUBSUB_LIMITS
 const { historyMessagesMax, historyMessagesDefault, historyBytesMax } = PUBSUB_LIMITS
 
-export interface DurableTopicsComponents extends ProposerComponents {
+interface DurableTopicsComponents extends ProposerComponents {
   /** The name that identifies this Raft log in cursors. */
   readonly log: string
   readonly kv: Pick<KvMachine, 'streams' | 'appliedIndex'>
@@ -331,7 +331,7 @@ function appendOf({ topic, data }: TopicPost): StreamOperation {
 }
 
 /** Builds the stream appends for a SQL transaction's outbox messages. Throws `PUBSUB_INVALID`. */
-export function appendsOf(messages: readonly TopicPost[]): readonly StreamOperation[] {
+function appendsOf(messages: readonly TopicPost[]): readonly StreamOperation[] {
   return messages.map(({ topic, data }) => {
     checkTopic(topic)
     return { kind: 'append', stream: streamName(topic), data, orKeep: FALLBACK }

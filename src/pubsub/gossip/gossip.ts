@@ -37,14 +37,14 @@ const CHECK_INTERVAL_MS = 1_000
 /** Gossipsub counts a subscription as its topic's length plus 1 KiB (`maxTopicBytesPerPeer`). */
 const TOPIC_BYTES_MAX = PUBSUB_LIMITS.topicsMax * 2 * 1024
 
-export interface GossipComponents {
+interface GossipComponents {
   readonly host: PeerHost
   readonly identity: PeerIdentity
   readonly members: Pick<MemberTable, 'has' | 'list' | 'watch' | 'byPeerId'>
   readonly logger: Logger
 }
 
-export interface GossipInit {
+interface GossipInit {
   /** Called when a message from a member arrives. `from` is its peer id. */
   readonly onMessage: (topic: string, from: string, data: Uint8Array) => void
   /**

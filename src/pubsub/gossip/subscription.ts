@@ -8,11 +8,11 @@ import { PUBSUB_LIMITS } from './limits.ts'
 const EVENT_BYTES = 64
 
 /** The total size of unread events across all subscribers on a node. */
-export interface UnreadTotal {
+interface UnreadTotal {
   bytes: number
 }
 
-export interface SubscriptionInit {
+interface SubscriptionInit {
   readonly unread: UnreadTotal
   /** Whether to deliver presence events as well as messages. */
   readonly presence: boolean

@@ -15,7 +15,7 @@ interface Batch {
   readonly sent: PromiseWithResolvers<void>
 }
 
-export interface TopicSenderInit {
+interface TopicSenderInit {
   /** See `TopicBatch`. */
   readonly hasUncounted: boolean
   /** Resolves once a batch of this size may be sent, with the function to call afterwards. */

@@ -42,7 +42,7 @@ const CALL_TIMEOUT_MS = 3_000
 const RETRY_MS = 500
 const SWEEP_MS = 60_000
 
-export interface TopicsComponents extends PublishedTopicsComponents {
+interface TopicsComponents extends PublishedTopicsComponents {
   /** The peer host, which must already be started. */
   readonly host: PeerHost
   readonly identity: PeerIdentity
@@ -50,7 +50,7 @@ export interface TopicsComponents extends PublishedTopicsComponents {
   readonly rpc: Rpc
 }
 
-export interface TopicSubscriber {
+interface TopicSubscriber {
   readonly presence: boolean
   readonly member: Pick<PresentMember, 'id' | 'meta'> | undefined
   readonly signal: AbortSignal

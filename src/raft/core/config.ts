@@ -49,7 +49,7 @@ export type ConfigChange =
   | { readonly type: 'demote'; readonly id: NodeId }
   | { readonly type: 'remove'; readonly id: NodeId }
 
-export type ChangeResult =
+type ChangeResult =
   | { readonly ok: true; readonly config: ClusterConfig }
   | { readonly ok: false; readonly reason: string }
 

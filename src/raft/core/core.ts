@@ -61,7 +61,7 @@ import type { ClusterConfig, Entry, Member, Message, NodeId, Ready, Role, Snapsh
  * The log position assigned to a proposal. The proposal is committed only if the entry applied at this index has this
  * term.
  */
-export interface Proposed {
+interface Proposed {
   readonly index: number
   readonly term: number
 }

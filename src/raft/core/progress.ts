@@ -9,7 +9,7 @@ import type { SnapshotMeta } from './types.ts'
 /** An unanswered probe up to this size is simply sent again, which saves a round trip if it was lost. */
 export const RESENT_BYTES_MAX = 16 * 1024
 
-export interface InflightLimits {
+interface InflightLimits {
   readonly messagesMax: number
   readonly bytesMax: number
 }

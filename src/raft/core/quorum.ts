@@ -17,7 +17,7 @@ export function quorumIndex(config: ClusterConfig, reached: (id: NodeId) => numb
   return Math.min(majorityIndex(config.voters, reached), majorityIndex(config.outgoing, reached))
 }
 
-export type VoteResult = 'won' | 'lost' | 'pending'
+type VoteResult = 'won' | 'lost' | 'pending'
 
 /** The result of an election in which `votes` have been counted so far. */
 export function voteResult(config: ClusterConfig, votes: ReadonlyMap<NodeId, boolean>): VoteResult {

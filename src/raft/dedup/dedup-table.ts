@@ -42,7 +42,7 @@ export interface RequestTag {
   readonly timeMs: number
 }
 
-export type DedupLookup =
+type DedupLookup =
   /** Never applied: apply it now. */
   | { readonly kind: 'new' }
   | { readonly kind: 'known'; readonly remembered: RecordedOutcome }

@@ -7,7 +7,7 @@ import { decodeBatch, encodeBatch } from './segments/batch.ts'
 /** Disk space reserved for the log and the databases, because a full disk stops the node. */
 const FREE_BYTES_MIN = 1024 ** 3
 
-export interface CatchUpFiles extends CatchUpStore {
+interface CatchUpFiles extends CatchUpStore {
   /** Waits for calls in progress, and removes all files. */
   close(): Promise<void>
 }

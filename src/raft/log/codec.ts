@@ -192,7 +192,7 @@ export function decodeLogVersion(bytes: Uint8Array): number {
 }
 
 /** How far a node has applied its log. */
-export interface AppliedRecord {
+interface AppliedRecord {
   readonly position: LogPosition
   /** The cluster that the log belongs to. */
   readonly clusterId: string

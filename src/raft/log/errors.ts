@@ -1,6 +1,6 @@
 import { DebrosError, type DebrosErrorOptions, errorMessage } from '../../base/index.ts'
 
-export interface RaftStorageErrorOptions extends DebrosErrorOptions {
+interface RaftStorageErrorOptions extends DebrosErrorOptions {
   /** Index of the log entry that the error is about. */
   readonly index?: number | undefined
   /** File or directory that the error is about. */

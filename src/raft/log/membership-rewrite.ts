@@ -53,7 +53,7 @@ export async function inspectLog(directory: LogDirectory): Promise<LogContents |
   }
 }
 
-export interface MembershipRewrite {
+interface MembershipRewrite {
   readonly nodeId: string
   /** The configuration that replaces every configuration in the log. */
   readonly config: ClusterConfig

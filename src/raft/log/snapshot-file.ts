@@ -27,7 +27,7 @@ const SYNC_STEP_BYTES = 1024 * 1024
 /** Bytes per read, small enough that checksumming them takes a fraction of a millisecond. */
 const READ_BYTES = 512 * 1024
 
-export interface SnapshotWrite {
+interface SnapshotWrite {
   readonly path: string
   /** The file's name until it is complete. */
   readonly temporaryPath: string

@@ -49,7 +49,7 @@ import {
   until,
 } from './snapshots.ts'
 
-export interface SnapshotFilesInit {
+interface SnapshotFilesInit {
   /** The snapshot directory, which `start` creates if necessary. */
   readonly dir: string
   /** Largest transfer `receive` accepts, in bytes. @default 1 TiB */

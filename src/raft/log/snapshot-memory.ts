@@ -43,7 +43,7 @@ export class MemorySnapshotDisk {
   partial: PartialSnapshot | undefined
 }
 
-export interface MemorySnapshotsInit {
+interface MemorySnapshotsInit {
   /** Largest transfer `receive` accepts, in bytes. @default 1 TiB */
   readonly maxBytes?: number
 }

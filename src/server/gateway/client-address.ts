@@ -4,7 +4,7 @@ import { isIP } from 'node:net'
 import { isProxied } from '../../base/index.ts'
 import { inNetworks } from '../networks.ts'
 
-export interface CallerPlace {
+interface CallerPlace {
   /** The IP address of the caller or, if that is unknown, of the proxy closest to it. For limits and logs. */
   readonly ip: string
   /** Whether the request came through a proxy. Its caller then never counts as local, whatever its address. */

@@ -16,4 +16,4 @@ export { createGatewayServer, createNodeGateway, GATEWAY_PATHS } from './server.
 export { SQL_ROUTES } from './sql/routes.ts'
 export { type Cell, fromCell, toCell } from './sql/values.ts'
 export { STORAGE_ROUTES } from './storage.ts'
-export type { DataServices, GatewayInit, GatewayServices, GatewaySettings, ServeAppSocket } from './types.ts'
+export type { GatewayInit, GatewayServices, GatewaySettings, ServeAppSocket } from './types.ts'

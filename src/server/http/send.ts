@@ -25,7 +25,7 @@ const EXPOSED_HEADERS = 'access-control-expose-headers'
 /** The maximum number of bytes drained from a rejected body. */
 const LINGER_BYTES_MAX = 16 * 2 ** 20
 
-export interface SendOptions {
+interface SendOptions {
   /** Whether to close the connection after this response. */
   readonly close: boolean
   /** The send timeout: the connection is closed if the client stops reading for this long. */

@@ -17,7 +17,7 @@ import { encodeFailure } from './json/encode-document.ts'
  * - `order`: an operation such as an import or a membership change. Callers only check the status, so an unknown
  * outcome is a 500.
  */
-export type RequestKind = 'read' | 'write' | 'order'
+type RequestKind = 'read' | 'write' | 'order'
 
 interface Mapping {
   /**

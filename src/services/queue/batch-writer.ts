@@ -63,7 +63,7 @@ export interface QueuedRequest extends BatchItem {
 }
 
 /** Completion callback for the next `count` requests. If `error` is set, they were dropped. */
-export type Through = (count: number, error: DebrosError | undefined) => void
+type Through = (count: number, error: DebrosError | undefined) => void
 
 export class BatchWriter {
   readonly #components: BatchWriterComponents

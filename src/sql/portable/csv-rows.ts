@@ -68,7 +68,7 @@ function csvFailure(line: number, cause: Error & { readonly code?: string }): De
 /** Matches the `sep=` line with which Excel declares the separator. */
 const SEPARATOR_LINE = /^\ufeff?sep=(.)[\r\n]/i
 
-export interface CsvSeparator {
+interface CsvSeparator {
   readonly separator: string
   /** Whether the first row is a `sep=` line. */
   readonly isNamed: boolean

@@ -7,7 +7,7 @@ import { foldCase, type SqlStatement, type SqlWord, wordsOf } from '../portable/
 import { type ColumnIds, idsOf } from './column-ids.ts'
 import { type ColumnLayout, layoutConflict, movedColumns, useIn, withoutReturning } from './column-layouts.ts'
 
-export interface WrittenColumns {
+interface WrittenColumns {
   readonly layouts?: readonly ColumnLayout[] | undefined
   /** The ids of each layout's columns, or an empty list if none had been recorded. Absent in writes of 0.3.0. */
   readonly columnIds?: readonly (readonly string[])[] | undefined

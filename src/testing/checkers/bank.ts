@@ -27,7 +27,7 @@ export type BankInput =
  */
 export type BankOutput = Readonly<Record<string, number>> | null
 
-export interface BankAnomaly extends Anomaly {
+interface BankAnomaly extends Anomaly {
   /**
    * `wrong-accounts`: a read does not show exactly the existing accounts.
    * `wrong-total`: its balances do not add up to the initial total.

@@ -11,7 +11,7 @@ export interface Change {
   readonly amount: number
 }
 
-export interface Bounds {
+interface Bounds {
   readonly low: number
   readonly high: number
 }

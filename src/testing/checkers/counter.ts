@@ -21,7 +21,7 @@ export type CounterInput = { readonly type: 'add'; readonly amount: number } | {
 /** The count for a read, `null` for an addition. */
 export type CounterOutput = number | null
 
-export interface CounterAnomaly extends Anomaly {
+interface CounterAnomaly extends Anomaly {
   /**
    * `too-low`: an acknowledged addition is missing (or a subtraction that never happened is counted).
    * `too-high`: something was counted twice, or counted although it failed.

@@ -7,7 +7,7 @@ export interface Edge<Kind extends string> {
 }
 
 /** A directed graph as an adjacency list: `graph[n]` holds the outgoing edges of node `n`. */
-export type Graph<E extends Edge<string>> = readonly (readonly E[])[]
+type Graph<E extends Edge<string>> = readonly (readonly E[])[]
 
 /**
  * Finds the strongly connected components with more than one node, using only edges of the given kinds (Tarjan 1972,

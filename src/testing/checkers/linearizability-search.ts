@@ -21,7 +21,7 @@
 import { effectEndsAt, type Operation } from './history.ts'
 import type { Model, Value } from './models.ts'
 
-export type SearchResult<Input, Output> =
+type SearchResult<Input, Output> =
   | { readonly found: true }
   | {
       readonly found: false
@@ -109,7 +109,7 @@ type Untried<State, Input, Output> = Omit<
   'moves' | 'movesTried' | 'unknownsLeft'
 >
 
-export interface SearchOptions {
+interface SearchOptions {
   /** The maximum number of model steps before giving up. */
   readonly stepsMax: number
   /** Approximate memory limit in bytes before giving up. */

@@ -14,7 +14,7 @@ import type {
 /** A transaction with any outcome. */
 export type Transaction = Operation<ListAppendInput, ListAppendOutput>
 
-export interface Append {
+interface Append {
   readonly transaction: Transaction
   readonly key: string
   readonly value: number
@@ -22,7 +22,7 @@ export interface Append {
   readonly isLast: boolean
 }
 
-export interface ListRead {
+interface ListRead {
   readonly transaction: Transaction
   readonly key: string
   readonly list: readonly number[]

@@ -17,7 +17,7 @@ import {
 } from './history.ts'
 import type { SetInput, SetOutput } from './models.ts'
 
-export interface SetAnomaly extends Anomaly {
+interface SetAnomaly extends Anomaly {
   /**
    * `lost`: acknowledged, and missing from a read that began later.
    * `vanished`: read once, and missing from a read that began later.

@@ -51,7 +51,7 @@ function joinPieces(connection: MessageStream): void {
 }
 
 /** Makes `secured` coalesce its writes. `transport` is the underlying connection. */
-export function gatherWrites(secured: MessageStream, transport: Pick<MessageStream, 'status'>): void {
+function gatherWrites(secured: MessageStream, transport: Pick<MessageStream, 'status'>): void {
   const writes = new GatheredWrites(secured, transport)
   secured.send = (data) => writes.send(data)
 }

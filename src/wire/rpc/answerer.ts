@@ -50,7 +50,7 @@ export type CallHandler = (
   signal: AbortSignal,
 ) => Promise<Uint8Array | AsyncIterable<Uint8Array>>
 
-export interface AnswererInit {
+interface AnswererInit {
   readonly frameBytesMax: number
   /** Returns the handler of a call, or the reason why it is rejected. */
   readonly admit: (call: IncomingCall) => CallHandler | DebrosError
@@ -66,7 +66,7 @@ export interface AnswererInit {
 }
 
 /** A server in another thread that handles some of this stream's calls. It sends its frames with `Answerer.send`. */
-export interface OtherAnswerer {
+interface OtherAnswerer {
   /**
    * Whether the other thread serves this call. That thread also receives all frames for calls that this thread does not
    * know.

@@ -27,7 +27,7 @@ export interface CallHead {
   readonly requestId?: string | undefined
 }
 
-export interface CallInit {
+interface CallInit {
   readonly method: string
   readonly request: Uint8Array
   readonly head?: CallHead
@@ -35,7 +35,7 @@ export interface CallInit {
   readonly signal?: AbortSignal | undefined
 }
 
-export interface RpcCallerInit {
+interface RpcCallerInit {
   /** Opens a stream for frames. Gives up when the signal aborts. */
   readonly open: (init: FrameStreamInit, signal: AbortSignal) => Promise<FrameStream>
   /**

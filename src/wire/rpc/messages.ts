@@ -15,7 +15,7 @@ interface Turn {
 }
 
 /** The fields of the first frame besides the data. */
-export type MessageHead =
+type MessageHead =
   | { readonly request: Omit<RpcRequest, 'data'> }
   | { readonly response: Omit<RpcResponse, 'data'> }
 
@@ -49,7 +49,7 @@ export class OutgoingMessage implements Turn {
   }
 }
 
-export interface OutgoingMessageInit {
+interface OutgoingMessageInit {
   readonly call: number
   readonly head: MessageHead
   /** Called when the last chunk has been passed to the connection. */

@@ -14,7 +14,7 @@ const UTILIZATION_MIN = 0.95
 const IDLE_CORES_MIN = 0.4
 
 /** Running totals, in milliseconds. */
-export interface CpuTimes {
+interface CpuTimes {
   readonly nowMs: number
   readonly loopMs: number
   readonly processMs: number

@@ -14,7 +14,7 @@ const DEPLOY_KEY = /\bdk_\d+_[0-9a-f]{64}\b/
 const KEY_FILE_BYTES_MAX = 16 * 1024
 
 /** Absolute paths without symlinks. */
-export interface CodeSource {
+interface CodeSource {
   readonly entry: string
   readonly folder?: string | undefined
   readonly include: readonly string[]

@@ -16,7 +16,7 @@ import { importFailed, PostgresSource } from './source.ts'
 
 const REDRAW_MS = 100
 
-export interface PostgresImport extends Selection {
+interface PostgresImport extends Selection {
   readonly url: string
   readonly namespace: string
   readonly replace: boolean

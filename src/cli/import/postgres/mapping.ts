@@ -24,7 +24,7 @@ export interface Mapping {
 }
 
 /** What a numeric column's values allow. */
-export interface NumericSurvey {
+interface NumericSurvey {
   readonly hasValues: boolean
   readonly areWhole: boolean
   readonly areExact: boolean

@@ -25,7 +25,7 @@ export interface ViewContext {
   readonly schema?: readonly ReplicaSchema[]
 }
 
-export type PendingWrite = Pick<ReplicaWrite, 'statements' | 'timeMs' | 'seed'> & ViewContext
+type PendingWrite = Pick<ReplicaWrite, 'statements' | 'timeMs' | 'seed'> & ViewContext
 
 export class OptimisticView {
   #database: LocalDatabase | undefined

@@ -23,7 +23,7 @@ interface LevelRange {
 }
 
 /** The part of abstract-level that we use. Keys and values must be encoded as `view`. */
-export interface LevelDatabase {
+interface LevelDatabase {
   open(): Promise<void>
   close(): Promise<void>
   batch(operations: LevelOperation[], options: { sync: boolean }): Promise<void>

@@ -31,7 +31,7 @@ const HEADER_BYTES = 12
 const ZEROS = Buffer.alloc(64 * 1024)
 
 /** Identifies a write. All numbers are below 2^32. */
-export interface FrameName {
+interface FrameName {
   /** The log's number, which is unique in its directory. */
   readonly log: number
   /** The file's number, from 1. A recycled file gets a new, higher number. */

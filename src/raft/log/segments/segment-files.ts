@@ -11,14 +11,14 @@ export const SEGMENT_BYTES_MAX = 8 * 1024 * 1024
 /** How many files to keep for reuse when the log no longer needs them. */
 const SPARE_SEGMENTS = 4
 
-export interface SegmentFilesInit {
+interface SegmentFilesInit {
   readonly log: LogName
   /** Size of the first file. Each new one is twice as large as the one before, up to `bytesMax`. */
   readonly bytes: number
   readonly bytesMax: number
 }
 
-export interface OpenSegment {
+interface OpenSegment {
   readonly segment: Segment
   readonly file: LogFile
 }

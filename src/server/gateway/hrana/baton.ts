@@ -13,7 +13,7 @@ import { GatewayError } from '../errors.ts'
 import { StoredTexts } from './stored-texts.ts'
 import { Stream } from './stream.ts'
 
-export interface HttpStream {
+interface HttpStream {
   readonly stream: Stream
   readonly texts: StoredTexts
 }

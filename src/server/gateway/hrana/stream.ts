@@ -28,7 +28,7 @@ import type { Call } from '../route.ts'
 import { asThrown, cursorEntries, descriptionToJson, hranaErrorOf, responseOf } from './responses.ts'
 import type { ResolvedRequest } from './stored-texts.ts'
 
-export interface StreamState {
+interface StreamState {
   readonly session: SessionState
   readonly transaction?: TransactionHandle | undefined
 }

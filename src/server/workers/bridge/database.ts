@@ -47,7 +47,7 @@ import type { ReadAttempt, WorkerReads } from './reads.ts'
  */
 const CALLER_LENGTH_MAX = 4_000
 
-export type SqlOptions = ReadOptions & MessageOptions & CountOptions & RowSecurityOptions & SqlAccessOptions
+type SqlOptions = ReadOptions & MessageOptions & CountOptions & RowSecurityOptions & SqlAccessOptions
 
 export type UseService = <Result>(
   service: ServiceCall['service'],
