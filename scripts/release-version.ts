@@ -1,14 +1,6 @@
 /** Checks whether the version in package.json can be released. */
 
-export const FIRST = { version: '0.1.0', commit: '5bd3c95' }
-
-/** These commits count as released, with or without a tag. */
-const COMMITS: Readonly<Record<string, string>> = {
-  [FIRST.version]: FIRST.commit,
-  '0.2.0': '9d54f52c',
-  '0.3.0': 'ea887dd8',
-  '0.4.0': 'ca9e0fd5',
-}
+import { commitOf } from './releases.ts'
 
 export interface ReleaseState {
   /** The version in package.json. */
@@ -40,7 +32,7 @@ export function versionProblem(state: ReleaseState): string | undefined {
     return `package.json has version ${version}, and the newest one in the changelog is ${released[0]}`
   if (lockVersion !== version)
     return `package-lock.json has version ${lockVersion}: run "npm install --package-lock-only"`
-  const commit = COMMITS[version] ?? state.tagged
+  const commit = commitOf(version) ?? state.tagged
   if (commit === '' || head.startsWith(commit)) return undefined
   return `${version} is released already, as commit ${commit}: raise the version in package.json`
 }

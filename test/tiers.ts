@@ -32,7 +32,6 @@ export const PROCESSES = [
 export const RELEASE = [
   // The benchmark, the scripts, and the tools that test.
   'test/unit/{bench,scripts}/**/*.test.ts',
-  'test/unit/faults/release-report.test.ts',
   'test/cluster/bench-clients.test.ts',
   'test/sim/{checks,parts}.test.ts',
   'test/faults/{porcupine,without-tools}.test.ts',
@@ -45,7 +44,7 @@ export const RELEASE = [
   'test/operations/{following,large-reads,large-requests}.test.ts',
 ]
 
-/** These install other software or need the executable. `.ci/run` names some of them, and `release:check` runs all. */
+/** These install other software or need the executable. `.ci/run` names some of them, and `release:check` all but the soak test of memory. */
 export const EXTERNAL = [
   'test/{release,machines}/**/*.test.ts',
   'test/conformance/{rqlite,frameworks,gateway,libp2p,storage}/**/*.test.ts',

@@ -1,11 +1,12 @@
 /** What members of the previous release do not report is unknown: neither fine nor broken. */
 import { expect, test } from 'vitest'
+import { commitOf } from '../../scripts/releases.ts'
 import { findingsAt } from '../operations/remedies.ts'
 import { ProcessCluster } from '../processes/cluster.ts'
 import { debros } from '../unit/cli/fake-io.ts'
 import { releasedProgram } from './released-program.ts'
 
-const { root, missing } = await releasedProgram('ca9e0fd5') // 0.4.0
+const { root, missing } = await releasedProgram(commitOf('0.4.0')!)
 
 test.skipIf(missing)('status and doctor - with members of 0.4.0', async () => {
   await using cluster = await ProcessCluster.start({ root })

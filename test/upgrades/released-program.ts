@@ -5,22 +5,16 @@ import { mkdtemp, rename, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { commitOf, RELEASES as TABLE } from '../../scripts/releases.ts'
 
+/** The released commits, oldest first. */
+export const RELEASES: string[] = TABLE.map(({ commit }) => commit)
 /** The last release. */
-export const PREVIOUS = 'ca9e0fd5'
+export const PREVIOUS = RELEASES.at(-1)!
 /** For tests of what 0.3.0 does differently from later versions. */
-export const RELEASE_0_3 = 'ea887dd8'
+export const RELEASE_0_3 = commitOf('0.3.0')!
 /** `.ci/run` builds no other release. */
 export const IN_CI = [RELEASE_0_3, PREVIOUS]
-/** Oldest first. These are commits, because a clone may lack the tags. */
-export const RELEASES = [
-  '5bd3c95',
-  'b52e9654',
-  '0719c321',
-  '9d54f52c', // 0.2.0
-  'ea887dd8', // 0.3.0
-  'ca9e0fd5', // 0.4.0
-]
 
 const ROOT = join(import.meta.dirname, '../..')
 const run = promisify(execFile)
@@ -45,7 +39,7 @@ export async function releasedProgram(commit: string): Promise<Released> {
 
 /** Vitest calls this before any test, so that tests that run side by side share each build. */
 export async function setup(): Promise<void> {
-  await Promise.all(RELEASES.slice(0, RELEASES.indexOf(PREVIOUS) + 1).map(releasedProgram))
+  await Promise.all(RELEASES.map(releasedProgram))
 }
 
 /** The newest feature level that a released version knows. Before 0.2.0, levels were called rules. */

@@ -1,8 +1,6 @@
 /** `npm run faults`: real processes under real faults. See --help. */
-import { readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { reportPath } from '../../../scripts/release-faults.ts'
 import { describeLeftOut, leftOutOf } from './left-out.ts'
 import { matrix, quick } from './matrix.ts'
 import { NEMESES } from './nemeses/index.ts'
@@ -46,13 +44,6 @@ function list(): void {
   }
 }
 
-/** Where this version's report is kept, relative to the project. */
-function reportFile(): string {
-  const read = (name: string): string => readFileSync(join(ROOT, name), 'utf8')
-  const { version } = JSON.parse(read('package.json')) as { version: string }
-  return reportPath(version, read('CHANGELOG.md'))
-}
-
 /** Returns the exit code. */
 async function runAsAsked(): Promise<number> {
   if (options.judge !== undefined) {
@@ -74,8 +65,7 @@ async function runAsAsked(): Promise<number> {
     console.log(command)
     const runs = options.matrix ? matrix(wanted) : quick(wanted)
     const limits = { limitMs: options.minutes * 60_000, seed: options.seed }
-    const recordTo = options.record ? reportFile() : undefined
-    return await runAll({ runs, command, out, root: ROOT, ...limits, leftOut, recordTo })
+    return await runAll({ runs, command, out, root: ROOT, ...limits, leftOut })
   }
   console.log(commandOf(wanted))
   const run = await runOnce(wanted, out, ROOT)

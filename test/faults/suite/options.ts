@@ -19,7 +19,6 @@ namespaces that end with it.
   --matrix          all workloads under each nemesis, then under two at a time
   --minutes N       for all of the matrix together (default 60)
   --quick           all workloads under all nemeses, a few at a time; four minutes
-  --record          with --matrix or --quick: writes the report of this version to docs/internals/faults, to be committed
   --prove           builds the program with known bugs, and shows that every check finds its own
   --only IDS        with --prove: these builds alone, such as promises,no-sync
   --judge DIR       judges the histories of an old run again
@@ -42,7 +41,6 @@ export interface Options extends RunOptions {
   readonly matrix: boolean
   readonly minutes: number
   readonly quick: boolean
-  readonly record: boolean
   readonly prove: boolean
   readonly only: readonly string[] | undefined
   readonly judge: string | undefined
@@ -63,8 +61,6 @@ const PROOF_NAMES = PROOFS.map(({ id }) => ({ name: id }))
 
 export function parseOptions(args: readonly string[]): Options {
   const { values } = parse(args)
-  if (values.record && !values.matrix && !values.quick)
-    throw new OptionError('--record needs --matrix or --quick, because one run shows little')
   return {
     workloads: names('workload', values.workload, WORKLOADS),
     nemeses: nemesesOf(values),
@@ -75,7 +71,6 @@ export function parseOptions(args: readonly string[]): Options {
     matrix: values.matrix,
     quick: values.quick,
     minutes: wholeNumber('minutes', values.minutes, 1, 10_000),
-    record: values.record,
     prove: values.prove,
     only: values.only === undefined ? undefined : names('only', values.only, PROOF_NAMES),
     judge: values.judge,
@@ -99,7 +94,6 @@ function parse(args: readonly string[]) {
         matrix: { type: 'boolean', default: false },
         minutes: { type: 'string', default: '60' },
         quick: { type: 'boolean', default: false },
-        record: { type: 'boolean', default: false },
         prove: { type: 'boolean', default: false },
         only: { type: 'string' },
         judge: { type: 'string' },

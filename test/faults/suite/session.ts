@@ -9,7 +9,6 @@ import type { OverviewRow, SessionFacts } from './report/facts.ts'
 import { BROKEN_OFF, completeReport, PAGE } from './report/index.ts'
 import { overviewOf } from './report/overview.ts'
 import { provenanceOf } from './report/provenance.ts'
-import { keepReport, releaseReportOf } from './report/release.ts'
 import type { RunRecord } from './run.ts'
 import { endOf, printSummary } from './summary.ts'
 
@@ -56,13 +55,11 @@ export interface SessionInit {
   readonly seed: number
   /** What this machine could not do. */
   readonly leftOut: readonly LeftOut[]
-  /** A file for the report of a release, relative to `root`. */
-  readonly recordTo: string | undefined
 }
 
 /** Continues after a failed run. Returns the exit code of the first such run, or 0. */
 export async function runAll(init: SessionInit): Promise<number> {
-  const { runs, out, root, limitMs, command, leftOut, seed, recordTo } = init
+  const { runs, out, root, limitMs, command, leftOut, seed } = init
   const begun = { startedAt: new Date().toISOString(), command, seed, about: provenanceOf(root) }
   const began = performance.now()
   const factsNow = (): SessionFacts => ({ ...begun, minutes: (performance.now() - began) / 60_000 })
@@ -84,10 +81,6 @@ export async function runAll(init: SessionInit): Promise<number> {
   if (bad.length > 0) console.log('\nrepeat what failed with:')
   for (const { options } of bad) console.log(`  ${commandOf(options)}`)
   console.log(`\nall reports: ${join(out, PAGE)}`)
-  if (recordTo !== undefined && !isInterrupted) {
-    await keepReport(root, recordTo, releaseReportOf(finished, factsNow(), recordTo))
-    console.log(`\nthe report to commit: ${recordTo}`)
-  }
   const { lines, isGood } = endOf(finished, leftOut)
   console.log(`\n${lines.join('\n')}`)
   return isInterrupted ? INTERRUPTED : isGood ? 0 : (bad[0]?.run.code ?? 1)

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { releasedVersions, versionProblem } from '../../../scripts/release-version.ts'
+import { RELEASES } from '../../../scripts/releases.ts'
 
 const FIRST = '## 0.1.0 - 2026-11-28\n\nThe first.\n'
 const SECOND = `## 9.0.0 - 2027-01-31\n\n${FIRST}`
@@ -37,11 +38,10 @@ test('release version - the changelog has the first release', () => {
   expect(releasedVersions(changelog)).toContain('0.1.0')
 })
 
-test.each([
-  ['0.2.0', '9d54f52c'],
-  ['0.3.0', 'ea887dd8'],
-  ['0.4.0', 'ca9e0fd5'],
-])('release version - %s is released, even in a clone without tags', (version, commit) => {
-  const state = { ...STATE, version, lockVersion: version, changelog: `## ${version} - 2026-12-28\n` }
-  expect(versionProblem(state)).toContain(`released already, as commit ${commit}`)
-})
+test.each(RELEASES.filter(({ version }) => version))(
+  'release version - $version is released, even in a clone without tags',
+  ({ version, commit }) => {
+    const state = { ...STATE, version, lockVersion: version, changelog: `## ${version} - 2026-12-28\n` }
+    expect(versionProblem(state)).toContain(`released already, as commit ${commit}`)
+  },
+)
