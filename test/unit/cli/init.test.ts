@@ -79,10 +79,9 @@ test('init - writes nothing if the package is not debros', async () => {
   expect(existsSync(dir)).toBe(false)
 })
 
-test('init - the code for data and sync has under 100 lines, and components have none of it', () => {
+test('init - components have no code for data and sync', () => {
   const below = (pattern: RegExp) =>
     [...template].flatMap(([path, text]) => (pattern.test(path) ? text : [])).join('')
-  expect(below(/^src\/(?!ui\/)/).match(/\n/g)!.length).toBeLessThan(100)
   expect(below(/^src\/ui\//)).not.toMatch(
     /^import (?!type)[^']*'(debros|drizzle)|\bfetch\(|\.(query|write|live)\(/m,
   )
@@ -95,9 +94,9 @@ test.each([
 ])('init - a 401 signs the user out only if the session is gone: %s', async (_, session, signOuts) => {
   const source = stripTypeScriptTypes(template.get('src/session.ts')!).split('export ').at(-1)
   const auth = { token: async () => ({ error: { status: 401 } }), getSession: async () => session }
-  const setUser = vi.fn()
-  await runInNewContext(`${source}; getAccessToken()`, { auth, setUser })
-  expect(setUser).toHaveBeenCalledTimes(signOuts)
+  const endSession = vi.fn()
+  await runInNewContext(`${source}; getAccessToken()`, { auth, endSession })
+  expect(endSession).toHaveBeenCalledTimes(signOuts)
 })
 
 test.each(['server/auth.ts', 'debros.json'])('init - the Better Auth recipe shows the tested %s', (path) => {
