@@ -80,7 +80,7 @@ async function actAsBen() {
   await expect.poll(() => page.locator('tbody tr').allInnerTexts()).toEqual([expect.stringContaining(MARKUP)])
   await inspect('users')
   await press('Act as ben@example.org')
-  await shows('Acting as board:ben email=ben@example.org')
+  await shows('Acting as board:ben sub=ben, email=ben@example.org')
 }
 
 async function importCsv(table: string, text: string) {

@@ -38,6 +38,10 @@ const INTERNAL = {
  * public. List each member here that is meant for applications, such as `debros/DebrosNode.name`, until it is released.
  */
 const ADDED = [
+  // These were members of `StorageService`. They now take the client's arguments, too.
+  ...'get exists list put delete compareAndSwap changed watch batch'
+    .split(' ')
+    .map((name) => `debros/DebrosNode.storage.${name}`),
   'debros/DebrosNode.pubsub.publishAllWithReceipt',
   'debros/DebrosNode.pubsub.publishWithReceipt',
   'debros/NodeOptions.bootstrapWaitMs',

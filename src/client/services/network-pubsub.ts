@@ -56,7 +56,15 @@ import {
  * Handles a topic's messages, one at a time: the next is delivered once the handler resolves. If it throws, later
  * messages still arrive.
  */
-export type MessageHandler = (topic: string, data: OwnBytes, message: TopicMessage) => unknown
+export type MessageHandler = (topic: string, data: OwnBytes, message: TopicMessage) => void | Promise<void>
+
+/** A handler may also return a value, as `(_, data) => received.push(data)` does. It is ignored. */
+type AnyHandler = (
+  topic: string,
+  data: OwnBytes,
+  message: TopicMessage,
+  // biome-ignore lint/suspicious/noConfusingVoidType: a function that returns void is not one that returns undefined
+) => void | Promise<unknown> | NonNullable<unknown> | null
 
 export type NetworkPublishOptions = NetworkWriteOptions & Pick<PublishOptions, 'mustBeKept'>
 
@@ -130,12 +138,12 @@ export interface NetworkPubSub extends PubSubService {
    */
   subscribe(
     topic: string,
-    handler: MessageHandler | undefined,
+    handler: AnyHandler | undefined,
     options: NetworkReplayOptions,
   ): Promise<NetworkSubscription<ReplayEvent>>
   subscribe(
     topic: string,
-    handler?: MessageHandler,
+    handler?: AnyHandler,
     options?: NetworkSubscribeOptions,
   ): Promise<NetworkSubscription>
   subscribe(topic: string, options: ReplayOptions): Promise<NetworkSubscription<ReplayEvent>>
@@ -241,17 +249,17 @@ export class RemotePubSub extends RemoteService implements NetworkPubSub {
 
   subscribe(
     topic: string,
-    handler: MessageHandler | ReplayOptions | undefined,
+    handler: AnyHandler | ReplayOptions | undefined,
     options?: NetworkReplayOptions,
   ): Promise<NetworkSubscription<ReplayEvent>>
   subscribe(
     topic: string,
-    handler?: MessageHandler | SubscribeOptions,
+    handler?: AnyHandler | SubscribeOptions,
     options?: NetworkSubscribeOptions,
   ): Promise<NetworkSubscription>
   async subscribe(
     topic: string,
-    handler?: MessageHandler | StreamOptions,
+    handler?: AnyHandler | StreamOptions,
     options: StreamOptions = {},
   ): Promise<NetworkSubscription<ReplayEvent>> {
     const isHandled = typeof handler === 'function'
@@ -315,7 +323,7 @@ function isBatched(topic: string, data: Uint8Array, { signal, requestId }: Netwo
 
 async function handle(
   subscription: StreamSubscription,
-  handler: MessageHandler,
+  handler: AnyHandler,
   { onEvent = () => {}, onError = console.error }: StreamOptions,
 ): Promise<void> {
   const { topic } = subscription

@@ -109,6 +109,8 @@ export interface GatewayInit
   readonly console?: HttpPart
   /** The number of I/O workers. @default the same as for the HTTP API */
   readonly threads?: number | undefined
+  /** @deprecated Has no effect. */
+  readonly writesMax?: number | undefined
 }
 
 /** The gateway's options with defaults applied, as plain data that can be cloned to I/O workers. */
