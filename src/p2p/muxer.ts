@@ -17,16 +17,13 @@ interface Internals {
   _newStream?: (...args: unknown[]) => Stream
   onRemoteStream?: (stream: Stream) => void
   onData?: (data: Uint8Array | Uint8ArrayList) => void
-  readonly decoder?: { readonly buffer?: Uint8ArrayList }
-  readonly streams: readonly { readonly streamId?: number; handleData?(frame: object): void }[]
 }
 type Writable<Type> = { -readonly [Key in keyof Type]: Type[Key] }
 
 export function muxer(): StreamMuxerFactory {
   const factory: StreamMuxerFactory = yamux(YAMUX_OPTIONS)()
   const create = factory.createStreamMuxer.bind(factory)
-  factory.createStreamMuxer = (connection) =>
-    readingInPlace(keepingRequests(startingSmall(create(connection))))
+  factory.createStreamMuxer = (connection) => keepingRequests(startingSmall(create(connection)))
   return factory
 }
 
@@ -57,30 +54,6 @@ function startingSmall(muxer: StreamMuxer): StreamMuxer {
     const stream = newStream(...args)
     grantRarely(stream)
     return stream
-  }
-  return muxer
-}
-
-const HEADER_BYTES = 12
-
-/**
- * Fast path: if an incoming buffer holds exactly one data frame, passes it straight to its stream, bypassing yamux's
- * buffer lists and generator. No effect if yamux's internals change.
- */
-export function readingInPlace(muxer: StreamMuxer): StreamMuxer {
-  const inside = muxer as unknown as Internals
-  const onData = inside.onData?.bind(inside)
-  const begun = inside.decoder?.buffer
-  if (onData === undefined || begun === undefined) return muxer
-  inside.onData = (data) => {
-    const length = data.byteLength - HEADER_BYTES
-    if (!Buffer.isBuffer(data) || length <= 0 || begun.byteLength !== 0) return onData(data)
-    // Take the fast path only for a plain data frame (version, type and flags all zero) that fills the buffer exactly.
-    if (data.readUInt32BE(0) !== 0 || data.readUInt32BE(8) !== length) return onData(data)
-    const streamID = data.readUInt32BE(4)
-    const stream = inside.streams.find(({ streamId }) => streamId === streamID)
-    if (stream?.handleData === undefined) return onData(data)
-    stream.handleData({ header: { type: 0, flag: 0, streamID, length }, data: data.subarray(HEADER_BYTES) })
   }
   return muxer
 }
