@@ -1,0 +1,72 @@
+/** `debros cluster up` is safe to kill. Needs `make binary`. */
+import { appendFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { parse } from 'yaml'
+import { HAS_LAB, startLab } from './lab.ts'
+
+test('cluster up - can be killed at any step, as one machine grows to three', {
+  skip: !HAS_LAB,
+  timeout: 900_000,
+}, async () => {
+  const lab = await startLab(3)
+  const { machines, project, debros } = lab
+  const file = join(project, 'cluster.yaml')
+  /** Kills a run after each of its lines in turn, a little later each time, until one finishes. */
+  const upWithKills = async (...flags) => {
+    const killedAt = new Set()
+    for (;;) {
+      const run = lab.start(['cluster', 'up', '--yes', ...flags])
+      const isNew = (line) => /^node\d: /.test(line) && !killedAt.has(line)
+      run.child.stdout.on('data', (text) => {
+        const line = text.split('\n').find(isNew)
+        if (line === undefined) return
+        killedAt.add(line)
+        setTimeout(() => run.child.kill('SIGKILL'), 200 * (killedAt.size % 5))
+      })
+      const output = await run.done
+      if (process.env.SHOW) console.log(output)
+      if (!/^exit null|another "debros cluster up"/.test(output)) return { output, kills: killedAt.size }
+    }
+  }
+
+  expect(await upWithKills('--new', machines[0].ssh)).toEqual({
+    output: expect.stringMatching(/^exit 0.*There are no backups/s),
+    kills: 2,
+  })
+  expect(await debros(['cluster', 'exec', '--', 'exec', 'CREATE TABLE t AS SELECT 7'])).toMatch(/^exit 0/)
+  const { recorded } = parse(readFileSync(file, 'utf8'))
+  const added = [1, 2].map((i) => `  - name: node${i + 1} # added\n    ssh: ${machines[i].ssh}\n`).join('')
+  writeFileSync(file, readFileSync(file, 'utf8').replace(/ {4}address: .*\n/, `$&${added}`))
+  expect(await upWithKills()).toEqual({ output: expect.stringMatching(/^exit 0.*1 can fail/s), kills: 4 })
+
+  appendFileSync(file, 'settings:\n  raft.snapshot_threshold: 9000\n')
+  const other = lab.start([
+    'cluster',
+    'exec',
+    '--on',
+    'node2',
+    '--shell',
+    '--',
+    'flock',
+    '/run/debros-cluster-up.lock',
+    'sh',
+    '-c',
+    'echo held; cat',
+  ])
+  await expect.poll(() => other.output).toContain('held')
+  expect(await debros('cluster up --yes')).toMatch(/^exit 1.*another "debros cluster up"/s)
+  other.child.stdin.end()
+  expect(await upWithKills()).toEqual({ output: expect.stringMatching(/^exit 0.*1 can fail/s), kills: 3 })
+  for (const machine of machines) expect(readdirSync(machine.path('opt/debros'))).not.toContain('previous')
+
+  // Back to one.
+  expect(await debros('cluster up --yes --remove node1 --remove node2')).toMatch(/^exit 0/)
+  await machines[2].powerOff()
+  await machines[2].powerOn()
+  await expect
+    .poll(() => debros(['cluster', 'exec', '--', 'query', 'SELECT * FROM t']))
+    .toMatch(/^exit 0.*7/s)
+  const final = readFileSync(file, 'utf8')
+  expect([parse(final).recorded.cluster, final.includes('node3 # added')]).toEqual([recorded.cluster, true])
+})
