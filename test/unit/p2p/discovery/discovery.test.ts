@@ -67,6 +67,8 @@ test('discovery - a member that stays away is looked for less and less often', a
   await vi.advanceTimersByTimeAsync(600_000)
   expect(seeds.mock.calls.length).toBeGreaterThan(9)
   expect(seeds.mock.calls.length).toBeLessThan(40)
+  // It may be in a pause between rounds, which only the fake clock can end.
+  await Promise.all([node.discovery.stop(), vi.advanceTimersByTimeAsync(1_000)])
   vi.useRealTimers()
 })
 
