@@ -192,6 +192,7 @@ test('database socket - a timeout is the same error', async () => {
   const endless = 'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT max(i) FROM n'
   await expectEqualErrors(`SELECT (${endless})`, 'SQL_TIMEOUT')
   await expectEqualErrors(`INSERT INTO t (a) ${endless}`, 'SQL_TIMEOUT')
+  await admin.namespaces().limit('bench', { readTimeMs: null, writeTimeMs: null })
 })
 
 test('database socket - the transaction of a process that ends is rolled back', async () => {
