@@ -58,8 +58,8 @@ import {
   beginColumnHistory,
   clusterUsage,
   DeploymentStore,
-  EmbeddedDatabase,
   embeddedBatches,
+  embeddedDatabase,
   embeddedPubSub,
   embeddedQueue,
   embeddedStorage,
@@ -321,7 +321,7 @@ function createData(
   const pubsub = new PubSub({ ...core, topics, durable, access })
   // Variants of these services for calls made within the node's own process.
   const embedded = {
-    database: new EmbeddedDatabase(database, embeddedBatches(batches)),
+    database: embeddedDatabase(database, embeddedBatches(batches)),
     batches: embeddedBatches(batches),
     queuedWrites: embeddedQueue(queuedWrites),
     storage: embeddedStorage(storage),

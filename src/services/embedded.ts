@@ -1,6 +1,6 @@
 /** Wraps the data services for the node itself and for embedding applications, which call with the node's principal. */
 
-import { type Authenticated, NODE } from '../api/access/index.ts'
+import { NODE } from '../api/access/index.ts'
 import {
   asBytes,
   type BatchService,
@@ -8,14 +8,12 @@ import {
   type CountOptions,
   type DatabaseResponse,
   type DatabaseService,
-  type Feed,
-  type FollowOptions,
   type GuardedBatches,
   type GuardedDatabase,
   type GuardedStorage,
   type GuardedWriteQueue,
-  type LiveChange,
   type MessageOptions,
+  methodsFrom,
   type NetworkBytes,
   type NetworkExpectation,
   type NodeDatabase,
@@ -24,50 +22,53 @@ import {
   operationOf,
   type QueryResult,
   type ReadOptions,
-  type RowChange,
-  type RowFilter,
-  type RowValues,
+  type RequestOptions,
   rowsOfParts,
   runInteractive,
+  type ServiceName,
   SqlCalls,
   type StatementInput,
   type StatementParameters,
   type StorageService,
   type StorageWriteOptions,
-  type TableRow,
-  type TransactionOptions,
   type TransactionWork,
   type WriteQueue,
 } from '../api/index.ts'
 import { warnOfUnknown, withChosenId } from '../base/index.ts'
-import type { SqlValue } from '../sql/index.ts'
 
 const PUT_OPTIONS = 'ttlMs requestId signal timeoutMs namespace principal credentials'.split(' ')
 
-function asNode<Options extends CallOptions>(options: Options | undefined): Options & Authenticated {
-  return { ...options, principal: options?.principal ?? NODE } as Options & Authenticated // all options are optional
+/** Offers a service's methods with the node's principal as the default. */
+function asNode<Service>(name: ServiceName, service: object): Service {
+  return methodsFrom(name, (method, { kind }, args, given) => {
+    const options: CallOptions & RequestOptions = { ...given, principal: given?.principal ?? NODE }
+    const call = () => Reflect.get(service, method).call(service, ...args, options)
+    return kind === 'write' ? withChosenId(options, call) : call()
+  }) as Service // the table lists every method of the service
 }
 
-export function embeddedStorage(storage: GuardedStorage): NodeStorage {
+export function embeddedStorage(guarded: GuardedStorage): NodeStorage {
   type Swap = Parameters<StorageService['compareAndSwap']>[0]
   type ListOptions = Parameters<NodeStorage['list']>[0]
+  const storage = asNode<StorageService>('storage', guarded)
   const isBytes = (given: unknown): given is NetworkBytes =>
     typeof given === 'string' || given instanceof Uint8Array
+  // The conversions are inside `withChosenId`, because an invalid retry says nothing about earlier attempts.
   const batch: NodeStorage['batch'] = async (operations, options) =>
-    await withChosenId(options, () => storage.batch(operations.map(operationOf), asNode(options)))
+    await withChosenId(options, () => storage.batch(operations.map(operationOf), options))
   return {
-    get: async (key, options) => await storage.get(asBytes(key), asNode(options)),
-    exists: async (key, options) => await storage.exists(asBytes(key), asNode(options)),
+    ...storage,
+    get: async (key, options) => await storage.get(asBytes(key), options),
+    exists: async (key, options) => await storage.exists(asBytes(key), options),
     async list(first?: NetworkBytes | ListOptions, limit?: number, rest?: ListOptions) {
       const options = isBytes(first) || first === undefined ? { limit, ...rest, prefix: first } : first
-      return await storage.list(asNode({ ...options, prefix: asBytes(options.prefix ?? '') }))
+      return await storage.list({ ...options, prefix: asBytes(options.prefix ?? '') })
     },
     async put(key, value, options) {
       warnOfUnknown(options ?? {}, PUT_OPTIONS, 'put()')
-      return await withChosenId(options, () => storage.put(asBytes(key), asBytes(value), asNode(options)))
+      return await withChosenId(options, () => storage.put(asBytes(key), asBytes(value), options))
     },
-    delete: async (key, options) =>
-      await withChosenId(options, () => storage.delete(asBytes(key), asNode(options))),
+    delete: async (key, options) => await withChosenId(options, () => storage.delete(asBytes(key), options)),
     compareAndSwap(
       first: NetworkBytes | Swap,
       second?: unknown,
@@ -76,43 +77,25 @@ export function embeddedStorage(storage: GuardedStorage): NodeStorage {
     ) {
       // The overloads tie the type of `second` to that of `first`.
       if (isBytes(first)) return batch([{ swap: first, expected: second as NetworkExpectation, value }], rest)
-      const options = second as StorageWriteOptions | undefined
-      return withChosenId(options, () => storage.compareAndSwap(first, asNode(options)))
+      return storage.compareAndSwap(first, second as StorageWriteOptions | undefined)
     },
-    changed: async (key, revision, options) => await storage.changed(asBytes(key), revision, asNode(options)),
-    watch: async (prefix, options) => await storage.watch(asBytes(prefix ?? ''), asNode(options)),
+    changed: async (key, revision, options) => await storage.changed(asBytes(key), revision, options),
+    watch: async (prefix, options) => await storage.watch(asBytes(prefix ?? ''), options),
     batch,
   }
 }
 
 export function embeddedPubSub(pubsub: NodePubSub): NodePubSub {
-  return {
-    publish: (topic, data, options) => withChosenId(options, () => pubsub.publish(topic, data, options)),
-    publishAll: (topic, all, options) => withChosenId(options, () => pubsub.publishAll(topic, all, options)),
-    publishWithReceipt: (topic, data, options) =>
-      withChosenId(options, () => pubsub.publishWithReceipt(topic, data, options)),
-    publishAllWithReceipt: (topic, all, options) =>
-      withChosenId(options, () => pubsub.publishAllWithReceipt(topic, all, options)),
-    keep: (topic, memory, options) => withChosenId(options, () => pubsub.keep(topic, memory, options)),
-    history: pubsub.history.bind(pubsub),
-    subscribe: pubsub.subscribe.bind(pubsub),
-    topics: pubsub.topics.bind(pubsub),
-    presence: pubsub.presence.bind(pubsub),
-  }
+  return asNode('pubsub', pubsub)
 }
 
 export function embeddedBatches(batches: GuardedBatches): BatchService {
-  return {
-    run: (batch, options) => withChosenId(options, () => batches.run(batch, asNode(options))),
-    describe: (request, options) => batches.describe(request, asNode(options)),
-    abandon: (transaction, options) => batches.abandon(transaction, asNode(options)),
-  }
+  return asNode('batches', batches)
 }
 
 export function embeddedQueue(queue: GuardedWriteQueue): WriteQueue {
   return {
-    enqueue: (statements, options) => withChosenId(options, () => queue.enqueue(statements, asNode(options))),
-    flush: (options) => queue.flush(asNode(options)),
+    ...asNode<WriteQueue>('queuedWrites', queue),
     get status() {
       return queue.status
     },
@@ -120,82 +103,35 @@ export function embeddedQueue(queue: GuardedWriteQueue): WriteQueue {
 }
 
 /** The database service for embedding applications, with extra methods that reject if a statement fails. */
-export class EmbeddedDatabase implements NodeDatabase {
-  readonly #service: GuardedDatabase
-  readonly #batches: BatchService
-  readonly #calls = new SqlCalls<ReadOptions & MessageOptions & CountOptions>({
-    request: (statements, options) => this.request(statements, { ...options, ownCounts: true }),
+export function embeddedDatabase(guarded: GuardedDatabase, batches: BatchService): NodeDatabase {
+  // Only the types differ: `Row` is declared by the caller, and is not checked against the columns.
+  const database = asNode<Omit<NodeDatabase, 'query' | 'rows' | 'transaction'> & DatabaseService>(
+    'database',
+    guarded,
+  )
+  const calls = new SqlCalls<ReadOptions & MessageOptions & CountOptions>({
+    request: (statements, options) => database.request(statements, { ...options, ownCounts: true }),
   })
-
-  constructor(service: GuardedDatabase, batches: BatchService) {
-    this.#batches = batches
-    this.#service = service
-  }
-
-  get hasReaders(): boolean {
-    return this.#service.hasReaders
-  }
-
-  admit: DatabaseService['admit'] = (kind) => this.#service.admit(kind)
-  execute: DatabaseService['execute'] = (inputs, options) =>
-    withChosenId(options, () => this.#service.execute(inputs, asNode(options)))
-  request: DatabaseService['request'] = (inputs, options) =>
-    withChosenId(options, () => this.#service.request(inputs, asNode(options)))
-  parse: DatabaseService['parse'] = (inputs, options) => this.#service.parse(inputs, asNode(options))
-  parts: DatabaseService['parts'] = (statement, parameters, options) =>
-    this.#service.parts(statement, parameters, asNode(options))
-  readFile: NodeDatabase['readFile'] = (file, options) => this.#service.readFile(file, asNode(options))
-  writeFromDevice: DatabaseService['writeFromDevice'] = (writes, options) =>
-    this.#service.writeFromDevice(writes, asNode(options))
-  backup: DatabaseService['backup'] = (options) => this.#service.backup(asNode(options))
-  load: DatabaseService['load'] = (source, options) => this.#service.load(source, asNode(options))
-  examine: DatabaseService['examine'] = (source, options) => this.#service.examine(source, asNode(options))
-  boot: DatabaseService['boot'] = (source, options) => this.#service.boot(source, asNode(options))
-
-  query<Row = RowValues, Values extends readonly SqlValue[] = readonly SqlValue[]>(
-    statement: StatementInput,
-    parameters?: StatementParameters,
-    options?: ReadOptions,
-  ): Promise<QueryResult<Row, Values>>
-  query(
-    statements: readonly StatementInput[],
-    options?: ReadOptions & CountOptions,
-  ): Promise<DatabaseResponse>
-  async query(
+  const query = async (
     input: StatementInput | readonly StatementInput[],
     second?: StatementParameters | (ReadOptions & CountOptions),
     options?: ReadOptions,
-  ): Promise<QueryResult | DatabaseResponse> {
+  ): Promise<QueryResult | DatabaseResponse> => {
     // The casts are safe, because the overloads tie the type of `second` to that of `input`.
-    if (isList(input)) return await this.#service.query(input, asNode(second as ReadOptions & CountOptions))
-    return await this.#calls.query(input, second as StatementParameters, { ...options, wholeText: true })
+    if (isList(input)) return await database.query(input, second as ReadOptions & CountOptions)
+    return await calls.query(input, second as StatementParameters, { ...options, wholeText: true })
   }
-
-  rows<Row = RowValues>(...query: Parameters<DatabaseService['parts']>): AsyncGenerator<Row> {
-    return rowsOfParts(this.parts(...query))
-  }
-
-  transaction<T>(work: TransactionWork<T>, options?: TransactionOptions): Promise<T>
-  transaction(inputs: readonly StatementInput[], options?: ReadOptions): Promise<readonly QueryResult[]>
-  transaction(input: TransactionWork<unknown> | readonly StatementInput[], options = {}): Promise<unknown> {
-    if (typeof input === 'function') return runInteractive(this.#batches, input, options)
-    return this.#calls.transaction(input, options)
-  }
-
-  // `Row` is declared by the caller, and is not checked against the columns.
-
-  async live<Row = RowValues>(
-    statement: StatementInput,
-    options?: FollowOptions,
-  ): Promise<Feed<Row, LiveChange<Row>>> {
-    return (await this.#service.live(statement, asNode(options))) as Feed<Row, LiveChange<Row>>
-  }
-
-  async changes<Row = RowValues>(
-    filter?: RowFilter,
-    options?: FollowOptions,
-  ): Promise<Feed<TableRow<Row>, RowChange<Row>>> {
-    return (await this.#service.changes(filter, asNode(options))) as Feed<TableRow<Row>, RowChange<Row>>
+  const transaction = (input: TransactionWork<unknown> | readonly StatementInput[], options = {}) =>
+    typeof input === 'function' ? runInteractive(batches, input, options) : calls.transaction(input, options)
+  return {
+    ...database,
+    get hasReaders() {
+      return guarded.hasReaders
+    },
+    admit: (kind) => guarded.admit(kind),
+    query: query as NodeDatabase['query'],
+    rows: (...args) => rowsOfParts(database.parts(...args)),
+    transaction: transaction as NodeDatabase['transaction'],
   }
 }
 

@@ -8,8 +8,8 @@ export {
   unsealRecord,
 } from './deployment-store.ts'
 export {
-  EmbeddedDatabase,
   embeddedBatches,
+  embeddedDatabase,
   embeddedPubSub,
   embeddedQueue,
   embeddedStorage,

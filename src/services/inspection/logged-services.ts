@@ -1,6 +1,12 @@
 /** Wraps the services that all servers call, so that every protocol's failed requests reach the request log. */
 import type { Decider } from '../../api/access/index.ts'
-import type { CallOptions, NodeServices } from '../../api/index.ts'
+import {
+  type CallOptions,
+  type NodeServices,
+  SERVICE_METHODS,
+  type ServiceMethod,
+  type ServiceName,
+} from '../../api/index.ts'
 import { DEFAULT_NAMESPACE, DebrosError } from '../../base/index.ts'
 import { PROBE_COMMENT } from '../../sql/portable/index.ts'
 import type { FailureLog, ObservedRequest } from './failure-log.ts'
@@ -8,26 +14,7 @@ import type { FailureLog, ObservedRequest } from './failure-log.ts'
 const SLOW_MS = 250
 const STATEMENTS_MAX = 4
 
-/** The methods to wrap, by service. Each returns a promise or a generator, and takes its options last. */
-const METHODS = {
-  database: ['query', 'execute', 'request', 'parts', 'live', 'changes', 'readFile', 'writeFromDevice'],
-  batches: ['run'],
-  queuedWrites: ['enqueue'],
-  copies: ['follow'],
-  storage: ['get', 'exists', 'list', 'put', 'delete', 'compareAndSwap', 'batch', 'watch'],
-  pubsub: [
-    'publishWithReceipt',
-    'publishAllWithReceipt',
-    'publish',
-    'publishAll',
-    'subscribe',
-    'history',
-    'keep',
-    'presence',
-  ],
-} as const satisfies { readonly [Name in keyof NodeServices]?: readonly (keyof NodeServices[Name])[] }
-
-type LoggedServices = Pick<NodeServices, keyof typeof METHODS>
+type LoggedServices = Pick<NodeServices, ServiceName>
 type Method = (...args: unknown[]) => unknown
 /** Reports the end of a request. `at` is the position of the statement that failed. */
 type Report = (failure?: ObservedRequest['failure'], at?: number) => void
@@ -41,11 +28,11 @@ export function loggedServices(services: LoggedServices, log: FailureLog, decide
     sql?.startsWith(PROBE_COMMENT) === true &&
     principal !== undefined &&
     decider.decide(principal, 'read', { kind: 'database', namespace }).allowed
-  const entries = Object.entries(METHODS).map(([name, methods]) => {
+  const entries = Object.entries(SERVICE_METHODS).map(([name, methods]) => {
     const service = Reflect.get(services, name)
     const hasSql = name !== 'pubsub' && name !== 'storage'
     const wrap =
-      (method: string): Method =>
+      (method: string, { kind }: ServiceMethod): Method =>
       (...args) => {
         const startMs = performance.now()
         const report: Report = (failure, at) => {
@@ -63,9 +50,12 @@ export function loggedServices(services: LoggedServices, log: FailureLog, decide
           })
         }
         const result = service[method](...args)
-        return method === 'parts' ? observeStream(result, report) : observe(result, report)
+        return kind === 'stream' ? observeStream(result, report) : observe(result, report)
       }
-    return [name, withMethods(service, Object.fromEntries(methods.map((method) => [method, wrap(method)])))]
+    const wrapped = Object.entries<ServiceMethod>(methods)
+      .filter(([, { logged = true }]) => logged)
+      .map(([method, description]) => [method, wrap(method, description)])
+    return [name, withMethods(service, Object.fromEntries(wrapped))]
   })
   return Object.fromEntries(entries)
 }

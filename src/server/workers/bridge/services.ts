@@ -1,12 +1,13 @@
 /** In an I/O worker: the node's services. Calls that the worker cannot serve itself go to the main thread. */
 
-import type {
-  CallOptions,
-  GuardedBatches,
-  GuardedDatabase,
-  GuardedPubSub,
-  GuardedStorage,
-  ReplayEvent,
+import {
+  type CallOptions,
+  type GuardedBatches,
+  type GuardedDatabase,
+  type GuardedPubSub,
+  type GuardedStorage,
+  methodsFrom,
+  type ReplayEvent,
 } from '../../../api/index.ts'
 import { type Counters, EventStream, type Remote } from '../../../base/index.ts'
 import type { Subscribe } from '../../renewable-subscription.ts'
@@ -35,8 +36,12 @@ export function servicesOf(
     return { service, method, args: trimmed(args), options: sendOptions(options) }
   }
   const use = ((...call) => bridge.call('use', callOf(...call), call[3]?.signal)) as UseService
-  const follow = async <Event>(...call: Parameters<UseService>): Promise<RemoteEvents<Event>> =>
+  const follow = async (...call: Parameters<UseService>): Promise<RemoteEvents<unknown>> =>
     new RemoteEvents(await bridge.open('follow', callOf(...call), call[3]?.signal))
+  const forwarded = <Name extends ServiceCall['service']>(service: Name) =>
+    methodsFrom(service, (method, { kind }, args, options) =>
+      (kind === 'feed' ? follow : use)(service, method, args, options),
+    ) as unknown as WorkerServices[Name] // the table lists every method of the service
   const lookups = hasLookups ? new WorkerReads(bridge, counters) : undefined
   const identity = new CallerCache(bridge, revision)
   const sql = new WorkerDatabase({ use, callers: identity, lookups })
@@ -44,34 +49,15 @@ export function servicesOf(
     lookups,
     identity,
     database: {
+      ...forwarded('database'),
       execute: (statements, options) => sql.run('execute', statements, options),
       query: (statements, options) => sql.run('query', statements, options),
       request: (statements, options) => sql.run('request', statements, options),
-      changes: (filter, options) => follow('database', 'changes', [filter], options),
-      live: (statement, options) => follow('database', 'live', [statement], options),
     },
-    batches: {
-      run: (batch, options) => sql.batch(batch, options),
-      describe: (request, options) => use('batches', 'describe', [request], options),
-      abandon: (transaction, options) => use('batches', 'abandon', [transaction], options),
-    },
-    storage: {
-      get: (key, options) => use('storage', 'get', [key], options),
-      exists: (key, options) => use('storage', 'exists', [key], options),
-      list: (options) => use('storage', 'list', [], options),
-      put: (key, value, options) => use('storage', 'put', [key, value], options),
-      delete: (key, options) => use('storage', 'delete', [key], options),
-      batch: (operations, options) => use('storage', 'batch', [operations], options),
-      changed: (key, revision, options) => use('storage', 'changed', [key, revision], options),
-      watch: (prefix, options) => follow('storage', 'watch', [prefix], options),
-    },
+    batches: { ...forwarded('batches'), run: (batch, options) => sql.batch(batch, options) },
+    storage: forwarded('storage'),
     pubsub: {
-      publish: (topic, data, options) => use('pubsub', 'publish', [topic, data], options),
-      publishWithReceipt: (topic, data, options) =>
-        use('pubsub', 'publishWithReceipt', [topic, data], options),
-      keep: (topic, memory, options) => use('pubsub', 'keep', [topic, memory], options),
-      history: (topic, options) => use('pubsub', 'history', [topic], options),
-      topics: (options) => use('pubsub', 'topics', [], options),
+      ...forwarded('pubsub'),
       presence: async (topic, options) =>
         (await bridge.call('presence', { topic, options: sendOptions(options) }, options.signal)).map(
           receiveMember,
