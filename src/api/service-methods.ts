@@ -9,9 +9,9 @@ import type { CallOptions } from './options.ts'
 import type { NodePubSub } from './pubsub.ts'
 import type { StorageService } from './storage.ts'
 
-export interface ServiceMethod<Arity extends number = number> {
+export interface ServiceMethod {
   /** The number of parameters. The last one is the options. */
-  readonly arity: Arity
+  readonly arity: number
   /**
    * A `write` can be retried with a request id. A `feed` resolves with events, and a `stream` returns an async iterable.
    * Any other method is a `call`.
@@ -21,9 +21,16 @@ export interface ServiceMethod<Arity extends number = number> {
   readonly logged?: false
 }
 
+type KindOf<Result> =
+  Result extends AsyncIterable<unknown>
+    ? 'stream'
+    : Awaited<Result> extends { read(): Promise<readonly unknown[]> }
+      ? 'feed'
+      : 'call' | 'write'
+
 type MethodsOf<Service> = {
-  readonly [Name in keyof Service]: Service[Name] extends (...args: infer Args) => unknown
-    ? ServiceMethod<Required<Args>['length']>
+  readonly [Name in keyof Service]: Service[Name] extends (...args: infer Args) => infer Result
+    ? ServiceMethod & { readonly arity: Required<Args>['length']; readonly kind: KindOf<Result> }
     : never
 }
 

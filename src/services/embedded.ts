@@ -105,7 +105,7 @@ export function embeddedQueue(queue: GuardedWriteQueue): WriteQueue {
 /** The database service for embedding applications, with extra methods that reject if a statement fails. */
 export function embeddedDatabase(guarded: GuardedDatabase, batches: BatchService): NodeDatabase {
   // Only the types differ: `Row` is declared by the caller, and is not checked against the columns.
-  const database = asNode<Omit<NodeDatabase, 'query' | 'rows' | 'transaction'> & DatabaseService>(
+  const database = asNode<Pick<NodeDatabase, 'live' | 'changes' | 'readFile'> & DatabaseService>(
     'database',
     guarded,
   )
