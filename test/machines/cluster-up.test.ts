@@ -86,6 +86,29 @@ test('cluster up - every state of the machines, and their loss', {
     "it's $HOME; `id`",
   )
 
+  // A file that is saved on a machine is private, and times are in this computer's zone.
+  expect(await debros('cluster exec --on node1 -- backup --namespace shop shop.db')).toMatch(
+    /^exit 0.*on node1/s,
+  )
+  expect(statSync(a.path('var/tmp/shop.db')).mode & 0o777).toBe(0o600)
+  expect(
+    await debros('cluster exec -- restore --at 2099-01-01T09:00 --namespace shop', { TZ: 'Asia/Tokyo' }),
+  ).toContain('2099-01-01T00:00:00Z is in the future')
+
+  // A tunnel moves a file in and restores a dropped table, whatever the environment says about other clusters.
+  const tunnel = (args, input) =>
+    debros(`cluster tunnel -- ${args}`, { DEBROS_URL: 'http://127.0.0.1:1', DEBROS_USER: 'some:one' }, input)
+  writeFileSync(join(project, 'prices.csv'), 'name,cents\ntea,350\n')
+  expect(await debros('import prices.csv')).toMatch(/^exit 1.*debros cluster tunnel --/s)
+  expect(await tunnel('import prices.csv --table prices --namespace shop')).toMatch(/^exit 0/)
+  expect(await tunnel('shell --namespace shop', 'DROP TABLE prices;')).toMatch(/^exit 0/)
+  const [, dropped] = /^\s*(\d+).*DROP TABLE/m.exec(await tunnel('history prices --namespace shop'))
+  expect(await tunnel(`restore --before ${dropped} --namespace shop --as shop-old`)).toMatch(/^exit 0/)
+  expect(await tunnel('shell --namespace shop-old', '.dump prices.sql prices')).toMatch(/^exit 0/)
+  expect(await tunnel('shell --namespace shop', readFileSync(join(project, 'prices.sql')))).toMatch(/^exit 0/)
+  expect(await tunnel('query --namespace . SELECT*FROM`prices`')).toMatch(/^exit 0.*tea +350/s)
+  expect(await tunnel('storage get missing')).toMatch(/^exit 3/)
+
   expect(await debros('deploy --url other.test')).toMatch(/^exit 1.*give a deploy key/s)
   const keyFile = join(project, '.debros/shop.deploy-key')
   const second = await debros('cluster exec -- deploy key shop --generation 2')

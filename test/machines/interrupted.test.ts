@@ -40,6 +40,23 @@ test('cluster up - can be killed at any step, as one machine grows to three', {
   writeFileSync(file, readFileSync(file, 'utf8').replace(/ {4}address: .*\n/, `$&${added}`))
   expect(await upWithKills()).toEqual({ output: expect.stringMatching(/^exit 0.*1 can fail/s), kills: 4 })
 
+  // Every member advertises 127.0.0.1:5001, so a follower's redirect would lead to itself, or to this computer.
+  expect(await debros('cluster tunnel -- backup --all all.tar.gz')).toMatch(/^exit 0/)
+  for (const node of ['node1', 'node2'])
+    expect(await debros(`cluster tunnel --on ${node} -- restore --replace all.tar.gz`)).toMatch(/^exit 0/)
+
+  const shell = lab.start('cluster tunnel --on node3 -- shell'.split(' '))
+  shell.child.stdin.write('SELECT 6 * 7;\n')
+  await expect.poll(() => shell.output).toContain('42')
+  machines[2].sh('pkill -f "^sshd(-session)?: root@"')
+  await expect.poll(() => shell.output).toContain('the SSH connection to node3 was lost')
+  shell.child.stdin.end('SELECT 1;\n')
+  expect(await shell.done).toMatch(/^exit 1.*cannot reach \S+ the SSH connection was lost/s)
+
+  for (const args of ['deploy', 'status --api localhost:5001', 'query 1 --peers 127.0.0.1:4001'])
+    expect(await debros(`cluster tunnel -- ${args}`)).toMatch(/^exit 2.*(through a|outside the) tunnel/s)
+  expect(await debros('cluster tunnel -- status')).toMatch(/^exit 0.*node3/s)
+
   appendFileSync(file, 'settings:\n  raft.snapshot_threshold: 9000\n')
   const other = lab.start([
     'cluster',

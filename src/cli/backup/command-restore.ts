@@ -162,7 +162,7 @@ async function sendBackup(
   }
   // Request a redirect to the leader, where a restore is fastest.
   const query = {
-    ...(!endpoint.usesOperator && { redirect: '' }),
+    ...(endpoint.canBeRedirected && { redirect: '' }),
     ...(replace && { replace: '' }),
     ...(namespace !== undefined && { namespace }),
   }

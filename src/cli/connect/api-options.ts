@@ -5,6 +5,7 @@ import { createTlsFetch, proxiedFetch } from '../../base/proxy/index.ts'
 import type { ConnectionInit } from '../../client/index.ts'
 import { readGivenText, toCredentials } from '../option-values.ts'
 import { asOperator, ownCluster } from './operator.ts'
+import { checkWithinTunnel, currentTunnel } from './tunnel.ts'
 
 /** The HTTP APIs of the nodes that `debros dev` starts. A standalone node uses the first URL. */
 const LOCAL_API_URLS: readonly string[] = [5001, 5002, 5003].map((port) => `http://127.0.0.1:${port}`)
@@ -74,6 +75,7 @@ export function withApi(command: Command): Command {
     .hook('preAction', () => {
       if (command.getOptionValueSource('api') === 'default')
         command.setOptionValueWithSource('api', defaultApis(), 'default')
+      for (const url of command.getOptionValue('api')) checkWithinTunnel(new URL(url))
     })
     .addOption(new FormerApiOption('-a <url>'))
     .addOption(new FormerApiOption('-u, --url <url>'))
@@ -102,21 +104,28 @@ export function connectionInit(
   }
   const text = user ?? (userFile === undefined ? env.DEBROS_USER : readGivenText(userFile).trim())
   const tls = caCert !== undefined || clientCert !== undefined || insecure
-  const fetch = tls
-    ? createTlsFetch({
-        insecure,
-        ...(caCert !== undefined && { ca: readGivenText(caCert) }),
-        ...(clientCert !== undefined && { cert: readGivenText(clientCert) }),
-        ...(clientKey !== undefined && { key: readGivenText(clientKey) }),
-      })
-    : proxiedFetch
+  // The global `fetch` could follow a redirect out of a tunnel, or use an HTTP proxy.
+  const isTunneled = currentTunnel() !== undefined
+  const direct =
+    tls || isTunneled
+      ? createTlsFetch({
+          insecure,
+          ...(caCert !== undefined && { ca: readGivenText(caCert) }),
+          ...(clientCert !== undefined && { cert: readGivenText(clientCert) }),
+          ...(clientKey !== undefined && { key: readGivenText(clientKey) }),
+        })
+      : proxiedFetch
+  const fetch: typeof direct = async (address, init) => {
+    checkWithinTunnel(new URL(address))
+    return await direct(address, init)
+  }
   if (text !== undefined) return { fetch, ...(text !== '' && { credentials: toCredentials(text) }) }
   return {
     fetch: (address, init) => {
       const { url, user } = asOperator(new URL(address))
       const headers = { ...init.headers, ...(user && { Authorization: `Basic ${btoa(user)}` }) }
       // The node is on this machine, and a proxy could read the password.
-      const send = user && url.protocol === 'http:' ? globalThis.fetch : fetch
+      const send = user && url.protocol === 'http:' && !isTunneled ? globalThis.fetch : fetch
       return send(url.href, { ...init, headers })
     },
   }

@@ -7,6 +7,7 @@ import { EXIT_OK, EXIT_UNKNOWN, exitCodeOf } from '../exit-codes.ts'
 import { type Io, processStreams, type Streams } from '../io.ts'
 import { projectNamespace } from '../option-values.ts'
 import { type ClientOptions, clientConfig, wantsJson } from './client-options.ts'
+import { adviseOnNoListener } from './connection-errors.ts'
 import { openClient } from './open-client.ts'
 import { OPERATOR_HINT } from './operator.ts'
 import { NO_RESPONSE, NO_RESPONSE_ADVICE, probePeers } from './probe.ts'
@@ -135,7 +136,7 @@ async function explain(
     if (slow.length > 0)
       return `${slow.map(shortAddress).join(', ')} ${NO_RESPONSE} (${why})\nProbably ${NO_RESPONSE_ADVICE}.`
     if (other.length > 0) return `${other.map(shortAddress).join(', ')} responds with an error: ${why}`
-    return `no node answers at ${places} (${why})\n"debros dev" starts a cluster on this machine; use --peers for nodes elsewhere.`
+    return `no node answers at ${places} (${why})\n${adviseOnNoListener('--peers')}`
   }
   const next = NEXT_STEPS[error.code]
   const isShort = error.code === 'RAFT_NO_LEADER' && SHORT.test(error.message)

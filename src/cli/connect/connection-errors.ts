@@ -1,5 +1,8 @@
 /** Turns connection errors into readable messages. */
+import { existsSync } from 'node:fs'
 import { errorMessage, hasErrorCode } from '../../base/index.ts'
+import { CLUSTER_FILE } from '../machines/layout.ts'
+import { currentTunnel } from './tunnel.ts'
 
 const SYSTEM_ERRORS: Readonly<Record<string, string>> = {
   ECONNREFUSED: 'connection refused',
@@ -18,11 +21,18 @@ export function describeConnectionError(error: unknown): string {
   return errorMessage(reason)
 }
 
+/** Advice for when nothing listens at any of the addresses. `flag` names other ones. */
+export function adviseOnNoListener(flag: string): string {
+  const usual = `"debros dev" starts a cluster on this machine; use ${flag} for nodes elsewhere.`
+  if (currentTunnel() !== undefined) return 'Run the command again, or choose another member with --on.'
+  if (!existsSync(CLUSTER_FILE)) return usual
+  return `To reach the cluster of ${CLUSTER_FILE}, replace "debros" with "debros cluster tunnel --".\n${usual}`
+}
+
 /** Advice for when no node's HTTP API responds. Suggests starting a node only if nothing is listening. */
 export function adviseOnApi(errors: readonly unknown[]): string {
   const codes = errors.map(codeOf).filter((code) => !/^(?:ECONNREFUSED|EADDRNOTAVAIL)$/.test(code))
-  if (codes.length === 0)
-    return '"debros dev" starts a cluster on this machine; use --api for nodes elsewhere.'
+  if (codes.length === 0 || currentTunnel() !== undefined) return adviseOnNoListener('--api')
   if (codes.some((code) => NO_HTTP.test(code)))
     return 'Something else listens there. --api takes the port of the HTTP API (5001 by default), not one between nodes (4001, 7001).'
   if (codes.some((code) => /CERT|SSL|TLS|SIGNATURE|EPROTO/.test(code)))

@@ -3,6 +3,7 @@ import type { ClientConfig, NetworkClient } from '../../client/index.ts'
 import { toCredentials } from '../option-values.ts'
 import { localAddresses } from './local-nodes.ts'
 import { operatorAtPeers, ownCluster } from './operator.ts'
+import { currentTunnel, outsideTunnel } from './tunnel.ts'
 
 /** A node whose settings the command has read. */
 interface ConfiguredNode {
@@ -15,6 +16,8 @@ interface ConfiguredNode {
 export async function openClient(config: ClientConfig, node?: ConfiguredNode): Promise<NetworkClient> {
   // Imported lazily, so that usage errors do not wait for libp2p to load.
   const { defaultClientConfig, newClient } = await import('../../client/index.ts')
+  const named = config.url ?? config.bootstrapPeers
+  if (named !== undefined && currentTunnel() !== undefined) throw outsideTunnel(String(named))
   if (config.url !== undefined) return newClient(config)
   const own = config.bootstrapPeers === undefined ? ownCluster() : undefined
   const bootstrapPeers =
@@ -22,7 +25,7 @@ export async function openClient(config: ClientConfig, node?: ConfiguredNode): P
     own?.peers ??
     defaultPeers(defaultClientConfig('debros').bootstrapPeers ?? [], node?.addresses)
   const operator = own ?? operatorAtPeers(bootstrapPeers, node?.dataDir)
-  if (operator === undefined || (config.apiKey ?? config.credentials) !== undefined)
+  if (!operator?.user || (config.apiKey ?? config.credentials) !== undefined)
     return newClient({ ...config, bootstrapPeers })
   return newClient({ ...config, credentials: toCredentials(operator.user), bootstrapPeers: operator.peers })
 }

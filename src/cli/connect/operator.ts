@@ -15,6 +15,7 @@ import {
   readNodeFile,
   runsIn,
 } from './local-nodes.ts'
+import { currentTunnel } from './tunnel.ts'
 
 export const OPERATOR_HINT = `If the node hosts an app, use ${OPERATOR_FILE} in its data directory; reading that may need sudo.`
 
@@ -40,9 +41,11 @@ function operatedNodes(directories = dataDirectories()): readonly (Operator & { 
 
 /**
  * The default node and its cluster's other local nodes, if they host an app. Commands then use only these: they may have
- * ports of their own, while another cluster has the usual ones.
+ * ports of their own, while another cluster has the usual ones. Under `debros cluster tunnel`, it is the tunnel's member.
  */
 export function ownCluster(): (Operator & { readonly apis: readonly string[] }) | undefined {
+  const tunnel = currentTunnel()
+  if (tunnel !== undefined) return { user: tunnel.user, peers: [tunnel.peer], apis: [tunnel.api] }
   const found = findLocalPeer()
   const user = found && readNodeFile(join(dirname(found.source), OPERATOR_FILE))
   if (!user) return undefined
@@ -53,6 +56,8 @@ export function ownCluster(): (Operator & { readonly apis: readonly string[] }) 
 
 /** The user for an HTTP request, if it is for a local node, and the URL to send it to. */
 export function asOperator(given: URL): { readonly url: URL; readonly user?: string } {
+  const tunnel = currentTunnel()
+  if (tunnel?.user && given.origin === tunnel.api) return { url: given, user: tunnel.user }
   const isSecure = given.protocol === 'https:'
   const url = new URL(given)
   // This name may also mean ::1, where another program can have the same port.

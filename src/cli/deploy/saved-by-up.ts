@@ -3,9 +3,9 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseDocument } from 'yaml'
 import { parseAppSite } from '../../node/config/index.ts'
+import { CLUSTER_FILE } from '../machines/layout.ts'
 import { readGivenText } from '../option-values.ts'
 
-export const CLUSTER_FILE = 'cluster.yaml'
 export const SECRETS_FOLDER = '.debros'
 
 export function deployKeyFile(app: string, folder = SECRETS_FOLDER): string {

@@ -1,18 +1,17 @@
-/** The command lines of `debros cluster up` and `debros cluster exec`. */
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
+/** The command line of `debros cluster up`. */
 import { isDeepStrictEqual } from 'node:util'
 import { type Command, Option } from 'commander'
 import type { CommandContext } from '../commands.ts'
-import { CLUSTER_FILE } from '../deploy/saved-by-up.ts'
 import { EXIT_FAILURE } from '../exit-codes.ts'
-import { type Io, processStreams } from '../io.ts'
+import type { Io } from '../io.ts'
 import { durationOption } from '../option-values.ts'
 import type { ClusterFile, Host } from './cluster-file.ts'
 import { addHostCommands } from './command-host.ts'
-import { invalidFile, stepFailed } from './errors.ts'
-import { AS_NODE, CONFIGS, EXECUTABLE } from './layout.ts'
-import { type SshInit, shellQuoted } from './ssh.ts'
+import { addRemoteCommands } from './command-remote.ts'
+import { invalidFile } from './errors.ts'
+import { type FileOptions, sshOf, withFile } from './file-options.ts'
+import { CLUSTER_FILE } from './layout.ts'
+import { shellQuoted } from './ssh.ts'
 
 const UP_HELP = `
 The first run writes cluster.yaml. Later runs make the machines match that file:
@@ -26,11 +25,6 @@ Examples:
   $ debros cluster up --upgrade
   $ debros cluster up --restore          # after losing every machine
 `
-
-interface FileOptions {
-  readonly file: string
-  readonly sshConfig?: string
-}
 
 interface UpOptions extends FileOptions {
   readonly new?: boolean
@@ -50,23 +44,9 @@ interface UpOptions extends FileOptions {
 
 const repeated = (value: string, earlier: readonly string[] = []): string[] => [...earlier, value]
 
-function withFile(command: Command): Command {
-  return command
-    .option('-f, --file <file>', 'the description of the cluster', CLUSTER_FILE)
-    .option('--ssh-config <file>', 'use this instead of ~/.ssh/config')
-}
-
-function sshOf({ sshConfig }: FileOptions, io: Io): SshInit {
-  return {
-    configFile: sshConfig,
-    isInteractive: (io.streams ?? processStreams()).input.isTTY === true,
-    env: io.env,
-  }
-}
-
 export function addMachineCommands(parent: Command, context: CommandContext): void {
   addUpCommand(parent, context)
-  addClusterExecCommand(parent, context)
+  addRemoteCommands(parent, context)
   addHostCommands(parent, context)
 }
 
@@ -198,57 +178,4 @@ function applyArguments(file: ClusterFile, destinations: readonly string[], opti
       old[name in old ? `${name}.${Object.keys(old).length}` : name] = ssh
   file.set('recorded', { ...spec.recorded, hosts: old })
   file.set('hosts', hosts)
-}
-
-/** With the bucket's keys. The file is read as text, because it is not shell code. */
-const RUN_DEBROS = `cd /var/tmp
-if [ -r ${CONFIGS}/node.env ]; then while read -r line; do
-  case $line in AWS_*=\\'*\\') value=\${line#*=?}; export "\${line%%=*}=\${value%?}" ;; esac
-done < ${CONFIGS}/node.env; fi
-exec ${AS_NODE} ${EXECUTABLE} "$@"`
-
-const EXEC_HELP = `
-The command runs as the node's user, in /var/tmp of that machine.
-
-Examples:
-  $ debros cluster exec -- doctor
-  $ debros cluster exec --on node2 -- status
-  $ debros cluster exec --on node2 --shell -- journalctl -u debros-node -f
-`
-
-function addClusterExecCommand(parent: Command, { io, finish }: CommandContext): void {
-  const command = parent
-    .command('exec')
-    .summary('run a debros command on a machine of cluster.yaml')
-    .description('Runs a debros command on a member over SSH, by default on the first whose node is ready.')
-    .argument('<args...>', 'the command, after --')
-    .option('--on <name>', 'the member')
-    .option('--shell', 'run any program as root, instead of debros')
-    .addHelpText('after', EXEC_HELP)
-  withFile(command).action(
-    async (args: string[], options: FileOptions & { on?: string; shell?: boolean }) => {
-      const { ClusterFile, Fleet, sshArguments } = await import('./index.ts')
-      const file = new ClusterFile(options.file)
-      if (!file.exists) throw invalidFile(`there is no ${file.path} here`)
-      const ssh = sshOf(options, io)
-      const hosts = file.spec.hosts
-        .filter(({ name }) => name === (options.on ?? name))
-        .map((host) => ({ ...host, address: '' }))
-      let [chosen] = hosts
-      if (chosen === undefined) throw invalidFile(`${file.path} has no host named ${options.on}`)
-      if (hosts.length > 1) {
-        using fleet = new Fleet(ssh)
-        chosen = await fleet.firstServing(hosts)
-      }
-      const script = options.shell ? 'exec "$@"' : RUN_DEBROS
-      const terminal = ssh.isInteractive && io.terminalColumns !== undefined ? '-qt' : '-T'
-      const child = spawn('ssh', [terminal, ...sshArguments(ssh, chosen.ssh, script, ...args)], {
-        stdio: 'inherit',
-        env: io.env,
-      })
-      const [code] = await once(child, 'close')
-      if (code === null) throw stepFailed('ssh was ended by a signal')
-      finish(code)
-    },
-  )
 }

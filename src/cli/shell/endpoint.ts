@@ -10,6 +10,7 @@ import {
   checkNamespace,
   DEFAULT_NAMESPACE,
   DebrosError,
+  errorMessage,
   Failover,
   formatDuration,
   permissionFor,
@@ -17,8 +18,10 @@ import {
   toError,
 } from '../../base/index.ts'
 import { environmentProxy, throughProxy } from '../../base/proxy/index.ts'
+import { isLoopbackHost } from '../../node/config/index.ts'
 import { adviseOnApi, describeConnectionError } from '../connect/connection-errors.ts'
 import { asOperator } from '../connect/operator.ts'
+import { checkWithinTunnel } from '../connect/tunnel.ts'
 
 /** The same redirect limit as in rqlite's shell. */
 const REDIRECTS_MAX = 21
@@ -112,10 +115,16 @@ export class Endpoint {
     return this.#failover.current
   }
 
-  /** Whether calls may rely on a local node's operator, whose password does not follow a redirect to another machine. */
-  get usesOperator(): boolean {
+  /**
+   * Whether a redirect to the leader can be expected to work. A local node's operator password does not follow it to
+   * another machine. And nodes that are reached on loopback may all advertise the same address, each meaning its own.
+   */
+  get canBeRedirected(): boolean {
     const { credentials, scheme, hosts } = this.#init
-    return credentials === undefined && hosts.some((host) => asOperator(new URL(`${scheme}://${host}`)).user)
+    const urls = hosts.map((host) => new URL(`${scheme}://${host}`))
+    return !urls.some(
+      (url) => isLoopbackHost(url.hostname) || (credentials === undefined && asOperator(url).user),
+    )
   }
 
   get scheme(): string {
@@ -176,6 +185,11 @@ export class Endpoint {
   async #follow(first: URL, call: EndpointCall): Promise<NodeResponse> {
     let url = first
     for (let redirects = 0; ; redirects++) {
+      try {
+        checkWithinTunnel(url)
+      } catch (cause) {
+        throw new AttemptFailure(errorMessage(cause), { outcome: 'not-applied', cause })
+      }
       const response = await this.#attempt(url, call)
       const { location } = response.headers
       if (response.status !== 301 || location === undefined) return response

@@ -1,0 +1,42 @@
+/** The SSH tunnel of `debros cluster tunnel`. While a command runs in it, its member takes the place of a local node. */
+import { DebrosError } from '../../base/index.ts'
+
+export interface Tunnel {
+  /** The origin of the local end for the HTTP API. */
+  readonly api: string
+  /** The multiaddr of the local end for clients. It has the peer id, so no other listener can pose as the member. */
+  readonly peer: string
+  /** The member's `operator.user`. Empty if it has none. */
+  readonly user: string
+  isOpen(): boolean
+}
+
+let current: Tunnel | undefined
+
+export function currentTunnel(): Tunnel | undefined {
+  return current
+}
+
+export async function withTunnel<T>(tunnel: Tunnel, command: () => Promise<T>): Promise<T> {
+  current = tunnel
+  try {
+    return await command()
+  } finally {
+    current = undefined
+  }
+}
+
+/**
+ * Throws if an HTTP request would leave the tunnel. Members advertise their API at a loopback address, which on this
+ * computer may be another cluster's. And once `ssh` has ended, another program can take its port.
+ */
+export function checkWithinTunnel({ origin }: URL): void {
+  if (current === undefined) return
+  if (origin !== current.api) throw outsideTunnel(origin)
+  if (!current.isOpen()) throw new Error('the SSH connection was lost')
+}
+
+export function outsideTunnel(address: string): DebrosError {
+  const message = `${address} is outside the tunnel, which reaches one member. Choose that member with --on`
+  return new DebrosError('CONFIG_INVALID', message)
+}

@@ -1,0 +1,140 @@
+/** `debros cluster exec` and `debros cluster tunnel`, which run another command against the machines of `cluster.yaml`. */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import type { Command } from 'commander'
+import { DebrosError } from '../../base/index.ts'
+import type { CommandContext } from '../commands.ts'
+import { withTunnel } from '../connect/tunnel.ts'
+import { processStreams } from '../io.ts'
+import type { Host } from './cluster-file.ts'
+import { invalidFile, stepFailed } from './errors.ts'
+import { type FileOptions, sshOf, withFile } from './file-options.ts'
+import { AS_NODE, CONFIGS, EXECUTABLE } from './layout.ts'
+import type { SshInit } from './ssh.ts'
+
+interface RemoteOptions extends FileOptions {
+  readonly on?: string
+}
+
+/**
+ * `$1` is the time zone. The bucket's keys are read as text, because their file is not shell code. Other users can list
+ * the folder, and the command may save a backup there.
+ */
+const RUN_DEBROS = `cd /var/tmp; export TZ="$1"; shift
+if [ -r ${CONFIGS}/node.env ]; then while read -r line; do
+  case $line in AWS_*=\\'*\\') value=\${line#*=?}; export "\${line%%=*}=\${value%?}" ;; esac
+done < ${CONFIGS}/node.env; fi
+exec ${AS_NODE} sh -c 'umask 077; exec "$@"' sh ${EXECUTABLE} "$@"`
+
+const EXEC_HELP = `
+The command runs as the node's user, in /var/tmp of that machine, and its files
+stay there. For files on this computer, use "debros cluster tunnel".
+
+Examples:
+  $ debros cluster exec -- doctor
+  $ debros cluster exec --on node2 -- status
+  $ debros cluster exec --on node2 --shell -- journalctl -u debros-node -f
+`
+
+const TUNNEL_HELP = `
+The command signs in as the cluster's operator. Its files, and any PostgreSQL
+server that it imports from, are those of this computer.
+
+Examples:
+  $ debros cluster tunnel -- shell --namespace shop
+  $ debros cluster tunnel -- import postgres://localhost/shop --namespace shop
+  $ debros cluster tunnel -- backup --namespace shop shop.db
+`
+
+/** The commands that use only their connection. Others may also act on this computer's nodes, or on the project's URL. */
+const TUNNELED = [
+  ...[
+    'shell',
+    'query',
+    'exec',
+    'migrate',
+    'foreign-keys',
+    'types',
+    'backup',
+    'restore',
+    'import',
+    'history',
+    'branch',
+  ],
+  ...['changes', 'storage', 'pubsub', 'status', 'health', 'peers', 'namespace', 'key', 'grant', 'rules'],
+]
+/** Variables that usually belong to a cluster for development. */
+const OTHER_CLUSTER = ['DEBROS_URL', 'DEBROS_API_KEY', 'BOOTSTRAP_PEERS', 'RQLITE_HOST']
+
+export function addRemoteCommands(parent: Command, { io, finish }: CommandContext): void {
+  const add = (name: string): Command =>
+    withFile(parent.command(name))
+      .argument('<args...>', 'the command, after --')
+      .option('--on <name>', 'the member (default: the first whose node is ready)')
+
+  add('exec')
+    .summary('run a debros command on a machine of cluster.yaml')
+    .description('Runs a debros command on a member, over SSH.')
+    .option('--shell', 'run any program as root, instead of debros')
+    .addHelpText('after', EXEC_HELP)
+    .action(async (args: string[], options: RemoteOptions & { shell?: boolean }) => {
+      const { sshArguments } = await import('./index.ts')
+      const ssh = sshOf(options, io)
+      const host = await chooseHost(options, ssh)
+      const timeZone = io.env.TZ ?? Intl.DateTimeFormat().resolvedOptions().timeZone
+      const remote = options.shell
+        ? sshArguments(ssh, host.ssh, 'exec "$@"', ...args)
+        : sshArguments(ssh, host.ssh, RUN_DEBROS, timeZone ?? 'UTC', ...args)
+      if (!options.shell) io.error(`Running on ${host.name}, in /var/tmp.`)
+      const terminal = ssh.isInteractive && io.terminalColumns !== undefined ? '-qt' : '-T'
+      const [code] = await once(
+        spawn('ssh', [terminal, ...remote], { stdio: 'inherit', env: io.env }),
+        'close',
+      )
+      if (code === null) throw stepFailed('ssh was ended by a signal')
+      finish(code)
+    })
+
+  add('tunnel')
+    .summary('run a debros command here, connected to the cluster of cluster.yaml')
+    .description('Runs a debros command on this computer, connected to a member through an SSH tunnel.')
+    .addHelpText('after', TUNNEL_HELP)
+    .action(async (args: string[], options: RemoteOptions) => {
+      const [name = ''] = args
+      if (!TUNNELED.includes(name))
+        throw new DebrosError(
+          'CONFIG_INVALID',
+          `"${name}" does not work through a tunnel. These commands do: ${TUNNELED.join(', ')}.\n` +
+            'Run "deploy" and "logs" directly, and the others with "debros cluster exec".',
+        )
+      const [{ openTunnel }, { run }] = await Promise.all([import('./index.ts'), import('../program.ts')])
+      const given = sshOf(options, io)
+      // `ssh` asks on the terminal, even if the command reads a file from standard input.
+      const ssh = {
+        ...given,
+        isInteractive: given.isInteractive || (io.streams ?? processStreams()).error.isTTY === true,
+      }
+      const host = await chooseHost(options, ssh)
+      using tunnel = await openTunnel(ssh, host.ssh, () =>
+        io.error(`debros: the SSH connection to ${host.name} was lost`),
+      )
+      io.error(`Connected to ${host.name}.`)
+      const ignored = tunnel.user === '' ? OTHER_CLUSTER : [...OTHER_CLUSTER, 'DEBROS_USER']
+      const env = Object.fromEntries(Object.entries(io.env).filter(([one]) => !ignored.includes(one)))
+      finish(await withTunnel(tunnel, () => run(args, { ...io, env })))
+    })
+}
+
+async function chooseHost({ file: path, on }: RemoteOptions, ssh: SshInit): Promise<Host> {
+  // Imported lazily, so that the other subcommands start quickly.
+  const { ClusterFile, Fleet } = await import('./index.ts')
+  const file = new ClusterFile(path)
+  if (!file.exists) throw invalidFile(`there is no ${path} here`)
+  const hosts = file.spec.hosts
+    .filter(({ name }) => name === (on ?? name))
+    .map((host) => ({ ...host, address: '' }))
+  if (hosts[0] === undefined) throw invalidFile(`${path} has no host named ${on}`)
+  if (hosts.length === 1) return hosts[0]
+  using fleet = new Fleet(ssh)
+  return await fleet.firstServing(hosts)
+}
