@@ -11,6 +11,8 @@ export interface CommandContext {
   readonly finish: (code: number) => void
   /** Adds the client connection options to a command, unless the program defines them globally. */
   readonly clientOptions: (command: Command) => Command
+  /** Runs another command line in this process, and returns its exit code. */
+  readonly run: (args: readonly string[], io: Io) => Promise<number>
 }
 
 /** The function that registers each command, in the order in which help lists them. */

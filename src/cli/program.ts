@@ -38,7 +38,7 @@ export async function run(args: readonly string[], io: Io): Promise<number> {
   if (first === 'network-cli') {
     const { addNetworkCli } = await import('./network-cli.ts')
     const program = withOutput(new Command('network-cli'))
-    addNetworkCli({ program, io, build, finish })
+    addNetworkCli({ program, io, build, finish, run })
     // Scripts written for the original DeBros CLI expect exit code 1 for every error.
     return Math.min(EXIT_FAILURE, await parse(program, rest.length === 0 ? ['--help'] : rest))
   }
@@ -48,7 +48,7 @@ export async function run(args: readonly string[], io: Io): Promise<number> {
     .addHelpText('after', HELP)
   withOutput(program)
   const asksVersion = first === '-v' || first === '--version'
-  const context = { program, io, build, finish, clientOptions: addClientOptions }
+  const context = { program, io, build, finish, clientOptions: addClientOptions, run }
   await addCommands(asksVersion ? 'version' : first, context)
   if (args.length === 0) {
     program.outputHelp()

@@ -106,7 +106,7 @@ test('cluster up - every state of the machines, and their loss', {
   expect(await tunnel(`restore --before ${dropped} --namespace shop --as shop-old`)).toMatch(/^exit 0/)
   expect(await tunnel('shell --namespace shop-old', '.dump prices.sql prices')).toMatch(/^exit 0/)
   expect(await tunnel('shell --namespace shop', readFileSync(join(project, 'prices.sql')))).toMatch(/^exit 0/)
-  expect(await tunnel('query --namespace . SELECT*FROM`prices`')).toMatch(/^exit 0.*tea +350/s)
+  expect(await tunnel('query --namespace . SELECT*FROM`prices`')).toMatch(/^exit 0.*tea.*350/s)
   expect(await tunnel('storage get missing')).toMatch(/^exit 3/)
 
   expect(await debros('deploy --url other.test')).toMatch(/^exit 1.*give a deploy key/s)

@@ -1,8 +1,7 @@
 /** Turns connection errors into readable messages. */
 import { existsSync } from 'node:fs'
 import { errorMessage, hasErrorCode } from '../../base/index.ts'
-import { CLUSTER_FILE } from '../machines/layout.ts'
-import { currentTunnel } from './tunnel.ts'
+import { CLUSTER_FILE, currentTunnel } from './tunnel.ts'
 
 const SYSTEM_ERRORS: Readonly<Record<string, string>> = {
   ECONNREFUSED: 'connection refused',

@@ -1,6 +1,9 @@
 /** The SSH tunnel of `debros cluster tunnel`. While a command runs in it, its member takes the place of a local node. */
 import { DebrosError } from '../../base/index.ts'
 
+/** Lists the machines. It is in the project's folder. */
+export const CLUSTER_FILE = 'cluster.yaml'
+
 export interface Tunnel {
   /** The origin of the local end for the HTTP API. */
   readonly api: string

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseDocument } from 'yaml'
 import { parseAppSite } from '../../node/config/index.ts'
-import { CLUSTER_FILE } from '../machines/layout.ts'
+import { CLUSTER_FILE } from '../connect/tunnel.ts'
 import { readGivenText } from '../option-values.ts'
 
 export const SECRETS_FOLDER = '.debros'

@@ -64,9 +64,14 @@ const TUNNELED = [
   ...['changes', 'storage', 'pubsub', 'status', 'health', 'peers', 'namespace', 'key', 'grant', 'rules'],
 ]
 /** Variables that usually belong to a cluster for development. */
-const OTHER_CLUSTER = ['DEBROS_URL', 'DEBROS_API_KEY', 'BOOTSTRAP_PEERS', 'RQLITE_HOST']
+const OTHER_CLUSTER = {
+  DEBROS_URL: undefined,
+  DEBROS_API_KEY: undefined,
+  BOOTSTRAP_PEERS: undefined,
+  RQLITE_HOST: undefined,
+}
 
-export function addRemoteCommands(parent: Command, { io, finish }: CommandContext): void {
+export function addRemoteCommands(parent: Command, { io, finish, run }: CommandContext): void {
   const add = (name: string): Command =>
     withFile(parent.command(name))
       .argument('<args...>', 'the command, after --')
@@ -107,7 +112,7 @@ export function addRemoteCommands(parent: Command, { io, finish }: CommandContex
           `"${name}" does not work through a tunnel. These commands do: ${TUNNELED.join(', ')}.\n` +
             'Run "deploy" and "logs" directly, and the others with "debros cluster exec".',
         )
-      const [{ openTunnel }, { run }] = await Promise.all([import('./index.ts'), import('../program.ts')])
+      const { openTunnel } = await import('./index.ts')
       const given = sshOf(options, io)
       // `ssh` asks on the terminal, even if the command reads a file from standard input.
       const ssh = {
@@ -119,8 +124,7 @@ export function addRemoteCommands(parent: Command, { io, finish }: CommandContex
         io.error(`debros: the SSH connection to ${host.name} was lost`),
       )
       io.error(`Connected to ${host.name}.`)
-      const ignored = tunnel.user === '' ? OTHER_CLUSTER : [...OTHER_CLUSTER, 'DEBROS_USER']
-      const env = Object.fromEntries(Object.entries(io.env).filter(([one]) => !ignored.includes(one)))
+      const env = { ...io.env, ...OTHER_CLUSTER, ...(tunnel.user !== '' && { DEBROS_USER: undefined }) }
       finish(await withTunnel(tunnel, () => run(args, { ...io, env })))
     })
 }

@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { type Command, Option } from 'commander'
 import type { CommandContext } from '../commands.ts'
+import { CLUSTER_FILE } from '../connect/tunnel.ts'
 import { EXIT_FAILURE } from '../exit-codes.ts'
 import type { Io } from '../io.ts'
 import { durationOption } from '../option-values.ts'
@@ -10,7 +11,6 @@ import { addHostCommands } from './command-host.ts'
 import { addRemoteCommands } from './command-remote.ts'
 import { invalidFile } from './errors.ts'
 import { type FileOptions, sshOf, withFile } from './file-options.ts'
-import { CLUSTER_FILE } from './layout.ts'
 import { shellQuoted } from './ssh.ts'
 
 const UP_HELP = `

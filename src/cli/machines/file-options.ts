@@ -1,7 +1,7 @@
 /** The options of all commands that read `cluster.yaml`. */
 import type { Command } from 'commander'
+import { CLUSTER_FILE } from '../connect/tunnel.ts'
 import { type Io, processStreams } from '../io.ts'
-import { CLUSTER_FILE } from './layout.ts'
 import type { SshInit } from './ssh.ts'
 
 export interface FileOptions {

@@ -12,9 +12,6 @@ export const PREVIOUS = `${HOME}/previous`
 export const STAGED = `${HOME}/staged`
 export const LOCK = '/run/debros-cluster-up.lock'
 
-/** In the project's folder, on the user's computer. */
-export const CLUSTER_FILE = 'cluster.yaml'
-
 export const PORTS = Object.freeze({ peers: 7001, clients: 4001, api: 5001, web: [80, 443] })
 
 /** Prefixes a command that must not leave files of root in the data directory, or follow its symlinks as root. */
