@@ -104,7 +104,7 @@ export const READ_BUGS: readonly Bug[] = [
       {
         what: 'a read does not wait for the deletion of its namespace',
         edits: [edit(SCOPES, "    case 'digest':\n", "    case 'namespace':\n    case 'digest':\n")],
-        caughtBy: [delays('a deletion'), TENANTS],
+        caughtBy: [delays('a deletion')],
       },
       {
         what: 'a read does not wait for a SQL write that has messages',

@@ -390,7 +390,7 @@ export const RULES: readonly Bug[] = [
       {
         what: "an entry with a limit starts with its connection's caches",
         edits: [edit('src/sql/engine/command-run.ts', 'isExact || traits.usesSession', 'traits.usesSession')],
-        caughtBy: [unit(LIMIT_TESTS, 'take as many whether or not the schema was inspected before')],
+        caughtBy: [unit(LIMIT_TESTS, 'end statements that exceed them, and only those')],
       },
       {
         what: 'the partial changes of an ended statement stay',

@@ -11,7 +11,6 @@ import { OffSiteArchive } from '../../src/backup/pitr/off-site-archive.ts'
 import { OffSiteWriter } from '../../src/backup/pitr/off-site-writer.ts'
 import { createPrng, type Prng, silentLogger } from '../../src/base/index.ts'
 import type { Entry } from '../../src/raft/index.ts'
-import { runs } from '../runs.ts'
 import { entryOf, START_MS } from '../unit/backup/pitr/fake-archive.ts'
 import { type Objects, SimBucket } from './storage/bucket.ts'
 import { ROOT, SimFileSystem } from './storage/file-system.ts'
@@ -252,7 +251,7 @@ async function simulateOffSite(seed: number, happened: (what: string) => void): 
 
 test('off-site archive - every catalog restores one true history, whoever writes and whatever fails', async () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval', 'performance'] })
-  const happened = await simulate(seedsOf(runs(24, 12)), simulateOffSite)
+  const happened = await simulate(seedsOf(24), simulateOffSite)
   if (process.env.SEEDS === undefined)
     expect(Object.keys(happened).sort()).toEqual(['a base snapshot is stuck', 'several timelines'])
 })
