@@ -197,7 +197,8 @@ describe('this tree', () => {
   })
 
   test('errors - every code that the source names exists', () => {
-    const variables = new Set(SETTING_PATHS.flatMap((path) => settingAt(path).env ?? []))
+    const ofCommands = ['DEBROS_URL', 'DEBROS_API_KEY', 'RQLITE_HOST']
+    const variables = new Set([...ofCommands, ...SETTING_PATHS.flatMap((path) => settingAt(path).env ?? [])])
     const named = sources.flatMap(({ path, text }) =>
       [...text.matchAll(/['`]([A-Z][A-Z\d]*(?:_[A-Z\d]+)+)['`]|^ {2}([A-Z][A-Z\d]*(?:_[A-Z\d]+)+): /gm)].map(
         ([, quoted, key]) => ({ path, code: quoted ?? key ?? '' }),
