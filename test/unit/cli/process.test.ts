@@ -180,7 +180,7 @@ describe('bin/debros', () => {
     const dir = install()
     expect(run(join(dir, 'bin/debros'))).toMatchObject({
       status: 1,
-      stderr: expect.stringContaining('npm run build'),
+      stderr: expect.stringContaining('make build'),
     })
   })
 
