@@ -42,7 +42,7 @@ export function planMemory(bytes = usableMemoryBytes()): MemoryPlan {
     ioWorkersMax: Math.floor(spareBytes / IO_WORKER_BYTES),
   }
   if (bytes >= AMPLE_BYTES)
-    return { ...shares, semiSpaceMb: 8, heapGrowthBytes: 150e6, readersMax: 4, logScale: 1 }
+    return { ...shares, semiSpaceMb: 16, heapGrowthBytes: 300e6, readersMax: 4, logScale: 1 }
   if (bytes >= AMPLE_BYTES / 2)
     return { ...shares, semiSpaceMb: 8, heapGrowthBytes: 60e6, readersMax: 4, logScale: 1 / 2 }
   return { ...shares, ioWorkersMax: 0, semiSpaceMb: 2, heapGrowthBytes: 20e6, readersMax: 2, logScale: 1 / 8 }
