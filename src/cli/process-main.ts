@@ -2,6 +2,7 @@
 import { getDefaultAutoSelectFamilyAttemptTimeout, setDefaultAutoSelectFamilyAttemptTimeout } from 'node:net'
 import { type Command, CommanderError, Help } from 'commander'
 import { CONNECTING, DebrosError, errorMessage, hasErrorCode } from '../base/index.ts'
+import { suggestedCommand } from './connect/tunnel.ts'
 import { EXIT_FAILURE, EXIT_OK, EXIT_USAGE, exitCodeOf } from './exit-codes.ts'
 import { type Io, processIo } from './io.ts'
 import { avoidBaselineCrash } from './v8-tuning.ts'
@@ -82,7 +83,7 @@ export function report(error: unknown, io: Io): number {
   const unexpected = !(error instanceof DebrosError)
   io.error(`debros: ${errorMessage(error)}${unexpected && !debug ? ' (LOG_LEVEL=debug for details)' : ''}`)
   if (!unexpected && error.code === 'CLUSTER_REQUEST_FAILED' && error.outcome === 'unknown')
-    io.error('The outcome is unknown. Check "debros status" before you retry.')
+    io.error(`The outcome is unknown. Check "${suggestedCommand('status')}" before you retry.`)
   if (debug && error instanceof Error && error.stack) io.error(error.stack)
   return exitCodeOf(error)
 }

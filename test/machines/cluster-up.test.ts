@@ -109,6 +109,22 @@ test('cluster up - every state of the machines, and their loss', {
   expect(await tunnel('query --namespace . SELECT*FROM`prices`')).toMatch(/^exit 0.*tea.*350/s)
   expect(await tunnel('storage get missing')).toMatch(/^exit 3/)
 
+  // A suggested command reaches the same cluster, not one on this computer.
+  const replace = `restore --before ${dropped} --namespace shop --as shop-old --replace --yes`
+  expect(await tunnel(replace)).toContain('To undo this: debros cluster tunnel -- restore --at')
+  expect(await debros(`cluster exec --on node2 -- ${replace}`)).toContain(
+    'To undo this: debros cluster exec --on node2 -- restore --at',
+  )
+  expect(await tunnel('restore --at 2001-01-01T09:00 --namespace shop')).toContain('try another with --on')
+  expect(await tunnel('shell', '.sysdump nodes.txt')).toMatch(/^exit 0/)
+  expect(readFileSync(join(project, 'nodes.txt'), 'utf8')).toContain('Status: 200')
+
+  // Whoever listens on the ports of a node that does not hold its data directory gets no password.
+  const listener = a.read('opt/debros/data/api.info')
+  writeFileSync(a.path('opt/debros/data/api.info'), listener.replace(/^\d+/, '1'))
+  expect(await debros('cluster tunnel --on node1 -- status')).toMatch(/^exit 1.*could not open a tunnel/s)
+  writeFileSync(a.path('opt/debros/data/api.info'), listener)
+
   expect(await debros('deploy --url other.test')).toMatch(/^exit 1.*give a deploy key/s)
   const keyFile = join(project, '.debros/shop.deploy-key')
   const second = await debros('cluster exec -- deploy key shop --generation 2')

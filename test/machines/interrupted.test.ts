@@ -57,6 +57,14 @@ test('cluster up - can be killed at any step, as one machine grows to three', {
     expect(await debros(`cluster tunnel -- ${args}`)).toMatch(/^exit 2.*(through a|outside the) tunnel/s)
   expect(await debros('cluster tunnel -- status')).toMatch(/^exit 0.*node3/s)
 
+  // Ctrl-C ends an ssh that is still connecting. It shares the output, which therefore closes only once it has ended.
+  const stalling = join(lab.directory, 'stalling')
+  writeFileSync(stalling, "ProxyCommand sh -c 'echo connecting >&2; exec 2>&-; cat >/dev/null'\n")
+  const connecting = lab.start(`cluster tunnel --on node1 --ssh-config ${stalling} -- status`.split(' '))
+  await expect.poll(() => connecting.output).toContain('connecting')
+  connecting.child.kill('SIGINT')
+  expect(await connecting.done).toBe('exit 130\nconnecting\n')
+
   appendFileSync(file, 'settings:\n  raft.snapshot_threshold: 9000\n')
   const other = lab.start([
     'cluster',

@@ -8,6 +8,7 @@ import type { ApiKey, IssuedKey, KeyInit, Patterns, Right } from '../../client/i
 import type { CommandContext } from '../commands.ts'
 import { confirm } from '../confirm.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
+import { suggestedCommand } from '../connect/tunnel.ts'
 import { prettyJson } from '../io.ts'
 import { durationOption, timeoutMs } from '../option-values.ts'
 import { visible } from '../shell/display.ts'
@@ -133,7 +134,7 @@ async function issueAndPrint(
   } catch (cause) {
     if (out !== undefined) unlinkSync(out)
     if (key === undefined) throw cause
-    const why = `cannot write ${out}: ${errorMessage(cause)}\nThe key is lost; revoke it: debros key revoke ${key.id}`
+    const why = `cannot write ${out}: ${errorMessage(cause)}\nThe key is lost; revoke it: ${suggestedCommand(`key revoke ${key.id}`)}`
     throw new DebrosError('FILE_NOT_WRITTEN', why, { cause })
   } finally {
     if (file !== undefined) closeSync(file)

@@ -13,6 +13,7 @@ import type { NamespaceInfo, NamespaceLimits } from '../../client/index.ts'
 import type { CommandContext } from '../commands.ts'
 import { confirm } from '../confirm.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
+import { suggestedCommand } from '../connect/tunnel.ts'
 import { EXIT_NO, EXIT_OK } from '../exit-codes.ts'
 import { prettyJson } from '../io.ts'
 import { visible } from '../shell/display.ts'
@@ -98,7 +99,7 @@ async function noteIfUnknown({ client, io }: Pick<Call, 'client' | 'io'>, name: 
 async function remove({ client, options, json, io }: Call, name: string): Promise<void> {
   if (options.yes !== true) await confirm(io, DELETES, { name })
   await client.namespaces().delete(name)
-  const done = `Deleted ${name}. Restore points keep its data until "debros namespace erase ${name}".`
+  const done = `Deleted ${name}. Restore points keep its data until "${suggestedCommand(`namespace erase ${name}`)}".`
   io.out(json ? prettyJson({ deleted: name }) : done)
 }
 

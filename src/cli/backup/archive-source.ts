@@ -8,6 +8,7 @@ import { checkNotFuture, NEWEST_MS } from '../../backup/format/index.ts'
 import type { Replay, TableWatch } from '../../backup/index.ts'
 import { DebrosError, hasErrorCode, silentLogger } from '../../base/index.ts'
 import type { SkippedPosition } from '../../cluster/index.ts'
+import { currentTunnel } from '../connect/tunnel.ts'
 import type { Io } from '../io.ts'
 import type { NodeResponse } from '../shell/endpoint.ts'
 import { TransferProgress } from '../shell/progress.ts'
@@ -195,6 +196,10 @@ async function fetchFromArchives(
   const first = await endpoint.call({ path: 'archive', query, timeout: 'silence', signal })
   if (first.status !== NOT_FOUND) return await succeeded(first)
   const reason = (await responseText(first)).trim()
+  if (currentTunnel() !== undefined) {
+    const others = 'The tunnel reaches only this member; try another with --on'
+    throw new DebrosError('ARCHIVE_MOMENT_MISSING', `${reason}. ${others}`)
+  }
   const nodes = Object.values(asObject(await readJson(await endpoint.call({ path: 'nodes', signal }))))
   let others = 'No other reachable node has this restore point'
   for (const { api_addr: api } of nodes.map(asObject)) {

@@ -2,6 +2,7 @@
 import { Option } from 'commander'
 import { DebrosError } from '../../base/index.ts'
 import type { ApiOptions } from '../connect/api-options.ts'
+import { suggestedCommand } from '../connect/tunnel.ts'
 import { type Io, processStreams } from '../io.ts'
 import { positiveNumber } from '../option-values.ts'
 import type { Endpoint } from '../shell/endpoint.ts'
@@ -74,7 +75,7 @@ export async function checkEmpty(call: BackupCall, namespace: string | undefined
   if (count === 0) return
   throw new DebrosError(
     'SHELL_INPUT_INVALID',
-    `the database has ${count} ${count === 1 ? 'table' : 'tables'}, which would be lost. Nothing was changed. Save the data with "debros backup", then use --replace to overwrite it`,
+    `the database has ${count} ${count === 1 ? 'table' : 'tables'}, which would be lost. Nothing was changed. Save the data with "${suggestedCommand('backup')}", then use --replace to overwrite it`,
   )
 }
 

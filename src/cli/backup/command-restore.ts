@@ -8,6 +8,7 @@ import { checkNamespace, DebrosError } from '../../base/index.ts'
 import { quoteIdentifier } from '../../sql/portable/index.ts'
 import type { CommandContext } from '../commands.ts'
 import { type ApiOptions, withApi } from '../connect/api-options.ts'
+import { suggestedCommand } from '../connect/tunnel.ts'
 import { EXIT_FAILURE } from '../exit-codes.ts'
 import type { Io } from '../io.ts'
 import { namespaceNamed } from '../option-values.ts'
@@ -139,7 +140,7 @@ async function restoreAll(call: BackupCall, file: string, options: RestoreOption
   const what = names.length === 1 ? `the namespace ${names[0]}` : `${names.length} namespaces`
   const access =
     restored.access === 'taken'
-      ? `API keys and rights were restored as of ${made} UTC. Repeat any later revocations ("debros key list"). If you replaced the signing keys since, a new cluster has the old ones: run "debros key rotate-signing".\n${SAVE_NEW_SECRET}`
+      ? `API keys and rights were restored as of ${made} UTC. Repeat any later revocations ("${suggestedCommand('key list')}"). If you replaced the signing keys since, a new cluster has the old ones: run "${suggestedCommand('key rotate-signing')}".\n${SAVE_NEW_SECRET}`
       : 'API keys and rights in this cluster are unchanged: revocations still apply.'
   io.out(`Restored ${file}: ${what}\n${access}`)
   // Only a backup of the whole cluster has deployments.
@@ -177,7 +178,7 @@ async function sendBackup(
     })
   if (response.status === 409) {
     const reason = (await responseText(response)).trim()
-    const hint = '. Save the data with "debros backup --all", then use --replace to overwrite it'
+    const hint = `. Save the data with "${suggestedCommand('backup --all')}", then use --replace to overwrite it`
     throw requestFailed(reason.includes('would be replaced') ? reason + hint : reason)
   }
   return asObject(await readJson(response))

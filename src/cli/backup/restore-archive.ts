@@ -7,6 +7,7 @@ import type { Replay } from '../../backup/index.ts'
 import { DEFAULT_NAMESPACE, DebrosError, suggest } from '../../base/index.ts'
 import { readBuildInfo } from '../build-info.ts'
 import { confirm } from '../confirm.ts'
+import { suggestedCommand } from '../connect/tunnel.ts'
 import type { Io } from '../io.ts'
 import { formatBytes } from '../shell/progress.ts'
 import {
@@ -86,7 +87,7 @@ async function restoreAll({ call, options, io, restoreFile }: Restoring, replaye
   const names = namespaces.map(({ name }) => name).join(', ')
   io.out(`Restored all namespaces as of ${describe(replayed)}: ${names || 'none existed'}`)
   io.out(
-    'Repeat any later revocations ("debros key list"). If you replaced the signing keys since, a new cluster has the old ones: run "debros key rotate-signing".',
+    `Repeat any later revocations ("${suggestedCommand('key list')}"). If you replaced the signing keys since, a new cluster has the old ones: run "${suggestedCommand('key rotate-signing')}".`,
   )
   io.out(SAVE_NEW_SECRET)
   io.out(ACTIVATE_APP)
@@ -121,7 +122,7 @@ async function restoreNamespace(
   io.out(`Restored ${target} from ${namespace} as of ${when}: ${content}`)
   if (as === undefined && yes) io.out(REVIVES)
   if (as === undefined || replace)
-    io.out(`To undo this: debros restore --at ${beforeIndex} --namespace ${target}`)
+    io.out(`To undo this: ${suggestedCommand(`restore --at ${beforeIndex} --namespace ${target}`)}`)
 }
 
 async function writeReplayed(

@@ -19,13 +19,13 @@ export const NO_RESPONSE_ADVICE =
   'the process is overloaded or frozen: check its log, CPU, memory and disk, or try a longer --timeout'
 
 /** Finds out what is listening at `address`, which is a URL or a multiaddr. */
-export function probe(address: string): Promise<ListenerState> {
+export function probe(address: string, timeoutMs = PROBE_MS): Promise<ListenerState> {
   const place = placeOf(address)
   // A probe is too brief for a proxy, and must not bypass it.
   if (place === undefined || environmentProxy()?.takes(place.host)) return Promise.resolve('unreachable')
   return new Promise((resolve) => {
     let isAccepted = false
-    const socket = connect({ ...place, timeout: PROBE_MS }, () => {
+    const socket = connect({ ...place, timeout: timeoutMs }, () => {
       isAccepted = true
       socket.write(GREETING)
     })
@@ -44,7 +44,7 @@ export async function probePeers(
   addresses: readonly string[],
   { code, cause }: DebrosError,
 ): Promise<{ readonly slow: string[]; readonly other: string[]; readonly notLibp2p: string[] }> {
-  const states = await Promise.all(addresses.map(probe))
+  const states = await Promise.all(addresses.map((address) => probe(address)))
   const inState = (...wanted: unknown[]): string[] => addresses.filter((_, i) => wanted.includes(states[i]))
   // Classify a node that responds to the probe as slow only if the original error was a timeout. Otherwise it has some
   // other problem, such as a wrong peer id.

@@ -11,6 +11,8 @@ export interface Tunnel {
   readonly peer: string
   /** The member's `operator.user`. Empty if it has none. */
   readonly user: string
+  /** What the user typed before the command, such as `debros cluster tunnel --`. */
+  readonly prefix: string
   isOpen(): boolean
 }
 
@@ -27,6 +29,14 @@ export async function withTunnel<T>(tunnel: Tunnel, command: () => Promise<T>): 
   } finally {
     current = undefined
   }
+}
+
+/**
+ * Formats a command that a message tells the user to run, so that it reaches the same cluster. Without the prefix of
+ * `cluster tunnel` or `cluster exec`, it would act on a cluster on the user's computer.
+ */
+export function suggestedCommand(args: string): string {
+  return `${current?.prefix ?? process.env.DEBROS_EXEC_PREFIX ?? 'debros'} ${args}`
 }
 
 /**

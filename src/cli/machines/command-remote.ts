@@ -4,23 +4,23 @@ import { once } from 'node:events'
 import type { Command } from 'commander'
 import { DebrosError } from '../../base/index.ts'
 import type { CommandContext } from '../commands.ts'
-import { withTunnel } from '../connect/tunnel.ts'
+import { CLUSTER_FILE, withTunnel } from '../connect/tunnel.ts'
 import { processStreams } from '../io.ts'
 import type { Host } from './cluster-file.ts'
 import { invalidFile, stepFailed } from './errors.ts'
 import { type FileOptions, sshOf, withFile } from './file-options.ts'
 import { AS_NODE, CONFIGS, EXECUTABLE } from './layout.ts'
-import type { SshInit } from './ssh.ts'
+import { type SshInit, shellQuoted } from './ssh.ts'
 
 interface RemoteOptions extends FileOptions {
   readonly on?: string
 }
 
 /**
- * `$1` is the time zone. The bucket's keys are read as text, because their file is not shell code. Other users can list
- * the folder, and the command may save a backup there.
+ * `$1` is the time zone, and `$2` the prefix of suggested commands. The bucket's keys are read as text, because their file
+ * is not shell code. Other users can list the folder, and the command may save a backup there.
  */
-const RUN_DEBROS = `cd /var/tmp; export TZ="$1"; shift
+const RUN_DEBROS = `cd /var/tmp; export TZ="$1" DEBROS_EXEC_PREFIX="$2"; shift 2
 if [ -r ${CONFIGS}/node.env ]; then while read -r line; do
   case $line in AWS_*=\\'*\\') value=\${line#*=?}; export "\${line%%=*}=\${value%?}" ;; esac
 done < ${CONFIGS}/node.env; fi
@@ -89,7 +89,7 @@ export function addRemoteCommands(parent: Command, { io, finish, run }: CommandC
       const timeZone = io.env.TZ ?? Intl.DateTimeFormat().resolvedOptions().timeZone
       const remote = options.shell
         ? sshArguments(ssh, host.ssh, 'exec "$@"', ...args)
-        : sshArguments(ssh, host.ssh, RUN_DEBROS, timeZone ?? 'UTC', ...args)
+        : sshArguments(ssh, host.ssh, RUN_DEBROS, timeZone ?? 'UTC', prefixOf('exec', options), ...args)
       if (!options.shell) io.error(`Running on ${host.name}, in /var/tmp.`)
       const terminal = ssh.isInteractive && io.terminalColumns !== undefined ? '-qt' : '-T'
       const [code] = await once(
@@ -120,13 +120,24 @@ export function addRemoteCommands(parent: Command, { io, finish, run }: CommandC
         isInteractive: given.isInteractive || (io.streams ?? processStreams()).error.isTTY === true,
       }
       const host = await chooseHost(options, ssh)
-      using tunnel = await openTunnel(ssh, host.ssh, () =>
-        io.error(`debros: the SSH connection to ${host.name} was lost`),
-      )
+      using tunnel = await openTunnel(ssh, host.ssh, {
+        prefix: prefixOf('tunnel', options),
+        onLost: () => io.error(`debros: the SSH connection to ${host.name} was lost`),
+      })
       io.error(`Connected to ${host.name}.`)
       const env = { ...io.env, ...OTHER_CLUSTER, ...(tunnel.user !== '' && { DEBROS_USER: undefined }) }
       finish(await withTunnel(tunnel, () => run(args, { ...io, env })))
     })
+}
+
+/** What to type before another command, to send it the same way. */
+function prefixOf(name: string, { file, sshConfig, on }: RemoteOptions): string {
+  const given = { '-f': file === CLUSTER_FILE ? undefined : file, '--ssh-config': sshConfig, '--on': on }
+  const word = (value: string): string => (/^[\w./-]+$/.test(value) ? value : shellQuoted(value))
+  const flags = Object.entries(given).flatMap(([flag, value]) =>
+    value === undefined ? [] : [flag, word(value)],
+  )
+  return ['debros cluster', name, ...flags, '--'].join(' ')
 }
 
 async function chooseHost({ file: path, on }: RemoteOptions, ssh: SshInit): Promise<Host> {

@@ -1,4 +1,5 @@
 /** Prints the progress of `debros migrate` as it happens, or collects it for `--json`. */
+import { suggestedCommand } from '../connect/tunnel.ts'
 import { formatCount, type Io, prettyJson } from '../io.ts'
 import { visible } from '../shell/display.ts'
 import type { MigrationFinding } from './findings.ts'
@@ -73,7 +74,8 @@ export class MigrationReport {
       failed: soFar,
       unknown: 'Run the command again: it never applies a migration twice.',
     }
-    const undo = `To undo: debros restore --at ${at} --namespace ${namespace}\nRestoring also drops all later writes to the namespace.`
+    const restore = suggestedCommand(`restore --at ${at} --namespace ${namespace}`)
+    const undo = `To undo: ${restore}\nRestoring also drops all later writes to the namespace.`
     if (this.#json)
       this.#io.out(prettyJson({ namespace, outcome, migrations, findings, restore_point: at, error }))
     else this.#io.out(at === undefined ? lines[outcome] : `${lines[outcome]}\n${undo}`)

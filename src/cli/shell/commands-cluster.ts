@@ -2,6 +2,7 @@
 
 import { open } from 'node:fs/promises'
 import { errorMessage } from '../../base/index.ts'
+import { currentTunnel } from '../connect/tunnel.ts'
 import { type CommandArguments, type DotCommand, usageError } from './dot-command.ts'
 import { renderTree } from './render.ts'
 import {
@@ -157,11 +158,15 @@ async function showDocument(
 
 const DIAGNOSTICS = ['status?pretty', 'nodes?pretty', 'readyz', 'debug/vars'] as const
 
-/** Writes the diagnostics of all nodes to a file. An unreachable node is noted there, and does not stop the rest. */
+/**
+ * Writes the diagnostics of all nodes, or of a tunnel's member, to a file. An unreachable node is noted there, and does
+ * not stop the rest.
+ */
 async function writeDiagnostics(session: ShellSession, path: string): Promise<void> {
   const nodes = Object.values(asObject(await ask(session, 'nodes', { nonvoters: '' }))).map(asObject)
+  const tunnel = currentTunnel()
   await using file = await open(path, 'w')
-  for (const { api_addr: api } of nodes) {
+  for (const api of tunnel === undefined ? nodes.map((node) => node.api_addr) : [tunnel.api]) {
     if (typeof api !== 'string' || api === '') continue
     for (const document of DIAGNOSTICS) {
       const url = `${api}/${document}`
