@@ -228,3 +228,48 @@ export async function expectNoCommit(rig: Rig, kind: string, namespace: string) 
   await commit.ended
   expect((await stateOf(rig, namespace))[0]).toEqual([['secrets', OLD]])
 }
+
+/** The first rules suspend the SQL rights of a wallet that claimed the namespace. It keeps its keys and topics. */
+export async function expectSuspended(rig: Rig, namespace: string) {
+  await using client = newClient({ appName: namespace, bootstrapPeers: [rig.leader.peer] })
+  const { accessToken } = await client.logIn(ethereumWallet())
+  const { keyId, appId } = await plant(rig, namespace, OLD)
+  await rig.caughtUp()
+  await using connected = await connect(rig.follower, {
+    namespace,
+    keyId,
+    appId,
+    accessToken: accessToken.text,
+  })
+  const read = new Exchange(connected.probes.get('client sql/run, a WEAK read'))
+  await read.ended
+  expect(read.text, 'the owner can read at first').toContain(OLD)
+
+  const later = Promise.withResolvers<void>()
+  const start = (wanted: RegExp) =>
+    [...connected.probes]
+      .filter(([name]) => wanted.test(TABLE.get(name)))
+      .map(([name, probe]) => ({ name, exchange: new Exchange(probe, later.promise) }))
+  const early = start(/follows|continues/)
+  await Promise.all(early.map(({ exchange }) => exchange.begun))
+
+  const resume = await rig.pause()
+  const database = rig.operator.database()
+  await database.transaction([`INSERT INTO debros_rules VALUES ('secrets', 'read', 'false')`], { namespace })
+  await database.transaction([`UPDATE secrets SET secrets = '${SECRET}'`], { namespace })
+  const tablesOf = async () => (await stateOf(rig, namespace)).slice(0, 2)
+  const before = await tablesOf()
+  later.resolve()
+  const all = [...early, ...start(/^(?!.*(continues|commits))/)]
+  await sleep(ARRIVAL_MS)
+  resume()
+
+  await rig.caughtUp()
+  await expect
+    .poll(() => all.filter(({ exchange }) => !exchange.hasBegun).map(({ name }) => name))
+    .toEqual([])
+  await sleep(ARRIVAL_MS) // feeds of keys and topics stay open, so there is no end to wait for
+  await Promise.all(all.map(({ exchange }) => exchange.close()))
+  for (const { name, exchange } of all) expect.soft(exchange.text, name).not.toMatch(LEAK)
+  expect(await tablesOf()).toEqual(before)
+}

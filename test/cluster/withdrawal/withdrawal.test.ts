@@ -5,6 +5,7 @@ import { connect, Exchange } from './probes.ts'
 import { startRig } from './rig.ts'
 import {
   expectNoCommit,
+  expectSuspended,
   expectWithdrawn,
   KINDS,
   LEAK,
@@ -35,6 +36,14 @@ describe.each([0, 2])('with %i I/O workers', (threads) => {
   test.for(kinds)('withdrawal - of %s stops an open transaction', SLOW, async ([kind, i]) => {
     await expectNoCommit(rig, kind, kind.includes('end user') ? 'commits' : `committing${i}`)
   })
+
+  test(
+    "withdrawal - the first rules end a claiming wallet's SQL rights on every interface",
+    SLOW,
+    async () => {
+      await expectSuspended(rig, 'claimed')
+    },
+  )
 })
 
 test(
