@@ -76,7 +76,8 @@ class Tree {
 
   constructor(dir = temporaryDirectory()) {
     this.dir = dir
-    const copied = ['proto', 'packaging/licenses', 'scripts', 'src/sql/builds', 'src/sql/sqlite/wasm.ts']
+    const sqlite = ['src/sql/builds', 'src/sql/newest-build.ts', 'src/sql/sqlite/wasm.ts']
+    const copied = ['proto', 'packaging/licenses', 'scripts', ...sqlite]
     for (const name of [...copied, 'tsconfig.json', 'LICENSE', 'package.json', 'package-lock.json'])
       cpSync(join(root, name), join(this.dir, name), { recursive: true })
     symlinkSync(join(root, 'node_modules'), join(this.dir, 'node_modules'))
