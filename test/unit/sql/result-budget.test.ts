@@ -50,6 +50,20 @@ describe('one budget', () => {
     expect(other.failure(statements, options), 'a retry').toEqual(UNDONE)
   })
 
+  test('a request that shares a transaction with others is undone alone', () => {
+    const db = filled()
+    const requests = ['INSERT INTO t VALUES (0, 7)', RETURNS, 'INSERT INTO t VALUES (-1, 7)']
+    const command = { namespace: NAMESPACE, mode: 'request', transaction: true, timeMs: 0, featureLevel: 8 }
+    const outcomes = db.engine.apply(
+      requests.map((sql, i) => ({
+        ...{ index: 10 + i, request: tag(`${i}`), wantResults: true },
+        command: { ...command, seed: i, statements: statementsOf([sql]) },
+      })),
+    )
+    expect(outcomes.map((outcome) => resultsOf(outcome)[0].kind === 'error')).toEqual([false, true, false])
+    expect(db.rows('SELECT count(*), sum(v) FROM t')).toEqual([[102, 14]])
+  })
+
   test('an oversized read fails alone, and leaves the budget to the others', () => {
     const results = filled().request(
       `SELECT ${text(2_000)} FROM t`,
