@@ -15,6 +15,9 @@ export default defineConfig({
     ...selection,
     // The default on two cores is one.
     maxWorkers: 2,
+    // Every test restarts real nodes, which takes longer than the defaults allow.
+    testTimeout: 300_000,
+    expect: { poll: { timeout: 60_000 } },
     reporters: ['minimal', summary],
   },
 })
