@@ -61,7 +61,8 @@ export async function openTunnel(
     ssh.once('exit', onLost)
     return { api, peer, user, prefix, isOpen, [Symbol.dispose]: () => void ssh.off('exit', onLost).kill() }
   }
-  ssh.kill()
+  // If a signal has ended it, this process exits here too, without an error message.
+  if (ssh.kill()) await once(ssh, 'exit')
   throw stepFailed(
     `could not open a tunnel to the node on ${destination}. See any message of ssh above. The node must be running, and sshd must allow TCP forwarding`,
   )
