@@ -5,15 +5,17 @@ import { type BatchStep, type RowValue, transactionStepOf, wordsOf } from '../..
 import type { HttpReply } from '../../http/index.ts'
 import { invalidRequest } from '../errors.ts'
 import { type Call, post, type Route } from '../route.ts'
+import { VALUE } from '../sql/build.ts'
 import { toParameter } from '../sql/values.ts'
 import type { HranaError } from './responses.ts'
 import { Stream } from './stream.ts'
 
-const PARAMETERS = z.union([z.array(z.unknown()), z.record(z.string(), z.unknown())])
+const BLOB = z.strictObject({ base64: z.string().regex(/^[A-Za-z0-9+/]*={0,2}$/) })
+const ARGUMENT = z.union([BLOB, VALUE])
+const PARAMETERS = z.union([z.array(ARGUMENT), z.record(z.string(), ARGUMENT)])
 const BODY = z.object({
   statements: z.array(z.union([z.string(), z.object({ q: z.string(), params: PARAMETERS.nullish() })])),
 })
-const BLOB = z.strictObject({ base64: z.string().regex(/^[A-Za-z0-9+/]*={0,2}$/) })
 /** Any other statement needs a transaction even alone, or `OR FAIL` would keep its first rows. */
 const RUNS_ALONE = new Set(['select', 'explain', 'pragma', 'vacuum'])
 
