@@ -113,8 +113,9 @@ describe('bodies', { timeout: 120_000 }, () => {
   })
 
   test('50 MB in one parameter - more than a log entry can hold is refused', async () => {
-    for (const node of [await suite.cluster.leader(), await suite.cluster.follower()]) {
-      await node.execute(['CREATE TABLE IF NOT EXISTS huge (v)'])
+    const leader = await suite.cluster.leader()
+    await leader.execute(['CREATE TABLE huge (v)'])
+    for (const node of [leader, await suite.cluster.follower()]) {
       const answer = await sent(
         node,
         '/db/execute',
@@ -124,6 +125,7 @@ describe('bodies', { timeout: 120_000 }, () => {
       const refused =
         answer === 'broken' || answer.status === 413 || answer.text.startsWith('{"results":[],"error":')
       expect(refused, JSON.stringify(answer)).toBe(true)
+      await suite.cluster.processes.ready() // on a busy machine, parsing the body can cause an election
     }
     expect(await suite.cluster.nodes[0]!.rows('SELECT count(*) FROM huge', 'level=strong')).toEqual([[0]])
     await expectUnharmed()
