@@ -6,7 +6,7 @@ import { execFileSync } from 'node:child_process'
 import { appendFileSync, existsSync } from 'node:fs'
 import { get } from 'node:http'
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { DOMAIN, HAS_LAB, startLab } from '../machines/lab.ts'
 import { askShop, writeShop } from '../machines/shop.ts'
 
@@ -50,6 +50,15 @@ test('systemd - serves an app on ports 80 and 443, also after a crash and a rebo
   )
   const up = `cluster up --new root@${ADDRESS} --app shop=${DOMAIN} --yes --timeout 15m`
   const shell = (script) => debros(['cluster', 'exec', '--shell', '--', 'sh', '-c', script])
+  // An emulated machine on a busy host can miss the time limit of the first inspection. The run then changes nothing.
+  const upAgain = (flags = '') =>
+    vi.waitUntil(
+      async () => {
+        const output = await debros(`cluster up ${flags}`.trim())
+        return !/does not respond.*Nothing was changed/s.test(output) && output
+      },
+      { ...PATIENT, timeout: 1_200_000 },
+    )
   const [http, https] = [await laptop.dial(ADDRESS, 80), await laptop.dial(ADDRESS, 443)]
   const expectServing = async (orders) => {
     await expect.poll(() => askShop(directory, https), PATIENT).toMatchObject({ orders })
@@ -79,12 +88,12 @@ test('systemd - serves an app on ports 80 and 443, also after a crash and a rebo
   await shell('systemctl reboot')
   await expect.poll(async () => (await bootId()).replace(before, ''), PATIENT).toMatch(/^exit 0/)
   await expectServing([1])
-  expect(await debros('cluster up')).toMatch(/^exit 0.*Nothing to do/s)
+  expect(await upAgain()).toMatch(/^exit 0.*Nothing to do/s)
 
   // Only systemd's sandbox makes this setting fail.
   appendFileSync(join(project, 'cluster.yaml'), 'settings:\n  logging.file: /opt/debros/configs/log\n')
   await shell('install -o debros /dev/null /opt/debros/configs/log')
-  expect(await debros('cluster up --yes --timeout 15m')).toMatch(
+  expect(await upAgain('--yes --timeout 15m')).toMatch(
     /^exit 1.*ends at every start.*EROFS.*earlier executable and settings again/s,
   )
   await expectServing([1])
