@@ -6,6 +6,7 @@ export const RELEASES = [
   { version: '0.2.0', commit: '9d54f52c' },
   { version: '0.3.0', commit: 'ea887dd8' },
   { version: '0.4.0', commit: 'ca9e0fd5' },
+  { version: '0.5.0', commit: '70b4265c' },
 ] as const
 
 /** Undefined if the version is not released. */
