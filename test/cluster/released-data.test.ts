@@ -41,8 +41,8 @@ describe.each(DIRECTORIES)('released data - %s', (directory) => {
   const { foreignKeys, kept, seen, answers, ...state } = recordOf(directory)
   const namespaces = Object.keys(state.files)
 
-  // The longest log takes seconds either way.
-  const isLong = directory === '0.4.0/log'
+  // The longest logs take seconds either way.
+  const isLong = ['0.4.0/log', '0.5.0/log'].includes(directory)
 
   for (const [way, how, tags] of WAYS)
     test(`the log gives the same result, applied ${way}`, { tags: isLong ? ['ci'] : tags }, async () => {

@@ -37,18 +37,7 @@ const INTERNAL = {
  * A node, its services and its options share their types with the servers, so whatever is added for a server becomes
  * public. List each member here that is meant for applications, such as `debros/DebrosNode.name`, until it is released.
  */
-const ADDED = [
-  // These were members of `StorageService`. They now take the client's arguments, too.
-  ...'get exists list put delete compareAndSwap changed watch batch'
-    .split(' ')
-    .map((name) => `debros/DebrosNode.storage.${name}`),
-  'debros/DebrosNode.pubsub.publishAllWithReceipt',
-  'debros/DebrosNode.pubsub.publishWithReceipt',
-  'debros/NodeOptions.bootstrapWaitMs',
-  'debros/NodeOptions.joinOnly',
-  'testing/ClusterInit.bootstrapWaitMs',
-  'testing/ClusterInit.joinOnly',
-]
+const ADDED: readonly string[] = []
 
 let current: PublicTypes
 

@@ -8,7 +8,7 @@ import { buffer } from 'node:stream/consumers'
 import { brotliDecompressSync, gunzipSync } from 'node:zlib'
 import { expect, test } from 'vitest'
 import { freePorts } from '../../src/testing/free-ports.ts'
-import { startHosting } from '../fixtures/released/apps.ts'
+import { projectOf, startHosting } from '../fixtures/released/apps.ts'
 import { writeTarball } from '../fixtures/released/copied.ts'
 import { httpsCluster } from '../processes/https-cluster.ts'
 import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
@@ -18,6 +18,15 @@ const fixture = (version: string, suffix: string) =>
   join(import.meta.dirname, `../fixtures/released/${version}/app.${suffix}`)
 const { MAKE_APP_FIXTURE } = process.env
 const NEXT = 'the secret after the upgrade'
+/** Those that have `apps.tar.gz`. */
+const VERSIONS = ['0.4.0', '0.5.0']
+
+function unpackApps(version: string): string {
+  const directory = temporaryDirectory()
+  const tarball = join(import.meta.dirname, `../fixtures/released/${version}/apps.tar.gz`)
+  execFileSync('tar', ['-xzf', tarball], { cwd: directory })
+  return directory
+}
 
 test('released app - write the fixture', { ...WITH_PEBBLE, skip: !MAKE_APP_FIXTURE }, async () => {
   const { nodes, directory, secrets } = await hostedApp(1)
@@ -55,22 +64,24 @@ test('released app - of 0.3.0 survives a wrong secret, the upgrade and a rotatio
   expect(await node.visit('/api')).toBe(secrets)
 })
 
-test('released app - of 0.4.0 keeps its certificate and its secrets', {
-  ...WITH_PEBBLE,
-  tags: 'release',
-}, async () => {
-  const { directory, startNode } = await httpsCluster()
-  execFileSync('tar', ['-xzf', fixture('0.4.0', 'tar.gz')], { cwd: directory })
-  // Without a CA, HTTPS needs the stored certificate. A node serves that even after it has expired.
-  const [port] = await freePorts(1)
-  const node = await startNode({ url: `https://127.0.0.1:${port}/dir` })
-  await soon(() => node.visit('/api')).toBe(readFileSync(fixture('0.4.0', 'txt'), 'utf8'))
-})
+test.for(VERSIONS)(
+  'released app - of %s keeps its certificate and its secrets',
+  {
+    ...WITH_PEBBLE,
+    tags: 'release',
+  },
+  async (version) => {
+    const { directory, startNode } = await httpsCluster()
+    execFileSync('tar', ['-xzf', fixture(version, 'tar.gz')], { cwd: directory })
+    // Without a CA, HTTPS needs the stored certificate. A node serves that even after it has expired.
+    const [port] = await freePorts(1)
+    const node = await startNode({ url: `https://127.0.0.1:${port}/dir` })
+    await soon(() => node.visit('/api')).toBe(readFileSync(fixture(version, 'txt'), 'utf8'))
+  },
+)
 
-test('released apps - of 0.4.0 are served, whatever their kind', async () => {
-  const directory = temporaryDirectory()
-  const tarball = join(import.meta.dirname, '../fixtures/released/0.4.0/apps.tar.gz')
-  execFileSync('tar', ['-xzf', tarball], { cwd: directory })
+test.for(VERSIONS)('released apps - of %s are served, whatever their kind', async (version) => {
+  const directory = unpackApps(version)
   const hosts = Object.fromEntries(
     ['site', 'module', 'server', 'bundle'].map((app) => [app, `${app}.localhost`]),
   )
@@ -119,4 +130,22 @@ test('released apps - of 0.4.0 are served, whatever their kind', async () => {
 
   // Each tick records its app's host name, which differs from that of the stored ticks.
   for (const app of ['module', 'server']) await soon(() => visit(app, '/api/tick')).toContain(hosts[app])
+})
+
+test('released apps - of 0.5.0 keep their options, and the secret of a failed deployment', async () => {
+  const directory = unpackApps('0.5.0')
+  await using hosting = await startHosting(directory, { options: '127.0.0.1' })
+  const { url, write, debros } = projectOf(directory, 'options', hosting.port)
+  const visit = async (path: string) => await (await fetch(url + path)).text()
+  await soon(() => visit('/api/child')).toBe('child process\n')
+  for (const path of ['/health', '/v1/users']) expect(await visit(path)).toBe(`own ${path}`)
+  // The release script has run for the live version and for the failed one, but not for this start.
+  const releases = JSON.parse(await visit('/api/releases'))
+  expect(releases).toEqual(['none', expect.stringMatching(/.{32}/)])
+
+  const server = 'export default { fetch: (_, { secrets }) => new Response(secrets.PENDING) }'
+  await write({ server: 'server.js', generatedSecrets: ['PENDING'] }, { 'server.js': server })
+  expect(JSON.parse(await debros('deploy list --json')).queryPaths).toEqual(['http'])
+  await debros('deploy')
+  expect(await visit('/api')).toBe(releases[1])
 })
