@@ -11,12 +11,6 @@ beforeAll(async () => {
   await cluster.client().database().createTable('CREATE TABLE orders (id INTEGER PRIMARY KEY, total, note)')
 })
 
-async function eventsOf(feed, count) {
-  const events = []
-  while (events.length < count) events.push(...(await feed.read()))
-  return events
-}
-
 test('clients, rows - changes arrive with all their values', async () => {
   const database = cluster.client().database()
   const where = [{ column: 'total', is: '>', value: 10 }]
@@ -26,7 +20,9 @@ test('clients, rows - changes arrive with all their values', async () => {
   await database.query('INSERT INTO orders(id, total) VALUES (2, 5)')
   await database.query('UPDATE orders SET total = 1 WHERE id = 1')
   await database.query('ALTER TABLE orders ADD COLUMN place')
-  const events = (await eventsOf(feed, 5)).flatMap(({ changes = [] }) => changes)
+  // Count changes, not events: a slow run also gets events that only advance the position.
+  const events = []
+  while (events.length < 3) events.push(...(await feed.read()).flatMap(({ changes = [] }) => changes))
   const row = { id: 1, total: 2n ** 60n, note: new Uint8Array([1, 2]) }
   expect(events).toMatchObject([
     { kind: 'insert', table: 'orders', rowId: 1, after: row },
