@@ -2,7 +2,7 @@
 import { getDefaultAutoSelectFamilyAttemptTimeout, setDefaultAutoSelectFamilyAttemptTimeout } from 'node:net'
 import { type Command, CommanderError, Help } from 'commander'
 import { CONNECTING, DebrosError, errorMessage, hasErrorCode } from '../base/index.ts'
-import { suggestedCommand } from './connect/tunnel.ts'
+import { suggestedCommand } from './connect/suggested-command.ts'
 import { EXIT_FAILURE, EXIT_OK, EXIT_USAGE, exitCodeOf } from './exit-codes.ts'
 import { type Io, processIo } from './io.ts'
 import { avoidBaselineCrash } from './v8-tuning.ts'

@@ -2,6 +2,7 @@
 import type { NetworkClient } from '../client/index.ts'
 import type { SqlResult } from '../sql/index.ts'
 import { hasUnenforcedKeys, unenforcedKeysWarning } from '../sql/portable/index.ts'
+import { suggestedCommand } from './connect/suggested-command.ts'
 import type { Io } from './io.ts'
 
 export function queryOf(
@@ -17,5 +18,7 @@ export function queryOf(
 export async function warnOfUnenforcedKeys(client: NetworkClient, io: Io): Promise<void> {
   if (!(await hasUnenforcedKeys(queryOf(client)).catch(() => false))) return
   const { problem, next } = unenforcedKeysWarning(client.config().namespace)
-  io.error(`debros: warning: ${problem}. To enforce them for all: ${next}`)
+  io.error(
+    `debros: warning: ${problem}. To enforce them for all: ${suggestedCommand(next.replace(/^debros /, ''))}`,
+  )
 }

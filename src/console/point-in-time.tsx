@@ -74,7 +74,8 @@ export function PointInTime(): JSX.Element {
       {done && (
         <p class="notice" role="status">
           Restored to {utc(done.timeMs)}. To undo this:{' '}
-          <code>{`debros restore --at ${done.beforeIndex} --namespace ${session.namespace}`}</code>
+          <code>{`debros restore --at ${done.beforeIndex} --namespace ${session.namespace} --api <url>`}</code>
+          , with the address of this cluster's HTTP API.
         </p>
       )}
     </>

@@ -141,7 +141,9 @@ test('history - counts rows that triggers change, and shows what is gone', { tag
     [null, expect.anything()],
   ])
   const { out } = await d('history orders --namespace traces -n 2')
-  expect(out).toMatch(/^BEFORE +TIME +ROWS +STATEMENT\n\d+ +\d{4}-.* 2 +DELETE FROM orders WHERE id > 1\n/)
+  expect(out).toMatch(
+    /^BEFORE +TIME \(\S+\) +ROWS +STATEMENT\n\d+ +\d{4}-.* 2 +DELETE FROM orders WHERE id > 1\n/,
+  )
   expect((await d('history nothing')).out).toContain('Nothing has changed a table nothing')
 })
 

@@ -68,7 +68,7 @@ test('cluster up - every state of the machines, and their loss', {
     /^exit 0.*Keep a copy elsewhere.*1 can fail.*the bucket has the latest writes/s,
   )
   writeShop(project)
-  expect(await debros('deploy')).toMatch(/^exit 0/)
+  expect(await debros('deploy')).toMatch(/^exit 0.*To undo: debros cluster tunnel -- restore --at/s)
   customers.resume()
   const { token } = await askShop(directory, ports[0])
   const secret = readFileSync(join(project, '.debros/cluster.secret'), 'utf8').trim()

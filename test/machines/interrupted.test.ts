@@ -48,6 +48,25 @@ test('cluster up - can be killed at any step, as one machine grows to three', {
   const shell = lab.start('cluster tunnel --on node3 -- shell'.split(' '))
   shell.child.stdin.write('SELECT 6 * 7;\n')
   await expect.poll(() => shell.output).toContain('42')
+
+  // If the node stops in the middle of a session, another user's listener on its port gets no request.
+  const stranger = `require('net').createServer((socket) => socket.pipe(process.stdout)).listen(5001, '127.0.0.1', () => {
+    require('fs').writeFileSync('stranger.pid', String(process.pid))
+    process.stdout.write('listening')
+  })`
+  writeFileSync(machines[2].path('var/tmp/stranger.cjs'), stranger)
+  machines[2].sh(`systemctl stop debros-node; cp ${process.execPath} /var/tmp/other-node; cd /var/tmp
+    runuser -u admin -- ./other-node stranger.cjs >stranger.log 2>&1 </dev/null &`)
+  await expect.poll(() => machines[2].read('var/tmp/stranger.log')).toBe('listening')
+  shell.child.stdin.write('INSERT INTO t VALUES (8);\n')
+  await expect.poll(() => shell.output).toContain('is not running, so the request was not sent')
+  expect(await debros('cluster tunnel --on node3 -- status')).toMatch(/^exit 1.*could not open a tunnel/s)
+  expect(machines[2].read('var/tmp/stranger.log')).toBe('listening')
+  machines[2].sh('kill $(cat /var/tmp/stranger.pid); systemctl start debros-node')
+  await expect.poll(() => debros('cluster exec --on node3 -- health')).toMatch(/^exit 0/)
+  shell.child.stdin.write('SELECT 7 * 111;\n')
+  await expect.poll(() => shell.output).toContain('777')
+
   machines[2].sh('pkill -f "^sshd(-session)?: root@"')
   await expect.poll(() => shell.output).toContain('the SSH connection to node3 was lost')
   shell.child.stdin.end('SELECT 1;\n')

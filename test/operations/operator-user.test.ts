@@ -3,6 +3,7 @@ import { execFile } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
+import { connect } from 'node:net'
 import { join } from 'node:path'
 import { beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { freePorts } from '../../src/testing/free-ports.ts'
@@ -113,6 +114,21 @@ test.skipIf(!existsSync('/proc/locks'))(
     expect([...seen]).toEqual([undefined])
   },
 )
+
+test('operator - nor one that takes the port of a node that is still stopping', async () => {
+  const node = nodes[2]
+  const listenerFile = join(node.dataDir, 'api.info')
+  expect(existsSync(listenerFile)).toBe(true)
+  // The node closes an idle connection together with its listener.
+  const socket = connect(Number(new URL(node.url).port), '127.0.0.1').on('error', () => {})
+  socket.write('HEAD / HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n')
+  await once(socket, 'data')
+  const wasListed = new Promise((resolve) => socket.once('close', () => resolve(existsSync(listenerFile))))
+  await node.stop()
+  expect(await wasListed).toBe(false)
+  node.start(nodes[0].raftAddress)
+  await node.until('it runs', async () => existsSync(listenerFile) && (await node.ready()))
+})
 
 test('operator - restores through a follower', async () => {
   await succeeds('cluster transfer-leader --to b')

@@ -1,9 +1,11 @@
 /** `debros foreign-keys`: checks the foreign keys of a namespace, and turns their enforcement on or off. */
+
 import { DebrosError, detailsOf } from '../../base/index.ts'
 import type { NetworkClient } from '../../client/index.ts'
 import { describeViolation, type KeyViolation, keyViolations } from '../../sql/portable/index.ts'
 import type { CommandContext } from '../commands.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
+import { suggestedCommand } from '../connect/suggested-command.ts'
 import { EXIT_NO, EXIT_OK } from '../exit-codes.ts'
 import { prettyJson } from '../io.ts'
 import { visible } from '../shell/display.ts'
@@ -66,8 +68,7 @@ async function store(client: NetworkClient, value: 'ON' | 'OFF'): Promise<void> 
     await client.database().query(`PRAGMA debros_foreign_keys = ${value}`)
   } catch (cause) {
     if (!(cause instanceof DebrosError) || detailsOf(cause).reason !== 'refused') throw cause
-    const message =
-      'this setting needs feature level 6: upgrade every node, and run "debros cluster finalize"'
+    const message = `this setting needs feature level 6: upgrade every node, and run "${suggestedCommand('cluster finalize')}"`
     throw new DebrosError('SQL_REFUSED', message, { cause })
   }
 }

@@ -8,7 +8,7 @@ import type { ApiKey, IssuedKey, KeyInit, Patterns, Right } from '../../client/i
 import type { CommandContext } from '../commands.ts'
 import { confirm } from '../confirm.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
-import { suggestedCommand } from '../connect/tunnel.ts'
+import { suggestedCommand } from '../connect/suggested-command.ts'
 import { prettyJson } from '../io.ts'
 import { durationOption, timeoutMs } from '../option-values.ts'
 import { visible } from '../shell/display.ts'

@@ -13,7 +13,7 @@ import type { NamespaceInfo, NamespaceLimits } from '../../client/index.ts'
 import type { CommandContext } from '../commands.ts'
 import { confirm } from '../confirm.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
-import { suggestedCommand } from '../connect/tunnel.ts'
+import { suggestedCommand } from '../connect/suggested-command.ts'
 import { EXIT_NO, EXIT_OK } from '../exit-codes.ts'
 import { prettyJson } from '../io.ts'
 import { visible } from '../shell/display.ts'
@@ -92,7 +92,9 @@ async function noteIfUnknown({ client, io }: Pick<Call, 'client' | 'io'>, name: 
     await client.namespaces().show(name)
   } catch (error) {
     if (!hasErrorCode(error, 'NAMESPACE_NOT_FOUND')) throw error
-    io.error(`Note: ${name} is empty or does not exist. Check the name with "debros namespace list".`)
+    io.error(
+      `Note: ${name} is empty or does not exist. Check the name with "${suggestedCommand('namespace list')}".`,
+    )
   }
 }
 

@@ -2,7 +2,7 @@
 import { Option } from 'commander'
 import { DebrosError } from '../../base/index.ts'
 import type { ApiOptions } from '../connect/api-options.ts'
-import { suggestedCommand } from '../connect/tunnel.ts'
+import { suggestedCommand } from '../connect/suggested-command.ts'
 import { type Io, processStreams } from '../io.ts'
 import { positiveNumber } from '../option-values.ts'
 import type { Endpoint } from '../shell/endpoint.ts'

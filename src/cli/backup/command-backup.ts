@@ -1,4 +1,5 @@
 /** `debros backup`: backs up a database or the whole cluster to a file, and verifies backups. */
+
 import { createReadStream } from 'node:fs'
 import { type Command, Option } from 'commander'
 import {
@@ -14,6 +15,7 @@ import { DebrosError, errorMessage, hasErrorCode } from '../../base/index.ts'
 import { readBuildInfo } from '../build-info.ts'
 import type { CommandContext } from '../commands.ts'
 import { type ApiOptions, withApi } from '../connect/api-options.ts'
+import { suggestedCommand } from '../connect/suggested-command.ts'
 import { type Io, prettyJson } from '../io.ts'
 import { namespaceNamed, readGivenText } from '../option-values.ts'
 import { dumpCheck, saveWhole, sqliteCheck } from '../shell/download.ts'
@@ -75,7 +77,8 @@ export function addBackupCommand({ program, io }: CommandContext): void {
       else {
         const { bytes, leftOut } = await saveDatabase(call, file, options)
         io.out(`Backed up ${formatBytes(bytes)} to ${file}`)
-        if (leftOut !== undefined) io.error(`${leftOut}\n"debros backup --all" has everything`)
+        if (leftOut !== undefined)
+          io.error(`${leftOut}\n"${suggestedCommand('backup --all FILE')}" has everything`)
       }
     })
   })

@@ -112,7 +112,8 @@ function tableOf(changes: readonly TableChange[]): string {
     ...(showsCallers ? [caller] : []),
     describeStatements(change),
   ])
-  return formatTable(['BEFORE', 'TIME', 'ROWS', ...(showsCallers ? ['CALLER'] : []), 'STATEMENT'], rows)
+  const time = `TIME (${Intl.DateTimeFormat().resolvedOptions().timeZone ?? 'local'})`
+  return formatTable(['BEFORE', time, 'ROWS', ...(showsCallers ? ['CALLER'] : []), 'STATEMENT'], rows)
 }
 
 function describeStatements(change: Pick<TableChange, 'load' | 'statements'>): string {

@@ -7,7 +7,7 @@ import type { Replay } from '../../backup/index.ts'
 import { DEFAULT_NAMESPACE, DebrosError, suggest } from '../../base/index.ts'
 import { readBuildInfo } from '../build-info.ts'
 import { confirm } from '../confirm.ts'
-import { suggestedCommand } from '../connect/tunnel.ts'
+import { suggestedCommand } from '../connect/suggested-command.ts'
 import type { Io } from '../io.ts'
 import { formatBytes } from '../shell/progress.ts'
 import {

@@ -1,4 +1,5 @@
 /** Shows the members for `debros cluster`, and waits for them to change. */
+
 import { setTimeout as sleep } from 'node:timers/promises'
 import { stripVTControlCharacters } from 'node:util'
 import { DebrosError, suggest, timerMs } from '../../base/index.ts'
@@ -6,6 +7,7 @@ import type { ClusterClient, ClusterClientInit, ClusterMember, ConnectionInit } 
 import { toleranceOf } from '../../cluster/doctor/index.ts'
 import { askAnyNode } from '../connect/any-node.ts'
 import { asOperator } from '../connect/operator.ts'
+import { suggestedCommand } from '../connect/suggested-command.ts'
 import { type Io, paint } from '../io.ts'
 import { formatTable } from '../table.ts'
 
@@ -145,7 +147,7 @@ export function leaderOf(members: readonly ClusterMember[], url: string): Cluste
   if (found !== undefined) return found
   throw new DebrosError(
     'RAFT_NO_LEADER',
-    `the node at ${url} knows no leader; "debros cluster nodes" shows which nodes answer. Try again`,
+    `the node at ${url} knows no leader; "${suggestedCommand('cluster nodes')}" shows which nodes answer. Try again`,
     { retryable: true },
   )
 }
@@ -174,7 +176,7 @@ export async function awaitView(
     if (performance.now() > deadlineMs) {
       throw new DebrosError(
         'CLUSTER_CHANGE_UNSEEN',
-        `the change was made, but no node has confirmed it within ${timeoutMs / 1_000} s; see "debros cluster nodes"`,
+        `the change was made, but no node has confirmed it within ${timeoutMs / 1_000} s; see "${suggestedCommand('cluster nodes')}"`,
         { retryable: true, outcome: 'unknown' },
       )
     }

@@ -37,6 +37,7 @@ import { type ClientOptions, clientConfig, wantsJson } from '../connect/client-o
 import { reachable } from '../connect/local-nodes.ts'
 import { openClient } from '../connect/open-client.ts'
 import { NO_RESPONSE, NO_RESPONSE_ADVICE, probePeers } from '../connect/probe.ts'
+import { adviseOnNodesCommands } from '../connect/suggested-command.ts'
 import { EXIT_FAILURE, EXIT_OK } from '../exit-codes.ts'
 import { type Io, paint, prettyJson } from '../io.ts'
 import { visible } from '../shell/display.ts'
@@ -71,6 +72,8 @@ export function addDoctorCommand({ program, io, finish, clientOptions }: Command
     for (const { problem, next } of unknown) note(visible(`Unknown: ${problem} (${next}).`))
     for (const one of notes) note(`${visible(one)}.`)
     if (leftOut.length > 0) note(`Without "--all", backups do not contain: ${visible(leftOut.join(', '))}`)
+    const advice = findings.some(({ next }) => next.includes('debros ')) && adviseOnNodesCommands()
+    if (advice) note(advice)
     finish(findings.length === 0 ? EXIT_OK : EXIT_FAILURE)
   })
 }

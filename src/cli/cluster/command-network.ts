@@ -1,9 +1,11 @@
 /** `debros health`, `peers`, `peer-id`, `connect` and `disconnect`: the nodes as a client sees them. */
+
 import { formatDuration } from '../../base/index.ts'
 import type { HealthStatus, NetworkClient, PeerInfo } from '../../client/index.ts'
 import type { CommandContext } from '../commands.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
 import { findLocalPeer } from '../connect/local-nodes.ts'
+import { suggestedCommand } from '../connect/suggested-command.ts'
 import { EXIT_FAILURE, EXIT_OK } from '../exit-codes.ts'
 import { type Io, paint, prettyJson } from '../io.ts'
 import { visible } from '../shell/display.ts'
@@ -51,8 +53,8 @@ async function warningsOf(client: NetworkClient): Promise<readonly string[]> {
     .getPeers({ timeoutMs: WARNINGS_MS })
     .catch(() => []) // the checks report why
   return peers.flatMap(({ id, connected, isDiskFull }) => {
-    if (!connected) return `${id} is not responding; see "debros doctor"`
-    return isDiskFull ? `the disk of ${id} is full; see "debros doctor"` : []
+    if (!connected) return `${id} is not responding; see "${suggestedCommand('doctor')}"`
+    return isDiskFull ? `the disk of ${id} is full; see "${suggestedCommand('doctor')}"` : []
   })
 }
 

@@ -4,6 +4,7 @@ import type { SecretChange, SecretChanged } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import { askAnyNode } from '../connect/any-node.ts'
 import { type ApiOptions, connectionInit, withApi } from '../connect/api-options.ts'
+import { suggestedCommand } from '../connect/suggested-command.ts'
 import { type Io, prettyJson } from '../io.ts'
 import { openClusterClient } from './cluster-report.ts'
 
@@ -60,7 +61,7 @@ async function change(request: SecretChange, options: SecretOptions, io: Io): Pr
   )
   io.out(options.json ? prettyJson(answer) : describe(request, answer))
   if (answer.pending.length === 0) return
-  const message = `the change is committed, but not confirmed by ${answer.pending.join(', ')}, which may still accept the old secret, or have not stored the new one. Check "debros doctor"`
+  const message = `the change is committed, but not confirmed by ${answer.pending.join(', ')}, which may still accept the old secret, or have not stored the new one. Check "${suggestedCommand('doctor')}"`
   throw new DebrosError('CLUSTER_REQUEST_FAILED', message, { outcome: 'unknown' })
 }
 

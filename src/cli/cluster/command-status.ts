@@ -1,4 +1,5 @@
 /** `debros status`: shows a node and its cluster, through the HTTP API. */
+
 import { DebrosError, describeFeatureLevel, timerMs } from '../../base/index.ts'
 import type { ClusterMember, ConnectionInit } from '../../client/index.ts'
 import { toleranceOf } from '../../cluster/doctor/index.ts'
@@ -6,6 +7,7 @@ import type { CommandContext } from '../commands.ts'
 import { askAnyNode } from '../connect/any-node.ts'
 import { type ApiOptions, connectionInit, withApi } from '../connect/api-options.ts'
 import { describeConnectionError } from '../connect/connection-errors.ts'
+import { suggestedCommand } from '../connect/suggested-command.ts'
 import { type Io, paint, prettyJson } from '../io.ts'
 import { durationOption } from '../option-values.ts'
 import { formatBytes } from '../shell/progress.ts'
@@ -185,7 +187,7 @@ function offSiteLine(
 function backupLine(at: (path: string) => unknown, io: Pick<Io, 'colors'>): string {
   const error = text(at('auto_backups.last_error'))
   if (error !== '') {
-    const next = `retrying every ${text(at('auto_backups.upload_interval'))}; to back up manually: debros backup --all FILE`
+    const next = `retrying every ${text(at('auto_backups.upload_interval'))}; to back up manually: ${suggestedCommand('backup --all FILE')}`
     return `${paint(io, 'red', `the last backup failed: ${error}`)} (${next})`
   }
   const time = text(at('auto_backups.newest_time')) || text(at('auto_backups.last_upload_time'))

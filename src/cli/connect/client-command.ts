@@ -11,6 +11,7 @@ import { adviseOnNoListener } from './connection-errors.ts'
 import { openClient } from './open-client.ts'
 import { OPERATOR_HINT } from './operator.ts'
 import { NO_RESPONSE, NO_RESPONSE_ADVICE, probePeers } from './probe.ts'
+import { suggestedCommand } from './suggested-command.ts'
 
 export interface CommandCall<Options> {
   /** A client that is already connected. */
@@ -101,13 +102,15 @@ async function connectOrFailFast(client: NetworkClient): Promise<void> {
 
 const HOW = 'API key with --key-file or DEBROS_API_KEY, or a user with --user-file or DEBROS_USER.'
 
-const NEXT_STEPS: Readonly<Record<string, string>> = {
-  AUTH_REQUIRED: `Give an ${HOW}\nThe cluster's operator issues keys with "debros key issue".\n${OPERATOR_HINT}`,
-  AUTH_INVALID: `Give another ${HOW}`,
-  NOT_AUTHORIZED: '"debros key list" shows the rights of each key.',
-  PEER_CALL_TIMEOUT: 'A longer --timeout may help; "debros status" shows whether the cluster has a leader.',
-  RAFT_NO_LEADER:
-    'A majority of the nodes must be running and connected. "debros doctor" says which are missing, and what to do.',
+const NEXT_STEPS: Readonly<Record<string, () => string>> = {
+  AUTH_REQUIRED: () =>
+    `Give an ${HOW}\nThe cluster's operator issues keys with "debros key issue".\n${OPERATOR_HINT}`,
+  AUTH_INVALID: () => `Give another ${HOW}`,
+  NOT_AUTHORIZED: () => `"${suggestedCommand('key list')}" shows the rights of each key.`,
+  PEER_CALL_TIMEOUT: () =>
+    `A longer --timeout may help; "${suggestedCommand('status')}" shows whether the cluster has a leader.`,
+  RAFT_NO_LEADER: () =>
+    `A majority of the nodes must be running and connected. "${suggestedCommand('doctor')}" says which are missing, and what to do.`,
 }
 
 /** Matches error messages from a node that say no more than their error code does. */
@@ -138,7 +141,7 @@ async function explain(
     if (other.length > 0) return `${other.map(shortAddress).join(', ')} responds with an error: ${why}`
     return `no node answers at ${places} (${why})\n${adviseOnNoListener('--peers')}`
   }
-  const next = NEXT_STEPS[error.code]
+  const next = NEXT_STEPS[error.code]?.()
   const isShort = error.code === 'RAFT_NO_LEADER' && SHORT.test(error.message)
   const message = isShort
     ? 'the cluster has no leader, so nothing was read or written'

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 /** The file with the operator's credentials, in the data directory of a node that hosts an app. */
 export const OPERATOR_FILE = 'operator.user'
 
-/** The file beside it that holds the node's process id and HTTP API address. */
+/** The file beside it that holds the node's process id and HTTP API address. It is removed before the API closes. */
 export const LISTENER_FILE = 'api.info'
 
 /** The file beside it with a loopback URL for the deploy API and the apps' readiness. */
@@ -58,8 +58,15 @@ export function reachable(address: string): string {
   return address.replace('/0.0.0.0/', '/127.0.0.1/').replace('/ip6/::/', '/ip6/::1/')
 }
 
+/** The address of the HTTP API, if the directory's node hosts an app and is listening. */
+export function listenerOf(directory: string): { readonly host: string; readonly port: number } | undefined {
+  const [, pid, host = '', port] =
+    /^(\d+) (.*):(\d+)$/.exec(readNodeFile(join(directory, LISTENER_FILE))) ?? []
+  return pid !== undefined && runsIn(directory, pid) ? { host, port: Number(port) } : undefined
+}
+
 /** Whether this process runs the directory's node. Its id alone may have been reused, or be that of a container. */
-export function runsIn(directory: string, pid: string): boolean {
+function runsIn(directory: string, pid: string): boolean {
   try {
     if (!existsSync('/proc/locks')) return process.kill(Number(pid), 0)
     const { ino } = statSync(join(directory, 'raft/LOCK'), { bigint: true })

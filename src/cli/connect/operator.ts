@@ -8,12 +8,11 @@ import { formatHostPort } from '../../base/index.ts'
 import {
   dataDirectories,
   findLocalPeer,
-  LISTENER_FILE,
+  listenerOf,
   localAddresses,
   OPERATOR_FILE,
   peerIn,
   readNodeFile,
-  runsIn,
 } from './local-nodes.ts'
 import { currentTunnel } from './tunnel.ts'
 
@@ -30,11 +29,10 @@ interface Operator {
 function operatedNodes(directories = dataDirectories()): readonly (Operator & { readonly api: URL })[] {
   return directories.flatMap((directory) => {
     const user = readNodeFile(join(directory, OPERATOR_FILE))
-    const [, pid, bound = '', port] =
-      /^(\d+) (.*):(\d+)$/.exec(readNodeFile(join(directory, LISTENER_FILE))) ?? []
-    if (user === '' || pid === undefined || !runsIn(directory, pid)) return []
-    const host = ['', '0.0.0.0', '::', 'localhost'].includes(bound) ? '127.0.0.1' : bound
-    const api = URL.parse(`http://${formatHostPort({ host, port: Number(port) })}`)
+    const bound = user === '' ? undefined : listenerOf(directory)
+    if (bound === undefined) return []
+    const host = ['', '0.0.0.0', '::', 'localhost'].includes(bound.host) ? '127.0.0.1' : bound.host
+    const api = URL.parse(`http://${formatHostPort({ host, port: bound.port })}`)
     return api === null ? [] : { user, api, peers: peerIn(directory)?.addresses ?? [] }
   })
 }

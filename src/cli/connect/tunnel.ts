@@ -4,6 +4,24 @@ import { DebrosError } from '../../base/index.ts'
 /** Lists the machines. It is in the project's folder. */
 export const CLUSTER_FILE = 'cluster.yaml'
 
+/** The commands that use only their connection. Others may also act on this computer's nodes, or on the project's URL. */
+export const TUNNELED = [
+  ...[
+    'shell',
+    'query',
+    'exec',
+    'migrate',
+    'foreign-keys',
+    'types',
+    'backup',
+    'restore',
+    'import',
+    'history',
+    'branch',
+  ],
+  ...['changes', 'storage', 'pubsub', 'status', 'health', 'peers', 'namespace', 'key', 'grant', 'rules'],
+]
+
 export interface Tunnel {
   /** The origin of the local end for the HTTP API. */
   readonly api: string
@@ -11,8 +29,8 @@ export interface Tunnel {
   readonly peer: string
   /** The member's `operator.user`. Empty if it has none. */
   readonly user: string
-  /** What the user typed before the command, such as `debros cluster tunnel --`. */
-  readonly prefix: string
+  /** What to type before another command for this cluster, such as `debros cluster tunnel --`. */
+  readonly prefixOf: (how: 'tunnel' | 'exec') => string
   isOpen(): boolean
 }
 
@@ -32,16 +50,8 @@ export async function withTunnel<T>(tunnel: Tunnel, command: () => Promise<T>): 
 }
 
 /**
- * Formats a command that a message tells the user to run, so that it reaches the same cluster. Without the prefix of
- * `cluster tunnel` or `cluster exec`, it would act on a cluster on the user's computer.
- */
-export function suggestedCommand(args: string): string {
-  return `${current?.prefix ?? process.env.DEBROS_EXEC_PREFIX ?? 'debros'} ${args}`
-}
-
-/**
  * Throws if an HTTP request would leave the tunnel. Members advertise their API at a loopback address, which on this
- * computer may be another cluster's. And once `ssh` has ended, another program can take its port.
+ * computer may be another cluster's.
  */
 export function checkWithinTunnel({ origin }: URL): void {
   if (current === undefined) return

@@ -15,8 +15,10 @@ import {
   PROGRESS_TYPE,
 } from '../../deploy/format/index.ts'
 import { isNotTls } from '../connect/connection-errors.ts'
+import { suggestFor } from '../connect/suggested-command.ts'
 import type { Io } from '../io.ts'
 import { readGivenText } from '../option-values.ts'
+import { formatFlags } from '../shell-quoting.ts'
 import { devPortsOf, type Project, readProject } from './project.ts'
 import { deployKeyFile, originsInClusterFile } from './saved-by-up.ts'
 
@@ -71,7 +73,9 @@ export class DeployClient {
         throw deployFailed('this project has no development cluster yet; run "npm run dev"')
       // There is no risk of deploying to another cluster that happens to use this port, because only this project's
       // cluster accepts the deploy key.
-      this.url = `http://127.0.0.1:${devPortsOf(project).gatewayPort}`
+      const { gatewayPort, httpPort, p2pPort } = devPortsOf(project)
+      this.url = `http://127.0.0.1:${gatewayPort}`
+      suggestFor({ api: ['--api', `127.0.0.1:${httpPort}`], client: ['--peers', `127.0.0.1:${p2pPort}`] })
       this.#key = deployKeyOf(readGivenText(DEV_SECRET).trim(), project.namespace, 1)
       return
     }
@@ -91,9 +95,15 @@ export class DeployClient {
     )
       io.error('Warning: the deploy key is sent unencrypted. Use an https URL.')
     this.url = parsed.origin + parsed.pathname.replace(/\/$/, '')
+    const isInClusterFile = origins.includes(parsed.origin)
+    suggestFor(
+      isInClusterFile
+        ? { prefixOf: (how) => `debros cluster ${how} --`, api: [], client: [] }
+        : { client: formatFlags({ '--url': this.url }) },
+    )
     const saved = deployKeyFile(project.namespace)
     // The user has not chosen this key, so a mistyped URL must not get it.
-    const usesSaved = !io.env.DEBROS_DEPLOY_KEY && origins.includes(parsed.origin) && existsSync(saved)
+    const usesSaved = !io.env.DEBROS_DEPLOY_KEY && isInClusterFile && existsSync(saved)
     const file = keyFile ?? (usesSaved ? saved : undefined)
     this.#key = (file === undefined ? (io.env.DEBROS_DEPLOY_KEY ?? '') : readGivenText(file)).trim()
     if (!/^dk_\w+$/.test(this.#key))

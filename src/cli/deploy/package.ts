@@ -1,4 +1,5 @@
 /** Turns a built project into a manifest and its chunks. */
+
 import { hash } from 'node:crypto'
 import { existsSync, realpathSync } from 'node:fs'
 import { join, resolve } from 'node:path'
@@ -17,6 +18,7 @@ import { Transpiler } from './code/transpile.ts'
 import { isBundle, readCode, treeOf } from './code/tree.ts'
 import { isInside } from './code/workspace.ts'
 import { PROJECT_FILE, type Project, publicFoldersOf } from './project.ts'
+import { shadowedRoutesAdvice } from './shadowed-routes.ts'
 import { packageSite } from './site.ts'
 
 const UPGRADE = 'upgrade all nodes, and run "debros cluster finalize"'
@@ -123,11 +125,12 @@ export async function packageOf(
       `"release", "childProcesses", "databaseSocket" and routes on the gateway's paths need feature level 8; ${UPGRADE}`,
     )
   const trees = isLevel7 ? [server, scheduler, release].filter((one) => one !== undefined) : []
+  const shadowed = server && isLevel8 ? shadowedRoutesAdvice('.', routes) : []
   return {
     manifest: add(Buffer.from(JSON.stringify(parseAs(MANIFEST, 'the deployment', manifest)))),
     chunks,
     nativeModules: trees.flatMap(({ files }) => [...files.values()].filter((file) => file.endsWith('.node'))),
-    notes: isLevel7 ? [...new Set(trees.flatMap(({ notes }) => notes))] : [LEVEL_6_NOTE],
+    notes: isLevel7 ? [...new Set(trees.flatMap(({ notes }) => notes)), ...shadowed] : [LEVEL_6_NOTE],
   }
 }
 

@@ -3,9 +3,9 @@ import { appendFileSync, existsSync, globSync, writeFileSync } from 'node:fs'
 import { basename, join, posix, sep } from 'node:path'
 import { z } from 'zod'
 import { DebrosError, errorMessage, parseWrittenJson } from '../../base/index.ts'
-import { isGatewayPath, isReserved } from '../../deploy/format/index.ts'
 import { ancestorsOf, isMonorepo } from '../deploy/code/workspace.ts'
 import { localDriversIn, PROJECT_FILE, type ProjectFile } from '../deploy/project.ts'
+import { shadowedRoutesAdvice } from '../deploy/shadowed-routes.ts'
 import { readGivenText } from '../option-values.ts'
 import { FRAMEWORKS, type Layout, PLAIN_SERVER } from './frameworks.ts'
 import { devPortOf, namespaceOf } from './project-files.ts'
@@ -28,8 +28,6 @@ const ROLE = /^(?:web(?:app|site)?|www|app|site|api|server|backend|frontend)$/
 const SQL_FOLDERS = ['migrations', 'db/migrations', 'database/migrations']
 
 const LOADS_BY_PATTERN = ['@nestjs/core', 'typeorm', 'knex', '@mikro-orm/core', '@fastify/autoload', 'umzug']
-const RESERVED_ROUTE =
-  /\b(?:app|server|fastify)\.(?:get|post|put|patch|delete|all|use|route)\(\s*['"`](\/[\w-]+(?:\/[\w-]+)?)/g
 
 const ORMS = [
   {
@@ -167,15 +165,7 @@ function codeAdvice(dir: string, { dependencies }: Package, { routes }: Layout):
     advice.push(
       "TypeORM's libSQL driver ignores a token in the URL, so pass it DATABASE_AUTH_TOKEN (see docs/frameworks.md)",
     )
-  const named = [...textOf(dir, '{*,src/*}.{js,mjs,cjs,ts}').matchAll(RESERVED_ROUTE)].map(
-    ([, path = '']) => path,
-  )
-  const reserved = [...new Set(named)].filter((path) => isReserved(path) && !isGatewayPath(path, [path]))
-  if (routes !== undefined && reserved.length > 0)
-    advice.push(
-      `The gateway gets ${reserved.join(', ')}, unless ${PROJECT_FILE} has "routes": ["${[...routes, ...reserved].join('", "')}"]`,
-    )
-  return advice
+  return routes === undefined ? advice : [...advice, ...shadowedRoutesAdvice(dir, routes)]
 }
 
 /** A proposal for `port`, if the code has one server, and ignores the variable PORT. */

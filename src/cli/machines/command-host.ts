@@ -20,7 +20,7 @@ import { withOfflineArchive } from '../backup/archive-source.ts'
 import { fetchStatus, quorumOf } from '../cluster/command-status.ts'
 import type { CommandContext } from '../commands.ts'
 import { connectionInit } from '../connect/api-options.ts'
-import { CONTROL_FILE } from '../connect/local-nodes.ts'
+import { CONTROL_FILE, listenerOf } from '../connect/local-nodes.ts'
 import type { Io } from '../io.ts'
 import { asArray, asObject } from '../shell/responses.ts'
 import { stepFailed } from './errors.ts'
@@ -166,6 +166,8 @@ async function askGateway(
   path: string,
   init: RequestInit = { signal: AbortSignal.timeout(TIMEOUT_MS) },
 ): Promise<Response> {
+  // Another program may have taken the port of a node that has stopped, and must not get a deploy key.
+  if (listenerOf(DATA) === undefined) throw stepFailed('its node is not running')
   return await fetch(readFileSync(join(DATA, CONTROL_FILE), 'utf8') + path, init)
 }
 

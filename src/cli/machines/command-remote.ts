@@ -4,13 +4,14 @@ import { once } from 'node:events'
 import type { Command } from 'commander'
 import { DebrosError } from '../../base/index.ts'
 import type { CommandContext } from '../commands.ts'
-import { CLUSTER_FILE, withTunnel } from '../connect/tunnel.ts'
+import { CLUSTER_FILE, TUNNELED, withTunnel } from '../connect/tunnel.ts'
 import { processStreams } from '../io.ts'
+import { formatFlags } from '../shell-quoting.ts'
 import type { Host } from './cluster-file.ts'
 import { invalidFile, stepFailed } from './errors.ts'
 import { type FileOptions, sshOf, withFile } from './file-options.ts'
 import { AS_NODE, CONFIGS, EXECUTABLE } from './layout.ts'
-import { type SshInit, shellQuoted } from './ssh.ts'
+import type { SshInit } from './ssh.ts'
 
 interface RemoteOptions extends FileOptions {
   readonly on?: string
@@ -46,23 +47,6 @@ Examples:
   $ debros cluster tunnel -- backup --namespace shop shop.db
 `
 
-/** The commands that use only their connection. Others may also act on this computer's nodes, or on the project's URL. */
-const TUNNELED = [
-  ...[
-    'shell',
-    'query',
-    'exec',
-    'migrate',
-    'foreign-keys',
-    'types',
-    'backup',
-    'restore',
-    'import',
-    'history',
-    'branch',
-  ],
-  ...['changes', 'storage', 'pubsub', 'status', 'health', 'peers', 'namespace', 'key', 'grant', 'rules'],
-]
 /** Variables that usually belong to a cluster for development. */
 const OTHER_CLUSTER = {
   DEBROS_URL: undefined,
@@ -121,7 +105,7 @@ export function addRemoteCommands(parent: Command, { io, finish, run }: CommandC
       }
       const host = await chooseHost(options, ssh)
       using tunnel = await openTunnel(ssh, host.ssh, {
-        prefix: prefixOf('tunnel', options),
+        prefixOf: (how) => prefixOf(how, options),
         onLost: () => io.error(`debros: the SSH connection to ${host.name} was lost`),
       })
       io.error(`Connected to ${host.name}.`)
@@ -132,11 +116,7 @@ export function addRemoteCommands(parent: Command, { io, finish, run }: CommandC
 
 /** What to type before another command, to send it the same way. */
 function prefixOf(name: string, { file, sshConfig, on }: RemoteOptions): string {
-  const given = { '-f': file === CLUSTER_FILE ? undefined : file, '--ssh-config': sshConfig, '--on': on }
-  const word = (value: string): string => (/^[\w./-]+$/.test(value) ? value : shellQuoted(value))
-  const flags = Object.entries(given).flatMap(([flag, value]) =>
-    value === undefined ? [] : [flag, word(value)],
-  )
+  const flags = formatFlags({ '-f': file !== CLUSTER_FILE && file, '--ssh-config': sshConfig, '--on': on })
   return ['debros cluster', name, ...flags, '--'].join(' ')
 }
 

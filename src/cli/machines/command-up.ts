@@ -6,12 +6,12 @@ import { CLUSTER_FILE } from '../connect/tunnel.ts'
 import { EXIT_FAILURE } from '../exit-codes.ts'
 import type { Io } from '../io.ts'
 import { durationOption } from '../option-values.ts'
+import { formatFlags } from '../shell-quoting.ts'
 import type { ClusterFile, Host } from './cluster-file.ts'
 import { addHostCommands } from './command-host.ts'
 import { addRemoteCommands } from './command-remote.ts'
 import { invalidFile } from './errors.ts'
 import { type FileOptions, sshOf, withFile } from './file-options.ts'
-import { shellQuoted } from './ssh.ts'
 
 const UP_HELP = `
 The first run writes cluster.yaml. Later runs make the machines match that file:
@@ -88,12 +88,9 @@ function addUpCommand(parent: Command, { io, finish }: CommandContext): void {
 
 /** Completes the commands in a message, which would otherwise act on the cluster of the default file. */
 function withOwnFlags(text: string, { file, sshConfig, secretFile }: UpOptions): string {
-  const flag = (name: string, value: string | undefined): string =>
-    value === undefined ? '' : ` ${name} ${/^[\w./-]+$/.test(value) ? value : shellQuoted(value)}`
-  const shared = flag('--file', file === CLUSTER_FILE ? undefined : file) + flag('--ssh-config', sshConfig)
-  return text.replaceAll(
-    /debros cluster (up|exec)\b(?!")/g,
-    (command, name) => command + shared + (name === 'up' ? flag('--secret-file', secretFile) : ''),
+  const shared = formatFlags({ '--file': file !== CLUSTER_FILE && file, '--ssh-config': sshConfig })
+  return text.replaceAll(/debros cluster (up|exec)\b(?!")/g, (command, name) =>
+    [command, ...shared, ...formatFlags({ '--secret-file': name === 'up' && secretFile })].join(' '),
   )
 }
 

@@ -14,6 +14,7 @@ import { pipeline } from 'node:stream/promises'
 import { promisify } from 'node:util'
 import { type DebrosError, errorMessage } from '../../base/index.ts'
 import type { Environment } from '../../base/system/index.ts'
+import { shellQuoted } from '../shell-quoting.ts'
 import { stepFailed } from './errors.ts'
 
 export interface SshInit {
@@ -28,10 +29,6 @@ const OPTIONS = ['ConnectTimeout=10', 'ServerAliveInterval=5', 'ServerAliveCount
 const PATH = 'PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
 /** Runs its arguments as root. */
 const AS_ROOT = `[ "$(id -u)" = 0 ] || set -- sudo -n "$@"; exec "$@"`
-
-export function shellQuoted(value: string): string {
-  return `'${value.replaceAll("'", `'\\''`)}'`
-}
 
 /** The arguments of `ssh` that run a script as root. */
 export function sshArguments(

@@ -84,20 +84,26 @@ export class Steps {
 
   /** A node that has caught up, preferably the leader. */
   async serving(): Promise<{ machine: Machine; node: NodeReport; running: RunningReport }> {
-    return await this.#until('the cluster has no leader', async () => {
-      const all = await this.#inspectAll()
+    return await this.#until('no node is known to be ready', async (obstacles) => {
+      const all = await this.#inspectAll(obstacles)
       return all.find(({ running }) => running.isLeader) ?? all[0]
     })
   }
 
-  /** The nodes that have caught up. */
-  async #inspectAll(): Promise<{ machine: Machine; node: NodeReport; running: RunningReport }[]> {
+  /** The nodes that have caught up. It tells `obstacles` why the others do not count. */
+  async #inspectAll(
+    obstacles: string[] = [],
+  ): Promise<{ machine: Machine; node: NodeReport; running: RunningReport }[]> {
     const asked = this.#hosts.map(async (host) => {
       const machine = this.#init.fleet.machine(host)
-      const node = await machine.inspect(this.#init.apps).catch(() => undefined)
-      return node?.running?.isCaughtUp ? { machine, node, running: node.running } : []
+      return { machine, node: await machine.inspect(this.#init.apps).catch(errorMessage) }
     })
-    return (await Promise.all(asked)).flat()
+    return (await Promise.all(asked)).flatMap(({ machine, node }) => {
+      if (typeof node !== 'string' && node.running?.isCaughtUp)
+        return { machine, node, running: node.running }
+      obstacles.push(`${machine.host.name}: ${typeof node === 'string' ? node : whyNotServing(node)}`)
+      return []
+    })
   }
 
   async #bootstrap(host: Host): Promise<void> {
@@ -251,8 +257,8 @@ export class Steps {
 
   /** Waits until the voters other than this one are a majority that has caught up, and is connected. */
   #untilSpare(name: string, hasDowntime: boolean) {
-    return this.#until(`without ${name}, the other nodes lack a majority`, async () => {
-      const all = await this.#inspectAll()
+    return this.#until(`without ${name}, the other nodes may lack a majority`, async (obstacles) => {
+      const all = await this.#inspectAll(obstacles)
       const leader = all.find(({ running }) => running.isLeader)
       const voters = leader?.node.members.filter(({ votes }) => votes).map(({ id }) => id) ?? []
       const others = all.filter(({ machine: { host } }) => host.name !== name && voters.includes(host.name))
@@ -267,9 +273,11 @@ export class Steps {
     const restarts = await machine.restarts()
     try {
       await this.#until(
-        `${name} has not caught up${apps.length > 0 ? ', or does not serve its apps' : ''}${this.#moved.has(name) ? ', or is not at its new address' : ''}`,
-        async () => {
-          const { running, members } = await machine.inspect(apps)
+        `${name} is not ready${apps.length > 0 ? ', or does not serve its apps' : ''}${this.#moved.has(name) ? ', or is not at its new address' : ''}`,
+        async (obstacles) => {
+          const node = await machine.inspect(apps)
+          const { running, members } = node
+          if (!running?.isCaughtUp) obstacles.push(`${name}: ${whyNotServing(node)}`)
           const own = members.find(({ id }) => id === name)
           // The cluster takes a new address only if it leads to this node.
           const isFound = !this.#moved.has(name) || own?.address === peerAddressOf(machine.host)
@@ -282,7 +290,7 @@ export class Steps {
       )
     } catch (error) {
       throw stepFailed(
-        `${errorMessage(error)}. Its log ends with:\n${await machine.lastLog().catch(errorMessage)}`,
+        `${errorMessage(error)}\nIts log ends with:\n${await machine.lastLog().catch(errorMessage)}`,
       )
     }
   }
@@ -359,16 +367,30 @@ export class Steps {
     })
   }
 
-  async #until<T>(failure: string, look: () => Promise<T | undefined>, waitMs = Infinity): Promise<T> {
+  /** `look` may list what stands in the way. The error has the last list. */
+  async #until<T>(
+    failure: string,
+    look: (obstacles: string[]) => Promise<T | undefined>,
+    waitMs = Infinity,
+  ): Promise<T> {
     const timeoutMs = Math.min(waitMs, this.#init.timeoutMs)
     const untilMs = performance.now() + timeoutMs
     for (;;) {
-      const found = await look()
+      const obstacles: string[] = []
+      const found = await look(obstacles)
       if (found !== undefined) return found
-      if (performance.now() > untilMs) throw stepFailed(`after ${formatDuration(timeoutMs)}, ${failure}`)
+      if (performance.now() > untilMs)
+        throw stepFailed([`after ${formatDuration(timeoutMs)}, ${failure}`, ...obstacles].join('\n  '))
       await sleep(POLL_MS)
     }
   }
+}
+
+function whyNotServing({ problem, running }: NodeReport): string {
+  if (problem !== undefined) return problem
+  return running === undefined
+    ? 'its node is stopped, or still starting'
+    : 'its node has no leader, or has not caught up'
 }
 
 /** A rotation may have been under way. Its secret still opens backups, but as `next:` it would block deployments. */

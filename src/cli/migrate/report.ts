@@ -1,5 +1,5 @@
 /** Prints the progress of `debros migrate` as it happens, or collects it for `--json`. */
-import { suggestedCommand } from '../connect/tunnel.ts'
+import { suggestedCommand } from '../connect/suggested-command.ts'
 import { formatCount, type Io, prettyJson } from '../io.ts'
 import { visible } from '../shell/display.ts'
 import type { MigrationFinding } from './findings.ts'

@@ -37,6 +37,8 @@ export interface ServeNodeInit {
   readonly plainHttp?: HttpApplication | undefined
   /** Called once the node is a member. */
   readonly started?: (node: DebrosNode) => Promise<void>
+  /** Called before a node that hosts apps closes its local gateway, and then its HTTP API. */
+  readonly closing?: () => Promise<void>
 }
 
 /**
@@ -89,7 +91,9 @@ export async function serveNode(components: ServeNodeComponents, init: ServeNode
     ioWorkers: { open: ioWorkers, threads },
     servers: redirects ? [api, redirects] : [api],
     gateway: apps,
-    localGateway: hosting && localGateway({ logger: components.logger, counters }, hosting, gateway),
+    localGateway:
+      hosting &&
+      beforeStop(localGateway({ logger: components.logger, counters }, hosting, gateway), init.closing),
     gatewayNamespace: gateway?.namespace,
   }
   // Pass the root logger, because each subsystem adds its own `component` field.
@@ -124,6 +128,25 @@ function localGateway(
   }
   const init = { host: '127.0.0.1', port: 0, requireAuth: true, allowedOrigins: [], namespace, build }
   return (node) => createNodeGateway(node, components, init)
+}
+
+function beforeStop(create: CreateServer, hook: (() => Promise<void>) | undefined): CreateServer {
+  return (node) => {
+    const server = create(node)
+    return {
+      start: () => server.start(),
+      get url() {
+        return server.url
+      },
+      async stop() {
+        try {
+          await hook?.()
+        } finally {
+          await server.stop()
+        }
+      },
+    }
+  }
 }
 
 /** Starts the node. Returns undefined if it was stopped during startup. */

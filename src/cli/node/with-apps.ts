@@ -29,6 +29,8 @@ export async function withApps(init: ServeNodeInit, config: NodeConfig): Promise
       await writeFile(join(config.node.dataDir, CONTROL_FILE), hosting.localUrl ?? '')
       await init.started?.(node)
     },
+    // The node holds its directory for a while longer, but another program can then take its ports.
+    closing: () => rm(join(config.node.dataDir, LISTENER_FILE), { force: true }),
     node: {
       ...init.node,
       hosting,

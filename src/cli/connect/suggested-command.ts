@@ -1,0 +1,77 @@
+/** Commands that messages tell the user to run. Pasted as they are, they must not act on another cluster. */
+import type { Command } from 'commander'
+import type { Environment } from '../../base/system/index.ts'
+import { formatFlags } from '../shell-quoting.ts'
+import { currentTunnel, TUNNELED, type Tunnel } from './tunnel.ts'
+
+/** The commands that take `--api`. The others take `--peers` or `--url`, and `doctor` takes either. */
+const API_COMMANDS = ['backup', 'branch', 'cluster', 'history', 'import', 'restore', 'shell', 'status']
+
+/** How another command reaches the cluster that the running command uses. */
+interface Target {
+  /** What to type before it, depending on whether it works through a tunnel. @default `debros` */
+  readonly prefixOf?: Tunnel['prefixOf'] | undefined
+  /** The options for the HTTP API. Undefined if its address is unknown. */
+  readonly api?: readonly string[] | undefined
+  /** The options for a client. Undefined if its address is unknown. */
+  readonly client?: readonly string[] | undefined
+}
+
+let target: Target = { api: [], client: [] }
+
+export function suggestFor(given: Target): void {
+  target = given
+}
+
+/** The target of a command's options. It has no password or key, only the names of their files. */
+export function targetOf(command: Command, env: Environment): Target {
+  // As text, because commands that connect to nothing may have options of the same names and other types.
+  const option = (name: string): string | undefined => command.optsWithGlobals()[name]?.toString()
+  const apiSource = command.getOptionValueSourceWithGlobals('api')
+  const user = { '--user-file': option('userFile') }
+  const api = formatFlags({
+    '--api': apiSource === 'cli' && option('api'),
+    ...user,
+    '--ca-cert': option('caCert'),
+    '--client-cert': option('clientCert'),
+    '--client-key': option('clientKey'),
+    '--insecure': option('insecure') === 'true',
+  })
+  const prefixOf = currentTunnel()?.prefixOf ?? prefixIn(env)
+  if (apiSource === 'cli') return { prefixOf, api }
+  const address = clientAddress(option('url'), option('peers'), env)
+  const client = [...address, ...formatFlags({ ...user, '--key-file': option('keyFile') })]
+  if (address.length === 0) return { prefixOf, api, client }
+  // Commands for the HTTP API ignore the variables, so these may name another cluster than that of this command.
+  return apiSource === 'default' ? { prefixOf, api } : { prefixOf, client }
+}
+
+/** In the order of `clientConfig`. Variables become options, because they may have been set for one command only. */
+function clientAddress(url: string | undefined, peers: string | undefined, env: Environment): string[] {
+  const urls = peers === undefined && (url ?? env.DEBROS_URL)
+  if (urls) return formatFlags({ '--url': urls.replaceAll(/(?<=^|,|\/\/)[^/,]*@/g, '') })
+  return formatFlags({ '--peers': peers ?? (env.BOOTSTRAP_PEERS?.trim() || undefined) })
+}
+
+/** `cluster exec` sets the first variable. The second chooses the local node. */
+function prefixIn({ DEBROS_EXEC_PREFIX, DATA_DIR }: Environment): Target['prefixOf'] {
+  if (DEBROS_EXEC_PREFIX) return () => DEBROS_EXEC_PREFIX
+  return DATA_DIR ? () => `${formatFlags({ DATA_DIR }).join('=')} debros` : undefined
+}
+
+/** If the command needs an address that is unknown, it ends in a placeholder, which a shell rejects. */
+export function suggestedCommand(args: string): string {
+  const [name = ''] = args.split(' ')
+  const { prefixOf, api, client } = target
+  const takesApi =
+    API_COMMANDS.includes(name) || (name === 'doctor' && api !== undefined && client === undefined)
+  const flags = takesApi ? (api ?? ['--api <url>']) : (client ?? ['--peers <addresses>'])
+  return [prefixOf?.(TUNNELED.includes(name) ? 'tunnel' : 'exec') ?? 'debros', args, ...flags].join(' ')
+}
+
+/** For commands in a node's messages, which cannot know how the user has reached it. Undefined if they work as they are. */
+export function adviseOnNodesCommands(): string | undefined {
+  const example = suggestedCommand('cluster nodes')
+  if (example === 'debros cluster nodes') return undefined
+  return `Send any suggested command to this cluster, as in: ${example}`
+}

@@ -1,0 +1,18 @@
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { shadowedRoutesAdvice } from '../../../src/cli/deploy/shadowed-routes.ts'
+import { temporaryDirectory } from './temporary-directory.ts'
+
+test('deploy - names the routes of the code that the gateway gets, until debros.json lists them', () => {
+  const dir = temporaryDirectory()
+  mkdirSync(join(dir, 'chart.js'))
+  writeFileSync(
+    join(dir, 'server.js'),
+    "app.get('/v1/orders', a)\n// app.get('/v1/old', b)\napp.get('/cart', c)",
+  )
+  expect(shadowedRoutesAdvice(dir, ['/'])).toEqual([
+    'The gateway gets /v1/orders, unless debros.json has "routes": ["/", "/v1/orders"]',
+  ])
+  expect(shadowedRoutesAdvice(dir, ['/', '/v1/orders'])).toEqual([])
+})
