@@ -55,7 +55,7 @@ test('backups - say what they leave out, once there is something', { tags: 'ci' 
   // Whoever asks for one table knows that the others are missing.
   expect(await header('?fmt=sql&tables=t')).toBeNull()
 
-  const said = `not in the backup: ${leftOut}\n"debros backup --all" has everything`
+  const said = `not in the backup: ${leftOut}\n"debros backup --all FILE --api ${url}" has everything`
   expect(await debros(['backup', file, '--api', url])).toMatchObject({ code: 0, error: said })
   expect(await debros(['backup', '--sql', file, '--api', url])).toMatchObject({ code: 0, error: said })
   const examined = await healthy()

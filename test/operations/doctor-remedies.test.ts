@@ -149,7 +149,7 @@ test("remedies - for failing backups saves the app's data, and a restore says ho
   for (const source of [[file], ['--from', node.dataDir, '--replace']])
     expect(await debros(['restore', ...source, '--api', fresh.nodes[0].url])).toMatchObject({
       code: 0,
-      out: expect.stringContaining('"debros deploy activate"'),
+      out: expect.stringContaining('"debros deploy activate --url <url>"'),
     })
 })
 

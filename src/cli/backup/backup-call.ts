@@ -8,6 +8,7 @@ import { positiveNumber } from '../option-values.ts'
 import type { Endpoint } from '../shell/endpoint.ts'
 import { endpointAt } from '../shell/options.ts'
 import { asArray, askJson, asObject } from '../shell/responses.ts'
+import { formatFlags } from '../shell-quoting.ts'
 import { watchStopSignals } from '../stop-signals.ts'
 
 export interface BackupCall {
@@ -73,9 +74,10 @@ export async function checkEmpty(call: BackupCall, namespace: string | undefined
   )
   const count = Number(asArray(row)[0])
   if (count === 0) return
+  const backup = suggestedCommand(['backup FILE', ...formatFlags({ '--namespace': namespace })].join(' '))
   throw new DebrosError(
     'SHELL_INPUT_INVALID',
-    `the database has ${count} ${count === 1 ? 'table' : 'tables'}, which would be lost. Nothing was changed. Save the data with "${suggestedCommand('backup')}", then use --replace to overwrite it`,
+    `the database has ${count} ${count === 1 ? 'table' : 'tables'}, which would be lost. Nothing was changed. Save the data with "${backup}", then use --replace to overwrite it`,
   )
 }
 
@@ -93,8 +95,9 @@ export async function queryRows(
   return asArray(asObject(asArray(response.results)[0]).values)
 }
 
-export const ACTIVATE_APP =
-  'A restore never changes which app runs. If you had deployed one, start it with "debros deploy activate".'
+export function adviseOnActivation(): string {
+  return `A restore never changes which app runs. If you had deployed one, start it with "${suggestedCommand('deploy activate')}".`
+}
 
 export const SAVE_NEW_SECRET =
   "If this is a new cluster, save the cluster.secret of its data directory off the nodes now. It decrypts this cluster's " +

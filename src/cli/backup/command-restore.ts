@@ -15,7 +15,7 @@ import { namespaceNamed } from '../option-values.ts'
 import { loadFile } from '../shell/commands-data.ts'
 import { asArray, asObject, readJson, requestFailed, responseText } from '../shell/responses.ts'
 import {
-  ACTIVATE_APP,
+  adviseOnActivation,
   type BackupCall,
   checkEmpty,
   isUnknownNamespace,
@@ -144,7 +144,7 @@ async function restoreAll(call: BackupCall, file: string, options: RestoreOption
       : 'API keys and rights in this cluster are unchanged: revocations still apply.'
   io.out(`Restored ${file}: ${what}\n${access}`)
   // Only a backup of the whole cluster has deployments.
-  if ((about.namespace ?? options.namespace) === undefined) io.out(ACTIVATE_APP)
+  if ((about.namespace ?? options.namespace) === undefined) io.out(adviseOnActivation())
 }
 
 async function opened(file: string, keyFile: string | undefined) {
@@ -178,7 +178,7 @@ async function sendBackup(
     })
   if (response.status === 409) {
     const reason = (await responseText(response)).trim()
-    const hint = `. Save the data with "${suggestedCommand('backup --all')}", then use --replace to overwrite it`
+    const hint = `. Save the data with "${suggestedCommand('backup --all FILE')}", then use --replace to overwrite it`
     throw requestFailed(reason.includes('would be replaced') ? reason + hint : reason)
   }
   return asObject(await readJson(response))

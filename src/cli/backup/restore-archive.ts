@@ -18,7 +18,7 @@ import {
   withOfflineArchive,
   withReplay,
 } from './archive-source.ts'
-import { ACTIVATE_APP, type BackupCall, isUnknownNamespace, SAVE_NEW_SECRET } from './backup-call.ts'
+import { adviseOnActivation, type BackupCall, isUnknownNamespace, SAVE_NEW_SECRET } from './backup-call.ts'
 import { formatLocalTime, type GivenRestorePoint, REVIVES } from './restore-point.ts'
 
 export interface PitrOptions {
@@ -90,7 +90,7 @@ async function restoreAll({ call, options, io, restoreFile }: Restoring, replaye
     `Repeat any later revocations ("${suggestedCommand('key list')}"). If you replaced the signing keys since, a new cluster has the old ones: run "${suggestedCommand('key rotate-signing')}".`,
   )
   io.out(SAVE_NEW_SECRET)
-  io.out(ACTIVATE_APP)
+  io.out(adviseOnActivation())
 }
 
 async function restoreNamespace(

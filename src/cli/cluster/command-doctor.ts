@@ -50,6 +50,9 @@ interface DoctorOptions extends ClientOptions, Partial<ApiOptions> {
 /** If no node responds within this time, the settings are examined instead. */
 const LISTENER_TIMEOUT_MS = 2_000
 
+/** Matches a command that acts on a running cluster. */
+const CLUSTER_COMMAND = /debros (?!dev|node|config|doctor|recover)[a-z]/
+
 export function addDoctorCommand({ program, io, finish, clientOptions }: CommandContext): void {
   const command = program
     .command('doctor')
@@ -72,7 +75,9 @@ export function addDoctorCommand({ program, io, finish, clientOptions }: Command
     for (const { problem, next } of unknown) note(visible(`Unknown: ${problem} (${next}).`))
     for (const one of notes) note(`${visible(one)}.`)
     if (leftOut.length > 0) note(`Without "--all", backups do not contain: ${visible(leftOut.join(', '))}`)
-    const advice = findings.some(({ next }) => next.includes('debros ')) && adviseOnNodesCommands()
+    const advice =
+      findings.some(({ problem, next }) => CLUSTER_COMMAND.test(`${problem} ${next}`)) &&
+      adviseOnNodesCommands()
     if (advice) note(advice)
     finish(findings.length === 0 ? EXIT_OK : EXIT_FAILURE)
   })

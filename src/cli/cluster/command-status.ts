@@ -7,7 +7,7 @@ import type { CommandContext } from '../commands.ts'
 import { askAnyNode } from '../connect/any-node.ts'
 import { type ApiOptions, connectionInit, withApi } from '../connect/api-options.ts'
 import { describeConnectionError } from '../connect/connection-errors.ts'
-import { suggestedCommand } from '../connect/suggested-command.ts'
+import { suggestedCommand, withSuggestions } from '../connect/suggested-command.ts'
 import { type Io, paint, prettyJson } from '../io.ts'
 import { durationOption } from '../option-values.ts'
 import { formatBytes } from '../shell/progress.ts'
@@ -162,7 +162,7 @@ function applyingLine({ index, namespace, caller, elapsed }: Readonly<Record<str
 
 /** The status line for the feature level, or '' if the node is too old to report it. */
 function featuresLine({ in_force: inForce, supported }: Readonly<Record<string, unknown>>): string {
-  return typeof inForce === 'number' ? describeFeatureLevel(inForce, Number(supported)) : ''
+  return typeof inForce === 'number' ? withSuggestions(describeFeatureLevel(inForce, Number(supported))) : ''
 }
 
 function raftLine(at: (path: string) => unknown): string {

@@ -15,9 +15,11 @@ interface Target {
   readonly api?: readonly string[] | undefined
   /** The options for a client. Undefined if its address is unknown. */
   readonly client?: readonly string[] | undefined
+  /** The options for `deploy`. Undefined if the app's URL is unknown. */
+  readonly deploy?: readonly string[] | undefined
 }
 
-let target: Target = { api: [], client: [] }
+let target: Target = { api: [], client: [], deploy: [] }
 
 export function suggestFor(given: Target): void {
   target = given
@@ -39,9 +41,13 @@ export function targetOf(command: Command, env: Environment): Target {
   })
   const prefixOf = currentTunnel()?.prefixOf ?? prefixIn(env)
   if (apiSource === 'cli') return { prefixOf, api }
+  // `doctor` has examined the node of that file, whose ports may not be the default ones.
+  if (option('config') !== undefined) return { prefixOf }
   const address = clientAddress(option('url'), option('peers'), env)
-  const client = [...address, ...formatFlags({ ...user, '--key-file': option('keyFile') })]
-  if (address.length === 0) return { prefixOf, api, client }
+  // A command for the HTTP API takes no API key. Its `--key-file` decrypts a backup, and must not be sent anywhere.
+  const key = { '--key-file': apiSource === undefined && option('keyFile') }
+  const client = [...address, ...formatFlags({ ...user, ...key })]
+  if (address.length === 0) return { prefixOf, api, client, deploy: prefixOf ? undefined : [] }
   // Commands for the HTTP API ignore the variables, so these may name another cluster than that of this command.
   return apiSource === 'default' ? { prefixOf, api } : { prefixOf, client }
 }
@@ -62,11 +68,21 @@ function prefixIn({ DEBROS_EXEC_PREFIX, DATA_DIR }: Environment): Target['prefix
 /** If the command needs an address that is unknown, it ends in a placeholder, which a shell rejects. */
 export function suggestedCommand(args: string): string {
   const [name = ''] = args.split(' ')
-  const { prefixOf, api, client } = target
+  const { prefixOf, api, client, deploy } = target
+  if (name === 'deploy') return ['debros', args, ...(deploy ?? ['--url <url>'])].join(' ')
+  const how = TUNNELED.includes(name) ? 'tunnel' : 'exec'
+  const prefix = prefixOf?.(how) ?? 'debros'
+  // The options name files on this computer, which a member lacks.
+  if (how === 'exec' && currentTunnel() !== undefined) return `${prefix} ${args}`
   const takesApi =
     API_COMMANDS.includes(name) || (name === 'doctor' && api !== undefined && client === undefined)
   const flags = takesApi ? (api ?? ['--api <url>']) : (client ?? ['--peers <addresses>'])
-  return [prefixOf?.(TUNNELED.includes(name) ? 'tunnel' : 'exec') ?? 'debros', args, ...flags].join(' ')
+  return [prefix, args, ...flags].join(' ')
+}
+
+/** Completes the quoted commands in a text from code that does not know the target. Never pass it a user's data. */
+export function withSuggestions(text: string): string {
+  return text.replaceAll(/(?<=")debros ([^"]+)(?=")/g, (_, args) => suggestedCommand(args))
 }
 
 /** For commands in a node's messages, which cannot know how the user has reached it. Undefined if they work as they are. */

@@ -10,6 +10,7 @@ import { chooseSecret, parseSecrets } from '../../base/system/index.ts'
 import { type AppOverview, deployFailed, deployKeyOf, type Switched } from '../../deploy/format/index.ts'
 import type { CommandContext } from '../commands.ts'
 import { findLocalPeer, readNodeFile } from '../connect/local-nodes.ts'
+import { suggestedCommand } from '../connect/suggested-command.ts'
 import { EXIT_NO, EXIT_UNKNOWN } from '../exit-codes.ts'
 import { type Io, prettyJson, processStreams } from '../io.ts'
 import { withMigrationOptions } from '../migrate/command-migrate.ts'
@@ -165,7 +166,7 @@ async function importSecrets(client: DeployClient, file: string, io: Io) {
   )
   if (skipped.length > 0)
     io.error(
-      `Skipped, because debros sets them: ${skipped.join(', ')}. "debros deploy secret set" overrides one.`,
+      `Skipped, because debros sets them: ${skipped.join(', ')}. "${suggestedCommand('deploy secret set')}" overrides one.`,
     )
   const names = Object.keys(values)
   if (names.length === 0) throw deployFailed(`${file} has no variables to import`)
@@ -296,7 +297,7 @@ function describeApp({
     deployed.length > 0
       ? formatTable(['VERSION', 'DEPLOYED', 'STATE'], deployed)
       : 'Nothing is deployed yet.',
-    isRestored && 'A deployment was restored. Start it with "debros deploy activate".',
+    isRestored && `A deployment was restored. Start it with "${suggestedCommand('deploy activate')}".`,
     runs.length > 0 && formatTable(['SCHEDULE', 'LAST RUN', 'RESULT'], runs),
     secrets.length > 0 && `Secrets: ${secrets.join(', ')}`,
     certificateExpiresMs && `The certificate expires at ${timeOf(certificateExpiresMs)}.`,

@@ -15,7 +15,7 @@ import {
   PROGRESS_TYPE,
 } from '../../deploy/format/index.ts'
 import { isNotTls } from '../connect/connection-errors.ts'
-import { suggestFor } from '../connect/suggested-command.ts'
+import { suggestedCommand, suggestFor } from '../connect/suggested-command.ts'
 import type { Io } from '../io.ts'
 import { readGivenText } from '../option-values.ts'
 import { formatFlags } from '../shell-quoting.ts'
@@ -75,7 +75,11 @@ export class DeployClient {
       // cluster accepts the deploy key.
       const { gatewayPort, httpPort, p2pPort } = devPortsOf(project)
       this.url = `http://127.0.0.1:${gatewayPort}`
-      suggestFor({ api: ['--api', `127.0.0.1:${httpPort}`], client: ['--peers', `127.0.0.1:${p2pPort}`] })
+      suggestFor({
+        api: ['--api', `127.0.0.1:${httpPort}`],
+        client: ['--peers', `127.0.0.1:${p2pPort}`],
+        deploy: ['--dev'],
+      })
       this.#key = deployKeyOf(readGivenText(DEV_SECRET).trim(), project.namespace, 1)
       return
     }
@@ -96,10 +100,15 @@ export class DeployClient {
       io.error('Warning: the deploy key is sent unencrypted. Use an https URL.')
     this.url = parsed.origin + parsed.pathname.replace(/\/$/, '')
     const isInClusterFile = origins.includes(parsed.origin)
+    const deploy = formatFlags({
+      '--url': Boolean(url ?? io.env.DEBROS_URL) && this.url,
+      '--namespace': isOtherApp && namespace,
+      '--key-file': keyFile,
+    })
     suggestFor(
       isInClusterFile
-        ? { prefixOf: (how) => `debros cluster ${how} --`, api: [], client: [] }
-        : { client: formatFlags({ '--url': this.url }) },
+        ? { prefixOf: (how) => `debros cluster ${how} --`, api: [], client: [], deploy }
+        : { client: formatFlags({ '--url': this.url }), deploy },
     )
     const saved = deployKeyFile(project.namespace)
     // The user has not chosen this key, so a mistyped URL must not get it.
@@ -129,7 +138,7 @@ export class DeployClient {
       if (NOT_RETRIED.has(name) && body.outcome !== 'not-applied')
         throw new DebrosError(
           'DEPLOY_FAILED',
-          `${message}\nThe outcome is unknown; check "debros deploy list".${name === 'deploy' && this.project.release ? RELEASE_UNKNOWN : ''}`,
+          `${message}\nThe outcome is unknown; check "${suggestedCommand('deploy list')}".${name === 'deploy' && this.project.release ? RELEASE_UNKNOWN : ''}`,
           { outcome: 'unknown' },
         )
       if (performance.now() > untilMs) throw deployFailed(message)

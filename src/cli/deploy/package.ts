@@ -12,6 +12,7 @@ import {
   needsLevel8,
   parseAs,
 } from '../../deploy/format/index.ts'
+import { suggestedCommand } from '../connect/suggested-command.ts'
 import { type CodeFiles, collectCode } from './code/collect.ts'
 import { isFile } from './code/trace.ts'
 import { Transpiler } from './code/transpile.ts'
@@ -21,8 +22,9 @@ import { PROJECT_FILE, type Project, publicFoldersOf } from './project.ts'
 import { shadowedRoutesAdvice } from './shadowed-routes.ts'
 import { packageSite } from './site.ts'
 
-const UPGRADE = 'upgrade all nodes, and run "debros cluster finalize"'
-const LEVEL_6_NOTE = `Note: the cluster is below feature level 7, so there is no health check, and no source maps, Brotli or rules for files. For those, ${UPGRADE}.`
+const upgradeAdvice = (): string => `upgrade all nodes, and run "${suggestedCommand('cluster finalize')}"`
+const LEVEL_6_NOTE =
+  'Note: the cluster is below feature level 7, so there is no health check, and no source maps, Brotli or rules for files.'
 
 export interface AppCode {
   readonly server: CodeFiles | undefined
@@ -122,7 +124,7 @@ export async function packageOf(
   if (project.childProcesses) manifest.childProcesses = true
   if (!isLevel8 && needsLevel8(manifest))
     throw deployFailed(
-      `"release", "childProcesses", "databaseSocket" and routes on the gateway's paths need feature level 8; ${UPGRADE}`,
+      `"release", "childProcesses", "databaseSocket" and routes on the gateway's paths need feature level 8; ${upgradeAdvice()}`,
     )
   const trees = isLevel7 ? [server, scheduler, release].filter((one) => one !== undefined) : []
   const shadowed = server && isLevel8 ? shadowedRoutesAdvice('.', routes) : []
@@ -130,7 +132,9 @@ export async function packageOf(
     manifest: add(Buffer.from(JSON.stringify(parseAs(MANIFEST, 'the deployment', manifest)))),
     chunks,
     nativeModules: trees.flatMap(({ files }) => [...files.values()].filter((file) => file.endsWith('.node'))),
-    notes: isLevel7 ? [...new Set(trees.flatMap(({ notes }) => notes)), ...shadowed] : [LEVEL_6_NOTE],
+    notes: isLevel7
+      ? [...new Set(trees.flatMap(({ notes }) => notes)), ...shadowed]
+      : [`${LEVEL_6_NOTE} For those, ${upgradeAdvice()}.`],
   }
 }
 
@@ -149,9 +153,11 @@ function checkLevel6(project: Project, { server, isFolder }: AppCode): void {
   const field = (['args', 'port', 'include', 'scheduler', 'health', 'cwd', 'transpile'] as const).find(
     (name) => project[name],
   )
-  if (field) throw deployFailed(`"${field}" needs feature level 7; ${UPGRADE}`)
+  if (field) throw deployFailed(`"${field}" needs feature level 7; ${upgradeAdvice()}`)
   if (server && (isFolder || !isBundle(server)))
-    throw deployFailed(`a server other than a single bundle with "fetch" needs feature level 7; ${UPGRADE}`)
+    throw deployFailed(
+      `a server other than a single bundle with "fetch" needs feature level 7; ${upgradeAdvice()}`,
+    )
 }
 
 /** As in `node dist/main`. */

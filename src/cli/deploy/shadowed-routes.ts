@@ -5,15 +5,18 @@ import { isGatewayPath, isReserved } from '../../deploy/format/index.ts'
 import { PROJECT_FILE } from './project.ts'
 
 const ROUTE =
-  /\b(?:app|server|fastify)\.(?:get|post|put|patch|delete|all|use|route)\(\s*['"`](\/[\w-]+(?:\/[\w-]+)?)/g
+  /\b(?:app|server|fastify)\.(?:get|post|put|patch|delete|all|use|route)\(\s*['"`](\/[\w-]+(?:\/[\w-]+)?)(?=[/'"`])/g
 
 /** Says what to add to `routes`, if anything. It is only advice, because it reads the code as text. */
 export function shadowedRoutesAdvice(dir: string, routes: readonly string[]): string[] {
   const named = globSync('{*,src/*}.{js,mjs,cjs,ts}', { cwd: dir }).flatMap((file) =>
     [...codeIn(join(dir, file)).matchAll(ROUTE)].map(([, path = '']) => path),
   )
+  // A listed route below the path shows that the user has chosen which of its parts the app gets.
+  const isListed = (path: string): boolean => routes.some((route) => route.startsWith(`${path}/`))
   const shadowed = [...new Set(named)].filter(
-    (path) => isReserved(path) && isGatewayPath(path, routes) && !isGatewayPath(path, [path]),
+    (path) =>
+      isReserved(path) && !isListed(path) && isGatewayPath(path, routes) && !isGatewayPath(path, [path]),
   )
   if (shadowed.length === 0) return []
   return [

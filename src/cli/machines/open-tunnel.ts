@@ -13,14 +13,14 @@ import { stepFailed } from './errors.ts'
 import { AS_NODE, DATA, PORTS } from './layout.ts'
 import { type SshInit, sshArguments } from './ssh.ts'
 
-/** The address of the HTTP API, as `/proc/net/tcp` has it on the little-endian machines that debros supports. */
-const API_ADDRESS = `0100007F:${PORTS.api.toString(16).toUpperCase().padStart(4, '0')}`
+/** Matches the HTTP API's port on 127.0.0.1 or a wildcard address, as `/proc/net/tcp` has them on little-endian machines. */
+const API_ADDRESS = `^(0100007F|0+):${PORTS.api.toString(16).toUpperCase().padStart(4, '0')}$`
 /** Like `listenerOf`. An app's processes have the node's user, and may outlive its listener. */
 const NODE_RUNS = `pid=$(cut -d ' ' -f 1 ${LISTENER_FILE}) &&
 grep -Eq "WRITE +$pid [^ ]+:$(stat -c %i raft/LOCK) " /proc/locks`
 /** Prints the inodes of this user's sockets that listen at the address. The kernel lists listeners first. */
 const LISTENERS = `awk -v uid="$(id -u)" 'found && $4 != "0A" { exit }
-$2 == "${API_ADDRESS}" && $4 == "0A" && $8 == uid { printf " %s", $10; found = 1 }' /proc/net/tcp`
+$2 ~ /${API_ADDRESS}/ && $4 == "0A" && $8 == uid { printf " %s", $10; found = 1 }' /proc/net/tcp /proc/net/tcp6 2>/dev/null`
 /**
  * Prints the node's address and credential, once `ssh` listens on the forwarded ports. Then it answers each line with the
  * node's listeners, until this process ends.
@@ -66,10 +66,16 @@ export async function openTunnel(
   const { ready, listeners } = readHold(ssh)
   const [, peerId, user = ''] = (await ready) ?? []
   const peer = `/ip4/127.0.0.1/tcp/${clientPort}/p2p/${peerId}`
+  const isListening = peerId !== undefined && (await listeners()).length > 0
   // `ssh` accepts a connection even if it cannot forward it, which would leave the outcome of a write in doubt.
-  const state =
-    peerId !== undefined && (await listeners()).length > 0 ? await probe(peer, PROBE_MS) : 'closed'
-  if (state !== 'closed' && state !== 'unreachable' && isOpen()) {
+  const isForwarded = async (address: string): Promise<boolean> =>
+    !['closed', 'unreachable'].includes(await probe(address, PROBE_MS))
+  if (
+    isListening &&
+    (await isForwarded(`http://127.0.0.1:${apiPort}`)) &&
+    (await isForwarded(peer)) &&
+    isOpen()
+  ) {
     const rejection = `the node on ${destination} is not running, so the request was not sent. Choose another member with --on`
     const relay = await openApiRelay({ port: apiPort, listeners, rejection })
     ssh.once('exit', onLost)

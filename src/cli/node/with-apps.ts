@@ -22,11 +22,12 @@ export async function withApps(init: ServeNodeInit, config: NodeConfig): Promise
     },
     async started(node) {
       if (users === undefined) await rm(join(config.node.dataDir, OPERATOR_FILE), { force: true })
+      await writeFile(join(config.node.dataDir, CONTROL_FILE), hosting.localUrl ?? '')
+      // Last, because commands take it as proof that the other file is current.
       await writeFile(
         join(config.node.dataDir, LISTENER_FILE),
         `${process.pid} ${config.http.host}:${config.http.port}`,
       )
-      await writeFile(join(config.node.dataDir, CONTROL_FILE), hosting.localUrl ?? '')
       await init.started?.(node)
     },
     // The node holds its directory for a while longer, but another program can then take its ports.

@@ -16,3 +16,13 @@ test('deploy - names the routes of the code that the gateway gets, until debros.
   ])
   expect(shadowedRoutesAdvice(dir, ['/', '/v1/orders'])).toEqual([])
 })
+
+test.each([
+  ["app.get('/v1/users/list', a)", ['/', '/v1/users/list']],
+  ["app.use('/v1', router)", ['/', '/v1/users']],
+  ["app.get('/status.json', a)", ['/']],
+])('deploy - has no advice for %s with the routes %j', (code, routes) => {
+  const dir = temporaryDirectory()
+  writeFileSync(join(dir, 'server.js'), code)
+  expect(shadowedRoutesAdvice(dir, routes)).toEqual([])
+})

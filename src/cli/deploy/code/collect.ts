@@ -1,7 +1,9 @@
 /** Lists the files of a server or a scheduler: the folders that `debros.json` names, and what their code needs. */
+
 import { existsSync, lstatSync, readdirSync, readFileSync, realpathSync } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
 import { parseWrittenJson } from '../../../base/index.ts'
+import { suggestedCommand } from '../../connect/suggested-command.ts'
 import { localDriversIn } from '../project.ts'
 import { checkImports, isFile, type Trace, trace } from './trace.ts'
 import type { Transpiler } from './transpile.ts'
@@ -78,7 +80,7 @@ export async function collectCode(source: CodeSource): Promise<CodeFiles> {
   if (leftOut.length > 0)
     notes.push(
       `Left out, as private or outside the workspace: ${leftOut.join(', ')}. ` +
-        'Set variables with "debros deploy secret set", and list files that the server needs in "include".',
+        `Set variables with "${suggestedCommand('deploy secret set')}", and list files that the server needs in "include".`,
     )
   return { entry, files: sources, links, cwd, compiled: transpiler?.outputs ?? new Map(), traced, notes }
 }

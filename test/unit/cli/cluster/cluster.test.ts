@@ -274,7 +274,7 @@ describe('cluster finalize', () => {
       reportLevel(node, featureLevel)
       return (await debros(['status', '--api', api])).out
     }
-    expect(await at(5)).toMatch(/Features: level 5; .* pending: run "debros cluster finalize"/)
+    expect(await at(5)).toMatch(/Features: level 5; .* pending: run "debros cluster finalize --api http\S+"/)
     expect(await at(NEWEST_LEVEL)).toContain(`Features: level ${NEWEST_LEVEL}\n`)
   })
 

@@ -45,6 +45,8 @@ test.each([
     {},
     ['debros restore --at 7 --api http://db:5001,http://db2:5001', NO_PEERS],
   ],
+  ['restore --from backup.json --key-file cluster.secret', {}, ['debros restore --at 7', 'debros key list']],
+  ['doctor --config other.yaml', {}, [NO_API, NO_PEERS]],
   ['restore -u db:5001', {}, ['debros restore --at 7 --api http://db:5001', NO_PEERS]],
   [
     "restore --api https://db --ca-cert it's.pem --insecure --user-file ops",
@@ -76,12 +78,15 @@ test.each([
 
 test('suggested command - uses exec for what does not work through a tunnel', async () => {
   const tunnel = { prefixOf: (how) => `debros cluster ${how} --on b --` }
-  const [restore] = await withTunnel(tunnel, () => suggestionsAfter('migrate sql'))
-  expect([restore, suggestedCommand('doctor')]).toEqual([
-    'debros cluster tunnel --on b -- restore --at 7',
-    'debros cluster exec --on b -- doctor',
-  ])
-  expect(adviseOnNodesCommands()).toContain('debros cluster exec --on b -- cluster nodes')
+  await withTunnel(tunnel, async () => {
+    const [restore] = await suggestionsAfter('migrate sql --user-file ops')
+    expect([restore, suggestedCommand('doctor'), suggestedCommand('deploy activate')]).toEqual([
+      'debros cluster tunnel --on b -- restore --at 7 --user-file ops',
+      'debros cluster exec --on b -- doctor',
+      'debros deploy activate --url <url>',
+    ])
+    expect(adviseOnNodesCommands()).toContain('debros cluster exec --on b -- cluster nodes')
+  })
   await suggestionsAfter('doctor')
   expect(adviseOnNodesCommands()).toBeUndefined()
 })
@@ -113,6 +118,10 @@ test('suggested command - after a deployment, never means the cluster on this co
   }
   expect(after({})).toEqual(['debros cluster tunnel -- restore --at 7', 'debros cluster tunnel -- key list'])
   expect(after({ url: 'other.test' })).toEqual([NO_API, 'debros key list --url https://other.test'])
+  after({ url: 'other.test', namespace: 'staging' })
+  expect(suggestedCommand('deploy list')).toBe(
+    'debros deploy list --url https://other.test --namespace staging',
+  )
   expect(after({ dev: true })).toEqual([
     'debros restore --at 7 --api 127.0.0.1:9020',
     'debros key list --peers 127.0.0.1:9040',
