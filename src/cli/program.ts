@@ -2,6 +2,7 @@ import { Command } from 'commander'
 import { readBuildInfo } from './build-info.ts'
 import { addCommands } from './commands.ts'
 import { addClientOptions } from './connect/client-options.ts'
+import { warnOfIgnoredAddress } from './connect/ignored-address.ts'
 import { suggestFor, targetOf } from './connect/suggested-command.ts'
 import { EXIT_FAILURE, EXIT_OK } from './exit-codes.ts'
 import type { Io } from './io.ts'
@@ -47,7 +48,10 @@ export async function run(args: readonly string[], io: Io): Promise<number> {
     .description('A decentralized cluster: replicated SQL and key-value storage over libp2p.')
     .version(build.version, '-v, --version')
     .addHelpText('after', HELP)
-    .hook('preAction', (_program, command) => suggestFor(targetOf(command, io.env)))
+    .hook('preAction', async (_program, command) => {
+      suggestFor(targetOf(command, io.env))
+      await warnOfIgnoredAddress(command, io)
+    })
   withOutput(program)
   const asksVersion = first === '-v' || first === '--version'
   const context = { program, io, build, finish, clientOptions: addClientOptions, run }

@@ -1,4 +1,5 @@
 /** `debros cluster up` is safe to kill. Needs `make binary`. */
+import { randomUUID } from 'node:crypto'
 import { appendFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
@@ -75,6 +76,20 @@ test('cluster up - can be killed at any step, as one machine grows to three', {
   for (const args of ['deploy', 'status --api localhost:5001', 'query 1 --peers 127.0.0.1:4001'])
     expect(await debros(`cluster tunnel -- ${args}`)).toMatch(/^exit 2.*(through a|outside the) tunnel/s)
   expect(await debros('cluster tunnel -- status')).toMatch(/^exit 0.*node3/s)
+
+  // An address may have come to mean a machine of another cluster.
+  writeFileSync(
+    join(project, 'other.yaml'),
+    readFileSync(file, 'utf8').replace(recorded.cluster, randomUUID()),
+  )
+  for (const how of ['exec', 'tunnel'])
+    expect(await debros(`cluster ${how} -f other.yaml -- exec DROP/**/TABLE/**/t`)).toMatch(
+      /^exit 1.*belongs to another cluster/s,
+    )
+
+  const withCommand = join(lab.directory, 'with-command')
+  writeFileSync(withCommand, `RemoteCommand tmux\nInclude ${lab.directory}/ssh_config\n`)
+  expect(await debros(`cluster tunnel --ssh-config ${withCommand} -- status`)).toMatch(/^exit 0/)
 
   // Ctrl-C ends an ssh that is still connecting. It shares the output, which therefore closes only once it has ended.
   const stalling = join(lab.directory, 'stalling')

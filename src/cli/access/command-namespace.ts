@@ -101,7 +101,7 @@ async function noteIfUnknown({ client, io }: Pick<Call, 'client' | 'io'>, name: 
 async function remove({ client, options, json, io }: Call, name: string): Promise<void> {
   if (options.yes !== true) await confirm(io, DELETES, { name })
   await client.namespaces().delete(name)
-  const done = `Deleted ${name}. Restore points keep its data until "${suggestedCommand(`namespace erase ${name}`)}".`
+  const done = `Deleted ${name}. Restore points keep its data until "${suggestedCommand(`namespace erase ${name}`)}", which drops those of all namespaces.`
   io.out(json ? prettyJson({ deleted: name }) : done)
 }
 
@@ -110,7 +110,7 @@ async function erase({ client, options, json, io }: Call, name: string): Promise
   if (options.yes !== true) await confirm(io, ERASES, { name })
   const erased = await client.namespaces().erase(name, { timeoutMs: client.config().timeoutMs })
   const rows = erased.remaining.map(({ location, reason }) => [visible(location), visible(reason)])
-  const done = `Erased what was deleted in ${name}, and dropped the earlier restore points`
+  const done = `Erased what was deleted in ${name}, and dropped the earlier restore points of all namespaces`
   const table = formatTable(['MAY STILL CONTAIN THE DATA', 'WHY'], rows)
   const text = rows.length === 0 ? `${done}.` : `${done}, EXCEPT in these places:\n\n${table}`
   io.out(json ? prettyJson(erased) : text)

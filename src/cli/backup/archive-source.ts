@@ -194,6 +194,14 @@ async function fetchFromArchives(
   query: Readonly<Record<string, string>>,
 ): Promise<NodeResponse> {
   const first = await endpoint.call({ path: 'archive', query, timeout: 'silence', signal })
+  // An app's page would otherwise be reported as a corrupt archive.
+  if (first.status === 200 && first.headers['content-type']?.startsWith('text/')) {
+    first.discard()
+    throw new DebrosError(
+      'CONFIG_INVALID',
+      `${endpoint.host} responds with a page. --api takes a node's HTTP API, not an app's URL`,
+    )
+  }
   if (first.status !== NOT_FOUND) return await succeeded(first)
   const reason = (await responseText(first)).trim()
   if (currentTunnel() !== undefined) {

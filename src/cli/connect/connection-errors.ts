@@ -24,6 +24,7 @@ export function describeConnectionError(error: unknown): string {
 export function adviseOnNoListener(flag: string): string {
   const usual = `"debros dev" starts a cluster on this machine; use ${flag} for nodes elsewhere.`
   if (currentTunnel() !== undefined) return 'Run the command again, or choose another member with --on.'
+  if (process.env.DEBROS_EXEC_PREFIX) return "If this member's node has stopped, choose another with --on."
   if (!existsSync(CLUSTER_FILE)) return usual
   return `To reach the cluster of ${CLUSTER_FILE}, replace "debros" with "debros cluster tunnel --".\n${usual}`
 }

@@ -6,11 +6,11 @@ import { DebrosError } from '../../base/index.ts'
 import type { CommandContext } from '../commands.ts'
 import { CLUSTER_FILE, TUNNELED, withTunnel } from '../connect/tunnel.ts'
 import { processStreams } from '../io.ts'
-import { formatFlags } from '../shell-quoting.ts'
+import { formatFlags, shellQuoted } from '../shell-quoting.ts'
 import type { Host } from './cluster-file.ts'
 import { invalidFile, stepFailed } from './errors.ts'
 import { type FileOptions, sshOf, withFile } from './file-options.ts'
-import { AS_NODE, CONFIGS, EXECUTABLE } from './layout.ts'
+import { AS_NODE, CONFIGS, DATA, EXECUTABLE, RECORD } from './layout.ts'
 import type { SshInit } from './ssh.ts'
 
 interface RemoteOptions extends FileOptions {
@@ -29,7 +29,8 @@ exec ${AS_NODE} sh -c 'umask 077; exec "$@"' sh ${EXECUTABLE} "$@"`
 
 const EXEC_HELP = `
 The command runs as the node's user, in /var/tmp of that machine, and its files
-stay there. For files on this computer, use "debros cluster tunnel".
+stay there. For files on this computer, use "debros cluster tunnel". With --shell,
+it runs as root, in the login's home directory.
 
 Examples:
   $ debros cluster exec -- doctor
@@ -60,6 +61,7 @@ export function addRemoteCommands(parent: Command, { io, finish, run }: CommandC
     withFile(parent.command(name))
       .argument('<args...>', 'the command, after --')
       .option('--on <name>', 'the member (default: the first whose node is ready)')
+      .showHelpAfterError(`(use "debros cluster ${name} [options] -- <command> [its options]")`)
 
   add('exec')
     .summary('run a debros command on a machine of cluster.yaml')
@@ -69,12 +71,19 @@ export function addRemoteCommands(parent: Command, { io, finish, run }: CommandC
     .action(async (args: string[], options: RemoteOptions & { shell?: boolean }) => {
       const { sshArguments } = await import('./index.ts')
       const ssh = sshOf(options, io)
-      const host = await chooseHost(options, ssh)
+      const { host, guard } = await chooseHost(options, ssh)
       const timeZone = io.env.TZ ?? Intl.DateTimeFormat().resolvedOptions().timeZone
       const remote = options.shell
         ? sshArguments(ssh, host.ssh, 'exec "$@"', ...args)
-        : sshArguments(ssh, host.ssh, RUN_DEBROS, timeZone ?? 'UTC', prefixOf('exec', options), ...args)
-      if (!options.shell) io.error(`Running on ${host.name}, in /var/tmp.`)
+        : sshArguments(
+            ssh,
+            host.ssh,
+            guard + RUN_DEBROS,
+            timeZone ?? 'UTC',
+            prefixOf('exec', options),
+            ...args,
+          )
+      if (!options.shell) io.error(`Running on ${host.name} (${host.ssh}), in /var/tmp.`)
       const terminal = ssh.isInteractive && io.terminalColumns !== undefined ? '-qt' : '-T'
       const [code] = await once(
         spawn('ssh', [terminal, ...remote], { stdio: 'inherit', env: io.env }),
@@ -103,12 +112,13 @@ export function addRemoteCommands(parent: Command, { io, finish, run }: CommandC
         ...given,
         isInteractive: given.isInteractive || (io.streams ?? processStreams()).error.isTTY === true,
       }
-      const host = await chooseHost(options, ssh)
+      const { host, guard } = await chooseHost(options, ssh)
       using tunnel = await openTunnel(ssh, host.ssh, {
+        guard,
         prefixOf: (how) => prefixOf(how, options),
         onLost: () => io.error(`debros: the SSH connection to ${host.name} was lost`),
       })
-      io.error(`Connected to ${host.name}.`)
+      io.error(`Connected to ${host.name} (${host.ssh}).`)
       const env = { ...io.env, ...OTHER_CLUSTER, ...(tunnel.user !== '' && { DEBROS_USER: undefined }) }
       finish(await withTunnel(tunnel, () => run(args, { ...io, env })))
     })
@@ -120,7 +130,10 @@ function prefixOf(name: string, { file, sshConfig, on }: RemoteOptions): string 
   return ['debros cluster', name, ...flags, '--'].join(' ')
 }
 
-async function chooseHost({ file: path, on }: RemoteOptions, ssh: SshInit): Promise<Host> {
+async function chooseHost(
+  { file: path, on }: RemoteOptions,
+  ssh: SshInit,
+): Promise<{ host: Host; guard: string }> {
   // Imported lazily, so that the other subcommands start quickly.
   const { ClusterFile, Fleet } = await import('./index.ts')
   const file = new ClusterFile(path)
@@ -129,7 +142,20 @@ async function chooseHost({ file: path, on }: RemoteOptions, ssh: SshInit): Prom
     .filter(({ name }) => name === (on ?? name))
     .map((host) => ({ ...host, address: '' }))
   if (hosts[0] === undefined) throw invalidFile(`${path} has no host named ${on}`)
-  if (hosts.length === 1) return hosts[0]
+  const guard = guardOf(file.spec.recorded.cluster, path)
+  if (hosts.length === 1) return { host: hosts[0], guard }
   using fleet = new Fleet(ssh)
-  return await fleet.firstServing(hosts)
+  return { host: await fleet.firstServing(hosts), guard }
+}
+
+/**
+ * A script that exits if the machine has another cluster's data, as after a changed SSH alias or a reused address. It
+ * accepts the same ids as `isRecordedCluster`, but reads the files, so that it also works for a node that does not respond.
+ */
+function guardOf(clusterId: string | undefined, path: string): string {
+  if (clusterId === undefined) return ''
+  const records = `${DATA}/raft/records`
+  const message = `debros: this machine belongs to another cluster than that of ${path}, ${clusterId}. Check "hosts". Nothing was run.`
+  return `if grep -qs '"clusterId":"' ${records} && ! grep -qF ${shellQuoted(`"${clusterId}"`)} ${records} &&
+  ! grep -qsF ${shellQuoted(`"replaces":"${clusterId}"`)} ${RECORD}; then printf '%s\\n' ${shellQuoted(message)} >&2; exit 1; fi\n`
 }

@@ -39,6 +39,8 @@ const OPTIONS = ['ExitOnForwardFailure=yes', 'ClearAllForwardings=no', 'ControlP
 const PROBE_MS = 10_000
 
 interface TunnelOptions extends Pick<Tunnel, 'prefixOf'> {
+  /** A script that runs first, as root, and may exit. */
+  readonly guard: string
   /** Called if `ssh` ends before the tunnel is disposed of. */
   readonly onLost: () => void
 }
@@ -46,14 +48,14 @@ interface TunnelOptions extends Pick<Tunnel, 'prefixOf'> {
 export async function openTunnel(
   init: SshInit,
   destination: string,
-  { prefixOf, onLost }: TunnelOptions,
+  { prefixOf, guard, onLost }: TunnelOptions,
 ): Promise<Tunnel & Disposable> {
   const [apiPort = 0, clientPort = 0] = await unusedPorts(2)
   const forwards = [`${apiPort}:127.0.0.1:${PORTS.api}`, `${clientPort}:127.0.0.1:${PORTS.clients}`]
   const args = [
     ...OPTIONS.flatMap((option) => ['-o', option]),
     ...forwards.flatMap((forward) => ['-L', `127.0.0.1:${forward}`]),
-    ...['-T', ...sshArguments(init, destination, `exec ${AS_NODE} sh -c "$1"`, HOLD)],
+    ...['-T', ...sshArguments(init, destination, `${guard}exec ${AS_NODE} sh -c "$1"`, HOLD)],
   ]
   // Ctrl-C is for the command, which needs the tunnel to clean up.
   const ssh = spawn('sh', ['-c', 'trap "" INT; exec ssh "$@"', 'sh', ...args], {
@@ -76,7 +78,7 @@ export async function openTunnel(
     (await isForwarded(peer)) &&
     isOpen()
   ) {
-    const rejection = `the node on ${destination} is not running, so the request was not sent. Choose another member with --on`
+    const rejection = `the node on ${destination} is not running, so the request was not sent. Retry, or choose another member with --on`
     const relay = await openApiRelay({ port: apiPort, listeners, rejection })
     ssh.once('exit', onLost)
     const close = (): void => {
@@ -88,7 +90,7 @@ export async function openTunnel(
   // If a signal has ended it, this process exits here too, without an error message.
   if (ssh.kill()) await once(ssh, 'exit')
   throw stepFailed(
-    `could not open a tunnel to the node on ${destination}. See any message of ssh above. The node must be running, and sshd must allow TCP forwarding`,
+    `could not open a tunnel to the node on ${destination}. See any message above. The node must be running, and sshd must allow TCP forwarding`,
   )
 }
 

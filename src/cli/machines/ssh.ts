@@ -25,7 +25,8 @@ export interface SshInit {
   readonly env: Environment
 }
 
-const OPTIONS = ['ConnectTimeout=10', 'ServerAliveInterval=5', 'ServerAliveCountMax=6']
+/** The last overrides the user's configuration, because `ssh` rejects a second command. */
+const OPTIONS = ['ConnectTimeout=10', 'ServerAliveInterval=5', 'ServerAliveCountMax=6', 'RemoteCommand=none']
 const PATH = 'PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
 /** Runs its arguments as root. */
 const AS_ROOT = `[ "$(id -u)" = 0 ] || set -- sudo -n "$@"; exec "$@"`

@@ -16,6 +16,9 @@ interface MigrationProgress {
   readonly restorePoint?: number | undefined
 }
 
+const API_HINT =
+  '<url> is a node\'s HTTP API (port 5001), not a gateway or an app. After "cluster up", leave out --api, and replace "debros" with "debros cluster tunnel --".\n'
+
 export class MigrationReport {
   readonly #io: Io
   readonly #json: boolean
@@ -75,7 +78,8 @@ export class MigrationReport {
       unknown: 'Run the command again: it never applies a migration twice.',
     }
     const restore = suggestedCommand(`restore --at ${at} --namespace ${namespace}`)
-    const undo = `To undo: ${restore}\nRestoring also drops all later writes to the namespace.`
+    const hint = restore.endsWith('<url>') ? API_HINT : ''
+    const undo = `To undo: ${restore}\n${hint}Restoring also drops all later writes to the namespace.`
     if (this.#json)
       this.#io.out(prettyJson({ namespace, outcome, migrations, findings, restore_point: at, error }))
     else this.#io.out(at === undefined ? lines[outcome] : `${lines[outcome]}\n${undo}`)
