@@ -228,6 +228,7 @@ test('cluster up - every state of the machines, and their loss', {
   await sleep(500)
   await b.powerOff()
   await d.rebuild()
+  const idBeforeRecovery = parse(readFileSync(file, 'utf8')).recorded.cluster
   const lost = await up()
   expect(lost).toMatch(/^exit 1.*no majority.*Nothing was changed/s)
   const [, stop, peers, recover] = /debros (cluster exec .*--shell.*)\n {2}echo '(.*)' \| debros (.*)/.exec(
@@ -242,6 +243,11 @@ test('cluster up - every state of the machines, and their loss', {
   expect(recovered).toMatch(/^exit 0.*move its data aside.*1 can fail/s)
   expect(readdirSync(b.path(/old data is in (\S+)\. /.exec(recovered)[1]))).toContain('raft')
   await expectModel(a, b, d)
+  // A colleague's file still has the id from before the recovery, which only the survivor knows.
+  const { cluster } = parse(readFileSync(file, 'utf8')).recorded
+  const stale = readFileSync(file, 'utf8').replace(cluster, idBeforeRecovery)
+  writeFileSync(join(project, 'stale.yaml'), stale)
+  expect(await debros('cluster tunnel -f stale.yaml -- status')).toMatch(/^exit 0/)
 
   // A drill needs its own file, and leaves the backups alone.
   await c.rebuild()

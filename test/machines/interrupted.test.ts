@@ -1,6 +1,6 @@
 /** `debros cluster up` is safe to kill. Needs `make binary`. */
 import { randomUUID } from 'node:crypto'
-import { appendFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { appendFileSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { parse } from 'yaml'
@@ -86,6 +86,13 @@ test('cluster up - can be killed at any step, as one machine grows to three', {
     expect(await debros(`cluster ${how} -f other.yaml -- exec DROP/**/TABLE/**/t`)).toMatch(
       /^exit 1.*belongs to another cluster/s,
     )
+
+  // By default, such a machine is skipped.
+  const records = machines[0].path('opt/debros/managed.json')
+  renameSync(records, `${records}.aside`)
+  expect(await debros('cluster exec --on node1 -- status')).toMatch(/^exit 1.*was not set up by/s)
+  expect(await debros('cluster exec -- status')).toMatch(/^exit 0.*Running on node2/s)
+  renameSync(`${records}.aside`, records)
 
   const withCommand = join(lab.directory, 'with-command')
   writeFileSync(withCommand, `RemoteCommand tmux\nInclude ${lab.directory}/ssh_config\n`)

@@ -10,11 +10,13 @@ import { type Io, processStreams } from '../io.ts'
 export async function warnOfIgnoredAddress(command: Command, io: Io): Promise<void> {
   if (!io.env.DEBROS_URL || !usesLocalApi(command, io)) return
   io.error(
-    `debros: warning: "${command.name()}" ignores DEBROS_URL, and uses a node on this machine. For another cluster, use --api or "debros cluster tunnel".`,
+    `debros: warning: "${command.name()}" ignores DEBROS_URL, and uses a node on this machine. For another cluster, use --api, or see "debros cluster --help".`,
   )
-  const { replace, yes } = command.opts()
-  if (replace === true && yes !== true && (io.streams ?? processStreams()).input.isTTY === true)
-    await confirm(io, 'Overwrite the data of the cluster on this machine?', {})
+  const { replace, yes, dryRun } = command.opts()
+  if (!replace || yes || dryRun) return
+  const { input, error } = io.streams ?? processStreams()
+  if (input.isTTY === true && error.isTTY === true)
+    await confirm(io, 'Overwrite the data of the cluster on this machine (--api skips this question)?', {})
 }
 
 function usesLocalApi(command: Command, { env }: Io): boolean {

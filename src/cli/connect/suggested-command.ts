@@ -15,11 +15,11 @@ interface Target {
   readonly api?: readonly string[] | undefined
   /** The options for a client. Undefined if its address is unknown. */
   readonly client?: readonly string[] | undefined
-  /** The options for `deploy`. Undefined if the app's URL is unknown. */
+  /** The options for `deploy`. Undefined if the app's URL is unknown. Without options, it means the project's app, never a local node. */
   readonly deploy?: readonly string[] | undefined
 }
 
-let target: Target = { api: [], client: [], deploy: [] }
+let target: Target = { api: [], client: [] }
 
 export function suggestFor(given: Target): void {
   target = given
@@ -41,13 +41,13 @@ export function targetOf(command: Command, env: Environment): Target {
   })
   const prefixOf = currentTunnel()?.prefixOf ?? prefixIn(env)
   if (apiSource === 'cli') return { prefixOf, api }
-  // `doctor` has examined the node of that file, whose ports may not be the default ones.
-  if (option('config') !== undefined) return { prefixOf }
   const address = clientAddress(option('url'), option('peers'), env)
+  // `doctor` has examined the node of that file, whose ports may not be the default ones.
+  if (option('config') !== undefined && address.length === 0 && !env.DEBROS_EXEC_PREFIX) return { prefixOf }
   // A command for the HTTP API takes no API key. Its `--key-file` decrypts a backup, and must not be sent anywhere.
   const key = { '--key-file': apiSource === undefined && option('keyFile') }
   const client = [...address, ...formatFlags({ ...user, ...key })]
-  if (address.length === 0) return { prefixOf, api, client, deploy: prefixOf ? undefined : [] }
+  if (address.length === 0) return { prefixOf, api, client }
   // Commands for the HTTP API ignore the variables, so these may name another cluster than that of this command.
   return apiSource === 'default' ? { prefixOf, api } : { prefixOf, client }
 }

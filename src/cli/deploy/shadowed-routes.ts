@@ -5,7 +5,7 @@ import { isGatewayPath, isReserved } from '../../deploy/format/index.ts'
 import { PROJECT_FILE } from './project.ts'
 
 const ROUTE =
-  /\b(?:app|server|fastify)\.(?:get|post|put|patch|delete|all|use|route)\(\s*['"`](\/[\w-]+(?:\/[\w-]+)?)(?=[/'"`])/g
+  /\b(?:app|server|fastify)\.(?:get|post|put|patch|delete|all|use|route)\(\s*['"`](\/[\w-]+(?:\/[\w-]+|(?!\/[\w-])))(?=[/'"`])/g
 
 /** Says what to add to `routes`, if anything. It is only advice, because it reads the code as text. */
 export function shadowedRoutesAdvice(dir: string, routes: readonly string[]): string[] {

@@ -145,17 +145,21 @@ async function chooseHost(
   const guard = guardOf(file.spec.recorded.cluster, path)
   if (hosts.length === 1) return { host: hosts[0], guard }
   using fleet = new Fleet(ssh)
-  return { host: await fleet.firstServing(hosts), guard }
+  return { host: await fleet.firstServing(hosts, guard), guard }
 }
 
 /**
- * A script that exits if the machine has another cluster's data, as after a changed SSH alias or a reused address. It
- * accepts the same ids as `isRecordedCluster`, but reads the files, so that it also works for a node that does not respond.
+ * A script that exits unless the machine is of the file's cluster, which a changed SSH alias or a reused address can undo.
+ * It accepts the ids of `isRecordedCluster`, but reads the files, so that it also works for a node that does not respond.
  */
 function guardOf(clusterId: string | undefined, path: string): string {
   if (clusterId === undefined) return ''
+  const advice = `Nothing was run. Check "hosts" and "recorded" in ${path}, or choose another member with --on. After a recovery, "debros cluster up" records the new id.`
   const records = `${DATA}/raft/records`
-  const message = `debros: this machine belongs to another cluster than that of ${path}, ${clusterId}. Check "hosts". Nothing was run.`
-  return `if grep -qs '"clusterId":"' ${records} && ! grep -qF ${shellQuoted(`"${clusterId}"`)} ${records} &&
-  ! grep -qsF ${shellQuoted(`"replaces":"${clusterId}"`)} ${RECORD}; then printf '%s\\n' ${shellQuoted(message)} >&2; exit 1; fi\n`
+  return `refuse() { printf 'debros: this machine %s.\\n%s\\n' "$1" ${shellQuoted(advice)} >&2; exit 1; }
+[ -e ${RECORD} ] || refuse 'was not set up by "debros cluster up"'
+own=$(${AS_NODE} grep -aos '"clusterId":"[0-9a-f-]*"' ${records} | head -n 1 | cut -d '"' -f 4)
+[ -z "$own" ] || ${AS_NODE} grep -qF ${shellQuoted(`"${clusterId}"`)} ${records} || grep -qF ${shellQuoted(`"replaces":"${clusterId}"`)} ${RECORD} ||
+  refuse "belongs to another cluster, $own"
+`
 }

@@ -71,18 +71,18 @@ export class Fleet implements Disposable {
     )
   }
 
-  /** The first host whose node has caught up, or else the first that is reachable. */
-  async firstServing(hosts: readonly Host[]): Promise<Host> {
+  /** Of the hosts on which the script `guard` succeeds, the first whose node has caught up. Or else any reachable one. */
+  async firstServing(hosts: readonly Host[], guard: string): Promise<Host> {
+    const accepted: Host[] = []
     for (const host of hosts) {
       await this.connect([host])
-      const node = this.isReachable(host)
-        ? await this.machine(host)
-            .inspect()
-            .catch(() => undefined)
-        : undefined
-      if (node?.running?.isCaughtUp) return host
+      if (!this.isReachable(host)) continue
+      const machine = this.machine(host)
+      if ((await machine.ssh.try(guard).catch(() => undefined))?.code !== 0) continue
+      accepted.push(host)
+      if ((await machine.inspect().catch(() => undefined))?.running?.isCaughtUp) return host
     }
-    const reachable = hosts.find((host) => this.isReachable(host))
+    const reachable = accepted[0] ?? hosts.find((host) => this.isReachable(host))
     if (reachable === undefined) throw stepFailed([...this.#sessions.values()].join('\n'))
     return reachable
   }

@@ -21,6 +21,7 @@ test.each([
   ["app.get('/v1/users/list', a)", ['/', '/v1/users/list']],
   ["app.use('/v1', router)", ['/', '/v1/users']],
   ["app.get('/status.json', a)", ['/']],
+  ["app.get('/v1/users.json', a)", ['/']],
 ])('deploy - has no advice for %s with the routes %j', (code, routes) => {
   const dir = temporaryDirectory()
   writeFileSync(join(dir, 'server.js'), code)

@@ -29,7 +29,9 @@ test.each([
 ])('--replace - at a terminal, asks before it ignores DEBROS_URL: %s', async (answer, output) => {
   const io = fakeIo(PRODUCTION)
   const input = Object.assign(new PassThrough(), { isTTY: true })
-  const error = new PassThrough().once('data', () => input.write(`${answer}\n`))
+  const error = Object.assign(new PassThrough(), { isTTY: true }).once('data', () =>
+    input.write(`${answer}\n`),
+  )
   await run(['branch', 'a', 'b', '--replace'], {
     ...io,
     streams: { input, output: new PassThrough(), error },

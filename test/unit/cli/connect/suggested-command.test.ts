@@ -88,6 +88,7 @@ test('suggested command - uses exec for what does not work through a tunnel', as
     expect(adviseOnNodesCommands()).toContain('debros cluster exec --on b -- cluster nodes')
   })
   await suggestionsAfter('doctor')
+  expect(suggestedCommand('deploy activate')).toBe('debros deploy activate --url <url>')
   expect(adviseOnNodesCommands()).toBeUndefined()
 })
 
