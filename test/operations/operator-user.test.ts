@@ -1,5 +1,5 @@
 /** Commands on the machine of node `a`, in a cluster with an app. They do not see the directories of `b` and `c`. */
-import { execFile } from 'node:child_process'
+import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
@@ -112,6 +112,31 @@ test.skipIf(!existsSync('/proc/locks'))(
     for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, 'dead', name), text)
     await debros(`status --api 127.0.0.1:${port}`, { env: { DATA_DIR: 'dead' } })
     expect([...seen]).toEqual([undefined])
+  },
+)
+
+test.skipIf(process.platform !== 'linux' || process.getuid() !== 0)(
+  "operator - nor another user's, if a node could not remove its file (needs root)",
+  async () => {
+    const [port] = await freePorts(1)
+    const script = `process.setuid(65534)
+      require('http').createServer((request) => {
+        console.log(String(request.headers.authorization))
+        request.socket.destroy()
+      }).listen(${port}, '127.0.0.1', () => console.log('listening'))`
+    const other = spawn(process.execPath, ['-e', script])
+    onTestFinished(() => void other.kill())
+    let output = ''
+    other.stdout.on('data', (text) => (output += text))
+    await expect.poll(() => output).toContain('listening')
+    // The node still holds its directory, and the file names a port that it does not have.
+    const file = join(nodes[0].dataDir, 'api.info')
+    const listener = readFileSync(file, 'utf8')
+    onTestFinished(() => writeFileSync(file, listener))
+    writeFileSync(file, listener.replace(/\d+$/, String(port)))
+    await debros(`status --api 127.0.0.1:${port}`)
+    await expect.poll(() => output).toMatch(/listening\n./)
+    expect(output).not.toContain('Basic')
   },
 )
 

@@ -1,6 +1,7 @@
 /** Finds the nodes of this machine, through the files that they leave in their data directories. */
 import { existsSync, lstatSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
+import { isListening } from './listening-user.ts'
 
 /** The file with the operator's credentials, in the data directory of a node that hosts an app. */
 export const OPERATOR_FILE = 'operator.user'
@@ -62,15 +63,19 @@ export function reachable(address: string): string {
 export function listenerOf(directory: string): { readonly host: string; readonly port: number } | undefined {
   const [, pid, host = '', port] =
     /^(\d+) (.*):(\d+)$/.exec(readNodeFile(join(directory, LISTENER_FILE))) ?? []
-  return pid !== undefined && runsIn(directory, pid) ? { host, port: Number(port) } : undefined
+  return pid !== undefined && runsIn(directory, pid, Number(port)) ? { host, port: Number(port) } : undefined
 }
 
-/** Whether this process runs the directory's node. Its id alone may have been reused, or be that of a container. */
-function runsIn(directory: string, pid: string): boolean {
+/**
+ * Whether this process runs the directory's node, and its user has the port. The id alone may have been reused, or be that
+ * of a container. And a node whose disk has failed cannot remove its file before it closes the port.
+ */
+function runsIn(directory: string, pid: string, port: number): boolean {
   try {
     if (!existsSync('/proc/locks')) return process.kill(Number(pid), 0)
     const { ino } = statSync(join(directory, 'raft/LOCK'), { bigint: true })
-    return new RegExp(`WRITE +${pid} \\w+:\\w+:${ino} `).test(readFileSync('/proc/locks', 'utf8'))
+    const hasLock = new RegExp(`WRITE +${pid} \\w+:\\w+:${ino} `).test(readFileSync('/proc/locks', 'utf8'))
+    return hasLock && isListening(statSync(`/proc/${pid}`).uid, port)
   } catch {
     return false
   }
