@@ -37,6 +37,8 @@ export interface TlsFetchInit {
   readonly servername?: string
   /** Resolves host names, unless a proxy does. */
   readonly lookup?: LookupFunction
+  /** Makes the connections, in place of the environment's proxy. */
+  readonly agent?: Agent
   /** Accept any certificate from the node. */
   readonly insecure: boolean
 }
@@ -45,14 +47,14 @@ export interface TlsFetchInit {
  * Creates a `fetch` with these TLS settings. It does not follow redirects, and rejects with the underlying error if the
  * connection fails.
  */
-export function createTlsFetch({ insecure, ...material }: TlsFetchInit): Fetch {
+export function createTlsFetch({ insecure, agent, ...material }: TlsFetchInit): Fetch {
   return (url, { method = 'GET', headers = {}, body, signal }) =>
     new Promise((resolve, reject) => {
       const length = body === undefined ? {} : { 'content-length': Buffer.byteLength(body) }
       const options = {
         method,
         headers: { ...headers, ...length },
-        agent: agentFor(url, signal) ?? false,
+        agent: agent ?? agentFor(url, signal) ?? false,
         signal,
       }
       const onResponse = (response: IncomingMessage): void => {

@@ -4,6 +4,7 @@ import { DebrosError } from '../../base/index.ts'
 import { createTlsFetch, proxiedFetch } from '../../base/proxy/index.ts'
 import type { ConnectionInit } from '../../client/index.ts'
 import { readGivenText, toCredentials } from '../option-values.ts'
+import { nodeAgent } from './node-agent.ts'
 import { asOperator, ownCluster } from './operator.ts'
 import { checkWithinTunnel, currentTunnel } from './tunnel.ts'
 
@@ -103,30 +104,23 @@ export function connectionInit(
     throw new DebrosError('CONFIG_INVALID', '--client-cert and --client-key must be given together')
   }
   const text = user ?? (userFile === undefined ? env.DEBROS_USER : readGivenText(userFile).trim())
-  const tls = caCert !== undefined || clientCert !== undefined || insecure
+  const tls = {
+    insecure,
+    ...(caCert !== undefined && { ca: readGivenText(caCert) }),
+    ...(clientCert !== undefined && { cert: readGivenText(clientCert) }),
+    ...(clientKey !== undefined && { key: readGivenText(clientKey) }),
+  }
+  const hasTls = caCert !== undefined || clientCert !== undefined || insecure
   // The global `fetch` could follow a redirect out of a tunnel, or use an HTTP proxy.
-  const isTunneled = currentTunnel() !== undefined
-  const direct =
-    tls || isTunneled
-      ? createTlsFetch({
-          insecure,
-          ...(caCert !== undefined && { ca: readGivenText(caCert) }),
-          ...(clientCert !== undefined && { cert: readGivenText(clientCert) }),
-          ...(clientKey !== undefined && { key: readGivenText(clientKey) }),
-        })
-      : proxiedFetch
-  const fetch: typeof direct = async (address, init) => {
+  const usual = hasTls || currentTunnel() !== undefined ? createTlsFetch(tls) : proxiedFetch
+  const fetch: typeof usual = async (address, init) => {
     checkWithinTunnel(new URL(address))
-    return await direct(address, init)
+    if (text !== undefined) return await usual(address, init)
+    const { url, user, directory } = asOperator(new URL(address))
+    const headers = { ...init.headers, ...(user && { Authorization: `Basic ${btoa(user)}` }) }
+    const send =
+      directory === undefined ? usual : createTlsFetch({ ...tls, agent: nodeAgent(directory, url) })
+    return await send(url.href, { ...init, headers })
   }
-  if (text !== undefined) return { fetch, ...(text !== '' && { credentials: toCredentials(text) }) }
-  return {
-    fetch: (address, init) => {
-      const { url, user } = asOperator(new URL(address))
-      const headers = { ...init.headers, ...(user && { Authorization: `Basic ${btoa(user)}` }) }
-      // The node is on this machine, and a proxy could read the password.
-      const send = user && url.protocol === 'http:' && !isTunneled ? globalThis.fetch : fetch
-      return send(url.href, { ...init, headers })
-    },
-  }
+  return { fetch, ...(text && { credentials: toCredentials(text) }) }
 }

@@ -61,9 +61,20 @@ export function reachable(address: string): string {
 
 /** The address of the HTTP API, if the directory's node hosts an app and is listening. */
 export function listenerOf(directory: string): { readonly host: string; readonly port: number } | undefined {
+  const listener = readListener(directory)
+  return listener && runsIn(directory, listener.pid, listener.port) ? listener : undefined
+}
+
+/** The process id of the directory's node, if it hosts an app and listens on this port. */
+export function processAt(directory: string, port: number): string | undefined {
+  const pid = readListener(directory)?.pid
+  return pid !== undefined && runsIn(directory, pid, port) ? pid : undefined
+}
+
+function readListener(directory: string): { pid: string; host: string; port: number } | undefined {
   const [, pid, host = '', port] =
     /^(\d+) (.*):(\d+)$/.exec(readNodeFile(join(directory, LISTENER_FILE))) ?? []
-  return pid !== undefined && runsIn(directory, pid, Number(port)) ? { host, port: Number(port) } : undefined
+  return pid === undefined ? undefined : { pid, host, port: Number(port) }
 }
 
 /**

@@ -2,6 +2,7 @@
  * Signs in commands that were given no credential, as the user in a local node's `operator.user`. That password goes only
  * to the node in whose directory it is. Over libp2p, the peer id ensures that. HTTP cannot authenticate a node, so each
  * request is checked by itself, including failovers and redirects: the node must be running, and listen at that address.
+ * It may stop right after that check, so `nodeAgent` also verifies the connection.
  */
 import { dirname, join } from 'node:path'
 import { formatHostPort } from '../../base/index.ts'
@@ -25,15 +26,20 @@ interface Operator {
   readonly peers: readonly string[]
 }
 
+interface OperatedNode extends Operator {
+  readonly api: URL
+  readonly directory: string
+}
+
 /** The running nodes whose operator's credentials this process can read. */
-function operatedNodes(directories = dataDirectories()): readonly (Operator & { readonly api: URL })[] {
+function operatedNodes(directories = dataDirectories()): readonly OperatedNode[] {
   return directories.flatMap((directory) => {
     const user = readNodeFile(join(directory, OPERATOR_FILE))
     const bound = user === '' ? undefined : listenerOf(directory)
     if (bound === undefined) return []
     const host = ['', '0.0.0.0', '::', 'localhost'].includes(bound.host) ? '127.0.0.1' : bound.host
     const api = URL.parse(`http://${formatHostPort({ host, port: bound.port })}`)
-    return api === null ? [] : { user, api, peers: peerIn(directory)?.addresses ?? [] }
+    return api === null ? [] : { user, api, directory, peers: peerIn(directory)?.addresses ?? [] }
   })
 }
 
@@ -52,8 +58,15 @@ export function ownCluster(): (Operator & { readonly apis: readonly string[] }) 
   return { user, peers: [...peers], apis: [...new Set(nodes.map(({ api }) => api.origin))] }
 }
 
+export interface Addressee {
+  readonly url: URL
+  readonly user?: string
+  /** The data directory that the user is from. The request must then use its `nodeAgent`. */
+  readonly directory?: string
+}
+
 /** The user for an HTTP request, if it is for a local node, and the URL to send it to. */
-export function asOperator(given: URL): { readonly url: URL; readonly user?: string } {
+export function asOperator(given: URL): Addressee {
   const tunnel = currentTunnel()
   if (tunnel?.user && given.origin === tunnel.api) return { url: given, user: tunnel.user }
   const isSecure = given.protocol === 'https:'
@@ -62,7 +75,7 @@ export function asOperator(given: URL): { readonly url: URL; readonly user?: str
   if (url.hostname === 'localhost' && !isSecure) url.hostname = '127.0.0.1'
   const { host } = new URL(`http://${url.hostname}:${url.port || (isSecure ? 443 : 80)}`)
   const node = operatedNodes().find(({ api }) => api.host === host)
-  return node === undefined ? { url: given } : { url, user: node.user }
+  return node === undefined ? { url: given } : { url, user: node.user, directory: node.directory }
 }
 
 /** The user for the first of these multiaddrs that is a local node's, and those of them that may receive it. */

@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import type { Command } from 'commander'
 import { CLUSTER_SECRET_FILE_NAME } from '../../api/access/index.ts'
 import { errorMessage, silentLogger } from '../../base/index.ts'
+import { createTlsFetch, type proxiedFetch } from '../../base/proxy/index.ts'
 import { parseSecrets } from '../../base/system/index.ts'
 import {
   ALREADY_ACTIVATED,
@@ -21,6 +22,7 @@ import { fetchStatus, quorumOf } from '../cluster/command-status.ts'
 import type { CommandContext } from '../commands.ts'
 import { connectionInit } from '../connect/api-options.ts'
 import { CONTROL_FILE, listenerOf } from '../connect/local-nodes.ts'
+import { nodeAgent } from '../connect/node-agent.ts'
 import type { Io } from '../io.ts'
 import { asArray, asObject } from '../shell/responses.ts'
 import { stepFailed } from './errors.ts'
@@ -67,6 +69,7 @@ export interface ArchiveReport {
 }
 
 const API = `http://127.0.0.1:${PORTS.api}`
+const DEPLOY_CALL_TIMEOUT_MS = 300_000
 const TIMEOUT_MS = 4_000
 const LAST_GENERATION = 999_999_999
 const BACKUP_FILE = `${CONFIGS}/backup.json`
@@ -131,7 +134,7 @@ async function askNode(apps: readonly string[], io: Io): Promise<Partial<NodeRep
   if (typeof at('store.cluster_id') !== 'string') return undefined
   const isServed = await Promise.all(
     apps.map((app) =>
-      askGateway(`/v1/ready/${app}`).then(
+      askGateway(`/v1/ready/${app}`, { signal: AbortSignal.timeout(TIMEOUT_MS) }).then(
         ({ ok }) => ok,
         () => false,
       ),
@@ -162,13 +165,11 @@ async function askNode(apps: readonly string[], io: Io): Promise<Partial<NodeRep
 }
 
 /** On loopback, so that it needs neither DNS nor a certificate. */
-async function askGateway(
-  path: string,
-  init: RequestInit = { signal: AbortSignal.timeout(TIMEOUT_MS) },
-): Promise<Response> {
-  // Another program may have taken the port of a node that has stopped, and must not get a deploy key.
+async function askGateway(path: string, init: Parameters<typeof proxiedFetch>[1]): Promise<Response> {
   if (listenerOf(DATA) === undefined) throw stepFailed('its node is not running')
-  return await fetch(readFileSync(join(DATA, CONTROL_FILE), 'utf8') + path, init)
+  const url = new URL(readFileSync(join(DATA, CONTROL_FILE), 'utf8') + path)
+  // Another program may take the port of a node that stops, and must not get a deploy key.
+  return await createTlsFetch({ insecure: false, agent: nodeAgent(DATA, url) })(url.href, init)
 }
 
 function secretText(): string {
@@ -194,7 +195,8 @@ async function checkArchive(io: Io): Promise<ArchiveReport> {
 /** With a key that no revocation has reached. It never leaves the machine. */
 async function deployCall(app: string, name: keyof DeployCalls): Promise<Record<string, unknown>> {
   const key = deployKeyOf(parseSecrets(secretText()).current, app, LAST_GENERATION)
-  const init = { method: 'POST', headers: { authorization: `Bearer ${key}` }, body: '{}' }
+  const headers = { authorization: `Bearer ${key}` }
+  const init = { method: 'POST', headers, body: '{}', signal: AbortSignal.timeout(DEPLOY_CALL_TIMEOUT_MS) }
   return asObject(await (await askGateway(`/v1/deploy/${app}/${name}`, init)).json())
 }
 

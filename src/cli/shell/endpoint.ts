@@ -20,7 +20,8 @@ import {
 import { environmentProxy, throughProxy } from '../../base/proxy/index.ts'
 import { isLoopbackHost } from '../../node/config/index.ts'
 import { adviseOnApi, describeConnectionError } from '../connect/connection-errors.ts'
-import { asOperator } from '../connect/operator.ts'
+import { nodeAgent } from '../connect/node-agent.ts'
+import { type Addressee, asOperator } from '../connect/operator.ts'
 import { checkWithinTunnel } from '../connect/tunnel.ts'
 
 /** The same redirect limit as in rqlite's shell. */
@@ -89,7 +90,8 @@ export interface NodeResponse {
 export class Endpoint {
   readonly #init: EndpointInit
   readonly #failover: Failover<string>
-  readonly #agents: Readonly<Record<'http:' | 'https:', http.Agent>>
+  readonly #agents = new Map<string, http.Agent>()
+  readonly #proxy = environmentProxy()
   /** Whether the servers support `Idempotency-Key`. */
   knowsKeys = false
   /** Set by every call that may write, so that Ctrl-C can warn that the write may still be applied. */
@@ -100,14 +102,6 @@ export class Endpoint {
   constructor(init: EndpointInit) {
     this.#init = init
     this.#failover = new Failover(init.hosts)
-    const options = { keepAlive: true, timeout: IDLE_CONNECTION_MS }
-    const { insecure = false, ...pems } = init.tls ?? {}
-    const proxy = environmentProxy()
-    // Create both agents, because a redirect may change the protocol.
-    this.#agents = {
-      'http:': throughProxy(new http.Agent(options), proxy),
-      'https:': throughProxy(new https.Agent({ ...options, ...pems, rejectUnauthorized: !insecure }), proxy),
-    }
   }
 
   /** `host:port` of the host that is tried first. */
@@ -179,7 +173,22 @@ export class Endpoint {
   }
 
   close(): void {
-    for (const agent of Object.values(this.#agents)) agent.destroy()
+    for (const agent of this.#agents.values()) agent.destroy()
+  }
+
+  /** One for each protocol, which a redirect may change, and for each local node that gets its operator's password. */
+  #agentFor({ url, directory }: Addressee): http.Agent {
+    const key = `${url.protocol}${directory ?? ''}`
+    const known = this.#agents.get(key)
+    if (known !== undefined) return known
+    const { insecure = false, ...pems } = this.#init.tls ?? {}
+    const settings = { keepAlive: true, timeout: IDLE_CONNECTION_MS, ...pems, rejectUnauthorized: !insecure }
+    const agent =
+      directory === undefined
+        ? throughProxy(new (url.protocol === 'https:' ? https : http).Agent(settings), this.#proxy)
+        : nodeAgent(directory, url, settings)
+    this.#agents.set(key, agent)
+    return agent
   }
 
   async #follow(first: URL, call: EndpointCall): Promise<NodeResponse> {
@@ -210,7 +219,8 @@ export class Endpoint {
 
   #attempt(given: URL, call: EndpointCall): Promise<NodeResponse> {
     const { timeoutMs, credentials } = this.#init
-    const { url, user } = credentials === undefined ? asOperator(given) : { url: given, user: credentials }
+    const addressee = credentials === undefined ? asOperator(given) : { url: given, user: credentials }
+    const { url, user } = addressee
     const { body, timeout = 'whole' } = call
     const limit = timeoutMs > 0 && timeout === 'whole' ? AbortSignal.timeout(timerMs(timeoutMs)) : undefined
     const secure = url.protocol === 'https:'
@@ -224,7 +234,7 @@ export class Endpoint {
     const request = (secure ? https : http).request(url, {
       method: call.method ?? 'GET',
       signal: AbortSignal.any([call.signal, limit].filter((one) => one !== undefined)),
-      agent: this.#agents[secure ? 'https:' : 'http:'],
+      agent: this.#agentFor(addressee),
       ...(user !== undefined && { auth: user }),
       headers: {
         ...(typeof body === 'string' && { 'Content-Length': Buffer.byteLength(body) }),
@@ -287,7 +297,7 @@ const CONTINUE_WAIT_MS = 1_000
 function whenConnected(request: ClientRequest, connected: () => void): void {
   request.on('socket', (socket) => {
     const event = 'encrypted' in socket ? 'secureConnect' : 'connect'
-    if (socket.connecting) socket.once(event, connected)
+    if (socket.connecting) socket.once(event, () => socket.destroyed || connected())
     else connected()
   })
 }
