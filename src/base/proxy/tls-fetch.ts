@@ -39,6 +39,8 @@ export interface TlsFetchInit {
   readonly lookup?: LookupFunction
   /** Makes the connections, in place of the environment's proxy. */
   readonly agent?: Agent
+  /** Resolve once the headers have arrived. The caller must then read the body. @default false */
+  readonly streams?: boolean
   /** Accept any certificate from the node. */
   readonly insecure: boolean
 }
@@ -47,7 +49,7 @@ export interface TlsFetchInit {
  * Creates a `fetch` with these TLS settings. It does not follow redirects, and rejects with the underlying error if the
  * connection fails.
  */
-export function createTlsFetch({ insecure, agent, ...material }: TlsFetchInit): Fetch {
+export function createTlsFetch({ insecure, agent, streams = false, ...material }: TlsFetchInit): Fetch {
   return (url, { method = 'GET', headers = {}, body, signal }) =>
     new Promise((resolve, reject) => {
       const length = body === undefined ? {} : { 'content-length': Buffer.byteLength(body) }
@@ -58,21 +60,31 @@ export function createTlsFetch({ insecure, agent, ...material }: TlsFetchInit): 
         signal,
       }
       const onResponse = (response: IncomingMessage): void => {
-        const chunks: Buffer[] = []
-        response.on('data', (chunk: Buffer) => chunks.push(chunk))
-        response.on('error', reject)
-        response.on('end', () => {
-          const { statusCode: status = 500 } = response
-          const content = Buffer.concat(chunks)
-          // Convert to a fetch `Response`, whose body must be null for the statuses 204 and 304.
-          const fields = new Headers()
-          for (const [name, values = []] of Object.entries(response.headersDistinct))
-            for (const value of values) fields.append(name, value)
-          resolve(new Response([204, 304].includes(status) ? null : content, { status, headers: fields }))
-        })
+        const { statusCode: status = 500 } = response
+        const fields = new Headers()
+        for (const [name, values = []] of Object.entries(response.headersDistinct))
+          for (const value of values) fields.append(name, value)
+        const { ReadableStream } = process.getBuiltinModule('node:stream/web')
+        const content = new Response(ReadableStream.from(chunksOf(response, signal)) as ReadableStream)
+        // The body of a fetch `Response` must be null for these statuses.
+        const isEmpty = [204, 205, 304].includes(status)
+        const reading = streams && !isEmpty ? Promise.resolve(content.body) : content.arrayBuffer()
+        reading
+          .then((all) => new Response(isEmpty ? null : all, { status, headers: fields }))
+          .then(resolve, reject)
       }
       const all = { ...options, ...material, rejectUnauthorized: !insecure }
       const request = moduleFor(url).request(url, all, onResponse)
-      request.on('error', reject).end(body)
+      request.on('error', (error) => reject(signal?.aborted ? signal.reason : error)).end(body)
     })
+}
+
+async function* chunksOf(response: IncomingMessage, signal?: AbortSignal): AsyncGenerator<Uint8Array> {
+  try {
+    yield* response
+  } catch (error) {
+    signal?.throwIfAborted()
+    // Node only says "aborted".
+    throw Object.assign(new Error('the connection closed during the response'), { code: Object(error).code })
+  }
 }

@@ -4,8 +4,7 @@ import { DebrosError } from '../../base/index.ts'
 import { createTlsFetch, proxiedFetch } from '../../base/proxy/index.ts'
 import type { ConnectionInit } from '../../client/index.ts'
 import { readGivenText, toCredentials } from '../option-values.ts'
-import { nodeAgent } from './node-agent.ts'
-import { asOperator, ownCluster } from './operator.ts'
+import { asOperator, nodeAgent, ownCluster } from './operator.ts'
 import { checkWithinTunnel, currentTunnel } from './tunnel.ts'
 
 /** The HTTP APIs of the nodes that `debros dev` starts. A standalone node uses the first URL. */

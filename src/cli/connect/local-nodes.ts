@@ -1,7 +1,7 @@
 /** Finds the nodes of this machine, through the files that they leave in their data directories. */
-import { existsSync, lstatSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { lstatSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { isListening } from './listening-user.ts'
+import { hasLinuxTables, type ListeningSocket, listeningSockets } from './listening-sockets.ts'
 
 /** The file with the operator's credentials, in the data directory of a node that hosts an app. */
 export const OPERATOR_FILE = 'operator.user'
@@ -11,6 +11,9 @@ export const LISTENER_FILE = 'api.info'
 
 /** The file beside it with a loopback URL for the deploy API and the apps' readiness. */
 export const CONTROL_FILE = 'control.info'
+
+/** Linux lists locks a page at a time, so a read can skip one while other locks come and go. */
+const LOCK_READS = 3
 
 const USUAL_DIRECTORIES = ['node', 'bootstrap', 'dev/node1', '']
 
@@ -59,34 +62,40 @@ export function reachable(address: string): string {
   return address.replace('/0.0.0.0/', '/127.0.0.1/').replace('/ip6/::/', '/ip6/::1/')
 }
 
-/** The address of the HTTP API, if the directory's node hosts an app and is listening. */
-export function listenerOf(directory: string): { readonly host: string; readonly port: number } | undefined {
-  const listener = readListener(directory)
-  return listener && runsIn(directory, listener.pid, listener.port) ? listener : undefined
+interface Listener {
+  readonly pid: string
+  readonly host: string
+  readonly port: number
 }
 
-/** The process id of the directory's node, if it hosts an app and listens on this port. */
-export function processAt(directory: string, port: number): string | undefined {
-  const pid = readListener(directory)?.pid
-  return pid !== undefined && runsIn(directory, pid, port) ? pid : undefined
-}
-
-function readListener(directory: string): { pid: string; host: string; port: number } | undefined {
+/** The address of the HTTP API, if the directory's node hosts an app and is running. */
+export function listenerOf(directory: string): Listener | undefined {
   const [, pid, host = '', port] =
     /^(\d+) (.*):(\d+)$/.exec(readNodeFile(join(directory, LISTENER_FILE))) ?? []
-  return pid === undefined ? undefined : { pid, host, port: Number(port) }
+  return pid !== undefined && runsIn(directory, pid) ? { pid, host, port: Number(port) } : undefined
 }
 
-/**
- * Whether this process runs the directory's node, and its user has the port. The id alone may have been reused, or be that
- * of a container. And a node whose disk has failed cannot remove its file before it closes the port.
- */
-function runsIn(directory: string, pid: string, port: number): boolean {
+/** The sockets of the running node's user at a port. A node whose disk has failed closes its ports, but keeps its file. */
+export function nodeSockets(directory: string, port: number): readonly ListeningSocket[] {
+  const pid = listenerOf(directory)?.pid
+  if (pid === undefined) return []
   try {
-    if (!existsSync('/proc/locks')) return process.kill(Number(pid), 0)
+    return listeningSockets(statSync(`/proc/${pid}`).uid, port)
+  } catch {
+    // `hidepid` hides a service that has capabilities even from its own user.
+    return listeningSockets(process.geteuid?.() ?? 0, port)
+  }
+}
+
+/** Whether this process runs the directory's node. Its id alone may have been reused, or be that of a container. */
+function runsIn(directory: string, pid: string): boolean {
+  try {
+    if (!hasLinuxTables()) return process.kill(Number(pid), 0)
     const { ino } = statSync(join(directory, 'raft/LOCK'), { bigint: true })
-    const hasLock = new RegExp(`WRITE +${pid} \\w+:\\w+:${ino} `).test(readFileSync('/proc/locks', 'utf8'))
-    return hasLock && isListening(statSync(`/proc/${pid}`).uid, port)
+    const lock = new RegExp(`WRITE +${pid} \\w+:\\w+:${ino} `)
+    for (let read = 0; read < LOCK_READS; read++)
+      if (lock.test(readFileSync('/proc/locks', 'utf8'))) return true
+    return false
   } catch {
     return false
   }

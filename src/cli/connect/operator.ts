@@ -2,8 +2,10 @@
  * Signs in commands that were given no credential, as the user in a local node's `operator.user`. That password goes only
  * to the node in whose directory it is. Over libp2p, the peer id ensures that. HTTP cannot authenticate a node, so each
  * request is checked by itself, including failovers and redirects: the node must be running, and listen at that address.
- * It may stop right after that check, so `nodeAgent` also verifies the connection.
+ * It may stop right after that check, so `verifyingAgent` also verifies the connection.
  */
+import type { Agent } from 'node:http'
+import type { AgentOptions } from 'node:https'
 import { dirname, join } from 'node:path'
 import { formatHostPort } from '../../base/index.ts'
 import {
@@ -11,11 +13,13 @@ import {
   findLocalPeer,
   listenerOf,
   localAddresses,
+  nodeSockets,
   OPERATOR_FILE,
   peerIn,
   readNodeFile,
 } from './local-nodes.ts'
 import { currentTunnel } from './tunnel.ts'
+import { verifyingAgent } from './verifying-agent.ts'
 
 export const OPERATOR_HINT = `If the node hosts an app, use ${OPERATOR_FILE} in its data directory; reading that may need sudo.`
 
@@ -61,7 +65,7 @@ export function ownCluster(): (Operator & { readonly apis: readonly string[] }) 
 export interface Addressee {
   readonly url: URL
   readonly user?: string
-  /** The data directory that the user is from. The request must then use its `nodeAgent`. */
+  /** The data directory that the user is from. The request must then use {@link nodeAgent}. */
   readonly directory?: string
 }
 
@@ -74,8 +78,15 @@ export function asOperator(given: URL): Addressee {
   // This name may also mean ::1, where another program can have the same port.
   if (url.hostname === 'localhost' && !isSecure) url.hostname = '127.0.0.1'
   const { host } = new URL(`http://${url.hostname}:${url.port || (isSecure ? 443 : 80)}`)
-  const node = operatedNodes().find(({ api }) => api.host === host)
+  const node = operatedNodes().find(
+    ({ api, directory }) => api.host === host && nodeSockets(directory, Number(api.port || 80)).length > 0,
+  )
   return node === undefined ? { url: given } : { url, user: node.user, directory: node.directory }
+}
+
+/** An agent that connects only to the node in this data directory. */
+export function nodeAgent(directory: string, url: URL, settings?: AgentOptions): Agent {
+  return verifyingAgent(url, (port) => nodeSockets(directory, port), settings)
 }
 
 /** The user for the first of these multiaddrs that is a local node's, and those of them that may receive it. */

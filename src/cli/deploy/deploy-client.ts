@@ -1,7 +1,7 @@
 /** Calls the deploy API of a gateway. */
 
 import dns from 'node:dns'
-import { existsSync } from 'node:fs'
+import { existsSync, statSync } from 'node:fs'
 import type { LookupFunction } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isLoopback } from '../../api/access/index.ts'
@@ -15,7 +15,9 @@ import {
   PROGRESS_TYPE,
 } from '../../deploy/format/index.ts'
 import { isNotTls } from '../connect/connection-errors.ts'
+import { listeningSockets } from '../connect/listening-sockets.ts'
 import { suggestedCommand, suggestFor } from '../connect/suggested-command.ts'
+import { verifyingAgent } from '../connect/verifying-agent.ts'
 import type { Io } from '../io.ts'
 import { readGivenText } from '../option-values.ts'
 import { formatFlags } from '../shell-quoting.ts'
@@ -58,6 +60,7 @@ export class DeployClient {
   readonly #key: string
   readonly #timeoutMs: number
   readonly #io: Io
+  readonly #isDev: boolean
   #fetch = proxiedFetch
   #failures = 0
 
@@ -68,11 +71,12 @@ export class DeployClient {
     const { project } = this
     this.#timeoutMs = timeout
     this.#io = io
+    this.#isDev = dev === true
     if (dev) {
       if (!existsSync(DEV_SECRET))
         throw deployFailed('this project has no development cluster yet; run "npm run dev"')
-      // There is no risk of deploying to another cluster that happens to use this port, because only this project's
-      // cluster accepts the deploy key.
+      // Only this project's cluster accepts the deploy key. But another user who has the port must not get it, because it
+      // runs code as the developer.
       const { gatewayPort, httpPort, p2pPort } = devPortsOf(project)
       this.url = `http://127.0.0.1:${gatewayPort}`
       suggestFor({
@@ -81,6 +85,11 @@ export class DeployClient {
         deploy: ['--dev'],
       })
       this.#key = deployKeyOf(readGivenText(DEV_SECRET).trim(), project.namespace, 1)
+      const owners = [statSync(DEV_SECRET).uid, process.geteuid?.() ?? 0]
+      const agent = verifyingAgent(new URL(this.url), (port) =>
+        owners.flatMap((uid) => listeningSockets(uid, port)),
+      )
+      this.#fetch = createTlsFetch({ insecure: false, streams: true, agent })
       return
     }
     const origins = originsInClusterFile(project.namespace)
@@ -150,8 +159,8 @@ export class DeployClient {
 
   /** A node that is cut off or misconfigured still accepts connections, so Node would not try another by itself. */
   #useNextAddress(): void {
-    if (!environmentProxy() && !this.#io.env.NODE_USE_ENV_PROXY)
-      this.#fetch = createTlsFetch({ insecure: false, lookup: lookupFrom(++this.#failures) })
+    if (!this.#isDev && !environmentProxy() && !this.#io.env.NODE_USE_ENV_PROXY)
+      this.#fetch = createTlsFetch({ insecure: false, streams: true, lookup: lookupFrom(++this.#failures) })
   }
 
   /** Passes over nodes without TLS, apps (404) or this app (401). They have done nothing, so any call may repeat. */

@@ -15,7 +15,7 @@ import { type SshInit, sshArguments } from './ssh.ts'
 
 /** Matches the HTTP API's port on 127.0.0.1 or a wildcard address, as `/proc/net/tcp` has them on little-endian machines. */
 const API_ADDRESS = `^(0100007F|0+):${PORTS.api.toString(16).toUpperCase().padStart(4, '0')}$`
-/** Like `listenerOf`. An app's processes have the node's user, and may outlive its listener. */
+/** Like `nodeSockets`. An app's processes have the node's user, and may outlive its listener. */
 const NODE_RUNS = `pid=$(cut -d ' ' -f 1 ${LISTENER_FILE}) &&
 grep -Eq "WRITE +$pid [^ ]+:$(stat -c %i raft/LOCK) " /proc/locks`
 /** Prints the inodes of this user's sockets that listen at the address. The kernel lists listeners first. */

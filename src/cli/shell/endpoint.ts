@@ -20,8 +20,7 @@ import {
 import { environmentProxy, throughProxy } from '../../base/proxy/index.ts'
 import { isLoopbackHost } from '../../node/config/index.ts'
 import { adviseOnApi, describeConnectionError } from '../connect/connection-errors.ts'
-import { nodeAgent } from '../connect/node-agent.ts'
-import { type Addressee, asOperator } from '../connect/operator.ts'
+import { type Addressee, asOperator, nodeAgent } from '../connect/operator.ts'
 import { checkWithinTunnel } from '../connect/tunnel.ts'
 
 /** The same redirect limit as in rqlite's shell. */
