@@ -193,11 +193,16 @@ class LevelKvMachine implements KvMachine {
   }
 
   async hasKeys(): Promise<boolean> {
-    return await this.#database.read(async (db, snapshot) => {
-      for (const range of CALLERS_KEYS) {
-        for await (const _ of readRange(db, { ...range, snapshot, limit: 1 }, 1)) return true
+    return await this.#database.read(async (db) => {
+      const { snapshot, release } = this.#database.hold(db)
+      try {
+        for (const range of CALLERS_KEYS) {
+          for await (const _ of readRange(db, { ...range, snapshot, limit: 1 }, 1)) return true
+        }
+        return false
+      } finally {
+        release()
       }
-      return false
     })
   }
 
@@ -206,17 +211,14 @@ class LevelKvMachine implements KvMachine {
   }
 
   async sizes(maySave: boolean): Promise<ReadonlyMap<string, KvSizes>> {
-    return await this.#database.read((db) => this.#state.sizes.all(db, maySave))
+    return await this.#database.read((db) =>
+      this.#state.sizes.all(db, () => this.#database.hold(db), maySave),
+    )
   }
 
   async view(namespace: string, prefix: Uint8Array): Promise<KvView> {
-    return await this.#database.read(async (db, restoring) => {
-      const snapshot = restoring ?? db.snapshot()
-      let isReleased = restoring !== undefined // a restore releases its own snapshot
-      const release = (): void => {
-        if (!isReleased) this.#database.release(snapshot)
-        isReleased = true
-      }
+    return await this.#database.read(async (db) => {
+      const { snapshot, release } = this.#database.hold(db)
       try {
         const record = await db.get(APPLIED_KEY, { snapshot })
         const appliedIndex = record === undefined ? 0 : decodeApplied(record, this.#location).index

@@ -31,6 +31,18 @@ interface RunningDatabaseComponents {
   readonly onClosing: () => void
 }
 
+export interface HeldSnapshot {
+  readonly snapshot: KvDatabaseSnapshot
+  /** Idempotent. */
+  release(): void
+}
+
+/** It is closed when its last holder releases it. */
+interface SharedSnapshot {
+  readonly snapshot: KvDatabaseSnapshot
+  holders: number
+}
+
 export class RunningDatabase {
   readonly #components: RunningDatabaseComponents
   readonly #location: string
@@ -39,8 +51,8 @@ export class RunningDatabase {
   #db: KvDatabase | undefined
   /** The call that is currently changing the state, if there is one. */
   #change: Promise<unknown> | undefined
-  /** The pre-restore snapshot that serves reads until the restore succeeds. */
-  #view: KvDatabaseSnapshot | undefined
+  /** The pre-restore snapshot that serves reads until the restore succeeds. The restore is one of its holders. */
+  #view: SharedSnapshot | undefined
   /** Set once a write has failed, which leaves the database in an unknown state. */
   #failure: DebrosError | undefined
   readonly #readers = new Set<Promise<unknown>>()
@@ -188,11 +200,30 @@ export class RunningDatabase {
   /** Runs a read. During a restore, the callback gets a snapshot of the previous state, and must read from it. */
   async read<T>(read: (db: KvDatabase, snapshot: KvDatabaseSnapshot | undefined) => Promise<T>): Promise<T> {
     const db = this.running()
+    const held = this.#view && this.hold(db)
     try {
-      return await read(db, this.#view)
+      return await read(db, held?.snapshot)
     } catch (error) {
       throw this.readError(db, error)
+    } finally {
+      held?.release()
     }
+  }
+
+  /** The state that reads see now, for a read of several steps. It stays readable if a restore begins or ends. */
+  hold(db: KvDatabase): HeldSnapshot {
+    const shared = this.#view ?? { snapshot: db.snapshot(), holders: 0 }
+    shared.holders++
+    let isHeld = true
+    const release = (): void => {
+      if (isHeld) this.#letGo(shared)
+      isHeld = false
+    }
+    return { snapshot: shared.snapshot, release }
+  }
+
+  #letGo(shared: SharedSnapshot): void {
+    if (--shared.holders === 0) this.release(shared.snapshot)
   }
 
   /**
@@ -230,11 +261,11 @@ export class RunningDatabase {
 
   /** Pins the current state for reads until a restore succeeds, across failed attempts. */
   beginRestore(db: KvDatabase): void {
-    this.#view ??= db.snapshot()
+    this.#view ??= { snapshot: db.snapshot(), holders: 1 }
   }
 
   endRestore(): void {
-    if (this.#view !== undefined) this.release(this.#view)
+    if (this.#view !== undefined) this.#letGo(this.#view)
     this.#view = undefined
   }
 
@@ -265,7 +296,7 @@ export class RunningDatabase {
     return read
   }
 
-  /** Closes the snapshot once its last reader has finished. */
+  /** Closes the snapshot. Calls in flight finish, but later ones fail. */
   release(snapshot: KvDatabaseSnapshot): void {
     const release = snapshot
       .close()

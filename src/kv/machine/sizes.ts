@@ -13,6 +13,7 @@ import { decodeStored, makeRecord, openStored } from '../record.ts'
 import { decodeHead, firstOffset } from '../streams/stream-head.ts'
 import { isHeadKey, isHeadOf, streamOfHead } from '../streams/stream-keys.ts'
 import type { KvCommand, KvMachine, KvSizes, StreamCommand, StreamOperation } from '../types.ts'
+import type { HeldSnapshot } from './running-database.ts'
 
 /** The overhead charged for each key, topic and message on top of its content, so that empty ones are not free. */
 const ENTRY_BYTES = 64
@@ -87,8 +88,12 @@ export class NamespaceSizes {
   }
 
   /** Returns the size of each namespace. See {@link KvMachine.sizes}. */
-  async all(db: KvDatabase, maySave: boolean): Promise<ReadonlyMap<string, KvSizes>> {
-    this.#counted ??= this.#count(db).catch((error: unknown) => {
+  async all(
+    db: KvDatabase,
+    hold: () => HeldSnapshot,
+    maySave: boolean,
+  ): Promise<ReadonlyMap<string, KvSizes>> {
+    this.#counted ??= this.#count(db, hold).catch((error: unknown) => {
       this.#counted = undefined
       throw error
     })
@@ -97,13 +102,14 @@ export class NamespaceSizes {
     return sizes
   }
 
-  async #count(db: KvDatabase): Promise<ReadonlyMap<string, KvSizes>> {
+  async #count(db: KvDatabase, hold: () => HeldSnapshot): Promise<ReadonlyMap<string, KvSizes>> {
     // Wait for writes in flight, so that each batch is counted exactly once: earlier batches by scanning the snapshot,
     // and later ones by their calls to `add`.
     for (let written: unknown; written !== this.#writing; await written) written = this.#writing
     const sizes = new Map<string, KvSizes>()
     this.#sizes = sizes
-    const options = { ...ALL_NAMESPACES, snapshot: db.snapshot(), highWaterMarkBytes: 256 * 1024 }
+    const { snapshot, release } = hold()
+    const options = { ...ALL_NAMESPACES, snapshot, highWaterMarkBytes: 256 * 1024 }
     try {
       for await (const step of readRange(db, options, STEP_ENTRIES)) {
         for (const [key, record] of step)
@@ -111,7 +117,7 @@ export class NamespaceSizes {
       }
       return sizes
     } finally {
-      await options.snapshot.close()
+      release()
     }
   }
 

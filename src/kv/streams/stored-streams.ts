@@ -50,11 +50,11 @@ export class StoredStreams implements KvStreams {
       const recent =
         restoring === undefined && this.#recent.read(keyText(headKey(stream)), query, appliedIndex)
       if (recent) return recent
-      const snapshot = restoring ?? db.snapshot()
+      const { snapshot, release } = this.#database.hold(db)
       try {
         return await readStream({ db, snapshot, appliedIndex }, stream, query)
       } finally {
-        if (restoring === undefined) this.#database.release(snapshot)
+        release()
       }
     })
   }
