@@ -131,14 +131,15 @@ export class KeySource implements FeedSource<KeyChange> {
       const { completeSince } = this.#quiet
       return { entries: [], through: Math.max(after, applied), completeSince }
     }
-    this.#watch()
+    const watch = this.#watch()
     const page = await kv.streams.read(this.#stream, { after: { index: after }, limit, bytesMax })
     if (page === undefined) throw interrupted()
     const { records, next, since: completeSince } = page
     const last = records.at(-1)
     const isAll = last === undefined || last.offset === next - 1
     const through = isAll ? Math.max(after, applied, last?.index ?? 0) : last.index
-    if (isAll && this.#unwatch !== undefined) this.#quiet = { after: through, completeSince }
+    // If the history changed during this read, a concurrent one may have started another watch.
+    if (isAll && this.#unwatch === watch) this.#quiet = { after: through, completeSince }
     return { entries: records.map(entryOf), through, completeSince }
   }
 
@@ -148,11 +149,12 @@ export class KeySource implements FeedSource<KeyChange> {
     return (await this.#components.kv.streams.read(this.#stream, newest)) !== undefined
   }
 
-  #watch(): void {
+  #watch(): () => void {
     this.#unwatch ??= this.#components.kv.streams.watch(this.#stream, () => {
       this.#unwatch = undefined
       this.#quiet = undefined
     })
+    return this.#unwatch
   }
 
   close(): void {

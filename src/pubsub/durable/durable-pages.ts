@@ -53,7 +53,8 @@ export class DurablePages {
   /** Reads the messages after a position, or from the oldest retained one. Undefined if the topic is not durable. */
   read(name: TopicName, after: StreamPosition | undefined): Promise<DurablePage | undefined> {
     const stream = streamOf(name)
-    const key = `${after && topicCursorOf(after)} ${stream.namespace}:${stream.name}`
+    // A read that began before the latest entry could lack a message for which the caller has already been woken.
+    const key = `${this.appliedIndex} ${after && topicCursorOf(after)} ${stream.namespace}:${stream.name}`
     const known = this.#reading.get(key)
     if (known !== undefined) return known
     const reading = this.#read(stream, after).finally(() => this.#reading.delete(key))

@@ -50,3 +50,17 @@ test('key source - the store is only read again after a change, also if that cam
   expect(await source.read(5, LIMITS)).toMatchObject({ through: 9 })
   expect(reads).toHaveLength(2)
 })
+
+test('key source - a read that a change and a later read have overtaken does not hide that change', async () => {
+  const { source, reads, state } = store()
+  const slow = source.read(3, LIMITS)
+  state.applied = 6
+  state.changed()
+  void source.read(4, LIMITS)
+  reads[0]?.resolve(NOTHING)
+  await slow
+  const next = source.read(5, LIMITS)
+  const data = new Uint8Array(9) // a put of an empty key
+  reads[2]?.resolve({ ...NOTHING, next: 2, records: [{ index: 6, offset: 1, timeMs: 0, data }] })
+  expect(await next).toMatchObject({ entries: [{ index: 6 }], through: 6 })
+})

@@ -25,3 +25,13 @@ test('kept pages - a subscriber from the start gets as many messages as the topi
   }
   expect(seen).toEqual([16, 17, 18, 19, 20])
 })
+
+test('durable pages - subscribers share a read in flight, unless an entry has been applied since it began', () => {
+  const kv = { appliedIndex: 5, streams: { read: () => new Promise(() => {}) } }
+  const shared = new DurablePages(kv, { log: 'l' })
+  const read = () => shared.read({ namespace: 'n', topic: 't' }, { index: 5, offset: 1 })
+  const first = read()
+  expect(read()).toBe(first)
+  kv.appliedIndex = 6
+  expect(read()).not.toBe(first)
+})
