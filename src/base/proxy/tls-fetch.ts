@@ -59,13 +59,14 @@ export function createTlsFetch({ insecure, agent, streams = false, ...material }
         agent: agent ?? agentFor(url, signal) ?? false,
         signal,
       }
+      let failure: unknown
       const onResponse = (response: IncomingMessage): void => {
         const { statusCode: status = 500 } = response
         const fields = new Headers()
         for (const [name, values = []] of Object.entries(response.headersDistinct))
           for (const value of values) fields.append(name, value)
         const { ReadableStream } = process.getBuiltinModule('node:stream/web')
-        const content = new Response(ReadableStream.from(chunksOf(response, signal)) as ReadableStream)
+        const content = new Response(ReadableStream.from(chunksOf(response, () => failure)) as ReadableStream)
         // The body of a fetch `Response` must be null for these statuses.
         const isEmpty = [204, 205, 304].includes(status)
         const reading = streams && !isEmpty ? Promise.resolve(content.body) : content.arrayBuffer()
@@ -75,16 +76,22 @@ export function createTlsFetch({ insecure, agent, streams = false, ...material }
       }
       const all = { ...options, ...material, rejectUnauthorized: !insecure }
       const request = moduleFor(url).request(url, all, onResponse)
-      request.on('error', (error) => reject(signal?.aborted ? signal.reason : error)).end(body)
+      request.on('error', (error) => {
+        failure = signal?.aborted ? signal.reason : error
+        reject(failure)
+      })
+      request.end(body)
     })
 }
 
-async function* chunksOf(response: IncomingMessage, signal?: AbortSignal): AsyncGenerator<Uint8Array> {
+/** `failure` returns the request's error. A body that has no length would otherwise seem to be complete. */
+async function* chunksOf(response: IncomingMessage, failure: () => unknown): AsyncGenerator<Uint8Array> {
   try {
     yield* response
   } catch (error) {
-    signal?.throwIfAborted()
     // Node only says "aborted".
-    throw Object.assign(new Error('the connection closed during the response'), { code: Object(error).code })
+    const { code } = Object(error)
+    throw failure() ?? Object.assign(new Error('the connection closed during the response'), { code })
   }
+  if (failure() !== undefined) throw failure()
 }

@@ -3,7 +3,7 @@ import { closeSync, existsSync, openSync, readSync } from 'node:fs'
 import { isIPv4, SocketAddress } from 'node:net'
 import { endianness } from 'node:os'
 
-const TABLES = ['/proc/net/tcp', '/proc/net/tcp6']
+const TABLES = ['/proc/self/net/tcp', '/proc/self/net/tcp6']
 const LISTENING = '0A'
 /** About one row. Listeners come first, and reading past them scans all connections, which takes milliseconds. */
 const READ_BYTES = 150
@@ -21,7 +21,17 @@ export function hasLinuxTables(): boolean {
 
 /** Where the system cannot say, a socket that accepts everything. */
 export function listeningSockets(uid: number, port: number): readonly ListeningSocket[] {
-  if (!hasLinuxTables()) return [{ id: '', address: '::' }]
+  // systemd's ProcSubset=pid hides everything in /proc but the processes.
+  const isSubset = existsSync('/proc/self/net') && !existsSync('/proc/net')
+  if (!hasLinuxTables() && !isSubset) return [{ id: '', address: '::' }]
+  try {
+    return readSockets(uid, port)
+  } catch {
+    return [] // no listener is trusted that cannot be verified
+  }
+}
+
+function readSockets(uid: number, port: number): ListeningSocket[] {
   const sockets: ListeningSocket[] = []
   for (const table of TABLES.filter((path) => existsSync(path))) {
     for (const row of rowsOf(table)) {

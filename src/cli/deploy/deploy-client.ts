@@ -61,7 +61,7 @@ export class DeployClient {
   readonly #timeoutMs: number
   readonly #io: Io
   readonly #isDev: boolean
-  #fetch = proxiedFetch
+  #fetch = environmentProxy() ? createTlsFetch({ insecure: false, streams: true }) : proxiedFetch
   #failures = 0
 
   constructor({ url, namespace, keyFile, dev, timeout }: DeployTarget, io: Io) {

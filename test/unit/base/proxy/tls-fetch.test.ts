@@ -34,6 +34,15 @@ test.each([false, true])(
   },
 )
 
+test('createTlsFetch - a streamed body without a length is not complete if it times out', async () => {
+  const url = await serve(({ socket }) => socket.write('HTTP/1.1 200 OK\r\n\r\nfirst'))
+  const limit = new AbortController()
+  const response = await createTlsFetch({ insecure: false, streams: true })(url, { signal: limit.signal })
+  const text = response.text()
+  setImmediate(() => limit.abort(new Error('too slow')))
+  await expect(text).rejects.toThrow('too slow')
+})
+
 test.each([204, 304])('createTlsFetch - status %d has no body', async (status) => {
   const url = await serve((_, response) => response.writeHead(status).end())
   expect(await send(url, {})).toMatchObject({ status, body: null })

@@ -45,6 +45,23 @@ describe.skipIf(!hasLinuxTables() || process.getuid() !== 0)('other users (needs
     expect(await child.stdout.toArray()).toEqual([])
   })
 
+  test('listeningSockets - tells users apart if /proc shows only processes', async ({ skip }) => {
+    const mount = 'mount -t proc -o subset=pid proc /proc'
+    skip(spawnSync('unshare', ['-m', 'sh', '-c', mount]).status !== 0, 'cannot mount /proc')
+    const { port } = await serveAsNobody(temporaryDirectory())
+    const script = `const { listeningSockets } = await import(${source('connect/listening-sockets.ts')})
+      console.log(JSON.stringify([0, 65534].map((uid) => listeningSockets(uid, ${port}).length)))`
+    const { stdout } = await run('unshare', [
+      '-m',
+      'sh',
+      '-c',
+      `${mount} && exec "$0" -e "$1"`,
+      process.execPath,
+      script,
+    ])
+    expect(JSON.parse(stdout)).toEqual([0, 1])
+  })
+
   test("nodeSockets - finds a node that hidepid hides from the node's own user", async ({ skip }) => {
     skip(spawnSync('unshare', ['-m', 'sh', '-c', HIDE_PROCESSES]).status !== 0, 'cannot mount /proc')
     const directory = temporaryDirectory()
