@@ -171,7 +171,7 @@ export const FOLLOWING: readonly Bug[] = [
         edits: [edit('src/kv/streams/stored-streams.ts', '    this.#recent.clear()\n', '')],
         caughtBy: [
           unit(
-            'unit/kv/streams-after-restore',
+            'unit/kv/reads-and-restore',
             'streams - after a restore, nothing is read from what was remembered before',
           ),
         ],
@@ -316,7 +316,7 @@ export const FOLLOWING: readonly Bug[] = [
       {
         what: 'a change during a read does not lead to another one',
         edits: [
-          edit(KEY_SOURCE, 'if (isAll && this.#unwatch !== undefined) this.#quiet', 'if (isAll) this.#quiet'),
+          edit(KEY_SOURCE, 'if (isAll && this.#unwatch === watch) this.#quiet', 'if (isAll) this.#quiet'),
         ],
         caughtBy: [
           unit(

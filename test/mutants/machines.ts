@@ -141,7 +141,7 @@ export const MACHINES: readonly Bug[] = [
         edits: [
           edit(
             'src/kv/machine/running-database.ts',
-            'return await read(db, this.#view)',
+            'return await read(db, held?.snapshot)',
             'return await read(db, undefined)',
           ),
         ],

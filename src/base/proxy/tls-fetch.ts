@@ -77,7 +77,7 @@ export function createTlsFetch({ insecure, agent, streams = false, ...material }
       const all = { ...options, ...material, rejectUnauthorized: !insecure }
       const request = moduleFor(url).request(url, all, onResponse)
       request.on('error', (error) => {
-        failure = signal?.aborted ? signal.reason : error
+        failure = error.name === 'AbortError' ? signal?.reason : error
         reject(failure)
       })
       request.end(body)
