@@ -6,9 +6,9 @@ import type { BatchService } from '../src/api/index.ts'
 import type { Prng } from '../src/base/index.ts'
 import { TIMING } from '../src/base/index.ts'
 import { NEW_SESSION } from '../src/sql/portable/index.ts'
-import type { BankInput, BankOutput } from '../src/testing/checkers/bank.ts'
-import { HistoryRecorder, type OpenOperation } from '../src/testing/checkers/history.ts'
-import type { ListAppendInput, ListAppendOutput } from '../src/testing/checkers/list-append.ts'
+import type { BankInput, BankOutput } from './checkers/bank.ts'
+import { HistoryRecorder, type OpenOperation } from './checkers/history.ts'
+import type { ListAppendInput, ListAppendOutput } from './checkers/list-append.ts'
 
 export type Rows = readonly (readonly unknown[])[]
 

@@ -3,7 +3,7 @@
  * count for each write.
  */
 import { DebrosError } from '../base/index.ts'
-import type { DeviceBatch, SqlStatement, WriteEffects } from '../sql/index.ts'
+import type { DeviceUpload, SqlStatement, WriteEffects } from '../sql/index.ts'
 
 /** A sync client's writes, in order. Each write is a transaction with its own outcome. */
 export interface DeviceWrites {
@@ -44,7 +44,7 @@ export interface DeviceWrite {
 }
 
 interface DeviceRequest {
-  readonly device: DeviceBatch
+  readonly device: DeviceUpload
   readonly statements: readonly SqlStatement[]
 }
 

@@ -2,7 +2,7 @@
 import { assertNever } from '../base/index.ts'
 import type {
   AnySqlResult,
-  DeviceBatch,
+  DeviceUpload,
   EncodedPlan,
   SqlMode,
   SqlParameter,
@@ -50,7 +50,7 @@ export interface SqlRequest extends SqlWriteLimits {
    */
   readonly isMaintenance?: boolean
   /** Set if the statements are a sync client's writes. See `SqlCommand`. */
-  readonly device?: DeviceBatch | undefined
+  readonly device?: DeviceUpload | undefined
   /** The batch plan, if the statements are the steps of a batch. See `SqlCommand`. */
   readonly batch?: EncodedPlan | undefined
   /** Set if the statements are several queued requests. See `SqlCommand`. */

@@ -1,7 +1,7 @@
 /** Exports results as files. */
 
+import { consoleField } from '../import/index.ts'
 import type { Cell, ExportLine, Result } from '../server/console/index.ts'
-import { consoleField } from '../sql/portable/index.ts'
 import { hex, isNumeric, textOfCell, toBytes } from './values.tsx'
 
 type Rows = Pick<Extract<Result, { kind: 'rows' }>, 'columns' | 'rows'>

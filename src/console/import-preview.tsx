@@ -1,6 +1,6 @@
 /** Shows the first rows of an import as they would be stored, below the column that each value goes to. */
 import type { JSX } from 'preact'
-import { type ImportOptions, type ImportPlan, importedLiteral } from '../sql/portable/index.ts'
+import { type ImportOptions, type ImportPlan, importedLiteral } from '../import/index.ts'
 import { countText, Scroll } from './parts.tsx'
 import { Text } from './values.tsx'
 

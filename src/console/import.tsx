@@ -3,7 +3,6 @@
 import { parse } from 'csv-parse/browser/esm'
 import type { JSX } from 'preact'
 import { useEffect, useMemo, useState } from 'preact/hooks'
-import type { SqlAnswer } from '../server/console/index.ts'
 import {
   explainLoadError,
   type ImportOptions,
@@ -16,13 +15,14 @@ import {
   planImport,
   prefersTransaction,
   readImportTarget,
-} from '../sql/portable/index.ts'
-import { fitsTransaction, importInBatches } from './batch-import.ts'
+} from '../import/index.ts'
+import type { SqlAnswer } from '../server/console/index.ts'
 import { type Connection, mayBeApplied } from './connection.ts'
 import { ImportPreview } from './import-preview.tsx'
 import { bytesText, Dialog, Field, Form, Input, Problem } from './parts.tsx'
 import { textOf, useAction, useIsClosed, useOpened, useProblem, useReason, useShared } from './state.tsx'
 import type { Table } from './table-sql.ts'
+import { fitsTransaction, importInTransaction } from './transaction-import.ts'
 import { Text, textOfCell } from './values.tsx'
 
 /** The maximum file size. It is limited because the page holds several copies of the file in memory. */
@@ -113,7 +113,7 @@ function ImportDialog({
     const mayLoad = session.may.load === true
     if (!mayLoad || (session.may.write === true && prefersTransaction(target))) {
       const steps = importSteps(target, statements)
-      if (!mayLoad || fitsTransaction(steps)) return await importInBatches(connection, steps, setProgress)
+      if (!mayLoad || fitsTransaction(steps)) return await importInTransaction(connection, steps, setProgress)
     }
     await load(connection, target, statements)
     return undefined

@@ -78,7 +78,7 @@ export type { VersionUpdate } from './threads/version-feed.ts'
 export type {
   AnySqlResult,
   ApplyingEntry,
-  DeviceBatch,
+  DeviceUpload,
   EncodedPlan,
   PublishedSchemas,
   SpaceLimits,

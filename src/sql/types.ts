@@ -139,7 +139,7 @@ export interface SqlCommand extends SqlWriteLimits {
   /** The seed with which a sync client applied this write locally, to reproduce its result. Needs OFFLINE_SYNC_LEVEL. */
   readonly deviceSeed?: DeviceSeed
   /** Set if the statements are a sync client's writes, see `sync/device-writes.ts`. Needs OFFLINE_SYNC_LEVEL. */
-  readonly device?: DeviceBatch
+  readonly device?: DeviceUpload
   /** The batch plan. Set if the statements are the steps of a batch, see `batches/plan.ts`. Needs BATCH_LEVEL. */
   readonly batch?: EncodedPlan | undefined
   /** Set if the statements are several queued requests. */
@@ -162,7 +162,7 @@ interface DeviceSeed {
 }
 
 /** The writes of one sync client. The command holds their statements, concatenated in order. */
-export interface DeviceBatch {
+export interface DeviceUpload {
   /** The sync client's id: 128 random bits in hex. */
   readonly id: string
   /** The caller that owns the sync client. */

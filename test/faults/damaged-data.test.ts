@@ -6,8 +6,8 @@ import { Level } from 'level'
 import { expect, onTestFinished, test } from 'vitest'
 import { type DebrosError, type Logger, silentLogger } from '../../src/base/index.ts'
 import type { RaftSettings } from '../../src/raft/index.ts'
-import { decodeBatch } from '../../src/raft/log/segments/batch.ts'
 import { findFrame } from '../../src/raft/log/segments/frame.ts'
+import { decodeWriteRecord } from '../../src/raft/log/segments/write-record.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 
 const TIMEOUT_MS = 120_000
@@ -46,7 +46,7 @@ async function damageEntry(dataDir: string, index: number): Promise<void> {
   for (let write = 1; ; write++) {
     const found = findFrame(bytes, position, { log: 1, file: 1, write })
     if (found.kind !== 'whole') expect.unreachable(`entry ${index} is in ${name}`)
-    else if (decodeBatch(found.content).entries.some((entry) => entry.index === index)) break
+    else if (decodeWriteRecord(found.content).entries.some((entry) => entry.index === index)) break
     else position = found.end
   }
   bytes[position + 100] = (bytes[position + 100] ?? 0) ^ 0b100

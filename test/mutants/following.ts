@@ -283,7 +283,7 @@ export const FOLLOWING: readonly Bug[] = [
         what: 'messages are written over others that may have to be sent again',
         edits: [
           edit(
-            'src/client/services/message-batches.ts',
+            'src/client/services/publish-buffers.ts',
             'if (this.#space.waiting === 0)',
             'if (this.#open === undefined)',
           ),

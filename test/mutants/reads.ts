@@ -174,7 +174,7 @@ export const READ_BUGS: readonly Bug[] = [
       progress.ackedRound = state.readRound`,
           ),
         ],
-        caughtBy: [script('read-late-answer'), script('read-batching')],
+        caughtBy: [script('read-late-answer'), script('read-sharing')],
       },
       {
         what: 'a read joins a round that was already sent',
@@ -185,7 +185,7 @@ export const READ_BUGS: readonly Bug[] = [
             '  if (state.readRound === 0 || state.reads.length === 1) state.readRound++\n',
           ),
         ],
-        caughtBy: [script('read-batching')],
+        caughtBy: [script('read-sharing')],
       },
       {
         what: "a leader answers a follower's question at once",

@@ -7,7 +7,7 @@ const CHANGES_TESTS = 'unit/cluster/membership/cluster-changes'
 const LOADS = 'src/sql/engine/staged-loads.ts'
 const LOADS_TESTS = 'unit/sql/loads'
 const QUEUE = 'src/services/queue/queued-writes.ts'
-const WRITER = 'src/services/queue/batch-writer.ts'
+const WRITER = 'src/services/queue/queue-writer.ts'
 const QUEUE_TESTS = 'unit/services/queue/queued-writes'
 const SENDER = 'src/feeds/cdc/change-sender.ts'
 const SENDER_TESTS = 'unit/feeds/cdc/change-sender'
@@ -282,7 +282,7 @@ export const RULES: readonly Bug[] = [
       {
         what: "writes of several callers use the first one's permissions",
         edits: [
-          edit('src/services/queue/batch-writer.ts', ' && isSamePrincipal(a.principal, b.principal)', ''),
+          edit('src/services/queue/queue-writer.ts', ' && isSamePrincipal(a.principal, b.principal)', ''),
         ],
         caughtBy: [
           unit(QUEUE_TESTS, 'callers - a batch has one caller and namespace; a named request goes alone'),

@@ -317,7 +317,7 @@ export const STORAGE: readonly Bug[] = [
     ],
     reason:
       'Since the log has files of its own, one write brings the snapshot and drops the entries before it ' +
-      '(src/raft/log/segments/batch.ts). A log of 5bd3c95 may have been left so.',
+      '(src/raft/log/segments/write-record.ts). A log of 5bd3c95 may have been left so.',
   },
   {
     id: 'B31',

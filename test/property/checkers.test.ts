@@ -5,17 +5,17 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { createPrng, type Prng } from '../../src/base/index.ts'
-import { type BankInput, type BankOutput, checkBank } from '../../src/testing/checkers/bank.ts'
-import { type CounterInput, type CounterOutput, checkCounter } from '../../src/testing/checkers/counter.ts'
-import { describeResult, type History, type Operation } from '../../src/testing/checkers/history.ts'
-import { checkLinearizability } from '../../src/testing/checkers/linearizability.ts'
+import { type BankInput, type BankOutput, checkBank } from '../checkers/bank.ts'
+import { type CounterInput, type CounterOutput, checkCounter } from '../checkers/counter.ts'
+import { describeResult, type History, type Operation } from '../checkers/history.ts'
+import { checkLinearizability } from '../checkers/linearizability.ts'
 import {
   checkListAppend,
   type ListAppendHistory,
   type ListAppendInput,
   type ListAppendOutput,
   type ListAppendStep,
-} from '../../src/testing/checkers/list-append.ts'
+} from '../checkers/list-append.ts'
 import {
   casRegister,
   growOnlySet,
@@ -25,8 +25,8 @@ import {
   type RegisterInput,
   type SetInput,
   type Value,
-} from '../../src/testing/checkers/models.ts'
-import { checkSet } from '../../src/testing/checkers/set.ts'
+} from '../checkers/models.ts'
+import { checkSet } from '../checkers/set.ts'
 import { runs } from '../runs.ts'
 import { isLinearizable, lists, untimed } from '../unit/testing/checkers/naive.ts'
 

@@ -1,8 +1,8 @@
 import { APP_OPTIONS_LEVEL, DETERMINISM_LEVEL } from '../../base/index.ts'
 import { newClient } from '../../client/index.ts'
 import {
-  batchesOf,
   encodeChunks,
+  groupChunks,
   isGatewayPath,
   isReserved,
   type Switched,
@@ -53,7 +53,7 @@ export async function deployProject(
     io.error(OWN_MIGRATOR)
   if (code.server !== undefined) await warnOfHiddenRoutes(project.routes ?? [], io)
   const due = await missingOf(client, chunks)
-  await upload(client, isLevel7 ? batchesOf(due) : due.map((chunk) => [chunk]), io)
+  await upload(client, isLevel7 ? groupChunks(due) : due.map((chunk) => [chunk]), io)
   if (project.migrations !== undefined && !(await migrate(client, project.migrations, options, io)))
     return undefined
   const isStrict = options.strict === true || project.strict === true

@@ -15,9 +15,9 @@ import {
   importSummary,
   planImport,
   prefersTransaction,
-  quoteString,
   readImportTarget,
-} from '../../sql/portable/index.ts'
+} from '../../import/index.ts'
+import { quoteString } from '../../sql/portable/index.ts'
 import { type CommandArguments, type DotCommand, expandHome, usageError } from './dot-command.ts'
 import { loadStatements, TransactionSize } from './large-transaction.ts'
 import { renderRows } from './render.ts'

@@ -1,5 +1,6 @@
 /** Watches a script that `pg_dump` wrote for values that SQLite would store differently. */
-import { fitsSqlite, type SqlWord, unquote, wordsOf } from '../../sql/portable/index.ts'
+import { fitsSqlite } from '../../import/index.ts'
+import { type SqlWord, unquote, wordsOf } from '../../sql/portable/index.ts'
 
 /** Not by its first comment, which Supabase's command strips, and which a converted dump may still have. */
 export const POSTGRES_DUMP =

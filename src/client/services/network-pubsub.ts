@@ -40,8 +40,8 @@ import {
   TopicMembers,
   TopicNames,
 } from '../../wire/index.ts'
-import { BATCHED_BYTES_MAX, type MessageBatch, MessageBatches, type SentBatch } from './message-batches.ts'
 import { ResumedStream } from './network-feed.ts'
+import { BATCHED_BYTES_MAX, type PublishBuffer, PublishBuffers, type SentBuffer } from './publish-buffers.ts'
 import {
   type NetworkCallOptions,
   type NetworkWriteOptions,
@@ -164,7 +164,7 @@ interface StreamOptions extends Omit<NetworkSubscribeOptions, 'onEvent'> {
 }
 
 export class RemotePubSub extends RemoteService implements NetworkPubSub {
-  readonly #batches = new MessageBatches({ send: (batch) => this.#publishAll(batch) })
+  readonly #batches = new PublishBuffers({ send: (batch) => this.#publishAll(batch) })
 
   /** Publishes a message. Deliberately not `async`, so that all messages of a batch can return the same promise. */
   publish(topic: string, data: NetworkBytes, options: NetworkPublishOptions = {}): Promise<void> {
@@ -191,7 +191,7 @@ export class RemotePubSub extends RemoteService implements NetworkPubSub {
     topic: string,
     data: Uint8Array,
     options: NetworkPublishOptions,
-  ): SentBatch | Promise<PublishReceipt> {
+  ): SentBuffer | Promise<PublishReceipt> {
     const {
       namespace = this.context.namespace,
       timeoutMs = this.context.timeoutMs,
@@ -209,7 +209,7 @@ export class RemotePubSub extends RemoteService implements NetworkPubSub {
     return receiptOf(await this.changeKeyed(method, request, options, 'pubsub/repeat'))
   }
 
-  async #publishAll({ messages, request, ...options }: MessageBatch): Promise<PublishReceipt> {
+  async #publishAll({ messages, request, ...options }: PublishBuffer): Promise<PublishReceipt> {
     // A batch of one message has the same encoding as a plain publish request.
     if (messages === 1) return await this.#publish(request, options)
     const link = this.context.link()

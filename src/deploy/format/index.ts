@@ -1,4 +1,4 @@
-export * from './chunk-batch.ts'
+export * from './chunk-groups.ts'
 export * from './code-tree.ts'
 export * from './content.ts'
 export * from './database-variables.ts'

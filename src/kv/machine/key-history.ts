@@ -3,7 +3,7 @@
  * The stream exists only while the subscribers' nodes hold a lease on it. The lease is stored as a key with a TTL.
  */
 import { concat, isStorableNamespace, keyText, namespacePrefix, splitStoredKey } from '../keys.ts'
-import type { OpenStream, StreamBatch, StreamMoment } from '../streams/stream-batch.ts'
+import type { OpenStream, StreamMoment, StreamUpdates } from '../streams/stream-updates.ts'
 import type { KeysFollowed, KvKeyChange, KvResult, StreamName } from '../types.ts'
 import type { TouchedKey } from './touched-key.ts'
 
@@ -38,11 +38,11 @@ interface ObservedCommand {
 
 /** Records a batch's key changes in the change history of each namespace that has one. */
 export class KeyHistories {
-  readonly #batch: StreamBatch
+  readonly #batch: StreamUpdates
   readonly #touch: (storedKey: Uint8Array) => TouchedKey
   readonly #streams = new Map<string, OpenStream>()
 
-  constructor(batch: StreamBatch, touch: (storedKey: Uint8Array) => TouchedKey) {
+  constructor(batch: StreamUpdates, touch: (storedKey: Uint8Array) => TouchedKey) {
     this.#batch = batch
     this.#touch = touch
   }

@@ -5,7 +5,7 @@ import type { KvDatabase, KvDatabaseOperation } from '../leveldb/database.ts'
 import { StoredStreams } from '../streams/stored-streams.ts'
 import type { KvApplyItem, KvResult } from '../types.ts'
 import { type AppliedMark, putApplied } from './applied.ts'
-import { CommandBatch } from './command-batch.ts'
+import { CommandGroup } from './command-group.ts'
 import { applySteps, firstToExpire, isExpiry } from './expiry.ts'
 import { advance, type KvClock } from './log-clock.ts'
 import { isPurgeMarker, nextPurgeStep } from './purge.ts'
@@ -91,7 +91,7 @@ export class KvState {
     const marker = due.find(isPurgeMarker)
     if (marker !== undefined) due.length = due.indexOf(marker) + 1
     const step = marker && (await nextPurgeStep(db, marker))
-    const batch = new CommandBatch([], clock)
+    const batch = new CommandGroup([], clock)
     const expiry = batch.expire(due)
     const purges = step ? [batch.purge(step)] : []
     if (change?.action === 'DELETE') purges.push(batch.purge({ namespace: change.namespace, keys: [] }))
@@ -121,7 +121,7 @@ export class KvState {
   async #applyCommands(db: KvDatabase, items: readonly KvApplyItem[]): Promise<readonly Outcome[]> {
     const last = items.at(-1)
     if (last === undefined) return []
-    const batch = new CommandBatch(items, this.#clock)
+    const batch = new CommandGroup(items, this.#clock)
     const requests = new RequestBatch(this.history, this.records)
     // Any failure in this block is fatal to the store, because the in-memory request outcomes may then be ahead of the
     // database.
@@ -135,7 +135,7 @@ export class KvState {
 
   async #write(
     db: KvDatabase,
-    batch: CommandBatch,
+    batch: CommandGroup,
     { index, operations }: { readonly index: number; readonly operations: readonly KvDatabaseOperation[] },
   ): Promise<void> {
     assert(index > this.#applied, 'an entry is applied once')

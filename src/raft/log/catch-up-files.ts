@@ -2,7 +2,7 @@
 import { mkdir, readFile, rm, statfs, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Callback, CatchUpStore } from '../types.ts'
-import { decodeBatch, encodeBatch } from './segments/batch.ts'
+import { decodeWriteRecord, encodeWriteRecord } from './segments/write-record.ts'
 
 /** Disk space reserved for the log and the databases, because a full disk stops the node. */
 const FREE_BYTES_MIN = 1024 ** 3
@@ -38,9 +38,9 @@ export async function openCatchUpFiles(
         if (bavail * bsize < freeBytesMin) throw new Error('the disk is nearly full')
         const last = first + entries.length - 1
         const batch = { first, last, entries, hardState: undefined, snapshot: undefined, writesBefore: 0 }
-        await writeFile(pathOf(first), Buffer.concat(encodeBatch(batch)), { mode: 0o600 })
+        await writeFile(pathOf(first), Buffer.concat(encodeWriteRecord(batch)), { mode: 0o600 })
       }),
-    read: (first, done) => run(done, async () => decodeBatch(await readFile(pathOf(first))).entries),
+    read: (first, done) => run(done, async () => decodeWriteRecord(await readFile(pathOf(first))).entries),
     remove: (first, done) => run(done, () => rm(pathOf(first), { force: true })),
     close: async () => {
       await Promise.all(running)

@@ -38,14 +38,14 @@ import {
 import { inspectRequest } from '../../sql/index.ts'
 import { entryBytesOf } from '../imports/large-requests.ts'
 import {
-  BatchWriter,
   batchLength,
   heldBytesOf,
   type QueuedOptions,
   type QueuedRequest,
+  QueueWriter,
   type RepeatableWrites,
   WRITE_BATCH_BYTES_MAX,
-} from './batch-writer.ts'
+} from './queue-writer.ts'
 
 type QueueSettings = Pick<WriteQueueStatus, 'capacity' | 'batchSize' | 'timeoutMs' | 'transaction'>
 
@@ -77,7 +77,7 @@ interface Waiter {
 export class QueuedWrites implements GuardedWriteQueue {
   readonly #components: QueuedWritesComponents
   readonly #init: QueueSettings
-  readonly #writer: BatchWriter
+  readonly #writer: QueueWriter
   /** Accepted writes in FIFO order. In-flight writes stay at the front until they complete. */
   #items: Item[] = []
   #bytes = 0
@@ -97,7 +97,7 @@ export class QueuedWrites implements GuardedWriteQueue {
   constructor(components: QueuedWritesComponents, init: QueueSettings) {
     this.#components = components
     this.#init = init
-    this.#writer = new BatchWriter(components, {
+    this.#writer = new QueueWriter(components, {
       transaction: init.transaction,
       signal: this.#abort.signal,
       drainEnding: this.#drainEnding.signal,

@@ -17,8 +17,8 @@ import {
   checkSqlSize,
   DEVICE_BATCH_MAX,
   DEVICE_SEED_BYTES,
-  type DeviceBatch,
   type DeviceProblem,
+  type DeviceUpload,
   deviceAnswerOf,
   rejectedWritesOf,
   type SqlResult,
@@ -74,7 +74,7 @@ export function ignoringClaims(all: DeviceWrites, ignoredClaims: readonly string
   return { ...all, writes }
 }
 
-function problemOf({ id, known, writes }: DeviceBatch): string | undefined {
+function problemOf({ id, known, writes }: DeviceUpload): string | undefined {
   if (!DEVICE_ID.test(id)) return 'its id must be 32 hexadecimal digits'
   if (writes.length === 0 || writes.length > DEVICE_BATCH_MAX) {
     return `there must be 1 to ${DEVICE_BATCH_MAX}, not ${writes.length}`

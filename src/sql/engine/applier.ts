@@ -21,11 +21,11 @@ import { VISITOR } from '../portable/index.ts'
 import { RowKeeper } from '../statements/row-keeper.ts'
 import { devicesIn, recordingUndone } from '../sync/restored-devices.ts'
 import type { SqlApplyItem, SqlCommand, SqlLoad, SqlResult } from '../types.ts'
-import { BatchMemory } from './batch-memory.ts'
 import { type Database, TRIAL_STOPPED } from './database.ts'
 import type { EngineReadOptions } from './database-reads.ts'
 import type { Databases } from './databases.ts'
 import { crashedPartOf } from './entry-parts.ts'
+import { HeldResults } from './held-results.ts'
 import type { SqlState } from './replicated-state.ts'
 import { decodeBranch, decodeSqlParts } from './request-codec.ts'
 import type { Sharing, SharingItem } from './sharing.ts'
@@ -47,7 +47,7 @@ export class SqlApplier {
   readonly #onEntry: ((index: number) => void) | undefined
   /** The databases that the current batch has used. */
   readonly #touched = new Set<Database>()
-  #memory = new BatchMemory()
+  #memory = new HeldResults()
 
   constructor(state: SqlState, sharing: Sharing, onEntry?: (index: number) => void) {
     this.#onEntry = onEntry
@@ -59,7 +59,7 @@ export class SqlApplier {
    * See `SqlMachine.apply`. Items that share a transaction belong to one namespace, and each is charged an equal part
    * of the transaction's time.
    */
-  apply(items: readonly EngineItem[], timesMs?: number[], memory = new BatchMemory()): SqlOutcome[] {
+  apply(items: readonly EngineItem[], timesMs?: number[], memory = new HeldResults()): SqlOutcome[] {
     this.#memory = memory
     const outcomes: SqlOutcome[] = []
     let lapMs = performance.now()

@@ -27,10 +27,10 @@ import { type ReplicaReading, readForReplica } from '../sync/replica-reader.ts'
 import { AnalysisCache } from '../text/analysis-cache.ts'
 import type { SqlBuild, SqlOperations, SqlResult, SqlStatement, SqlStats } from '../types.ts'
 import { type EngineItem, SqlApplier, type SqlOutcome } from './applier.ts'
-import type { BatchMemory } from './batch-memory.ts'
 import { Database } from './database.ts'
 import type { EngineReadOptions } from './database-reads.ts'
 import type { Databases, DatabasesDisk } from './databases.ts'
+import type { HeldResults } from './held-results.ts'
 import { databaseComponents } from './open-database.ts'
 import type { Publication } from './publication.ts'
 import {
@@ -124,7 +124,7 @@ export class SqlEngine implements SqlOperations {
     items: readonly EngineItem[],
     readers?: ReaderVersions,
     timesMs?: number[],
-    memory?: BatchMemory,
+    memory?: HeldResults,
   ): SqlOutcome[] {
     const { databases } = this.#state.check()
     if (readers !== undefined) databases.readers = readers

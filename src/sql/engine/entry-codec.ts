@@ -10,7 +10,7 @@ import { ByteReader, checkEnd, messageEnd, skipField, unreadableCommand } from '
 import { ByteWriter } from '../bytes/byte-writer.ts'
 import { PackedStatement, readParameter, writeParameter } from '../bytes/packed-statement.ts'
 import { asTyped, isTyped, type RowCaller, rowCallerFromWire, rowCallerToWire } from '../portable/index.ts'
-import { readDeviceBatch, writeDeviceBatch } from '../sync/batch-codec.ts'
+import { readDeviceUpload, writeDeviceUpload } from '../sync/upload-codec.ts'
 import type { SqlCommand, SqlEntryItem, SqlMode, SqlParameter, SqlParts, SqlStatement } from '../types.ts'
 
 export interface SqlEntry {
@@ -95,7 +95,7 @@ export function encodeSqlEntry({ request, command }: SqlEntry): Uint8Array<Array
   if (command.device !== undefined) {
     writer.byte(REQUEST.device)
     const deviceFrom = writer.open()
-    writeDeviceBatch(writer, command.device)
+    writeDeviceUpload(writer, command.device)
     writer.close(deviceFrom)
   }
   putCount(REQUEST.countsWork, Number(command.countsWork ?? false))
@@ -349,7 +349,7 @@ export class SqlEntryDecoder {
           command.caller = readCaller(reader)
           break
         case REQUEST.device:
-          command.device = readDeviceBatch(reader)
+          command.device = readDeviceUpload(reader)
           break
         case REQUEST.countsWork:
           command.countsWork = reader.count() !== 0

@@ -1,9 +1,5 @@
-/** SQL text, CSV and row formats without SQLite, shared by nodes, clients and browsers. */
+/** SQL text and row formats without SQLite, shared by nodes, clients and browsers. */
 export * from './batch.ts'
-export { consoleField } from './csv-exports.ts'
-export * from './csv-import.ts'
-export { fitsSqlite } from './csv-numbers.ts'
-export * from './csv-target.ts'
 export * from './denials.ts'
 export * from './foreign-keys.ts'
 export * from './implicit-rowids.ts'

@@ -26,7 +26,7 @@ import { type ClaimUse, changedClaims, replacedClaims } from '../row-security/ch
 import type { SqliteSession } from '../session/session.ts'
 import type { AnalysisCache } from '../text/analysis-cache.ts'
 import { RULES_TABLE } from '../text/sql-filter.ts'
-import type { DeviceBatch, SqlCommand, SqlResult, SqlStatement } from '../types.ts'
+import type { DeviceUpload, SqlCommand, SqlResult, SqlStatement } from '../types.ts'
 import { blindCascadeCheck } from './blind-cascades.ts'
 import { type CurrentColumns, columnConflict } from './column-conflicts.ts'
 import { columnHistoryOf } from './column-history.ts'
@@ -71,7 +71,7 @@ interface DeviceAnswer {
   readonly last: number
 }
 
-type Write = DeviceBatch['writes'][number]
+type Write = DeviceUpload['writes'][number]
 
 /** Why a write is rejected. */
 interface Problem extends Omit<RejectionRecord, 'number'> {
@@ -128,7 +128,7 @@ export function deviceWritesMax({
 
 export function applyDeviceWrites(
   target: DeviceTarget,
-  command: SqlCommand & { readonly device: DeviceBatch },
+  command: SqlCommand & { readonly device: DeviceUpload },
   recorder: ChangeRecorder | undefined,
 ): SqlResult[] | undefined {
   try {
@@ -149,7 +149,7 @@ export function applyDeviceWrites(
 class DeviceWrites {
   readonly #target: DeviceTarget
   readonly #command: SqlCommand
-  readonly #batch: DeviceBatch
+  readonly #batch: DeviceUpload
   /** The writes that an operator has skipped. */
   readonly #skipped: ReadonlySet<Write>
   readonly #recorder: ChangeRecorder | undefined
@@ -164,7 +164,7 @@ class DeviceWrites {
 
   constructor(
     target: DeviceTarget,
-    { device, rejection, skippedParts, ...command }: SqlCommand & { readonly device: DeviceBatch },
+    { device, rejection, skippedParts, ...command }: SqlCommand & { readonly device: DeviceUpload },
     recorder: ChangeRecorder | undefined,
   ) {
     this.#target = target

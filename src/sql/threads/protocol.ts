@@ -2,7 +2,7 @@
 import type { Worker } from 'node:worker_threads'
 import { type CallAnswer, type Callable, CallClient, type CallError, type Remote } from '../../base/index.ts'
 import type { OutcomeLimits, RequestOutcome } from '../../raft/dedup/index.ts'
-import type { PackedItems } from '../engine/apply-batch.ts'
+import type { PackedItems } from '../engine/packed-entries.ts'
 import type { Publication } from '../engine/publication.ts'
 import type { SharedPageFile } from '../pages/page-disk.ts'
 import type { ReaderVersions } from '../pages/versions.ts'

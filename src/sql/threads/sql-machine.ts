@@ -16,7 +16,7 @@ import { Outbox } from '../../base/system/index.ts'
 import type { OutcomeLimits, RequestOutcome } from '../../raft/dedup/index.ts'
 import { PragmaMarks } from '../batches/pragma-marks.ts'
 import { draftConflict } from '../drafts/draft-session.ts'
-import { packItems, unpackOutcomes } from '../engine/apply-batch.ts'
+import { packItems, unpackOutcomes } from '../engine/packed-entries.ts'
 import { engineFailed, hasInternalError, notRunning } from '../errors.ts'
 import {
   checkSqlSize,

@@ -4,10 +4,10 @@
  */
 import { assert, type CallMessage, CallServer, toCallError } from '../../base/index.ts'
 import type { RequestOutcome } from '../../raft/dedup/index.ts'
-import { type PackedOutcomes, packOutcomes, unpackItems } from '../engine/apply-batch.ts'
-import { BatchMemory } from '../engine/batch-memory.ts'
 import type { SqlEngine } from '../engine/engine.ts'
 import { SqlEntryDecoder } from '../engine/entry-codec.ts'
+import { HeldResults } from '../engine/held-results.ts'
+import { type PackedOutcomes, packOutcomes, unpackItems } from '../engine/packed-entries.ts'
 import type {
   EngineCheckpoint,
   EngineDigest,
@@ -54,7 +54,7 @@ function engineCalls(engine: SqlEngine, digests: DigestQueue) {
       digests.stateChanges()
       const outcomes: RequestOutcome<readonly SqlResult[]>[] = []
       const timesMs: number[] = []
-      const memory = new BatchMemory(RESULT_MEMORY.batch)
+      const memory = new HeldResults(RESULT_MEMORY.batch)
       for (const group of unpackItems(items, entries)) {
         for (const outcome of engine.apply(group, readers, timesMs, memory)) outcomes.push(outcome)
       }

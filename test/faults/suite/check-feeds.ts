@@ -9,7 +9,7 @@ import {
   type CheckResult,
   type History,
   precedes,
-} from '../../../src/testing/checkers/history.ts'
+} from '../../checkers/history.ts'
 
 export type FeedInput =
   /** Every number is sent once. */

@@ -1,6 +1,6 @@
 /** Checks that only valid API keys were accepted, and none that was revoked some time ago. */
 
-import type { Anomaly, CheckResult, History, OkOperation } from '../../../src/testing/checkers/history.ts'
+import type { Anomaly, CheckResult, History, OkOperation } from '../../checkers/history.ts'
 
 export type KeyInput = { readonly type: 'issue' } | { readonly type: 'use' | 'revoke'; readonly id: string }
 

@@ -10,7 +10,7 @@ import {
   type History,
   isOk,
   type OkOperation,
-} from '../../../src/testing/checkers/history.ts'
+} from '../../checkers/history.ts'
 
 export interface LeaseInput {
   readonly type: 'hold'

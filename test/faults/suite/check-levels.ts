@@ -10,7 +10,7 @@ import {
   type History,
   type OkOperation,
   precedes,
-} from '../../../src/testing/checkers/history.ts'
+} from '../../checkers/history.ts'
 
 export type LevelInput =
   | { readonly type: 'write'; readonly value: number }

@@ -3,7 +3,7 @@
  * has had, none is older than the previous one, and the last one matches the final table.
  */
 
-import type { Anomaly, CheckResult, History } from '../../../src/testing/checkers/history.ts'
+import type { Anomaly, CheckResult, History } from '../../checkers/history.ts'
 
 /** The number of rows in a result, the newest first. */
 export const LATEST = 10

@@ -3,7 +3,7 @@
  * the same transaction. So the ledger that comes with a read settles unknown outcomes, and every row has one right value.
  */
 
-import type { Anomaly, CheckResult, History } from '../../../src/testing/checkers/history.ts'
+import type { Anomaly, CheckResult, History } from '../../checkers/history.ts'
 
 export interface PageUpdate {
   readonly type: 'update'

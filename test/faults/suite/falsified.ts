@@ -5,7 +5,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { AnyOperation } from '../../../src/testing/checkers/history.ts'
+import type { AnyOperation } from '../../checkers/history.ts'
 import {
   bankWords,
   counterWords,

@@ -1,6 +1,6 @@
 /** Conditions in addition to the clients' histories: progress, live processes, clean logs, bounded memory. */
 import { availableParallelism, loadavg } from 'node:os'
-import type { AnyOperation, CheckResult } from '../../../src/testing/checkers/history.ts'
+import type { AnyOperation, CheckResult } from '../../checkers/history.ts'
 import type { Verdict } from './judge.ts'
 import type { HostNode, ProcessUsage } from './node.ts'
 import type { FaultWindow } from './timeline.ts'

@@ -1,23 +1,12 @@
 /** Judges recorded histories: at the end of a run, and again when there are newer checkers. */
 
-import {
-  type BankInput,
-  type BankOptions,
-  type BankOutput,
-  checkBank,
-} from '../../../src/testing/checkers/bank.ts'
-import { type CounterInput, type CounterOutput, checkCounter } from '../../../src/testing/checkers/counter.ts'
-import type { AnyOperation, CheckResult, History } from '../../../src/testing/checkers/history.ts'
-import { checkLinearizability } from '../../../src/testing/checkers/linearizability.ts'
-import { checkListAppend, type ListAppendHistory } from '../../../src/testing/checkers/list-append.ts'
-import {
-  type KvInput,
-  type KvOutput,
-  kvMap,
-  type SetInput,
-  type SetOutput,
-} from '../../../src/testing/checkers/models.ts'
-import { checkSet } from '../../../src/testing/checkers/set.ts'
+import { type BankInput, type BankOptions, type BankOutput, checkBank } from '../../checkers/bank.ts'
+import { type CounterInput, type CounterOutput, checkCounter } from '../../checkers/counter.ts'
+import type { AnyOperation, CheckResult, History } from '../../checkers/history.ts'
+import { checkLinearizability } from '../../checkers/linearizability.ts'
+import { checkListAppend, type ListAppendHistory } from '../../checkers/list-append.ts'
+import { type KvInput, type KvOutput, kvMap, type SetInput, type SetOutput } from '../../checkers/models.ts'
+import { checkSet } from '../../checkers/set.ts'
 import { checkFeed } from './check-feeds.ts'
 import { checkKeys } from './check-keys.ts'
 import { checkLeases } from './check-leases.ts'

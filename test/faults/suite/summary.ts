@@ -1,6 +1,6 @@
 /** Prints the results of a run to the terminal. */
 import { join } from 'node:path'
-import { describeResult } from '../../../src/testing/checkers/history.ts'
+import { describeResult } from '../../checkers/history.ts'
 import { describeLeftOut, type LeftOut } from './left-out.ts'
 import { commandOf, type RunOptions } from './options.ts'
 import { PAGE } from './report/index.ts'

@@ -4,7 +4,7 @@
  * order of its device, or to be refused with a reason.
  */
 import { NEWEST_LEVEL, type Prng } from '../../../src/base/index.ts'
-import { type DeviceBatch, deviceAnswerOf, type SqlStatement } from '../../../src/sql/index.ts'
+import { type DeviceUpload, deviceAnswerOf, type SqlStatement } from '../../../src/sql/index.ts'
 import { statement } from './sql-body.ts'
 import { Violation } from './violation.ts'
 import {
@@ -73,7 +73,7 @@ export class DeviceWorkload implements Workload {
     const first = last === 1 ? 1 : Math.max(2, known + 1 - prng.between(0, 3))
     if (first <= device.sent) this.#happened('device: writes sent again')
     device.sent = last
-    const writes: DeviceBatch['writes'][number][] = []
+    const writes: DeviceUpload['writes'][number][] = []
     const statements: SqlStatement[] = []
     for (let number = first; number <= last; number++) {
       const own = number === 1 ? [] : statementsOf(device, number)

@@ -1,9 +1,9 @@
 /** Reads, writes and compare-and-swaps of a few keys, checked for linearizability key by key. */
 import type { Prng } from '../../../src/base/index.ts'
 import type { KvOperation } from '../../../src/kv/operations/index.ts'
-import { HistoryRecorder, type OpenOperation } from '../../../src/testing/checkers/history.ts'
-import { checkLinearizability } from '../../../src/testing/checkers/linearizability.ts'
-import { type KvInput, type KvOutput, kvMap } from '../../../src/testing/checkers/models.ts'
+import { HistoryRecorder, type OpenOperation } from '../../checkers/history.ts'
+import { checkLinearizability } from '../../checkers/linearizability.ts'
+import { type KvInput, type KvOutput, kvMap } from '../../checkers/models.ts'
 import {
   type ClientOperation,
   judged,

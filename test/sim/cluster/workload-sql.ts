@@ -6,15 +6,11 @@
  */
 import { NEWEST_LEVEL, type Prng } from '../../../src/base/index.ts'
 import type { SqlResult, SqlStatement, SqlValue } from '../../../src/sql/index.ts'
-import { type CounterInput, type CounterOutput, checkCounter } from '../../../src/testing/checkers/counter.ts'
-import { HistoryRecorder, type OpenOperation } from '../../../src/testing/checkers/history.ts'
-import {
-  checkListAppend,
-  type ListAppendInput,
-  type ListAppendOutput,
-} from '../../../src/testing/checkers/list-append.ts'
-import type { SetInput, SetOutput } from '../../../src/testing/checkers/models.ts'
-import { checkSet } from '../../../src/testing/checkers/set.ts'
+import { type CounterInput, type CounterOutput, checkCounter } from '../../checkers/counter.ts'
+import { HistoryRecorder, type OpenOperation } from '../../checkers/history.ts'
+import { checkListAppend, type ListAppendInput, type ListAppendOutput } from '../../checkers/list-append.ts'
+import type { SetInput, SetOutput } from '../../checkers/models.ts'
+import { checkSet } from '../../checkers/set.ts'
 import type { WriteBody } from './requests.ts'
 import { sqlBody, statement } from './sql-body.ts'
 import {

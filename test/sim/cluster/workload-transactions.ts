@@ -1,8 +1,8 @@
 /** Lists and a bank in interactive transactions, see test/transaction-workloads.ts. */
 import { DEFAULT_NAMESPACE, type Prng } from '../../../src/base/index.ts'
-import { checkBank } from '../../../src/testing/checkers/bank.ts'
-import type { OpenOperation } from '../../../src/testing/checkers/history.ts'
-import { checkListAppend } from '../../../src/testing/checkers/list-append.ts'
+import { checkBank } from '../../checkers/bank.ts'
+import type { OpenOperation } from '../../checkers/history.ts'
+import { checkListAppend } from '../../checkers/list-append.ts'
 import {
   balancesOf,
   INITIAL_BALANCES,

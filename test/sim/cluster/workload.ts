@@ -2,7 +2,7 @@
 import type { BatchService } from '../../../src/api/index.ts'
 import type { Prng } from '../../../src/base/index.ts'
 import type { ReadScope } from '../../../src/raft/index.ts'
-import { type CheckResult, describeResult } from '../../../src/testing/checkers/history.ts'
+import { type CheckResult, describeResult } from '../../checkers/history.ts'
 import type { RealMachines } from './machine.ts'
 import type { WriteBody, WriteResult } from './requests.ts'
 import { Violation } from './violation.ts'

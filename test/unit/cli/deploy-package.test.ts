@@ -7,10 +7,10 @@ import { nativeWarnings } from '../../../src/cli/deploy/code/native-modules.ts'
 import { codeOf, packageOf } from '../../../src/cli/deploy/package.ts'
 import { readProject } from '../../../src/cli/deploy/project.ts'
 import {
-  batchesOf,
   decodeChunks,
   deployKeyOf,
   encodeChunks,
+  groupChunks,
   needsLevel7,
 } from '../../../src/deploy/format/index.ts'
 
@@ -249,7 +249,7 @@ test('native modules - warns unless one build of a package fits', () => {
 
 test('chunk batches - fit a request, and a cut one is rejected', () => {
   const sizes = [...Array(201).fill(3), 2 ** 19, 2 ** 19, 2 ** 20]
-  const batches = batchesOf(sizes.map((size, i) => Buffer.alloc(size, i)))
+  const batches = groupChunks(sizes.map((size, i) => Buffer.alloc(size, i)))
   expect(batches.map(({ length }) => length)).toEqual([200, 2, 1, 1])
   const body = encodeChunks(batches[0])
   expect(decodeChunks(body)).toEqual(batches[0])

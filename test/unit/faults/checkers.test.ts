@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import type { Operation } from '../../../src/testing/checkers/history.ts'
+import type { Operation } from '../../checkers/history.ts'
 import { checkFeed, type FeedInput, type FeedOutput } from '../../faults/suite/check-feeds.ts'
 import { checkKeys, type KeyInput } from '../../faults/suite/check-keys.ts'
 import { checkLeases, type LeaseInput, type LeaseOutput } from '../../faults/suite/check-leases.ts'

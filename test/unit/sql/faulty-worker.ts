@@ -1,8 +1,8 @@
 /** The SQL workers, which crash when they run a statement with a certain text. */
 import { parentPort, workerData } from 'node:worker_threads'
-import { unpackItems } from '../../../src/sql/engine/apply-batch.ts'
 import { SqlEngine } from '../../../src/sql/engine/engine.ts'
 import { SqlEntryDecoder } from '../../../src/sql/engine/entry-codec.ts'
+import { unpackItems } from '../../../src/sql/engine/packed-entries.ts'
 import { compileSqlite } from '../../../src/sql/sqlite/sqlite-binary.ts'
 import type { ApplyArgs, WorkerData } from '../../../src/sql/threads/protocol.ts'
 import { ReadEngine, ReaderHost } from '../../../src/sql/threads/reader-host.ts'

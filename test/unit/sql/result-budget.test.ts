@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { KEPT, SYSTEM_NAMESPACE } from '../../../src/base/index.ts'
 import { settle } from '../../../src/cluster/log/requests.ts'
-import { BatchMemory } from '../../../src/sql/engine/batch-memory.ts'
+import { HeldResults } from '../../../src/sql/engine/held-results.ts'
 import { batchRequest } from '../../../src/sql/index.ts'
 import { SQL_MESSAGE_LENGTH_MAX } from '../../../src/sql/limits.ts'
 import { NEW_SESSION } from '../../../src/sql/portable/index.ts'
@@ -131,7 +131,7 @@ describe("a node's own memory", () => {
         ...{ statements: statementsOf([sql].flat()), ...more },
       },
     }))
-    const outcomes = db.engine.apply(items, undefined, undefined, new BatchMemory(memory))
+    const outcomes = db.engine.apply(items, undefined, undefined, new HeldResults(memory))
     other.engine.apply(items)
     expect(db.digest()).toBe(other.digest())
     return outcomes

@@ -1,7 +1,7 @@
 /** The order of the worker's answers. The test runs the turns of its event loop. */
 import { describe, expect, it, vi } from 'vitest'
 import type { CallAnswer } from '../../../src/base/index.ts'
-import { packItems } from '../../../src/sql/engine/apply-batch.ts'
+import { packItems } from '../../../src/sql/engine/packed-entries.ts'
 import { SQL_DIGESTS_MAX } from '../../../src/sql/limits.ts'
 import { DigestQueue, WorkerHost } from '../../../src/sql/threads/worker-host.ts'
 import { NAMESPACE, stmt, TestEngine } from './support.ts'

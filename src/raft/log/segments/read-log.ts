@@ -8,10 +8,10 @@
 import { errorMessage } from '../../../base/index.ts'
 import type { Entry, HardState, SnapshotMeta } from '../../core/types.ts'
 import { damagedLog, type RaftStorageError } from '../errors.ts'
-import { decodeBatch, type LogBatch } from './batch.ts'
 import { type LogFile, type LogFiles, type LogName, logNumber, segmentName } from './files.ts'
 import { ContentMemory, type FoundFrame, findFrame } from './frame.ts'
 import type { Outline } from './outline.ts'
+import { decodeWriteRecord, type WriteRecord } from './write-record.ts'
 
 export interface Segment {
   readonly number: number
@@ -95,7 +95,7 @@ async function readInPieces(file: LogFile, target: Uint8Array): Promise<void> {
 interface SegmentContent {
   readonly number: number
   readonly size: number
-  readonly writes: readonly { readonly batch: LogBatch; readonly end: number }[]
+  readonly writes: readonly { readonly batch: WriteRecord; readonly end: number }[]
   /** What follows the segment's last complete write, such as unused space, a torn write or corruption. */
   readonly rest:
     | Exclude<FoundFrame, { kind: 'whole' }>
@@ -104,14 +104,14 @@ interface SegmentContent {
 
 function contentOf(bytes: Uint8Array, log: number, number: number): SegmentContent {
   const segment = { number, size: bytes.byteLength }
-  const writes: { batch: LogBatch; end: number }[] = []
+  const writes: { batch: WriteRecord; end: number }[] = []
   const memory = new ContentMemory()
   let position = 0
   for (;;) {
     const found = findFrame(bytes, position, { log, file: number, write: writes.length + 1 }, memory)
     if (found.kind !== 'whole') return { ...segment, writes, rest: found }
     try {
-      writes.push({ batch: decodeBatch(found.content), end: found.end })
+      writes.push({ batch: decodeWriteRecord(found.content), end: found.end })
     } catch (cause) {
       return { ...segment, writes, rest: { kind: 'unknown', cause } }
     }
@@ -127,7 +127,7 @@ function hasWholeLog(contents: readonly SegmentContent[]): boolean {
 }
 
 /** The first index that the batch adds or replaces. */
-function startOf({ entries, last }: LogBatch): number {
+function startOf({ entries, last }: WriteRecord): number {
   return entries[0]?.index ?? last + 1
 }
 
@@ -173,7 +173,7 @@ class LogReader {
    * Checks that the previous segment is complete. A segment's first batch records how many batches the previous segment
    * holds. If that many were read, any unreadable data after them was only a torn write.
    */
-  #begin({ number }: Segment, { writesBefore }: LogBatch): void {
+  #begin({ number }: Segment, { writesBefore }: WriteRecord): void {
     const before = this.#tail?.segment.number === number - 1 ? this.#tail.writes : 0
     const isFirst = this.#segments.length === 1
     if (!isFirst && before !== writesBefore) {
@@ -185,7 +185,7 @@ class LogReader {
     this.#torn = false
   }
 
-  #add(batch: LogBatch, segment: Segment): void {
+  #add(batch: WriteRecord, segment: Segment): void {
     const start = startOf(batch)
     if (start <= this.#last) cutSegments(this.#segments, start)
     // Installing a snapshot may leave a gap before the next entries. In that case, drop all earlier entries.

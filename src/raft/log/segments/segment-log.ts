@@ -6,7 +6,6 @@ import { assert } from '../../../base/index.ts'
 import type { Entry, HardState, SnapshotMeta } from '../../core/types.ts'
 import { type Callback, type LogStore, type LogWrite, promised, type StoredLog } from '../../types.ts'
 import { damagedLog } from '../errors.ts'
-import { encodeBatch } from './batch.ts'
 import {
   type LogFile,
   type LogFiles,
@@ -21,6 +20,7 @@ import { afterCompaction, afterWrite, EMPTY_LOG, type Outline } from './outline.
 import { cutSegments, type ReadLog, readSegments, type Segment } from './read-log.ts'
 import { SEGMENT_BYTES, SEGMENT_BYTES_MAX, SegmentFiles } from './segment-files.ts'
 import { type ReadVote, VoteFile } from './vote-file.ts'
+import { encodeWriteRecord } from './write-record.ts'
 
 export interface SegmentLogInit extends LogName {
   /** An index that the log is known to have reached; if it ends before that, it is corrupt. @default 0 */
@@ -192,7 +192,7 @@ export class SegmentLog implements LogStore {
 
   #encode(next: Outline, entries: readonly Entry[], isFirst: boolean): Uint8Array[] {
     const { hardState, snapshot, first, last } = next
-    return encodeBatch({
+    return encodeWriteRecord({
       hardState,
       first,
       last,

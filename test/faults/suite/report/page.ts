@@ -1,5 +1,5 @@
 /** The report of a run: a single file that any browser can show, without a server, scripts or external resources. */
-import { type AnyOperation, describeOperation } from '../../../../src/testing/checkers/history.ts'
+import { type AnyOperation, describeOperation } from '../../../checkers/history.ts'
 import { CHECKS } from '../checks.ts'
 import type { RecordedHistory, Verdict } from '../judge.ts'
 import { commandOf } from '../options.ts'

@@ -1,5 +1,5 @@
 /** The clients' results, per second and per fault. */
-import type { AnyOperation } from '../../../../src/testing/checkers/history.ts'
+import type { AnyOperation } from '../../../checkers/history.ts'
 import type { FaultWindow } from '../timeline.ts'
 
 export interface Slice {

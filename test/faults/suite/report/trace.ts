@@ -1,7 +1,7 @@
 /**
  * Writes a run in the format of Chrome's traces, for ui.perfetto.dev, with a track for each client, nemesis and node.
  */
-import { describeOperation } from '../../../../src/testing/checkers/history.ts'
+import { describeOperation } from '../../../checkers/history.ts'
 import type { RecordedHistory } from '../judge.ts'
 import type { RunRecord } from '../run.ts'
 

@@ -1,6 +1,6 @@
 /** Transfers between accounts, in transactions over the HTTP API. */
-import type { BankInput, BankOutput } from '../../../../src/testing/checkers/bank.ts'
-import { HistoryRecorder } from '../../../../src/testing/checkers/history.ts'
+import type { BankInput, BankOutput } from '../../../checkers/bank.ts'
+import { HistoryRecorder } from '../../../checkers/history.ts'
 import { createTables, Refused, rowsOf, settle, type Workload, type WorkloadKind } from './workload.ts'
 
 const ACCOUNTS = ['ann', 'ben', 'cem', 'dua', 'eli']

@@ -1,7 +1,7 @@
 /** Additions that are repeated under the same request id, at another node, until their outcome is known. */
 import { DatabaseClientError } from '../../../../src/client/index.ts'
-import type { CounterInput, CounterOutput } from '../../../../src/testing/checkers/counter.ts'
-import { HistoryRecorder } from '../../../../src/testing/checkers/history.ts'
+import type { CounterInput, CounterOutput } from '../../../checkers/counter.ts'
+import { HistoryRecorder } from '../../../checkers/history.ts'
 import type { HostNode } from '../node.ts'
 import { createTables, rowsOf, settle, type Workload, type WorkloadKind } from './workload.ts'
 

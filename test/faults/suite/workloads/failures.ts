@@ -4,8 +4,8 @@
  * behind is a phantom in the set, and replicas that disagree fail the comparison at the end.
  */
 import { DebrosError } from '../../../../src/base/index.ts'
-import { HistoryRecorder } from '../../../../src/testing/checkers/history.ts'
-import type { SetInput, SetOutput } from '../../../../src/testing/checkers/models.ts'
+import { HistoryRecorder } from '../../../checkers/history.ts'
+import type { SetInput, SetOutput } from '../../../checkers/models.ts'
 import type { HostNode } from '../node.ts'
 import { NetworkClients } from './network-clients.ts'
 import {

@@ -1,6 +1,6 @@
 /** One client follows a kept topic, and another one the keys under a prefix, while others publish and write. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { HistoryRecorder } from '../../../../src/testing/checkers/history.ts'
+import { HistoryRecorder } from '../../../checkers/history.ts'
 import type { FeedInput, FeedOutput } from '../check-feeds.ts'
 import { NetworkClients } from './network-clients.ts'
 import { SETUP_MS, settle, UnexpectedAnswer, type Workload, type WorkloadKind } from './workload.ts'

@@ -1,7 +1,7 @@
 /** Stores and lists keys through the gateways. */
 
-import { HistoryRecorder } from '../../../../src/testing/checkers/history.ts'
-import type { SetInput, SetOutput } from '../../../../src/testing/checkers/models.ts'
+import { HistoryRecorder } from '../../../checkers/history.ts'
+import type { SetInput, SetOutput } from '../../../checkers/models.ts'
 import type { HostNode } from '../node.ts'
 import { settle, UnexpectedAnswer, type Workload, type WorkloadKind } from './workload.ts'
 

@@ -1,8 +1,8 @@
 /** The key-value store, over the client protocol: keys as registers, and counters that count every call once. */
 import { DebrosError } from '../../../../src/base/index.ts'
-import type { CounterInput, CounterOutput } from '../../../../src/testing/checkers/counter.ts'
-import { HistoryRecorder } from '../../../../src/testing/checkers/history.ts'
-import type { KvInput, KvOutput } from '../../../../src/testing/checkers/models.ts'
+import type { CounterInput, CounterOutput } from '../../../checkers/counter.ts'
+import { HistoryRecorder } from '../../../checkers/history.ts'
+import type { KvInput, KvOutput } from '../../../checkers/models.ts'
 import { NetworkClients } from './network-clients.ts'
 import { settle, UnexpectedAnswer, type Workload, type WorkloadKind } from './workload.ts'
 

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Prng } from '../../../../src/base/index.ts'
 import type { NetworkLock } from '../../../../src/client/index.ts'
-import { HistoryRecorder } from '../../../../src/testing/checkers/history.ts'
+import { HistoryRecorder } from '../../../checkers/history.ts'
 import type { LeaseInput, LeaseOutput } from '../check-leases.ts'
 import { NetworkClients } from './network-clients.ts'
 import { settle, type Workload, type WorkloadKind } from './workload.ts'

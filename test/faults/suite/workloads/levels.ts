@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { Agent, get } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { HistoryRecorder } from '../../../../src/testing/checkers/history.ts'
+import { HistoryRecorder } from '../../../checkers/history.ts'
 import type { LevelInput } from '../check-levels.ts'
 import {
   createTables,

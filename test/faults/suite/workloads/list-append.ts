@@ -1,7 +1,7 @@
 /** Transactions that append to lists and read them, over the HTTP API. */
 
-import { HistoryRecorder } from '../../../../src/testing/checkers/history.ts'
-import type { ListAppendInput, ListAppendOutput } from '../../../../src/testing/checkers/list-append.ts'
+import { HistoryRecorder } from '../../../checkers/history.ts'
+import type { ListAppendInput, ListAppendOutput } from '../../../checkers/list-append.ts'
 import { createTables, rowsOf, settle, type Workload, type WorkloadKind } from './workload.ts'
 
 const LISTS = ['x', 'y', 'z']

@@ -4,7 +4,7 @@
  * Consecutive updates overlap, so that nodes keep freeing and reusing the slots of pages that are not on disk yet. Rows
  * that the sweep has passed stay unchanged for long, so that no later write hides a page that a checkpoint has lost.
  */
-import { HistoryRecorder } from '../../../../src/testing/checkers/history.ts'
+import { HistoryRecorder } from '../../../checkers/history.ts'
 import type { PageInput, PageRead } from '../check-pages.ts'
 import type { HostNode } from '../node.ts'
 import {

@@ -3,8 +3,8 @@
  * of all.
  */
 
-import { HistoryRecorder, type OpenOperation } from '../../../../src/testing/checkers/history.ts'
-import type { SetInput, SetOutput } from '../../../../src/testing/checkers/models.ts'
+import { HistoryRecorder, type OpenOperation } from '../../../checkers/history.ts'
+import type { SetInput, SetOutput } from '../../../checkers/models.ts'
 import type { HostNode } from '../node.ts'
 import {
   createTables,

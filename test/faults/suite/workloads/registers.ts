@@ -1,7 +1,7 @@
 /** Rows that are read, written, and conditionally written, over the HTTP API. */
 
-import { HistoryRecorder } from '../../../../src/testing/checkers/history.ts'
-import type { KvInput, KvOutput } from '../../../../src/testing/checkers/models.ts'
+import { HistoryRecorder } from '../../../checkers/history.ts'
+import type { KvInput, KvOutput } from '../../../checkers/models.ts'
 import { createTables, rowsOf, settle, type Workload, type WorkloadKind } from './workload.ts'
 
 /**

@@ -4,8 +4,8 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type LocalReplica, type NetworkClient, sql } from '../../../../src/client/index.ts'
-import { HistoryRecorder } from '../../../../src/testing/checkers/history.ts'
-import type { SetInput, SetOutput } from '../../../../src/testing/checkers/models.ts'
+import { HistoryRecorder } from '../../../checkers/history.ts'
+import type { SetInput, SetOutput } from '../../../checkers/models.ts'
 import type { FaultCluster } from '../cluster.ts'
 import { NetworkClients } from './network-clients.ts'
 import {

@@ -1,7 +1,7 @@
 /** Issues, uses and revokes API keys during faults. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { DebrosError } from '../../../../src/base/index.ts'
-import { HistoryRecorder } from '../../../../src/testing/checkers/history.ts'
+import { HistoryRecorder } from '../../../checkers/history.ts'
 import type { KeyInput } from '../check-keys.ts'
 import { NetworkClients } from './network-clients.ts'
 import { settle, type Workload, type WorkloadKind } from './workload.ts'

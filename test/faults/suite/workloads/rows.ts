@@ -1,7 +1,7 @@
 /** One client follows the rows of two tables, and another one the result of a query, while others write to them. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type NetworkDatabase, sql } from '../../../../src/client/index.ts'
-import { HistoryRecorder } from '../../../../src/testing/checkers/history.ts'
+import { HistoryRecorder } from '../../../checkers/history.ts'
 import type { FeedInput, FeedOutput } from '../check-feeds.ts'
 import { LATEST, type LiveInput, type LiveOutput } from '../check-live.ts'
 import { NetworkClients } from './network-clients.ts'

@@ -3,8 +3,8 @@
  * replicas.
  */
 
-import { HistoryRecorder } from '../../../../src/testing/checkers/history.ts'
-import type { SetInput, SetOutput } from '../../../../src/testing/checkers/models.ts'
+import { HistoryRecorder } from '../../../checkers/history.ts'
+import type { SetInput, SetOutput } from '../../../checkers/models.ts'
 import { createTables, rowsOf, settle, type Turn, type Workload, type WorkloadKind } from './workload.ts'
 
 const COLUMNS_MAX = 5

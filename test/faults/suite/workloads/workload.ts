@@ -1,7 +1,7 @@
 /** The interface of a workload: the operations of clients through one of the APIs, and their history. */
 import type { Prng } from '../../../../src/base/index.ts'
 import { createDatabaseClient, type StatementResult } from '../../../../src/client/index.ts'
-import type { OpenOperation } from '../../../../src/testing/checkers/history.ts'
+import type { OpenOperation } from '../../../checkers/history.ts'
 import type { FaultCluster } from '../cluster.ts'
 import type { RecordedHistory } from '../judge.ts'
 import type { HostNode } from '../node.ts'

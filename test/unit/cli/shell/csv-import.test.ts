@@ -3,7 +3,7 @@ import { createReadStream, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parse } from 'csv-parse'
 import { expect, test } from 'vitest'
-import { type ImportOptions, planImport } from '../../../../src/sql/portable/index.ts'
+import { type ImportOptions, planImport } from '../../../../src/import/index.ts'
 import { temporaryDirectory } from '../temporary-directory.ts'
 import { DEBROS_STATUS, fakeServer, shell } from './fake-server.ts'
 

@@ -6,7 +6,7 @@ import {
   HistoryRecorder,
   historyProblems,
   precedes,
-} from '../../../../src/testing/checkers/history.ts'
+} from '../../../checkers/history.ts'
 import { parseHistory, registerWords } from './notation.ts'
 
 describe('history', () => {

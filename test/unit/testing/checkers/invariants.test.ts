@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
-import { checkBank } from '../../../../src/testing/checkers/bank.ts'
-import { checkCounter } from '../../../../src/testing/checkers/counter.ts'
-import { type CheckResult, describeResult } from '../../../../src/testing/checkers/history.ts'
-import { checkSet } from '../../../../src/testing/checkers/set.ts'
+import { checkBank } from '../../../checkers/bank.ts'
+import { checkCounter } from '../../../checkers/counter.ts'
+import { type CheckResult, describeResult } from '../../../checkers/history.ts'
+import { checkSet } from '../../../checkers/set.ts'
 import { bankWords, counterWords, parseHistory, setWords } from './notation.ts'
 
 /** `ok`, `undecided`, or the kinds of anomalies. */

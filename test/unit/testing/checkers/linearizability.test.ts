@@ -1,17 +1,11 @@
 import { describe, expect, test } from 'vitest'
-import { describeResult, type History } from '../../../../src/testing/checkers/history.ts'
+import { describeResult, type History } from '../../../checkers/history.ts'
 import {
   checkLinearizability,
   type LinearizabilityOptions,
   type NotLinearizable,
-} from '../../../../src/testing/checkers/linearizability.ts'
-import {
-  casRegister,
-  growOnlySet,
-  kvMap,
-  type Model,
-  type Value,
-} from '../../../../src/testing/checkers/models.ts'
+} from '../../../checkers/linearizability.ts'
+import { casRegister, growOnlySet, kvMap, type Model, type Value } from '../../../checkers/models.ts'
 import { isLinearizable } from './naive.ts'
 import { kvWords, parseHistory, registerWords, setWords } from './notation.ts'
 

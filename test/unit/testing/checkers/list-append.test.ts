@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { describeResult } from '../../../../src/testing/checkers/history.ts'
-import { checkListAppend, type ListAppendHistory } from '../../../../src/testing/checkers/list-append.ts'
+import { describeResult } from '../../../checkers/history.ts'
+import { checkListAppend, type ListAppendHistory } from '../../../checkers/list-append.ts'
 import { isLinearizable, lists, untimed } from './naive.ts'
 import { listAppendWords, parseHistory } from './notation.ts'
 

@@ -1,11 +1,7 @@
 /** Simple checkers that only work for tiny histories. */
-import { type History, type Operation, precedes } from '../../../../src/testing/checkers/history.ts'
-import type {
-  ListAppendHistory,
-  ListAppendInput,
-  ListAppendOutput,
-} from '../../../../src/testing/checkers/list-append.ts'
-import type { Model, Value } from '../../../../src/testing/checkers/models.ts'
+import { type History, type Operation, precedes } from '../../../checkers/history.ts'
+import type { ListAppendHistory, ListAppendInput, ListAppendOutput } from '../../../checkers/list-append.ts'
+import type { Model, Value } from '../../../checkers/models.ts'
 
 /**
  * Tries every order: each answered operation once, each unknown one at most once, failed ones never. Answered ones that

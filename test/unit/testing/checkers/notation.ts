@@ -8,10 +8,10 @@
  * The text inside depends on the workload, see below; `-` is no value. An answer in it only counts if the operation was
  * answered.
  */
-import type { BankInput, BankOutput } from '../../../../src/testing/checkers/bank.ts'
-import type { CounterInput, CounterOutput } from '../../../../src/testing/checkers/counter.ts'
-import { assertWellFormed, type History, type Operation } from '../../../../src/testing/checkers/history.ts'
-import type { ListAppendInput, ListAppendOutput } from '../../../../src/testing/checkers/list-append.ts'
+import type { BankInput, BankOutput } from '../../../checkers/bank.ts'
+import type { CounterInput, CounterOutput } from '../../../checkers/counter.ts'
+import { assertWellFormed, type History, type Operation } from '../../../checkers/history.ts'
+import type { ListAppendInput, ListAppendOutput } from '../../../checkers/list-append.ts'
 import type {
   KvInput,
   KvOutput,
@@ -20,7 +20,7 @@ import type {
   SetInput,
   SetOutput,
   Value,
-} from '../../../../src/testing/checkers/models.ts'
+} from '../../../checkers/models.ts'
 
 /** The meaning of one operation's text. */
 export interface Meaning<Input, Output> {

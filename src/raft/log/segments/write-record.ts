@@ -30,7 +30,7 @@ const VOTE = 2
 const SNAPSHOT = 4
 const TEXT = new TextDecoder()
 
-export interface LogBatch {
+export interface WriteRecord {
   /** The hard state after this write. `first` and `last` also describe the log after the write. */
   readonly hardState: HardState | undefined
   readonly first: number
@@ -43,7 +43,7 @@ export interface LogBatch {
 }
 
 /** Encodes a batch as a list of buffers, so that entries are copied only once, into the frame. */
-export function encodeBatch(batch: LogBatch): Uint8Array[] {
+export function encodeWriteRecord(batch: WriteRecord): Uint8Array[] {
   const { hardState, snapshot, entries } = batch
   const vote = Buffer.from(hardState?.vote ?? '')
   const snapshotRecord = snapshot === undefined ? new Uint8Array(0) : encodeSnapshotMeta(snapshot)
@@ -71,7 +71,7 @@ export function encodeBatch(batch: LogBatch): Uint8Array[] {
 }
 
 /** Decodes a batch, or throws an `Error` that describes how it is malformed. */
-export function decodeBatch(bytes: Uint8Array): LogBatch {
+export function decodeWriteRecord(bytes: Uint8Array): WriteRecord {
   const view = viewOf(bytes)
   if (bytes.byteLength < HEAD_BYTES || bytes[0] !== FORMAT) {
     throw new Error(`format ${bytes[0]} of its batches is not known to this version`)

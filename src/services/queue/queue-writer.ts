@@ -65,7 +65,7 @@ export interface QueuedRequest extends BatchItem {
 /** Completion callback for the next `count` requests. If `error` is set, they were dropped. */
 type Through = (count: number, error: DebrosError | undefined) => void
 
-export class BatchWriter {
+export class QueueWriter {
   readonly #components: BatchWriterComponents
   readonly #init: BatchWriterInit
   #isWaitingForSpace = false

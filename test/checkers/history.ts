@@ -7,7 +7,7 @@
  * of one came strictly before the call of the other. Equal times count as overlapping, which can hide an
  * anomaly but never invents one.
  */
-import { assert } from '../../base/index.ts'
+import { assert } from '../../src/base/index.ts'
 
 interface Asked<Input> {
   /** The client. It has one operation in progress at a time. */

@@ -32,7 +32,7 @@ export interface StreamMoment {
   readonly nowMs: number
 }
 
-export class StreamBatch {
+export class StreamUpdates {
   readonly #touch: (storedKey: Uint8Array) => TouchedKey
   readonly #streams = new Map<string, OpenStream>()
   /** New records by stored key. */
@@ -215,7 +215,7 @@ interface PlannedStream {
 
 /** Plans a command of a durable topic, before the batch runs. Returns a function that runs the command. */
 export function planStreams(
-  batch: StreamBatch,
+  batch: StreamUpdates,
   { namespace, operations }: StreamCommand,
 ): (moment: StreamMoment, timeMs: number) => KvResult {
   const plan = operations.map((operation): PlannedStream => {

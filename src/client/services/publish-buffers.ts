@@ -29,7 +29,7 @@ interface BatchHead {
   readonly mustBeKept: boolean
 }
 
-export interface MessageBatch extends BatchHead {
+export interface PublishBuffer extends BatchHead {
   readonly messages: number
   /** An encoded ClientPublishAll. Its buffer is reused once the call has completed, so do not retain it. */
   readonly request: Uint8Array
@@ -43,12 +43,12 @@ interface Space {
 }
 
 /** `sent` settles with the whole batch. Once it has resolved, `receipt` is set. */
-export interface SentBatch {
+export interface SentBuffer {
   readonly sent: PromiseWithResolvers<void>
   receipt?: PublishReceipt
 }
 
-interface OpenBatch extends BatchHead, SentBatch {
+interface OpenBatch extends BatchHead, SentBuffer {
   readonly space: Space
   readonly begin: number
   messages: number
@@ -59,19 +59,19 @@ const encoder = new TextEncoder()
 /** Runs a callback after the event loop has handled pending input. Browsers have no `setImmediate`. */
 const afterReads: (callback: () => void) => void = globalThis.setImmediate ?? setTimeout
 
-export class MessageBatches {
-  readonly #send: (batch: MessageBatch) => Promise<PublishReceipt>
+export class PublishBuffers {
+  readonly #send: (batch: PublishBuffer) => Promise<PublishReceipt>
   #open: OpenBatch | undefined
   #space: Space = newSpace()
   readonly #free: Space[] = []
   #inFlight = 0
 
-  constructor(init: { readonly send: (batch: MessageBatch) => Promise<PublishReceipt> }) {
+  constructor(init: { readonly send: (batch: PublishBuffer) => Promise<PublishReceipt> }) {
     this.#send = init.send
   }
 
   /** Adds a message of at most {@link BATCHED_BYTES_MAX} to the open batch. */
-  add(head: BatchHead, data: Uint8Array): SentBatch {
+  add(head: BatchHead, data: Uint8Array): SentBuffer {
     const bytes = TAG_BYTES + LENGTH_BYTES_MAX + data.length
     if (this.#open !== undefined && !hasRoomFor(this.#open, head, bytes)) this.flush()
     this.#open ??= this.#begin(head, bytes)

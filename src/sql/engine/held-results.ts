@@ -16,7 +16,7 @@ interface Returned {
   readonly tooLarge?: 'applied' | 'unknown'
 }
 
-export class BatchMemory {
+export class HeldResults {
   left: number
 
   constructor(bytes = Infinity) {

@@ -1,6 +1,6 @@
 /** Splits CSV text into rows, in the dialects that spreadsheets and other programs write. */
 import type { Options, Parser } from 'csv-parse'
-import { DebrosError } from '../../base/index.ts'
+import { DebrosError } from '../base/index.ts'
 import { lineBreaksIn } from './csv-encoding.ts'
 
 /** The maximum row length. A longer row is assumed to have an unterminated quote. */

@@ -4,8 +4,8 @@ import { parse } from 'csv-parse'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { toCsv } from '../../../src/console/export.ts'
+import { importStatements, planImport } from '../../../src/import/index.ts'
 import { toCell } from '../../../src/server/gateway/sql/values.ts'
-import { importStatements, planImport } from '../../../src/sql/portable/index.ts'
 
 async function stored(schema: string, content: string | Buffer, options = {}) {
   using db = new DatabaseSync(':memory:')

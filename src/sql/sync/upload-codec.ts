@@ -2,15 +2,15 @@
 import { type ByteReader, checkEnd, messageEnd, skipField, unreadableCommand } from '../bytes/byte-reader.ts'
 import type { ByteWriter } from '../bytes/byte-writer.ts'
 import { DEVICE_SEED_BYTES } from '../sqlite/random.ts'
-import type { DeviceBatch } from '../types.ts'
+import type { DeviceUpload } from '../types.ts'
 
-type Write = DeviceBatch['writes'][number]
+type Write = DeviceUpload['writes'][number]
 
 /** Protobuf tags (field number and wire type), as in `entry-codec.ts`. */
 const DEVICE = { id: 0x0a, owner: 0x12, known: 0x18, write: 0x22 } as const
 const WRITE = { number: 0x08, after: 0x10, timeMs: 0x18, seed: 0x22, count: 0x28, effects: 0x32 } as const
 
-export function writeDeviceBatch(writer: ByteWriter, { id, owner, known, writes }: DeviceBatch): void {
+export function writeDeviceUpload(writer: ByteWriter, { id, owner, known, writes }: DeviceUpload): void {
   const putCount = (field: number, count: number): void => {
     if (count === 0) return
     writer.byte(field)
@@ -39,7 +39,7 @@ export function writeDeviceBatch(writer: ByteWriter, { id, owner, known, writes 
   }
 }
 
-export function readDeviceBatch(reader: ByteReader): DeviceBatch {
+export function readDeviceUpload(reader: ByteReader): DeviceUpload {
   const batch = { id: '', owner: '', known: 0 }
   const writes: Write[] = []
   const end = messageEnd(reader)

@@ -1,7 +1,7 @@
 import { parse } from 'csv-parse'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { fitsSqlite, importStatements, planImport } from '../../../src/sql/portable/index.ts'
+import { fitsSqlite, importStatements, planImport } from '../../../src/import/index.ts'
 
 function planOf(text: string, { chunkBytes = 1_000, ...options } = {}) {
   const bytes = Buffer.from(text)

@@ -3,6 +3,8 @@
  * the column mapping, the first rows as they would be stored, and the doubts that the user has to accept. Files are
  * streamed, and read again for the statements, so their size does not matter.
  */
+
+import { quoteIdentifier, quoteString } from '../sql/portable/index.ts'
 import { type CsvBytes, encodingOf, textsOf } from './csv-encoding.ts'
 import { type ImportedValue, isConsoleExport, unescapeFormula } from './csv-exports.ts'
 import { asFlag, Findings, invalidCsv, type NameOption } from './csv-findings.ts'
@@ -11,7 +13,6 @@ import { type CsvParse, type CsvRow, csvRows, filled, separatorOf } from './csv-
 import { ColumnReader, type ValueOptions } from './csv-values.ts'
 import { planJsonImport } from './json-import.ts'
 import { isJson, jsonRecords } from './json-records.ts'
-import { quoteIdentifier, quoteString } from './quote.ts'
 
 export interface ImportOptions extends HeaderOptions, ValueOptions {
   /** The field separator. @default detected */

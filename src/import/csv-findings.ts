@@ -1,5 +1,5 @@
 /** Collects what users must know about a CSV file: notes only inform them, and doubts need their consent. */
-import { DebrosError } from '../../base/index.ts'
+import { DebrosError } from '../base/index.ts'
 
 export type ImportFlag = 'colsep' | 'columns' | 'decimal' | 'encoding' | 'from' | 'null' | 'skip'
 

@@ -15,8 +15,8 @@ import {
 } from '../operations/index.ts'
 import { addChecksum, Damage, encodeStored, recordCrc, takeChecksum } from '../record.ts'
 import type { StreamChange } from '../streams/stored-streams.ts'
-import { planStreams, StreamBatch, type StreamMoment } from '../streams/stream-batch.ts'
 import { isHeadKey } from '../streams/stream-keys.ts'
+import { planStreams, type StreamMoment, StreamUpdates } from '../streams/stream-updates.ts'
 import type { KvApplyItem, KvCommand, KvResult } from '../types.ts'
 import { type Expiring, expiryKey, putExpiry } from './expiry.ts'
 import { historyOfKeys, KeyHistories } from './key-history.ts'
@@ -39,11 +39,11 @@ interface BatchWrites {
   readonly streams: readonly StreamChange[]
 }
 
-export class CommandBatch {
+export class CommandGroup {
   readonly #touched = new Map<string, TouchedKey>()
   /** One plan per item, or undefined for an item with nothing to do. */
   readonly #plans: (readonly PlannedOperation[] | undefined)[]
-  readonly #streams = new StreamBatch((storedKey) => this.#touch(storedKey, storedKey))
+  readonly #streams = new StreamUpdates((storedKey) => this.#touch(storedKey, storedKey))
   readonly #streamPlans: (ReturnType<typeof planStreams> | undefined)[]
   readonly #histories = new KeyHistories(this.#streams, (storedKey) => this.#touch(storedKey, storedKey))
   readonly #items: readonly KvApplyItem[]

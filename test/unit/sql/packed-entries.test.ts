@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { packItems, unpackItems } from '../../../src/sql/engine/apply-batch.ts'
+import { packItems, unpackItems } from '../../../src/sql/engine/packed-entries.ts'
 import { encodeSqlEntry, type SqlApplyItem, SqlEntryDecoder } from '../../../src/sql/index.ts'
 import { stmt, tag } from './support.ts'
 

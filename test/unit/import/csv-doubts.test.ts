@@ -2,7 +2,7 @@
 import { Readable } from 'node:stream'
 import { parse } from 'csv-parse'
 import { expect, test } from 'vitest'
-import { importedLiteral, planImport } from '../../../src/sql/portable/index.ts'
+import { importedLiteral, planImport } from '../../../src/import/index.ts'
 
 async function read(text, type, options = {}) {
   const columns = Object.entries({ a: 'TEXT', b: type }).map(([name, type]) => ({

@@ -2,8 +2,8 @@
  * Imports rows without loading a file. Sends ordinary statements, in batches, within one transaction.
  */
 
+import type { ImportStep } from '../import/index.ts'
 import type { TransactionAnswer } from '../server/console/index.ts'
-import type { ImportStep } from '../sql/portable/index.ts'
 import type { Connection } from './connection.ts'
 
 /** The size limit of an import, chosen to stay below that of one transaction. */
@@ -15,7 +15,7 @@ export function fitsTransaction(steps: readonly ImportStep[]): boolean {
 }
 
 /** Returns the number of rows that SQLite inserted. */
-export async function importInBatches(
+export async function importInTransaction(
   connection: Pick<Connection, 'call'>,
   all: readonly ImportStep[],
   progress: (done: number) => void,

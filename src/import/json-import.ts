@@ -1,4 +1,6 @@
 /** Plans the import of JSON records, in the same form as that of a CSV file. Every key of any record is a column. */
+
+import { foldCase } from '../sql/portable/index.ts'
 import type { ImportedValue } from './csv-exports.ts'
 import { asFlag, Findings, invalidCsv, shown } from './csv-findings.ts'
 import { chosen } from './csv-header.ts'
@@ -7,7 +9,6 @@ import { fitsSqlite } from './csv-numbers.ts'
 import { indexIn } from './csv-rows.ts'
 import { ColumnReader, type ImportColumn } from './csv-values.ts'
 import type { JsonRecord } from './json-records.ts'
-import { foldCase } from './quote.ts'
 
 const PREVIEW_ROWS = 5
 /** SQLite's limit. */

@@ -6,7 +6,7 @@ const LENGTH_BYTES = 4
 const CHUNKS_MAX = 200
 
 /** Groups chunks so that each group of several, once encoded, is no larger than a full chunk. */
-export function batchesOf(chunks: readonly Buffer[]): Buffer[][] {
+export function groupChunks(chunks: readonly Buffer[]): Buffer[][] {
   const batches: Buffer[][] = []
   let bytes = 0
   for (const chunk of chunks.toSorted((a, b) => a.length - b.length)) {

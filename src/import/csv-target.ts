@@ -2,9 +2,9 @@
  * What the target's schema means for a CSV import. Loading a SQL script has no size limit, but it cannot defer foreign
  * keys, and has no result per statement. So a table that needs either gets an ordinary transaction, if the rows fit.
  */
+
+import { quoteString, wordsOf } from '../sql/portable/index.ts'
 import type { ImportStatement } from './csv-import.ts'
-import { quoteString } from './quote.ts'
-import { wordsOf } from './scanner.ts'
 
 export interface ImportTarget {
   /** SQLite does not count the rows that a view's triggers write. */
