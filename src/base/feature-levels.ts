@@ -38,6 +38,12 @@
  */
 export const FIRST_LEVEL = 0
 
+/**
+ * The lowest feature level at which a node serves callers. Older data is replayed as it was written, and then raised to
+ * this level without an operator. So only code that applies entries, or reads stored data, knows the levels below it.
+ */
+export const SERVED_LEVEL_MIN = 8
+
 /** The newest feature level that this version supports. */
 export const NEWEST_LEVEL = 8
 

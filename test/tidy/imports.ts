@@ -41,6 +41,7 @@ const SEPARATE = [
   'sql/portable',
   'sql/legacy',
   'kv/operations',
+  'import/postgres',
   'api/access',
   'api/namespaces',
   'cluster/doctor',
