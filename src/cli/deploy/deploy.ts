@@ -1,4 +1,3 @@
-import { APP_OPTIONS_LEVEL, DETERMINISM_LEVEL } from '../../base/index.ts'
 import { newClient } from '../../client/index.ts'
 import {
   encodeChunks,
@@ -38,12 +37,7 @@ export async function deployProject(
   // Leave out the static files in development, where the bundler serves them.
   const project = options.dev ? { ...client.project, files: undefined } : client.project
   const code = await codeOf(project)
-  const { featureLevel = 0 } = await client.call('list', {})
-  const isLevel7 = featureLevel >= DETERMINISM_LEVEL
-  const { manifest, chunks, notes, nativeModules } = await packageOf(project, code, {
-    isLevel7,
-    isLevel8: featureLevel >= APP_OPTIONS_LEVEL,
-  })
+  const { manifest, chunks, notes, nativeModules } = await packageOf(project, code)
   const platforms = nativeModules.length > 0 ? (await client.call('platforms', {})).platforms : []
   for (const note of [...notes, ...nativeWarnings(nativeModules, platforms)]) io.error(note)
   if (
@@ -53,7 +47,7 @@ export async function deployProject(
     io.error(OWN_MIGRATOR)
   if (code.server !== undefined) await warnOfHiddenRoutes(project.routes ?? [], io)
   const due = await missingOf(client, chunks)
-  await upload(client, isLevel7 ? groupChunks(due) : due.map((chunk) => [chunk]), io)
+  await upload(client, groupChunks(due), io)
   if (project.migrations !== undefined && !(await migrate(client, project.migrations, options, io)))
     return undefined
   const isStrict = options.strict === true || project.strict === true
@@ -88,17 +82,17 @@ async function missingOf(client: DeployClient, chunks: AppPackage['chunks']): Pr
   return due
 }
 
-async function upload(client: DeployClient, batches: Buffer[][], io: Io): Promise<void> {
+async function upload(client: DeployClient, groups: Buffer[][], io: Io): Promise<void> {
   const sizeOf = (chunks: Buffer[]): number => chunks.reduce((sum, { length }) => sum + length, 0)
   const { error: terminal } = io.streams ?? processStreams()
   const show = (text: string): unknown => terminal.isTTY && terminal.write(`\r\x1b[K${text}`)
-  const [total, sinceMs] = [sizeOf(batches.flat()), performance.now()]
+  const [total, sinceMs] = [sizeOf(groups.flat()), performance.now()]
   let sent = 0
   const work = async (): Promise<void> => {
-    for (let batch = batches.pop(); batch !== undefined; batch = batches.pop()) {
-      if (batch.length > 1) await client.call('chunks', encodeChunks(batch))
-      else await client.call('chunk', Buffer.concat(batch))
-      sent += sizeOf(batch)
+    for (let group = groups.pop(); group !== undefined; group = groups.pop()) {
+      if (group.length > 1) await client.call('chunks', encodeChunks(group))
+      else await client.call('chunk', Buffer.concat(group))
+      sent += sizeOf(group)
       show(describeProgress(sent, total, performance.now() - sinceMs))
     }
   }

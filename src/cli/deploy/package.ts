@@ -9,22 +9,16 @@ import {
   deployFailed,
   MANIFEST,
   type Manifest,
-  needsLevel8,
   parseAs,
 } from '../../deploy/format/index.ts'
-import { suggestedCommand } from '../connect/suggested-command.ts'
 import { type CodeFiles, collectCode } from './code/collect.ts'
 import { isFile } from './code/trace.ts'
 import { Transpiler } from './code/transpile.ts'
-import { isBundle, readCode, treeOf } from './code/tree.ts'
+import { treeOf } from './code/tree.ts'
 import { isInside } from './code/workspace.ts'
 import { PROJECT_FILE, type Project, publicFoldersOf } from './project.ts'
 import { shadowedRoutesAdvice } from './shadowed-routes.ts'
 import { packageSite } from './site.ts'
-
-const upgradeAdvice = (): string => `upgrade all nodes, and run "${suggestedCommand('cluster finalize')}"`
-const LEVEL_6_NOTE =
-  'Note: the cluster is below feature level 7, so there is no health check, and no source maps, Brotli or rules for files.'
 
 export interface AppCode {
   readonly server: CodeFiles | undefined
@@ -90,17 +84,12 @@ export async function codeOf(project: Project): Promise<AppCode> {
   }
 }
 
-export async function packageOf(
-  project: Project,
-  code: AppCode,
-  { isLevel7, isLevel8 = isLevel7 }: { readonly isLevel7: boolean; readonly isLevel8?: boolean },
-): Promise<AppPackage> {
+export async function packageOf(project: Project, code: AppCode): Promise<AppPackage> {
   const { routes = [code.isFolder ? '/' : '/api'], args, port } = project
-  // A bare prefix such as /api is no URL of the app, and modules written for 0.3.0 may well fail there.
+  // A bare prefix such as /api is no URL of the app, and a module may well fail there.
   const { health = routes.includes('/') ? '/' : code.isFolder && routes[0] } = project
   const { schedules, login, generatedSecrets, memoryMiB } = project
   const { server, scheduler, release } = code
-  if (!isLevel7) checkLevel6(project, code)
   const chunks = new Map<string, Buffer>()
   const add = (data: Buffer): Content => {
     const content: Content = { size: data.length, chunks: [] }
@@ -112,29 +101,23 @@ export async function packageOf(
     }
     return content
   }
-  const site = await packageSite(project, add, { isLevel7 })
+  const site = await packageSite(project, add)
   const manifest: Manifest = { routes, schedules, login, generatedSecrets, memoryMiB, ...site }
-  if (server && isLevel7) {
+  if (server) {
     manifest.code = { ...treeOf(server, add), args, port }
     manifest.health = health || undefined
-  } else if (server) manifest.server = add(readCode(server.entry))
+  }
   if (project.databaseSocket === false) manifest.databaseSocket = false
   if (scheduler) manifest.scheduler = treeOf(scheduler, add)
   if (release) manifest.release = treeOf(release, add)
   if (project.childProcesses) manifest.childProcesses = true
-  if (!isLevel8 && needsLevel8(manifest))
-    throw deployFailed(
-      `"release", "childProcesses", "databaseSocket" and routes on the gateway's paths need feature level 8; ${upgradeAdvice()}`,
-    )
-  const trees = isLevel7 ? [server, scheduler, release].filter((one) => one !== undefined) : []
-  const shadowed = server && isLevel8 ? shadowedRoutesAdvice('.', routes) : []
+  const trees = [server, scheduler, release].filter((one) => one !== undefined)
+  const shadowed = server ? shadowedRoutesAdvice('.', routes) : []
   return {
     manifest: add(Buffer.from(JSON.stringify(parseAs(MANIFEST, 'the deployment', manifest)))),
     chunks,
     nativeModules: trees.flatMap(({ files }) => [...files.values()].filter((file) => file.endsWith('.node'))),
-    notes: isLevel7
-      ? [...new Set(trees.flatMap(({ notes }) => notes)), ...shadowed]
-      : [`${LEVEL_6_NOTE} For those, ${upgradeAdvice()}.`],
+    notes: [...new Set(trees.flatMap(({ notes }) => notes)), ...shadowed],
   }
 }
 
@@ -146,17 +129,6 @@ function checkFields(project: Project, isFolder: boolean): void {
   if (isFolder && project.schedules.length > 0 && project.scheduler === undefined)
     throw deployFailed(
       'the schedules of a server folder need a "scheduler": a module that exports "scheduled"',
-    )
-}
-
-function checkLevel6(project: Project, { server, isFolder }: AppCode): void {
-  const field = (['args', 'port', 'include', 'scheduler', 'health', 'cwd', 'transpile'] as const).find(
-    (name) => project[name],
-  )
-  if (field) throw deployFailed(`"${field}" needs feature level 7; ${upgradeAdvice()}`)
-  if (server && (isFolder || !isBundle(server)))
-    throw deployFailed(
-      `a server other than a single bundle with "fetch" needs feature level 7; ${upgradeAdvice()}`,
     )
 }
 

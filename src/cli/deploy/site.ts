@@ -15,19 +15,11 @@ const BLOCKS_RENDERING = /\.(?:m?js|css)$/
 export async function packageSite(
   project: Project,
   add: (data: Buffer) => Content,
-  { isLevel7 }: { readonly isLevel7: boolean },
 ): Promise<Pick<Manifest, 'files' | 'site'>> {
   const found = publicFilesOf(project)
   if ([...found.values()].reduce((sum, { size }) => sum + size, 0) > DEPLOY_LIMITS.bytes)
     throw deployFailed('the static files exceed 1 GiB')
   const [headers, redirects] = [found.get('/_headers'), found.get('/_redirects')]
-  if (!isLevel7) {
-    if (redirects && /^[^#\n]*\s4\d\d!/m.test(readFileSync(redirects.file, 'utf8')))
-      throw deployFailed(`${redirects.file} hides files, which needs feature level 7; upgrade the cluster`)
-    if (headers || redirects)
-      process.stderr.write('warning: _headers and _redirects need feature level 7; upgrade the cluster\n')
-    return { files: await packageFiles(found, add, { hasBrotli: false }) }
-  }
   found.delete('/_headers')
   found.delete('/_redirects')
   const site = {
@@ -35,13 +27,12 @@ export async function packageSite(
     headers: headers && readHeaderRules(headers.file),
     redirects: redirects && readRedirectRules(redirects.file),
   }
-  return { files: await packageFiles(found, add, { hasBrotli: true }), site }
+  return { files: await packageFiles(found, add), site }
 }
 
 async function packageFiles(
   found: ReadonlyMap<string, PublicFile>,
   add: (data: Buffer) => Content,
-  { hasBrotli }: { readonly hasBrotli: boolean },
 ): Promise<Manifest['files']> {
   let bestBytes = BEST_BROTLI_BYTES
   const brotliOf = (path: string, data: Buffer): Buffer => {
@@ -56,7 +47,6 @@ async function packageFiles(
     if (!COMPRESSIBLE.test(files[path].type) || data.length < COMPRESS_BYTES_MIN) continue
     const gzip = precompressed(found.get(`${path}.gz`), gunzipSync, data) ?? gzipSync(data)
     files[path].gzip = add(gzip)
-    if (!hasBrotli) continue
     const br = precompressed(found.get(`${path}.br`), brotliDecompressSync, data) ?? brotliOf(path, data)
     if (br.length < gzip.length) files[path].br = add(br)
   }

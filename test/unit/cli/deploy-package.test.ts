@@ -6,13 +6,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { nativeWarnings } from '../../../src/cli/deploy/code/native-modules.ts'
 import { codeOf, packageOf } from '../../../src/cli/deploy/package.ts'
 import { readProject } from '../../../src/cli/deploy/project.ts'
-import {
-  decodeChunks,
-  deployKeyOf,
-  encodeChunks,
-  groupChunks,
-  needsLevel7,
-} from '../../../src/deploy/format/index.ts'
+import { decodeChunks, deployKeyOf, encodeChunks, groupChunks } from '../../../src/deploy/format/index.ts'
 
 const FETCH = 'export default { fetch() {} }'
 
@@ -30,12 +24,12 @@ function folderWith(files) {
   return folder
 }
 
-async function pack(settings, files, isLevel7 = true) {
+async function pack(settings, files) {
   const before = process.cwd()
   process.chdir(folderWith({ ...files, 'debros.json': JSON.stringify({ namespace: 'shop', ...settings }) }))
   try {
     const project = readProject()
-    const made = await packageOf(project, await codeOf(project), { isLevel7 })
+    const made = await packageOf(project, await codeOf(project))
     const read = ({ chunks }) => Buffer.concat(chunks.map((hash) => made.chunks.get(hash)))
     const manifest = JSON.parse(read(made.manifest).toString())
     /** Unpacks the tree elsewhere, and returns what its entry prints. */
@@ -189,19 +183,6 @@ test('package - an optional import is no error, and a missing `require` is a war
   expect((await pack({ server: 'a.js' }, { 'a.js': source })).notes).toMatch(
     /^Warning: a.js imports ".\/gone.js".*$/m,
   )
-})
-
-test('package - below level 7, only a single bundle deploys', async () => {
-  const old = (source, settings = {}) =>
-    pack(
-      { server: 'a.js', ...settings },
-      { 'a.js': source, 'b.js': '', 'node_modules/c/index.js': '' },
-      false,
-    )
-  expect(needsLevel7((await old(`import("c").catch(() => {}); ${FETCH}`)).manifest)).toBe(false)
-  for (const source of [`import("./b.js"); ${FETCH}`, `import "c"; ${FETCH}`, 'import "node:http"'])
-    await expect(old(source)).rejects.toThrow('upgrade all nodes')
-  await expect(old(FETCH, { health: '/up' })).rejects.toThrow('"health" needs feature level 7')
 })
 
 test.each(['require', 'stub'])(

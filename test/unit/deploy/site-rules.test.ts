@@ -26,7 +26,7 @@ test('missing paths - get the nearest 404.html, uncached and whole', async () =>
 
 test('a deployment without site rules - is served as by 0.3.0', async () => {
   const files = { 'index.html': 'app'.repeat(999), '404.html': 'lost', 'a.html': '', 'a/index.html': '' }
-  const site = await siteWith(files, { isLevel7: false, project: { immutable: ['/'] } })
+  const site = await siteWith(files, { isStoredBy030: true, project: { immutable: ['/'] } })
   await expectVisits(site, { '/report.pdf': `200 ${files['index.html']}`, '/a?b': '302 ./a/?b' })
   expect((await site.load('/', { 'accept-encoding': 'br, gzip' })).headers).toMatchObject({
     'cache-control': 'no-cache',
@@ -175,10 +175,4 @@ test('a catch-all rewrite - is never cached in place of a missing asset', async 
   const site = await siteWith(files, { project: { immutable: ['/assets'] } })
   expect(await site.visit('/assets/a.js')).toBe('404 not found')
   expect((await site.load('/a.js')).headers['cache-control']).toBe('no-cache')
-})
-
-test('below level 7 - a rule that hides files stops the deployment', async () => {
-  await expect(siteWith({ _redirects: '/drafts/* /none 404!' }, { isLevel7: false })).rejects.toThrow(
-    'level 7',
-  )
 })

@@ -23,7 +23,7 @@ export async function folderWith(files: Record<string, string | Buffer>) {
   return folder
 }
 
-export async function siteWith(files, { isApp = true, isLevel7 = true, project = {} } = {}) {
+export async function siteWith(files, { isApp = true, isStoredBy030 = false, project = {} } = {}) {
   const stored = new Map()
   function add(data: Buffer) {
     const chunks: string[] = []
@@ -40,7 +40,11 @@ export async function siteWith(files, { isApp = true, isLevel7 = true, project =
   const app = Object({ contents, state: { versions: [] } })
   async function deploy(next) {
     const settings = Object({ files: await folderWith(next), ...project })
-    app.manifest = MANIFEST.parse(await packageSite(settings, add, { isLevel7 }))
+    app.manifest = MANIFEST.parse(await packageSite(settings, add))
+    if (isStoredBy030) {
+      delete app.manifest.site
+      for (const path in app.manifest.files) delete app.manifest.files[path].br
+    }
     app.state.versions.push({ manifest: add(Buffer.from(JSON.stringify(app.manifest))) })
   }
   await deploy(files)

@@ -139,7 +139,7 @@ export function checkImports(entry: string, { imports, unparsed }: Trace): strin
 }
 
 /** Whether it is a declaration, whose failure the importing module cannot catch. The library does not tell. */
-export function isStatic({ parent, specifier, isRequire }: Omit<Import, 'targets'>): boolean {
+function isStatic({ parent, specifier, isRequire }: Omit<Import, 'targets'>): boolean {
   if (isRequire) return false
   const source = readFileSync(parent, 'utf8')
   const has = (pattern: RegExp): boolean =>

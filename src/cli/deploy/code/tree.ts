@@ -1,10 +1,9 @@
-/** Turns collected files into the manifest's forms of server code. */
+/** Turns collected files into the manifest's tree of server code. */
 import { readFileSync, realpathSync, statSync } from 'node:fs'
 import { join, relative, sep } from 'node:path'
 import { type CodeTree, type Content, DEPLOY_LIMITS, deployFailed } from '../../../deploy/format/index.ts'
 import type { CodeFiles } from './collect.ts'
 import { withOptionalLibsql } from './libsql.ts'
-import { isStatic } from './trace.ts'
 import { runnableName } from './transpile.ts'
 import { ancestorsOf, isInside } from './workspace.ts'
 
@@ -42,7 +41,7 @@ export function treeOf(code: CodeFiles, add: (data: Buffer) => Content): CodeTre
   }
 }
 
-export function readCode(path: string): Buffer {
+function readCode(path: string): Buffer {
   return /\.[cm]?js$/.test(path) ? withOptionalLibsql(readFileSync(path)) : readFileSync(path)
 }
 
@@ -50,15 +49,4 @@ export function readCode(path: string): Buffer {
 function withoutCommonJsType(manifest: Buffer): Buffer {
   const { type, ...others } = JSON.parse(manifest.toString().trim())
   return type === 'commonjs' ? Buffer.from(JSON.stringify(others)) : manifest
-}
-
-/** Whether the entry can run as a manifest's `server`: one ES module with a default export, and only optional imports. */
-export function isBundle({ entry, traced: { esModules, imports } }: CodeFiles): boolean {
-  const found = imports.filter(({ parent, targets }) => parent === entry && targets.length > 0)
-  return (
-    esModules.has(entry) &&
-    !/\.m?ts$/.test(entry) &&
-    /\b(?:export|as)\s+default\b/.test(readFileSync(entry, 'utf8')) &&
-    !found.some((one) => one.specifier.startsWith('.') || isStatic(one))
-  )
 }

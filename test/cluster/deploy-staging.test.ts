@@ -1,4 +1,4 @@
-/** The deploy command and a node, each of this version or of 0.3.0. */
+/** Deploys a second app to a node, from the project of the first. */
 import { execFile } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -7,16 +7,14 @@ import { deployKeyOf } from '../../src/deploy/format/index.ts'
 import { freePorts } from '../../src/testing/free-ports.ts'
 import { removeDirectory, temporaryDirectory } from '../processes/children.ts'
 import { ProcessNode } from '../processes/node.ts'
-import { RELEASE_0_3, releasedProgram } from '../upgrades/released-program.ts'
 
 const SECRET = 'the secret of this test cluster'
-const CURRENT = join(import.meta.dirname, '../..')
-const { root: OLD } = await releasedProgram(RELEASE_0_3)
-const OPTIONS = { skip: OLD === undefined, timeout: 400_000, tags: ['ci'] }
+const ROOT = join(import.meta.dirname, '../..')
+const OPTIONS = { timeout: 400_000, tags: ['ci'] }
 const WITH_CHUNK = 'export default { fetch: async () => new Response((await import("./chunk.js")).default) }'
 
-async function projectOn(root: string) {
-  const directory = await temporaryDirectory('deploy-versions')
+async function startProject() {
+  const directory = await temporaryDirectory('deploy-staging')
   onTestFinished(() => removeDirectory(directory))
   const write = (path: string, text: string) => {
     mkdirSync(dirname(join(directory, path)), { recursive: true })
@@ -33,7 +31,7 @@ async function projectOn(root: string) {
   write('chunk.js', 'export default "chunk"')
   write('migrations/0001_a.sql', 'CREATE TABLE a (id INTEGER PRIMARY KEY);')
   const flags = ['--app', `shop=${url},staging=${staging}`, '--gateway-addr', `127.0.0.1:${gateway}`]
-  const paths = { root, dataDir: join(directory, 'node'), secretFile: join(directory, 'secret') }
+  const paths = { root: ROOT, dataDir: join(directory, 'node'), secretFile: join(directory, 'secret') }
   const node = new ProcessNode({
     ...paths,
     id: 'node1',
@@ -44,12 +42,12 @@ async function projectOn(root: string) {
   onTestFinished(() => node.kill())
   node.start()
   await node.until('it is ready', () => node.ready())
-  const debros = (program: string, line: string, app = 'shop') =>
+  const debros = (line: string, app = 'shop') =>
     new Promise<string>((resolve) => {
       const options = { cwd: directory, env: { DEBROS_DEPLOY_KEY: deployKeyOf(SECRET, app, 1) } }
       execFile(
         process.execPath,
-        [join(program, 'dist/cli/main.js'), ...line.split(' ')],
+        [join(ROOT, 'dist/cli/main.js'), ...line.split(' ')],
         options,
         (error, out, err) => resolve(`exit ${error?.code ?? 0}: ${out}${err}`),
       )
@@ -58,29 +56,16 @@ async function projectOn(root: string) {
   return { write, configure, debros, visit, staging }
 }
 
-test(
-  'deploy - a node of 0.3.0 gets a bundle, and anything more stops before the migrations',
-  OPTIONS,
-  async () => {
-    const { write, debros, visit } = await projectOn(OLD)
-    expect(await debros(CURRENT, 'deploy')).toMatch(/^exit 0.*Version 1 is live.*below feature level 7/s)
-    write('server.js', WITH_CHUNK)
-    write('migrations/0002_b.sql', 'CREATE TABLE b (id INTEGER PRIMARY KEY);')
-    expect(await debros(CURRENT, 'deploy')).toMatch(/^exit 1: debros: .*upgrade all nodes.*\n$/)
-    expect(await visit()).toBe('bundle')
-  },
-)
-
-test('deploy - the command of 0.3.0 deploys to a new node, beside a staging app', OPTIONS, async () => {
-  const { write, configure, debros, visit, staging } = await projectOn(CURRENT)
-  expect(await debros(OLD, 'deploy')).toContain('Version 1 is live')
+test("deploy - a staging app deploys beside the project's own", OPTIONS, async () => {
+  const { write, configure, debros, visit, staging } = await startProject()
+  expect(await debros('deploy')).toContain('Version 1 is live')
   write('server.js', WITH_CHUNK)
   write('more/addon.node', 'built for another platform')
   for (let i = 0; i < 500; i++) write(`more/${i}.txt`, `${i}`)
   configure({ include: ['more'] })
-  expect(await debros(CURRENT, 'logs --namespace staging', 'staging')).toContain('give the URL of staging')
+  expect(await debros('logs --namespace staging', 'staging')).toContain('give the URL of staging')
   const target = `--namespace staging --url ${staging}`
-  expect(await debros(CURRENT, `deploy ${target}`, 'staging')).toMatch(/^exit 0.*0001_a.*npm install --os=/s)
-  expect(await debros(CURRENT, `deploy list ${target}`, 'staging')).toMatch(/^exit 0.*live/s)
+  expect(await debros(`deploy ${target}`, 'staging')).toMatch(/^exit 0.*0001_a.*npm install --os=/s)
+  expect(await debros(`deploy list ${target}`, 'staging')).toMatch(/^exit 0.*live/s)
   expect([await visit(), await visit(staging)]).toEqual(['bundle', 'chunk'])
 })
