@@ -41,7 +41,7 @@ export async function bundlePrograms(build: string): Promise<void> {
   })
   rmSync(join(build, 'cli'), { recursive: true })
   renameSync(bundled, join(build, 'cli'))
-  // Single files, because threads are started from their text (src/sql/spawn-worker.ts, src/server/spawn-worker.ts).
+  // Single files, because threads are started from their text (src/sql/worker-program.ts, src/server/spawn-worker.ts).
   await bundle({
     input: { worker: join(build, 'sql/threads/worker.js') },
     format: 'cjs',

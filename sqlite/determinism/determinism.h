@@ -7,7 +7,7 @@
 ** SQLite limits each kind of nesting, but not their product: every level of a chain of views, generated columns or compound
 ** queries may have an expression of the greatest height. A stack overflow is a trap, and where it happens depends on how far
 ** V8 has optimized the code. So recursive functions share one budget, in units of at most 250 bytes of native
-** stack. That makes half of a worker's, see STACK_MB in src/sql/spawn-worker.ts.
+** stack. That makes half of a worker's, see STACK_MB in src/sql/threads/spawn-worker.ts.
 */
 #define DEPTH_MAX 8000
 /*

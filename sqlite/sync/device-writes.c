@@ -1,6 +1,6 @@
 /*
 ** The statements of a sync client, on its device and later in the cluster. device-writes.ts lists where SQLite calls this
-** file, and src/sql/sync/device-scope.ts uses it.
+** file, and src/sql/conflicts/device-scope.ts uses it.
 **
 ** - They see only the rows that pass the client's filter, which is one more guard of row-security.c.
 ** - They cannot read the columns that the client omits, nor rowids that differ between copies of a table.

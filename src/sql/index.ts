@@ -1,6 +1,7 @@
-export { type AppliedBatch, batchOutcomeOf, descriptionOf, localPlans } from './batches/outcome.ts'
+export { batchOutcomeOf, descriptionOf, localPlans } from './batches/outcome.ts'
 export { type BatchRequest, batchRequest, checkedPlan, describeRequest, markRequest } from './batches/plan.ts'
 export { beginningOf, isLoneSelect, onlyReads, readsForeignKeys, setsPragma } from './batches/step-text.ts'
+export type { AppliedBatch } from './batches/types.ts'
 export {
   byColumn,
   type RowEvents,
@@ -10,6 +11,7 @@ export {
 } from './changes/change-events.ts'
 export { checkTableFilter } from './changes/change-log.ts'
 export type { ChangeMessage, ChangePage, ChangeSettings, RowHistoryPage } from './changes/types.ts'
+export type { TablePart, WriteEffects } from './conflicts/write-run.ts'
 export { draftConflict } from './drafts/draft-session.ts'
 export type { Draft, DraftOutcome } from './drafts/types.ts'
 export { DatabaseBuilder } from './dump/database-builder.ts'
@@ -51,7 +53,6 @@ export {
 } from './sync/device-writes.ts'
 export { DEVICES_TABLE, deviceRowOf } from './sync/devices-table.ts'
 export type { RejectionRecord, ReplicaDevice, ReplicaPiece, TableDigests } from './sync/replica-read.ts'
-export type { TablePart, WriteEffects } from './sync/write-run.ts'
 export {
   beginsAsWrite,
   inspectRequest,
@@ -74,10 +75,10 @@ export {
 export { findKnownBlocks, type SqlKnownBlocks } from './threads/known-blocks-thread.ts'
 export { createSqlScratch, type SqlScratch } from './threads/scratch-thread.ts'
 export { createSqlMachine } from './threads/sql-machine.ts'
+export type { ApplyingEntry, SqlMachine, SqlSnapshot } from './threads/types.ts'
 export type { VersionUpdate } from './threads/version-feed.ts'
 export type {
   AnySqlResult,
-  ApplyingEntry,
   DeviceUpload,
   EncodedPlan,
   PublishedSchemas,
@@ -86,14 +87,12 @@ export type {
   SqlCommand,
   SqlEntryItem,
   SqlLoad,
-  SqlMachine,
   SqlMode,
   SqlParameter,
   SqlParts,
   SqlQueryOptions,
   SqlResult,
   SqlRows,
-  SqlSnapshot,
   SqlStatement,
   SqlStreamOptions,
   SqlValue,

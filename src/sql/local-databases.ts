@@ -2,11 +2,12 @@
  * Unreplicated, single-threaded databases for local replicas. They are copy-on-write branches that share pages, and
  * only one of them is durable at a time. This code also runs in browsers.
  */
+
 import { DEFAULT_NAMESPACE, NEWEST_LEVEL } from '../base/index.ts'
 import { NO_CHANGES } from './changes/change-log.ts'
+import type { ScopedCommand } from './conflicts/device-scope.ts'
 import { Database } from './engine/database.ts'
 import type { EngineReadOptions } from './engine/database-reads.ts'
-import { type DatabaseComponents, databaseComponents } from './engine/open-database.ts'
 import { ResultHistory } from './engine/result-history.ts'
 import { writeCheckpoint } from './engine/snapshot-format.ts'
 import { StateReader } from './engine/state-reader.ts'
@@ -15,12 +16,13 @@ import { BlockFile } from './pages/block-file.ts'
 import type { DurableDisk } from './pages/page-disk.ts'
 import { PageStore } from './pages/page-store.ts'
 import type { RowValue } from './portable/index.ts'
+import { type DatabaseComponents, databaseComponents } from './session/open-database.ts'
 import { SessionFactory } from './session/session.ts'
 import { NOTHING_STICKY } from './sqlite/connection.ts'
 import type { SqliteBinary } from './sqlite/sqlite-binary.ts'
 import { RowKeeper } from './statements/row-keeper.ts'
 import { AnalysisCache } from './text/analysis-cache.ts'
-import type { SqlCommand, SqlResult, SqlStatement } from './types.ts'
+import type { SqlResult, SqlStatement } from './types.ts'
 
 interface LocalDatabasesInit {
   readonly binary: SqliteBinary
@@ -31,7 +33,7 @@ interface LocalDatabasesInit {
 
 /** Statements that {@link LocalDatabase.apply} runs atomically. */
 export type LocalTransaction = Omit<
-  SqlCommand,
+  ScopedCommand,
   'namespace' | 'mode' | 'transaction' | 'featureLevel' | 'caller'
 >
 
@@ -131,7 +133,7 @@ class StoredDatabase implements LocalDatabase {
   }
 
   apply(transaction: LocalTransaction): readonly SqlResult[] {
-    const command: SqlCommand = {
+    const command: ScopedCommand = {
       ...transaction,
       namespace: DEFAULT_NAMESPACE,
       mode: 'request',

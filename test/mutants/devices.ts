@@ -38,12 +38,14 @@ export const DEVICES: readonly Bug[] = [
       },
       {
         what: "a write's filter runs on a table from which a cascade removed only hidden rows",
-        edits: [edit('src/sql/sync/removed-rows.ts', 'count.readable(query)', 'count.readable(query) + 1')],
+        edits: [
+          edit('src/sql/conflicts/removed-rows.ts', 'count.readable(query)', 'count.readable(query) + 1'),
+        ],
         caughtBy: [unit('unit/sql/sync/removed-rows', 'removed rows - hidden ones never decide the outcome')],
       },
       {
         what: 'a key counts as held if any row has it, even if the write has added its own under another',
-        edits: [edit('src/sql/sync/write-run.ts', 'written.isSubsetOf(shown) && ', '')],
+        edits: [edit('src/sql/conflicts/write-run.ts', 'written.isSubsetOf(shown) && ', '')],
         caughtBy: [unit('unit/sql/sync/write-effects', 'write effects - generated keys that are taken')],
       },
     ],

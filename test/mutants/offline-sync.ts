@@ -1,6 +1,6 @@
 import { type Bug, edit, unit } from './mutant.ts'
 
-const RUN = 'src/sql/sync/write-run.ts'
+const RUN = 'src/sql/conflicts/write-run.ts'
 const RESTORED = 'src/sql/sync/restored-devices.ts'
 const WRITES = unit('sim/devices', 'devices - each write does what its user meant, once, or is listed')
 const RESTORES = unit(

@@ -459,7 +459,7 @@ export const RULES: readonly Bug[] = [
         what: 'the caches of a replica decide what a failed statement of an old entry keeps',
         edits: [
           edit(
-            'src/sql/legacy/attempts.ts',
+            'src/sql/engine/legacy/attempts.ts',
             'if (mayDependOnWarmth(command, database.session?.connection, results))',
             'if (false as boolean)',
           ),

@@ -6,7 +6,8 @@ import { encodeRecordedOutcome } from '../../src/raft/dedup/index.ts'
 import { NO_CHANGES } from '../../src/sql/changes/change-log.ts'
 import { writeSnapshot } from '../../src/sql/engine/snapshot-format.ts'
 import { StateReader } from '../../src/sql/engine/state-reader.ts'
-import { BlockFile, type FileSnapshot } from '../../src/sql/pages/block-file.ts'
+import { BlockFile } from '../../src/sql/pages/block-file.ts'
+import type { FileSnapshot } from '../../src/sql/pages/file-snapshot.ts'
 import { FILE_BLOCK_BYTES } from '../../src/sql/pages/pages.ts'
 
 const offset = fc.oneof(fc.integer({ min: 0, max: 200_000 }), fc.constantFrom(0, 32_767, 32_768, 65_536))

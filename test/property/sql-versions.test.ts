@@ -1,7 +1,8 @@
 /** Files that other threads read while they are written, compared with plain copies. */
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { BlockFile, type FileChange, type FileSnapshot } from '../../src/sql/pages/block-file.ts'
+import { BlockFile, type FileChange } from '../../src/sql/pages/block-file.ts'
+import type { FileSnapshot } from '../../src/sql/pages/file-snapshot.ts'
 import { FileView } from '../../src/sql/pages/file-view.ts'
 import { PageStore } from '../../src/sql/pages/page-store.ts'
 import { Pages, type PagesChange } from '../../src/sql/pages/pages.ts'

@@ -3,16 +3,15 @@
  * steps follow as ordinary error results, so that they get the same hints and timeout checks as other errors. If the
  * whole request was rolled back, the list holds only that error.
  */
+
 import { detailsOf, type SqlReason } from '../../base/index.ts'
 import { type AppliedStep, AppliedSteps, type StepColumn } from '../../wire/steps/index.ts'
 import { ByteReader } from '../bytes/byte-reader.ts'
 import { ByteWriter } from '../bytes/byte-writer.ts'
 import { readParameter, writeParameter } from '../bytes/packed-statement.ts'
 import { errorResult } from '../errors.ts'
-import { decodeLegacyOutcome } from '../legacy/index.ts'
 import { noteUnusedTable } from '../pages/shared-memory.ts'
 import {
-  type BatchOutcome,
   parseDescription,
   type ResultColumn,
   type SqlBatch,
@@ -22,15 +21,9 @@ import {
   type TypedValue,
 } from '../portable/index.ts'
 import type { AnySqlResult, SqlErrorResult, SqlResult } from '../types.ts'
+import { decodeLegacyOutcome } from './legacy/batch-format.ts'
 import { stateFromWire, stateToWire } from './plan.ts'
-
-export interface AppliedBatch extends BatchOutcome {
-  /**
-   * If the batch left a transaction open, the index of the step that began it. That transaction was rolled back, so
-   * `results` and `state` reflect only the earlier steps.
-   */
-  readonly openAt?: number | undefined
-}
+import type { AppliedBatch } from './types.ts'
 
 /** The protobuf tag (field number and wire type) of a value in a `BatchRow`. */
 const VALUE = 0x0a

@@ -7,18 +7,14 @@
  * and result digests. So even if the level is raised while the batch is in flight, the sender can still decode the
  * results, and an open transaction can still commit.
  */
+
 import { DebrosError, FAILURES_LEVEL } from '../../base/index.ts'
 import { type BatchCondition, type BatchState, StepsPlan } from '../../wire/steps/index.ts'
-import { decodeLegacyPlan, encodeLegacyPlan } from '../legacy/index.ts'
 import { CONDITION_DEPTH_MAX } from '../limits.ts'
-import {
-  type BatchStep,
-  NEW_SESSION,
-  type SessionState,
-  type SqlBatch,
-  type StepCondition,
-} from '../portable/index.ts'
+import { NEW_SESSION, type SessionState, type SqlBatch, type StepCondition } from '../portable/index.ts'
 import type { EncodedPlan, SqlCommand, SqlStatement } from '../types.ts'
+import { decodeLegacyPlan, encodeLegacyPlan } from './legacy/batch-format.ts'
+import type { BatchPlan, RecordedTransaction } from './types.ts'
 
 /**
  * The PRAGMAs that apply to a libSQL client's other streams, see pragma-marks.ts. A batch starts
@@ -49,35 +45,6 @@ const WITHOUT_PRAGMA = new Set([
   'lost_temporary',
   ...CARRIED.map(({ setting }) => setting),
 ])
-
-/** The recorded time of a step, and the hash of its result. `digest` is empty if the result may differ between replicas. */
-export type StepRecord = readonly [timeMs: number, digest: string]
-export type RecordedStep = SqlStatement & { readonly record: StepRecord }
-
-/**
- * The recording of an interactive transaction from BEGIN on, made while it ran on its draft (a private view of the
- * database).
- */
-export interface RecordedTransaction {
-  /** The session state before the transaction. */
-  readonly state: SessionState
-  readonly seed: number
-  readonly salt: string
-  readonly steps: readonly RecordedStep[]
-}
-
-export interface BatchPlan {
-  readonly state: SessionState
-  /** Options for each step. Absent if no step has a condition or drops its rows. */
-  readonly steps?: readonly Pick<BatchStep, 'condition' | 'wantsRows'>[]
-  readonly replay?: { readonly seed: number; readonly salt: string; readonly records: readonly StepRecord[] }
-  /** Compile and describe the single statement without running it. */
-  readonly describes?: boolean
-  /** A hash of a libSQL client's namespace, credential and address, see pragma-marks.ts. */
-  readonly client?: string | undefined
-  /** Mark the client for this setting if it is 1 in `state`, and remove that mark otherwise. */
-  readonly marks?: string | undefined
-}
 
 export interface BatchRequest {
   readonly statements: readonly SqlStatement[]

@@ -16,8 +16,9 @@ import { statementSeed } from '../sqlite/random.ts'
 import { SHORT_LENGTH } from '../statements/result-budget.ts'
 import { RowKeeper } from '../statements/row-keeper.ts'
 import { reportsOnConnection } from '../text/sql-filter.ts'
-import { checkState, type RecordedStep, type RecordedTransaction } from './plan.ts'
+import { checkState } from './plan.ts'
 import { StepRunner, type StepRunnerInit } from './step-runner.ts'
+import type { RecordedStep, RecordedTransaction } from './types.ts'
 
 type RecordingInit = Omit<RecordedTransaction, 'steps'> &
   Pick<StepRunnerInit, 'analyses'> &

@@ -3,21 +3,15 @@
  * unchanged.
  */
 import { CONFLICT, errorResult } from '../errors.ts'
-import { encodeLegacyOutcome, legacyRow } from '../legacy/index.ts'
 import { isMet, type StepResult } from '../portable/index.ts'
 import type { SqliteSession } from '../session/session.ts'
 import type { SqlErrorResult, SqlResult, SqlStatement } from '../types.ts'
-import {
-  type AppliedBatch,
-  localOutcome,
-  localPlans,
-  packDescription,
-  packOutcome,
-  withoutCode,
-} from './outcome.ts'
-import { type BatchPlan, type BatchRequest, planOf, type StepRecord } from './plan.ts'
+import { encodeLegacyOutcome, legacyRow } from './legacy/batch-format.ts'
+import { localOutcome, localPlans, packDescription, packOutcome, withoutCode } from './outcome.ts'
+import { type BatchRequest, planOf } from './plan.ts'
 import { Recording } from './recording.ts'
 import { NO_ROWS, StepRunner, type StepRunnerInit } from './step-runner.ts'
+import type { AppliedBatch, BatchPlan, StepRecord } from './types.ts'
 
 /**
  * Runs a batch, and returns results as described in `outcome.ts`. If the only result is an error, the caller must

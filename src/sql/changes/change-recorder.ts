@@ -402,3 +402,6 @@ export interface ChangeSource {
   /** Records all rows of a watched table. */
   recordRows(connection: Connection, name: string): void
 }
+
+/** Matches the REPLACE conflict clause. To be safe, it also matches false positives such as the `replace()` function. */
+export const REPLACE = /replace/i

@@ -4,9 +4,10 @@
  * on a newer version, to rebase it.
  */
 import { DETERMINISM_LEVEL, DebrosError, FAILURES_LEVEL, type SqlReason } from '../../base/index.ts'
-import { commitRequest, pragmasOf, type RecordedStep, type RecordedTransaction } from '../batches/plan.ts'
+import { commitRequest, pragmasOf } from '../batches/plan.ts'
 import { Recording } from '../batches/recording.ts'
 import { onlyReads } from '../batches/step-text.ts'
+import type { RecordedStep, RecordedTransaction } from '../batches/types.ts'
 import { DATABASE_FULL, OutOfMemory } from '../errors.ts'
 import { DRAFT_WRITTEN_BYTES_MAX, SQL_RESULT_BYTES_MAX, type SqlLimits } from '../limits.ts'
 import { usedBytes } from '../pages/free-pages.ts'

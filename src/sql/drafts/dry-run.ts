@@ -1,15 +1,16 @@
 /** Applies commands with the code that applies log entries, but to a private copy of the database that is then discarded. */
 import { randomInt, randomUUID } from 'node:crypto'
 import { Database } from '../engine/database.ts'
-import { databaseComponents } from '../engine/open-database.ts'
 import { DRAFT_WRITTEN_BYTES_MAX } from '../limits.ts'
 import type { BlockFile, UndoableFile } from '../pages/block-file.ts'
+import { databaseComponents } from '../session/open-database.ts'
 import type { DatabaseFile } from '../sqlite/memory-vfs.ts'
 import { RowKeeper } from '../statements/row-keeper.ts'
 import { AnalysisCache } from '../text/analysis-cache.ts'
-import type { DryRunCommand, SqlResult } from '../types.ts'
+import type { SqlResult } from '../types.ts'
 import { type DraftComponents, tooLarge } from './draft-session.ts'
 import { type OverlayBase, OverlayFile } from './overlay-file.ts'
+import type { DryRunCommand } from './types.ts'
 
 /** See `DryRunner`. */
 export function dryRun(

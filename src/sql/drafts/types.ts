@@ -3,6 +3,7 @@
  * namespace's database, and writes to a private copy-on-write overlay. To commit, a command is logged that replays the
  * same statements.
  */
+
 import type {
   BatchOutcome,
   BatchStep,
@@ -11,6 +12,7 @@ import type {
   StatementDescription,
   StepError,
 } from '../portable/index.ts'
+import type { SqlCommand, SqlResult } from '../types.ts'
 
 export interface DraftInit {
   /** The caller's session state before the transaction. */
@@ -47,4 +49,14 @@ export interface Draft {
   rebase(): Promise<boolean>
   /** Releases the pinned version. Idempotent, and may be called while another call runs. */
   close(): void
+}
+
+export type DryRunCommand = Omit<SqlCommand, 'mode' | 'transaction' | 'timeMs' | 'seed'>
+
+export interface DryRunner {
+  /**
+   * Applies each command as a transaction to a copy of the pinned version, which is then discarded. Returns the results
+   * of the last one, or of the first that fails.
+   */
+  dryRun(commands: readonly DryRunCommand[]): Promise<readonly SqlResult[]>
 }

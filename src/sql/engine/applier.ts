@@ -20,22 +20,15 @@ import { usedBytes } from '../pages/free-pages.ts'
 import { VISITOR } from '../portable/index.ts'
 import { RowKeeper } from '../statements/row-keeper.ts'
 import { devicesIn, recordingUndone } from '../sync/restored-devices.ts'
-import type { SqlApplyItem, SqlCommand, SqlLoad, SqlResult } from '../types.ts'
+import type { SqlCommand, SqlLoad, SqlResult } from '../types.ts'
 import { type Database, TRIAL_STOPPED } from './database.ts'
-import type { EngineReadOptions } from './database-reads.ts'
 import type { Databases } from './databases.ts'
 import { crashedPartOf } from './entry-parts.ts'
 import { HeldResults } from './held-results.ts'
 import type { SqlState } from './replicated-state.ts'
 import { decodeBranch, decodeSqlParts } from './request-codec.ts'
-import type { Sharing, SharingItem } from './sharing.ts'
+import type { EngineItem, Sharing, SharingItem } from './sharing.ts'
 import { exceededSpace, spaceLimitsOf, watchGrowth } from './space-limits.ts'
-
-/**
- * An item for the engine to apply. For a command of mode `query`, `isAbandoned` cancels it once no caller is waiting
- * for its results.
- */
-export type EngineItem = SqlApplyItem & Pick<EngineReadOptions, 'isAbandoned'>
 
 export type SqlOutcome = RequestOutcome<readonly SqlResult[]>
 type LoadCommit = Extract<SqlLoad, { step: 'commit' }>

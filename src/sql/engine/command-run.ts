@@ -6,12 +6,13 @@
  * SQLite. Every attempt runs the whole command with the same code, so a replica's history can affect the number of
  * attempts, but never the result.
  */
+
 import { DETERMINISM_LEVEL, FIRST_LEVEL } from '../../base/index.ts'
 import { foreignKeysOf } from '../batches/plan.ts'
 import { runBatch } from '../batches/run-batch.ts'
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
+import type { ScopedCommand } from '../conflicts/device-scope.ts'
 import { OutOfMemory, StepsInDoubt } from '../errors.ts'
-import { attemptBeforeLevel7 } from '../legacy/index.ts'
 import { ChangeKeeping, TransactionChanges } from '../session/change-keeping.ts'
 import { accessOf, explained, type SqliteSession } from '../session/session.ts'
 import { NOTHING_STICKY } from '../sqlite/connection.ts'
@@ -23,10 +24,11 @@ import { type Numbered, runAtomically, runEach, runSession } from '../statements
 import type { SqlCommand, SqlResult } from '../types.ts'
 import { type CommandTraits, mayReplace, onlySets, seedsOf } from './command-traits.ts'
 import { originsFor } from './database-reads.ts'
+import { attemptBeforeLevel7 } from './legacy/attempts.ts'
 import { UndoPoint, type WritableDatabase } from './undo-point.ts'
 
 export interface CommandRunInit {
-  readonly command: SqlCommand
+  readonly command: ScopedCommand
   readonly traits: CommandTraits
   readonly keeper: RowKeeper
   readonly recorder: ChangeRecorder | undefined

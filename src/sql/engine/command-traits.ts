@@ -1,7 +1,7 @@
 /** Properties of a command that follow from its SQL texts. */
 import { FIRST_LEVEL } from '../../base/index.ts'
 import { hasSettings } from '../batches/plan.ts'
-import { REPLACE } from '../legacy/index.ts'
+import { REPLACE } from '../changes/change-recorder.ts'
 import type { ExecutionLimit } from '../sqlite/execution-guard.ts'
 import { deviceStatementSeed, statementSeed } from '../sqlite/random.ts'
 import type { AnalysisCache, Texts } from '../text/analysis-cache.ts'

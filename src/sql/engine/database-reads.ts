@@ -1,9 +1,12 @@
 /** Reads a database. Nothing changes, whatever the statements are. */
+
 import { NEWEST_LEVEL } from '../../base/index.ts'
 import { alterColumnOf } from '../alter-column/alter-column.ts'
 import { foreignKeysOf } from '../batches/plan.ts'
 import { runBatch } from '../batches/run-batch.ts'
+import type { DeviceScope } from '../conflicts/device-scope.ts'
 import { StatementError } from '../errors.ts'
+import type { DatabaseComponents, OpenDatabase } from '../session/open-database.ts'
 import type { SqliteSession } from '../session/session.ts'
 import { NOTHING_STICKY } from '../sqlite/connection.ts'
 import type { ExecutionLimit } from '../sqlite/execution-guard.ts'
@@ -17,7 +20,6 @@ import type { Texts } from '../text/analysis-cache.ts'
 import type { SqlSegment } from '../text/sql-filter.ts'
 import type { SqlCommand, SqlQueryOptions, SqlResult, SqlStatement, SqlValue } from '../types.ts'
 import { limitOf, onlySets, seedsOf, traitsOf } from './command-traits.ts'
-import type { DatabaseComponents, OpenDatabase } from './open-database.ts'
 
 export interface EngineReadOptions extends Omit<SqlQueryOptions, 'signal'> {
   /** Whether the caller has cancelled, in which case the remaining statements fail. Called often. */
@@ -31,7 +33,7 @@ export interface EngineReadOptions extends Omit<SqlQueryOptions, 'signal'> {
   /** The maximum number of bytes of all results together. @default SQL_RESULT_BYTES_MAX */
   readonly resultBytesMax?: number | undefined
   /** The rows and columns that a sync client is confined to. Set when an app queries its local replica. */
-  readonly scope?: SqlCommand['scope']
+  readonly scope?: DeviceScope | undefined
 }
 
 /** Options for running a read request. */

@@ -9,10 +9,12 @@ import {
 } from '../../base/index.ts'
 import { foreignKeysOf } from '../batches/plan.ts'
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
+import type { ScopedCommand } from '../conflicts/device-scope.ts'
 import { errorResult, RESULTS_TOO_LARGE, replicatedDetails } from '../errors.ts'
 import type { BlockFile, UndoableFile } from '../pages/block-file.ts'
 import { addsRules, CREATE_RULES_TABLE, type Rule, rulesIn } from '../row-security/rules-table.ts'
 import { ChangeKeeping } from '../session/change-keeping.ts'
+import { OpenDatabase } from '../session/open-database.ts'
 import { accessOf, explained, problemOfNew } from '../session/session.ts'
 import type { Connection } from '../sqlite/connection.ts'
 import type { DatabaseFile } from '../sqlite/memory-vfs.ts'
@@ -25,7 +27,6 @@ import { mayReplace, traitsOf } from './command-traits.ts'
 import { DatabaseReads } from './database-reads.ts'
 import { applyRemaining } from './entry-parts.ts'
 import { loadText } from './load-text.ts'
-import { OpenDatabase } from './open-database.ts'
 import { canShare, SharedTransaction } from './shared-transaction.ts'
 import { DISK_FULL, watchGrowth } from './space-limits.ts'
 import { UndoPoint } from './undo-point.ts'
@@ -43,7 +44,7 @@ export class Database<File extends DatabaseFile & UndoableFile = BlockFile> exte
    * Applies a command. The results contain the rows that `keeper` collected, and changes of watched tables go to
    * `recorder`. Throws errors that are not a statement's fault; the database is then in an unknown state.
    */
-  apply(command: SqlCommand, keeper: RowKeeper, recorder?: ChangeRecorder): SqlResult[] {
+  apply(command: ScopedCommand, keeper: RowKeeper, recorder?: ChangeRecorder): SqlResult[] {
     if (command.device !== undefined) {
       return (
         applyDeviceWrites(this.#forDevices, { ...command, device: command.device }, recorder) ?? TRIAL_STOPPED

@@ -19,19 +19,20 @@ import { BlockFile } from '../pages/block-file.ts'
 import { imageOf } from '../pages/database-image.ts'
 import type { ScrubStep } from '../pages/scrub.ts'
 import type { ReaderVersions } from '../pages/versions.ts'
+import { databaseComponents } from '../session/open-database.ts'
 import { SessionFactory } from '../session/session.ts'
 import { monotonicMs } from '../sqlite/execution-guard.ts'
 import type { SqliteBinary } from '../sqlite/sqlite-binary.ts'
 import type { ReplicaRead } from '../sync/replica-read.ts'
 import { type ReplicaReading, readForReplica } from '../sync/replica-reader.ts'
 import { AnalysisCache } from '../text/analysis-cache.ts'
-import type { SqlBuild, SqlOperations, SqlResult, SqlStatement, SqlStats } from '../types.ts'
-import { type EngineItem, SqlApplier, type SqlOutcome } from './applier.ts'
+import type { SqlBuild, SqlResult, SqlStatement, SqlStats } from '../types.ts'
+import { SqlApplier, type SqlOutcome } from './applier.ts'
 import { Database } from './database.ts'
 import type { EngineReadOptions } from './database-reads.ts'
 import type { Databases, DatabasesDisk } from './databases.ts'
 import type { HeldResults } from './held-results.ts'
-import { databaseComponents } from './open-database.ts'
+import type { SqlOperations } from './operations.ts'
 import type { Publication } from './publication.ts'
 import {
   type EngineCheckpoint,
@@ -40,6 +41,7 @@ import {
   type EngineSnapshot,
   SqlState,
 } from './replicated-state.ts'
+import type { EngineItem } from './sharing.ts'
 import { Sharing } from './sharing.ts'
 import { CHUNK_BYTES } from './snapshot-format.ts'
 

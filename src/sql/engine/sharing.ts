@@ -4,8 +4,8 @@ import { foreignKeysOf, hasSettings } from '../batches/plan.ts'
 import type { PragmaMarks } from '../batches/pragma-marks.ts'
 import { isEstimated } from '../sqlite/execution-guard.ts'
 import type { AnalysisCache } from '../text/analysis-cache.ts'
-import type { SqlCommand } from '../types.ts'
-import type { EngineItem } from './applier.ts'
+import type { SqlApplyItem, SqlCommand } from '../types.ts'
+import type { EngineReadOptions } from './database-reads.ts'
 
 /**
  * The maximum number of statements in a transaction that several commands share. The last command may overshoot the
@@ -23,6 +23,12 @@ const BREAK_EVEN_STATEMENTS = 32
  */
 const ALONE_MIN = 32
 const ALONE_MAX = 4096
+
+/**
+ * An item for the engine to apply. For a command of mode `query`, `isAbandoned` cancels it once no caller is waiting
+ * for its results.
+ */
+export type EngineItem = SqlApplyItem & Pick<EngineReadOptions, 'isAbandoned'>
 
 /** An item that may share a transaction. */
 export interface SharingItem extends EngineItem {

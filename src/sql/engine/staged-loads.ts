@@ -16,7 +16,8 @@ import {
   SQL_LOADS_BYTES_MAX,
   SQL_LOADS_MAX,
 } from '../limits.ts'
-import { BlockFile, type StoredSnapshot } from '../pages/block-file.ts'
+import { BlockFile } from '../pages/block-file.ts'
+import type { StoredSnapshot } from '../pages/file-snapshot.ts'
 
 /** The length of an import's id. As a string, the id has one character per byte. */
 export const LOAD_ID_BYTES = 16

@@ -2,11 +2,11 @@
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
 import { EngineFailure, errorResult } from '../errors.ts'
 import type { UndoableFile } from '../pages/block-file.ts'
+import type { OpenDatabase } from '../session/open-database.ts'
 import type { SqliteSession } from '../session/session.ts'
 import type { Sticky } from '../sqlite/connection.ts'
 import type { DatabaseFile } from '../sqlite/memory-vfs.ts'
 import type { SqlResult } from '../types.ts'
-import type { OpenDatabase } from './open-database.ts'
 
 export type WritableDatabase = OpenDatabase<DatabaseFile & UndoableFile>
 

@@ -11,9 +11,11 @@
  * (trigger-inputs.ts). What remains unseen: rows replaced because of a unique index that is partial or on an expression, or
  * in a table with too many of them, rows that CREATE TABLE AS starts with, and virtual tables.
  */
+
 import { toError } from '../../base/index.ts'
 import { EVENT } from '../changes/captured-changes.ts'
 import type { ChangeRecorder, ChangeSource } from '../changes/change-recorder.ts'
+import { REPLACE } from '../changes/change-recorder.ts'
 import type { ChangeWatch } from '../changes/types.ts'
 import { tableNames } from '../changes/watched-schema.ts'
 import { EngineFailure, StatementError } from '../errors.ts'
@@ -53,8 +55,6 @@ const REPLACED_SIZE_MAX = 4 * CHANGE_MESSAGE_BYTES_MAX
  */
 const SEARCH_VALUES_MAX = 10_000
 
-/** Matches the REPLACE conflict clause. To be safe, it also matches false positives such as the `replace()` function. */
-export const REPLACE = /replace/i
 const SCHEMA_REPLACES = "SELECT 1 FROM main.sqlite_schema WHERE sql LIKE '%replace%' LIMIT 1"
 const SCHEMA_IS_STRICT = "SELECT 1 FROM main.sqlite_schema WHERE sql LIKE '%strict%' LIMIT 1"
 

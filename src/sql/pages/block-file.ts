@@ -3,21 +3,15 @@
  * because they share the file's pages copy-on-write (see page-store.ts, versions.ts). Growing never moves existing
  * data. A block's hash is computed on demand, and cached until the block is written.
  */
+
 import { createHash } from 'node:crypto'
 import { assert } from '../../base/index.ts'
 import { EngineFailure } from '../errors.ts'
 import { BLOCK_PAGES, BlockHashes, readPlaces } from './block-places.ts'
+import type { StoredSnapshot } from './file-snapshot.ts'
 import type { PageDisk } from './page-disk.ts'
 import { PageStore } from './page-store.ts'
-import {
-  DAMAGED,
-  FILE_BLOCK_BYTES,
-  NO_SLOT,
-  newBase,
-  type Pages,
-  SLOT_BYTES,
-  type WholeTable,
-} from './pages.ts'
+import { DAMAGED, NO_SLOT, newBase, type Pages, SLOT_BYTES, type WholeTable } from './pages.ts'
 import { grown, noteUnusedTable } from './shared-memory.ts'
 import type { Versions } from './versions.ts'
 
@@ -54,29 +48,6 @@ export interface UndoableFile extends VfsFile {
   revert(): void
   /** Keeps the changes. */
   settle(): void
-}
-
-/** An immutable view of the file. Release it after use, and do not read it afterwards. */
-export interface FileSnapshot {
-  readonly size: number
-  /** Copies up to `target.length` bytes from `offset`. Returns the number of bytes. */
-  read(target: Uint8Array, offset: number): number
-  /**
-   * Returns the SHA-256 of block number `position`. A block has {@link FILE_BLOCK_BYTES}, padded with zeros past the
-   * end of the file. The result is valid until the next call.
-   */
-  blockHash(position: number): Uint8Array
-  release(): void
-}
-
-/** A snapshot of a file whose pages are in a `PageStore`. */
-export interface StoredSnapshot extends FileSnapshot {
-  /** The slot of the file's page at this index. */
-  slotAt(at: number): number
-  /** The checksum of a slot. Call this when the pages are durable, see `PageStore.checkpoint`. */
-  sumOf(slot: number): number
-  /** The block's cached hash, or undefined if `blockHash` has not computed it yet. */
-  knownHash(position: number): Uint8Array | undefined
 }
 
 /** The differences between a version of a file and the previous one. */

@@ -2,7 +2,7 @@
  * Metadata of the blocks of a file: their cached hashes, and the records by which checkpoints locate them in the store.
  * See snapshot-format.ts for the format.
  */
-import type { StoredSnapshot } from './block-file.ts'
+import type { StoredSnapshot } from './file-snapshot.ts'
 import { FILE_BLOCK_BYTES, SLOT_BYTES } from './pages.ts'
 import { grown } from './shared-memory.ts'
 

@@ -3,7 +3,8 @@
  * (sqlite.org/fileformat2.html, section 1.3).
  */
 import { imageInvalid } from '../errors.ts'
-import type { FileSnapshot, VfsFile } from './block-file.ts'
+import type { VfsFile } from './block-file.ts'
+import type { FileSnapshot } from './file-snapshot.ts'
 import { pageSizeIn, withoutFreePages } from './free-pages.ts'
 
 /** The journal mode in a database file's header: `wal` for a write-ahead log, `delete` for a rollback journal. */

@@ -3,7 +3,8 @@
  * SQLite's cache spilled, and thus on earlier reads, so it is not part of the replicated state. Snapshots contain zeros
  * instead, and `SpaceReturn` releases the pages' slots.
  */
-import { type BlockFile, type Budget, type FileSnapshot, type StoredSnapshot, sha256 } from './block-file.ts'
+import { type BlockFile, type Budget, sha256 } from './block-file.ts'
+import type { FileSnapshot, StoredSnapshot } from './file-snapshot.ts'
 import type { PageStore } from './page-store.ts'
 import { FILE_BLOCK_BYTES, SLOT_BYTES } from './pages.ts'
 

@@ -21,9 +21,9 @@ import {
   SLAB_BYTES,
   SLAB_SLOTS,
   SLOT_BYTES,
-  type Slab,
 } from './pages.ts'
 import { RetiredSlots, SlotSharers } from './retired-slots.ts'
+import type { Slab } from './shared-memory.ts'
 import { grown, noteUnused, noteUnusedTable, SlabMemory } from './shared-memory.ts'
 import { Versions } from './versions.ts'
 

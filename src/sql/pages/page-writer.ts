@@ -3,7 +3,8 @@
  * crash during any write.
  */
 import type { DurableDisk, PageDisk } from './page-disk.ts'
-import { type Pages, pageChecksum, SLAB_SLOTS, SLOT_BYTES, type Slab } from './pages.ts'
+import { type Pages, pageChecksum, SLAB_SLOTS, SLOT_BYTES } from './pages.ts'
+import type { Slab } from './shared-memory.ts'
 import { grown } from './shared-memory.ts'
 
 /**

@@ -2,9 +2,11 @@
  * One thread's view of the page store: 4 KiB slots, grouped into slabs of up to 1 MiB. A slab is either in (shareable)
  * memory or on disk. A slot in use never changes, so threads need not agree on where a slab is.
  */
+
 import { crc32 } from 'node:zlib'
 import { EngineFailure } from '../errors.ts'
 import type { PageDisk } from './page-disk.ts'
+import type { Slab } from './shared-memory.ts'
 import { noteUnused } from './shared-memory.ts'
 
 /** The size of our database pages, which are always written as a whole. */
@@ -20,8 +22,6 @@ export const NO_SLOT = -1
 const AHEAD_SLOTS = 32
 /** Checksums are allocated in blocks of this many slots. */
 const SUMS_SLOTS = 64 * SLAB_SLOTS
-
-export type Slab = Uint8Array<ArrayBuffer> | Uint8Array<SharedArrayBuffer>
 
 /** The slabs that have changed. */
 export interface PagesChange {

@@ -7,8 +7,9 @@
  */
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import type { Slab } from './pages.ts'
 import type { Versions } from './versions.ts'
+
+export type Slab = Uint8Array<ArrayBuffer> | Uint8Array<SharedArrayBuffer>
 
 /** The amount of unused memory that justifies a forced garbage collection, which blocks the thread for about 10 ms. */
 const COLLECT_BYTES = 32 * 1024 * 1024

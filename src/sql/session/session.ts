@@ -7,15 +7,10 @@ import { assert, HARMLESS_PRAGMAS_LEVEL, NEWEST_LEVEL } from '../../base/index.t
 import { ChangeHook } from '../changes/change-hook.ts'
 import type { ChangeRecorder, ChangeSource } from '../changes/change-recorder.ts'
 import type { ChangeWatch } from '../changes/types.ts'
+import type { DeviceScope } from '../conflicts/device-scope.ts'
+import { type BoundScope, DeviceHooks } from '../conflicts/device-scope.ts'
 import { EngineFailure, StatementError } from '../errors.ts'
-import {
-  ChangeTriggers,
-  ColumnOrigins,
-  checkedRule,
-  Level4Access,
-  RowAuthorizer,
-  RowPlan,
-} from '../legacy/index.ts'
+import { ChangeTriggers, checkedRule, Level4Access, RowAuthorizer, RowPlan } from '../legacy/index.ts'
 import type { RowCaller, StoredSetting } from '../portable/index.ts'
 import { CallerFunctions } from '../row-security/caller-functions.ts'
 import { RowSecurity } from '../row-security/row-security.ts'
@@ -26,10 +21,9 @@ import { ExecutionGuard } from '../sqlite/execution-guard.ts'
 import { type DatabaseFile, MemoryVfs } from '../sqlite/memory-vfs.ts'
 import { RandomGenerator, statementSeed } from '../sqlite/random.ts'
 import type { SqliteBinary, SqliteInstance } from '../sqlite/sqlite-binary.ts'
-import { type BoundScope, DeviceHooks } from '../sync/device-scope.ts'
-import type { DeviceScope } from '../sync/write-run.ts'
 import type { Texts } from '../text/analysis-cache.ts'
 import type { SqlStatement } from '../types.ts'
+import { ColumnOrigins } from './column-origins.ts'
 import { hasStoredSetting } from './stored-settings.ts'
 
 /**

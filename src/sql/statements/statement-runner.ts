@@ -14,6 +14,7 @@ import { KEPT } from '../../base/index.ts'
 import { alterColumn, alterColumnOf } from '../alter-column/alter-column.ts'
 import { PackedStatement } from '../bytes/packed-statement.ts'
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
+import type { BoundScope } from '../conflicts/device-scope.ts'
 import {
   crashedIn,
   Interrupted,
@@ -32,7 +33,6 @@ import type { Connection } from '../sqlite/connection.ts'
 import type { ExecutionGuard } from '../sqlite/execution-guard.ts'
 import type { Statement } from '../sqlite/statement.ts'
 import { recordingColumns } from '../sync/column-history.ts'
-import type { BoundScope } from '../sync/device-scope.ts'
 import type { Texts } from '../text/analysis-cache.ts'
 import type { SqlSegment, SqlText } from '../text/sql-filter.ts'
 import type { SqlErrorResult, SqlMode, SqlResult, SqlStatement, SqlValue } from '../types.ts'

@@ -1,15 +1,16 @@
 /**
- * A rehearsal (`removed-rows.ts`) overlooks rows that the device had, if their table has since been renamed or closed to
- * the caller, or if a changed claim hides them. A narrowed rule or a lost membership can also hide the rows that an
- * earlier write failed to move. So a confined write conflicts if it could cascade to such a table. Only the schema and
- * the caller's own writes decide that, and no hidden row.
+ * A rehearsal (`conflicts/removed-rows.ts`) overlooks rows that the device had, if their table has since been renamed
+ * or closed to the caller, or if a changed claim hides them. A narrowed rule or a lost membership can also hide the
+ * rows that an earlier write failed to move. So a confined write conflicts if it could cascade to such a table. Only
+ * the schema and the caller's own writes decide that, and no hidden row.
  */
+
+import { ALL_COLUMNS } from '../conflicts/missed-columns.ts'
+import { isReadable, type RemovedRows, type RowCounter } from '../conflicts/removed-rows.ts'
+import { isWithin } from '../conflicts/row-set.ts'
+import type { WriteRun } from '../conflicts/write-run.ts'
 import { namesIn, quoteIdentifier, type SqlStatement, wordsOf } from '../portable/index.ts'
 import type { SqliteSession } from '../session/session.ts'
-import { ALL_COLUMNS } from './missed-columns.ts'
-import { isReadable, type RemovedRows, type RowCounter } from './removed-rows.ts'
-import { isWithin } from './row-set.ts'
-import type { WriteRun } from './write-run.ts'
 
 const BLIND =
   'an earlier write was not applied in full, and this one may delete rows that the device can no longer see. Check the current rows, and write again'
@@ -22,7 +23,7 @@ interface CascadingWrite {
   readonly removed: RemovedRows
   /** The claims whose values differ from the device's. */
   readonly claims: readonly string[]
-  /** The columns missed so far, see `missed-columns.ts`. Undefined for a caller that can read all rows. */
+  /** The columns missed so far, see `conflicts/missed-columns.ts`. Undefined for a caller that can read all rows. */
   readonly missed: ((run: WriteRun) => readonly string[]) | undefined
 }
 

@@ -5,13 +5,14 @@
  * It is a row of `debros_devices`, written in the statement's transaction. So it is part of every snapshot, backup and
  * dump, schema tools see no new table, and databases without sync clients are left alone.
  */
+
+import type { ColumnIds } from '../conflicts/column-ids.ts'
 import { CorruptionReport, StatementError } from '../errors.ts'
 import { foldCase, quoteString, wordsOf } from '../portable/index.ts'
 import type { ChangeKeeping } from '../session/change-keeping.ts'
 import type { Connection } from '../sqlite/connection.ts'
 import type { ExecutionGuard } from '../sqlite/execution-guard.ts'
 import type { SqlSegment } from '../text/sql-filter.ts'
-import type { ColumnIds } from './column-ids.ts'
 import { DEVICES_TABLE } from './devices-table.ts'
 
 interface ColumnHistory extends ColumnIds {

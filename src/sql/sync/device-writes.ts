@@ -5,11 +5,12 @@
  *
  * The client has already applied the write optimistically. The write runs here with the same time and random values, so
  * that it produces the same rows. If it no longer has the effects that the user saw, it is rejected, see
- * `write-run.ts`.
+ * `conflicts/write-run.ts`.
  *
  * A client registers by sending an empty write, and waits for its outcome. Only that idempotent write is accepted from
  * an unregistered client, so a client that was evicted from the table cannot apply anything twice.
  */
+
 import {
   DETERMINISM_LEVEL,
   FAILURES_LEVEL,
@@ -17,6 +18,11 @@ import {
   WRITE_EFFECTS_LEVEL,
 } from '../../base/index.ts'
 import type { ChangeRecorder } from '../changes/change-recorder.ts'
+import { type CurrentColumns, columnConflict } from '../conflicts/column-conflicts.ts'
+import type { ScopedCommand } from '../conflicts/device-scope.ts'
+import { ALL_COLUMNS, isColumn, mergeColumns, updatedColumns } from '../conflicts/missed-columns.ts'
+import { REMOVES_OTHERS, type RemovedRows, removesOthers, withoutLost } from '../conflicts/removed-rows.ts'
+import { parseEffects, tagOf, type WriteEffects, WriteRun } from '../conflicts/write-run.ts'
 import { crashedIn, replicatedDetails, resultOfError, SKIPPED, StatementError } from '../errors.ts'
 import { inspectLevel4Request } from '../legacy/index.ts'
 import { stepsOfTexts } from '../limits.ts'
@@ -28,7 +34,6 @@ import type { AnalysisCache } from '../text/analysis-cache.ts'
 import { RULES_TABLE } from '../text/sql-filter.ts'
 import type { DeviceUpload, SqlCommand, SqlResult, SqlStatement } from '../types.ts'
 import { blindCascadeCheck } from './blind-cascades.ts'
-import { type CurrentColumns, columnConflict } from './column-conflicts.ts'
 import { columnHistoryOf } from './column-history.ts'
 import {
   DEVICES_TABLE,
@@ -39,17 +44,14 @@ import {
   saving,
   shortened,
 } from './devices-table.ts'
-import { ALL_COLUMNS, isColumn, mergeColumns, updatedColumns } from './missed-columns.ts'
-import { REMOVES_OTHERS, type RemovedRows, removesOthers, withoutLost } from './removed-rows.ts'
 import type { DeviceRow, RejectionRecord } from './replica-read.ts'
 import { undoneRejection } from './restored-devices.ts'
-import { parseEffects, tagOf, type WriteEffects, WriteRun } from './write-run.ts'
 
 /** The database that the writes are for. */
 export interface DeviceTarget {
   session(caller: RowCaller | undefined): SqliteSession
   readonly analyses: AnalysisCache
-  apply(command: SqlCommand, recorder: ChangeRecorder | undefined): SqlResult[]
+  apply(command: ScopedCommand, recorder: ChangeRecorder | undefined): SqlResult[]
 }
 
 /**
@@ -426,8 +428,11 @@ class DeviceWrites {
     return { problem: { code: 'WRITE_CONFLICT', message } }
   }
 
-  /** Runs a write. If it may only remove certain rows, and removes any, this first run is a rehearsal: see `removed-rows.ts`. */
-  #runWrite(command: SqlCommand, run: WriteRun, removable: RemovedRows | undefined): Problem | undefined {
+  /**
+   * Runs a write. If it may only remove certain rows, and removes any, this first run is a rehearsal: see
+   * `conflicts/removed-rows.ts`.
+   */
+  #runWrite(command: ScopedCommand, run: WriteRun, removable: RemovedRows | undefined): Problem | undefined {
     const { closing, scope } = command
     if (!removable || !closing || !scope) return this.#run(command)
     let isRehearsal = false
@@ -450,7 +455,7 @@ class DeviceWrites {
     return this.#run(lookup) ?? this.#run(command)
   }
 
-  #run(command: SqlCommand): Problem | undefined {
+  #run(command: ScopedCommand): Problem | undefined {
     const results = this.#target.apply({ ...command, isTrial: false }, this.#recorder)
     const last = results.at(-1)
     if (last?.kind !== 'error') return undefined
@@ -464,7 +469,7 @@ class DeviceWrites {
     }
   }
 
-  #runOrThrow(command: SqlCommand): void {
+  #runOrThrow(command: ScopedCommand): void {
     const problem = this.#run({ ...command, stepsMax: 0, databaseBytesMax: undefined })
     if (problem !== undefined) throw new StatementError(problem.message)
   }

@@ -34,7 +34,7 @@ const EXISTS = `SELECT 1 FROM main.sqlite_schema WHERE name = '${DEVICES_TABLE}'
 /**
  * A sync client's full stored row. `lost` lists recently rejected writes that had inserted rows, which later writes may
  * still refer to, and from level 7 at least one entry after any write that was not applied in full, and the columns
- * that such writes missed (`missed-columns.ts`).
+ * that such writes missed (`conflicts/missed-columns.ts`).
  * `counts` and `lost` are stored inside the `refused` column, where released versions ignore them.
  */
 export interface StoredDevice extends DeviceRow {

@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto'
 import { DebrosError, errorMessage, hasErrorCode } from '../../base/index.ts'
 import { isWatchable, primaryKeyOf } from '../changes/watched-schema.ts'
-import type { OpenDatabase } from '../engine/open-database.ts'
+import { digestSuffix } from '../conflicts/column-ids.ts'
 import { Interrupted, readAbandoned, readFailed, readTooLong, StatementError } from '../errors.ts'
 import {
   checkConditions,
@@ -24,12 +24,12 @@ import {
   type RowValue,
 } from '../portable/index.ts'
 import { rulesIn } from '../row-security/rules-table.ts'
+import type { OpenDatabase } from '../session/open-database.ts'
 import type { SqliteSession } from '../session/session.ts'
 import { type Connection, NOTHING_STICKY } from '../sqlite/connection.ts'
 import type { DatabaseFile } from '../sqlite/memory-vfs.ts'
 import { freshSeed } from '../sqlite/random.ts'
 import { columnHistoryOf } from './column-history.ts'
-import { digestSuffix } from './column-ids.ts'
 import { findDevice } from './devices-table.ts'
 import { withoutColumns } from './omitted-columns.ts'
 import type { ReplicaPiece, ReplicaRead, ReplicaReadTable, ReplicaTable } from './replica-read.ts'

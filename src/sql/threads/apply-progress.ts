@@ -6,7 +6,8 @@ import { SqlEntryDecoder } from '../engine/entry-codec.ts'
 import { VISITOR } from '../portable/index.ts'
 import { textOf } from '../slow-statements.ts'
 import { monotonicMs } from '../sqlite/execution-guard.ts'
-import type { ApplyingEntry, SqlApplyItem, SqlEntryItem } from '../types.ts'
+import type { SqlApplyItem, SqlEntryItem } from '../types.ts'
+import type { ApplyingEntry } from './types.ts'
 
 export class ApplyProgress {
   /**

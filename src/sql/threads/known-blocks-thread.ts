@@ -5,8 +5,8 @@
 import { join } from 'node:path'
 import type { WantedBlock } from '../engine/known-blocks.ts'
 import { engineFailed } from '../errors.ts'
-import { spawnWorker } from '../spawn-worker.ts'
 import { callWorker } from './protocol.ts'
+import { spawnWorker } from './spawn-worker.ts'
 import type { KnownBlocksCalls } from './worker.ts'
 
 /**

@@ -2,12 +2,13 @@
 import type { Worker } from 'node:worker_threads'
 import { type CallAnswer, type Callable, CallClient, type CallError, type Remote } from '../../base/index.ts'
 import type { OutcomeLimits, RequestOutcome } from '../../raft/dedup/index.ts'
+import type { SqlOperations } from '../engine/operations.ts'
 import type { PackedItems } from '../engine/packed-entries.ts'
 import type { Publication } from '../engine/publication.ts'
 import type { SharedPageFile } from '../pages/page-disk.ts'
 import type { ReaderVersions } from '../pages/versions.ts'
 import type { SqliteCode } from '../shipped-sqlite.ts'
-import type { AnySqlResult, SqlOperations } from '../types.ts'
+import type { AnySqlResult } from '../types.ts'
 import type { ReaderWorkerInit } from './reader-protocol.ts'
 
 export interface ApplyArgs {

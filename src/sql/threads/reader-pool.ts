@@ -26,7 +26,7 @@ import type { ReaderVersions } from '../pages/versions.ts'
 import { SlowStatements, textOf } from '../slow-statements.ts'
 import { monotonicMs } from '../sqlite/execution-guard.ts'
 import type { ReplicaPiece } from '../sync/replica-read.ts'
-import type { RunningRead, SqlActivity, SqlMachine, SqlQueryOptions, SqlResult, SqlRows } from '../types.ts'
+import type { SqlQueryOptions, SqlResult, SqlRows } from '../types.ts'
 import { isUntrusted, LONG_MS, ReadShares, TRIAL_MS } from './read-shares.ts'
 import type { ReaderHostInit } from './reader-host.ts'
 import {
@@ -37,6 +37,7 @@ import {
   type ResultPiece,
 } from './reader-protocol.ts'
 import { lastRows, PieceStream, type Read, ReaderThread } from './reader-thread.ts'
+import type { RunningRead, SqlActivity, SqlMachine } from './types.ts'
 import { VersionFeed } from './version-feed.ts'
 
 export type SpawnReader = (memory: ReaderHostInit) => Worker

@@ -5,8 +5,8 @@
 import { NEWEST_LEVEL } from '../../base/index.ts'
 import type { TableSize } from '../dump/scratch.ts'
 import { scratchFailed } from '../errors.ts'
-import { spawnWorker } from '../spawn-worker.ts'
 import { callWorker, untilEmpty } from './protocol.ts'
+import { spawnWorker } from './spawn-worker.ts'
 import type { ScratchCalls } from './worker.ts'
 
 /**

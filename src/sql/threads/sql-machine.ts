@@ -16,6 +16,7 @@ import { Outbox } from '../../base/system/index.ts'
 import type { OutcomeLimits, RequestOutcome } from '../../raft/dedup/index.ts'
 import { PragmaMarks } from '../batches/pragma-marks.ts'
 import { draftConflict } from '../drafts/draft-session.ts'
+import type { SqlOperations } from '../engine/operations.ts'
 import { packItems, unpackOutcomes } from '../engine/packed-entries.ts'
 import { engineFailed, hasInternalError, notRunning } from '../errors.ts'
 import {
@@ -32,27 +33,15 @@ import type { StoredSetting } from '../portable/index.ts'
 import { hasStoredSetting } from '../session/stored-settings.ts'
 import { BUILD_NAMES, sqliteCode } from '../shipped-sqlite.ts'
 import { SlowStatements } from '../slow-statements.ts'
-import { spawnWorker } from '../spawn-worker.ts'
-import type {
-  Promised,
-  SqlActivity,
-  SqlApplyItem,
-  SqlBuild,
-  SqlCheckpoint,
-  SqlEntryItem,
-  SqlMachine,
-  SqlOperations,
-  SqlResult,
-  SqlShare,
-  SqlSnapshot,
-  SqlStatement,
-} from '../types.ts'
+import type { SqlApplyItem, SqlBuild, SqlEntryItem, SqlResult, SqlStatement } from '../types.ts'
 import { ApplyProgress } from './apply-progress.ts'
 import type { BudgetedReaderInit } from './budgeted-reader.ts'
 import { DraftPool } from './draft-pool.ts'
 import { InlineReads } from './inline-reads.ts'
 import { type EngineResponse, OPERATIONS, TRANSFER_BYTES_MIN, untilEmpty } from './protocol.ts'
 import { ReaderPool, type SpawnReader } from './reader-pool.ts'
+import { spawnWorker } from './spawn-worker.ts'
+import type { Promised, SqlActivity, SqlCheckpoint, SqlMachine, SqlShare, SqlSnapshot } from './types.ts'
 import { FEED, type VersionFeed, type VersionUpdate } from './version-feed.ts'
 import type { EngineCalls } from './worker-host.ts'
 

@@ -7,6 +7,7 @@ import type { RequestOutcome } from '../../raft/dedup/index.ts'
 import type { SqlEngine } from '../engine/engine.ts'
 import { SqlEntryDecoder } from '../engine/entry-codec.ts'
 import { HeldResults } from '../engine/held-results.ts'
+import type { SqlOperations } from '../engine/operations.ts'
 import { type PackedOutcomes, packOutcomes, unpackItems } from '../engine/packed-entries.ts'
 import type {
   EngineCheckpoint,
@@ -17,7 +18,7 @@ import type {
 import { engineFailed, snapshotInvalid, tooManyDigests } from '../errors.ts'
 import { SQL_DIGESTS_MAX } from '../limits.ts'
 import type { ReaderVersions } from '../pages/versions.ts'
-import type { SqlOperations, SqlResult } from '../types.ts'
+import type { SqlResult } from '../types.ts'
 import type { ApplyArgs, EngineResponse } from './protocol.ts'
 import { OPERATIONS, transferable } from './protocol.ts'
 import { RESULT_MEMORY } from './result-memory.ts'

@@ -1,7 +1,7 @@
 /** A sync client: runs each write on its own copy first, and sends the effects along, for the cluster to compare. */
 import { NEWEST_LEVEL } from '../../../src/base/index.ts'
+import { tagOf, WriteRun } from '../../../src/sql/conflicts/write-run.ts'
 import type { SqlCommand, SqlEngine } from '../../../src/sql/index.ts'
-import { tagOf, WriteRun } from '../../../src/sql/sync/write-run.ts'
 import { NAMESPACE, restoreInto, snapshotOf, TIME_MS } from '../../unit/sql/support.ts'
 import { AMPLE_STEPS, type Request, type Setup, statementsOf } from '../script.ts'
 import { newEngine } from './replica.ts'

@@ -14,7 +14,7 @@ import {
   type SqlSnapshot,
 } from '../../../src/sql/index.ts'
 import { compileByLevel } from '../../../src/sql/sqlite/sqlite-binary.ts'
-import type { SqlCheckpoint } from '../../../src/sql/types.ts'
+import type { SqlCheckpoint } from '../../../src/sql/threads/types.ts'
 import { localDraft } from '../../unit/sql/drafts/local-draft.ts'
 import { decodedItem } from './decoded-item.ts'
 

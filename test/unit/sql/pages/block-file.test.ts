@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import { describe, expect, it } from 'vitest'
-import { BlockFile, type FileSnapshot } from '../../../../src/sql/pages/block-file.ts'
+import { BlockFile } from '../../../../src/sql/pages/block-file.ts'
+import type { FileSnapshot } from '../../../../src/sql/pages/file-snapshot.ts'
 
 const BLOCK = 32 * 1024
 

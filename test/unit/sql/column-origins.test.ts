@@ -1,7 +1,7 @@
 /** Column names qualified with their table. */
 import { describe, expect, it } from 'vitest'
-import type { SqlResult } from '../../../../src/sql/index.ts'
-import { NAMESPACE, statementsOf, stmt, TestEngine } from '../support.ts'
+import type { SqlResult } from '../../../src/sql/index.ts'
+import { NAMESPACE, statementsOf, stmt, TestEngine } from './support.ts'
 
 function columnsOf(result: SqlResult | undefined): readonly string[] {
   if (result?.kind !== 'rows') throw new Error(`no rows: ${JSON.stringify(result)}`)

@@ -1,10 +1,9 @@
-import { readFileSync } from 'node:fs'
 import { Worker, type WorkerOptions } from 'node:worker_threads'
-import { embeddedFile } from '../base/index.ts'
-import { planMemory } from '../base/system/index.ts'
-import { NEWEST_BUILD } from './newest-build.ts'
-import { BUILD_NAMES, type BuildName, buildFor, sqliteCode } from './shipped-sqlite.ts'
-import type { WorkerData, WorkerInit } from './threads/protocol.ts'
+import { planMemory } from '../../base/system/index.ts'
+import { NEWEST_BUILD } from '../newest-build.ts'
+import { BUILD_NAMES, type BuildName, buildFor, sqliteCode } from '../shipped-sqlite.ts'
+import { startWorkerProgram } from '../worker-program.ts'
+import type { WorkerData, WorkerInit } from './protocol.ts'
 
 /**
  * The size of a worker's native stack. SQLite limits its recursion depth, and the deepest known recursion uses less
@@ -40,16 +39,7 @@ export function spawnWorker(init: WorkerInit, module?: URL): Worker {
     execArgv: [],
     resourceLimits: { stackSizeMb: STACK_MB, maxYoungGenerationSizeMb: YOUNG_MB },
   }
-  if (module !== undefined) return new Worker(module, options)
-  // When running from source, load the worker's TypeScript module. Otherwise load its single-file bundle
-  // (scripts/bundle.ts). spawn-worker.ts must stay directly in src/sql, so that the bundle has the same relative path
-  // for the executables and for the library.
-  if (import.meta.url.endsWith('.ts'))
-    return new Worker(new URL('./threads/worker.ts', import.meta.url), options)
-  program ??= (
-    embeddedFile('worker.cjs') ?? readFileSync(new URL('../sql/worker.cjs', import.meta.url))
-  ).toString('latin1') // the bundle is pure ASCII
-  return new Worker(program, { ...options, eval: true, execArgv: ['--input-type=commonjs'] })
+  return module === undefined ? startWorkerProgram(options) : new Worker(module, options)
 }
 
 /**
@@ -61,5 +51,3 @@ function buildsFor(init: WorkerInit): readonly BuildName[] {
   if (init.role === 'scratch' || init.role === 'draft') return [buildFor(init.featureLevel)]
   return init.role === 'engine' ? BUILD_NAMES : [NEWEST_BUILD]
 }
-
-let program: string | undefined

@@ -6,7 +6,6 @@
 
 import { DETERMINISM_LEVEL, FAILURES_LEVEL } from '../../base/index.ts'
 import { StatementError } from '../errors.ts'
-import type { RowCaller } from '../portable/index.ts'
 import type { ClaimEntry } from '../row-security/changed-claims.ts'
 import type { ColumnLayout } from './column-layouts.ts'
 import { REMOVES_OTHERS, type RemovedKey, type RemovedRows, type RowCounter } from './removed-rows.ts'
@@ -67,14 +66,6 @@ export interface TablePart {
   /** The filter, as an expression without subqueries. */
   readonly where?: string
   readonly omitted?: readonly string[]
-}
-
-export interface DeviceScope {
-  readonly parts: readonly TablePart[]
-  /** The identity that `caller()` and `claim()` report on the sync client, where row-level security is not enforced. */
-  readonly caller?: RowCaller | undefined
-  /** Records or checks the write's effects. Undefined for queries. */
-  readonly write?: WriteRun | undefined
 }
 
 /** The prefix of conflict error messages. Must match device-writes.c. */

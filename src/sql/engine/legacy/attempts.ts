@@ -4,13 +4,13 @@
  * that was then rejected, because of a broken rule, kept all but its last statement. Later log entries depend on those
  * results, so this behaviour must stay.
  */
-import { FAILURES_LEVEL } from '../../base/index.ts'
-import type { SqliteSession } from '../session/session.ts'
-import type { ExecutionGuard } from '../sqlite/execution-guard.ts'
-import type { ResultBudget } from '../statements/result-budget.ts'
-import type { Numbered } from '../statements/transaction.ts'
-import type { SqlCommand, SqlResult } from '../types.ts'
-import { mayDependOnWarmth } from './stand-alone.ts'
+import { FAILURES_LEVEL } from '../../../base/index.ts'
+import { mayDependOnWarmth } from '../../legacy/index.ts'
+import type { SqliteSession } from '../../session/session.ts'
+import type { ExecutionGuard } from '../../sqlite/execution-guard.ts'
+import type { ResultBudget } from '../../statements/result-budget.ts'
+import type { Numbered } from '../../statements/transaction.ts'
+import type { SqlCommand, SqlResult } from '../../types.ts'
 
 /** See `CommandRun`. */
 interface Attempts {

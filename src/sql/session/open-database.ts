@@ -6,11 +6,11 @@ import { errorMessage } from '../../base/index.ts'
 import type { ChangeWatch } from '../changes/types.ts'
 import { errorResult } from '../errors.ts'
 import { SQL_SESSIONS_MAX } from '../limits.ts'
-import { explained, type SessionAccess, type SessionFactory, type SqliteSession } from '../session/session.ts'
 import { NOTHING_STICKY, type Sticky } from '../sqlite/connection.ts'
 import type { DatabaseFile } from '../sqlite/memory-vfs.ts'
 import { AnalysisCache } from '../text/analysis-cache.ts'
 import type { SqlErrorResult } from '../types.ts'
+import { explained, type SessionAccess, type SessionFactory, type SqliteSession } from './session.ts'
 
 /** A SQLite instance that grows beyond this size is replaced, because WebAssembly memory cannot shrink. */
 const SESSION_BYTES_MAX = 256 * 1024 * 1024

@@ -2,14 +2,14 @@
  * The batch encoding of feature level 5. A plan is JSON. A batch's results are one row that holds the outcome as a
  * BLOB, followed by the error of the last failed step, if any. A statement's description is one row of JSON.
  */
-import type { AppliedBatch } from '../batches/outcome.ts'
-import type { BatchPlan } from '../batches/plan.ts'
-import { ByteReader } from '../bytes/byte-reader.ts'
-import { ByteWriter } from '../bytes/byte-writer.ts'
-import { STEP_KINDS, writeInteger, writeStep } from '../bytes/step-result.ts'
-import { readResultValue } from '../bytes/values.ts'
-import type { StepResult, TypedValue } from '../portable/index.ts'
-import type { SqlResult, SqlValue } from '../types.ts'
+
+import { ByteReader } from '../../bytes/byte-reader.ts'
+import { ByteWriter } from '../../bytes/byte-writer.ts'
+import { STEP_KINDS, writeInteger, writeStep } from '../../bytes/step-result.ts'
+import { readResultValue } from '../../bytes/values.ts'
+import type { StepResult, TypedValue } from '../../portable/index.ts'
+import type { SqlResult, SqlValue } from '../../types.ts'
+import type { AppliedBatch, BatchPlan } from '../types.ts'
 
 const writer = new ByteWriter()
 

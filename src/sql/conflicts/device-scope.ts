@@ -2,10 +2,25 @@
  * Confines a sync client's statements to the rows and columns that it replicates. SQLite enforces this, see
  * sqlite/sync/device-writes.c.
  */
+import type { RowCaller } from '../portable/index.ts'
 import type { CallerFunctions } from '../row-security/caller-functions.ts'
 import type { Connection } from '../sqlite/connection.ts'
 import type { SqliteApi, SqliteInstance } from '../sqlite/sqlite-binary.ts'
-import type { DeviceScope, TablePart, WriteRun } from './write-run.ts'
+import type { SqlCommand } from '../types.ts'
+import type { TablePart, WriteRun } from './write-run.ts'
+
+export interface DeviceScope {
+  readonly parts: readonly TablePart[]
+  /** The identity that `caller()` and `claim()` report on the sync client, where row-level security is not enforced. */
+  readonly caller?: RowCaller | undefined
+  /** Records or checks the write's effects. Undefined for queries. */
+  readonly write?: WriteRun | undefined
+}
+
+export interface ScopedCommand extends SqlCommand {
+  /** The rows and columns to which a sync client's write is confined. Added at apply time, and never stored in the log. */
+  readonly scope?: DeviceScope | undefined
+}
 
 /** A sync client's `DeviceScope`, bound to one SQLite session. */
 export interface BoundScope {

@@ -1,6 +1,6 @@
 /**
  * Stable ids for columns, which SQLite lacks. A column's id is its original name. It keeps the id when it is renamed or
- * its table is rebuilt, and a column that reuses a name gets a new one. `column-history.ts` records them.
+ * its table is rebuilt, and a column that reuses a name gets a new one. `sync/column-history.ts` records them.
  */
 import { foldCase } from '../portable/index.ts'
 

@@ -1,6 +1,6 @@
 /**
  * The columns that a device's unapplied writes should have updated, as lower-case `table.column`, where either part may
- * be `*`. If one is a foreign key, rows have not moved as they did on the device. See `blind-cascades.ts`.
+ * be `*`. If one is a foreign key, rows have not moved as they did on the device. See `sync/blind-cascades.ts`.
  */
 import { type SqlStatement, wordsOf } from '../portable/index.ts'
 import { isWithin } from './row-set.ts'
