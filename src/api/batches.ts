@@ -64,8 +64,8 @@ export interface OnStream {
 
 export interface BatchResponse extends BatchOutcome, InTransaction {
   /**
-   * True if the feature level supports safe drops: on libSQL streams, DROP TABLE keeps child rows even with foreign
-   * keys on. Reported only if this batch turned foreign keys off.
+   * Set if this batch turned foreign keys off: on libSQL streams, DROP TABLE keeps child rows even with foreign keys on.
+   * Only gateways of 0.5.0 read it, and reject the PRAGMA without it.
    */
   readonly safeDrops?: boolean | undefined
 }

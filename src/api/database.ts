@@ -251,11 +251,11 @@ export interface DatabaseFeeds {
  */
 export interface DatabaseService extends DatabaseFeeds, FileService<ReadOptions & RowSecurityOptions> {
   /**
-   * @internal @deprecated Throws `RAFT_BUSY` if requests of this kind are being shed. Servers call it before reading a
+   * @internal Throws `RAFT_BUSY` if requests of this kind are being shed. Servers call it before reading a
    * request.
    */
   admit(kind: 'read' | 'write'): void
-  /** @internal @deprecated For servers: whether a reader thread is running. The first read starts one, which is costly. */
+  /** @internal For servers: whether a reader thread is running. The first read starts one, which is costly. */
   readonly hasReaders: boolean
   /** Runs writes. A failed statement yields a result of kind `error`, whereas {@link NodeDatabase.transaction} rejects. */
   execute(

@@ -66,13 +66,13 @@ export interface AppOverview {
     readonly last?: ScheduleRun | undefined
   }[]
   readonly certificateExpiresMs: number | undefined
-  /** Of the app's host names and its console. Nodes of 0.3.0 send neither this nor the health. */
-  readonly certificates?: readonly AppCertificate[]
-  readonly health?: AppHealth
-  /** Those that the live version has used so far. Undefined without server code, and from nodes of 0.4.0. */
+  /** Of the app's host names and its console. */
+  readonly certificates: readonly AppCertificate[]
+  readonly health: AppHealth
+  /** Those that the live version has used so far. Undefined without server code. */
   readonly queryPaths?: readonly QueryPath[] | undefined
-  /** The cluster's feature level. Nodes of 0.3.0 do not send it. */
-  readonly featureLevel?: number
+  /** The cluster's feature level. The deploy command of 0.5.0 needs it to choose how it packages an app. */
+  readonly featureLevel: number
   /** Whether a restored deployment awaits activation. */
   readonly isRestored: boolean
 }

@@ -74,7 +74,7 @@ export interface IdentityService {
   /**
    * A counter in shared memory. When it changes, other threads must drop their cached results of `authenticate` and
    * `decide`. It changes before any such result becomes stale, but does not track the expiry of credentials.
-   * @internal @deprecated Only for the node's own servers.
+   * @internal Only for the node's own servers.
    */
   readonly revision: Int32Array
   /**
@@ -101,10 +101,10 @@ export interface IdentityService {
   /**
    * Call this when a caller switches credentials while it has work in flight. Once the old credential expires or is
    * revoked, that work continues as `next`, if `next` has the necessary rights.
-   * @internal @deprecated Only for the node's own servers.
+   * @internal Only for the node's own servers.
    */
   succeed(principal: Principal, next: Principal): void
-  /** @internal @deprecated For servers: the fair share that the caller's connections count against. */
+  /** @internal For servers: the fair share that the caller's connections count against. */
   holderOf?(principal: Principal): Holder
   /** Creates a key. Needs `admin` in the whole namespace. Also rejects with `KEY_INVALID` and `KEY_LIMIT_REACHED`. */
   issue(init?: KeyInit, options?: CallOptions): Promise<IssuedKey>
@@ -126,8 +126,6 @@ export interface IdentityService {
   replace(id: string, key: KeyHash, options?: RotateOptions): Promise<ApiKey>
   /** Actions of administrators in the namespace, newest first: keys, rights of wallets, loads. Needs `admin`. */
   auditLog(options?: CallOptions): Promise<readonly AuditEntry[]>
-  /** @deprecated The earlier name of `auditLog`. */
-  deeds(options?: CallOptions): Promise<readonly AuditEntry[]>
   /** Adds an entry to the audit log. Servers call this method after the action. */
   note(what: string, about: string, options?: CallOptions): Promise<void>
   /**

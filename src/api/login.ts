@@ -131,7 +131,7 @@ export interface LoginService {
   reserve?(options?: CallOptions): Promise<boolean>
   /**
    * Replaces the token signing keys and the wallets' root secret. In all namespaces, this ends the cluster's access
-   * tokens, refresh tokens, nonces and wallets' API keys. Needs an operator with the permission `all`, and feature level 7.
+   * tokens, refresh tokens, nonces and wallets' API keys. Needs an operator with the permission `all`.
    */
   rotateSigningKeys?(options?: CallOptions): Promise<void>
   /** The public keys that verify access tokens, newest last. Empty before the first login. */

@@ -42,7 +42,7 @@ export interface NodeServices {
   readonly id: string
   readonly database: GuardedDatabase
   readonly batches: GuardedBatches
-  /** @internal @deprecated Only for the node's own servers. */
+  /** @internal Only for the node's own servers. */
   readonly lookups: LookupService
   readonly queuedWrites: GuardedWriteQueue
   /** Offline sync. */
@@ -55,9 +55,9 @@ export interface NodeServices {
   readonly namespaces: Guarded<NamespaceService>
   readonly pubsub: GuardedPubSub<NodePubSub>
   readonly peers: PeerService
-  /** @internal @deprecated Only for the node's own console. */
+  /** @internal Only for the node's own console. */
   readonly activity: ActivityService
-  /** @internal @deprecated Only for the node's own gateway. */
+  /** @internal Only for the node's own gateway. */
   readonly openTunnel?: OpenTunnel
   /** Counters since the process started. */
   readonly counters: Counters
@@ -79,11 +79,6 @@ export interface DebrosNode extends NodeServices, AsyncDisposable {
   readonly apps: AppService
   readonly namespaces: NamespaceService
   readonly pubsub: NodePubSub
-  /**
-   * @internal @deprecated Always rejects with `REQUEST_INVALID`. It used to accept writes in an encoding private to the
-   * servers. Use `database`.
-   */
-  readonly encodedWrites: { execute(write: object, options: object): Promise<DatabaseResponse> }
   readonly peerId: string
   /** `host:port` of its node-to-node listener, as other nodes reach it. */
   readonly raftAddress: string

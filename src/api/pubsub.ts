@@ -86,8 +86,8 @@ export interface PublishOptions extends CallOptions, RequestOptions {
 }
 
 export interface PublishReceipt {
-  /** Whether the message was stored in a durable topic. Undefined if the node, up to version 0.4.0, does not say. */
-  readonly stored: boolean | undefined
+  /** Whether the message was stored in a durable topic. */
+  readonly stored: boolean
 }
 
 export interface HistoryOptions extends CallOptions {

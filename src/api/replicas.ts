@@ -57,19 +57,10 @@ export type ReplicaMessage =
       readonly bytes: Uint8Array
     }
 
-type Alternatives = Extract<RowCondition, { readonly or: unknown }>
-
-/**
- * Keeps older applications compiling. Code written before `or` conditions existed reads these fields from any
- * condition, without narrowing its type first.
- */
-// biome-ignore lint/suspicious/noExplicitAny: with any other type, they would not compile
-type ColumnFields = { readonly [Field in 'column' | 'is' | 'value']?: any }
-
 export interface CopiedTable {
   readonly name: string
   /** Sync only rows that meet all of these conditions. @default all rows that the caller may read */
-  readonly where?: readonly (Exclude<RowCondition, Alternatives> | (Alternatives & ColumnFields))[]
+  readonly where?: readonly RowCondition[]
   /** Sync only these columns and the primary key. The others can be written, but not read. @default all */
   readonly columns?: readonly string[]
   /** Instead of `columns`: sync all columns except these, including ones that are added later. @default none */
@@ -101,9 +92,6 @@ export interface ReplicaRequest {
   /**
    * A separate resume cursor for each table, overriding `from`. With these, the local replica is inconsistent until the
    * `live` event.
-   *
-   * Older nodes ignore this field. So also send `from`, without the hashes after {@link SCOPE_MARK}, which makes those
-   * nodes respond with a `reset`.
    */
   readonly cursors?: readonly Cursor[]
 }
@@ -120,7 +108,7 @@ export const REPLICA_INFLATED_BYTES_MAX = 4 * 1024 * 1024
  */
 export const SCOPE_MARK = '~'
 
-/** Whether the node that issued this cursor supports {@link ReplicaRequest.cursors}. */
+/** Whether the cursor is valid in {@link ReplicaRequest.cursors}. One that a replica stored under 0.2.0 is not. */
 export function isJoinable(cursor: Cursor | undefined): cursor is Cursor {
   return cursor?.split(SCOPE_MARK)[2] !== undefined
 }

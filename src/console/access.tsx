@@ -106,8 +106,8 @@ export function Access(): JSX.Element {
         </ul>
       )}
       <h2>Login providers</h2>
-      {data?.providers?.length === 0 && <p class="quiet">None. Add them with node.login_providers.</p>}
-      {data?.providers?.[0] && (
+      {data?.providers.length === 0 && <p class="quiet">None. Add them with node.login_providers.</p>}
+      {data?.providers[0] && (
         <Listing
           label="Login providers"
           columns={['Name', 'Issuer', 'Audience', 'Default rights', 'Problem']}

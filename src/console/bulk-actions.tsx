@@ -4,7 +4,7 @@ import { useEffect, useRef, useState } from 'preact/hooks'
 import { STALE } from '../sql/portable/index.ts'
 import { useActing, useRunSql } from './acting.tsx'
 import { useDeleteEffects } from './delete-effects.ts'
-import { type Batches, batchesOf, type Format, fileOf, save } from './export.ts'
+import { type Format, fileOf, type RowParts, rowPartsOf, save } from './export.ts'
 import { countText, Dialog } from './parts.tsx'
 import { OutcomeNotice, useOutcome, useRowChanges } from './row-changes.tsx'
 import { assertUnchanged, rowOf, type ShownRow, selectAll } from './row-sql.ts'
@@ -29,12 +29,11 @@ export function ExportRows({ table, rows, from }: Selected & { readonly from: st
   useEffect(() => cancel, [])
 
   /** Reads the rows again, because the grid has only the start of long values. */
-  async function* selectedRows(signal: AbortSignal): Batches {
+  async function* selectedRows(signal: AbortSignal): RowParts {
     const statements = [
       ...rows.map((row) => assertUnchanged(table, row)),
       ...rows.map((row) => rowOf(table, row)),
     ]
-    // This node serves a linearizable read itself. An older leader would ignore `typed`.
     const { results } = await runSql(
       { statements, transaction: true, typed: true, level: 'linearizable' },
       signal,
@@ -56,12 +55,12 @@ export function ExportRows({ table, rows, from }: Selected & { readonly from: st
     setCount(0)
     await checkColumns(signal)
     const sql = withStrictNames(`${selectAll(table)} ${from}`)
-    const batches =
+    const parts =
       rows.length > 0
         ? selectedRows(signal)
-        : batchesOf(await connection.open('export', { sql, user }, signal))
+        : rowPartsOf(await connection.open('export', { sql, user }, signal))
     const columns = table.columns.map(({ name }) => name)
-    const { file, total } = await fileOf(format, columns, batches, setCount)
+    const { file, total } = await fileOf(format, columns, parts, setCount)
     // A column may have been added between the first check and the snapshot.
     await checkColumns(signal)
     signal.throwIfAborted()

@@ -5,7 +5,7 @@ import type { Cell, ExportLine, Result } from '../server/console/index.ts'
 import { hex, isNumeric, textOfCell, toBytes } from './values.tsx'
 
 type Rows = Pick<Extract<Result, { kind: 'rows' }>, 'columns' | 'rows'>
-export type Batches = AsyncIterable<Rows['rows']>
+export type RowParts = AsyncIterable<Rows['rows']>
 export type Format = 'CSV' | 'JSON'
 
 /**
@@ -55,7 +55,7 @@ function jsonCell(cell: Cell): string {
 }
 
 /** Reads the response of the `export` call. Throws unless the node confirms that it has sent all rows. */
-export async function* batchesOf({ body }: Response): Batches {
+export async function* rowPartsOf({ body }: Response): RowParts {
   const reader = body?.pipeThrough(new TextDecoderStream()).getReader()
   let rest = ''
   try {
@@ -77,17 +77,17 @@ export async function* batchesOf({ body }: Response): Batches {
   }
 }
 
-/** Builds a file from one Blob per batch, which the browser can move to disk. */
+/** Builds a file from one Blob per part, which the browser can move to disk. */
 export async function fileOf(
   format: Format,
   columns: Rows['columns'],
-  batches: Batches,
+  rowParts: RowParts,
   progress: (rows: number) => void,
 ): Promise<{ readonly file: Blob; readonly total: number }> {
   const isCsv = format === 'CSV'
   const parts: BlobPart[] = [isCsv ? toCsv({ columns, rows: [] }) : '[\n']
   let total = 0
-  for await (const rows of batches) {
+  for await (const rows of rowParts) {
     if (rows.length === 0) continue
     parts.push(new Blob(isCsv ? [csvLines(rows)] : [total > 0 ? ',\n' : '', jsonObjects({ columns, rows })]))
     total += rows.length

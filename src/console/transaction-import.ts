@@ -1,5 +1,5 @@
 /**
- * Imports rows without loading a file. Sends ordinary statements, in batches, within one transaction.
+ * Imports rows without loading a file. Sends ordinary statements, a few hundred at a time, within one transaction.
  */
 
 import type { ImportStep } from '../import/index.ts'
@@ -8,7 +8,7 @@ import type { Connection } from './connection.ts'
 
 /** The size limit of an import, chosen to stay below that of one transaction. */
 const BYTES_MAX = 30_000_000
-const BATCH_STATEMENTS = 250
+const STATEMENTS_PER_CALL = 250
 
 export function fitsTransaction(steps: readonly ImportStep[]): boolean {
   return new Blob(steps.map(({ sql }) => sql)).size <= BYTES_MAX
@@ -35,9 +35,9 @@ export async function importInTransaction(
   }
   try {
     await run([{ sql: 'BEGIN' }])
-    for (let from = 0; from < all.length; from += BATCH_STATEMENTS) {
+    for (let from = 0; from < all.length; from += STATEMENTS_PER_CALL) {
       progress(from / all.length)
-      await run(all.slice(from, from + BATCH_STATEMENTS))
+      await run(all.slice(from, from + STATEMENTS_PER_CALL))
     }
     await run([{ sql: 'COMMIT' }])
     return inserted

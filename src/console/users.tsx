@@ -18,7 +18,7 @@ export function Users(): JSX.Element {
   const [chosen, setChosen] = useState(0)
   const table = tables?.find(isUserTable)
   // Reversed, so that the deployed app's provider comes first.
-  const providers = data?.providers?.toReversed() ?? []
+  const providers = data?.providers.toReversed() ?? []
   return (
     <>
       <Title text="Users">

@@ -11,8 +11,8 @@ import { join } from 'node:path'
 import { hasErrorCode } from '../base/index.ts'
 import { APP_FILES } from './process/index.ts'
 
-/** Captures the node's process id, which 0.3.0 left out. */
-const FOLDER_NAME = /^debros-app-(?:(\d+)-)?[A-Za-z0-9]{6}$/
+/** Captures the node's process id. */
+const FOLDER_NAME = /^debros-app-(\d+)-[A-Za-z0-9]{6}$/
 const SWEEP_INTERVAL_MS = 60_000
 /** A starting process has no socket at first, and then, for an instant, one that refuses connections. */
 const STARTING_MS = { withoutSocket: 60 * 60_000, refusing: 1_000 }
@@ -45,17 +45,17 @@ export async function removeAbandonedFolders(parent: string): Promise<void> {
   for (const name of await readdir(parent).catch(() => [])) {
     const match = FOLDER_NAME.exec(name)
     const folder = join(parent, name)
-    if (match && (await isAbandoned(folder, match[1]).catch(() => false))) await removeAppFolder(folder)
+    if (match && (await isAbandoned(folder, Number(match[1])).catch(() => false)))
+      await removeAppFolder(folder)
   }
 }
 
-async function isAbandoned(folder: string, pid: string | undefined): Promise<boolean> {
-  if (pid !== undefined && isOtherProcess(Number(pid))) return false
+async function isAbandoned(folder: string, pid: number): Promise<boolean> {
+  if (isOtherProcess(pid)) return false
   const stats = await lstat(folder)
   if (!stats.isDirectory() || stats.uid !== process.geteuid?.()) return false
   const ageMs = Date.now() - stats.mtimeMs
-  // With neither a socket nor a process id, it may be somebody's "debros-app-backup".
-  if (await hasLostSocket(folder)) return pid !== undefined && ageMs > STARTING_MS.withoutSocket
+  if (await hasLostSocket(folder)) return ageMs > STARTING_MS.withoutSocket
   return ageMs > STARTING_MS.refusing && (await isDeadSocket(join(folder, APP_FILES.socket)))
 }
 

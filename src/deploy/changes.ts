@@ -1,7 +1,7 @@
 /** The changes that a deploy key can make to an app. Each computes a new state, which `switchTo` commits. */
 import { randomBytes } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
-import { APP_OPTIONS_LEVEL, DETERMINISM_LEVEL, errorMessage } from '../base/index.ts'
+import { errorMessage } from '../base/index.ts'
 import type { Member } from '../raft/index.ts'
 import { clockOf } from './cluster-clock.ts'
 import {
@@ -13,8 +13,6 @@ import {
   deployFailed,
   MANIFEST,
   NOTHING_RESTORED,
-  needsLevel7,
-  needsLevel8,
   parseAs,
   type Switched,
 } from './format/index.ts'
@@ -46,7 +44,6 @@ export async function switchTo(
   const state = await change(before)
   if (Buffer.byteLength(JSON.stringify(state.secrets)) > DEPLOY_LIMITS.secretsBytes)
     throw deployFailed('the secrets exceed 256 KiB')
-  await checkFeatureLevel(app, state)
   const reachable = (await callMembers(app, 'ping', null)).flatMap(({ member, result }) =>
     result ? member : [],
   )
@@ -94,18 +91,6 @@ async function prepareOn(app: HostedApp, state: PreparedState, members: readonly
   const [slow] = await callMembers(app, 'ping', null, silent)
   if (slow) throw deployFailed(`the app did not start in time on ${slow.member.id}, so nothing was switched`)
   return prepared.length
-}
-
-/** A restore, too, can bring in a version that older nodes would misread. */
-async function checkFeatureLevel({ node, contents }: HostedApp, state: AppState): Promise<void> {
-  const content = currentManifestOf(state)
-  if (content === undefined || node.featureLevel.inForce >= APP_OPTIONS_LEVEL) return
-  const manifest = await contents.manifest(content)
-  const needed = needsLevel8(manifest) ? APP_OPTIONS_LEVEL : needsLevel7(manifest) ? DETERMINISM_LEVEL : 0
-  if (node.featureLevel.inForce < needed)
-    throw deployFailed(
-      `this deployment needs feature level ${needed}; upgrade all nodes, and run "debros cluster finalize"`,
-    )
 }
 
 /** Notes the time for each schedule that a change adds, so that none runs a tick from the time of its absence. */

@@ -29,8 +29,6 @@ class ClusterClock {
   /** Each member's clock minus this node's monotonic clock. */
   readonly #offsetsMs = new Map<string, number>()
   #measuredMs: number | undefined
-  /** Whether a member runs 0.3.0, which does not tell its time, and runs ticks by its own clock. */
-  hasOldMember = false
 
   constructor(app: HostedApp) {
     this.#app = app
@@ -55,7 +53,6 @@ class ClusterClock {
         return response ?? []
       })
       const responses = (await Promise.all(calls)).flat()
-      this.hasOldMember = responses.some(({ error }) => error !== undefined)
       if (responses.length > calls.length / 2) break
     }
     this.#measuredMs = performance.now()

@@ -18,7 +18,7 @@ const RELEASE_MS_MAX = 15 * 60_000
 type Records = Pick<AppRecords, 'get' | 'swap' | 'refresh' | 'quietMs'>
 
 export interface Lockable {
-  /** The holder's id, or `true` from 0.3.0. That version would copy an id in any other field when it takes over. */
+  /** The holder's id. A record that 0.3.0 left locked has `true`. */
   readonly isLocked?: boolean | string
 }
 

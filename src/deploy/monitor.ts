@@ -6,12 +6,6 @@ import type { HostedApp } from './hosted-app.ts'
 import { callMembers } from './members.ts'
 import { lastRunOf } from './schedules.ts'
 
-/** For nodes of 0.3.0, which are no evidence that the app is up. */
-const UNKNOWN: AppHealth = {
-  state: 'down',
-  problems: [{ kind: 'process', text: 'does not report its health; upgrade that node' }],
-}
-
 const QUERY_PATHS: Readonly<Record<string, QueryPath>> = {
   [LINK_FRAME.statement]: 'hook',
   [LINK_FRAME.pipeline]: 'hook',
@@ -63,7 +57,6 @@ async function clusterHealth(app: HostedApp): Promise<AppHealth> {
   const reports = new Map<string, AppHealth | undefined>(
     app.node.consensus.config.members.map(({ id }) => [id, undefined]),
   )
-  for (const { member, result = UNKNOWN } of await callMembers(app, 'health', null))
-    reports.set(member.id, result)
+  for (const { member, result } of await callMembers(app, 'health', null)) reports.set(member.id, result)
   return combinedHealth(reports)
 }

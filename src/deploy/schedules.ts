@@ -104,10 +104,9 @@ export async function runSchedule(
   const clock = clockOf(app)
   await clock.keepMeasured()
   // Going back by mistake would repeat ticks, and the readings are behind if this machine was suspended.
-  if (statusOf(app, name).isAhead && !clock.hasOldMember) await clock.measure()
+  if (statusOf(app, name).isAhead) await clock.measure()
   // Nothing may be awaited from here to `withLock`, which must see the same version of the record.
   const { stored, progress, addedMs, isAhead, nowMs, wrongIds } = statusOf(app, name)
-  if (isAhead && clock.hasOldMember) return // it might run its future tick again after each correction
   if (progress !== stored) {
     return await withLock(records, name, progress, async () => {
       if (isAhead) log.add(`debros: a wrong clock ran the schedule "${schedule.cron}" ahead; it resumes now`)

@@ -101,9 +101,6 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     }
   }
 
-  readonly encodedWrites = {
-    execute: () => Promise.reject(new DebrosError('REQUEST_INVALID', 'use "database.execute" instead')),
-  }
   readonly #init: ResolvedNodeInit
   readonly #logger: Logger
   readonly #lifetime = new AbortController()

@@ -41,8 +41,6 @@ export interface ClusterInit extends Omit<NodeInit, OwnOption> {
   readonly directory?: string
   /** Serve the HTTP API on a free loopback port of each node. @default false */
   readonly http?: boolean
-  /** @internal @deprecated Has no effect. */
-  readonly fronts?: NodeInit['ioWorkers']
 }
 
 /** A position in the cluster, and the node that runs there. */

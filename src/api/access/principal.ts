@@ -104,9 +104,8 @@ export const MAINTAINER: NodePrincipal = Object.freeze({ kind: 'node' })
 export const ANONYMOUS: AnonymousPrincipal = Object.freeze({ kind: 'anonymous' })
 
 /**
- * The plaintext credentials behind each user principal. A custom authorizer may need the password, and so does a leader
- * running version 5bd3c95. They are stored outside the principal, so that logging or sending a principal cannot leak
- * them.
+ * The plaintext credentials behind each user principal. A custom authorizer may need the password. They are stored
+ * outside the principal, so that logging or sending a principal cannot leak them.
  */
 const given = new WeakMap<UserPrincipal, Credentials>()
 

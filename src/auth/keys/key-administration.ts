@@ -189,10 +189,6 @@ export abstract class KeyAdministration {
     })
   }
 
-  deeds(options?: CallOptions): Promise<readonly AuditEntry[]> {
-    return this.auditLog(options)
-  }
-
   async note(what: string, about: string, options: CallOptions = {}): Promise<void> {
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
     await this.write(

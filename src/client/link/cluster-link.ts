@@ -34,7 +34,7 @@ export interface LinkCall {
   readonly isRead: boolean
   /** The stream is interrupted if its node has no leader while another has one. Failures are reported to `onStatus`. */
   readonly isSubscription?: boolean
-  /** The call has no request ID, so it is not retried if it may have been applied. */
+  /** The cluster may not deduplicate the call, so it is not retried if it may have been applied. */
   readonly isNonIdempotent?: boolean
   /** Make only one attempt, because the caller handles retries. */
   readonly isTriedOnce?: boolean
@@ -186,11 +186,6 @@ export class ClusterLink {
 
   get isConnected(): boolean {
     return this.#node.welcome !== undefined
-  }
-
-  /** Whether the current node supports publishing a batch of messages in one call. */
-  get publishesAll(): boolean {
-    return this.#node.welcome?.publishesAll === true
   }
 
   get #node(): NodeLink {

@@ -32,7 +32,7 @@ export class Heartbeat {
     this.#wait()
   }
 
-  /** Pings the node. Undefined if that fails. Nodes up to 0.3.0 always claim a leader. */
+  /** Pings the node. Undefined if that fails. */
   hasLeader(): Promise<boolean | undefined> {
     return this.#caller.call(PING).then(
       ({ length }) => length === 0,

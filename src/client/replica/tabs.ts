@@ -44,8 +44,8 @@ export interface StartWorker {
   readonly protocol: number
   /** Names the replica in this browser. */
   readonly replicaId: string
-  /** The id of the tab that started the worker. Earlier releases do not send it. */
-  readonly tab?: string
+  /** The id of the tab that started the worker. */
+  readonly tab: string
   readonly worker: string
   /** The port for the channel between the tab and its worker. */
   readonly port: Port

@@ -9,7 +9,6 @@ import {
   decodeDescription,
   encodeBatchCall,
 } from '../../api/index.ts'
-import { DebrosError } from '../../base/index.ts'
 import { checkParameters, NEW_SESSION } from '../../sql/portable/index.ts'
 import { type NetworkWriteOptions, readCall, type ServiceContext, writeCall } from './service-call.ts'
 
@@ -26,17 +25,11 @@ export function remoteBatches(context: ServiceContext): BatchService {
       { method: `batch/${name}`, request },
       options,
     )
-    try {
-      // Exempt an open transaction from the limit on calls in flight. Otherwise it could deadlock, if all slots are
-      // taken by calls waiting for its write lease.
-      return await context
-        .link()
-        .call(batch.transaction === undefined ? made : { ...made, bypassesWindow: true })
-    } catch (cause) {
-      if (!(cause instanceof DebrosError) || cause.code !== 'RPC_METHOD_UNKNOWN') throw cause
-      const message = 'upgrade the node to use batches and interactive transactions'
-      throw new DebrosError(cause.code, message, { outcome: cause.outcome, cause })
-    }
+    // Exempt an open transaction from the limit on calls in flight. Otherwise it could deadlock, if all slots are
+    // taken by calls waiting for its write lease.
+    return await context
+      .link()
+      .call(batch.transaction === undefined ? made : { ...made, bypassesWindow: true })
   }
   return {
     run: async (batch, options) => decodeBatchResponse(await call('run', batch, options)),

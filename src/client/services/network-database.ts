@@ -89,7 +89,7 @@ export type NetworkResult<
   Values extends readonly SqlValue[] = readonly SqlValue[],
 > = QueryResult<Row, Values>
 
-/** A batch of result rows, each an array in the order of `columns`. */
+/** A part of a result's rows, each an array in the order of `columns`. */
 export type NetworkRows = Pick<NetworkResult, 'columns' | 'values'>
 
 export interface NetworkColumn {
@@ -125,7 +125,7 @@ export interface NetworkDatabase {
     parameters?: NetworkParameters,
     options?: NetworkQueryOptions,
   ): AsyncIterable<Row>
-  /** Like `rows`, but yields batches of rows as arrays. The first batch has the columns even if there are no rows. */
+  /** Like `rows`, but yields the rows in parts, as arrays. The first part has the columns even if there are no rows. */
   parts(
     statement: NetworkStatement,
     parameters?: NetworkParameters,
@@ -273,7 +273,7 @@ async function* streamParts(context: ServiceContext, call: LinkCall): AsyncGener
   }
 }
 
-/** Decodes a streamed response, yielding one batch of rows per message. */
+/** Decodes a streamed response, yielding one part per message. */
 async function* partsIn(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<NetworkRows> {
   let columns: readonly string[] | undefined
   for await (const parts of decodeStream(chunks, (part) => part)) {

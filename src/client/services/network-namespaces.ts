@@ -1,6 +1,5 @@
 /** Administration of namespaces. The calls are rare, so they are JSON: the name of a method, and its arguments. */
 import { ERASE_TIMEOUT_MS, type NamespaceService } from '../../api/index.ts'
-import { DebrosError, hasErrorCode } from '../../base/index.ts'
 import { type NetworkWriteOptions, RemoteService } from './service-call.ts'
 
 export class RemoteNamespaces extends RemoteService implements NamespaceService {
@@ -22,12 +21,7 @@ export class RemoteNamespaces extends RemoteService implements NamespaceService 
     const exact = (_key: string, value: unknown): unknown =>
       typeof value === 'number' && !Number.isFinite(value) ? String(value) : value
     const request = new TextEncoder().encode(JSON.stringify(call, exact))
-    try {
-      const response = await this[kind]('namespaces', request, options)
-      return JSON.parse(new TextDecoder().decode(response)).result
-    } catch (cause) {
-      if (!hasErrorCode(cause, 'RPC_METHOD_UNKNOWN')) throw cause
-      throw new DebrosError('RPC_METHOD_UNKNOWN', 'upgrade the node to administer namespaces', { cause })
-    }
+    const response = await this[kind]('namespaces', request, options)
+    return JSON.parse(new TextDecoder().decode(response)).result
   }
 }

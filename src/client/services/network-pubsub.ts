@@ -33,7 +33,6 @@ import {
   ClientPresenceUpdate,
   ClientPresenceUpdated,
   ClientPublish,
-  ClientPublishAll,
   ClientSubscribe,
   ClientTopicEvent,
   ClientTopics,
@@ -41,7 +40,7 @@ import {
   TopicNames,
 } from '../../wire/index.ts'
 import { ResumedStream } from './network-feed.ts'
-import { BATCHED_BYTES_MAX, type PublishBuffer, PublishBuffers, type SentBuffer } from './publish-buffers.ts'
+import { BUFFERED_BYTES_MAX, type PublishBuffer, PublishBuffers, type SentBuffer } from './publish-buffers.ts'
 import {
   type NetworkCallOptions,
   type NetworkWriteOptions,
@@ -49,7 +48,6 @@ import {
   RemoteService,
   readCall,
   type ServiceContext,
-  writeCall,
 } from './service-call.ts'
 
 /**
@@ -164,9 +162,9 @@ interface StreamOptions extends Omit<NetworkSubscribeOptions, 'onEvent'> {
 }
 
 export class RemotePubSub extends RemoteService implements NetworkPubSub {
-  readonly #batches = new PublishBuffers({ send: (batch) => this.#publishAll(batch) })
+  readonly #buffers = new PublishBuffers({ send: (buffer) => this.#publishAll(buffer) })
 
-  /** Publishes a message. Deliberately not `async`, so that all messages of a batch can return the same promise. */
+  /** Publishes a message. Deliberately not `async`, so that all messages of a buffer can return the same promise. */
   publish(topic: string, data: NetworkBytes, options: NetworkPublishOptions = {}): Promise<void> {
     try {
       const published = this.#send(topic, asBytes(data), options)
@@ -184,7 +182,7 @@ export class RemotePubSub extends RemoteService implements NetworkPubSub {
     const published = this.#send(topic, asBytes(data), options)
     if (!('sent' in published)) return await published
     await published.sent.promise
-    return { stored: published.receipt?.stored }
+    return { stored: published.receipt?.stored === true }
   }
 
   #send(
@@ -197,9 +195,9 @@ export class RemotePubSub extends RemoteService implements NetworkPubSub {
       timeoutMs = this.context.timeoutMs,
       mustBeKept = false,
     } = options
-    if (isBatched(topic, data, options))
-      return this.#batches.add({ topic, namespace, timeoutMs, mustBeKept }, data)
-    this.#batches.flush()
+    if (isBuffered(topic, data, options))
+      return this.#buffers.add({ topic, namespace, timeoutMs, mustBeKept }, data)
+    this.#buffers.flush()
     return this.#publish(ClientPublish.encode({ topic, data }), options)
   }
 
@@ -210,30 +208,15 @@ export class RemotePubSub extends RemoteService implements NetworkPubSub {
   }
 
   async #publishAll({ messages, request, ...options }: PublishBuffer): Promise<PublishReceipt> {
-    // A batch of one message has the same encoding as a plain publish request.
+    // A buffer with one message has the same encoding as a plain publish request.
     if (messages === 1) return await this.#publish(request, options)
-    const link = this.context.link()
-    if (!link.publishesAll) return await this.#publishEach(request, options)
     const method = options.mustBeKept ? 'pubsub/repeat-all' : 'pubsub/publish-all'
-    const call = writeCall(this.context, { method, request }, options)
-    try {
-      return receiptOf(await link.call({ ...call, retryMethod: 'pubsub/repeat-all' }))
-    } catch (error) {
-      // The call has failed over to an older node without this method.
-      if (!(error instanceof DebrosError) || error.code !== 'RPC_METHOD_UNKNOWN') throw error
-      return await this.#publishEach(request, options)
-    }
+    return receiptOf(await this.changeKeyed(method, request, options, 'pubsub/repeat-all'))
   }
 
-  async #publishEach(batch: Uint8Array, options: NetworkPublishOptions): Promise<PublishReceipt> {
-    const { topic, data } = ClientPublishAll.decode(batch)
-    await Promise.all(data.map((one) => this.#publish(ClientPublish.encode({ topic, data: one }), options)))
-    return { stored: undefined } // the messages may differ, and share one receipt
-  }
-
-  /** Sends the current batch of messages immediately. */
+  /** Sends the buffered messages immediately. */
   flush(): void {
-    this.#batches.flush()
+    this.#buffers.flush()
   }
 
   async keep(topic: string, memory: TopicMemory | undefined, options?: NetworkWriteOptions): Promise<void> {
@@ -284,12 +267,8 @@ export class RemotePubSub extends RemoteService implements NetworkPubSub {
   }
 
   async topics({ kept = false, ...options }: TopicsOptions = {}): Promise<readonly string[]> {
-    const response = TopicNames.decode(
-      await this.ask('pubsub/topics', ClientTopics.encode({ kept }), options),
-    )
-    if (!kept || response.kept === true) return response.topics
-    const message = 'this node runs an older version, which cannot list durable topics without subscribers'
-    throw new DebrosError('CLUSTER_VERSION_MIXED', message, { retryable: true })
+    const response = await this.ask('pubsub/topics', ClientTopics.encode({ kept }), options)
+    return TopicNames.decode(response).topics
   }
 
   listTopics(options?: TopicsOptions): Promise<readonly string[]> {
@@ -303,18 +282,18 @@ export class RemotePubSub extends RemoteService implements NetworkPubSub {
 }
 
 function receiptOf([stored]: Uint8Array): PublishReceipt {
-  return { stored: stored === undefined ? undefined : stored === 1 }
+  return { stored: stored === 1 }
 }
 
 /**
- * Whether a message can join a batch. One with a signal or a request id needs its own call. So does one with an
+ * Whether a message can join a buffer. One with a signal or a request id needs its own call. So does one with an
  * overlong topic name, which the node will reject.
  */
-function isBatched(topic: string, data: Uint8Array, { signal, requestId }: NetworkWriteOptions): boolean {
+function isBuffered(topic: string, data: Uint8Array, { signal, requestId }: NetworkWriteOptions): boolean {
   return (
     signal === undefined &&
     requestId === undefined &&
-    data.length <= BATCHED_BYTES_MAX &&
+    data.length <= BUFFERED_BYTES_MAX &&
     typeof topic === 'string' &&
     topic.length <= PUBSUB_LIMITS.topicBytesMax &&
     topic.isWellFormed()

@@ -1,10 +1,10 @@
 /**
- * Batches the messages published to a topic into one request, because a round trip costs far more than the bytes. With
- * no request in flight, a batch is flushed in a microtask. Otherwise it is flushed at the end of the event loop turn,
+ * Collects the messages published to a topic into one request, because a round trip costs far more than the bytes. With
+ * no request in flight, a buffer is flushed in a microtask. Otherwise it is flushed at the end of the event loop turn,
  * once the application has handled all pending input.
  *
- * Messages are copied once, into the request buffer, because the application may reuse its own buffers. Request buffers
- * are pooled: otherwise large messages would fill off-heap memory, and cause several GC pauses a second.
+ * Messages are copied once, into the request, because the application may reuse its own memory. The space for requests
+ * is pooled: otherwise large messages would fill off-heap memory, and cause several GC pauses a second.
  */
 import type { PublishReceipt } from '../../api/index.ts'
 import { PUBLISHED_TOGETHER_MAX } from '../../wire/index.ts'
@@ -15,40 +15,40 @@ const DATA = (2 << 3) | 2
 const TAG_BYTES = 1
 const LENGTH_BYTES_MAX = 4
 
-/** The size of a pooled request buffer. It equals one RPC chunk, so a batch is never split. */
+/** The size of a pooled space. It equals one RPC chunk, so a request is never split. */
 const SPACE_BYTES = 64 * 1024
 const SPACES_KEPT = 8
 
-/** The largest message that is batched. Larger ones gain nothing from batching. */
-export const BATCHED_BYTES_MAX = 16 * 1024
+/** The largest message that is buffered. Larger ones gain nothing from it. */
+export const BUFFERED_BYTES_MAX = 16 * 1024
 
-interface BatchHead {
+interface BufferHead {
   readonly topic: string
   readonly namespace: string
   readonly timeoutMs: number
   readonly mustBeKept: boolean
 }
 
-export interface PublishBuffer extends BatchHead {
+export interface PublishBuffer extends BufferHead {
   readonly messages: number
-  /** An encoded ClientPublishAll. Its buffer is reused once the call has completed, so do not retain it. */
+  /** An encoded ClientPublishAll. Its space is reused once the call has completed, so do not retain it. */
   readonly request: Uint8Array
 }
 
 interface Space {
   readonly bytes: Uint8Array
   used: number
-  /** The number of batches in this buffer that await a response. */
+  /** The number of requests in this space that await a response. */
   waiting: number
 }
 
-/** `sent` settles with the whole batch. Once it has resolved, `receipt` is set. */
+/** `sent` settles with the whole buffer. Once it has resolved, `receipt` is set. */
 export interface SentBuffer {
   readonly sent: PromiseWithResolvers<void>
   receipt?: PublishReceipt
 }
 
-interface OpenBatch extends BatchHead, SentBuffer {
+interface OpenBuffer extends BufferHead, SentBuffer {
   readonly space: Space
   readonly begin: number
   messages: number
@@ -60,33 +60,33 @@ const encoder = new TextEncoder()
 const afterReads: (callback: () => void) => void = globalThis.setImmediate ?? setTimeout
 
 export class PublishBuffers {
-  readonly #send: (batch: PublishBuffer) => Promise<PublishReceipt>
-  #open: OpenBatch | undefined
+  readonly #send: (buffer: PublishBuffer) => Promise<PublishReceipt>
+  #open: OpenBuffer | undefined
   #space: Space = newSpace()
   readonly #free: Space[] = []
   #inFlight = 0
 
-  constructor(init: { readonly send: (batch: PublishBuffer) => Promise<PublishReceipt> }) {
+  constructor(init: { readonly send: (buffer: PublishBuffer) => Promise<PublishReceipt> }) {
     this.#send = init.send
   }
 
-  /** Adds a message of at most {@link BATCHED_BYTES_MAX} to the open batch. */
-  add(head: BatchHead, data: Uint8Array): SentBuffer {
+  /** Adds a message of at most {@link BUFFERED_BYTES_MAX} to the open buffer. */
+  add(head: BufferHead, data: Uint8Array): SentBuffer {
     const bytes = TAG_BYTES + LENGTH_BYTES_MAX + data.length
     if (this.#open !== undefined && !hasRoomFor(this.#open, head, bytes)) this.flush()
     this.#open ??= this.#begin(head, bytes)
-    const batch = this.#open
-    batch.messages += 1
-    put(batch.space, DATA, data)
-    return batch
+    const buffer = this.#open
+    buffer.messages += 1
+    put(buffer.space, DATA, data)
+    return buffer
   }
 
-  #begin(head: BatchHead, bytes: number): OpenBatch {
+  #begin(head: BufferHead, bytes: number): OpenBuffer {
     const topic = encoder.encode(head.topic)
     const space = this.#spaceFor(TAG_BYTES + LENGTH_BYTES_MAX + topic.length + bytes)
     const { topic: name, namespace, timeoutMs, mustBeKept } = head
     const sent = Promise.withResolvers<void>()
-    const batch = {
+    const buffer = {
       topic: name,
       namespace,
       timeoutMs,
@@ -99,11 +99,11 @@ export class PublishBuffers {
     put(space, TOPIC, topic)
     space.waiting += 1
     const flush = (): void => {
-      if (this.#open === batch) this.flush()
+      if (this.#open === buffer) this.flush()
     }
     if (this.#inFlight === 0) queueMicrotask(flush)
     else afterReads(flush)
-    return batch
+    return buffer
   }
 
   #spaceFor(bytes: number): Space {
@@ -112,12 +112,12 @@ export class PublishBuffers {
     return this.#space
   }
 
-  /** Sends the open batch. Call this before any request that must not overtake the batched messages. */
+  /** Sends the open buffer. Call this before any request that must not overtake the buffered messages. */
   flush(): void {
-    const batch = this.#open
-    if (batch === undefined) return
+    const buffer = this.#open
+    if (buffer === undefined) return
     this.#open = undefined
-    const { topic, namespace, timeoutMs, mustBeKept, messages, space, begin, sent } = batch
+    const { topic, namespace, timeoutMs, mustBeKept, messages, space, begin, sent } = buffer
     const request = space.bytes.subarray(begin, space.used)
     this.#inFlight += 1
     const answered = this.#send({ topic, namespace, timeoutMs, mustBeKept, messages, request }).finally(
@@ -126,10 +126,10 @@ export class PublishBuffers {
       },
     )
     answered.then((receipt) => {
-      batch.receipt = receipt
+      buffer.receipt = receipt
       this.#release(space)
       sent.resolve()
-    }, sent.reject) // on failure, do not reuse the buffer: part of it may still be queued for sending
+    }, sent.reject) // on failure, do not reuse the space: part of it may still be queued for sending
   }
 
   #release(space: Space): void {
@@ -145,16 +145,16 @@ function newSpace(): Space {
 }
 
 function hasRoomFor(
-  batch: OpenBatch,
-  { topic, namespace, timeoutMs, mustBeKept }: BatchHead,
+  buffer: OpenBuffer,
+  { topic, namespace, timeoutMs, mustBeKept }: BufferHead,
   bytes: number,
 ): boolean {
   const isSame =
-    batch.topic === topic &&
-    batch.namespace === namespace &&
-    batch.timeoutMs === timeoutMs &&
-    batch.mustBeKept === mustBeKept
-  return isSame && batch.messages < PUBLISHED_TOGETHER_MAX && hasRoom(batch.space, bytes)
+    buffer.topic === topic &&
+    buffer.namespace === namespace &&
+    buffer.timeoutMs === timeoutMs &&
+    buffer.mustBeKept === mustBeKept
+  return isSame && buffer.messages < PUBLISHED_TOGETHER_MAX && hasRoom(buffer.space, bytes)
 }
 
 function hasRoom({ bytes, used }: Space, more: number): boolean {

@@ -110,7 +110,7 @@ export abstract class RemoteService {
     return await this.context.link().call({ ...call, isRead: false })
   }
 
-  /** Makes a non-idempotent write, which is not retried if it may have been applied: nodes up to 0.4.0 ignore its id. */
+  /** Makes a write that the cluster may not deduplicate, such as a login. It is not retried if it may have been applied. */
   protected async changeOnce(
     method: string,
     request = NOTHING,

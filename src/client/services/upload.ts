@@ -3,7 +3,6 @@
  * calls wait behind at most one chunk. An upload is identified by the request's hash, so it resumes after a lost
  * connection or a restart.
  */
-import { hasErrorCode } from '../../base/index.ts'
 import { ClientUpload, ClientUploaded, decodeFrame } from '../../wire/index.ts'
 import type { LinkCall } from '../link/cluster-link.ts'
 import type { ServiceContext } from './service-call.ts'
@@ -13,7 +12,7 @@ const PIECE = { bytesMin: 8 * 1024, bytesMax: 1024 * 1024, growthMax: 8, ms: 1_0
 
 /**
  * Uploads the request in chunks, and returns a replacement call that refers to the upload. Returns `call` unchanged if
- * it is small, or if the node does not support chunked uploads.
+ * it is small, or if the node has no room for it.
  */
 export async function upload({ link }: ServiceContext, call: LinkCall): Promise<LinkCall> {
   const { method, request } = call
@@ -31,7 +30,6 @@ export async function upload({ link }: ServiceContext, call: LinkCall): Promise<
       offset = decodeFrame('upload', () => ClientUploaded.decode(response)).offset
       bytes *= Math.min(PIECE.growthMax, PIECE.ms / (performance.now() - beganMs))
     } catch (error) {
-      if (hasErrorCode(error, 'RPC_METHOD_UNKNOWN')) return call
       if (!isTriedOnce) throw error
       // The connection may keep dropping before a chunk this large gets through, so use smaller chunks.
       bytesMax = bytes / 2

@@ -1,5 +1,5 @@
 /**
- * The app's account at a CA. All CAs, and nodes of 0.3.0, share the key in `acme account` until the cluster secret is
+ * The app's account at a CA. All CAs share the key in `acme account` until the cluster secret is
  * rotated. That key may have leaked with the secret, so each rotation leads to a new one per CA, in `acme account CA`.
  */
 import { generateKeyPairSync } from 'node:crypto'

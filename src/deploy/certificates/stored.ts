@@ -1,6 +1,6 @@
 /**
  * A host's records. `certificate HOST CA` holds the state at one CA. `certificate HOST` is the lock, and holds the latest
- * certificate of any CA. Nodes of 0.3.0 know only the latter, so both versions serve each other's certificates.
+ * certificate of any CA. A certificate that 0.3.0 stored is only in the latter.
  */
 import type { Lockable } from '../locks.ts'
 import type { AppRecords } from '../records.ts'

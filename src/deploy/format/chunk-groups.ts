@@ -7,18 +7,18 @@ const CHUNKS_MAX = 200
 
 /** Groups chunks so that each group of several, once encoded, is no larger than a full chunk. */
 export function groupChunks(chunks: readonly Buffer[]): Buffer[][] {
-  const batches: Buffer[][] = []
+  const groups: Buffer[][] = []
   let bytes = 0
   for (const chunk of chunks.toSorted((a, b) => a.length - b.length)) {
-    const last = batches.at(-1)
+    const last = groups.at(-1)
     bytes += LENGTH_BYTES + chunk.length
     if (last && last.length < CHUNKS_MAX && bytes <= DEPLOY_LIMITS.chunkBytes) last.push(chunk)
     else {
-      batches.push([chunk])
+      groups.push([chunk])
       bytes = LENGTH_BYTES + chunk.length
     }
   }
-  return batches
+  return groups
 }
 
 export function encodeChunks(chunks: readonly Buffer[]): Buffer {
@@ -36,7 +36,7 @@ export function decodeChunks(body: Buffer): Buffer[] {
   for (let rest = body; rest.length > 0; ) {
     const end = rest.length < LENGTH_BYTES ? Infinity : LENGTH_BYTES + rest.readUInt32BE()
     if (end > rest.length || chunks.length === CHUNKS_MAX)
-      throw deployFailed('the batch of chunks is malformed')
+      throw deployFailed('the group of chunks is malformed')
     chunks.push(rest.subarray(LENGTH_BYTES, end))
     rest = rest.subarray(end)
   }

@@ -58,7 +58,7 @@ export const APP_SETTINGS = {
   memoryMiB: z.int().min(192).max(16_384).default(512),
 }
 
-/** Fields that 0.3.0 lacks have no defaults, because a node rejects a manifest that parsing changes. */
+/** Give a new field no default: a node rejects a manifest that parsing changes, and earlier manifests lack the field. */
 export const MANIFEST = z
   .strictObject({
     ...APP_SETTINGS,
@@ -106,16 +106,6 @@ export function deployedContents({ files, server, code, scheduler, release }: Ma
 
 export function hasServer({ server, code }: Manifest): boolean {
   return server !== undefined || code !== undefined
-}
-
-/** Whether nodes of 0.3.0 would misread the manifest, and delete chunks that it needs. */
-export function needsLevel7({ files, code, scheduler, health, site }: Manifest): boolean {
-  return Boolean(code || scheduler || health || site) || Object.values(files).some(({ br }) => br)
-}
-
-/** Whether nodes of 0.4.0 would ignore a part of the manifest. */
-export function needsLevel8({ databaseSocket, release, childProcesses, routes }: Manifest): boolean {
-  return databaseSocket === false || Boolean(release || childProcesses) || routes.some(isReserved)
 }
 
 export function isReserved(path: string): boolean {

@@ -54,7 +54,7 @@ export interface DeployCalls {
   session: [Nothing, { readonly id: string; readonly text: string }]
   missing: [{ readonly hashes: readonly string[] }, { readonly hashes: readonly string[] }]
   chunk: [Uint8Array, Nothing]
-  /** See `encodeChunks`. Nodes of 0.3.0 lack this call and the next. */
+  /** See `encodeChunks`. */
   chunks: [Uint8Array, Nothing]
   platforms: [Nothing, { readonly platforms: readonly NodePlatform[] }]
   /** `page` asks for a check of the home page, and says whether missing assets stop the deployment. */
@@ -65,7 +65,7 @@ export interface DeployCalls {
     { readonly name: string; readonly change: 'set' | 'delete' | 'rotate'; readonly value?: string },
     Switched,
   ]
-  /** Sets several with one restart. Nodes of 0.4.0 lack this call. */
+  /** Sets several with one restart. */
   secrets: [{ readonly values: Readonly<Record<string, string>> }, Switched]
   /** The earliest generation of deploy keys that is still valid. */
   generation: [Nothing, { readonly generation: number }]

@@ -45,7 +45,7 @@ interface ClientServerInit {
 }
 
 /**
- * The error for too many connections. It uses `PEER_UNREACHABLE` because that makes even older clients fail over to
+ * The error for too many connections. It uses `PEER_UNREACHABLE` because that makes clients fail over to
  * another node.
  */
 function tooMany(max: number, how = '(raise node.max_connections)'): DebrosError {

@@ -249,7 +249,7 @@ const REVOCATION_GRACE_MS = 250
  */
 const SUBSCRIPTIONS = new Set([...Object.keys(FEED_METHODS), 'pubsub/subscribe', 'upload'])
 /**
- * The error that ends subscriptions opened with a superseded token. Every released client version reacts to it by
+ * The error that ends subscriptions opened with a superseded token. The client reacts to it by
  * resubscribing with its newest token.
  */
 const SUPERSEDED = new DebrosError('FEED_INTERRUPTED', 'the client has presented a token with other claims', {

@@ -38,8 +38,8 @@ import {
 } from './client-call.ts'
 import { DELIVERY_PACER } from './delivery-pacer.ts'
 
-const BATCH_LIMITS = { limits: { data: PUBLISHED_TOGETHER_MAX } }
-const readAll = (bytes: Uint8Array): ClientPublishAll => ClientPublishAll.decode(bytes, BATCH_LIMITS)
+const PUBLISH_ALL_LIMITS = { limits: { data: PUBLISHED_TOGETHER_MAX } }
+const readAll = (bytes: Uint8Array): ClientPublishAll => ClientPublishAll.decode(bytes, PUBLISH_ALL_LIMITS)
 const readOne = (bytes: Uint8Array): ClientPublishAll => {
   const { topic, data } = ClientPublish.decode(bytes)
   return { topic, data: [data] }

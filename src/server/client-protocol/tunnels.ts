@@ -1,7 +1,7 @@
 /**
  * Connects a gateway's client to a node. A gateway that runs inside a node passes the bytes in memory. A standalone
  * gateway relays them: it opens a connection for each client, and sends the client's address first. Relaying uses a
- * separate protocol, so that an older node rejects it instead of mistaking the client for the gateway.
+ * separate protocol, so that the node cannot mistake the client for the gateway.
  */
 
 import type { Stream } from '@libp2p/interface'

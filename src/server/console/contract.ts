@@ -72,7 +72,7 @@ export interface Health {
   readonly findings: readonly { readonly problem: string; readonly next: string }[]
   /** The backup status, as sentences for display. */
   readonly backups: readonly string[]
-  /** A sentence that describes the cluster's feature level. Older nodes omit it. */
+  /** A sentence that describes the cluster's feature level. Missing until the node is ready. */
   readonly features?: string
   readonly members: readonly MemberHealth[]
 }
@@ -148,9 +148,9 @@ export interface Access {
   readonly keys: readonly (Omit<ApiKey, 'patterns'> & { readonly patterns: readonly string[] })[]
   /** The rights granted to wallets. The wallet `*` stands for all wallets. */
   readonly wallets: readonly { readonly wallet: string; readonly rights: readonly Right[] }[]
-  /** The sign-in providers. Older nodes omit this field. */
-  readonly providers?: readonly ProviderSummary[]
-  /** The audit log. The field keeps this name for compatibility with older console pages. */
+  /** The sign-in providers. */
+  readonly providers: readonly ProviderSummary[]
+  /** The audit log. */
   readonly deeds: readonly AuditEntry[]
 }
 
@@ -187,7 +187,7 @@ export interface NodeEvent {
 export interface NodeHistory {
   readonly node: string
   readonly samples: readonly Sample[]
-  /** The node's events. The field keeps this name for compatibility with older console pages. */
+  /** The node's events. */
   readonly happenings: readonly NodeEvent[]
 }
 

@@ -29,10 +29,7 @@ export const INSPECTION_CALLS: ConsoleRoutes = {
     const { unlogged } = node.activity.inspection
     return { tables: await checkRules(unlogged, callerOf(body), { ...options, timeoutMs: SQL_TIMEOUT_MS }) }
   }),
-  /**
-   * Runs statements without applying their writes. This is a separate call rather than an option of `sql`, because
-   * after a failover an older node would ignore the option and apply the writes.
-   */
+  /** Runs statements without applying their writes. */
   'dry-run': rawCall(DRY_RUN, async ({ node, body, options: given, check }) => {
     check('read', { kind: 'database' })
     const { inspection } = node.activity

@@ -76,12 +76,7 @@ export class Authentication {
 
   async #reserve({ principal, namespace }: GatewayCaller): Promise<void> {
     if (principal.kind === 'wallet' || principal.kind === 'person') return
-    try {
-      if (await this.#nodeWide.reserve({ principal, namespace })) this.#unreserved.delete(namespace)
-    } catch (error) {
-      // Nodes up to 0.3.0 cannot tell.
-      if (!hasErrorCode(error, 'RPC_METHOD_UNKNOWN')) throw error
-    }
+    if (await this.#nodeWide.reserve({ principal, namespace })) this.#unreserved.delete(namespace)
   }
 
   async #admitAnonymous(services: DataServices, request: AuthenticationRequest): Promise<GatewayCaller> {

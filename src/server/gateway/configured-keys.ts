@@ -6,7 +6,7 @@
 import { hash } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseApiKey, splitWalletKey } from '../../api/index.ts'
-import { checkNamespace, DebrosError, errorMessage, hasErrorCode, type Logger } from '../../base/index.ts'
+import { checkNamespace, DebrosError, errorMessage, type Logger } from '../../base/index.ts'
 import { visitedNamespace } from '../../sql/portable/index.ts'
 import type { ConfiguredKey, GatewayServices } from './types.ts'
 
@@ -98,9 +98,7 @@ export class ConfiguredKeys {
     if (key === undefined) return
     const { id } = key
     try {
-      await login.reserve?.({ namespace }).catch((error: unknown) => {
-        if (!hasErrorCode(error, 'RPC_METHOD_UNKNOWN')) throw error
-      })
+      await login.reserve?.({ namespace })
       const init = { name: 'from the settings of a gateway' }
       const digest = new Uint8Array(hash('sha256', key.secret, 'buffer'))
       const stored = await identity.register({ id, hash: digest }, init, { namespace })

@@ -43,7 +43,7 @@ export const PUBSUB_ROUTES: readonly Route[] = [
       refusal: 'invalid body: expected {topic,data_base64}',
     },
     replies: {
-      200: OK.extend({ stored: z.boolean().optional().describe('Whether a durable topic has stored it') }),
+      200: OK.extend({ stored: z.boolean().describe('Whether a durable topic has stored it') }),
     },
     handle: async ({ services, options, body: { topic, data_base64: data, must_be_kept: mustBeKept } }) => {
       const { stored } = await services.pubsub.publishWithReceipt(topic, fromBase64(data), {

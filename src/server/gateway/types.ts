@@ -105,12 +105,10 @@ export interface GatewayInit
   readonly socksProxy?: string
   /** Resolves host names for proxied requests. @default this machine's resolver */
   readonly resolveName?: ResolveName
-  /** @internal @deprecated The node's own console, served next to the gateway's API. @default none */
+  /** @internal The node's own console, served next to the gateway's API. @default none */
   readonly console?: HttpPart
   /** The number of I/O workers. @default the same as for the HTTP API */
   readonly threads?: number | undefined
-  /** @deprecated Has no effect. */
-  readonly writesMax?: number | undefined
 }
 
 /** The gateway's options with defaults applied, as plain data that can be cloned to I/O workers. */

@@ -1,4 +1,4 @@
-/** Errors of nodes up to 0.2.0, which are only a message. */
+/** Errors that are only a message, as in the responses that were stored before feature level 6. */
 import { expect, test } from 'vitest'
 import { queryResultsOf } from '../../../src/api/index.ts'
 import { KEPT } from '../../../src/base/index.ts'

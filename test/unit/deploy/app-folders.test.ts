@@ -11,10 +11,8 @@ const NO_PID = 99_999_999
 test.each([
   ['of a killed node', `${NO_PID}-abcdef`, 'dead', 1, false],
   ['of a killed node with our process id', `${process.pid}-abcdef`, 'dead', 1, false],
-  ['of a killed node of 0.3.0', 'abcdef', 'dead', 1, false],
   ['of a node that was killed while its app started', `${NO_PID}-abcdef`, 'none', 99, false],
   ['of a running node', `${process.ppid}-abcdef`, 'dead', 99, true],
-  ['of a running node of 0.3.0', 'abcdef', 'live', 99, true],
   ['of a node in another container', `${NO_PID}-abcdef`, 'live', 99, true],
   ['of an app that starts in another container', `${NO_PID}-abcdef`, 'none', 1, true],
   ['with a similar name', 'backup', 'none', 99, true],

@@ -26,7 +26,7 @@ import type {
   ReplicaRequest,
   ReplicaSchema,
 } from '../../../api/index.ts'
-import { isJoinable, SCOPE_MARK } from '../../../api/index.ts'
+import { isJoinable } from '../../../api/index.ts'
 import { DebrosError, errorMessage, hasErrorCode, type SqlFailure, sqlFailed } from '../../../base/index.ts'
 import { DEVICE_DAYS_MAX, type LocalDatabase, namesIn, type SqliteBinary } from '../../../sql/embedded.ts'
 import type { SqlResult, SqlStatement } from '../../../sql/index.ts'
@@ -448,7 +448,7 @@ export class ReplicaState {
     if (!this.#isJoining) return { ...this.#requestFor(loaded, this.#confirmed), from }
     const cursors = this.#subscribed.map(({ name }) => (named(arrived, name) && cursor) ?? from)
     const request = this.#requestFor(this.#subscribed, this.#staged ?? this.#confirmed)
-    return { ...request, from: from.slice(0, from.indexOf(SCOPE_MARK)), cursors }
+    return { ...request, from, cursors }
   }
 
   #requestFor(wanted: readonly CopiedTable[], { tables: { schema } }: Branch): ReplicaRequest {

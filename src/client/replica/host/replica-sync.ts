@@ -28,8 +28,8 @@ interface ReplicaSyncInit {
 }
 
 const BACKOFF = { delayMs: 500, delayMaxMs: 15_000 }
-/** Limits of one batch. A larger write is sent alone. */
-const BATCH = { writes: 200, bytes: 256 * 1024 } as const
+/** Limits of one upload. A larger write is sent alone. */
+const UPLOAD = { writes: 200, bytes: 256 * 1024 } as const
 
 /** Matches error codes that blame the caller or the connection, and so do not mean that the write is invalid. */
 const CONNECTION_ERROR = /^(?:AUTH|NOT_AUTHORIZED|CLIENT|PEER|RPC|CALL|REPLICA|NODE|RAFT)/
@@ -248,28 +248,28 @@ export class ReplicaSync {
     const { signal } = this.#lifetime
     const { queue } = state
     const backoff = new Backoff({ ...BACKOFF, random: this.#init.random })
-    /** After the cluster rejects a batch, its writes are resent one at a time. This counts how many are left. */
+    /** After the cluster rejects an upload, its writes are resent one at a time. This counts how many are left. */
     let alone = 0
     /**
-     * The batch size limit. A retry must not add writes, because an interrupted upload only resumes if the batch is
+     * The limit of the next upload. A retry must not add writes, because an interrupted upload only resumes if it is
      * identical.
      */
-    let writesMax: number = BATCH.writes
+    let writesMax: number = UPLOAD.writes
     while (!signal.aborted) {
-      const batch = this.#isLive ? this.#batch(alone > 0 ? 1 : writesMax) : []
-      const last = batch.at(-1)?.number ?? 0
+      const upload = this.#isLive ? this.#nextWrites(alone > 0 ? 1 : writesMax) : []
+      const last = upload.at(-1)?.number ?? 0
       if (last === 0) {
         await this.#woken()
         continue
       }
       const [{ device }, reloads] = [queue, this.#reloads]
       try {
-        await this.#write(batch, last)
+        await this.#write(upload, last)
         if (queue.device !== device) continue
         if (this.#reloads === reloads) this.#decidedThrough = Math.max(this.#decidedThrough, last)
         alone = Math.max(0, alone - 1)
         backoff.reset()
-        writesMax = BATCH.writes
+        writesMax = UPLOAD.writes
       } catch (error) {
         if (signal.aborted) return
         if (queue.device !== device) continue
@@ -282,11 +282,11 @@ export class ReplicaSync {
         else if (isUnapplied(error) && !error.retryable && isWriteError(error.code) && last > REGISTRATION) {
           const { code, message, details } = error
           const codes = sqlCodesFor(code, message, details)
-          if (batch.length === 1) onUpdate(state.reject(last, { kind: 'refused', code, message, ...codes }))
-          else alone = batch.length
+          if (upload.length === 1) onUpdate(state.reject(last, { kind: 'refused', code, message, ...codes }))
+          else alone = upload.length
           continue
         }
-        writesMax = batch.length
+        writesMax = upload.length
         this.#sendProblem = toError(error)
         onStatus()
         await this.#pause(backoff.next())
@@ -313,7 +313,7 @@ export class ReplicaSync {
   }
 
   /** The next writes to send. An unregistered sync client sends only its registration. */
-  #batch(writesMax: number): readonly DeviceWrite[] {
+  #nextWrites(writesMax: number): readonly DeviceWrite[] {
     const { state } = this.#init
     const { waiting, sentThrough } = state.queue
     // If any ordinary write has been sent, this client must be registered, because writes wait until the registration
@@ -325,15 +325,15 @@ export class ReplicaSync {
     if (before < REGISTRATION) {
       return [{ number: REGISTRATION, timeMs: Date.now(), seed: new Uint8Array(16), statements: [] }]
     }
-    const batch: DeviceWrite[] = []
+    const upload: DeviceWrite[] = []
     let bytes = 0
     for (const write of due) {
       bytes += write.bytes
-      if (batch.length >= writesMax || (batch.length > 0 && bytes > BATCH.bytes)) break
-      batch.push(toSend(write, before))
+      if (upload.length >= writesMax || (upload.length > 0 && bytes > UPLOAD.bytes)) break
+      upload.push(toSend(write, before))
       before = write.number
     }
-    return batch
+    return upload
   }
 
   #renew(error: unknown): void {

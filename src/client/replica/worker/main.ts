@@ -39,7 +39,7 @@ globalThis.onmessage = ({ data }: MessageEvent<ToWorker>) => {
 async function start({ protocol, replicaId, tab, worker, port }: StartWorker): Promise<void> {
   if (protocol !== PROTOCOL) throw wrongVersion()
   const wasm = sqliteWasm() // loads in parallel with opening the files
-  if (tab !== undefined && !(await isHeld(lifeLock(tab)))) throw replicaRemoved() // the tab's locks are stale
+  if (!(await isHeld(lifeLock(tab)))) throw replicaRemoved() // the tab's locks are stale
   await markAlive(worker)
   tell({ type: 'living' })
   let isRemoved = false

@@ -76,10 +76,3 @@ test('side loads - a table that the app waits for overtakes a background table',
   state.want([{ name: 'a', where: [] }, only(2)])
   expect([state.status, rowsIn(await replica.sync()), state.hasAllTables]).toEqual([{}, [], true])
 })
-
-test('side loads - a node of 0.2.0, which ignores the cursors of a join, does not resume', async () => {
-  const { source, state } = await start([{ name: 'a' }])
-  state.want([{ name: 'a', where: [] }])
-  const feed = await source.follow({ ...state.request(), cursors: undefined })
-  expect((await feed[Symbol.asyncIterator]().next()).value).toMatchObject({ type: 'reset' })
-})
