@@ -89,15 +89,6 @@ describe.each(["a node's", 'a standalone'])('on %s gateway', (kind) => {
     }
   })
 
-  test('retries - do not keep a lock taken that a gateway of 0.4.0 has released', async () => {
-    const { post, namespace } = await locks()
-    const { token } = await post('acquire', {}, 'a')
-    const storage = rig.operator.storage()
-    const { entries } = await storage.page({ namespace })
-    await storage.delete(entries.find(({ revision }) => revision === token).key, { namespace })
-    expect(await post('acquire')).toMatchObject({ status: 200 })
-  })
-
   test('retries - of a waiting acquisition keep the lock when the first attempt gives up', async () => {
     const { post, tickets } = await locks()
     const { token } = await post('acquire')

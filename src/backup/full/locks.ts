@@ -1,14 +1,14 @@
 /**
- * What a restore does with locks, which are queues of tickets (see `src/client/services/network-locks.ts`). A ticket
+ * What a restore does with locks, which are queues of tickets (see `src/api/lock-queue.ts`). A ticket
  * belongs to a running process, so a backup's tickets are not restored. Current holders lose their locks, because the data
  * has changed under them. But their locks are not freed until they know it, or their TTL ends.
  */
-import type { CallOptions, StorageService } from '../../api/index.ts'
+import { type CallOptions, LOCK_BARRIER, LOCK_PREFIX, type StorageService } from '../../api/index.ts'
 import { KV_OPERATIONS_MAX, type KvEntry, type KvResult } from '../../kv/index.ts'
 import type { KvOperation } from '../../kv/operations/index.ts'
 import { listEntries } from './entries.ts'
 
-const TICKET_KEY = /^(lock\/[^/]+\/)[^/]+$/
+const TICKET_KEY = new RegExp(`^(${LOCK_PREFIX}[^/]+/)[^/]+$`)
 const EMPTY = new Uint8Array()
 /** How long an interrupted restore can block a lock. */
 const BARRIER_TTL_MS = 60_000
@@ -22,7 +22,7 @@ export function lockOf({ key, value, ttlMs }: Omit<KvEntry, 'revision'>): string
 }
 
 export async function revokeLocks(storage: Storage, options: CallOptions): Promise<void> {
-  const tickets = await ticketsUnder('lock/', storage, options)
+  const tickets = await ticketsUnder(LOCK_PREFIX, storage, options)
   for (const lock of new Set(tickets.flatMap((ticket) => lockOf(ticket) ?? [])))
     await revoke(lock, storage, options)
 }
@@ -34,7 +34,7 @@ export async function revokeLocks(storage: Storage, options: CallOptions): Promi
 async function revoke(lock: string, storage: Storage, options: CallOptions): Promise<void> {
   // Keeps callers that arrive meanwhile from reaching the front. Renewals are conditional on its absence, so the TTL
   // that is read after this is the last one that the holder was promised.
-  const barrier = { key: Buffer.from(`${lock}restore`), value: EMPTY, ttlMs: BARRIER_TTL_MS }
+  const barrier = { key: Buffer.from(lock + LOCK_BARRIER), value: EMPTY, ttlMs: BARRIER_TTL_MS }
   const placed = await storage.batch([{ kind: 'put', ...barrier }], options)
   const olderThan = async (write: KvResult): Promise<KvEntry[]> => {
     const queue = await ticketsUnder(lock, storage, options)

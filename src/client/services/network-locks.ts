@@ -1,13 +1,11 @@
 /**
- * Fault-tolerant distributed locks. Each caller stores a ticket, which is a key with a TTL, and keeps renewing it. The
- * oldest ticket holds the lock. Every other caller waits for the preceding ticket to disappear, so the queue is FIFO,
- * and a release wakes only one waiter.
- *
- * A ticket's revision is its fencing token. Tickets are served in revision order, so each holder's token is larger than
- * those of all earlier holders.
+ * The client's distributed locks (see `src/api/lock-queue.ts`). A ticket is renewed in the background, from when it joins
+ * the queue until it is released.
  */
-import { DebrosError, hasErrorCode, randomRequestId, timerMs } from '../../base/index.ts'
-import { type NetworkEntry, StreamStorage } from './network-storage.ts'
+import { hasKey, LOCK_TTL_MS, LockQueue } from '../../api/index.ts'
+import { assert, DebrosError, randomRequestId, timerMs } from '../../base/index.ts'
+import type { KvEntry } from '../../kv/index.ts'
+import { RemoteStorage } from './network-storage.ts'
 import type { NetworkCallOptions, ServiceContext } from './service-call.ts'
 
 export interface NetworkLockOptions extends Pick<NetworkCallOptions, 'signal' | 'namespace'> {
@@ -42,18 +40,8 @@ export interface NetworkLocks {
   hold<T>(name: string, task: (lock: NetworkLock) => Promise<T>, options?: NetworkLockOptions): Promise<T>
 }
 
-/**
- * The key prefix for tickets, the entries in a lock's queue. It is followed by the URL-encoded lock name and a random
- * suffix.
- */
-const PREFIX = 'lock/'
-/** Exists in a lock's queue while a restore revokes the lock (see `src/backup/full/locks.ts`). */
-const RESTORE_BARRIER = 'restore'
+const EMPTY = new Uint8Array()
 const GONE = 'it has expired, or was revoked by a restore'
-const TTL_MS = 15_000
-const TTL_MS_MIN = 1_000
-/** The maximum length of one lock's queue, including the holder. */
-const LOCK_QUEUE_MAX = 1_000
 /** How long a client that disconnects tries to release its locks. */
 const RELEASE_MS = 2_000
 /** The minimum time spent trying to reach the cluster, even with a shorter `waitMs`. It covers most elections. */
@@ -95,25 +83,34 @@ export class StreamLocks implements NetworkLocks {
   }
 
   async acquire(name: string, options: NetworkLockOptions = {}): Promise<NetworkLock> {
-    const { signal, ttlMs = TTL_MS, waitMs = Number.POSITIVE_INFINITY } = options
+    const { signal, ttlMs = LOCK_TTL_MS.default, waitMs = Number.POSITIVE_INFINITY } = options
     if (name === '') throw new DebrosError('REQUEST_INVALID', 'a lock needs a name')
-    if (!Number.isInteger(ttlMs) || ttlMs < TTL_MS_MIN) {
-      throw new DebrosError('REQUEST_INVALID', `a lock needs a ttlMs of at least ${TTL_MS_MIN}, not ${ttlMs}`)
+    if (!Number.isInteger(ttlMs) || ttlMs < LOCK_TTL_MS.min) {
+      throw new DebrosError(
+        'REQUEST_INVALID',
+        `a lock needs a ttlMs of at least ${LOCK_TTL_MS.min}, not ${ttlMs}`,
+      )
     }
     const { namespace = this.#context.namespace } = options
     // Exempt lock calls from the limit on calls in flight, so that a backlog of application writes cannot delay
     // renewals until the lock expires.
     const timeoutMs = Math.min(this.#context.timeoutMs, Math.max(waitMs, REACH_MS))
     const context = { ...this.#context, namespace, timeoutMs, bypassesWindow: true }
-    const storage = new StreamStorage(context)
-    const keeper = new StreamStorage({ ...context, patienceMs: ttlMs / ATTEMPTS_PER_TTL })
-    const prefix = `${PREFIX}${encodeURIComponent(name)}/`
+    const storage = new RemoteStorage(context)
+    const keeper = new RemoteStorage({ ...context, patienceMs: ttlMs / ATTEMPTS_PER_TTL })
+    const abortable = signal && { signal }
+    const queue = new LockQueue(name, {
+      list: (page) => storage.list({ ...page, ...abortable }),
+      changed: (key, revision, timeoutMs) => storage.changed(key, revision, { timeoutMs, ...abortable }),
+    })
     const deadlineMs = performance.now() + waitMs
     for (;;) {
-      const ticket = new Ticket({ storage, keeper, name, prefix, ttlMs }, this.#tickets)
+      const ticket = new Ticket({ storage, keeper, queue, ttlMs }, this.#tickets)
       try {
         await ticket.take(signal)
-        if (await this.#isFirst(ticket, { storage, prefix, deadlineMs, signal })) {
+        if (
+          await queue.waitForTurn({ isOwn: (entry) => ticket.is(entry), deadlineMs, intervalMs: WATCH_MS })
+        ) {
           ticket.watch()
           return ticket
         }
@@ -125,56 +122,20 @@ export class StreamLocks implements NetworkLocks {
       void ticket.release()
     }
   }
-
-  /** Waits until the ticket is the oldest. Resolves with false if it is gone. */
-  async #isFirst(ticket: Ticket, { storage, prefix, deadlineMs, signal }: Waiting): Promise<boolean> {
-    for (;;) {
-      const queue: NetworkEntry[] = []
-      const options = { prefix, keysOnly: true, ...(signal && { signal }) }
-      for await (const entry of storage.entries(options)) queue.push(entry)
-      queue.sort((a, b) => a.revision - b.revision)
-      const place = queue.findIndex(({ key, revision }) => key === ticket.key && revision === ticket.token)
-      if (place === -1 || ticket.signal.aborted) return false
-      const before = queue[place - 1]
-      if (before === undefined) return true
-      if (place >= LOCK_QUEUE_MAX) {
-        const message = `${LOCK_QUEUE_MAX} others wait for the lock "${ticket.name}" already`
-        throw new DebrosError('LOCK_QUEUE_FULL', message, { retryable: true })
-      }
-      const leftMs = Math.min(deadlineMs - performance.now(), WATCH_MS)
-      if (leftMs <= 0) {
-        const message = `the lock "${ticket.name}" is held by somebody else`
-        throw new DebrosError('LOCK_TAKEN', message, { retryable: true })
-      }
-      const limits = { timeoutMs: Math.ceil(leftMs), ...(signal && { signal }) }
-      await storage.changed(before.key, before.revision, limits).catch((error: unknown) => {
-        // After a timeout, the loop rereads the queue.
-        if (!hasErrorCode(error, 'PEER_CALL_TIMEOUT') && !hasErrorCode(error, 'CALL_TIMEOUT')) throw error
-      })
-    }
-  }
-}
-
-interface Waiting {
-  readonly storage: StreamStorage
-  readonly prefix: string
-  readonly deadlineMs: number
-  readonly signal: AbortSignal | undefined
 }
 
 interface TicketInit {
-  readonly storage: StreamStorage
+  readonly storage: RemoteStorage
   /** The key-value client used for renewals, which fails over to another node sooner. */
-  readonly keeper: StreamStorage
-  readonly name: string
-  readonly prefix: string
+  readonly keeper: RemoteStorage
+  readonly queue: LockQueue
   readonly ttlMs: number
 }
 
 /** An entry in a lock's queue. Once it reaches the front, it represents the held lock. */
 export class Ticket implements NetworkLock {
   readonly name: string
-  readonly key: string
+  readonly #key: Uint8Array
   readonly #init: TicketInit
   readonly #tickets: Set<Ticket>
   readonly #ended = new AbortController()
@@ -186,8 +147,8 @@ export class Ticket implements NetworkLock {
   #released: Promise<void> | undefined
 
   constructor(init: TicketInit, tickets: Set<Ticket>) {
-    this.name = init.name
-    this.key = `${init.prefix}${randomRequestId()}`
+    this.name = init.queue.name
+    this.#key = init.queue.keyOf(randomRequestId())
     this.#init = init
     this.#tickets = tickets
   }
@@ -200,12 +161,18 @@ export class Ticket implements NetworkLock {
     return this.#ended.signal.aborted ? 0 : this.#untilMs - performance.now()
   }
 
+  /** Whether this entry of the queue is the ticket, and still valid. */
+  is(entry: KvEntry): boolean {
+    return entry.revision === this.token && hasKey(this.#key)(entry) && !this.signal.aborted
+  }
+
   async take(signal: AbortSignal | undefined): Promise<void> {
     const { storage, ttlMs } = this.#init
     this.#tickets.add(this)
     const askedMs = performance.now()
-    const { revision } = await storage.set(this.key, '', { ttlMs, ...(signal && { signal }) })
-    this.token = revision
+    const result = await storage.put(this.#key, EMPTY, { ttlMs, ...(signal && { signal }) })
+    assert(result.kind === 'applied', 'an unconditional write is always applied')
+    this.token = result.revision
     this.#untilMs = askedMs + ttlMs
     this.#wait(ttlMs / BEATS)
   }
@@ -222,7 +189,7 @@ export class Ticket implements NetworkLock {
   watch(): void {
     const check = async (): Promise<void> => {
       try {
-        const entry = await this.#init.storage.entry(this.key, { signal: this.signal })
+        const entry = await this.#init.storage.get(this.#key, { signal: this.signal })
         if (entry?.revision !== this.token) this.#lose(GONE)
       } catch {
         // The renewals decide whether an unreachable cluster costs the lock.
@@ -234,7 +201,7 @@ export class Ticket implements NetworkLock {
 
   /** Renews the ticket periodically. The lock is lost if no renewal succeeds before the ticket expires. */
   async #renew(): Promise<void> {
-    const { keeper, prefix, ttlMs } = this.#init
+    const { keeper, queue, ttlMs } = this.#init
     const askedMs = performance.now()
     const leftMs = Math.floor(this.leftMs)
     if (leftMs <= 0) {
@@ -243,12 +210,9 @@ export class Ticket implements NetworkLock {
     }
     const expiry = setTimeout(() => this.#lose('no node responded in time'), timerMs(leftMs))
     try {
-      const renewal = [
-        { swap: `${prefix}${RESTORE_BARRIER}`, expected: undefined },
-        { touch: this.key, revision: this.token, ttlMs },
-      ]
-      const { swapped } = await keeper.batch(renewal, { timeoutMs: leftMs, signal: this.signal })
-      if (!swapped) this.#lose(GONE)
+      const renewal = queue.renewal({ key: this.#key, revision: this.token }, ttlMs)
+      const { kind } = await keeper.batch(renewal, { timeoutMs: leftMs, signal: this.signal })
+      if (kind !== 'applied') this.#lose(GONE)
       else this.#untilMs = askedMs + ttlMs
     } catch {
       // The renewal is retried until the ticket expires.
@@ -275,7 +239,7 @@ export class Ticket implements NetworkLock {
     clearTimeout(this.#checkTimer)
     this.#ended.abort(new DebrosError('LOCK_RELEASED', `the lock "${this.name}" was released`))
     const { storage, ttlMs } = this.#init
-    await storage.delete(this.key, { timeoutMs: ttlMs }).catch(() => {})
+    await storage.delete(this.#key, { timeoutMs: ttlMs }).catch(() => {})
     this.#tickets.delete(this)
   }
 

@@ -163,16 +163,6 @@ export class StreamStorage extends RemoteService implements NetworkStorage {
     await this.#write([{ put: key, value, ttlMs: options?.ttlMs }], options)
   }
 
-  /** Like `put`, and resolves with the revision. */
-  async set(
-    key: NetworkBytes,
-    value: NetworkBytes,
-    { ttlMs, ...options }: NetworkPutOptions = {},
-  ): Promise<{ readonly revision: number }> {
-    const result = await this.#write([{ put: key, value, ttlMs }], options)
-    return { revision: result.kind === 'applied' ? result.revision : 0 } // an unconditional write is always applied
-  }
-
   async increment(key: NetworkBytes, by = 1, { ttlMs, ...options }: NetworkPutOptions = {}): Promise<number> {
     const result = await this.#write([{ increment: key, by, ttlMs }], options)
     return (result.kind === 'applied' ? result.counts?.[0] : undefined) as number // every increment has a count

@@ -31,13 +31,7 @@ export const PROOFS: readonly Proof[] = [
     bugs: [
       {
         what: 'a lock lets everybody in at once',
-        edits: [
-          edit(
-            'src/client/services/network-locks.ts',
-            'if (before === undefined) return true',
-            'if (before === undefined || place > 0) return true',
-          ),
-        ],
+        edits: [edit('src/api/lock-queue.ts', 'const isFirst = place === 0', 'const isFirst = place >= 0')],
       },
       {
         what: 'a transaction continues after its first statement has failed',

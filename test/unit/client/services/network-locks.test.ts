@@ -1,10 +1,13 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { LockQueue } from '../../../../src/api/index.ts'
 import type { LinkCall } from '../../../../src/client/link/cluster-link.ts'
 import { StreamLocks, Ticket } from '../../../../src/client/services/network-locks.ts'
-import type { StreamStorage } from '../../../../src/client/services/network-storage.ts'
+import type { RemoteStorage } from '../../../../src/client/services/network-storage.ts'
 import type { ServiceContext } from '../../../../src/client/services/service-call.ts'
 
 const DAY_MS = 86_400_000
+const APPLIED = { kind: 'applied', revision: 1 }
+const queue = new LockQueue('a', {})
 const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
 
 test('locks - a ticket that arrives expired is lost, without a warning from Node', async () => {
@@ -13,13 +16,13 @@ test('locks - a ticket that arrives expired is lost, without a warning from Node
   process.on('warning', note)
   onTestFinished(() => void process.off('warning', note))
   const slow = {
-    set: async () => {
+    put: async () => {
       await sleep(20)
-      return { revision: 1 }
+      return APPLIED
     },
     delete: async () => true,
-  } as unknown as StreamStorage
-  const ticket = new Ticket({ storage: slow, keeper: slow, name: 'a', key: 'lock/a/1', ttlMs: 10 }, new Set())
+  } as unknown as RemoteStorage
+  const ticket = new Ticket({ storage: slow, keeper: slow, queue, ttlMs: 10 }, new Set())
   await ticket.take(undefined)
   await expect.poll(() => ticket.signal.aborted).toBe(true)
   expect(ticket.signal.reason).toMatchObject({ code: 'LOCK_LOST' })
@@ -34,11 +37,11 @@ test('locks - the time that is left counts from the question, because the answer
     return answer
   }
   const storage = {
-    set: () => late({ revision: 1 }),
-    batch: () => late({ swapped: true }),
+    put: () => late(APPLIED),
+    batch: () => late(APPLIED),
     delete: async () => true,
-  } as unknown as StreamStorage
-  const ticket = new Ticket({ storage, keeper: storage, name: 'a', key: 'lock/a/1', ttlMs: 3_000 }, new Set())
+  } as unknown as RemoteStorage
+  const ticket = new Ticket({ storage, keeper: storage, queue, ttlMs: 3_000 }, new Set())
   const taken = ticket.take(undefined)
   await vi.advanceTimersByTimeAsync(200)
   await taken
@@ -51,9 +54,9 @@ test('locks - the time that is left counts from the question, because the answer
 test('locks - a lock with a TTL of 90 days is held for a year, and renewed only every few weeks', async () => {
   vi.useFakeTimers()
   onTestFinished(() => void vi.useRealTimers())
-  const batch = vi.fn(() => sleep(200).then(() => ({ swapped: true })))
-  const storage = { set: async () => ({ revision: 1 }), batch, delete: async () => true }
-  const init = { storage, keeper: storage, name: 'a', key: 'lock/a/1', ttlMs: 90 * DAY_MS }
+  const batch = vi.fn(() => sleep(200).then(() => APPLIED))
+  const storage = { put: async () => APPLIED, batch, delete: async () => true }
+  const init = { storage, keeper: storage, queue, ttlMs: 90 * DAY_MS }
   const ticket = new Ticket(init, new Set())
   await ticket.take(undefined)
   await vi.advanceTimersByTimeAsync(365 * DAY_MS)
