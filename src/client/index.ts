@@ -108,13 +108,11 @@ export type {
   LocalReplica,
   LocalWrite,
   RefusedWrite,
-  ReplicaProblem,
-  ReplicaProgress,
-  ReplicaStatus,
   ReplicaWaitOptions,
   WaitingWrite,
 } from './replica/local-replica.ts'
 export type { ReplicaOptions } from './replica/open-replica.ts'
+export type { ReplicaProblem, ReplicaProgress, ReplicaStatus } from './replica/replica-status.ts'
 export type { ClientWallet, KeyRotateOptions, NetworkIdentity, NetworkKeys } from './services/network-auth.ts'
 export type {
   NetworkColumn,

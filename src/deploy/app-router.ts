@@ -173,6 +173,6 @@ export class AppRouter implements HttpInterceptor {
 
 /** The CA may ask any node, so one that cannot decrypt the response must not fail the others' renewal. */
 async function challengeResponse(app: HostedApp, host: string, token: string): Promise<string | undefined> {
-  if (app.hasSecret) return app.certificates.challengeResponse(app, host, token)
+  if (app.hasSecret) return app.challengeResponse(host, token)
   return (await callMembers(app, 'challenge', { host, token })).find(({ result }) => result)?.result
 }

@@ -16,8 +16,9 @@ import {
   parseAs,
   type Switched,
 } from './format/index.ts'
-import { currentManifestOf, type HostedApp, type PreparedState } from './hosted-app.ts'
+import { currentManifestOf, type HostedApp } from './hosted-app.ts'
 import { callMembers } from './members.ts'
+import type { PreparedState } from './running-app.ts'
 import { scheduleName } from './schedules.ts'
 import type { AppSecrets, AppState } from './types.ts'
 

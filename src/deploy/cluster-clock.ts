@@ -2,8 +2,9 @@
  * The time for schedules: the median of the members' clocks, so that a minority of wrong clocks has no effect, even if
  * it includes the leader's. Readings advance with the monotonic clock, so a member that is down still counts.
  */
-import type { HostedApp } from './hosted-app.ts'
+
 import { callMembers } from './members.ts'
+import type { RunningApp } from './running-app.ts'
 
 const MEASURE_MS = 10_000
 /** A clock that is further from the median is wrong. */
@@ -16,21 +17,21 @@ export interface ClusterTime {
   readonly wrongIds: readonly string[]
 }
 
-const clocks = new WeakMap<HostedApp, ClusterClock>()
+const clocks = new WeakMap<RunningApp, ClusterClock>()
 
-export function clockOf(app: HostedApp): ClusterClock {
+export function clockOf(app: RunningApp): ClusterClock {
   const clock = clocks.get(app) ?? new ClusterClock(app)
   clocks.set(app, clock)
   return clock
 }
 
 class ClusterClock {
-  readonly #app: HostedApp
+  readonly #app: RunningApp
   /** Each member's clock minus this node's monotonic clock. */
   readonly #offsetsMs = new Map<string, number>()
   #measuredMs: number | undefined
 
-  constructor(app: HostedApp) {
+  constructor(app: RunningApp) {
     this.#app = app
   }
 

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import type { DeploymentReader } from '../services/index.ts'
 import { type Content, DEPLOY_LIMITS, deployFailed, type Manifest } from './format/index.ts'
-import { UnpackedChunks } from './site/unpacked-chunks.ts'
+import { UnpackedChunks } from './unpacked-chunks.ts'
 
 const CACHE_BYTES = 32 * 1024 * 1024
 const { chunkBytes: CHUNK_BYTES } = DEPLOY_LIMITS

@@ -1,8 +1,18 @@
 /** An app's one health state, which `doctor`, `deploy list`, the console and the metrics all show. */
 import type { AppHealth, AppProblem } from '../api/index.ts'
-import type { HostedApp } from './hosted-app.ts'
+import type { AppCertificates } from './certificates/certificates.ts'
+import type { ResponseCounts } from './recent-responses.ts'
 import { describeUnreadable } from './records.ts'
+import type { RunningApp } from './running-app.ts'
 import { scheduleProblems } from './schedules.ts'
+
+interface CheckedApp extends RunningApp {
+  readonly certificates: AppCertificates
+  readonly isLoaded: boolean
+  readonly isDeleted: boolean
+  readonly awaitsActivation: boolean
+  readonly recentResponses: ResponseCounts
+}
 
 /** Recent errors are a problem from this count and above this share, which is also the alert's. */
 const ERRORS = { count: 5, share: 0.05 }
@@ -12,7 +22,7 @@ const NOT_DEPLOYED = 'has no deployment yet'
  * Why a load balancer should avoid this node. Errors, schedules and certificates are no reason: they affect all nodes
  * alike. Nor is a missing deployment, which has to arrive through the balancer.
  */
-export function obstacleOf(app: HostedApp): AppProblem | undefined {
+export function obstacleOf(app: CheckedApp): AppProblem | undefined {
   const { cluster, router, stopping, guard } = app.node
   const problem = (kind: AppProblem['kind'], text: string): AppProblem => ({ kind, text })
   if (stopping.aborted) return problem('process', 'is stopping')
@@ -27,7 +37,7 @@ export function obstacleOf(app: HostedApp): AppProblem | undefined {
 }
 
 /** The app's health on this node. */
-export function healthOf(app: HostedApp): AppHealth {
+export function healthOf(app: CheckedApp): AppHealth {
   const obstacle = obstacleOf(app)
   const problems = [obstacle ?? [], app.isLoaded && app.hasSecret ? otherProblems(app) : []].flat()
   const isDown = obstacle !== undefined || app.live === undefined || app.certificates.isMissing(app)
@@ -35,7 +45,7 @@ export function healthOf(app: HostedApp): AppHealth {
   return { state: problems.length > 0 ? 'degraded' : 'healthy', problems }
 }
 
-function otherProblems(app: HostedApp): AppProblem[] {
+function otherProblems(app: CheckedApp): AppProblem[] {
   const { live, records, recentResponses } = app
   const { failed, total } = recentResponses
   const problems: AppProblem[] = []
@@ -69,12 +79,12 @@ export function combinedHealth(reports: ReadonlyMap<string, AppHealth | undefine
 }
 
 /** Whether the node is ready for an app that was never deployed. The app is down then, but that is no reason to alert. */
-export function awaitsFirstDeployment(app: HostedApp): boolean {
+export function awaitsFirstDeployment(app: CheckedApp): boolean {
   return obstacleOf(app) === undefined && otherProblems(app).some(({ text }) => text === NOT_DEPLOYED)
 }
 
 /** For `doctor`. Awaiting the first deployment is no fault. */
-export function findingsOf(app: HostedApp): string[] {
+export function findingsOf(app: CheckedApp): string[] {
   const { state, problems } = healthOf(app)
   const texts = problems.flatMap(({ text }) => (text === NOT_DEPLOYED ? [] : `it ${text}`))
   return texts.length === 0

@@ -19,6 +19,7 @@ import type { StartApp } from './process/index.ts'
 import { RecentResponses, type ResponseCounts } from './recent-responses.ts'
 import { AppRecords } from './records.ts'
 import { AppRelease, BACKGROUND_MS } from './release.ts'
+import type { PreparedState, RunningApp } from './running-app.ts'
 import type { AppSite, AppState, HostingNode } from './types.ts'
 
 const NO_STATE: AppState = { generation: 1, versions: [], secrets: {} }
@@ -30,9 +31,6 @@ const READY_POLL_MS = 200
 const PROCESSES_KEPT = 3
 const KEYS_BYTES_MAX = 256 * 1024
 
-/** Only new deployments get a health check. A rollback or a new secret may be the cure for a failing one. */
-export type PreparedState = AppState & { readonly isNewDeployment?: boolean }
-
 interface SpawnInit extends Pick<AppProcessInit, 'code' | 'log' | 'signal'> {
   readonly manifest: Manifest
   readonly secrets: AppState['secrets']
@@ -41,7 +39,7 @@ interface SpawnInit extends Pick<AppProcessInit, 'code' | 'log' | 'signal'> {
   readonly socketUses?: Set<string>
 }
 
-export class HostedApp {
+export class HostedApp implements RunningApp {
   readonly node: HostingNode
   readonly site: AppSite
   readonly records: AppRecords
@@ -126,6 +124,12 @@ export class HostedApp {
     if (this.isDeleted)
       throw deployFailed(`the namespace ${namespace} was deleted; "debros key issue" reopens it`)
     return await this.node.identity.issue(init, { namespace })
+  }
+
+  /** The response to the pending ACME challenge of this host, if it has this token. */
+  challengeResponse(host: string, token: string): string | undefined {
+    const { value } = this.records.get<string>(`challenge ${host}`)
+    return value?.startsWith(`${token}.`) ? value : undefined
   }
 
   /** The prepared version, which other nodes may already be serving. */

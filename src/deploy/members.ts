@@ -4,23 +4,23 @@ import { errorMessage } from '../base/index.ts'
 import type { Member } from '../raft/index.ts'
 import { APP_START_MS } from './app-process.ts'
 import type { NodePlatform } from './format/index.ts'
-import type { HostedApp } from './hosted-app.ts'
+import type { PreparedState, RunningApp } from './running-app.ts'
 import type { HostingNode } from './types.ts'
 
 const METHOD = 'deployments/call'
 const QUICK_MS = 3_000
 
 const CALLS = {
-  ping: (app: HostedApp, _: null) => app.node.cluster.ready && app.hasSecret,
-  clock: (_app: HostedApp, _: null) => Date.now(),
-  health: (app: HostedApp, _: null) => app.health,
-  socketUses: (app: HostedApp, _: null) => [...(app.live?.socketUses ?? [])],
-  challenge: (app: HostedApp, { host, token }: { readonly host: string; readonly token: string }) =>
-    app.certificates.challengeResponse(app, host, token),
-  platform: (_app: HostedApp, _: null) => ownPlatform(),
-  prepare: (app: HostedApp, argument: Parameters<HostedApp['prepare']>[0]) => app.prepare(argument),
-  sync: (app: HostedApp, _: null) => app.catchUp(),
-  logs: (app: HostedApp, cursors: Readonly<Record<string, number>>) =>
+  ping: (app: RunningApp, _: null) => app.node.cluster.ready && app.hasSecret,
+  clock: (_app: RunningApp, _: null) => Date.now(),
+  health: (app: RunningApp, _: null) => app.health,
+  socketUses: (app: RunningApp, _: null) => [...(app.live?.socketUses ?? [])],
+  challenge: (app: RunningApp, { host, token }: { readonly host: string; readonly token: string }) =>
+    app.challengeResponse(host, token),
+  platform: (_app: RunningApp, _: null) => ownPlatform(),
+  prepare: (app: RunningApp, argument: PreparedState) => app.prepare(argument),
+  sync: (app: RunningApp, _: null) => app.catchUp(),
+  logs: (app: RunningApp, cursors: Readonly<Record<string, number>>) =>
     app.log.after(cursors[app.node.selfId] ?? 0),
 }
 type Calls = typeof CALLS
@@ -40,7 +40,7 @@ async function ownPlatform(): Promise<NodePlatform> {
   return { ...platform, libc: libraries.includes('/ld-musl-') ? 'musl' : 'glibc' }
 }
 
-async function respond(app: HostedApp, name: keyof Calls, argument: unknown): Promise<object> {
+async function respond(app: RunningApp, name: keyof Calls, argument: unknown): Promise<object> {
   try {
     return { result: await CALLS[name](app, argument as never) } // `callMembers` has type-checked the argument
   } catch (error) {
@@ -48,7 +48,7 @@ async function respond(app: HostedApp, name: keyof Calls, argument: unknown): Pr
   }
 }
 
-export function serveMembers({ rpc }: HostingNode, apps: ReadonlyMap<string, HostedApp>): void {
+export function serveMembers({ rpc }: HostingNode, apps: ReadonlyMap<string, RunningApp>): void {
   rpc.handle(METHOD, 'member', async (bytes) => {
     const [namespace, name, argument] = JSON.parse(Buffer.from(bytes).toString())
     const app = apps.get(namespace)
@@ -61,7 +61,7 @@ export function serveMembers({ rpc }: HostingNode, apps: ReadonlyMap<string, Hos
  * app.
  */
 export async function callMembers<Name extends keyof Calls>(
-  app: HostedApp,
+  app: RunningApp,
   name: Name,
   argument: Parameters<Calls[Name]>[1],
   members: readonly Member[] = app.node.consensus.config.members,

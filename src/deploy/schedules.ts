@@ -7,8 +7,8 @@ import { pause } from '../base/system/index.ts'
 import type { AppProcess } from './app-process.ts'
 import { type ClusterTime, clockOf } from './cluster-clock.ts'
 import { type AppSchedule, cronOf, type ScheduleRun } from './format/index.ts'
-import type { HostedApp } from './hosted-app.ts'
 import { type Lockable, withLock } from './locks.ts'
+import type { RunningApp } from './running-app.ts'
 
 /** How often one scheduled run (tick) may crash its process before it is skipped, so that it cannot block later runs. */
 const CRASHES_MAX = 3
@@ -34,7 +34,7 @@ export function scheduleName({ cron, timezone }: AppSchedule): string {
   return `schedule ${timezone} ${cron}`
 }
 
-export function lastRunOf({ records }: HostedApp, schedule: AppSchedule): ScheduleRun | undefined {
+export function lastRunOf({ records }: RunningApp, schedule: AppSchedule): ScheduleRun | undefined {
   return records.get<Progress>(scheduleName(schedule)).value?.last
 }
 
@@ -61,7 +61,7 @@ interface Status extends ClusterTime {
   readonly isAhead: boolean
 }
 
-function statusOf(app: HostedApp, name: string): Status {
+function statusOf(app: RunningApp, name: string): Status {
   const stored = app.records.get<Progress>(name).value
   const { nowMs, wrongIds } = clockOf(app).read((stored?.throughMs ?? 0) - AHEAD_MS_MAX)
   const isFuture = (ms: number): boolean => ms > nowMs + AHEAD_MS_MAX
@@ -77,7 +77,7 @@ function statusOf(app: HostedApp, name: string): Status {
 }
 
 /** One message for each schedule that is in trouble, phrased to follow the app's name. */
-export function scheduleProblems(app: HostedApp): string[] {
+export function scheduleProblems(app: RunningApp): string[] {
   return (app.live?.manifest.schedules ?? []).flatMap((schedule) => {
     const name = scheduleName(schedule)
     const { progress, isAhead, nowMs, wrongIds } = statusOf(app, name)
@@ -95,7 +95,7 @@ export function scheduleProblems(app: HostedApp): string[] {
 }
 
 export async function runSchedule(
-  app: HostedApp,
+  app: RunningApp,
   schedule: AppSchedule,
   stopping: AbortSignal,
 ): Promise<void> {

@@ -7,7 +7,7 @@ import { ClientWelcome } from '../../wire/index.ts'
 import { type CallHead, RpcCaller } from '../../wire/rpc/index.ts'
 import { type ClientStatus, isUrl } from '../config.ts'
 import { CallWindow } from './call-window.ts'
-import type { Dialer } from './dialer.ts'
+import type { Dialer } from './dialing.ts'
 import { Heartbeat } from './heartbeat.ts'
 
 interface ClusterLinkInit {

@@ -1,17 +1,9 @@
 /** Opens connections to gateways and to nodes. Only the latter need libp2p, which is imported on first use. */
-import { FrameStream, type FrameStreamInit } from '../../wire/rpc/index.ts'
+import { FrameStream } from '../../wire/rpc/index.ts'
 import { isUrl } from '../config.ts'
 import { insecure } from './address-errors.ts'
+import type { Dialer } from './dialing.ts'
 import { dialGateway } from './gateway-socket.ts'
-
-export interface Dialer {
-  /**
-   * Opens a separate connection to a node. Rejects with `CLIENT_CONFIG_INVALID` if the address is invalid, and with
-   * `PEER_ID_WRONG` if the node's peer id differs from the one in the address.
-   */
-  open(address: string, init: FrameStreamInit, signal: AbortSignal): Promise<FrameStream>
-  stop(): Promise<void>
-}
 
 export async function createDialer(): Promise<Dialer> {
   const load = async (): Promise<Dialer> => (await import('./peer-dialer.ts')).createPeerDialer()

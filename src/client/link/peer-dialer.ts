@@ -1,29 +1,16 @@
 /** Opens libp2p connections to nodes. */
 
-import type { Connection, PeerId, Stream } from '@libp2p/interface'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { platform } from '#platform'
 import { DebrosError, errorMessage } from '../../base/index.ts'
 import { FrameStream } from '../../wire/rpc/index.ts'
 import { insecure, noAddress } from './address-errors.ts'
 import { ApiPeers } from './api-peers.ts'
-import type { Dialer } from './dialer.ts'
+import type { DialedConnection, Dialer, DialingPeer } from './dialing.ts'
 
 const PROTOCOL = '/debros/client/1.0.0'
 /** How libp2p fails on an HTTP response, whose first letter it reads as a length. */
 const READ_HTTP = /Missing newline|while reading \d+\/72 bytes/
-
-export interface DialedConnection extends Pick<Connection, 'abort'> {
-  readonly remotePeer: PeerId
-  newStream(protocol: string, options: { readonly signal: AbortSignal }): Promise<Stream>
-  close(): Promise<void>
-}
-
-/** This process as a libp2p peer, with one transport. */
-export interface DialingPeer {
-  dial(place: Multiaddr, signal: AbortSignal): Promise<DialedConnection>
-  stop(): Promise<void>
-}
 
 /** A libp2p peer factory for each transport. Each is imported only when an address needs it. */
 const PEERS = {

@@ -7,7 +7,7 @@ import { createLibp2p } from 'libp2p'
 import { platform } from '#platform'
 import { CONNECTING } from '../../base/index.ts'
 import { encryption } from '../../wire/noise/index.ts'
-import type { DialingPeer } from './peer-dialer.ts'
+import type { DialingPeer } from './dialing.ts'
 
 export async function createTcpPeer(): Promise<DialingPeer> {
   const socks = await platform.loadProxy?.()

@@ -17,7 +17,7 @@ import { webSockets } from '@libp2p/websockets'
 import { toError } from '../../base/index.ts'
 import { encryption } from '../../wire/noise/index.ts'
 import { NO_LOGS } from '../../wire/rpc/index.ts'
-import type { DialedConnection, DialingPeer } from './peer-dialer.ts'
+import type { DialedConnection, DialingPeer } from './dialing.ts'
 
 export async function createWebPeer(): Promise<DialingPeer> {
   const privateKey = await generateKeyPair('Ed25519')

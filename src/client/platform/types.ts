@@ -1,4 +1,4 @@
-import type { DialingPeer } from '../link/peer-dialer.ts'
+import type { DialingPeer } from '../link/dialing.ts'
 import type { ReplicaThread, ReplicaThreadInit } from '../replica/open-replica.ts'
 
 /**

@@ -18,8 +18,9 @@ import {
   liveResults,
 } from '../live-rows.ts'
 import type { NetworkClient } from '../network-client.ts'
-import type { LocalReplica, ReplicaStatus } from '../replica/local-replica.ts'
+import type { LocalReplica } from '../replica/local-replica.ts'
 import type { ReplicaOptions } from '../replica/open-replica.ts'
+import type { ReplicaStatus } from '../replica/replica-status.ts'
 import { useTask } from './subscription.ts'
 
 /** A hook argument that may be missing. Hooks cannot be called conditionally, so they stay idle until it is present. */

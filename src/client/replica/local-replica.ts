@@ -4,7 +4,6 @@
  * successor.
  */
 import {
-  type ClosedTable,
   type ClusterSide,
   type CopiedTable,
   type FileRef,
@@ -18,7 +17,7 @@ import {
   toStatements,
 } from '../../api/index.ts'
 import { type ArgsOf, DebrosError, type ResultOf, sqlCodesFor, timerMs } from '../../base/index.ts'
-import type { SqlParameter, SqlResult, SqlStatement, SqlValue } from '../../sql/index.ts'
+import type { SqlParameter, SqlStatement, SqlValue } from '../../sql/index.ts'
 import { checkParameters } from '../../sql/portable/index.ts'
 import { rowFileOf } from '../row-file.ts'
 import type { Channel } from './channel.ts'
@@ -31,48 +30,12 @@ import type { WriteOutcome } from './host/write-queue.ts'
 import { type LocalLive, LocalLiveRows } from './local-live.ts'
 import { type FetchFile, replicaFile } from './replica-file.ts'
 import { tablesOf } from './replica-options.ts'
-
-export interface ReplicaStatus {
-  /** Whether the replica has a complete set of rows, as of some point in time. */
-  readonly isReady: boolean
-  /** Whether the replica is receiving the cluster's changes. */
-  readonly isConnected: boolean
-  /** Number of pending writes, which the cluster has not confirmed. */
-  readonly waiting: number
-  /** Number of rejected writes that the app has not dismissed. */
-  readonly refused: number
-  /** When the replica was last in sync with the cluster, in milliseconds since the epoch. */
-  readonly syncedMs?: number
-  /** Why the replica cannot connect, store or send. The replica keeps retrying, unless the problem has closed it. */
-  readonly problem?: ReplicaProblem
-  /** The progress of the current download, if there is one. */
-  readonly progress?: ReplicaProgress
-  /** The tables that have not been downloaded yet with their current conditions and columns. */
-  readonly missingTables?: readonly string[]
-  /** The tables that the cluster is currently not syncing, each with the reason. Other tables keep syncing. */
-  readonly closedTables?: readonly ClosedTable[]
-}
-
-export interface ReplicaProgress {
-  /** Rows received so far. */
-  readonly rows: number
-  /** The estimated total number of rows. Missing until the cluster has sent an estimate. */
-  readonly rowsTotal?: number
-  /** When data last arrived, in milliseconds since the epoch. */
-  readonly receivedMs: number
-}
+import type { ReplicaProblem, ReplicaStatus } from './replica-status.ts'
 
 export interface ReplicaWaitOptions {
   /** How long to wait without progress, in milliseconds. @default the `timeoutMs` of `replica()` */
   readonly timeoutMs?: number | undefined
   readonly signal?: AbortSignal | undefined
-}
-
-export interface ReplicaProblem {
-  readonly code: string
-  readonly message: string
-  /** Whether the problem may clear without intervention, as when the network returns. */
-  readonly retryable: boolean
 }
 
 interface StoredWrite {
@@ -159,12 +122,6 @@ export interface LocalReplica extends AsyncDisposable {
   close(): Promise<void>
   /** Deletes the local replica and its pending writes, for example when the user logs out. */
   remove(): Promise<void>
-}
-
-export interface WriteResult {
-  readonly results: readonly SqlResult[]
-  /** When the write was made. Undefined for writes to local-only tables, which are complete once stored. */
-  readonly timeMs: number | undefined
 }
 
 export interface ReplicaInit {

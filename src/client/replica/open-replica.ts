@@ -6,8 +6,9 @@ import { DebrosError, warnOfUnknown } from '../../base/index.ts'
 import { type ClientCredential, jwtClaimsOf } from '../config.ts'
 import { type BoundClusterInit, bindCluster, offline } from './bound-cluster.ts'
 import type { Channel } from './channel.ts'
-import { ChannelReplica, type LocalReplica, type ReplicaInit, type ReplicaStatus } from './local-replica.ts'
+import { ChannelReplica, type LocalReplica, type ReplicaInit } from './local-replica.ts'
 import { tablesOf } from './replica-options.ts'
+import type { ReplicaStatus } from './replica-status.ts'
 
 export interface ReplicaOptions {
   /** The tables to sync: names, or names with row conditions. Each table needs a PRIMARY KEY. */

@@ -6,11 +6,24 @@ import {
   type FileRequest,
   fileDigest,
 } from '../../api/index.ts'
+import type { ArgsOf, ResultOf } from '../../base/index.ts'
 import { offline } from './bound-cluster.ts'
-import { plainError } from './channel-calls.ts'
-import type { ChannelReplica } from './local-replica.ts'
+import { type ChannelCallOptions, plainError } from './channel-calls.ts'
+import type { HostHandlers } from './host/replica-host.ts'
+import type { ReplicaStatus } from './replica-status.ts'
 
 export type FetchFile = (request: FileRequest, signal: AbortSignal) => Promise<FileContent | undefined>
+
+/** The part of a local replica that has its files. */
+interface FileSource {
+  readonly status: ReplicaStatus
+  readonly isOffline: boolean
+  ask<Name extends 'file' | 'file/keep'>(
+    method: Name,
+    argument: ArgsOf<HostHandlers[Name]>,
+    options: ChannelCallOptions,
+  ): Promise<ResultOf<HostHandlers[Name]>>
+}
 
 /** How long to wait for a replica that is still connecting, before serving a cached file without revalidation. */
 const CONNECT_MS = 2_000
@@ -22,7 +35,7 @@ const UNREACHABLE =
   /^(?:PEER_|NODE_|CALL_TIMEOUT|AUTH_REQUIRED|RAFT_NO_LEADER|REPLICA_OFFLINE|CLIENT_DISCONNECTED)/
 
 export async function replicaFile(
-  replica: ChannelReplica,
+  replica: FileSource,
   fetchFile: FetchFile | undefined,
   ref: FileRef,
   signal: AbortSignal,

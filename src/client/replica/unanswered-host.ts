@@ -6,7 +6,7 @@
 import { DebrosError } from '../../base/index.ts'
 import { type Channel, localChannel } from './channel.ts'
 import { type CallHandlers, ChannelCalls, plainError } from './channel-calls.ts'
-import type { ReplicaStatus } from './local-replica.ts'
+import type { ReplicaStatus } from './replica-status.ts'
 
 const WAITING = ['open', 'bind', 'outcome', 'synced', 'live/open']
 

@@ -3,7 +3,7 @@
  * rotated. That key may have leaked with the secret, so each rotation leads to a new one per CA, in `acme account CA`.
  */
 import { generateKeyPairSync } from 'node:crypto'
-import type { HostedApp } from '../hosted-app.ts'
+import type { RunningApp } from '../running-app.ts'
 import { recordWriter } from './stored.ts'
 
 export function newKey(): string {
@@ -12,13 +12,13 @@ export function newKey(): string {
 }
 
 /** The fingerprint of the cluster secret, unless that is still the first. */
-export async function latestRotation({ node }: HostedApp): Promise<string | undefined> {
+export async function latestRotation({ node }: RunningApp): Promise<string | undefined> {
   const fingerprint = await node.deployments.fingerprint()
   return fingerprint?.isRotated ? fingerprint.value : undefined
 }
 
 export async function accountKey(
-  app: HostedApp,
+  app: RunningApp,
   directoryUrl: string,
   deactivate: (key: string) => Promise<void>,
 ): Promise<string> {

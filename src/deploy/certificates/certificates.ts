@@ -9,7 +9,7 @@ import type { AppCertificate } from '../../api/index.ts'
 import { certificateFault } from '../../base/system/index.ts'
 import { appHostsOf, consoleHostOf } from '../app-hosts.ts'
 import { deployFailed } from '../format/index.ts'
-import type { HostedApp } from '../hosted-app.ts'
+import type { RunningApp } from '../running-app.ts'
 import { CertificateAuthority } from './authority.ts'
 import { HostAddresses } from './host-addresses.ts'
 import { HostCertificate } from './host-certificate.ts'
@@ -25,7 +25,7 @@ export class AppCertificates {
   readonly #ca: CertificateAuthority | undefined
   readonly #stopping: AbortSignal
   readonly #ownFile: string | undefined
-  readonly #hosts = new Map<HostedApp, HostCertificates>()
+  readonly #hosts = new Map<RunningApp, HostCertificates>()
   readonly #addresses = new HostAddresses()
   readonly #contexts = new WeakMap<IssuedCertificate, SecureContext>()
 
@@ -36,7 +36,7 @@ export class AppCertificates {
     this.#stopping = stopping
   }
 
-  #hostsOf(app: HostedApp): HostCertificates | undefined {
+  #hostsOf(app: RunningApp): HostCertificates | undefined {
     const ca = this.#ca
     if (ca !== undefined && !this.#hosts.has(app)) {
       const { url, aliases = [] } = app.site
@@ -50,13 +50,13 @@ export class AppCertificates {
     return this.#hosts.get(app)
   }
 
-  #find(app: HostedApp, name: string): HostCertificate | undefined {
+  #find(app: RunningApp, name: string): HostCertificate | undefined {
     const hosts = this.#hostsOf(app)
     return hosts && [hosts.primary, ...hosts.aliases, hosts.console].find(({ host }) => host === name)
   }
 
   /** Orders whatever is due. Failures become problems. */
-  async maintain(app: HostedApp): Promise<void> {
+  async maintain(app: RunningApp): Promise<void> {
     const hosts = this.#hostsOf(app)
     if (hosts === undefined) return
     const { primary, aliases, console } = hosts
@@ -76,7 +76,7 @@ export class AppCertificates {
   }
 
   /** `which` is a host name, `site` for the primary one, or `console`. */
-  async renew(app: HostedApp, which: string): Promise<Required<AppCertificate>> {
+  async renew(app: RunningApp, which: string): Promise<Required<AppCertificate>> {
     const hosts = this.#hostsOf(app)
     if (hosts === undefined)
       throw deployFailed('this node orders no certificates: it has --gateway-addr or --gateway-tls-cert-file')
@@ -93,7 +93,7 @@ export class AppCertificates {
     return { host, expiresMs: (await certificate.renew(this.#stopping)).expiresMs }
   }
 
-  secureContext(app: HostedApp, host: string): SecureContext | undefined {
+  secureContext(app: RunningApp, host: string): SecureContext | undefined {
     const issued = this.#find(app, host)?.served
     if (issued === undefined) return undefined
     const context = this.#contexts.get(issued) ?? createSecureContext({ cert: issued.cert, key: issued.key })
@@ -101,21 +101,15 @@ export class AppCertificates {
     return context
   }
 
-  /** The response to the pending challenge, if it has this token. */
-  challengeResponse({ records }: HostedApp, host: string, token: string): string | undefined {
-    const { value } = records.get<string>(`challenge ${host}`)
-    return value?.startsWith(`${token}.`) ? value : undefined
-  }
-
   /** The primary host, followed by the others that have a certificate. */
-  expiries(app: HostedApp): AppCertificate[] {
+  expiries(app: RunningApp): AppCertificate[] {
     return this.#monitored(app)
       .filter(({ served }, at) => at === 0 || served !== undefined)
       .map(({ host, served }) => ({ host, ...(served && { expiresMs: served.expiresMs }) }))
   }
 
   /** Whether browsers can reach the app at none of its hosts, for lack of a valid certificate. */
-  isMissing(app: HostedApp): boolean {
+  isMissing(app: RunningApp): boolean {
     return appHostsOf(app.site)
       .filter(({ redirectTo }) => redirectTo === undefined)
       .every(({ name }) => this.#find(app, name)?.isValid === false || this.#ownProblem(name) !== undefined)
@@ -128,7 +122,7 @@ export class AppCertificates {
   }
 
   /** Each continues a sentence that begins with the app's name. */
-  certificateProblems(app: HostedApp): string[] {
+  certificateProblems(app: RunningApp): string[] {
     const own = new Set(appHostsOf(app.site).flatMap(({ name }) => this.#ownProblem(name) ?? []))
     if (own.size > 0) return [...own]
     const hosts = this.#hostsOf(app)
@@ -142,7 +136,7 @@ export class AppCertificates {
     })
   }
 
-  #monitored(app: HostedApp): HostCertificate[] {
+  #monitored(app: RunningApp): HostCertificate[] {
     const hosts = this.#hostsOf(app)
     if (hosts === undefined) return []
     const { primary, aliases, console } = hosts

@@ -5,9 +5,9 @@
 import { DebrosError, errorMessage } from '../../base/index.ts'
 import { pause } from '../../base/system/index.ts'
 import { deployFailed } from '../format/index.ts'
-import type { HostedApp } from '../hosted-app.ts'
 import { withLock } from '../locks.ts'
 import { callMembers } from '../members.ts'
+import type { RunningApp } from '../running-app.ts'
 import { type AcmeDirectory, AcmeError, type CertificateAuthority, RETRY_AFTER_MS_MAX } from './authority.ts'
 import { attemptOrder } from './order.ts'
 import { suggestedRenewal } from './renewal-info.ts'
@@ -31,7 +31,7 @@ const LONG_BACKOFF_MS = 300_000
 
 export class HostCertificate {
   readonly host: string
-  readonly #app: HostedApp
+  readonly #app: RunningApp
   readonly #ca: CertificateAuthority
   /** The CA's latest advice. `untilMs` here and below is on the monotonic clock. */
   #advice:
@@ -41,7 +41,7 @@ export class HostCertificate {
   #failure: { cert: string | undefined; text: string; delayMs: number; untilMs: number } | undefined
   #busyUntilMs = 0
 
-  constructor(app: HostedApp, host: string, ca: CertificateAuthority) {
+  constructor(app: RunningApp, host: string, ca: CertificateAuthority) {
     this.host = host
     this.#app = app
     this.#ca = ca

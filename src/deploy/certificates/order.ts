@@ -5,8 +5,8 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { DebrosError, errorMessage } from '../../base/index.ts'
 import { pause } from '../../base/system/index.ts'
-import type { HostedApp } from '../hosted-app.ts'
 import { callMembers } from '../members.ts'
+import type { RunningApp } from '../running-app.ts'
 import { accountKey, latestRotation, newKey } from './account.ts'
 import { type AcmeAccount, type AcmeDirectory, AcmeError, type CertificateAuthority } from './authority.ts'
 import { signingRequest } from './library.ts'
@@ -30,7 +30,7 @@ const ABANDON_FIRST_MS = 3_600_000
 const AGE_MS_MIN = 6 * 3_600_000
 
 interface Attempt {
-  readonly app: HostedApp
+  readonly app: RunningApp
   readonly host: string
   readonly ca: CertificateAuthority
   readonly directory: AcmeDirectory

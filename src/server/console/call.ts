@@ -13,12 +13,22 @@ import {
   proxiedAddress,
   type Right,
 } from '../../api/access/index.ts'
-import type { Credential, NodeServices } from '../../api/index.ts'
+import type { AppMonitor, Credential, NodeServices } from '../../api/index.ts'
 import { checkNamespace, DEFAULT_NAMESPACE, DebrosError, isProxied } from '../../base/index.ts'
 import { type CallerOptions, type CallerRights, json, keyTextOf } from '../gateway/index.ts'
 import { type HttpHost, type HttpReply, type HttpRequest, readCredentials } from '../http/index.ts'
-import type { ConsoleState } from './console.ts'
 import type { Ability, Allowed } from './contract.ts'
+import type { MemberAddresses } from './origins.ts'
+import type { RecentMetrics } from './recent-metrics.ts'
+
+/** State that is shared by all calls. */
+export interface ConsoleState {
+  readonly members: MemberAddresses
+  readonly version: string
+  readonly isGateway: boolean
+  readonly recent: RecentMetrics
+  readonly appOf: (namespace: string) => AppMonitor | undefined
+}
 
 export interface ConsoleCall<Body = unknown> extends CallerRights {
   readonly node: NodeServices

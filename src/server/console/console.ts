@@ -5,7 +5,6 @@
 
 import type { IncomingHttpHeaders } from 'node:http'
 import { ALLOW_ALL, type Authorizer, isProxiedAddress } from '../../api/access/index.ts'
-import type { AppMonitor } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import { type ConsoleFile, readConsolePage } from '../console-page.ts'
 import { callerOptionsOf, json, rightsOf } from '../gateway/index.ts'
@@ -20,7 +19,7 @@ import {
   type HttpRequest,
   pageHeaders,
 } from '../http/index.ts'
-import { type ConsoleRoute, identify, STRANGER } from './call.ts'
+import { type ConsoleRoute, type ConsoleState, identify, STRANGER } from './call.ts'
 import type { Failure } from './contract.ts'
 import { DATA_CALLS } from './data.ts'
 import { INSPECTION_CALLS } from './inspection.ts'
@@ -61,15 +60,6 @@ export interface ConsoleInit {
   readonly isGateway?: boolean
   /** Whether even local callers need a credential. @default only if there are users */
   readonly requireAuth?: boolean | undefined
-}
-
-/** State that is shared by all calls. */
-export interface ConsoleState {
-  readonly members: MemberAddresses
-  readonly version: string
-  readonly isGateway: boolean
-  readonly recent: RecentMetrics
-  readonly appOf: (namespace: string) => AppMonitor | undefined
 }
 
 export function createConsole(components: ConsoleComponents, init: ConsoleInit = {}): HttpPart {

@@ -10,8 +10,7 @@ import {
   type RequestBody,
   unlessLate,
 } from '../http/index.ts'
-import type { PacedRefusals } from './failures.ts'
-import type { PragmaReader } from './handlers/status.ts'
+import type { PacedRefusals } from './paced-refusals.ts'
 import type { QueryParameters } from './parameters.ts'
 import type { HttpBuildInfo, HttpNode } from './types.ts'
 
@@ -30,7 +29,8 @@ export interface ServerContext {
   readonly tls: HttpTlsInit | undefined
   readonly discovery: (() => object) | undefined
   readonly startedAt: Date
-  readonly pragmas: PragmaReader
+  /** The pragmas that `/status` shows. Undefined while the SQL engine is unavailable. */
+  readonly pragmas: { read(node: HttpNode): Promise<Readonly<Record<string, string>> | undefined> }
   /** Rate-limits overload rejections, to slow down clients that retry immediately. */
   readonly refusals: PacedRefusals
 }

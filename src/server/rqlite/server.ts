@@ -27,9 +27,9 @@ import {
 } from '../http/index.ts'
 import { openNode, requestOf, type ServerContext } from './context.ts'
 import { DEFAULT_RQLITE_VERSION } from './defaults.ts'
-import { PacedRefusals } from './failures.ts'
 import { declareCounters } from './handlers/debug.ts'
 import { PragmaReader } from './handlers/status.ts'
+import { PacedRefusals } from './paced-refusals.ts'
 import { API_ROUTES, type ApiRoute, Targets } from './routes.ts'
 import type { HttpBuildInfo, RqliteServerComponents, RqliteServerInit } from './types.ts'
 

@@ -3,7 +3,7 @@ import { readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { buffer } from 'node:stream/consumers'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { diskSpaceOf } from '../../../src/base/system/disk-space.ts'
-import { UnpackedChunks } from '../../../src/deploy/site/unpacked-chunks.ts'
+import { UnpackedChunks } from '../../../src/deploy/unpacked-chunks.ts'
 import { folderWith, siteWith } from './site.ts'
 
 vi.mock('../../../src/base/system/disk-space.ts', { spy: true })

@@ -76,7 +76,7 @@ export class OptimisticView {
   ): { readonly results: readonly SqlResult[]; readonly effects: WriteEffects } {
     this.#use(write)
     const view = this.#rebased(confirmed, pending)
-    const filters = new WriteFilters(write)
+    const filters = new WriteFilters(write.tables, write.schema)
     let run = new WriteRun({ origins: this.#origins })
     let results = this.#apply(view, write, run, filters.traps)
     if (filters.traps.length > 0 && results.at(-1)?.kind === 'error') {

@@ -3,11 +3,11 @@
 import type { CopiedTable } from '../../../api/index.ts'
 import { DebrosError } from '../../../base/index.ts'
 import { AnalysisCache, checkSqlSize } from '../../../sql/embedded.ts'
-import type { SqlStatement } from '../../../sql/index.ts'
+import type { SqlResult, SqlStatement } from '../../../sql/index.ts'
 import type { Channel } from '../channel.ts'
 import { type CallHandlers, ChannelCalls, plainError, threadEnded } from '../channel-calls.ts'
 import { type ClusterHandlers, PageCluster } from '../cluster-relay.ts'
-import type { ReplicaStatus, WriteResult } from '../local-replica.ts'
+import type { ReplicaStatus } from '../replica-status.ts'
 import type { FetchedFile } from './file-cache.ts'
 import { type LiveUpdate, LocalQuery } from './live-queries.ts'
 import { areEqual } from './record-file.ts'
@@ -35,6 +35,12 @@ const FIRST_SAVE_MS = 100
 /** The retry delay after a failed save, for example on a full device. */
 const SAVE_AGAIN_MS = 30_000
 const CANCELLED = { kind: 'refused', code: 'WRITE_CANCELLED', message: 'the write was cancelled' } as const
+
+export interface WriteResult {
+  readonly results: readonly SqlResult[]
+  /** When the write was made. Undefined for writes to local-only tables, which are complete once stored. */
+  readonly timeMs: number | undefined
+}
 
 /** The replica's owner, tables and schema, as set by the first tab that opens it. Other tabs must pass the same values. */
 export interface ReplicaIdentity extends Pick<ReplicaStateInit, 'owner' | 'tables' | 'schema'> {

@@ -6,10 +6,10 @@
  * a write first runs with `traps`, conditions that raise an error on such a row, and the scan only happens if that run
  * fails.
  */
+import type { CopiedTable, ReplicaSchema } from '../../../api/index.ts'
 import type { LocalDatabase } from '../../../sql/embedded.ts'
 import type { TablePart } from '../../../sql/index.ts'
 import { checkConditions, conditionsToSql, foldCase, quoteIdentifier } from '../../../sql/portable/index.ts'
-import type { ViewContext } from './optimistic-view.ts'
 
 /** The maximum number of local rows outside a table's filter that `widen` makes accessible to a write. */
 const OUTSIDE_MAX = 1_000
@@ -20,7 +20,7 @@ export class WriteFilters {
   /** For each table whose filter can be evaluated locally, an SQL expression that formats a row's key as a string. */
   readonly #ids = new Map<string, string>()
 
-  constructor({ tables = [], schema = [] }: ViewContext) {
+  constructor(tables: readonly CopiedTable[] = [], schema: readonly ReplicaSchema[] = []) {
     for (const { name: table, where: conditions = [] } of tables.filter(({ where }) => where?.length)) {
       const where = conditionsToSql(conditions, table)
       this.parts.push({ table, where })

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { PacedRefusals } from '../../../../src/server/rqlite/failures.ts'
+import { PacedRefusals } from '../../../../src/server/rqlite/paced-refusals.ts'
 
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())

@@ -5,8 +5,8 @@
  */
 import { type FileHandle, open, unlink } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { diskSpaceOf } from '../../base/system/index.ts'
-import { DEPLOY_LIMITS } from '../format/index.ts'
+import { diskSpaceOf } from '../base/system/index.ts'
+import { DEPLOY_LIMITS } from './format/index.ts'
 
 /** Fits the largest deployment with its compressed forms. */
 const BYTES_MAX = 2 * DEPLOY_LIMITS.bytes
