@@ -181,7 +181,6 @@ describe('this tree', () => {
       'src/client/replica/local-replica.ts: problem.code',
       'src/client/replica/local-replica.ts: code',
       'src/client/replica/open-tab.ts: data.code',
-      'src/client/services/network-batches.ts: cause.code',
       'src/cluster/log/proposer.ts: cause.code',
       'src/cluster/membership/bootstrap.ts: refusal.code',
       'src/kv/machine/result-codec.ts: code',
