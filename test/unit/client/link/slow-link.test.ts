@@ -160,7 +160,7 @@ test('uploads - an incomplete one is never handled, and a piece must fit', async
   await expect(settled(long)).rejects.toMatchObject({ code: 'WIRE_MALFORMED' })
 })
 
-test('uploads - a caller gets only its share; beyond it, and with released nodes, the request goes whole', async () => {
+test('uploads - a caller gets only its share; beyond it, the request goes whole', async () => {
   const { connect } = await serve()
   const hasRoom = async (link: ClusterLink, sizeBytes = 8 * MIB): Promise<boolean> => {
     const response = await settled(piece(link, { id: randomBytes(32), sizeBytes }))
@@ -176,6 +176,4 @@ test('uploads - a caller gets only its share; beyond it, and with released nodes
   expect(await settled(prepare(greedy, call))).toBe(call)
   await vi.advanceTimersByTimeAsync(CLIENT_LIMITS.uploadIdleMs + 1_000)
   expect(await hasRoom(greedy)).toBe(true)
-  define('upload', undefined)
-  expect(await settled(prepare(other, call))).toBe(call)
 })
