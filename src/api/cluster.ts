@@ -109,6 +109,8 @@ export interface ClusterService {
   readonly ready: boolean
   /** The feature level in force, as far as this node has applied the log. `finalize` raises it. */
   readonly featureLevel?: number
+  /** Set while the stored data is too old to be served: the members to upgrade or remove, worded to follow the node's name. */
+  readonly upgradeProblem?: string | undefined
   /** Set while this node knows that it is no longer part of its cluster. */
   readonly detached: Detached | undefined
   /** Resolves once everything that the leader had committed at the time of the call is applied here. */

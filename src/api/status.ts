@@ -260,6 +260,8 @@ export interface CheckupFindings {
   readonly appProblems?: readonly string[]
   /** What is wrong with the node's cluster secret, and how to fix it. */
   readonly secretProblem?: string | undefined
+  /** See `ClusterService.upgradeProblem`. */
+  readonly upgradeProblem?: string | undefined
   /** Statements that SQLite has failed to plan since the node started: a namespace, a space and a count. */
   readonly internalErrors?: readonly string[]
   /** The log entry before which the node waits, because it cannot apply it. 0 if there is none. */

@@ -1,6 +1,13 @@
 /** Keeps this node's view of keys, grants and revocations recent enough to authenticate callers. */
 import { DebrosError, hasErrorCode, SYSTEM_NAMESPACE, type Timing } from '../base/index.ts'
-import { type CallLimits, type Consensus, limitsOf, type Router, sqlScope } from '../cluster/index.ts'
+import {
+  type CallLimits,
+  type Consensus,
+  type FeatureLevel,
+  limitsOf,
+  type Router,
+  sqlScope,
+} from '../cluster/index.ts'
 import type { Clock, ReadScope, Timer } from '../raft/index.ts'
 import { LEADERLESS_MS } from './limits.ts'
 
@@ -84,6 +91,7 @@ export function revocationsUnknown(cause?: unknown): DebrosError {
 interface CatchUpComponents {
   readonly consensus: Pick<Consensus, 'readIndex'>
   readonly router: Pick<Router, 'attempt'>
+  readonly featureLevel: Pick<FeatureLevel, 'untilServed'>
   readonly timing: Pick<Timing, 'credentialsWaitMs'>
 }
 
@@ -96,20 +104,25 @@ export class CatchUp {
     this.#components = components
   }
 
-  /** Resolves with the commit index once everything committed before is applied here. */
+  /** Resolves with the commit index once everything committed before is applied here, and the node serves callers. */
   async applied(limits: CallLimits, scope?: ReadScope): Promise<number> {
+    await this.#components.featureLevel.untilServed(limits)
+    return await this.#readIndex(limits, scope)
+  }
+
+  async #readIndex(limits: CallLimits, scope?: ReadScope): Promise<number> {
     const { consensus, router } = this.#components
     return await router.attempt((remaining) => consensus.readIndex(remaining, scope), limits, 'read')
   }
 
   /**
-   * Like {@link applied}, but waits only for credentials. The waiting callers are unauthenticated, so they all share
+   * Like {@link applied}, but waits only for credentials, at any feature level. The waiting callers are unauthenticated, so they all share
    * one request to the leader.
    */
   async appliedForAll(): Promise<void> {
     await this.#asking?.catch(() => {}) // a request already in flight may miss the newest credentials
     const timeoutMs = this.#components.timing.credentialsWaitMs
-    this.#asking ??= this.applied(limitsOf({ timeoutMs }), CREDENTIALS).finally(() => {
+    this.#asking ??= this.#readIndex(limitsOf({ timeoutMs }), CREDENTIALS).finally(() => {
       this.#asking = undefined
     })
     await this.#asking

@@ -41,7 +41,6 @@ import {
   type Holder,
   hasErrorCode,
   type Logger,
-  TENANT_LEVEL,
   type Timing,
   waitWithin,
 } from '../base/index.ts'
@@ -82,7 +81,7 @@ interface IdentityComponents {
     Consensus,
     'isLeader' | 'readIndex' | 'resume' | 'resumed' | 'readable' | 'inherited' | 'status'
   >
-  readonly featureLevel: Pick<FeatureLevel, 'inForce'>
+  readonly featureLevel: Pick<FeatureLevel, 'isServed'>
   readonly catchUp: CatchUp
   readonly namespaceChanges: Pick<NamespaceChanges, 'deletedMs' | 'reopen'>
   readonly secrets: Secrets
@@ -130,7 +129,7 @@ export class Identity extends KeyAdministration implements IdentityService {
     const hasLimits = (): boolean => {
       // Start enforcing limits only when no load is pending. A snapshot can both enable limits (by raising the feature
       // level) and exempt namespaces from them, and those exemptions must be loaded first.
-      this.#hasLimits ||= this.#loadsPending === 0 && components.featureLevel.inForce >= TENANT_LEVEL
+      this.#hasLimits ||= this.#loadsPending === 0 && components.featureLevel.isServed
       return this.#hasLimits
     }
     const isDeleted = (namespace: string): boolean => this.#isDeleted({ namespace })

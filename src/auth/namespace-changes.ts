@@ -1,8 +1,8 @@
 /** Deletes and reopens namespaces. One log entry carries the change and its statements for `_system`. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Principal } from '../api/access/index.ts'
-import { DETERMINISM_LEVEL, hasErrorCode, TENANT_LEVEL } from '../base/index.ts'
-import { type CallLimits, callTimeout, type FeatureLevel, type NodeStateMachine } from '../cluster/index.ts'
+import { hasErrorCode } from '../base/index.ts'
+import { type CallLimits, callTimeout, type NodeStateMachine } from '../cluster/index.ts'
 import { type KvMachine, PURGING } from '../kv/index.ts'
 import { NamespaceAction, type NamespaceChange } from '../wire/index.ts'
 import { type AccessRow, ALL_SCHEMAS, insertionOf } from './access-copy.ts'
@@ -50,7 +50,6 @@ const REOPEN = ['tombstones', 'grants'].map((table) => `DELETE FROM ${table} WHE
 
 interface NamespaceChangesComponents {
   readonly system: Pick<SystemDatabase, 'write'>
-  readonly featureLevel: Pick<FeatureLevel, 'require' | 'inForce'>
   readonly stateMachine: Pick<NodeStateMachine, 'tombstones'>
   readonly kv: Pick<KvMachine, 'exists' | 'appliedIndex'>
 }
@@ -91,9 +90,8 @@ export class NamespaceChanges {
 
   /** Removes deleted data from the replicated state, except from the pages of the namespace's own database. */
   async erase(namespace: string, limits: CallLimits): Promise<void> {
-    const keepsFailures = this.#components.featureLevel.inForce >= DETERMINISM_LEVEL || undefined
     await this.#write(
-      { namespace, action: NamespaceAction.ERASE, keepsFailures },
+      { namespace, action: NamespaceAction.ERASE, keepsFailures: true },
       [{ sql: 'VACUUM', named: {} }],
       limits,
     )
@@ -104,9 +102,8 @@ export class NamespaceChanges {
     statements: readonly SystemStatement[],
     limits: SystemLimits,
   ) {
-    const { system, featureLevel, stateMachine, kv } = this.#components
+    const { system, stateMachine, kv } = this.#components
     const seen = stateMachine.tombstones.records.get(change.namespace)?.index ?? 0
-    await featureLevel.require(TENANT_LEVEL, limits, 'deleting and erasing namespaces')
     const deadlineMs = performance.now() + limits.timeoutMs
     // If the namespace was deleted, wait until the key-value store has purged its keys and removed the purge marker. A
     // missing marker proves this only once the store has applied the deletion, so check its applied index too.

@@ -1,7 +1,6 @@
 /**
- * The replicated database `_system`, which only this class accesses. It is created by the first write, but not until
- * all members support it, because older versions would expose it to callers. Its writes are forwarded by a separate,
- * members-only RPC.
+ * The replicated database `_system`, which only this class accesses. It is created by the first write. Its writes are
+ * forwarded by a separate, members-only RPC.
  */
 
 import { type Authorization, OWN_WORK } from '../api/access/index.ts'
@@ -13,13 +12,7 @@ import {
   sqlResultFromWire,
   sqlResultToWire,
 } from '../api/index.ts'
-import {
-  countdown,
-  DebrosError,
-  type Sharer,
-  SYSTEM_DATABASE_LEVEL,
-  SYSTEM_NAMESPACE,
-} from '../base/index.ts'
+import { countdown, DebrosError, type Sharer, SYSTEM_NAMESPACE } from '../base/index.ts'
 import { randomUint32 } from '../base/system/index.ts'
 import {
   type CallLimits,
@@ -49,7 +42,6 @@ import {
 const SYSTEM = {
   namespace: SYSTEM_NAMESPACE,
   method: 'system/write',
-  level: SYSTEM_DATABASE_LEVEL,
   what: 'API keys',
 }
 
@@ -66,6 +58,8 @@ export interface SystemLimits extends CallLimits {
   readonly authorization?: Authorization
   /** The caller's idempotency key. A retry must have the same statements. */
   readonly requestId?: string | undefined
+  /** Whether the write may precede the raise to a served feature level. @default false */
+  readonly preparesRaise?: boolean
 }
 
 /**
@@ -77,7 +71,7 @@ export function loginLimits(options: CallOptions, caller: string): SystemLimits 
 }
 
 export interface SystemDatabaseComponents extends ProposerComponents {
-  readonly featureLevel: Pick<FeatureLevel, 'inForce' | 'require'>
+  readonly featureLevel: Pick<FeatureLevel, 'inForce' | 'isServed' | 'untilServed'>
   readonly logTime: Pick<LogTime, 'stamp'>
   readonly sql: Pick<SqlMachine, 'query' | 'stats'>
 }
@@ -135,13 +129,16 @@ export class SystemDatabase {
       statements: statements.map((statement) => ({ ...statement, positional: [] })),
     }
     const left = countdown(limits)
-    await this.#requireLevel(limits)
-    const { sharer, authorization = OWN_WORK, requestId: name } = limits
+    const { sharer, authorization = OWN_WORK, requestId: name, preparesRaise } = limits
     const requestId =
       name === undefined
         ? undefined
         : namedRequestId(name, request.namespace, WireRequest.encode(sqlRequestToWire(request)))
-    const results = await this.#writer.submit(request, { sharer, authorization, requestId }, left())
+    const results = await this.#writer.submit(
+      request,
+      { sharer, authorization, requestId, preparesRaise },
+      left(),
+    )
     if (!consensus.isLeader) {
       // Ignore a failure to catch up, because the write is already committed.
       await consensus.readIndex(left()).catch(() => {})
@@ -160,10 +157,6 @@ export class SystemDatabase {
     return await readSystem(this.#components.sql, statements, this.#init.namespace)
   }
 
-  async #requireLevel(limits: CallLimits): Promise<void> {
-    await this.#components.featureLevel.require(this.#init.level, limits, this.#init.what)
-  }
-
   async #propose(
     { change, ...request }: SystemWrite,
     name: RequestName,
@@ -171,7 +164,6 @@ export class SystemDatabase {
     { log }: LeaderCall,
   ): Promise<readonly SqlResult[]> {
     const { featureLevel, logTime } = this.#components
-    await this.#requireLevel(limits)
     const timeMs = Date.now()
     const sql = { ...request, featureLevel: featureLevel.inForce, timeMs, seed: randomUint32() }
     const command = { kind: 'sql', request: { ...name, timeMs }, sql } as const

@@ -2,7 +2,7 @@
  * Replicas decide what an entry does while they apply it. All of them must decide in the same way, whatever their
  * versions, and replaying a log must produce the same bytes years later. So each entry carries its feature level, and
  * every version keeps applying the older levels unchanged. A level is raised once every member supports it
- * (`src/cluster/state-machine/feature-level.ts`). A member that does not support an entry's level stops instead of guessing.
+ * (`src/cluster/upgrade/feature-level.ts`). A member that does not support an entry's level stops instead of guessing.
  *
  * ```
  *   level    what it introduced
@@ -68,24 +68,6 @@ interface RevisedLevel {
   readonly revision?: number | undefined
 }
 
-/**
- * The highest feature level that activates without an operator, as it did in the release that introduced it. Higher
- * levels take effect when an operator finalizes an upgrade, or immediately in a new cluster.
- */
-export const AUTO_UPGRADE_LEVEL_MAX = 2
-
-/** The feature level that added the database `_system`. */
-export const SYSTEM_DATABASE_LEVEL = 1
-
-/** The feature level that added principals in forwarded requests. From this level on, no member runs version 5bd3c95. */
-export const PRINCIPAL_LEVEL = 1
-
-/** The feature level that added requests that span several entries. */
-export const SPLIT_REQUESTS_LEVEL = 1
-
-/** The feature level that added transactions, savepoints and temporary objects within a request. */
-export const SESSION_LEVEL = 1
-
 /** The feature level from which snapshots refer to the page store. Older versions cannot start from such a snapshot. */
 export const OWN_SNAPSHOT_LEVEL = 4
 
@@ -98,9 +80,6 @@ export const FEEDS_LEVEL = 3
 /** The feature level that added the second build of SQLite. */
 export const SQLITE_BUILD_LEVEL = 4
 
-/** The feature level from which a wallet's nonce names the site that it was issued for. */
-export const NONCE_SITE_LEVEL = 4
-
 /** The feature level that added row-level security. */
 export const RESTRICTED_CALLERS_LEVEL = 4
 
@@ -109,9 +88,6 @@ export const OFFLINE_SYNC_LEVEL = 4
 
 /** The feature level from which the request id is part of the seed for random values in SQL. */
 export const SALT_LEVEL = 4
-
-/** The feature level from which the off-site archive has timelines. */
-export const TIMELINE_LEVEL = 5
 
 /** The feature level from which the log says whether foreign keys are enforced. */
 export const FOREIGN_KEYS_LEVEL = 5
@@ -136,12 +112,6 @@ export const BATCH_LEVEL = 5
 
 /** The feature level from which statements fail as in plain SQLite, and deduplication records include error details. */
 export const FAILURES_LEVEL = 6
-
-/**
- * The feature level that added cluster-wide limits. The leader caps data growth according to its free disk space, and
- * limits set for `*` become the defaults for all namespaces.
- */
-export const CLUSTER_LIMITS_LEVEL = 6
 
 /** The feature level that added the database of deployments. */
 export const DEPLOYMENTS_LEVEL = 6

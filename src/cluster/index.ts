@@ -60,7 +60,7 @@ export {
 } from './log/proposer.ts'
 export { isUnderRepair, retryDuringRepair, untilLeading, untilResumed } from './log/read-readiness.ts'
 export { commit, freshRequestId, namedRequestId, namespaceDeleted, sinceFirst } from './log/requests.ts'
-export { leaderNotFound, Router } from './log/router.ts'
+export { leaderNotFound, notLeader, Router } from './log/router.ts'
 export { WriteLease, WriteLeases } from './log/write-leases.ts'
 export {
   Bootstrap,
@@ -87,7 +87,6 @@ export { Reaper } from './membership/reaper.ts'
 export { RollCall } from './membership/roll-call.ts'
 export { ClusterSecret } from './membership/secret.ts'
 export { bothSnapshots } from './state-machine/both-snapshots.ts'
-export { FeatureLevel } from './state-machine/feature-level.ts'
 export { Integrity } from './state-machine/integrity.ts'
 export { findKvOrigin } from './state-machine/kv-origin.ts'
 export { LogTime } from './state-machine/log-time.ts'
@@ -103,3 +102,5 @@ export {
   type SnapshotAbout,
 } from './state-machine/snapshot-sections.ts'
 export { type CommandResult, NodeStateMachine } from './state-machine/state-machine.ts'
+export { FeatureLevel } from './upgrade/feature-level.ts'
+export { RaiseSnapshots } from './upgrade/raise-snapshots.ts'

@@ -364,7 +364,7 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
 
   async #becomeReady(
     { consensus, archive, ...machines }: Raft,
-    { cluster, outbound, identity, secretWatch }: Services,
+    { cluster, featureLevel, outbound, identity, secretWatch }: Services,
     start: { readonly contact: Contact; readonly company: number; readonly selfId: string },
   ): Promise<void> {
     const { contact, company, selfId } = start
@@ -372,6 +372,8 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     const { electionTimeoutMs } = this.#init.raft
     await untilReady({ consensus, contact }, { electionTimeoutMs, company, signal })
     if (!signal.aborted) await secretWatch.caughtUp()
+    // Not earlier, because the level waits for all members to have the secret, which only a caught-up node shares.
+    await featureLevel.reached(signal)
     try {
       await outbound.restore(signal)
     } catch (error) {

@@ -15,6 +15,7 @@ import {
   MemoryDataDir,
   NodeStateMachine,
   openKnownBlocks,
+  type RaiseSnapshots,
   ReplayWatch,
   type Router,
   readNotes,
@@ -56,6 +57,7 @@ export interface RaftListeners {
   integrity?: Integrity
   outbound?: Outbound
   featureLevel?: FeatureLevel
+  raiseSnapshots?: RaiseSnapshots
   identity?: Identity
   quotas?: Quotas
   logTime?: LogTime
@@ -222,6 +224,10 @@ export async function openRaft(
       onKeysApplied: () => driver.machineAdvanced(),
       onApplied: (index) => listeners.feeds?.applied(index),
       onRestoring: (restored) => listeners.identity?.reload(restored),
+      onFeatureLevel: () => {
+        listeners.featureLevel?.applied()
+        listeners.raiseSnapshots?.applied()
+      },
       onRestored: () => listeners.logTime?.changed(),
     },
   )

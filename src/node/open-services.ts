@@ -33,6 +33,7 @@ import {
   OutcomeExpiry,
   openShedders,
   Peers,
+  RaiseSnapshots,
   Reach,
   Reaper,
   type RollCall,
@@ -72,6 +73,7 @@ import {
   QueuedWrites,
   SqlService,
   TimeLimits,
+  whenServed,
 } from '../services/index.ts'
 import { resolveCacheBytes, type SqlMachine } from '../sql/index.ts'
 import { Erasure } from './erasure.ts'
@@ -141,9 +143,9 @@ type Data = ReturnType<typeof createData>
 
 /** The write path, and the jobs that maintain the state machine. */
 function createLogParts(
-  { dataDir, network: { rpc }, raft, logger: nodeLogger }: OpenServicesComponents,
+  { dataDir, network: { rpc }, raft, clusterSecret, logger: nodeLogger }: OpenServicesComponents,
   init: ResolvedNodeInit,
-  { self: { id: selfId }, clusterId, bootstraps }: OpenServicesInit,
+  { self: { id: selfId }, clusterId }: OpenServicesInit,
 ) {
   const { consensus, stateMachine, sql, kv } = raft
   const logger = init.logger.child({ component: 'RAFT' })
@@ -152,8 +154,8 @@ function createLogParts(
   const router = new Router({ rpc, leader: () => consensus.leader }, { selfId, electionTimeoutMs })
   const exemptExisting = (limits: CallLimits) => raft.listeners.namespaces?.exemptExisting(limits)
   const featureLevel = new FeatureLevel(
-    { consensus, rpc, applied: stateMachine, exemptExisting, logger },
-    { selfId, bootstraps, foreignKeys },
+    { consensus, router, rpc, applied: stateMachine, secret: clusterSecret, exemptExisting, logger },
+    { selfId, foreignKeys },
   )
   const logTime = new LogTime({ consensus, kv, logger })
   const writeLeases = new WriteLeases({ consensus, router, rpc }, timing.leaseMs)
@@ -214,6 +216,7 @@ function createLogParts(
       },
       { selfId, intervalMs: init.integrityIntervalMs },
     ),
+    raiseSnapshots: new RaiseSnapshots({ consensus, stateMachine, archive: raft.archive, logger }),
     outcomeExpiry: new OutcomeExpiry(
       { consensus, stateMachine, notes: dataDir.requestAges, logger },
       { clusterId },
@@ -267,7 +270,7 @@ function createData(
   { self: { id: selfId, address }, clusterId, apiUrl }: OpenServicesInit,
   core: Core & Pick<Access, 'identity' | 'quotas' | 'endUsers'>,
 ) {
-  const { sql, counters, logger } = core
+  const { sql, featureLevel, counters, logger } = core
   const servedBy = (): string => apiUrl()?.replace(/^https?:\/\//, '') ?? address
   const feeds = new Feeds(core, { clusterId })
   const tableHistories = new TableHistories({ ...core, feeds })
@@ -306,7 +309,7 @@ function createData(
     feeds,
     sql,
     tables: tableHistories,
-    prepare: (options) => beginColumnHistory({ ...core, database }, options),
+    prepare: (options) => beginColumnHistory({ sql, database }, options),
   })
   const batches = new Batches({ ...core, database, timeLimits }, selfId)
   const lookups = new Lookups({ ...core, followerReads }, servedBy)
@@ -319,15 +322,23 @@ function createData(
     isDurable: (name) => durable.has(parseScopedName(name)),
   })
   const pubsub = new PubSub({ ...core, topics, durable, access })
+  const forCallers = {
+    database: whenServed(featureLevel, 'database', database),
+    batches: whenServed(featureLevel, 'batches', batches),
+    queuedWrites: whenServed(featureLevel, 'queuedWrites', queuedWrites),
+    copies: whenServed(featureLevel, 'copies', copies),
+    storage: whenServed(featureLevel, 'storage', storage),
+    pubsub: whenServed(featureLevel, 'pubsub', pubsub),
+    lookups,
+  }
   // Variants of these services for calls made within the node's own process.
   const embedded = {
-    database: embeddedDatabase(database, embeddedBatches(batches)),
-    batches: embeddedBatches(batches),
-    queuedWrites: embeddedQueue(queuedWrites),
-    storage: embeddedStorage(storage),
-    pubsub: embeddedPubSub(pubsub),
+    database: embeddedDatabase(forCallers.database, embeddedBatches(forCallers.batches)),
+    batches: embeddedBatches(forCallers.batches),
+    queuedWrites: embeddedQueue(forCallers.queuedWrites),
+    storage: embeddedStorage(forCallers.storage),
+    pubsub: embeddedPubSub(forCallers.pubsub),
   }
-  const forCallers = { database, batches, lookups, queuedWrites, copies, storage, pubsub }
   const inspection = new Inspection({ ...core, database, failureLog, timeLimits })
   const activity = new Activity({ ...core, host: network.host, inspection }, selfId)
   return {
@@ -391,6 +402,7 @@ function createCluster(
       archive,
       cluster: { id: clusterId, ancestors },
       stateMachine,
+      featureLevel: core.featureLevel,
       checkups: (signal) => cluster.checkups({ signal }),
       consensus,
       clusterSecret,
@@ -449,6 +461,7 @@ function createCluster(
       ...network,
       ...core,
       changes,
+      clusterSecret,
       secretChanges,
       secretWatch,
       duplicates,
@@ -561,6 +574,8 @@ async function startServices(
   cleanup.add('integrity', () => integrity.stop())
   featureLevel.roleChanged()
   cleanup.add('feature level', () => featureLevel.stop())
+  parts.raiseSnapshots.start()
+  cleanup.add('snapshots after an upgrade', () => parts.raiseSnapshots.stop())
   identity.start(stateMachine.lastRestore)
   cleanup.add('identity', () => identity.stop())
   await parts.disk.watch({

@@ -11,7 +11,7 @@ import {
   type SystemDatabaseComponents,
   type SystemStatement,
 } from '../auth/index.ts'
-import { DEPLOYMENTS_LEVEL, DEPLOYMENTS_NAMESPACE, DETERMINISM_LEVEL, DebrosError } from '../base/index.ts'
+import { DEPLOYMENTS_NAMESPACE, DebrosError } from '../base/index.ts'
 import { unseal } from '../base/system/index.ts'
 import type { SqlMachine, SqlValue } from '../sql/index.ts'
 
@@ -151,15 +151,12 @@ export class DeploymentReader {
 
 export class DeploymentStore extends DeploymentReader {
   readonly #database: SystemDatabase
-  readonly #featureLevel: SystemDatabaseComponents['featureLevel']
 
   constructor(components: SystemDatabaseComponents) {
     super(components.sql)
-    this.#featureLevel = components.featureLevel
     this.#database = new SystemDatabase(components, {
       namespace: DEPLOYMENTS_NAMESPACE,
       method: 'deployments/write',
-      level: DEPLOYMENTS_LEVEL,
       what: 'deployments',
     })
   }
@@ -181,14 +178,13 @@ export class DeploymentStore extends DeploymentReader {
    */
   async swap(record: StoredRecord, sealedBy?: string): Promise<boolean> {
     const fingerprint = sealedBy === undefined ? null : Buffer.from(sealedBy)
-    const pins = fingerprint !== null && this.#featureLevel.inForce >= DETERMINISM_LEVEL
     const pin = {
       sql: "INSERT OR IGNORE INTO records VALUES (':cluster', 'secret', 1, :fingerprint)",
       named: { fingerprint },
     }
     const sql = `INSERT INTO records SELECT :app, :name, :version + 1, :value WHERE NOT ${HAS_OTHER_FINGERPRINT}
       ON CONFLICT DO UPDATE SET version = version + 1, value = :value WHERE version = :version RETURNING version`
-    const [version] = await this.#writeAndRead(...(pins ? [pin] : []), {
+    const [version] = await this.#writeAndRead(...(fingerprint === null ? [] : [pin]), {
       sql,
       named: { ...record, fingerprint },
     })

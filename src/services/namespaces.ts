@@ -36,17 +36,14 @@ import {
   WALLETS_DEFAULTS,
 } from '../auth/index.ts'
 import {
-  CLUSTER_LIMITS_LEVEL,
   checkNamespace,
   DEFAULT_NAMESPACE,
-  DETERMINISM_LEVEL,
   DebrosError,
   isNamespace,
-  TENANT_LEVEL,
   type Timing,
   waitWithin,
 } from '../base/index.ts'
-import { type CallLimits, type FeatureLevel, limitsOf, principalIn } from '../cluster/index.ts'
+import { type CallLimits, limitsOf, principalIn } from '../cluster/index.ts'
 import type { ClusterUsage } from './cluster-usage.ts'
 
 interface NamespacesComponents {
@@ -57,7 +54,6 @@ interface NamespacesComponents {
   readonly erase: (name: string, options: CallOptions) => Promise<Erased>
   readonly authorizer: Authorizer
   readonly catchUp: Pick<CatchUp, 'applied'>
-  readonly featureLevel: Pick<FeatureLevel, 'require'>
   readonly timing: Pick<Timing, 'sizesWaitMs'>
 }
 
@@ -115,16 +111,11 @@ export class Namespaces {
     changes: LimitChanges,
     options: CallOptions & RequestOptions = {},
   ): Promise<NamespaceLimits> {
-    const { identity, featureLevel } = this.#components
+    const { identity } = this.#components
     const authorization = this.#authorize(namespace, options)
     const { principal } = authorization
     const names = checkChanges(namespace, changes)
     await this.#catchUp(options)
-    await featureLevel.require(TENANT_LEVEL, limitsOf(options), 'limits of namespaces')
-    if (namespace === ANY_NAMESPACE)
-      await featureLevel.require(CLUSTER_LIMITS_LEVEL, limitsOf(options), 'default limits')
-    if (names.some((name) => changes[name] === 'default'))
-      await featureLevel.require(DETERMINISM_LEVEL, limitsOf(options), 'returning to a default limit')
     const current = identity.tenants.limitsOf(namespace)
     await reauthorize(identity, authorization)
     if (names.length === 0) return current
@@ -170,7 +161,6 @@ export class Namespaces {
     checkPermission(this.#components.authorizer, { principal: principalIn(options) }, 'all')
     checkNamespace(name)
     await this.#catchUp(options)
-    await this.#components.featureLevel.require(TENANT_LEVEL, limitsOf(options), 'erasing')
     return await this.#components.erase(name, options)
   }
 
@@ -188,7 +178,10 @@ export class Namespaces {
       Object.keys(identity.tenants.defaultsOf(namespace)).map((name) => [namespace, name]),
     )
     for (let at = 0; at < exemptions.length; at += EXEMPTIONS_PER_ENTRY) {
-      await identity.write(exempt(exemptions.slice(at, at + EXEMPTIONS_PER_ENTRY)), limits)
+      await identity.write(exempt(exemptions.slice(at, at + EXEMPTIONS_PER_ENTRY)), {
+        ...limits,
+        preparesRaise: true,
+      })
     }
   }
 

@@ -2,9 +2,9 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { COMMIT_FAILED } from '../../src/api/index.ts'
-import { FeatureLevel, MemoryDataDir } from '../../src/cluster/index.ts'
+import { MemoryDataDir } from '../../src/cluster/index.ts'
 import { createNode } from '../../src/index.ts'
 import { NEW_SESSION } from '../../src/sql/portable/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
@@ -350,17 +350,6 @@ describe('transactions', () => {
     expect([await one.run('COMMIT'), await rows()]).toEqual([['LIMIT_EXCEEDED'], [0]])
     await one.run('BEGIN', 'DELETE FROM t')
     expect([await one.run('COMMIT'), await rows()]).toEqual([[[]], []])
-  })
-
-  test('before feature level 5, batches only read', async () => {
-    const { namespace, rows } = await database()
-    const level = vi.spyOn(FeatureLevel.prototype, 'inForce', 'get').mockReturnValue(4)
-    onTestFinished(() => level.mockRestore())
-    for (const sql of ['DELETE FROM t', 'BEGIN']) {
-      const mixed = { code: 'CLUSTER_VERSION_MIXED', outcome: 'not-applied' }
-      await expect(connect({ namespace }).run(sql)).rejects.toMatchObject(mixed)
-    }
-    expect(await rows()).toEqual([0])
   })
 
   test("a transaction survives the leader's death, unless its draft was there", async () => {

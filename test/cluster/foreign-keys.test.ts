@@ -2,26 +2,21 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
-import { NEWEST_LEVEL, silentLogger } from '../../src/base/index.ts'
 import { createNode, type DebrosNode } from '../../src/index.ts'
 import { freePorts } from '../../src/testing/free-ports.ts'
 import { debros } from '../unit/cli/fake-io.ts'
 import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
 
-/** The feature level that new clusters get, and that `finalize` leads to. */
-const level = vi.hoisted(() => ({ newest: undefined as number | undefined }))
-vi.mock('../../src/cluster/state-machine/feature-level.ts', async (original) => {
-  const { FeatureLevel } = await original<typeof import('../../src/cluster/state-machine/feature-level.ts')>()
-  return {
-    FeatureLevel: class extends FeatureLevel {
-      constructor(...[components, init]: ConstructorParameters<typeof FeatureLevel>) {
-        super(components, { ...init, ...(level.newest && { newest: level.newest }) })
-      }
-    },
-  }
-})
+import { level } from './older-level.ts'
+
+vi.mock('../../src/base/feature-levels.ts', async (original) =>
+  (await import('./older-level.ts')).levelsMock(await original()),
+)
+vi.mock('../../src/cluster/upgrade/feature-level.ts', async (original) =>
+  (await import('./older-level.ts')).featureLevelMock(await original()),
+)
 afterEach(() => {
-  level.newest = undefined
+  level.written = undefined
 })
 
 const SCHEMA = [
@@ -121,38 +116,34 @@ test("members with different settings - follow the leader's, and stay identical"
 test.each([
   ['its record', 'archive'],
   ['its archive, as an older version leaves it', 'settings.json'],
-])('a directory at feature level 4 - keeps the setting in %s, until finalize', async (_, removed) => {
-  const dataDir = temporaryDirectory()
-  level.newest = 4
-  {
-    await using node = await start(dataDir, false)
-    await node.database.execute(SCHEMA)
-    await orphan(node, 1)
-  }
-  rmSync(join(dataDir, removed), { recursive: true })
-  level.newest = NEWEST_LEVEL
-  const warn = vi.fn()
-  const logger = { ...silentLogger, warn, child: () => logger }
-  {
-    await using node = await start(dataDir, true, { logger, http: { port: 0 } })
-    expect(warn).toHaveBeenCalledWith(expect.anything(), expect.stringMatching(/foreign_keys .*finalize/))
-    const pragma = async () => (await fetch(`${node.apiUrl}/status?key=store.sqlite3.pragmas.rw`)).json()
-    expect(await pragma()).toMatchObject({ foreign_keys: '0' })
-    await expectInForce(node, false)
-    expect(await orphan(node, 2)).toBe(true)
-    await node.cluster.finalize()
-    expect(await pragma()).toMatchObject({ foreign_keys: '1' })
-    await expectInForce(node, true)
-    expect(await orphan(node, 3)).toBe(false)
-  }
-  await using node = await start(dataDir, true, { http: { port: 0 } })
-  expect(await children(node)).toEqual([1, 2])
-  expect(await restoredChildren(node)).toEqual([1, 2])
-})
+])(
+  'a directory at feature level 4 - replays with the setting in %s, and then takes the new one',
+  async (_, removed) => {
+    const dataDir = temporaryDirectory()
+    level.written = 4
+    {
+      await using node = await start(dataDir, false)
+      await node.database.execute(SCHEMA)
+      await orphan(node, 1)
+    }
+    rmSync(join(dataDir, removed), { recursive: true })
+    level.written = undefined
+    {
+      await using node = await start(dataDir, true, { http: { port: 0 } })
+      const pragma = async () => (await fetch(`${node.apiUrl}/status?key=store.sqlite3.pragmas.rw`)).json()
+      expect(await pragma()).toMatchObject({ foreign_keys: '1' })
+      await expectInForce(node, true)
+      expect(await orphan(node, 3)).toBe(false)
+    }
+    await using node = await start(dataDir, true, { http: { port: 0 } })
+    expect(await children(node)).toEqual([1])
+    expect(await restoredChildren(node)).toEqual([1])
+  },
+)
 
 test('an archive of an older version - is replayed with the setting of each run', async () => {
   const dataDir = temporaryDirectory()
-  level.newest = 4
+  level.written = 4
   {
     await using node = await start(dataDir, false)
     await node.database.execute(SCHEMA)
@@ -169,7 +160,7 @@ test('an archive of an older version - is replayed with the setting of each run'
 test('a record - gives way to what an older version ran with after a downgrade, and is checked', async () => {
   const dataDir = temporaryDirectory()
   const record = join(dataDir, 'settings.json')
-  level.newest = 4
+  level.written = 4
   await (await start(dataDir, true)).stop()
   writeFileSync(record, '{"foreignKeys":false}')
   await (await start(dataDir, false)).stop()
@@ -180,7 +171,7 @@ test('a record - gives way to what an older version ran with after a downgrade, 
 })
 
 test("a node that joins at feature level 4 - takes the cluster's setting", async () => {
-  level.newest = 4
+  level.written = 4
   await using first = await start(temporaryDirectory(), false)
   await first.database.execute(SCHEMA)
   await orphan(first, 1)

@@ -1,5 +1,3 @@
-/** The limits of namespaces: who sees and changes them, where they travel, and request rates on every route. */
-import { gunzipSync } from 'node:zlib'
 import { beforeAll, expect, test, vi } from 'vitest'
 import { NEWEST_LEVEL } from '../../src/base/index.ts'
 import { diagnose } from '../../src/cluster/doctor/index.ts'
@@ -9,20 +7,15 @@ import { followRemedy } from '../operations/remedies.ts'
 import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
 import { ethereumWallet } from '../wallets.ts'
 import { startGateway } from './gateway.ts'
+import { level } from './older-level.ts'
 import { PATIENT_CATCH_UP, STOPPED_CLOCK } from './timing.ts'
 
-/** The feature level that new clusters get, and that `finalize` leads to. */
-const level = vi.hoisted(() => ({ newest: undefined as number | undefined }))
-vi.mock('../../src/cluster/state-machine/feature-level.ts', async (original) => {
-  const { FeatureLevel } = await original<typeof import('../../src/cluster/state-machine/feature-level.ts')>()
-  return {
-    FeatureLevel: class extends FeatureLevel {
-      constructor(...[components, init]: ConstructorParameters<typeof FeatureLevel>) {
-        super(components, { ...init, ...(level.newest && { newest: level.newest }) })
-      }
-    },
-  }
-})
+vi.mock('../../src/base/feature-levels.ts', async (original) =>
+  (await import('./older-level.ts')).levelsMock(await original()),
+)
+vi.mock('../../src/cluster/upgrade/feature-level.ts', async (original) =>
+  (await import('./older-level.ts')).featureLevelMock(await original()),
+)
 
 let cluster: TestCluster
 const node = (position = 0) => cluster.nodes[position]!.node
@@ -262,7 +255,7 @@ test('an upgrade - exempts existing namespaces from the defaults, and doctor say
 }, async () => {
   const dataDir = temporaryDirectory()
   const start = async (newest: number) => {
-    level.newest = newest
+    level.written = newest
     const started = await createNode({
       timing: { ...PATIENT_CATCH_UP, ...STOPPED_CLOCK },
       dataDir,
@@ -279,14 +272,7 @@ test('an upgrade - exempts existing namespaces from the defaults, and doctor say
   }
   {
     await using upgraded = await start(NEWEST_LEVEL)
-    await expect(upgraded.namespaces.limit('app', { storedBytes: 1 })).rejects.toThrow('finalize')
     expect((await upgraded.namespaces.show('claimed')).limits).toEqual({})
-    // If finalizing fails after this step, the previous version must still be able to restore backups.
-    await upgraded.namespaces.exemptExisting({ timeoutMs: 10_000 })
-    const file = Buffer.concat(await Array.fromAsync((await upgraded.cluster.backup()).chunks))
-    const backup = String(file[0] === 0x1f ? gunzipSync(file) : file)
-    expect(['"owners"', '"limits"'].map((table) => backup.includes(table))).toEqual([true, false])
-    await followRemedy('debros cluster finalize', { at: ['--api', upgraded.apiUrl] })
     await claim('later', upgraded)
     await upgraded.cluster.snapshot({ trailingEntries: 0 })
   }

@@ -4,25 +4,23 @@ import { expect, test, vi } from 'vitest'
 import { DeploymentReader } from '../../src/services/deployment-store.ts'
 import { startCluster } from '../../src/testing/index.ts'
 
-const level = vi.hoisted(() => ({ newest: 7 }))
-vi.mock('../../src/cluster/state-machine/feature-level.ts', async (original) => {
-  const { FeatureLevel } = await original<typeof import('../../src/cluster/state-machine/feature-level.ts')>()
-  return {
-    FeatureLevel: class extends FeatureLevel {
-      constructor(...[components, init]: ConstructorParameters<typeof FeatureLevel>) {
-        super(components, { ...init, ...level })
-      }
-    },
-  }
-})
+import { level } from './older-level.ts'
+
+vi.mock('../../src/base/feature-levels.ts', async (original) =>
+  (await import('./older-level.ts')).levelsMock(await original()),
+)
+vi.mock('../../src/cluster/upgrade/feature-level.ts', async (original) =>
+  (await import('./older-level.ts')).featureLevelMock(await original()),
+)
 
 test('deployments are not restored below the feature level of their backup', { tags: 'ci' }, async () => {
   using _capture = vi
     .spyOn(DeploymentReader.prototype, 'capture')
     .mockImplementation(async () => Readable.from([{ app: 'shop', kind: 'chunk', data: Buffer.of(1) }]))
+  level.written = 7
   await using newer = await startCluster({ nodes: 1 })
   await newer.nodes[0].node.database.execute(['BEGIN', 'COMMIT'])
-  level.newest = 6
+  level.written = 6
   await using older = await startCluster({ nodes: 1 })
   const copy = async (from, to) => {
     const file = await buffer((await from.nodes[0].node.cluster.backup()).chunks)

@@ -5,7 +5,6 @@ import { DebrosError } from '../../src/base/index.ts'
 import { newClient } from '../../src/client/index.ts'
 import { diagnose } from '../../src/cluster/doctor/index.ts'
 import { createNode, type DebrosNode, MemoryDataDir } from '../../src/index.ts'
-import { DatabaseCheckups } from '../../src/node/status/database-checkups.ts'
 import { compileSqlite, RULED_QUESTIONS, tablesRead } from '../../src/sql/index.ts'
 import { DeviceCopy } from '../property/device-copy.ts'
 import { TestEngine } from '../unit/sql/support.ts'
@@ -155,26 +154,6 @@ test('rules for apps - doctor reports broken rules, and names only the own names
       table: 'notes',
       may: ['read'],
       problems: [expect.stringContaining('the rule for delete on notes is wrong')],
-    },
-  ])
-})
-
-test('rules for apps - doctor warns of feature level 4 where there are rules', async () => {
-  const database = new TestEngine()
-  database.apply(['CREATE TABLE t (a)'], { namespace: 'plain' })
-  database.apply(['CREATE TABLE t (a)', "INSERT INTO debros_rules VALUES ('t', 'read', '1')"], {
-    namespace: 'ruled',
-  })
-  const { engine } = database
-  const sql = { stats: async () => engine.stats(), queryAt: async (...args) => engine.queryAt(...args) }
-  const at = (inForce: number) => new DatabaseCheckups({ sql, featureLevel: { inForce } }).findings()
-  expect(await at(5)).toMatchObject({ unsafeRules: [], brokenRules: [] })
-  const [checkup] = await node.cluster.checkups()
-  const findings = diagnose([{ ...checkup, found: { ...checkup.found, ...(await at(4)) } }])
-  expect(findings.filter(({ kind }) => kind === 'rules')).toMatchObject([
-    {
-      problem: expect.stringMatching(/"ruled".*level 4 is unsafe/),
-      next: expect.stringContaining('finalize'),
     },
   ])
 })

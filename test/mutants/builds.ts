@@ -25,6 +25,19 @@ export const BUILDS: readonly Bug[] = [
         caughtBy: [SWITCHED],
       },
       {
+        what: 'old data is raised while a member that may not support the level is down',
+        edits: [
+          edit(
+            'src/cluster/upgrade/member-levels.ts',
+            'member.featureLevel < featureLevel',
+            'member.info !== undefined && member.featureLevel < featureLevel',
+          ),
+        ],
+        caughtBy: [
+          unit('unit/cluster/upgrade/feature-level', 'the level rises once the last member is there'),
+        ],
+      },
+      {
         what: 'a replica that starts from a snapshot takes the first build',
         edits: [edit(MACHINE, 'await this.#useFeatureLevel(featureLevel)', '')],
         caughtBy: [SWITCHED],

@@ -55,7 +55,6 @@ class Cluster {
   log: Entry[] = []
   nodes: SimNode[] = []
   leader!: SimNode
-  isUpgraded = false
   #nowMs = START_MS
 
   constructor(prng: Prng) {
@@ -112,7 +111,7 @@ class Cluster {
       if (node !== this.leader) throw new Error('this node does not lead')
       catchUp()
     }
-    const roles = { isLeader: () => node.believesToLead, confirmLead, mayUpgrade: () => this.isUpgraded }
+    const roles = { isLeader: () => node.believesToLead, confirmLead }
     const components = { ...common, ...roles, archive, store: this.bucket, lock: () => ({ passphrase: '' }) }
     return { catchUp, newCopy: () => new OffSiteWriter(components, { keepMs: KEEP_MS, takeOver: undefined }) }
   }
@@ -222,7 +221,6 @@ async function simulateOffSite(seed: number, happened: (what: string) => void): 
   try {
     bucket.failureRate = prng.pick([0, 0.02, 0.1])
     for (let number = 1; number <= PROCESSES; number++) {
-      cluster.isUpgraded ||= prng.chance(0.5)
       useWait(scheduler.process())
       work()
       await scheduler.run(prng.between(1, 5_000))

@@ -12,14 +12,7 @@
  */
 import { MAINTAINER, NODE, type Principal, rowCallerOf } from '../../api/access/index.ts'
 import type { SqlRequest, StoredBytes } from '../../api/index.ts'
-import {
-  type CallLimits,
-  CLUSTER_LIMITS_LEVEL,
-  countdown,
-  DETERMINISM_LEVEL,
-  DebrosError,
-  TENANT_LEVEL,
-} from '../../base/index.ts'
+import { type CallLimits, countdown, DebrosError } from '../../base/index.ts'
 import { BackgroundJob, repeat } from '../../base/system/index.ts'
 import { type DiskReserve, diskFull, type FeatureLevel, PageBudgets } from '../../cluster/index.ts'
 import { growthOf, type KvCommand, type KvSizes, type StreamCommand, writtenBy } from '../../kv/index.ts'
@@ -65,7 +58,7 @@ interface QuotasComponents extends DailyBytesComponents {
   readonly sql: SqlMachine
   readonly identity: Identity
   readonly disk: DiskReserve
-  readonly featureLevel: Pick<FeatureLevel, 'inForce'>
+  readonly featureLevel: Pick<FeatureLevel, 'isServed'>
 }
 
 export class Quotas extends BackgroundJob {
@@ -94,32 +87,25 @@ export class Quotas extends BackgroundJob {
       this.#wallets = undefined
       // Followers also keep the key-value sizes computed, so that a newly elected leader can check quotas without
       // delaying writes.
-      if (this.#isInForce) this.#components.kv.sizes(true).catch(() => {})
+      if (this.#keepsSizes) this.#components.kv.sizes(true).catch(() => {})
       await this.#daily.save({ timeoutMs: INTERVAL_MS }).catch(() => {}) // another node may lead now
     })
   }
 
-  get #isInForce(): boolean {
-    return this.#components.featureLevel.inForce >= TENANT_LEVEL
-  }
-
-  get #watchesDisk(): boolean {
-    return this.#components.featureLevel.inForce >= CLUSTER_LIMITS_LEVEL
-  }
-
-  get #diskRoom(): number {
-    return this.#watchesDisk ? this.#components.disk.roomBytes : Infinity
+  /** Whether the key-value store may persist its sizes, which older versions would leave stale. */
+  get #keepsSizes(): boolean {
+    return this.#components.featureLevel.isServed
   }
 
   /** Charges these bytes to the leader's disk. Throws `DISK_FULL` if they do not fit. */
   takeDisk(bytes: number): void {
-    if (this.#diskRoom < Infinity) this.#components.disk.take(bytes)
+    if (this.#components.disk.roomBytes < Infinity) this.#components.disk.take(bytes)
   }
 
   /** The local sizes of all non-empty namespaces. */
   async storedBytes(): Promise<ReadonlyMap<string, StoredBytes>> {
     const { sql, kv } = this.#components
-    const [sizes, { namespaces }] = await Promise.all([kv.sizes(this.#isInForce), sql.stats()])
+    const [sizes, { namespaces }] = await Promise.all([kv.sizes(this.#keepsSizes), sql.stats()])
     const names = [...sizes.keys(), ...namespaces.flatMap(({ name, sizeBytes }) => (sizeBytes ? name : []))]
     const of = (name: string) => ({ sql: sql.usedBytes(name), keys: 0, topics: 0, ...sizes.get(name) })
     return new Map(names.map((name) => [name, of(name)]))
@@ -131,7 +117,7 @@ export class Quotas extends BackgroundJob {
    */
   check(principal: Principal, namespace: string, values: readonly Uint8Array[] = []): Payer {
     const { identity } = this.#components
-    if (principal === MAINTAINER || !this.#isInForce) return undefined
+    if (principal === MAINTAINER) return undefined
     const tenant = identity.tenants.of(principal, namespace, identity.isRestricted(principal, namespace))
     for (const name of ['valueBytes', 'callerValueBytes'] as const) {
       const max = tenant.limits[name] ?? Infinity
@@ -152,7 +138,10 @@ export class Quotas extends BackgroundJob {
     let bytes = writtenBy(command)
     this.#components.identity.tenants.usage.add(namespace, 'writtenBytes', bytes)
     // Changes to a topic's retention (`keep`) skip the disk check, because lowering the retention frees space.
-    if (this.#diskRoom < Infinity && command.operations.some(({ kind }) => kind !== 'keep')) {
+    if (
+      this.#components.disk.roomBytes < Infinity &&
+      command.operations.some(({ kind }) => kind !== 'keep')
+    ) {
       const { disk, kv } = this.#components
       const growth = bytes <= disk.roomBytes || disk.allowsOnlyDeletions ? bytes : await growthOf(command, kv)
       if (!this.#inFlight.has(id) && !kv.hasApplied(id)) disk.take(growth)
@@ -195,13 +184,13 @@ export class Quotas extends BackgroundJob {
   ): Promise<T> {
     const { sql, disk } = this.#components
     // VACUUM also copies the database to a temporary file, which the limits in the entry do not cover.
-    const isVacuum = this.#watchesDisk && request.statements?.some((one) => /^\s*vacuum\b/i.test(one.sql))
+    const isVacuum = request.statements?.some((one) => /^\s*vacuum\b/i.test(one.sql))
     if (isVacuum && 2 * sql.usedBytes(request.namespace) > (disk.space?.availableBytes ?? Infinity))
       throw new DebrosError(
         'DISK_FULL',
         "nothing was done: VACUUM, which erasing runs too, needs twice the database's size free on the leader's disk",
       )
-    const isFree = payer === undefined || !this.#watchesDisk || disk.space === undefined
+    const isFree = payer === undefined || disk.space === undefined
     const run = (databaseBytesMax?: number): Promise<T> =>
       isFree
         ? propose({ databaseBytesMax }, limits)
@@ -222,18 +211,11 @@ export class Quotas extends BackgroundJob {
     limits: CallLimits,
     propose: Propose<T>,
   ): Promise<T> {
-    const { disk, featureLevel } = this.#components
+    const { disk } = this.#components
     if (disk.roomBytes === 0) this.#checkReserve(request)
     disk.spend(0)
     // Exceeding a limit would reject an offline write permanently.
     if (request.device !== undefined) return await propose({ databaseBytesMax }, limits)
-    if (featureLevel.inForce < DETERMINISM_LEVEL) {
-      const diskMax = this.#diskBytesMax(request) ?? Infinity
-      if (diskMax >= (databaseBytesMax ?? Infinity)) return await propose({ databaseBytesMax }, limits)
-      const outcome = await propose({ databaseBytesMax: diskMax }, limits)
-      if (exceededSpace(outcome.result)) throw diskFull({ rolledBackAt: outcome.index })
-      return outcome
-    }
     const left = countdown(limits)
     const run = (changedBytesMax: number, isProvisional = false): Promise<T> =>
       propose(
@@ -258,20 +240,17 @@ export class Quotas extends BackgroundJob {
 
   /**
    * On a full disk, most writes are still proposed, so that a retry gets its original outcome. This rejects those that
-   * the limits in an entry cannot keep out of the reserve: the log itself takes room, and before feature level 7,
-   * changed pages are not counted.
+   * the limits in an entry cannot keep out of the reserve: the log itself takes room.
    */
   #checkReserve(request: GrowingRequest): void {
-    const { namespace, statements = [], device } = request
-    const { sql, disk, featureLevel } = this.#components
+    const { statements = [], device } = request
+    const { disk } = this.#components
     if (device !== undefined) throw diskFull({ retryable: true })
     // Without statements, it marks a client that has turned foreign keys off, as tools do before they delete.
     if (request.statements?.length === 0) return
     const has = (pattern: RegExp): boolean => statements.some((statement) => pattern.test(statement.sql))
     const deletes = statements.some(onlyDeletes) || has(/(?:^|;)\s*(?:delete|drop)\b/i)
     if (disk.allowsOnlyDeletions && !deletes) throw diskFull()
-    const isLarge = sql.usedBytes(namespace) > (disk.space?.availableBytes ?? 0) / 2
-    if (featureLevel.inForce < DETERMINISM_LEVEL && isLarge && has(/(?:^|;)\s*update\b/i)) throw diskFull()
   }
 
   async #growInQuota<T extends Applied>(

@@ -30,17 +30,8 @@ import type {
   TokenKey,
   WalletProof,
 } from '../../api/index.ts'
-import {
-  checkNamespace,
-  countdown,
-  DEFAULT_NAMESPACE,
-  DETERMINISM_LEVEL,
-  DebrosError,
-  NONCE_SITE_LEVEL,
-  ROW_SECURITY_LEVEL,
-  waitWithin,
-} from '../../base/index.ts'
-import { type FeatureLevel, limitsOf, principalIn } from '../../cluster/index.ts'
+import { checkNamespace, countdown, DEFAULT_NAMESPACE, DebrosError, waitWithin } from '../../base/index.ts'
+import { limitsOf, principalIn } from '../../cluster/index.ts'
 import type { SqlResult } from '../../sql/index.ts'
 import { VISITOR } from '../../sql/portable/index.ts'
 import { notAuthorized } from '../errors.ts'
@@ -74,7 +65,6 @@ interface LoginComponents {
   readonly secrets: Secrets
   readonly endUsers: Pick<EndUsers, 'knows' | 'serves' | 'summaries'>
   readonly catchUp: CatchUp
-  readonly featureLevel: Pick<FeatureLevel, 'inForce' | 'require'>
   /** Whether the namespace contains any data. */
   readonly holdsData: (namespace: string) => Promise<boolean>
 }
@@ -104,11 +94,8 @@ export class WalletLogin implements NodeLogin {
     const namespace = namespaceOf(options)
     const wallet = init.wallet === undefined ? undefined : parseWallet(init.wallet, init.chain)
     const times = timesOf(Date.now())
-    const { secrets, featureLevel } = this.#components
-    // Omit the site until the feature level allows it, because members running version b52e9654 reject nonces that name
-    // a site.
-    const site = featureLevel.inForce < NONCE_SITE_LEVEL ? undefined : init.site
-    const binding = { namespace, wallet: wallet?.address ?? '', site }
+    const { secrets } = this.#components
+    const binding = { namespace, wallet: wallet?.address ?? '', site: init.site }
     const nonce = makeNonce(await within(options, secrets.root()), binding, times.issuedMs)
     // Generating the first signing key takes a second, so start now, while the user signs. If it fails, `verify`
     // retries.
@@ -325,11 +312,10 @@ export class WalletLogin implements NodeLogin {
 
   async rotateSigningKeys(given: CallOptions = {}): Promise<void> {
     const options = withDeadline(given)
-    const { authorizer, catchUp, featureLevel, secrets } = this.#components
+    const { authorizer, catchUp, secrets } = this.#components
     const principal = principalIn(options)
     if (!permits(authorizer, principal, ['all']))
       throw notAuthorized('only an operator with the permission "all" can replace the signing keys')
-    await featureLevel.require(DETERMINISM_LEVEL, limitsOf(options), 'replacing the signing keys')
     await catchUp.applied(limitsOf(options), CREDENTIALS)
     const entry = { principal, namespace: DEFAULT_NAMESPACE, what: 'signing keys replaced', about: 'cluster' }
     await secrets.replace(addAuditEntry(entry), limitsOf(options))
@@ -362,15 +348,8 @@ export class WalletLogin implements NodeLogin {
         '"admin" cannot be granted to everybody; name the wallets or end users',
       )
     }
-    if (grantee === VISITOR && rights.length > 0) {
-      if (rights.some((right) => right !== 'rows'))
-        throw new DebrosError('GRANT_INVALID', 'visitors can only have the right "rows"')
-      await this.#components.featureLevel.require(
-        ROW_SECURITY_LEVEL,
-        limitsOf(options),
-        'access for visitors',
-      )
-    }
+    if (grantee === VISITOR && rights.some((right) => right !== 'rows'))
+      throw new DebrosError('GRANT_INVALID', 'visitors can only have the right "rows"')
     await within(options, secrets.root())
     const granted = [...new Set(rights)].join(',')
     const about = `${grantee}: ${granted || 'nothing'}`

@@ -1,6 +1,6 @@
 /** Takes copy-on-write snapshots of everything that callers have stored, as of one log entry. */
 import type { AccessCopy, AccessRow } from '../../auth/index.ts'
-import { isNamespace, TENANT_LEVEL } from '../../base/index.ts'
+import { isNamespace } from '../../base/index.ts'
 import type { NodeStateMachine } from '../../cluster/index.ts'
 import type { KvContent, KvMachine, KvSnapshot } from '../../kv/index.ts'
 import { topicOf } from '../../pubsub/index.ts'
@@ -50,10 +50,7 @@ export async function capture(
         databases.push({ namespace: name, bytes, snapshot: await sql.snapshotDatabase(name) })
       }
       keys = await kv.snapshot()
-      // Omit namespace limits until the feature level supports them, so that the previous version can still restore
-      // this backup. Limits can exist before then if a `finalize` failed partway.
-      const hasLimits = stateMachine.featureLevel >= TENANT_LEVEL
-      const rows = (await access.read(namespace)).filter(({ table }) => hasLimits || table !== 'limits')
+      const rows = await access.read(namespace)
       // Filter out deleted namespaces, whose keys may not be purged yet.
       const records = new Map(stateMachine.tombstones.records)
       const isWanted = (name: string) =>

@@ -16,7 +16,6 @@ import {
   checkNamespace,
   DebrosError,
   errorMessage,
-  FEEDS_LEVEL,
   formatDuration,
   hasErrorCode,
   type Logger,
@@ -46,7 +45,7 @@ const NAMES_MAX = 5
 interface ClusterBackupsComponents extends CaptureComponents, RestorationComponents {
   readonly consensus: Pick<Consensus, 'readIndex'>
   readonly router: Pick<Router, 'attempt'>
-  readonly featureLevel: Pick<FeatureLevel, 'require'>
+  readonly featureLevel: Pick<FeatureLevel, 'untilServed' | 'require'>
   readonly sql: Pick<SqlMachine, 'stats' | 'query' | 'snapshotDatabase'>
   readonly kv: CaptureComponents['kv'] & Stores['kv']
   readonly database: Pick<DatabaseService, 'load' | 'examine'>
@@ -146,7 +145,7 @@ export class ClusterBackups {
     const plan = await planRestore(opened, database, { namespace, signal })
     if (namespace !== undefined && plan.namespaces.size === 0 && plan.access.length === 0)
       throw new DebrosError('RESTORE_REFUSED', `the backup has nothing of the namespace ${namespace}`)
-    await featureLevel.require(FEEDS_LEVEL, limitsOf({ ...options, signal }), 'restoring a whole cluster')
+    await featureLevel.untilServed(limitsOf({ ...options, signal }))
     if (plan.deploymentsLevel !== undefined)
       await featureLevel.require(
         plan.deploymentsLevel,

@@ -79,6 +79,8 @@ export class Archive {
   readonly #lifetime = new AbortController()
   #baseInProgress: Promise<void> | undefined
   #noBaseBeforeMs = 0
+  /** There must be a base snapshot at this index or later. See {@link renew}. */
+  #wantedBase = 0
   /** The size limit under which the last base snapshot failed. */
   #failedLimitBytes = Number.POSITIVE_INFINITY
   /** The last applied index, if the write of that entry failed. Otherwise 0. */
@@ -140,9 +142,13 @@ export class Archive {
     }).catch((error: unknown) => this.#failed(error))
   }
 
-  /** Takes a base snapshot unless there is one at this index or later. `status` says why if that fails. */
+  /**
+   * Takes a base snapshot unless there is one at this index or later. If that is not possible now, `status` says why,
+   * and the archive takes it later.
+   */
   async renew(index: number): Promise<void> {
-    await this.#afterFlush(async (store) => this.#considerBase(store, index))
+    this.#wantedBase = Math.max(this.#wantedBase, index)
+    await this.#afterFlush(async (store) => this.#considerBase(store))
     await this.#baseInProgress
   }
 
@@ -309,7 +315,8 @@ export class Archive {
    * Starts a base snapshot if one is due. A new snapshot lets older ones be deleted, and makes entries after a gap
    * restorable.
    */
-  #considerBase(store: ArchiveStore, wanted = 0): void {
+  #considerBase(store: ArchiveStore): void {
+    const wanted = this.#wantedBase
     const take = this.#takeState
     if (
       take === undefined ||

@@ -252,11 +252,7 @@ export class Catalog {
    * Replaces the catalog, or throws `WriteConflict` if it has changed since it was read. Unreferenced files are queued
    * for deletion.
    */
-  async write(
-    timelines: readonly Timeline[],
-    { mayUpgrade }: { readonly mayUpgrade: boolean },
-    signal: AbortSignal,
-  ): Promise<void> {
+  async write(timelines: readonly Timeline[], signal: AbortSignal): Promise<void> {
     if (this.#version === undefined) throw new WriteConflict()
     const names = new Set(filesOf(timelines).map(({ name }) => name))
     const dropped = filesOf(this.timelines).filter(({ name }) => !names.has(name))
@@ -264,23 +260,16 @@ export class Catalog {
     const earlier = timelines.slice(0, -1)
     const last = timelines.at(-1)
     let list = this.#list
-    let head: object
-    if (mayUpgrade || last?.logs.some(({ parts = 1 }) => parts > 1)) {
-      const tail = last?.logs.at(-1)?.parts === undefined ? undefined : last.logs.at(-1)
-      const stable = last && { ...last, mark: undefined, logs: last.logs.filter((log) => log !== tail) }
-      const listed = JSON.stringify(stable ? [...earlier, stable] : [])
-      if (list?.timelines !== listed || dropped.length > 0) {
-        if (list !== undefined) trash.push({ name: list.name })
-        list = { name: uniqueName('list', '.json.gz'), timelines: listed }
-        const packed = await promisify(gzip)(`{"timelines":${listed},"trash":${JSON.stringify(trash)}}`)
-        await this.upload(list.name, [packed], signal)
-      }
-      head = { version: 2, cluster: last?.cluster ?? '', list: list.name, tail, mark: last?.mark }
-    } else {
+    const tail = last?.logs.at(-1)?.parts === undefined ? undefined : last.logs.at(-1)
+    const stable = last && { ...last, mark: undefined, logs: last.logs.filter((log) => log !== tail) }
+    const listed = JSON.stringify(stable ? [...earlier, stable] : [])
+    if (list?.timelines !== listed || dropped.length > 0) {
       if (list !== undefined) trash.push({ name: list.name })
-      list = undefined
-      head = { version: 1, cluster: '', ancestors: [], bases: [], logs: [], ...last, earlier, trash }
+      list = { name: uniqueName('list', '.json.gz'), timelines: listed }
+      const packed = await promisify(gzip)(`{"timelines":${listed},"trash":${JSON.stringify(trash)}}`)
+      await this.upload(list.name, [packed], signal)
     }
+    const head = { version: 2, cluster: last?.cluster ?? '', list: list.name, tail, mark: last?.mark }
     const text = `${JSON.stringify(head)}\n`
     this.#version = await this.#store.write(CATALOG_NAME, [Buffer.from(text)], signal, this.#version)
     this.#text = text

@@ -84,11 +84,8 @@ export interface OffSiteWriterComponents {
   readonly isLeader: () => boolean
   /** Resolves once this node has applied everything that the cluster has committed. */
   readonly confirmLead: (signal: AbortSignal) => Promise<unknown>
-  /**
-   * Whether the feature level allows the newer catalog format, which versions that predate timelines cannot read.
-   * @default false
-   */
-  readonly mayUpgrade?: () => boolean
+  /** The log entry that last raised the feature level, which a base snapshot must follow. @default none */
+  readonly raisedAt?: () => number
   /** Whether anything was ever written to this cluster. @default true */
   readonly hasData?: () => boolean
   /** The members that the last consistency check found diverged. @default none */
@@ -345,7 +342,7 @@ export class OffSiteWriter {
    * uploaded.
    */
   async #confirmArchiveOff(): Promise<void> {
-    const { checkups, mayUpgrade, logger, store } = this.#components
+    const { checkups, logger, store } = this.#components
     const hasFiles = this.#catalog.timelines.some((timeline) => this.#isOurs(timeline))
     if (this.#audits++ % POLLS_PER_CHECKUP > 0 && !hasFiles && this.#problem === undefined) return
     const members = (await checkups?.(this.#lifetime.signal)) ?? []
@@ -356,7 +353,6 @@ export class OffSiteWriter {
         `${off}, but other voters keep an archive or do not respond: ${others.map(({ id }) => id).join(', ')}. Give all voters the same database.archive_keep`,
       )
     if (!hasFiles) return
-    if (mayUpgrade?.() !== true) throw new Error(`${off}. What is there stays until the upgrade is finalized`)
     logger.warn({ at: store.url }, 'deleting the off-site archive, because all voters have archive_keep 0')
   }
 
@@ -445,6 +441,8 @@ export class OffSiteWriter {
     const snapshot = baseSnapshotsOf(timeline).at(-1)
     const base = timeline.bases.at(-1)
     if (snapshot === undefined) return true
+    const raisedAt = this.#components.raisedAt?.() ?? 0
+    if (snapshot.index < raisedAt && raisedAt <= lastIndexIn(timeline)) return true
     // Replace the base snapshot if the node that uploaded it has diverged. That node cannot replace it itself, because
     // it gives up leadership before it is repaired.
     const diverged = this.#components.diverged?.() ?? []
@@ -584,16 +582,14 @@ export class OffSiteWriter {
       const { encoded, marked } = await repacked(frames, end, last)
       const bytes = encoded.reduce((sum, { bytes }) => sum + bytes.length, 0)
       const logBytes = bytes >= SMALL_BYTES ? bytes : marked.reduce((sum, { data }) => sum + data.length, 0)
-      const mayGrow = this.#components.mayUpgrade?.() === true
-      const mayWait = mayGrow && through === undefined && !this.#stopping.signal.aborted
+      const mayWait = through === undefined && !this.#stopping.signal.aborted
       const allowance = Math.min(this.#allowance + logBytes - TRICKLE.bytes, TRICKLE.burst * TRICKLE.bytes)
       if (mayWait && allowance < 0 && Math.abs(this.#now() - this.#uploadedMs) < TRICKLE.waitMs)
         return 'waiting'
 
       const { logs, mark } = work.timeline
       const tail = logs.at(-1)
-      const grows =
-        mayGrow && tail !== undefined && tail.name === work.growing && (tail.parts ?? 0) < PARTS_MAX
+      const grows = tail !== undefined && tail.name === work.growing && (tail.parts ?? 0) < PARTS_MAX
       const file = grows ? { ...tail, parts: (tail.parts ?? 0) + 1 } : { ...newLog(end + 1), parts: 1 }
       for (const { header, bytes } of encoded) extend(file, header, bytes.length)
       assert(file.to > end, 'each upload extends the timeline')
@@ -655,8 +651,7 @@ export class OffSiteWriter {
   }
 
   async #write(timelines: readonly Timeline[]): Promise<void> {
-    const mayUpgrade = this.#components.mayUpgrade?.() === true
-    await this.#catalog.write(timelines, { mayUpgrade }, this.#lifetime.signal)
+    await this.#catalog.write(timelines, this.#lifetime.signal)
   }
 
   /**

@@ -1,9 +1,10 @@
-import { type Logger, TIMELINE_LEVEL } from '../../base/index.ts'
+import type { Logger } from '../../base/index.ts'
 import type { SocksProxy } from '../../base/proxy/index.ts'
 import {
   type ClusterSecret,
   type Consensus,
   DEFAULT_TIMEOUT_MS,
+  type FeatureLevel,
   type NodeStateMachine,
 } from '../../cluster/index.ts'
 import type { AutoBackupConfig } from '../scheduled/config.ts'
@@ -16,7 +17,8 @@ import { OffSiteWriter, type OffSiteWriterComponents } from './off-site-writer.t
 interface OffSiteComponents {
   readonly archive: Archive | undefined
   readonly cluster: ArchiveAbout['cluster']
-  readonly stateMachine: Pick<NodeStateMachine, 'featureLevel' | 'requests' | 'integrity'>
+  readonly stateMachine: Pick<NodeStateMachine, 'raisedAt' | 'requests' | 'integrity'>
+  readonly featureLevel: Pick<FeatureLevel, 'isServed'>
   readonly checkups: NonNullable<OffSiteWriterComponents['checkups']>
   readonly consensus: Consensus
   readonly clusterSecret: ClusterSecret
@@ -35,7 +37,17 @@ interface OffSiteInit {
  * encrypt it with.
  */
 export function openOffSiteWriter(
-  { archive, cluster, stateMachine, checkups, consensus, clusterSecret, proxy, logger }: OffSiteComponents,
+  {
+    archive,
+    cluster,
+    stateMachine,
+    featureLevel,
+    checkups,
+    consensus,
+    clusterSecret,
+    proxy,
+    logger,
+  }: OffSiteComponents,
   { autoBackup, archiveKeepMs: keepMs, keepClusterSecret }: OffSiteInit,
   { selfId, stagingDirectory }: { readonly selfId: string; readonly stagingDirectory: string },
 ): OffSiteWriter | undefined {
@@ -47,9 +59,10 @@ export function openOffSiteWriter(
     {
       archive: source,
       store: openOffSiteStore(autoBackup, { stagingDirectory, proxy }),
-      isLeader: () => consensus.isLeader,
+      // Below the served levels, a member may be too old to read the catalog that this version writes.
+      isLeader: () => consensus.isLeader && featureLevel.isServed,
       confirmLead: (signal) => consensus.readIndex({ timeoutMs: DEFAULT_TIMEOUT_MS, signal }),
-      mayUpgrade: () => stateMachine.featureLevel >= TIMELINE_LEVEL,
+      raisedAt: () => stateMachine.raisedAt,
       hasData: () => stateMachine.requests.last > 0,
       diverged: () => stateMachine.integrity?.diverged ?? [],
       checkups,

@@ -1,7 +1,4 @@
-/**
- * Encodes the principal of requests that a member forwards to the leader. Members of version 5bd3c95 only understand a
- * user name and password, so messages to and from them use that form.
- */
+/** Encodes the principal of requests that a member forwards to the leader. */
 
 import {
   ANONYMOUS,
@@ -9,7 +6,6 @@ import {
   type BoundPrincipal,
   type Claims,
   type ForwardedPerson,
-  givenCredentials,
   isBound,
   type Need,
   NODE,
@@ -19,36 +15,29 @@ import {
   type Right,
   type UserPrincipal,
 } from '../../api/access/index.ts'
-import { assertNever, decodeText, PRINCIPAL_LEVEL } from '../../base/index.ts'
+import { assertNever, decodeText } from '../../base/index.ts'
 import { decodeFrame, type Need as WireNeed, Principal as WirePrincipal } from '../../wire/index.ts'
 
 /** The fields that every forwarded message has. */
 export interface PrincipalFields {
+  /** A member of 0.5.0 sends a name and password instead of `principal` until it has replayed its log. */
   readonly username?: string
   readonly password?: string
   readonly principal?: Uint8Array
 }
 
-/**
- * Encodes a principal in a form that all members understand. `inForce` is the cluster's feature level, which every
- * member is known to support.
- */
-export function principalToWire(
-  principal: Principal,
-  { inForce }: { readonly inForce: number },
-): PrincipalFields {
-  const knowsPrincipals = inForce >= PRINCIPAL_LEVEL
+export function principalToWire(principal: Principal): PrincipalFields {
   switch (principal.kind) {
     case 'node':
       return {}
     case 'anonymous':
-      return knowsPrincipals ? { principal: WirePrincipal.encode({}) } : { username: '', password: '' }
+      return { principal: WirePrincipal.encode({}) }
     case 'key':
     case 'wallet':
     case 'person':
       return encodeHolder(principal, [])
     case 'user':
-      return knowsPrincipals ? { principal: encodeUser(principal) } : withPassword(principal)
+      return { principal: encodeUser(principal) }
     default:
       return assertNever(principal)
   }
@@ -111,11 +100,7 @@ function claimsIn(text: string): Claims {
   return decodeFrame('claims', () => JSON.parse(text) as Claims) // trusted, because a member encoded them
 }
 
-/**
- * Encodes a principal that holds an API key or access token. No legacy encoding is needed, because such credentials
- * exist only once all members support the `principal` field. A member too old to support end users treats an end user
- * as anonymous.
- */
+/** Encodes a principal that holds an API key or access token. */
 function encodeHolder(
   principal: BoundPrincipal,
   given: readonly Need[],
@@ -150,11 +135,6 @@ function encodeUser({ username, salt, digest }: UserPrincipal): Uint8Array {
   return WirePrincipal.encode({ user: { username, salt, digest } })
 }
 
-/** Encodes a user as name and password, the only form that leaders of version 5bd3c95 understand. */
-function withPassword(user: UserPrincipal): PrincipalFields {
-  return { username: user.username, password: givenCredentials(user)?.password ?? '' }
-}
-
 /** The part of `Identity` that knows what a login provider's settings allow. */
 export interface ProviderRights {
   providerRightsOf(principal: Principal): readonly Right[]
@@ -163,11 +143,8 @@ export interface ProviderRights {
 /** Encodes the caller and the rights that its request needs, which the receiving node checks again. */
 export function authorizationToWire(
   { principal, needs }: Authorization,
-  {
-    identity,
-    featureLevel,
-  }: { readonly identity: ProviderRights; readonly featureLevel: { readonly inForce: number } },
+  identity: ProviderRights,
 ): PrincipalFields {
-  if (!isBound(principal)) return principalToWire(principal, featureLevel)
+  if (!isBound(principal)) return principalToWire(principal)
   return encodeHolder(principal, needs, identity.providerRightsOf(principal))
 }

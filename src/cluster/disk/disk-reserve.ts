@@ -5,7 +5,7 @@
  */
 
 import type { Checkup, DiskSpace } from '../../api/index.ts'
-import { Backoff, DebrosError, errorMessage, hasErrorCode, type Logger } from '../../base/index.ts'
+import { Backoff, DebrosError, errorMessage, type Logger } from '../../base/index.ts'
 import { BackgroundJob, diskSpaceOf, pause } from '../../base/system/index.ts'
 import type { KvMachine } from '../../kv/index.ts'
 import type { Rpc } from '../../p2p/index.ts'
@@ -160,8 +160,7 @@ export class DiskReserve extends BackgroundJob {
     if (leader === undefined) return { hasRoom: false }
     return await rpc.call(leader, HAS_ROOM.method, new Uint8Array(), { ...HAS_ROOM, signal }).then(
       (response) => JSON.parse(Buffer.from(response).toString()) as LeaderRoom,
-      // Up to 0.3.0, only a write can tell.
-      (error: unknown) => ({ hasRoom: hasErrorCode(error, 'RPC_METHOD_UNKNOWN') }),
+      () => ({ hasRoom: false }),
     )
   }
 

@@ -24,13 +24,10 @@ export function backupNotes(checkups: readonly Checkup[], nowMs: number): readon
     const isCurrent = ofKind.some((state) => state.isCurrent)
     return [noteOf({ ...newest, isCurrent }, nowMs, hasLeader)]
   })
-  // Older versions report a single time for both kinds of backup.
-  const oldMs = Math.max(0, ...answering.map(({ backupMs = 0 }) => backupMs))
-  const old = oldMs > 0 ? [`The last automatic backup was made ${formatAge(nowMs - oldMs)} ago`] : []
   const fromMs = Math.min(...answering.map(({ archive }) => archive?.fromMs || Infinity))
   const past = `Point-in-time recovery covers the last ${formatAge(nowMs - fromMs)}`
   const expiry = answering.some(({ archive }) => archive?.copyCannotDelete) ? [CANNOT_DELETE] : []
-  return [...(kinds.length > 0 ? kinds : old), ...(fromMs < Infinity ? [past] : []), ...expiry]
+  return [...kinds, ...(fromMs < Infinity ? [past] : []), ...expiry]
 }
 
 function noteOf(

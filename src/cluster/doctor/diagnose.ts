@@ -63,6 +63,7 @@ export function diagnose(checkups: readonly Checkup[]): Finding[] {
     ...answering.flatMap(otherCluster),
     ...links(answering),
     ...versions(answering),
+    ...upgrades(answering),
     ...clocks(answering),
     ...answering.flatMap(slowness),
     ...answering.flatMap(backups),
@@ -136,7 +137,7 @@ function internalErrors(answering: readonly Answering[]): Finding[] {
   return [...Map.groupBy(counts, ([namespace]) => namespace)].map(([namespace, all]) => ({
     kind: 'data',
     problem: `SQLite could not plan ${Math.max(...all.map(([, count]) => Number(count)))} of the requests in the namespace "${namespace}" ("internal query planner error")`,
-    next: 'run "debros cluster finalize" if an upgrade is pending. Otherwise report this bug, with the statement, the schema and the rules',
+    next: 'report this bug, with the statement, the schema and the rules',
   }))
 }
 
@@ -221,6 +222,15 @@ function versions(answering: readonly Answering[]): Finding[] {
   return [{ kind: 'versions', problem: `nodes have different versions: ${shown.join('; ')}`, next }]
 }
 
+function upgrades(answering: readonly Answering[]): Finding[] {
+  const waiting = answering.filter(({ found }) => found.upgradeProblem !== undefined)
+  return waiting.map(({ id, found }) => ({
+    kind: 'versions',
+    problem: `${id} ${found.upgradeProblem}`,
+    next: 'do that; the level then rises by itself (docs/operating/upgrade-notes.md)',
+  }))
+}
+
 /** Compares clocks with the median, to identify the wrong one. */
 function clocks(answering: readonly Answering[]): Finding[] {
   const sorted = answering.map(({ found }) => found.clockAheadMs).sort((a, b) => a - b)
@@ -270,7 +280,6 @@ function named(
     | 'appProblems'
     | 'duplicates'
     | 'internalErrors'
-    | 'unsafeRules'
     | 'brokenRules'
     | 'usedRowids'
     | 'openToWallets'
@@ -285,11 +294,6 @@ function named(
 
 function rules(answering: readonly Answering[]): Finding[] {
   return [
-    ...named(answering, 'unsafeRules').map((namespace) => ({
-      kind: 'rules' as const,
-      problem: `the namespace "${namespace}" has rules, but feature level 4 is unsafe for restricted callers: they can read and change hidden rows`,
-      next: 'upgrade all members, then: debros cluster finalize',
-    })),
     ...named(answering, 'usedRowids').map((namespace) => ({
       kind: 'rules' as const,
       problem: `the namespace "${namespace}" relies on the rowids of a table without an INTEGER PRIMARY KEY, which a rebuild renumbers`,
@@ -326,7 +330,7 @@ function slowness({ id, found }: Answering): Finding[] {
     const next = 'check for other load on the disk, or move the data directory to a faster disk'
     findings.push({ kind: 'disk', problem, next })
   }
-  if ((!ready || behind > BEHIND_MAX) && !found.stuckAt) {
+  if ((!ready || behind > BEHIND_MAX) && !found.stuckAt && found.upgradeProblem === undefined) {
     const problem = `${id} has not caught up with the cluster${behind > 0 ? `: ${behind} entries are missing` : ''}`
     findings.push({ kind: 'starting', problem, next: 'wait. If the node does not catch up, see its log' })
   }

@@ -28,23 +28,13 @@ export function unknowns(checkups: readonly Checkup[]): Finding[] {
     add('the rules, grants and foreign keys of some namespaces', 'the members have not read all of them yet')
   const lacking = (lacks: (found: Answering['found']) => boolean): Answering[] =>
     answering.filter(({ found }) => lacks(found))
-  const older = 'an older version does not report this'
   // A single member has no peer that needs its address.
   const undialed = lacking(({ addressProblem }) => addressProblem === undefined && checkups.length > 1)
-  addFor(
-    undialed,
-    'the reachability of the advertised address',
-    'no other member of this version has tried it',
-  )
-  addFor(
-    lacking(({ diverged }) => diverged === undefined),
-    'the result of the consistency check',
-    older,
-  )
+  addFor(undialed, 'the reachability of the advertised address', 'no other member has tried it')
   addFor(
     lacking(({ disk, diskMs }) => disk === undefined && diskMs > 0),
     'the free disk space',
-    older,
+    'its file system reports no size',
   )
   addFor(
     lacking(({ clockErrorMs }) => clockErrorMs >= CLOCK_MS_MAX),

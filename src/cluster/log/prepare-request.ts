@@ -46,8 +46,6 @@ export interface Prepared {
   readonly principal: Principal
   /** The right that admitted the principal: `rows` if row-level security restricts it. */
   readonly right: 'read' | 'rows'
-  /** Whether the request needs session state, which members of older versions do not support. */
-  readonly usesSession: RequestInspection['usesSession']
   /** Outbox messages to store if the request succeeds. A request with messages runs as a transaction. */
   readonly messages?: StreamCommand
   /** The rights that allowed the outbox messages. */
@@ -98,7 +96,6 @@ export function prepare(mode: SqlMode, inputs: readonly StatementInput[], option
   const given = { namespace, mode, transaction, statements, stepsMax, qualifyColumns, caller }
   const request = !transaction && isWhole(statements, options) ? { ...given, transaction: true } : given
   const { requestId: name, right } = options
-  const { usesSession } = inspection
   const principal = principalIn(options)
   // The `wholeText` option may have turned the request into a transaction. Hash the original request, so that older
   // members, which lack that option, derive the same id.
@@ -106,7 +103,7 @@ export function prepare(mode: SqlMode, inputs: readonly StatementInput[], option
     name === undefined
       ? freshRequestId()
       : namedRequestId(name, namespace, WireContent.encode(sqlRequestToWire(given)))
-  return { request, asked: mode, principal, right, executionTimeoutMs, usesSession, requestId }
+  return { request, asked: mode, principal, right, executionTimeoutMs, requestId }
 }
 
 const CALLER_BYTES_MAX = 4096

@@ -28,7 +28,10 @@ export interface ProposerComponents {
   readonly rpc: Rpc
   readonly admission: Admission
   readonly writeLeases?: Pick<WriteLeases, 'queues'>
-  readonly featureLevel: { readonly inForce: number }
+  readonly featureLevel: {
+    readonly isServed: boolean
+    untilServed(limits: CallLimits): Promise<void> | undefined
+  }
   readonly identity: Reauthorizer & ProviderRights
 }
 
@@ -81,6 +84,8 @@ interface SubmitOptions {
   readonly authorization: Authorization
   /** The fair share that the request is charged to. @default none: the caller is trusted */
   readonly sharer?: LogSharer | undefined
+  /** Whether the write prepares the raise to a served feature level, and so must not wait for it. @default false */
+  readonly preparesRaise?: boolean | undefined
   /** @default `write` */
   readonly kind?: 'read' | 'write'
 }
@@ -106,7 +111,7 @@ export class Proposer<Write, Result> {
   }
 
   async #submit(write: Write, call: SubmitOptions, limits: CallLimits, bytes: number): Promise<Result> {
-    const { consensus, router } = this.#components
+    const { consensus, router, featureLevel, identity } = this.#components
     const { authorization, sharer } = call
     const { requestId: id = freshRequestId(), since = sinceFirst(() => consensus.commitIndex) } = call
     const kind = this.#kind
@@ -114,6 +119,7 @@ export class Proposer<Write, Result> {
     for (;;) {
       const attempt = attempts.next()
       try {
+        if (!featureLevel.isServed && !call.preparesRaise) await featureLevel.untilServed(attempt)
         const leader = router.remoteLeader()
         if (leader === undefined)
           return await this.#runOnLeader(write, { id, since: since(attempt) }, attempt, call, bytes)
@@ -123,7 +129,7 @@ export class Proposer<Write, Result> {
           sinceIndex: since(attempt),
           timeoutMs,
           sharer,
-          ...authorizationToWire(authorization, this.#components),
+          ...authorizationToWire(authorization, identity),
         }
         return kind.decodeResult(
           await router.forward(leader, kind.method, kind.encode(write, head), attempt),
@@ -137,6 +143,8 @@ export class Proposer<Write, Result> {
 
   /** Handles a request forwarded by a member that believes this node to be the leader. */
   async #serve(bytes: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
+    // The member retries, by when this node has raised the level, or has given way to an older member.
+    if (!this.#components.featureLevel.isServed) throw notLeader()
     const kind = this.#kind
     const { write, head } = await kind.receive(bytes)
     const request = { id: requestIdFromWire(head.requestId), since: head.sinceIndex }

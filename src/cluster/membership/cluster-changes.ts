@@ -20,7 +20,6 @@ import { principalToWire } from '../codec/principal-codec.ts'
 import { type CallLimits, type Consensus, callAborted, callTimeout, limitsOf } from '../consensus.ts'
 import { checkCaller, principalIn } from '../log/forwarded.ts'
 import { notLeader, type Router } from '../log/router.ts'
-import type { FeatureLevel } from '../state-machine/feature-level.ts'
 import { askNodeInfo } from './node-info.ts'
 
 const TRANSFER = 'cluster/transfer'
@@ -33,7 +32,7 @@ export interface ClusterChangesComponents {
   readonly consensus: Consensus
   readonly router: Router
   readonly rpc: Rpc
-  readonly featureLevel: Pick<FeatureLevel, 'inForce' | 'finalize'>
+  readonly featureLevel: { finalize(limits: CallLimits): Promise<void> }
   readonly authorizer: Authorizer
   readonly logger: Logger
 }
@@ -113,7 +112,7 @@ export class ClusterChanges {
         // feature level that it knows is already in force.
         const { featureLevel } = await askNodeInfo(this.#components.rpc, leader, limits)
         if (featureLevel < NEWEST_LEVEL) throw oldLeader()
-        await this.#call(leader, FINALIZE, FinalizeRequest.encode(head), limits).catch(explainOldLeader)
+        await this.#call(leader, FINALIZE, FinalizeRequest.encode(head), limits)
         await this.#awaitHere(limits)
       },
     })
@@ -127,10 +126,10 @@ export class ClusterChanges {
       remote(leader: PeerAddress, head: FinalizeRequest, limits: CallLimits): Promise<T>
     },
   ): Promise<T> {
-    const { router, featureLevel } = this.#components
+    const { router } = this.#components
     const principal = principalIn(options)
     const remote = (leader: PeerAddress, limits: CallLimits): Promise<T> => {
-      const head = { timeoutMs: limits.timeoutMs, ...principalToWire(principal, featureLevel) }
+      const head = { timeoutMs: limits.timeoutMs, ...principalToWire(principal) }
       return change.remote(leader, head, limits)
     }
     return router.route({ kind: 'once', local: change.local, remote }, limitsOf(options))
@@ -287,12 +286,6 @@ export class ClusterChanges {
     })
     return new Set((await Promise.all(asked)).flat())
   }
-}
-
-/** Rethrows the error, translating `RPC_METHOD_UNKNOWN` into an error that says the leader is too old. */
-function explainOldLeader(error: unknown): never {
-  if (!(error instanceof DebrosError) || error.code !== 'RPC_METHOD_UNKNOWN') throw error
-  throw oldLeader()
 }
 
 function oldLeader(): DebrosError {

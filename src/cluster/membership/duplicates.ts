@@ -5,7 +5,7 @@
  * This is best effort: without a leader, a copy looks like a member of a cluster whose addresses have all changed.
  */
 
-import { DETERMINISM_LEVEL, DebrosError, errorMessage, hasErrorCode, type Logger } from '../../base/index.ts'
+import { DebrosError, errorMessage, hasErrorCode, type Logger } from '../../base/index.ts'
 import { pause } from '../../base/system/index.ts'
 import { type JoinClientComponents, type JoinRequest, requestJoin } from '../../p2p/index.ts'
 import { type Member, StaleCopyError } from '../../raft/index.ts'
@@ -37,17 +37,16 @@ export class Duplicates {
   }
 
   /** Throws `JOIN_DUPLICATE` if the request has the key of a member that responds at another address. */
-  async check({ nodeId: id, peerId, address, featureLevel = 0 }: JoinRequest): Promise<void> {
+  async check({ nodeId: id, peerId, address }: JoinRequest): Promise<void> {
     const { consensus, reach, isLinked, logger } = this.#components
     // A copy of the leader cannot dial its own key, so the followers decide about it.
     if (!consensus.isLeader && consensus.leaderId !== id) return
     const member = consensus.config.members.find((one) => one.id === id && one.peerId === peerId)
     if (member === undefined || member.address === address) return
     const found = await reach.advertisedBy(member)
-    // The original may have stalled, or be too old for that call. A caller that is too old may be the one that is heard.
+    // The original may have stalled.
     // One that has closed its streams has stopped, and waiting for it would cost the leader of two nodes its majority.
-    if (found === undefined && featureLevel >= DETERMINISM_LEVEL && consensus.hears(id) && isLinked(id))
-      throw mayBeRunning(member)
+    if (found === undefined && consensus.hears(id) && isLinked(id)) throw mayBeRunning(member)
     if (found !== member.address) return
     if (!(await this.#isCurrent(member))) throw mayBeRunning(member)
     const message = `node ${id} is running at ${member.address}, so the node at ${address} has a copy of its data directory`

@@ -4,8 +4,7 @@
  *
  * A healthy voter with a priority sends the leader an offer to lead, once per election timeout. The leader transfers
  * leadership only in response to an offer, and thus never to a node that is shutting down. A leader that is itself
- * shutting down cannot wait, so it uses recent offers. A cluster without priorities sends no offers. Older versions
- * neither send nor accept them.
+ * shutting down cannot wait, so it uses recent offers. A cluster without priorities sends no offers.
  */
 import { errorMessage, type Logger } from '../../base/index.ts'
 import { BackgroundJob, pause } from '../../base/system/index.ts'

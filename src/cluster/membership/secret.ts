@@ -58,6 +58,7 @@ export class ClusterSecret {
   isGenerated = false
   #isWrong = false
   #isShared = false
+  #isStoringFetched = false
   #hasKeepFailed = false
 
   private constructor(components: ClusterSecretComponents, init: ClusterSecretInit) {
@@ -93,6 +94,11 @@ export class ClusterSecret {
   /** The secret. Undefined while this node lacks it, or has another than the cluster. */
   get value(): string | undefined {
     return this.#isWrong ? undefined : this.#value
+  }
+
+  /** Whether this node has yet to get a secret from another member, and to store it. */
+  get isMissing(): boolean {
+    return this.#value === undefined || this.#isStoringFetched
   }
 
   /** Every secret that this node has, the one in use first. */
@@ -210,7 +216,7 @@ export class ClusterSecret {
     if (!this.#init.isKept || !this.#isShared || value === undefined) return ''
     const first = await this.#components.dataDir.firstSecret.read()
     if (first) return first === digestOf(value) ? value : ''
-    // Older clusters have no digest. They share until finalized, because the earliest versions stored no secret.
+    // Older clusters have no digest. They share until their level is raised, because the earliest versions stored no secret.
     if (featureLevel >= DETERMINISM_LEVEL) return ''
     if (this.#stored !== undefined && this.#stored.current !== value) return ''
     return (await this.#components.dataDir.replacedSecrets.read()) ? '' : value
@@ -259,7 +265,9 @@ export class ClusterSecret {
           .catch(() => '') // it may be down, or run a version that lacks this RPC
         if (secret === '' || this.#value !== undefined) continue
         this.#value = secret
+        this.#isStoringFetched = true
         await this.keep()
+        this.#isStoringFetched = false
         this.#components.logger.info(
           { from: member.id },
           'fetched the missing cluster secret from another member',

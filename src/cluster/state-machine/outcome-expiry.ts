@@ -7,7 +7,7 @@
  * These notes are persisted. Otherwise, a node that restarts often would never expire anything, and would load more
  * outcomes at each start. A reboot invalidates the notes, because it resets the monotonic clock.
  */
-import { errorMessage, FIRST_LEVEL, type Logger } from '../../base/index.ts'
+import { errorMessage, type Logger, SERVED_LEVEL_MIN } from '../../base/index.ts'
 import { BackgroundJob, repeat } from '../../base/system/index.ts'
 import { readBootId } from '../../kv/index.ts'
 import type { PeerBookStore } from '../../p2p/index.ts'
@@ -110,7 +110,7 @@ export class OutcomeExpiry extends BackgroundJob {
     if (old === undefined) return
     this.#seen = this.#seen.slice(this.#seen.indexOf(old))
     const { index: through } = old
-    if (through <= forgottenThrough || stateMachine.featureLevel === FIRST_LEVEL || !consensus.isLeader)
+    if (through <= forgottenThrough || stateMachine.featureLevel < SERVED_LEVEL_MIN || !consensus.isLeader)
       return
     try {
       const entry = encodeCommand({ kind: 'requests-forgotten', through })

@@ -77,6 +77,8 @@ interface NodeStateMachineInit {
   readonly onTombstoneChanged?: (namespace: string) => void
   /** Called before any of a snapshot's data can be read. `restored` settles when the restore has ended. */
   readonly onRestoring?: (restored: Promise<void>) => void
+  /** Called when an entry or a snapshot has set the feature level. */
+  readonly onFeatureLevel?: () => void
   /** Called after a snapshot has replaced all data. */
   readonly onRestored?: () => void
 }
@@ -171,8 +173,10 @@ export class NodeStateMachine implements StateMachine {
   /** The wall clock when the last SQL command was proposed, and when it was applied here. */
   lastCommandTimeMs = 0
   lastAppliedTimeMs = 0
-  /** The feature level for new log entries, see `feature-level.ts`. */
+  /** The feature level for new log entries, see `upgrade/feature-level.ts`. */
   featureLevel = FIRST_LEVEL
+  /** The last entry that raised the level of existing data, among those that this process has applied. 0: none. */
+  raisedAt = 0
   /**
    * The bounds of the deduplication window, as far as this process knows. `last` is the log index of the newest stored
    * request outcome. Outcomes up to `forgottenThrough` have expired.
@@ -288,6 +292,7 @@ export class NodeStateMachine implements StateMachine {
       case 'rules-raised':
         this.#loggedForeignKeys = command.foreignKeys ?? this.#loggedForeignKeys
         await this.#useFeatureLevel(this.featureLevel)
+        this.#init.onFeatureLevel?.()
     }
   }
 
@@ -343,8 +348,10 @@ export class NodeStateMachine implements StateMachine {
     if (!this.tombstones.admit(entry, command)) return { entry, result: { kind: 'deleted' } }
     const { sql, kv, isRequest } = effectsOf(entry, command, this.featureLevel)
     if (isRequest) this.requests.last = entry.index
-    if (command?.kind === 'rules-raised')
-      this.featureLevel = Math.max(this.featureLevel, command.featureLevel)
+    if (command?.kind === 'rules-raised' && command.featureLevel > this.featureLevel) {
+      this.featureLevel = command.featureLevel
+      if (this.requests.last > 0) this.raisedAt = entry.index
+    }
     if (command?.kind === 'report') this.#noteReport(command.report)
     if (command?.kind === 'requests-forgotten') {
       this.requests.forgottenThrough = Math.max(this.requests.forgottenThrough, command.through)
@@ -536,6 +543,7 @@ export class NodeStateMachine implements StateMachine {
       this.tombstones = new Tombstones(about.namespaces)
       for (const [name, { index }] of this.tombstones.records)
         if (index !== before.get(name)?.index) this.#init.onTombstoneChanged?.(name)
+      this.#init.onFeatureLevel?.()
       this.#init.onRestored?.()
       this.#init.onApplied?.(snapshot.index)
     } finally {

@@ -2,14 +2,8 @@
  * Leases on change histories. Replicas record a namespace's changes only while it has a lease in the log, which nodes
  * with subscribers keep renewing.
  */
-import { checkNamespace, errorMessage, FEEDS_LEVEL, type Logger } from '../../base/index.ts'
-import {
-  type CallLimits,
-  type Consensus,
-  type FeatureLevel,
-  limitsOf,
-  type Router,
-} from '../../cluster/index.ts'
+import { checkNamespace, errorMessage, type Logger } from '../../base/index.ts'
+import { type CallLimits, type Consensus, limitsOf, type Router } from '../../cluster/index.ts'
 import type { Rpc } from '../../p2p/index.ts'
 import type { Feeds } from './feeds.ts'
 
@@ -18,7 +12,6 @@ export interface LeaseComponents {
   readonly consensus: Pick<Consensus, 'propose'>
   readonly router: Pick<Router, 'route'>
   readonly rpc: Rpc
-  readonly featureLevel: Pick<FeatureLevel, 'require'>
   readonly logger: Logger
 }
 
@@ -65,13 +58,12 @@ export class Leases {
 
   /** Proposes a lease, unless a recent one is in force. `usedMs` is when the namespace last had a subscriber. */
   async ensure(namespace: string, limits: CallLimits, usedMs = performance.now()): Promise<void> {
-    const { consensus, featureLevel, router, rpc } = this.#components
-    const { encode, entryOf, exists, method, renewMs, what } = this.#kind
+    const { consensus, router, rpc } = this.#components
+    const { encode, entryOf, exists, method, renewMs } = this.#kind
     const beganMs = performance.now()
     const { renewedMs = NEVER } = this.#leases.get(namespace) ?? {}
     this.#leases.set(namespace, { renewedMs, usedMs })
     if (beganMs - renewedMs < renewMs && (await exists(namespace))) return
-    await featureLevel.require(FEEDS_LEVEL, limits, what)
     await router.route(
       {
         kind: 'read', // safe to retry, like a read

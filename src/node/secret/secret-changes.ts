@@ -1,7 +1,7 @@
 /** Rotates or resets the cluster secret. The operator gives each node the new secret; only fingerprints travel. */
 import type { SecretChange, SecretChanged } from '../../api/index.ts'
 import type { CatchUp } from '../../auth/index.ts'
-import { DETERMINISM_LEVEL, DebrosError, errorMessage } from '../../base/index.ts'
+import { DebrosError, errorMessage } from '../../base/index.ts'
 import { fingerprintOf, SECRET_LENGTH_MIN, seal } from '../../base/system/index.ts'
 import type { ClusterSecret, Consensus, FeatureLevel } from '../../cluster/index.ts'
 import type { Rpc } from '../../p2p/index.ts'
@@ -32,7 +32,7 @@ interface SecretChangesComponents {
   readonly secretWatch: SecretWatch
   readonly deployments: DeploymentStore
   readonly consensus: Pick<Consensus, 'config' | 'transferLeadership'>
-  readonly featureLevel: Pick<FeatureLevel, 'require'>
+  readonly featureLevel: Pick<FeatureLevel, 'untilServed'>
   readonly catchUp: CatchUp
   readonly rpc: Rpc
 }
@@ -50,7 +50,7 @@ export class SecretChanges {
   /** See `ClusterService.changeSecret`. */
   async change(change: SecretChange): Promise<SecretChanged> {
     const { featureLevel, deployments, secret } = this.#components
-    await featureLevel.require(DETERMINISM_LEVEL, LIMITS, 'changing the cluster secret')
+    await featureLevel.untilServed(LIMITS)
     const members = await this.#askMembers()
     const failed = members.find(({ error }) => error !== undefined)
     if (failed) throw refused(`cannot check node ${failed.id}: ${failed.error}. Fix or remove it`)

@@ -50,13 +50,13 @@ export interface CheckupComponents extends AddressComponents {
   readonly hosting?: Pick<Hosting, 'problems' | 'certificateExpiresMs'> | undefined
   readonly isReady: () => boolean
   readonly stateMachine: Pick<NodeStateMachine, 'integrity'>
-  readonly outbound: Pick<Outbound, 'backupFailure' | 'newestBackupMs' | 'backups' | 'backsUpAll'>
+  readonly outbound: Pick<Outbound, 'backupFailure' | 'backups' | 'backsUpAll'>
   readonly archive: Pick<ArchiveService, 'status' | 'copy'> | undefined
   readonly archiveCopy?: Pick<OffSiteWriter, 'status'> | undefined
   readonly identity: Pick<Identity, 'logins' | 'tenants'>
   readonly endUsers: Pick<EndUsers, 'unreachable'>
   readonly sql: LeftOutComponents['sql'] & Pick<SqlMachine, 'stats' | 'queryAt' | 'internalErrors'>
-  readonly featureLevel: Pick<FeatureLevel, 'inForce'>
+  readonly featureLevel: Pick<FeatureLevel, 'problem'>
   readonly kv: LeftOutComponents['kv']
 }
 
@@ -101,7 +101,6 @@ export class Checkups {
         openToWallets: own(found.openToWallets),
         openedBySignIn: own(found.openedBySignIn),
         claimedByWallets: own(found.claimedByWallets),
-        unsafeRules: own(found.unsafeRules),
         brokenRules: own(found.brokenRules),
         usedRowids: own(found.usedRowids),
         unenforcedKeys: own(found.unenforcedKeys),
@@ -170,7 +169,6 @@ export class Checkups {
       behind: Math.max(0, commit - applied),
       connected: this.connected,
       backupFailure: outbound.backupFailure ?? (copyProblem ? `off-site archive: ${copyProblem}` : ''),
-      backupMs: outbound.newestBackupMs ?? 0,
       backups: [...outbound.backups],
       archive: archive && archiveState(archive),
       leftOut: [...leftOut],
@@ -179,6 +177,7 @@ export class Checkups {
       ),
       appProblems: [...(this.#components.hosting?.problems ?? [])],
       secretProblem: this.#components.secretWatch.problem,
+      upgradeProblem: this.#components.featureLevel.problem,
       loginProviders: [...endUsers.unreachable],
       ...(await this.#components.identity.logins.findings()),
       openedBySignIn: this.#init.openToWallets ? [] : this.#components.identity.logins.opened,

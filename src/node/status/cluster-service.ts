@@ -31,6 +31,7 @@ import type { SocksProxy } from '../../base/proxy/index.ts'
 import {
   askNodeInfo,
   type ClusterChanges,
+  type ClusterSecret,
   type Consensus,
   type DataDir,
   type FeatureLevel,
@@ -70,14 +71,15 @@ interface ClusterComponents {
   readonly database: Pick<SqlService, 'branch'>
   readonly archive: ArchiveService | undefined
   readonly archiveCopy?: CheckupComponents['archiveCopy']
-  readonly outbound: Pick<Outbound, 'status' | 'backupFailure' | 'newestBackupMs' | 'backups' | 'backsUpAll'>
+  readonly outbound: Pick<Outbound, 'status' | 'backupFailure' | 'backups' | 'backsUpAll'>
   readonly host: Pick<
     PeerHost,
     'connection' | 'connectDedicated' | 'onConnectionEvent' | 'multiaddrs' | 'connectionCount'
   >
   readonly identity: Pick<Identity, 'logins' | 'tenants'>
   readonly endUsers: Pick<EndUsers, 'unreachable'>
-  readonly featureLevel: Pick<FeatureLevel, 'inForce'>
+  readonly featureLevel: Pick<FeatureLevel, 'inForce' | 'problem'>
+  readonly clusterSecret: Pick<ClusterSecret, 'isMissing'>
   readonly proxy: SocksProxy | undefined
   readonly members: Pick<MemberTable, 'has' | 'list'>
 }
@@ -134,6 +136,10 @@ export class Cluster implements ClusterService {
 
   get featureLevel(): number {
     return this.#components.featureLevel.inForce
+  }
+
+  get upgradeProblem(): string | undefined {
+    return this.#components.featureLevel.problem
   }
 
   get catchingUp(): boolean {
@@ -231,6 +237,7 @@ export class Cluster implements ClusterService {
       gatewayAddress: this.#init.gatewayUrl() ?? '',
       ...registration,
       isDiskFull: this.#components.disk.isFull || undefined,
+      lacksSecret: this.#components.clusterSecret.isMissing,
       registered: true,
       // With its own id, the list is never empty, as that of an older version is.
       connected: [id, ...this.#checkups.connected],

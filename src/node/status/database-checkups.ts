@@ -1,7 +1,5 @@
 /** The parts of a checkup that read every database. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ROW_SECURITY_LEVEL, STORED_SETTINGS_LEVEL } from '../../base/index.ts'
-import type { FeatureLevel } from '../../cluster/index.ts'
 import type { SqlMachine } from '../../sql/index.ts'
 import {
   hasUnenforcedKeys,
@@ -13,7 +11,6 @@ import {
 
 interface Components {
   readonly sql: Pick<SqlMachine, 'stats' | 'queryAt'>
-  readonly featureLevel: Pick<FeatureLevel, 'inForce'>
 }
 
 type Check<Label> = (query: Parameters<typeof tryRules>[0]) => Promise<readonly (Label | false)[]>
@@ -73,15 +70,13 @@ class Scan<Label extends string> {
   }
 }
 
-/** Finds the namespaces whose rules are broken or unsafe, or whose foreign keys are unenforced or violated. */
+/** Finds the namespaces whose rules are broken, or whose foreign keys are unenforced or violated. */
 export class DatabaseCheckups {
-  readonly #featureLevel: Components['featureLevel']
   readonly #schemas: Scan<'ruled' | 'broken' | 'unenforced' | 'rowids'>
   /** The scan for orphaned rows. It is separate from the schema scan, because reading rows can take much longer. */
   readonly #rows: Scan<'orphans'>
 
-  constructor({ sql, featureLevel }: Components) {
-    this.#featureLevel = featureLevel
+  constructor({ sql }: Components) {
     this.#schemas = new Scan(sql, async (query) => {
       const tried = await tryRules(query, { id: '' })
       const isBroken = tried.some(({ problems }) => problems.length > 0)
@@ -105,18 +100,15 @@ export class DatabaseCheckups {
    * needs to do, because all have the same data.
    */
   async findings(readsRows = false): Promise<
-    Record<'unsafeRules' | 'brokenRules' | 'usedRowids' | 'unenforcedKeys' | 'orphanedRows', string[]> & {
+    Record<'brokenRules' | 'usedRowids' | 'unenforcedKeys' | 'orphanedRows', string[]> & {
       scanIncomplete: boolean
     }
   > {
     await Promise.all([this.#schemas.refresh(), readsRows && this.#rows.refresh()])
     return {
-      unsafeRules: this.#featureLevel.inForce < ROW_SECURITY_LEVEL ? [...this.ruled] : [],
       brokenRules: this.#schemas.namespaces('broken'),
       usedRowids: this.#schemas.namespaces('rowids'),
-      // Below this feature level, foreign keys cannot be enforced per namespace, so there is nothing to report.
-      unenforcedKeys:
-        this.#featureLevel.inForce < STORED_SETTINGS_LEVEL ? [] : this.#schemas.namespaces('unenforced'),
+      unenforcedKeys: this.#schemas.namespaces('unenforced'),
       orphanedRows: readsRows ? this.#rows.namespaces('orphans') : [],
       scanIncomplete: !this.#schemas.isComplete || (readsRows && !this.#rows.isComplete),
     }

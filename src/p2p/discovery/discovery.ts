@@ -313,21 +313,13 @@ class Exchange {
     })
   }
 
-  /**
-   * Exchanges addresses with a connected node. Succeeds without effect for a member too old to support discovery.
-   * Errors: `PEER_NOT_IN_CLUSTER`, or as for `Rpc.call`.
-   */
+  /** Exchanges addresses with a connected node. Errors: `PEER_NOT_IN_CLUSTER`, or as for `Rpc.call`. */
   async ask(peer: PeerAddress, signal: AbortSignal): Promise<void> {
     const { peerId } = peer
     const options = { timeoutMs: DISCOVERY_LIMITS.dialTimeoutMs, signal }
-    try {
-      const request = this.#encode('asks', peerId)
-      const answer = await this.#components.rpc.call(peer, METHOD, request, options)
-      this.#receive('answers', peerId, answer)
-    } catch (error) {
-      const isOld = error instanceof DebrosError && error.code === 'RPC_METHOD_UNKNOWN'
-      if (!isOld || !this.#components.members.has(peerId)) throw error
-    }
+    const request = this.#encode('asks', peerId)
+    const answer = await this.#components.rpc.call(peer, METHOD, request, options)
+    this.#receive('answers', peerId, answer)
   }
 
   #encode(role: Role, to: string): Uint8Array {

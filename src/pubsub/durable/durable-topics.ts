@@ -11,13 +11,12 @@ import {
   type TopicPost,
 } from '../../api/index.ts'
 import type { Identity, Payer, Quotas } from '../../auth/index.ts'
-import { DebrosError, FEEDS_LEVEL } from '../../base/index.ts'
+import { DebrosError } from '../../base/index.ts'
 import {
   type CallerChecks,
   type CallLimits,
   checkKey,
   commit,
-  type FeatureLevel,
   freshRequestId,
   type LeaderCall,
   type LoadShedders,
@@ -74,7 +73,6 @@ interface DurableTopicsComponents extends ProposerComponents {
   readonly kv: Pick<KvMachine, 'streams' | 'appliedIndex'>
   readonly identity: CallerChecks['identity'] & ProposerComponents['identity'] & Pick<Identity, 'sharerOf'>
   readonly shedders: LoadShedders
-  readonly featureLevel: Pick<FeatureLevel, 'inForce' | 'require'>
   readonly logTime: Pick<LogTime, 'stamp'>
   readonly quotas: Quotas
 }
@@ -285,9 +283,8 @@ export class DurableTopics {
     authorization: Authorization,
     more?: Omit<TopicsWrite, 'command'>,
   ): Promise<KvAnswer> {
-    const { shedders, featureLevel } = this.#components
+    const { shedders } = this.#components
     const limits = limitsOf(options)
-    await featureLevel.require(FEEDS_LEVEL, limits, 'durable topics')
     const sharer = this.#components.identity.sharerOf({ ...options, namespace: command.namespace })
     const call = { requestId: requestIdOf(command, options), sharer, authorization }
     return await shedders.writes.run(() => this.#writer.submit({ command, ...more }, call, limits), sharer)
@@ -360,7 +357,6 @@ interface TransactionMessagesComponents {
   readonly durable: Pick<DurableTopics, 'has' | 'catchUp'>
   readonly access: Pick<TopicAccess, 'authorize' | 'check'>
   readonly quotas: Quotas
-  readonly featureLevel: Pick<FeatureLevel, 'require'>
   readonly logTime: Pick<LogTime, 'stamp'>
 }
 
@@ -381,7 +377,7 @@ export class TransactionMessages {
     namespace: string,
     options: CallOptions,
   ): Promise<{ readonly messages: StreamCommand; readonly needs: readonly Need[] }> {
-    const { access, featureLevel, durable, quotas } = this.#components
+    const { access, durable, quotas } = this.#components
     if (messages.length > transactionMessagesMax) {
       throw new DebrosError('PUBSUB_INVALID', `a transaction can have ${transactionMessagesMax} messages`)
     }
@@ -394,7 +390,6 @@ export class TransactionMessages {
       checkMessage(data)
       quotas.check(principal, namespace, [data])
     }
-    await featureLevel.require(FEEDS_LEVEL, limitsOf(options), 'messages in a transaction')
     const isUnknown = ({ topic }: TopicPost): boolean => !durable.has({ namespace, topic })
     // Catch up before rejecting a topic as not durable, because another node may have just made it durable.
     if (messages.some(isUnknown)) await durable.catchUp(options)

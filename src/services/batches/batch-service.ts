@@ -17,14 +17,7 @@ import {
   hasDraft,
   toStatement,
 } from '../../api/index.ts'
-import {
-  BATCH_LEVEL,
-  DEFAULT_NAMESPACE,
-  DebrosError,
-  hasErrorCode,
-  STORED_SETTINGS_LEVEL,
-  withinLimits,
-} from '../../base/index.ts'
+import { DEFAULT_NAMESPACE, DebrosError, hasErrorCode, withinLimits } from '../../base/index.ts'
 import {
   authorizationToWire,
   type CallerChecks,
@@ -75,7 +68,7 @@ export class Batches implements GuardedBatches {
   }
 
   run: GuardedBatches['run'] = async (batch, options) => {
-    const { database, featureLevel } = this.#components
+    const { database } = this.#components
     const sender = database.authorizeBatch(batch.steps, options)
     const read = this.#selects.run(batch, sender, options)
     if (read !== undefined) return await read
@@ -90,8 +83,7 @@ export class Batches implements GuardedBatches {
         if (!mayHaveWritten || !(cause instanceof DebrosError)) throw cause
         throw new DebrosError(cause.code, cause.message, { outcome: 'unknown', cause })
       })
-    const turnsKeysOff = batch.state?.settings.foreign_keys === 1 && state.settings.foreign_keys === 0
-    const safeDrops = turnsKeysOff && featureLevel.inForce >= STORED_SETTINGS_LEVEL
+    const safeDrops = batch.state?.settings.foreign_keys === 1 && state.settings.foreign_keys === 0
     const ownsKeys = setsKeys || batch.state?.settings.owns_keys === 1
     return { ...response, state: withoutMarks(state, ownsKeys), ...(safeDrops && { safeDrops }) }
   }
@@ -176,7 +168,7 @@ export class Batches implements GuardedBatches {
       mayWrite,
       client,
       timeoutMs,
-      ...authorizationToWire(readingDraft(caller), { identity, featureLevel: { inForce: BATCH_LEVEL } }),
+      ...authorizationToWire(readingDraft(caller), identity),
     }
     return await rpc
       .call(member, METHOD, TransactionCall.encode({ ...call, ...head }), limits)

@@ -3,7 +3,7 @@
 import { hash } from 'node:crypto'
 import { ownerName } from '../../api/access/index.ts'
 import type { CallOptions, RequestOptions, TransactionHandle } from '../../api/index.ts'
-import { DETERMINISM_LEVEL, DebrosError } from '../../base/index.ts'
+import { DebrosError } from '../../base/index.ts'
 import { freshRequestId, limitsOf, namedRequestId } from '../../cluster/index.ts'
 import { markRequest, onlyReads, setsPragma } from '../../sql/index.ts'
 import type { SessionState, SqlBatch } from '../../sql/portable/index.ts'
@@ -26,7 +26,6 @@ export class MarkedClients {
   identify(caller: BatchCaller, name: string | undefined): BatchCaller {
     const { namespace, principal, mayWrite, restricted } = caller
     if (name === undefined || !mayWrite || restricted !== undefined) return caller
-    if (this.#components.featureLevel.inForce < DETERMINISM_LEVEL) return caller
     const client = hash('sha256', JSON.stringify([namespace, ownerName(principal), name]), 'base64url')
     return { ...caller, client: client.slice(0, CLIENT_CHARS) }
   }

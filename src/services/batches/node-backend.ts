@@ -2,7 +2,7 @@
 
 import { type Authorization, ownerName, reauthorized } from '../../api/access/index.ts'
 import type { Identity, Quotas } from '../../auth/index.ts'
-import { BATCH_LEVEL, DebrosError } from '../../base/index.ts'
+import { DebrosError } from '../../base/index.ts'
 import {
   authorizationOf,
   type FeatureLevel,
@@ -66,14 +66,13 @@ export function nodeBackend(components: BackendComponents): BatchBackend {
       await database.readIndex(call.namespace, call.left())
       return await run('query', { ...batch, state: await withMarks(batch.state, call) }, call, requestId)
     },
-    async admit({ principal, namespace, restricted, left }) {
+    async admit({ principal, namespace, restricted }) {
       if ((restricted ?? identity.logins.publicCaller(principal, namespace)) !== undefined) {
         const message =
           'restricted callers and end users without a grant cannot leave a transaction open, because it blocks ' +
           'other writers; send BEGIN, the statements and COMMIT or ROLLBACK in one batch'
         throw new DebrosError('SQL_REFUSED', message)
       }
-      if (featureLevel.inForce < BATCH_LEVEL) await featureLevel.require(BATCH_LEVEL, left())
       const caller = `${namespace} ${ownerName(principal) ?? ''}`
       return { ...identity.tenants.holderOf(principal, namespace), caller }
     },

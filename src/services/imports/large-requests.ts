@@ -141,7 +141,7 @@ export class LargeRequests {
       bytes += part.length
       await setImmediate()
     }
-    const needsPieces = bytes > this.#roomBytes || (hasMany(request.statements) && this.#steps.takeRequests)
+    const needsPieces = bytes > this.#roomBytes || hasMany(request.statements)
     if (!needsPieces) return []
     const pieces: Uint8Array[] = []
     const pieceBytes = Math.min(LOAD_PIECE_BYTES, Math.floor(this.#roomBytes / 2))

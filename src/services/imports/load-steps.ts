@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { type Authorization, isBound, OWN_WORK } from '../../api/access/index.ts'
 import { type DatabaseResponse, MODES, modeFromWire } from '../../api/index.ts'
 import type { Identity, Payer, Quotas } from '../../auth/index.ts'
-import { Backoff, checkNamespace, DebrosError, FIRST_LEVEL, SPLIT_REQUESTS_LEVEL } from '../../base/index.ts'
+import { Backoff, checkNamespace, DebrosError, FIRST_LEVEL } from '../../base/index.ts'
 import { randomUint32 } from '../../base/system/index.ts'
 import {
   type CallerChecks,
@@ -45,7 +45,7 @@ const BRANCH = { permissions: ['all'], what: 'copy a database' } as const
 
 export interface LoadStepsComponents extends CallerChecks, ProposerComponents {
   readonly identity: CallerChecks['identity'] & ProposerComponents['identity'] & Pick<Identity, 'tenants'>
-  readonly featureLevel: Pick<FeatureLevel, 'inForce' | 'require'>
+  readonly featureLevel: FeatureLevel
   readonly quotas: Quotas
 }
 
@@ -100,11 +100,6 @@ export class LoadSteps {
     })
   }
 
-  /** Whether every member supports SQL requests that are split across log entries. */
-  get takeRequests(): boolean {
-    return this.#components.featureLevel.inForce >= SPLIT_REQUESTS_LEVEL
-  }
-
   /** Stages one chunk, and returns the reason if it was rejected. An import's first chunk waits for a free staging slot. */
   async stage(
     step: Extract<Step, { step: 'stage' }>,
@@ -124,7 +119,6 @@ export class LoadSteps {
     const { consensus } = this.#components
     const { principal, needs, requestMode, payer, sharer, requestId = freshRequestId() } = options
     const { since = sinceFirst(() => consensus.commitIndex) } = options
-    await this.#requireLevel(options, limits)
     const call = { requestId, since, sharer, authorization: { principal, needs } }
     const pauses = new Pauses(limits)
     for (;;) {
@@ -144,23 +138,13 @@ export class LoadSteps {
     this.send({ ...load, step: 'abort' }, own, { timeoutMs: ABORT_TIMEOUT_MS }).catch(() => {})
   }
 
-  /**
-   * If the step belongs to a request that is split across log entries, waits until the cluster's feature level supports
-   * such requests, so that older members never receive one.
-   */
-  async #requireLevel({ requestMode }: Pick<StepOptions, 'requestMode'>, limits: CallLimits): Promise<void> {
-    if (requestMode === undefined) return
-    await this.#components.featureLevel.require(SPLIT_REQUESTS_LEVEL, limits, 'requests of this size')
-  }
-
   async #propose(
-    { step, requestMode, payer }: StepRequest,
+    { step, payer }: StepRequest,
     name: RequestName,
     limits: CallLimits,
     { log }: LeaderCall,
   ): Promise<DatabaseResponse> {
     const { featureLevel, identity, quotas } = this.#components
-    await this.#requireLevel({ requestMode }, limits)
     const timeMs = Date.now()
     const load = completed(step, { timeMs, seed: randomUint32(), featureLevel: featureLevel.inForce })
     const request = step.step === 'commit' ? { ...name, timeMs } : undefined

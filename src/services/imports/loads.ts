@@ -13,13 +13,11 @@ import {
   DebrosError,
   type DebrosErrorOptions,
   errorMessage,
-  SQLITE_BUILD_LEVEL,
 } from '../../base/index.ts'
 import {
   type CallLimits,
   type Consensus,
   callAborted,
-  type FeatureLevel,
   freshRequestId,
   limitsOf,
   principalIn,
@@ -42,7 +40,6 @@ export interface LoadsComponents {
   readonly consensus: Consensus
   readonly scratches: Scratches
   readonly counters: Counters
-  readonly featureLevel: Pick<FeatureLevel, 'require'>
 }
 
 /** One import in progress. */
@@ -92,7 +89,6 @@ export class Loads {
   async branch(from: string, to: string, { replace = false, ...options }: BranchOptions): Promise<void> {
     const load = loadOf({ ...options, namespace: to })
     if (checkNamespace(from) === load.namespace) throw branchRefused(`${from} would be a branch of itself`)
-    await this.#components.featureLevel.require(SQLITE_BUILD_LEVEL, load.limits, 'database branches')
     const data = encodeBranch({ from, replace })
     const { loadId, namespace } = load
     const step = { step: 'commit', loadId, namespace, offset: 0, data, content: 'branch' } as const

@@ -13,7 +13,7 @@ import {
   toStatements,
 } from '../../api/index.ts'
 import type { Quotas } from '../../auth/index.ts'
-import { BATCH_LEVEL, DEFAULT_NAMESPACE, decodeText } from '../../base/index.ts'
+import { DEFAULT_NAMESPACE, decodeText } from '../../base/index.ts'
 import {
   type Consensus,
   checkRestricted,
@@ -96,6 +96,7 @@ export class Inspection implements InspectionService {
 
   async #dryRun(namespace: string, ...[transactions, options]: Parameters<InspectionService['dryRun']>) {
     const { database, featureLevel, quotas, sql, timeLimits } = this.#components
+    await featureLevel.untilServed(limitsOf(options))
     const databaseBytesMax = await quotas.databaseBytesMax(namespace)
     const commands = transactions.map(({ caller, statements: inputs }) => {
       database.authorizeBatch(inputs, { ...options, caller, allRows: true, mustWrite: true })
@@ -109,7 +110,6 @@ export class Inspection implements InspectionService {
         ...timeLimits.ofWrite({ namespace, mode: 'request', caller }),
       }
     })
-    await featureLevel.require(BATCH_LEVEL, limitsOf(options))
     await database.readIndex(namespace, limitsOf(options))
     const draft = await sql.draft(namespace, { state: NEW_SESSION, limits: {} })
     options.signal?.addEventListener('abort', draft.close)

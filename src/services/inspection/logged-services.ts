@@ -9,6 +9,7 @@ import {
 } from '../../api/index.ts'
 import { DEFAULT_NAMESPACE, DebrosError } from '../../base/index.ts'
 import { PROBE_COMMENT } from '../../sql/portable/index.ts'
+import { withMethods } from '../with-methods.ts'
 import type { FailureLog, ObservedRequest } from './failure-log.ts'
 
 const SLOW_MS = 250
@@ -58,17 +59,6 @@ export function loggedServices(services: LoggedServices, log: FailureLog, decide
     return [name, withMethods(service, Object.fromEntries(wrapped))]
   })
   return Object.fromEntries(entries)
-}
-
-/** Returns the service with some of its methods replaced. */
-export function withMethods<Service extends object>(service: Service, methods: Partial<Service>): Service {
-  const replaced = new Map<PropertyKey, unknown>(Object.entries(methods))
-  const original = (key: PropertyKey): unknown => {
-    const member = Reflect.get(service, key)
-    // Methods with private fields need the service itself as `this`.
-    return typeof member === 'function' ? member.bind(service) : member
-  }
-  return new Proxy(service, { get: (_, key) => replaced.get(key) ?? original(key) })
 }
 
 function observe(response: Promise<unknown>, report: Report): Promise<unknown> {

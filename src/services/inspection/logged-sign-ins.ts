@@ -9,8 +9,8 @@ import {
 import type { EndUsers, Identity } from '../../auth/index.ts'
 import { DEFAULT_NAMESPACE, DebrosError } from '../../base/index.ts'
 import { visitedNamespace } from '../../sql/portable/index.ts'
+import { withMethods } from '../with-methods.ts'
 import type { FailureLog } from './failure-log.ts'
-import { withMethods } from './logged-services.ts'
 
 type SignInServices = Pick<NodeServices, 'identity' | 'login'>
 

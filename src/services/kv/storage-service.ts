@@ -46,6 +46,7 @@ import {
   type LogTime,
   limitsOf,
   namedRequestId,
+  notLeader,
   Proposer,
   type ProposerComponents,
   principalIn,
@@ -91,7 +92,7 @@ interface KvServiceComponents extends ProposerComponents {
     Decider &
     Pick<Identity, 'sharerOf' | 'holderOf' | 'admit' | 'watch' | 'watchRight'>
   readonly shedders: LoadShedders
-  readonly featureLevel: Pick<FeatureLevel, 'inForce' | 'require'>
+  readonly featureLevel: Pick<FeatureLevel, 'inForce' | 'isServed' | 'untilServed' | 'require'>
   readonly logTime: Pick<LogTime, 'stamp'>
   readonly followed: Pick<KeyFeeds, 'watch'>
   readonly quotas: Quotas
@@ -234,7 +235,8 @@ export class KvService implements GuardedStorage {
     const write = { namespace, operations, payer: quotas.check(options.principal, namespace, values) }
     const limits = limitsOf(options)
     const needed = requirementOf(operations)
-    if (needed !== undefined) await featureLevel.require(needed.featureLevel, limits, needed.what)
+    if (needed !== undefined && needed.featureLevel > featureLevel.inForce)
+      await featureLevel.require(needed.featureLevel, limits, needed.what)
     const sharer = this.#components.identity.sharerOf(options)
     const call = { requestId: requestIdOf(command, options), sharer, authorization }
     const result = await shedders.writes.run(() => this.#proposer.submit(write, call, limits), sharer)
@@ -342,7 +344,7 @@ export class KvService implements GuardedStorage {
     const { timeoutMs, signal } = limits
     const request = KvReadRequest.encode({
       namespace,
-      ...authorizationToWire(read.authorization, this.#components),
+      ...authorizationToWire(read.authorization, this.#components.identity),
       ...('list' in read ? { list: listToWire(read.list) } : { get: read.get }),
     })
     const options = { timeoutMs, signal }
@@ -357,6 +359,7 @@ export class KvService implements GuardedStorage {
   }
 
   async #readAsLeader(bytes: Uint8Array, limits: CallLimits): Promise<Uint8Array> {
+    if (!this.#components.featureLevel.isServed) throw notLeader()
     await untilLeading(this.#components.consensus, limits)
     const { namespace, get, list, ...caller } = KvReadRequest.decode(bytes)
     checkNamespace(namespace)

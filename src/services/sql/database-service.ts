@@ -28,18 +28,7 @@ import {
   type WriteOptions,
 } from '../../api/index.ts'
 import type { Identity } from '../../auth/index.ts'
-import {
-  BATCH_LEVEL,
-  type Counters,
-  checkNamespace,
-  countdown,
-  DEFAULT_NAMESPACE,
-  DebrosError,
-  OFFLINE_SYNC_LEVEL,
-  RESTRICTED_CALLERS_LEVEL,
-  ROW_SECURITY_LEVEL,
-  SESSION_LEVEL,
-} from '../../base/index.ts'
+import { type Counters, checkNamespace, countdown, DEFAULT_NAMESPACE, DebrosError } from '../../base/index.ts'
 import {
   authorizationOf,
   type CallLimits,
@@ -87,13 +76,7 @@ import type { FollowerReads } from './follower-reads.ts'
 import { LocalReads } from './local-reads.ts'
 import type { LeftOutComponents } from './namespace-contents.ts'
 import { ReadRouting, readingOf } from './read-routing.ts'
-import {
-  classified,
-  type LeaderRequest,
-  needsSessions,
-  SqlLeader,
-  type SqlLeaderComponents,
-} from './sql-leader.ts'
+import { classified, type LeaderRequest, SqlLeader, type SqlLeaderComponents } from './sql-leader.ts'
 import type { TimeLimits } from './time-limits.ts'
 
 interface SqlServiceComponents extends SqlLeaderComponents, Omit<ProposerComponents, 'featureLevel'> {
@@ -187,7 +170,6 @@ export class SqlService implements GuardedDatabase {
     let prepared = this.#prepare('execute', statements, options)
     if (options.messages) prepared = await this.#withMessages(prepared, options)
     const { request } = prepared
-    if (request.caller) await this.#untilRowSecurity(prepared, options)
     if (request.caller === undefined || !(await this.#onlyReads(prepared, options))) {
       return counted(prepared, options, await this.#throughLog(prepared, limitsOf(options)))
     }
@@ -198,7 +180,6 @@ export class SqlService implements GuardedDatabase {
 
   async query(statements: readonly StatementInput[], options: SqlOptions): Promise<DatabaseResponse> {
     const prepared = this.#prepare('query', statements, options)
-    if (prepared.request.caller) await this.#untilRowSecurity(prepared, options)
     return counted(prepared, options, await this.#read(prepared, options))
   }
 
@@ -210,7 +191,6 @@ export class SqlService implements GuardedDatabase {
     const access = this.#authorize('query', options)
     this.admit('read')
     const prepared = this.#prepare('query', [statementOf(statement, parameters)], options, access)
-    await this.#untilRowSecurity(prepared, options)
     const level = this.#reads.effectiveLevel(options.level, prepared.request.caller)
     if (level !== 'strong') {
       yield* this.#reads.stream(readingOf(prepared), level, options)
@@ -226,10 +206,7 @@ export class SqlService implements GuardedDatabase {
     const access = this.#authorize('query', given)
     // Default to linearizable, which reads locally. At level `weak`, the leader would read every file and send it here.
     const options = { ...given, level: given.level ?? 'linearizable' }
-    const read = async (prepared: Prepared): Promise<DatabaseResponse> => {
-      await this.#untilRowSecurity(prepared, options)
-      return await this.#read(prepared, options)
-    }
+    const read = (prepared: Prepared) => this.#read(prepared, options)
     return await readFile(request, {
       asCaller: (query) => read(this.#prepare('query', [query], options, access)),
       inCatalog: (query) =>
@@ -254,7 +231,6 @@ export class SqlService implements GuardedDatabase {
 
   async request(inputs: readonly StatementInput[], options: SqlOptions): Promise<DatabaseResponse> {
     const prepared = await this.#withMessages(this.#prepare('request', inputs, options), options)
-    await this.#untilRowSecurity(prepared, options)
     const remaining = countdown(limitsOf(options))
     const asRead = { ...prepared, request: { ...prepared.request, mode: 'query' as const } }
     // Classifying takes a round trip to a reader thread. Statements that succeed as a read need none.
@@ -317,14 +293,11 @@ export class SqlService implements GuardedDatabase {
     requestId: string,
     limits: CallLimits,
   ): Promise<readonly SqlResult[]> {
-    const { featureLevel } = this.#components
     const { mode } = content
     const request = { ...content, namespace, caller, transaction: false }
-    const rest = { principal, right, requestId, asked: mode, executionTimeoutMs: 0, usesSession: false }
+    const rest = { principal, right, requestId, asked: mode, executionTimeoutMs: 0 }
     const prepared = classified(this.#components, { request, ...rest })
-    await this.#untilRowSecurity(prepared, limits)
     if (mode === 'query') return (await this.#read(prepared, { ...limits, level: 'linearizable' })).results
-    if (featureLevel.inForce < BATCH_LEVEL) await featureLevel.require(BATCH_LEVEL, limits)
     return (await this.#throughLog(prepared, limits, isCommit)).results
   }
 
@@ -338,10 +311,8 @@ export class SqlService implements GuardedDatabase {
     const access = this.#authorize('execute', given)
     const options = { ...given, caller: callerFor(access, given), right: rightFor(access) }
     const remaining = countdown(limitsOf(options))
-    const { featureLevel, failureLog } = this.#components
+    const { failureLog } = this.#components
     const first = classified(this.#components, prepareDeviceWrites(writes, options))
-    if (featureLevel.inForce < OFFLINE_SYNC_LEVEL) await featureLevel.require(OFFLINE_SYNC_LEVEL, remaining())
-    await this.#untilRowSecurity(first, options)
     const countMax = deviceWritesMax(this.#init.timeLimits.ofWrite(first.request))
     for (let rest = writes, count = countMax; ; ) {
       const prepared = classified(
@@ -574,32 +545,15 @@ export class SqlService implements GuardedDatabase {
     limits: CallLimits,
     since?: ReturnType<typeof sinceFirst>,
   ): Promise<DatabaseResponse> {
-    const { requestId, asked, executionTimeoutMs, usesSession, messages } = prepared
-    const { featureLevel } = this.#components
+    const { requestId, asked, executionTimeoutMs, messages } = prepared
     // Preparing the request may have changed its mode, but that matters only if the request goes through the log.
     // Otherwise, restore the mode that the caller asked for.
     const request = logged ? prepared.request : { ...prepared.request, mode: asked }
     const kind = !logged || request.mode === 'query' ? 'read' : 'write'
     const authorization = authorizationOf(prepared, kind)
-    const write = { request, logged, executionTimeoutMs, usesSession, messages }
+    const write = { request, logged, executionTimeoutMs, messages }
     const sharer = this.#sharerOf(prepared)
-    const send = () => this.#proposer.submit(write, { requestId, since, authorization, kind, sharer }, limits)
-    // If the statements share session state, require the feature level for that before forwarding them. An older leader
-    // would run each statement separately.
-    return logged && needsSessions(featureLevel, prepared)
-      ? featureLevel.require(SESSION_LEVEL, limits).then(send)
-      : send()
-  }
-
-  /**
-   * For a restricted caller, waits until the cluster's feature level supports row-level security, because older members
-   * would not enforce it.
-   */
-  async #untilRowSecurity({ request }: Pick<Prepared, 'request'>, options: CallOptions): Promise<void> {
-    const { featureLevel } = this.#components
-    if (request.caller === undefined) return
-    const needed = request.caller.id === undefined ? ROW_SECURITY_LEVEL : RESTRICTED_CALLERS_LEVEL
-    if (featureLevel.inForce < needed) await featureLevel.require(needed, limitsOf(options))
+    return this.#proposer.submit(write, { requestId, since, authorization, kind, sharer }, limits)
   }
 }
 

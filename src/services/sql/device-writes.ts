@@ -59,7 +59,6 @@ export function prepareDeviceWrites(
     right,
     requestId: freshRequestId(),
     executionTimeoutMs: 0,
-    usesSession: false,
   }
 }
 

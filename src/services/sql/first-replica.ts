@@ -3,7 +3,7 @@
  * offline as soon as it has a table, so the record must begin before the first download, and not with the first upload.
  */
 import type { CallOptions } from '../../api/index.ts'
-import { DEFAULT_NAMESPACE, DETERMINISM_LEVEL, DebrosError } from '../../base/index.ts'
+import { DEFAULT_NAMESPACE, DebrosError } from '../../base/index.ts'
 import { principalIn } from '../../cluster/index.ts'
 import { DEVICE_SEED_BYTES, DEVICES_TABLE, type SqlMachine } from '../../sql/index.ts'
 import type { SqlService } from './database-service.ts'
@@ -11,7 +11,6 @@ import type { SqlService } from './database-service.ts'
 interface FirstReplicaComponents {
   readonly sql: Pick<SqlMachine, 'queryAt'>
   readonly database: Pick<SqlService, 'writeFromDevice'>
-  readonly featureLevel: { readonly inForce: number }
 }
 
 /** Registers a placeholder. Under its own id, a client whose record was lost could apply its writes twice. */
@@ -25,10 +24,9 @@ const IS_DUE = `SELECT 1 FROM sqlite_schema WHERE type = 'table' GROUP BY type H
 
 /** Returns whether the database may have changed. */
 export async function beginColumnHistory(
-  { sql, database, featureLevel }: FirstReplicaComponents,
+  { sql, database }: FirstReplicaComponents,
   options: CallOptions,
 ): Promise<boolean> {
-  if (featureLevel.inForce < DETERMINISM_LEVEL) return false
   const { results } = await sql.queryAt(options.namespace ?? DEFAULT_NAMESPACE, [
     { sql: IS_DUE, positional: [], named: {} },
   ])

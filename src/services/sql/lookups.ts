@@ -12,7 +12,6 @@ import {
   WALLETS_SHARE,
 } from '../../api/index.ts'
 import type { Identity, Tenant } from '../../auth/index.ts'
-import { ROW_SECURITY_LEVEL } from '../../base/index.ts'
 import {
   type Admission,
   type Consensus,
@@ -92,9 +91,10 @@ export class Lookups implements LookupService {
     }
   }
 
-  /** Waits until the local state is fresh enough. Resolves with false if the reads should be forwarded to the leader. */
+  /** Waits until the local state is fresh enough. Resolves with false if the reads should go to the main thread. */
   async #untilFresh({ level, namespace, approvals }: LookupRequest): Promise<boolean> {
-    const { consensus, followerReads, router } = this.#components
+    const { consensus, featureLevel, followerReads, router } = this.#components
+    if (!featureLevel.isServed) return false
     const limits = { timeoutMs: LOOKUP_WAIT_MS }
     const scope = namespace === undefined ? undefined : sqlScope(namespace)
     // Call `resume` even if the node can already serve reads, for its side effect. A follower may delay applying
@@ -122,11 +122,10 @@ export class Lookups implements LookupService {
   }
 
   #admitOne(namespace: string, caller: LookupCaller): LookupGrant['admitted'][number] {
-    const { featureLevel, identity } = this.#components
+    const { identity } = this.#components
     const { tenants } = identity
     const principal = caller !== undefined && 'kind' in caller ? caller : ANONYMOUS
     const restricted = caller !== undefined && !('kind' in caller) && caller
-    if (restricted && featureLevel.inForce < ROW_SECURITY_LEVEL) return undefined
     if (!allowsBudget(tenants.of(principal, namespace, restricted))) return undefined
     // Under contention, untrusted callers are limited to their fair share, which only the reader pool enforces.
     const holder = tenants.holderOf(principal, namespace, restricted)

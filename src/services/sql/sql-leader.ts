@@ -8,13 +8,7 @@ import {
   type SqlRequest,
 } from '../../api/index.ts'
 import { type Identity, payerFor, type Quotas } from '../../auth/index.ts'
-import {
-  checkNamespace,
-  DebrosError,
-  SESSION_LEVEL,
-  TENANT_LEVEL,
-  WRITE_EFFECTS_LEVEL,
-} from '../../base/index.ts'
+import { checkNamespace, DebrosError } from '../../base/index.ts'
 import { randomUint32 } from '../../base/system/index.ts'
 import {
   type CallerChecks,
@@ -41,13 +35,7 @@ import {
   type WriteHead,
 } from '../../cluster/index.ts'
 import type { TransactionMessages } from '../../pubsub/index.ts'
-import {
-  encodeSqlEntry,
-  inspectRequest,
-  SHARE_WORK_MIN,
-  type SqlMachine,
-  type SqlResult,
-} from '../../sql/index.ts'
+import { encodeSqlEntry, SHARE_WORK_MIN, type SqlMachine, type SqlResult } from '../../sql/index.ts'
 import { DatabaseRequest as WireRequest } from '../../wire/index.ts'
 import type { LocalReads } from './local-reads.ts'
 import type { TimeLimits } from './time-limits.ts'
@@ -99,16 +87,12 @@ export class SqlLeader implements LeaderHandler<LeaderRequest, DatabaseResponse>
     if (!submitted.logged || request.mode === 'query') return await this.#read(submitted, since, limits, call)
     const { featureLevel, sql, quotas, messages: outbox } = this.#components
     const { timeLimits, servedBy } = this.#init
-    if (needsSessions(featureLevel, submitted)) await featureLevel.require(SESSION_LEVEL, limits)
-    // If the level does not rise after all, the write runs at the first level.
-    else if (featureLevel.isAboutToRise) await featureLevel.require(SESSION_LEVEL, limits).catch(() => {})
     const timeMs = Date.now()
     const limited = timeLimits.ofWrite(request)
     const trial = limits.isTrial === true && trialOf(request, limited.stepsMax)
-    const level = featureLevel.inForce
     // A literal that begins with a spread and adds properties takes V8's slow path.
-    const stamp = { featureLevel: level, timeMs, seed: randomUint32() }
-    const command = Object.assign({}, atLevel(request, level), limited, trial, stamp)
+    const stamp = { featureLevel: featureLevel.inForce, timeMs, seed: randomUint32() }
+    const command = Object.assign({}, request, limited, trial, stamp)
     const payer = request.isMaintenance ? undefined : payerFor(request.caller ?? request.publicCaller)
     const { usage } = this.#components.identity.tenants
     let applyMs = 0
@@ -174,14 +158,12 @@ export class SqlLeader implements LeaderHandler<LeaderRequest, DatabaseResponse>
     const { permissions, what } = NEEDED[request.mode]
     await checkClient(this.#components, head, permissions, what)
     // The statements of sync clients and batches are validated when they are applied.
-    const usesSession =
-      (request.device ?? request.batch) === undefined && inspect(request.statements).usesSession
+    if ((request.device ?? request.batch) === undefined) inspect(request.statements)
     const messages = wireMessages && streamsFromWire(wireMessages)
     const write = {
       request,
       logged,
       executionTimeoutMs,
-      usesSession,
       messages,
       principal: isMaintenance ? MAINTAINER : principalFromWire(head),
     }
@@ -191,9 +173,7 @@ export class SqlLeader implements LeaderHandler<LeaderRequest, DatabaseResponse>
   /** The admission cost of a write. Reads have no cost, because even a strong read logs only a marker entry. */
   cost({ logged, request }: LeaderRequest): Cost | undefined {
     if (!logged || request.mode === 'query') return undefined
-    const workMs = WORK_MS.full
-    if (this.#components.featureLevel.inForce < TENANT_LEVEL) return { workMs }
-    return { workMs, trialMs: trialMsOf(request) }
+    return { workMs: WORK_MS.full, trialMs: trialMsOf(request) }
   }
 
   leased({ logged, request }: LeaderRequest): string | undefined {
@@ -226,13 +206,6 @@ export function classified<Write extends Pick<Prepared, 'request' | 'principal'>
   return publicCaller === undefined ? write : { ...write, request: { ...request, publicCaller } }
 }
 
-/** Strips the `effects` of offline writes below {@link WRITE_EFFECTS_LEVEL}, where replicas would ignore them anyway. */
-function atLevel(request: SqlRequest, level: number): SqlRequest {
-  const { device } = request
-  if (device === undefined || level >= WRITE_EFFECTS_LEVEL) return request
-  return { ...request, device: { ...device, writes: device.writes.map(({ effects: _, ...write }) => write) } }
-}
-
 /**
  * The fields that make a write a trial run: a first attempt with a tiny budget (see `admission.ts`). `stepsMax` is the
  * full budget, or 0 for unlimited.
@@ -253,15 +226,6 @@ function trialOf(request: SqlRequest, stepsMax = 0) {
 function trialMsOf({ device }: SqlRequest): number {
   if (device === undefined || device.writes.length === 1) return WORK_MS.trial
   return Math.min(WORK_MS.full, (device.writes.length * SHARE_WORK_MIN) / stepsIn(1))
-}
-
-/** Whether the request uses session state while the cluster's feature level is still too low to support it. */
-export function needsSessions(
-  featureLevel: FeatureLevel,
-  { request, usesSession }: Pick<Prepared, 'request' | 'usesSession'>,
-): boolean {
-  if (usesSession === false || featureLevel.inForce >= SESSION_LEVEL) return false
-  return usesSession === true || inspectRequest(request.statements, Infinity).usesSession === true
 }
 
 /** Throws `RPC_RESPONSE_TOO_LARGE` if a read's results are too large to forward. */

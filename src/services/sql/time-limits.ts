@@ -6,8 +6,8 @@
 import { NODE } from '../../api/access/index.ts'
 import { type LimitName, type SqlRequest, type StatementInput, WALLETS_SHARE } from '../../api/index.ts'
 import type { Identity, Tenant } from '../../auth/index.ts'
-import { detailsOf, type SqlFailure, SYSTEM_NAMESPACE, TENANT_LEVEL } from '../../base/index.ts'
-import { type FeatureLevel, stepsIn } from '../../cluster/index.ts'
+import { detailsOf, type SqlFailure, SYSTEM_NAMESPACE } from '../../base/index.ts'
+import { stepsIn } from '../../cluster/index.ts'
 import {
   LATE_FOREIGN_KEYS,
   LATE_FOREIGN_KEYS_ADVICE,
@@ -23,7 +23,6 @@ type Target = Pick<
 
 interface TimeLimitsComponents {
   readonly identity: Pick<Identity, 'tenants'>
-  readonly featureLevel: Pick<FeatureLevel, 'inForce'>
 }
 
 const SQLITE_TOOBIG = 18
@@ -49,7 +48,7 @@ export class TimeLimits {
     const stepsMax = this.#stepsOf(request, tenant)
     const valueBytesMax = tenant.limits[valueLimit(tenant)]
     const isLimited = isUntrusted(tenant) || (tenant.limits.writeTimeMs ?? valueBytesMax) !== undefined
-    if (!isLimited || this.#components.featureLevel.inForce < TENANT_LEVEL) return { stepsMax }
+    if (!isLimited) return { stepsMax }
     return { stepsMax: stepsMax || Number.MAX_SAFE_INTEGER, countsWork: true, valueBytesMax }
   }
 

@@ -76,7 +76,7 @@ export class SimulatedNode {
         route: ({ local }, limits) => local(limits),
       },
       rpc: { handle: () => {} },
-      featureLevel: { require: async () => {}, inForce: NEWEST_LEVEL },
+      featureLevel: { inForce: NEWEST_LEVEL },
       identity: {
         decide: (principal, right) => ({ allowed: principal.kind !== 'person' || right === 'rows' }),
         holderOf: (principal) => ({ share: clusterId, caller: principal.name }),

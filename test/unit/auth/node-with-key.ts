@@ -64,7 +64,7 @@ export async function nodeWithKey() {
     write: async () => [],
   }
   const identity = new Identity({
-    featureLevel: { inForce: 5 },
+    featureLevel: { inForce: 8, isServed: true, untilServed: () => undefined },
     system,
     consensus: {
       readable: true,

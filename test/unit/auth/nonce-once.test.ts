@@ -3,16 +3,14 @@ import { generateKeyPair } from 'jose'
 import { expect, test } from 'vitest'
 import type { SystemStatement } from '../../../src/auth/system-database.ts'
 import { WalletLogin } from '../../../src/auth/users/login.ts'
-import { NEWEST_LEVEL, SQLITE_BUILD_LEVEL } from '../../../src/base/index.ts'
 import { ethereumWallet } from '../../wallets.ts'
 
 const SIGNING_KEY = { id: 'gw-1', sign: (await generateKeyPair('RS256')).privateKey }
 const LOGGED_IN = { refreshToken: expect.any(String) }
 
-function componentsOf(inForce = NEWEST_LEVEL) {
+function componentsOf() {
   const used = new Set<unknown>()
   return {
-    featureLevel: { inForce },
     catchUp: { applied: async () => {} },
     secrets: {
       root: async () => 'secret',
@@ -48,18 +46,4 @@ test('login - of two uses of one signature at the same time, only the first coun
   const results = await Promise.allSettled(nodes.map((node) => node.verify(proof)))
   results.sort((a, b) => a.status.localeCompare(b.status)) // either may reach the log first
   expect(results).toMatchObject([{ value: LOGGED_IN }, { reason: { code: 'NONCE_INVALID' } }])
-})
-
-test('login - until an upgrade is final, members of the version before can finish it', async () => {
-  const site = { domain: 'app.example.org', uri: 'https://app.example.org' }
-  const { address: wallet, sign } = ethereumWallet()
-  const begin = async (inForce: number) => {
-    const login = new WalletLogin(componentsOf(inForce) as never)
-    const { nonce, message = '' } = await login.challenge({ wallet, site })
-    const proof = { wallet, nonce, signature: sign(message), site }
-    await expect(login.verify(proof)).resolves.toMatchObject(LOGGED_IN)
-    return nonce
-  }
-  expect(await begin(SQLITE_BUILD_LEVEL - 1)).toMatch(/^[0-9A-Za-z]{43}$/) // b52e9654 accepts nothing else
-  expect((await begin(SQLITE_BUILD_LEVEL)).length).toBeGreaterThan(43)
 })

@@ -8,8 +8,8 @@ import { DatabaseRequest, SqlMode } from '../../../src/wire/index.ts'
 
 type Serve = (bytes: Uint8Array, options: { signal: AbortSignal }) => Promise<Uint8Array>
 
-/** A leader whose members only know the first rules. Any proposal would be an error. */
-function mixed(): { database: SystemDatabase; serve: Serve } {
+/** A leader that is still at the first feature level. Any proposal would be an error. */
+function mixed(isServed = false): { database: SystemDatabase; serve: Serve } {
   let serve: Serve | undefined
   const components = {
     consensus: { commitIndex: 1, propose: () => expect.unreachable('an old member would get the entry') },
@@ -18,7 +18,8 @@ function mixed(): { database: SystemDatabase; serve: Serve } {
     rpc: { handle: (_method: string, _who: string, handler: Serve) => (serve = handler) },
     featureLevel: {
       inForce: 0,
-      require: async () => {
+      isServed,
+      untilServed: async () => {
         throw new DebrosError('CLUSTER_VERSION_MIXED', 'a member is old', { retryable: true })
       },
     },
@@ -50,6 +51,8 @@ test('system database - the leader checks that, too, and accepts writes for no o
       },
     })
   const signal = new AbortController().signal
-  await expect(serve(request('_system'), { signal })).rejects.toMatchObject({ code: 'CLUSTER_VERSION_MIXED' })
-  await expect(serve(request('default'), { signal })).rejects.toMatchObject({ code: 'REQUEST_INVALID' })
+  await expect(serve(request('_system'), { signal })).rejects.toMatchObject({ code: 'RAFT_NOT_LEADER' })
+  await expect(mixed(true).serve(request('default'), { signal })).rejects.toMatchObject({
+    code: 'REQUEST_INVALID',
+  })
 })

@@ -60,9 +60,6 @@ test('doctor - the age of the newest good backup of each kind, whichever node ma
   ])
   expect(backupNotes([member('a', {}, { backups: [backup()] })], NOW_MS)).toEqual([])
   expect(backupNotes([before], NOW_MS)).toEqual([expect.stringMatching(/^The last known good backup/)])
-  expect(backupNotes([member('a', {}, { backupMs: NOW_MS - HOUR_MS })], NOW_MS)).toEqual([
-    'The last automatic backup was made 1 hour ago',
-  ])
   expect(backupNotes([member('a')], NOW_MS)).toEqual([])
 })
 
@@ -137,7 +134,6 @@ test('doctor - an off-site archive that fails, is behind, or cannot be pruned', 
 
 test.each([
   [{ addressProblem: undefined }, /advertised address of a$/],
-  [{ diverged: undefined }, /consistency check of a$/],
   [{ disk: undefined }, /disk space of a$/],
   [{ clockErrorMs: 1_500 }, /clock of a$/],
   [{ scanIncomplete: true }, /^the rules/],

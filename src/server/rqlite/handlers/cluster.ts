@@ -77,6 +77,7 @@ async function check(context: RequestContext, node: HttpNode, lines: string[]): 
   const options = { signal, ...parameters.givenTimeout }
   // A node that is not a member will never become ready. Say so, so that callers stop waiting.
   if (cluster.detached !== undefined) return `not a member: ${cluster.detached.message}`
+  if (cluster.upgradeProblem !== undefined) return `store not ready: this node ${cluster.upgradeProblem}`
   // Skip the leader probe while this node is catching up. The RPC would queue behind log entries, and heartbeats
   // already show that the leader is alive.
   if (cluster.catchingUp) {

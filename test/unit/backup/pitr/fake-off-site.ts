@@ -35,7 +35,6 @@ export function copyOf(
       store: typeof store === 'string' ? new DirectoryStore(store) : store,
       isLeader: () => state.leads,
       confirmLead: async () => {},
-      mayUpgrade: () => true,
       lock: () => ({ passphrase: KEY }),
       logger: silentLogger,
       now: () => START_MS,

@@ -15,7 +15,7 @@ async function* encrypt(chunks: AsyncIterable<Uint8Array>) {
 }
 
 /** A cluster that keeps everything it is given, none of which can be compressed much. */
-function metered(mayUpgrade = true) {
+function metered() {
   const objects = new Map<string, { content: Buffer; version: string }>()
   const cost = { logBytes: 0, bytes: 0, puts: 0, reads: 0 }
   const store: ObjectStore = {
@@ -38,7 +38,7 @@ function metered(mayUpgrade = true) {
   let [nowMs, index] = [START_MS, 0]
   const now = () => nowMs
   const archive = archiveIn({ now })
-  const copy = copyOf(archive, store, { now, encrypt, mayUpgrade: () => mayUpgrade })
+  const copy = copyOf(archive, store, { now, encrypt })
   const state: Uint8Array[] = []
   archive.takeStates(async () => ({ index, chunks: Readable.from([...state]), release: () => {} }))
   const run = async (looks: number, { everyMs = 3_000, bytes = 0 }) => {
@@ -56,10 +56,10 @@ function metered(mayUpgrade = true) {
   return { store, objects, cost, run }
 }
 
-test.each([false, true])('archive copy - 0.8 MB in five minutes (finalized: %s)', async (isFinal) => {
-  const { cost, run } = metered(isFinal)
+test('archive copy - 0.8 MB in five minutes', async () => {
+  const { cost, run } = metered()
   await run(100, { bytes: 8_000 })
-  expect(cost.bytes).toBeLessThan((isFinal ? 1 : 3) * cost.logBytes)
+  expect(cost.bytes).toBeLessThan(cost.logBytes)
   expect(cost.puts).toBeLessThanOrEqual(2 * 100 + 1)
 })
 
@@ -95,7 +95,7 @@ test('archive copy - so does every upload once the catalog has the files of the 
   const catalog = new Catalog(store)
   await catalog.read(signal)
   const full = { id: 9, cluster: 'another', ancestors: [], sinceMs: 0, bases: [], logs }
-  await catalog.write([full, ...catalog.timelines], { mayUpgrade: true }, signal)
+  await catalog.write([full, ...catalog.timelines], signal)
   await run(255, { bytes: 600 })
   Object.assign(cost, { logBytes: 0, bytes: 0 })
   await run(256, { bytes: 600 })

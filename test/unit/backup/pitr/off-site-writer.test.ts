@@ -47,14 +47,21 @@ const filesIn = (directory: string, kind: string) =>
   readdirSync(directory).filter((name) => name.startsWith(kind))
 const timelinesIn = async (directory: string) => (await opened(directory)).timelines.map(({ id }) => id)
 
-describe.each([
-  ['before finalize', { mayUpgrade: () => false }],
-  ['after finalize', {}],
-])('archive copy, %s', { tags: 'ci' }, (_, level) => {
+/** Rewrites the catalog in the format of versions up to 0.1.0, which had no list object. */
+async function toVersion1(directory: string, without: readonly string[]) {
+  const catalog = new Catalog(new DirectoryStore(directory))
+  await catalog.read(new AbortController().signal)
+  const [timeline] = catalog.timelines
+  const logs = timeline.logs.map(({ parts, ...log }) => log)
+  const fields = Object.entries({ version: 1, ...timeline, logs }).filter(([name]) => !without.includes(name))
+  writeFileSync(join(directory, 'catalog.json'), JSON.stringify(Object.fromEntries(fields)))
+}
+
+describe('archive copy', { tags: 'ci' }, () => {
   test('grows with the archive, and the next leader continues it', async () => {
     const directory = temporary()
     const archive = nodeWith(entriesFrom(1, 5))
-    const copy = copyOf(archive, directory, level)
+    const copy = copyOf(archive, directory)
     await copy.look()
     archive.write([...entriesFrom(6, 7), noop(8, 2)])
     await copy.look()
@@ -62,7 +69,7 @@ describe.each([
     expect(await restored(directory, { index: 7 })).toEqual({ state: '', log: logOf(entriesFrom(1, 7)) })
 
     const all = [...entriesFrom(1, 7), noop(8, 2), ...entriesFrom(9, 9, { term: 2 })]
-    await copyOf(nodeWith(all), directory, level).look()
+    await copyOf(nodeWith(all), directory).look()
     expect(await restored(directory)).toEqual({ state: '', log: logOf(all) })
     expect(await timelinesIn(directory)).toEqual([1])
     for (const name of filesIn(directory, 'log'))
@@ -91,14 +98,14 @@ describe.each([
     ['a take-over', longer.slice(0, 2), { cluster: 'other' }],
   ])('%s starts a timeline, and the old one stays', async (_, entries, options) => {
     const directory = temporary()
-    await copyOf(nodeWith(old), directory, level).look()
+    await copyOf(nodeWith(old), directory).look()
     const archive = nodeWith(entries, options)
-    const copy = copyOf(archive, directory, { ...level, takeOver: 'c' })
+    const copy = copyOf(archive, directory, { takeOver: 'c' })
     await copy.look()
     const end = entries.at(-1)!.index
     // The next leader knows the new timeline although it has no entries yet.
     const more = entriesFrom(end + 1, end + 2, { sql: 'more' })
-    await copyOf(nodeWith([...entries, ...more], options), directory, level).look()
+    await copyOf(nodeWith([...entries, ...more], options), directory).look()
     expect(await timelinesIn(directory)).toEqual([1, 2])
     expect(await restored(directory)).toEqual({ state: `state ${end}`, log: logOf(more) })
     expect(await restored(directory, { timeline: 1 })).toEqual({ state: '', log: logOf(old) })
@@ -108,7 +115,7 @@ describe.each([
     const directory = temporary()
     const halves = ['a', 'b'].map((sql) => {
       const archive = nodeWith(entriesFrom(1, 3))
-      return { sql, archive, copy: copyOf(archive, directory, level) }
+      return { sql, archive, copy: copyOf(archive, directory) }
     })
     for (let index = 4; index <= 7; index++) {
       for (const { sql, archive, copy } of halves) {
@@ -127,16 +134,16 @@ describe.each([
     'a change of %s starts a timeline that the new key opens',
     async (kind) => {
       const directory = temporary()
-      await copyOf(nodeWith(entriesFrom(1, 5)), directory, level).look()
+      await copyOf(nodeWith(entriesFrom(1, 5)), directory).look()
       const key = kind === 'secret' ? 'another secret' : await generateIdentity()
       const lock = kind === 'secret' ? { passphrase: key } : { recipients: [await identityToRecipient(key)] }
       for (const end of [7, 8])
-        await copyOf(nodeWith(entriesFrom(1, end)), directory, { ...level, lock: () => lock }).look()
+        await copyOf(nodeWith(entriesFrom(1, end)), directory, { lock: () => lock }).look()
       expect(await restored(directory, { key })).toEqual({ state: 'state 7', log: logOf(entriesFrom(8, 8)) })
       expect(await restored(directory, { timeline: 1 })).toEqual({ state: '', log: logOf(entriesFrom(1, 5)) })
 
       // A voter that still has the old key is no rival.
-      const old = copyOf(nodeWith(entriesFrom(1, 9)), directory, level)
+      const old = copyOf(nodeWith(entriesFrom(1, 9)), directory)
       await old.look()
       expect(old.status?.problem).toBeUndefined()
       expect(await restored(directory)).toEqual({ state: '', log: logOf(entriesFrom(1, 9)) })
@@ -145,18 +152,18 @@ describe.each([
 
   test('the base snapshot of a diverged leader is replaced once, by a member that is not diverged', async () => {
     const directory = temporary()
-    await copyOf(nodeWith(entriesFrom(20, 22)), directory, level).look()
+    await copyOf(nodeWith(entriesFrom(20, 22)), directory).look()
     const diverged = () => ['n1', 'n2']
-    await copyOf(nodeWith(entriesFrom(20, 23)), directory, { ...level, diverged, selfId: 'n2' }).look()
+    await copyOf(nodeWith(entriesFrom(20, 23)), directory, { diverged, selfId: 'n2' }).look()
     expect((await restored(directory)).state).toBe('state 22')
     for (const end of [24, 25])
-      await copyOf(nodeWith(entriesFrom(20, end)), directory, { ...level, diverged, selfId: 'n3' }).look()
+      await copyOf(nodeWith(entriesFrom(20, end)), directory, { diverged, selfId: 'n3' }).look()
     expect(await restored(directory)).toEqual({ state: 'state 24', log: logOf(entriesFrom(25, 25)) })
   })
 
   test('an emptied destination is filled again, without any write', async () => {
     const directory = temporary()
-    const copy = copyOf(nodeWith(entriesFrom(1, 5)), directory, level)
+    const copy = copyOf(nodeWith(entriesFrom(1, 5)), directory)
     await copy.look()
     for (const name of readdirSync(directory)) rmSync(join(directory, name))
     await copy.look()
@@ -166,7 +173,7 @@ describe.each([
   test.each(['log', 'base', 'list'])('a missing %s file is made up for', async (kind) => {
     const directory = temporary()
     const archive = nodeWith(entriesFrom(20, 22))
-    const copy = copyOf(archive, directory, level)
+    const copy = copyOf(archive, directory)
     await copy.look()
     archive.write(entriesFrom(23, 24))
     await copy.look()
@@ -182,7 +189,7 @@ describe.each([
     const now = () => nowMs
     const local = temporary()
     const archive = nodeWith(entriesFrom(1, 5), { now, directory: local })
-    const copy = copyOf(archive, directory, { ...level, now })
+    const copy = copyOf(archive, directory, { now })
     const storedMs = new Map<string, number>()
     for (let day = 0; day <= 30; day++, nowMs += DAY_MS) {
       await archive.upkeep()
@@ -204,33 +211,13 @@ describe.each([
   })
 })
 
-test('archive copy - the new format is written only after finalize', async () => {
-  const directory = temporary()
-  let isFinal = false
-  const archive = nodeWith([])
-  const copy = copyOf(archive, directory, { mayUpgrade: () => isFinal })
-  for (const entry of entriesFrom(1, 6)) {
-    isFinal = entry.index > 3
-    archive.write([entry])
-    await copy.look()
-    const catalog = catalogIn(directory)
-    expect(catalog.version).toBe(isFinal ? 2 : 1)
-    if (isFinal) continue
-    expect(catalog).toMatchObject({ cluster: 'c', ancestors: [], bases: [] })
-    expect(catalog.logs.map(({ name }: { name: string }) => name)).toEqual(filesIn(directory, 'log'))
-  }
-  expect((await restored(directory)).log).toEqual(logOf(entriesFrom(1, 6)))
-})
-
 test.each([
   ['continued by the same history', entriesFrom(1, 7), [1]],
   ['not continued by another', entriesFrom(1, 7, { timeMs: START_MS }), [1, 2]],
 ])('archive copy - a catalog without timelines is %s', async (_, entries, timelines) => {
   const directory = temporary()
-  await copyOf(nodeWith(entriesFrom(1, 5)), directory, { mayUpgrade: () => false }).look()
-  const { version, cluster, ancestors, bases, logs } = catalogIn(directory)
-  delete logs[0].parts
-  writeFileSync(join(directory, 'catalog.json'), JSON.stringify({ version, cluster, ancestors, bases, logs }))
+  await copyOf(nodeWith(entriesFrom(1, 5)), directory).look()
+  await toVersion1(directory, ['id', 'keyId', 'mark', 'sinceMs'])
   await copyOf(nodeWith(entries), directory).look()
   expect(await timelinesIn(directory)).toEqual(timelines)
   expect(await restored(directory, { index: 4 })).toEqual({ state: '', log: logOf(entriesFrom(1, 4)) })
@@ -344,9 +331,8 @@ test('archive copy - a node whose own archive had another history starts a timel
 
 test('archive copy - a timeline whose key is not recorded gets a base snapshot, even after an interruption', async () => {
   const directory = temporary()
-  await copyOf(nodeWith(entriesFrom(1, 5)), directory, { mayUpgrade: () => false }).look()
-  const catalog = { ...catalogIn(directory), keyId: undefined }
-  writeFileSync(join(directory, 'catalog.json'), JSON.stringify(catalog))
+  await copyOf(nodeWith(entriesFrom(1, 5)), directory).look()
+  await toVersion1(directory, ['keyId'])
   const lock = () => ({ passphrase: 'new' })
   await copyOf(nodeWith(entriesFrom(1, 6)), directory, { lock }).stop()
   await copyOf(nodeWith(entriesFrom(1, 7)), directory, { lock }).look()
@@ -379,7 +365,7 @@ test('archive copy - archive_keep 0 deletes only after finalize, and if every vo
   const directory = temporary()
   const archive = nodeWith(entriesFrom(1, 5))
   await copyOf(archive, directory).look()
-  let state = { isFinal: true, found: {} as object | undefined }
+  let state = { found: {} as object | undefined }
   const checkups = async () =>
     [
       { id: 'n2', voter: true, found: state.found },
@@ -388,25 +374,36 @@ test('archive copy - archive_keep 0 deletes only after finalize, and if every vo
   const copy = copyOf(archive.about.cluster, directory, {
     keepMs: 0,
     checkups,
-    mayUpgrade: () => state.isFinal,
   })
-  for (const [isFinal, found, problem] of [
-    [true, { archive: {} }, 'do not respond: n2.'],
-    [true, undefined, 'do not respond: n2.'],
-    [false, {}, 'until the upgrade is finalized'],
+  for (const [found, problem] of [
+    [{ archive: {} }, 'do not respond: n2.'],
+    [undefined, 'do not respond: n2.'],
   ] as const) {
-    state = { isFinal, found }
+    state = { found }
     await copy.look()
     expect(copy.status?.problem).toContain(problem)
     expect((await restored(directory)).log).toHaveLength(5)
   }
-  state = { isFinal: true, found: {} }
+  state = { found: {} }
   await copy.look()
   expect([copy.status?.problem, filesIn(directory, 'log')]).toEqual([undefined, []])
 
-  state = { isFinal: true, found: { archive: {} } }
+  state = { found: { archive: {} } }
   for (let looks = 0; looks < 20; looks++) await copy.look()
   expect(copy.status?.problem).toContain('uploads nothing')
+})
+
+test('archive copy - a raise of the feature level is followed by a base snapshot', async () => {
+  const directory = temporary()
+  const archive = nodeWith(entriesFrom(1, 5))
+  let raisedAt = 0
+  const copy = copyOf(archive, directory, { raisedAt: () => raisedAt })
+  await copy.look()
+  archive.write(entriesFrom(6, 7))
+  raisedAt = 6
+  for (let looks = 0; looks < 3; looks++) await copy.look()
+  expect(await restored(directory)).toEqual({ state: 'state 7', log: [] })
+  expect(filesIn(directory, 'base')).toHaveLength(1)
 })
 
 test('archive copy - a time in the gap between two timelines needs --timeline', async () => {

@@ -17,7 +17,7 @@ import { NO_QUOTAS } from '../../auth/no-quotas.ts'
 
 const KEY = Uint8Array.of(1)
 const principal = { kind: 'key', id: 'ak_1' } as KeyPrincipal
-const caller = principalToWire(principal, { inForce: 7 })
+const caller = principalToWire(principal)
 const REACHED = 'the log or the store is reached'
 
 type Handler = (request: Uint8Array, context: { readonly signal: AbortSignal }) => Promise<Uint8Array>
@@ -32,6 +32,7 @@ function leader(isRevoked: boolean) {
   const components = {
     consensus: { isLeader: true, inherited: true, readable: true, propose: reached },
     admission: new Admission(),
+    featureLevel: { isServed: true },
     rpc: { handle: (method: string, _: string, handler: Handler) => handlers.set(method, handler) },
     quotas: NO_QUOTAS,
     kv: { get: reached, streams: {} },
@@ -103,7 +104,14 @@ function proposer({ beforeAppend = () => {}, beforeApply = () => {}, catchUp = a
     },
   }
   const router = { remoteLeader() {}, backOff: (_, error) => Promise.reject(error) }
-  const components = { consensus, identity, router, rpc: { handle() {} }, admission: new Admission() }
+  const components = {
+    consensus,
+    identity,
+    router,
+    featureLevel: { isServed: true },
+    rpc: { handle() {} },
+    admission: new Admission(),
+  }
   const runOnLeader = (_write, _name, limits, { log }) => log.propose(KEY, limits).then(() => limits)
   const writes = new Proposer(components as never, { runOnLeader } as never)
   const authorization = { principal, needs: [] }

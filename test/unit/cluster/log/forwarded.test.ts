@@ -34,15 +34,11 @@ function verdict(caller: PrincipalFields): string {
   }
 }
 
-const OLD = { inForce: 0 }
-const NEW = { inForce: 1 }
 const user = (username: string, password = 'right') => principalOf({ username, password })
 
-/** With a leader of this version, and with one that may only know passwords. */
-const verdicts = (principal: Principal) =>
-  [NEW, OLD].map((featureLevel) => verdict(principalToWire(principal, featureLevel)))
-const ALLOWED = ['allowed', 'allowed']
-const REFUSED = ['refused', 'refused']
+const verdicts = (principal: Principal) => verdict(principalToWire(principal))
+const ALLOWED = 'allowed'
+const REFUSED = 'refused'
 
 test('caller - needs every permission, and the correct password', () => {
   expect(verdicts(user('both'))).toEqual(ALLOWED)
@@ -56,10 +52,14 @@ test('caller - one without credentials is anonymous, not the node itself', () =>
   expect(verdicts(NODE)).toEqual(ALLOWED)
 })
 
-test('the password - is only sent while a member may know nothing else', () => {
-  expect(principalToWire(user('both'), OLD)).toEqual({ username: 'both', password: 'right' })
-  expect(principalToWire(ANONYMOUS, OLD)).toEqual({ username: '', password: '' })
-  const fields = principalToWire(user('both'), NEW)
+test('caller - a name and password, as 0.5.0 sends them during its replay, are checked', () => {
+  expect(verdict({ username: 'both', password: 'right' })).toBe(ALLOWED)
+  expect(verdict({ username: 'both', password: 'wrong' })).toBe(REFUSED)
+  expect(verdict({ username: '', password: '' })).toBe(REFUSED)
+})
+
+test('the password - is never sent', () => {
+  const fields = principalToWire(user('both'))
   expect(Object.keys(fields)).toEqual(['principal'])
   expect(Buffer.from(fields.principal as Uint8Array).includes('right')).toBe(false)
   expect(isSamePrincipal(principalFromWire(fields), user('both'))).toBe(true)
@@ -76,7 +76,7 @@ test('a person - arrives with the claims of the login', () => {
     providerRights: [],
     claims: { email: 'zoë@example.org', age: 7.5, email_verified: true },
   }
-  const received = principalFromWire(principalToWire(person, NEW))
+  const received = principalFromWire(principalToWire(person))
   expect(received).toEqual(person)
   expect(isSamePrincipal(received, person)).toBe(true)
   expect(isSamePrincipal({ ...person, claims: {} }, person)).toBe(false)

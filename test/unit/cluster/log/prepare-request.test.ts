@@ -20,13 +20,6 @@ describe('prepared requests', () => {
     expect(() => prepare('query', Array(50_001).fill('SELECT 1'), {})).toThrow('statements')
   })
 
-  test('session - is aware of requests that need one', () => {
-    const uses = (...statements: string[]) => prepare('execute', statements, {}).usesSession
-    expect(uses('INSERT INTO t VALUES (1)', 'SELECT CASE 1 WHEN 1 THEN 2 END')).toBe(false)
-    expect(uses('SELECT 1; begin; SELECT 2')).toBe(true)
-    expect(uses('CREATE TABLE "temp".x (y)')).toBe(true)
-  })
-
   test('session - settings with no statement after them are refused, unless they change nothing', () => {
     const on = ['PRAGMA busy_timeout = 1', 'PRAGMA foreign_keys = ON']
     expect(() => prepare('execute', on, {})).toThrow('database.foreign_keys: true')

@@ -41,7 +41,7 @@ function cluster() {
     )
     const writeLeases = new WriteLeases({ consensus, router, rpc }, TIMING.leaseMs)
     const proposer = new Proposer(
-      { consensus, router, rpc, admission: new Admission(), writeLeases, featureLevel: { inForce: 7 } },
+      { consensus, router, rpc, admission: new Admission(), writeLeases, featureLevel: { isServed: true } },
       {
         method: 'write',
         leased: ({ namespace }) => namespace,

@@ -18,7 +18,6 @@ test.each([0, 4, 5, 6, 33])(
       consensus: { propose },
       router: { route: ({ local }, limits) => local(limits) },
       rpc: { handle: () => {} },
-      featureLevel: { require: async () => {} },
     })
     await histories.changes('n').prepare({})
     await vi.advanceTimersByTimeAsync(minutes * MINUTE_MS)

@@ -17,12 +17,8 @@ function keptTopic(limits: { readonly count: number; readonly bytes: number; rea
     log: 'l',
     rpc: { handle: () => {} },
     kv: { streams: { read: async () => ({ limits }), has: () => true, size: () => 1 } },
-    featureLevel: {
-      require: async () => {
-        throw new DebrosError('RAFT_BUSY', REACHED_THE_LOG)
-      },
-    },
-    shedders: {},
+    identity: { sharerOf: () => undefined },
+    shedders: { writes: { run: () => Promise.reject(new DebrosError('RAFT_BUSY', REACHED_THE_LOG)) } },
   }
   const kept = new DurableTopics(components as never)
   kept.catchUp = async () => 0

@@ -22,12 +22,11 @@ interface Bench {
 }
 
 interface BenchInit {
-  readonly inForce?: number
   readonly may?: readonly Permission[]
   readonly propose?: (load: SqlLoad) => readonly SqlResult[]
 }
 
-function bench({ inForce = 1, may = [], propose = () => [] }: BenchInit = {}, entryBytesMax = 10_000): Bench {
+function bench({ may = [], propose = () => [] }: BenchInit = {}, entryBytesMax = 10_000): Bench {
   const log: SqlLoad[] = []
   let serve: Bench['serve'] | undefined
   const components = {
@@ -56,12 +55,7 @@ function bench({ inForce = 1, may = [], propose = () => [] }: BenchInit = {}, en
         serve = (bytes) => run(bytes, {})
       },
     },
-    featureLevel: {
-      inForce,
-      require: async (featureLevel: number) => {
-        if (featureLevel > inForce) throw new DebrosError('CLUSTER_VERSION_MIXED', 'not yet')
-      },
-    },
+    featureLevel: { inForce: 8, isServed: true },
     quotas: NO_QUOTAS,
     authorizer: { allows: (_: unknown, permission: Permission) => may.includes(permission) },
   }
@@ -112,29 +106,21 @@ describe('a large request', () => {
     expect(response).toMatchObject({ results: [], servedBy: 'n1' })
     expect(log.map(({ step }) => step)).toEqual(['stage', 'stage', 'stage', 'stage', 'commit'])
     for (const load of log)
-      expect(load).toMatchObject({ loadId: log[0]?.loadId, featureLevel: 1, namespace: 'n' })
+      expect(load).toMatchObject({ loadId: log[0]?.loadId, featureLevel: 8, namespace: 'n' })
     expect(log.at(-1)).toMatchObject({ content: 'request' })
   })
 
-  test('includes those with very many values, if every member knows pieces', async () => {
+  test('includes those with very many values', async () => {
     const statement = { ...stmt(''), positional: Array(50_000).fill(null) }
     const many = { ...request(0, 0), statements: [statement] }
-    for (const inForce of [0, 1]) {
-      const all = bench({ inForce }, 1_000_000)
-      expect(all.large.mayBeLarge(many)).toBe(true)
-      expect(await write(all, many)).toEqual(inForce === 0 ? undefined : expect.anything())
-    }
+    const all = bench({}, 1_000_000)
+    expect(all.large.mayBeLarge(many)).toBe(true)
+    expect(await write(all, many)).toEqual(expect.anything())
   })
 
   test('is left whole if it fits into an entry after all', async () => {
     const all = bench()
     expect(await write(all, request(1, 9_800))).toBeUndefined()
-    expect(all.log).toEqual([])
-  })
-
-  test('is not started while a member may not know such pieces', async () => {
-    const all = bench({ inForce: 0 })
-    await expect(write(all, request(20, 1_000))).rejects.toMatchObject({ code: 'CLUSTER_VERSION_MIXED' })
     expect(all.log).toEqual([])
   })
 

@@ -27,7 +27,7 @@ function loads(scratches: Scratches) {
     admission: new Admission(),
     identity: { tenants: { usage: { add: () => {} } } },
     rpc: { handle: () => {} },
-    featureLevel: { inForce: 1 },
+    featureLevel: { inForce: 8, isServed: true },
     quotas: NO_QUOTAS,
     scratches,
     counters: new Counters(),

@@ -29,6 +29,7 @@ function waitingLeader() {
       route: ({ local }: { local: (limits: object) => unknown }) => local(LIMITS),
     },
     admission: new Admission(),
+    featureLevel: { isServed: true },
     rpc: {
       handle: (
         method: string,

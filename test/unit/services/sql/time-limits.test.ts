@@ -10,15 +10,12 @@ const ENDED: SqlResult = { kind: 'error', message: 'execute timeout' }
 const EXPLAINED =
   "execute timeout: a write may take 400000000 of SQLite's instructions unless it asks for more with db_timeout (see database.write_timeout)"
 
-function timeLimits(
-  limits: NamespaceLimits = {},
-  { share = 'n', inForce = 5, writeTimeoutMs = 10_000 } = {},
-) {
+function timeLimits(limits: NamespaceLimits = {}, { share = 'n', writeTimeoutMs = 10_000 } = {}) {
   const tenants = {
     of: (_, namespace, caller) => ({ namespace, share, isRestricted: caller !== false, limits }),
     exceeded: (_, name) => new Error(name),
   }
-  return new TimeLimits({ identity: { tenants }, featureLevel: { inForce } }, writeTimeoutMs)
+  return new TimeLimits({ identity: { tenants } }, writeTimeoutMs)
 }
 
 describe('a trusted caller in a namespace without limits', () => {
@@ -57,12 +54,6 @@ describe('limits', () => {
     const capped = { stepsMax: 400_000_000, countsWork: true }
     expect(timeLimits().ofWrite({ ...RESTRICTED, stepsMax: HOUR })).toEqual(capped)
     expect(timeLimits({}, { share: '_wallets' }).ofWrite({ ...WRITE, stepsMax: HOUR })).toEqual(capped)
-  })
-
-  test('before feature level 5 - entries get no new fields', () => {
-    expect(timeLimits({}, { inForce: 4 }).ofWrite({ ...RESTRICTED, stepsMax: HOUR })).toEqual({
-      stepsMax: 400_000_000,
-    })
   })
 
   test.each<[NamespaceLimits, SqlRequest['stepsMax'], number, string]>([
