@@ -61,7 +61,7 @@ describe('a room', () => {
     await ofAnna.send('text', 'secret')
     expect(texts(await ofBert.read())).toEqual(['left'])
     await expect(ofBert.send('text', 'still here')).rejects.toThrow('by invitation')
-    await expect(ofBert.enter()).rejects.toThrow()
+    await expect(ofBert.enter()).rejects.toMatchObject({ code: 'NOT_ALLOWED' })
     expect(texts((await (await Room.open(initOf(log, bert))).history(2, 2)).items)).not.toContain('secret')
   })
 

@@ -256,7 +256,9 @@ describe('console grid', { tags: 'ci', timeout: 90_000 }, () => {
         { authorization: `Bearer ${text}` },
       )
       expect(response.status).toBe(403)
-      expect(await (await post('export', { sql: 'DELETE FROM orders', user })).json()).toHaveProperty('error')
+      expect(await (await post('export', { sql: 'DELETE FROM orders', user })).json()).toEqual({
+        error: 'attempt to change database via query operation',
+      })
     }
     await holds('SELECT count(*) FROM orders', [[250]])
   })

@@ -108,7 +108,9 @@ test('client keys - the secret of a key is in no file and no log of a node', asy
   const { id, text } = await operator.keys().issue({ name: 'till' })
   await cluster.client({ apiKey: text }).storage().put('a', 'b')
   const rotated = await operator.keys().rotate(id)
-  await expect(cluster.client({ apiKey: `${text.slice(0, 40)}wrong` }).connect()).rejects.toThrow()
+  await expect(cluster.client({ apiKey: `${text.slice(0, 40)}wrong` }).connect()).rejects.toMatchObject({
+    code: 'AUTH_INVALID',
+  })
   await cluster.nodes[0].node.cluster.snapshot()
   await cluster.close()
   const files = (await readdir(directory, { recursive: true, withFileTypes: true })).filter((file) =>

@@ -56,7 +56,9 @@ test('cluster backup - brings everything back into another cluster', { tags: 'ci
   expect(plain(after)).toHaveLength(3)
   const holder = await next.identity.authenticate({ kind: 'key', text }, '127.0.0.1')
   expect(holder).toMatchObject({ kind: 'key', id, rights: ['read'] })
-  await expect(next.identity.authenticate({ kind: 'key', text: revoked.text }, '127.0.0.1')).rejects.toThrow()
+  await expect(
+    next.identity.authenticate({ kind: 'key', text: revoked.text }, '127.0.0.1'),
+  ).rejects.toMatchObject({ code: 'AUTH_INVALID' })
   expect((await next.database.query(['SELECT * FROM own'], { namespace: 'mine' })).results[0]?.kind).toBe(
     'rows',
   )

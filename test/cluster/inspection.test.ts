@@ -105,14 +105,16 @@ test.each([
   ["SELECT * FROM search('tulip:x')", 'SELECT * FROM search(?)', expect.not.stringContaining('tulip')],
   ["SELECT json_extract('1', 'tulip')", 'SELECT json_extract(?, ?)', 'bad JSON path'],
 ])('request log - leaves out the values of %s', async (text, sql, reason) => {
-  await expect(cluster.client().database().query(text)).rejects.toThrow()
+  await expect(cluster.client().database().query(text)).rejects.toMatchObject({ code: 'SQL_FAILED' })
   expect(await requests()).toContainEqual(expect.objectContaining({ kind: 'failed', sql, reason }))
 })
 
 test('request log - has denied statements, keys and offline writes', async () => {
   const { id, client } = await holderOf(['rows'])
-  await expect(client.database().query('INSERT INTO notes VALUES (?, 1)', ['tulip'])).rejects.toThrow()
-  await expect(client.storage().get('tulip')).rejects.toThrow()
+  await expect(client.database().query('INSERT INTO notes VALUES (?, 1)', ['tulip'])).rejects.toMatchObject({
+    code: 'SQL_FAILED',
+  })
+  await expect(client.storage().get('tulip')).rejects.toMatchObject({ code: 'NOT_AUTHORIZED' })
   for (const [i, texts] of [[], ['SELECT 1', "INSERT INTO notes (owner) VALUES ('tulip')"]].entries()) {
     const write = { number: i + 1, timeMs: 0, seed: new Uint8Array(16), statements: toStatements(texts) }
     await client.services().database.writeFromDevice({ device: 'a'.repeat(32), known: 0, writes: [write] })
@@ -128,8 +130,12 @@ test('request log - has denied statements, keys and offline writes', async () =>
 
 test('request log - shows all statements of a rejected request, and no topic', async () => {
   const { id, client } = await holderOf(['rows'])
-  await expect(client.database().transaction(['SELECT 1', "SELECT 'a'b; tulip c''"])).rejects.toThrow()
-  await expect(client.pubsub().publish('tulip', new Uint8Array(1))).rejects.toThrow()
+  await expect(client.database().transaction(['SELECT 1', "SELECT 'a'b; tulip c''"])).rejects.toMatchObject({
+    code: 'SQL_REFUSED',
+  })
+  await expect(client.pubsub().publish('tulip', new Uint8Array(1))).rejects.toMatchObject({
+    code: 'NOT_AUTHORIZED',
+  })
   const own = (await requests()).filter(({ caller }) => caller === `key:${id}`)
   expect(own.map(({ sql }) => sql)).toEqual(['', 'SELECT ?;\nSELECT ? …'])
   expect(JSON.stringify(own)).not.toMatch(/tulip/i)
@@ -142,7 +148,7 @@ test('inspection - a claim in quotes stays a string', () => {
 test('request log - is deleted with its namespace', async () => {
   const gone = { ...admin, namespace: `${namespace}-gone` }
   const { client } = await holderOf(['read'], gone.namespace)
-  await expect(client.database().query('SELECT typo')).rejects.toThrow()
+  await expect(client.database().query('SELECT typo')).rejects.toMatchObject({ code: 'SQL_FAILED' })
   expect(await requests(gone)).toHaveLength(1)
   await node.namespaces.delete(gone.namespace)
   await cluster.converged()
@@ -184,6 +190,8 @@ test('inspection - the probes of "rules check" and "migrate" are not listed, but
   const { text } = await node.identity.issue({ rights: ['rows'] }, { namespace: appName })
   const user = cluster.client({ appName, apiKey: text, bootstrapPeers: node.multiaddrs })
   for (const options of [{}, { caller: { id: 'bob' } }])
-    await expect(user.database().query(`${PROBE_COMMENT}SELECT * FROM closed`, [], options)).rejects.toThrow()
+    await expect(
+      user.database().query(`${PROBE_COMMENT}SELECT * FROM closed`, [], options),
+    ).rejects.toMatchObject({ code: 'SQL_FAILED' })
   expect((await listed()).reduce((sum, { count }) => sum + count, 0)).toBe(2)
 })

@@ -218,7 +218,9 @@ describe('an I/O worker for light clients', () => {
     await expect(sql('SELECT 1')).rejects.toMatchObject({ code: 'NOT_AUTHORIZED' })
     await call('hello', ClientHello.encode({}))
     await sql('SELECT 1')
-    await expect(call('hello', ClientHello.encode({ apiKey: 'wrong' }))).rejects.toThrow()
+    await expect(call('hello', ClientHello.encode({ apiKey: 'wrong' }))).rejects.toMatchObject({
+      code: 'AUTH_INVALID',
+    })
     await expect(sql('SELECT 1')).rejects.toMatchObject({ code: 'AUTH_INVALID' })
   })
 

@@ -162,7 +162,10 @@ test('signing keys - only an operator replaces them, after a confirmation', SLOW
   const keys = [old.issued, old.credentials[1]].map(({ text }) => ({ DEBROS_API_KEY: text }))
   for (const env of [...keys, { DEBROS_USER: 'bob:p' }])
     expect((await rotate(node, ['--yes'], env)).error).toContain('only an operator')
-  expect((await rotate(node)).code).not.toBe(0)
+  expect(await rotate(node)).toMatchObject({
+    code: 1,
+    error: expect.stringContaining('needs to know who calls'),
+  })
   expect((await rotate(node, [], { DEBROS_USER: 'ops:p' })).error).toContain('nothing was changed')
   await expectValid(node, old)
   await rotate(node, ['--yes'], { DEBROS_USER: 'ops:p' })

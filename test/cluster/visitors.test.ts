@@ -78,7 +78,10 @@ test('visitors - read and write what the rules allow a NULL caller, through ever
       ask('POST', '/v1/db/query', { headers: { 'X-API-Key': apiKey, ...more }, body: { sql } })
     expect((await query(READ)).json.items).toEqual(PUBLIC)
     expect((await query('INSERT INTO feedback VALUES (caller())')).status).toBe(200)
-    expect((await query("INSERT INTO posts VALUES ('spam', NULL, 1)")).status).toBeGreaterThanOrEqual(400)
+    expect(await query("INSERT INTO posts VALUES ('spam', NULL, 1)")).toMatchObject({
+      status: 400,
+      json: { code: 'SQL_ERROR', error: expect.stringContaining('posts') },
+    })
     expect((await query(READ, { Authorization: expired })).status).toBe(401)
     expect((await ask('GET', '/v1/storage/get?key=a', { headers: { 'X-API-Key': apiKey } })).status).toBe(403)
   }

@@ -148,15 +148,15 @@ test('people - see their own notes and those shared with them, as they change, a
     items: [{ me: 'accounts:carl' }],
   })
   expect(await ask('/v1/db/query', 'SELECT * FROM notes')).toMatchObject({ items: [] })
-  for (const sql of [
+  const denied = { status: 400, code: 'SQL_ERROR', error: expect.stringMatching(/rules? .*notes/) }
+  const [share, remove] = [
     "UPDATE notes SET shared_with = 'carl@example.org' WHERE text = 'Buy tea'",
     "DELETE FROM notes WHERE text = 'Buy tea'",
-  ]) {
-    const changed = await ask('/v1/db/exec', sql)
-    expect(changed.status !== 200 || changed.rows_affected === 0, JSON.stringify(changed)).toBe(true)
-  }
+  ]
+  expect(await ask('/v1/db/exec', share)).toMatchObject(denied)
+  expect(await ask('/v1/db/exec', remove)).toMatchObject({ status: 200, rows_affected: 0 })
   const forged = "INSERT INTO notes VALUES ('x', 'accounts:anna', 'carl@example.org', NULL, 'forged', 1)"
-  expect((await ask('/v1/db/exec', forged)).status).not.toBe(200)
+  expect(await ask('/v1/db/exec', forged)).toMatchObject(denied)
   expect(await notesOf(carl)).toEqual([])
 
   await cluster.nodes[0]?.kill()

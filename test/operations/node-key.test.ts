@@ -90,7 +90,9 @@ test.for([1, 3])(
     const later = Buffer.from('later')
     await renewed.storage.put(later, later)
     const stale = await start('n1', copy, renewed, RETIRED)
-    await expect(stale.storage.get(later, { timeoutMs: 2_000 })).rejects.toThrow()
+    await expect(stale.storage.get(later, { timeoutMs: 2_000 })).rejects.toMatchObject({
+      code: 'RAFT_NO_LEADER',
+    })
     expect(await stale.storage.get(later, { level: 'none' })).toBeUndefined()
     await expect(call(renewed)).rejects.toMatchObject({ code: 'RPC_FORBIDDEN' })
     await expectVoters(renewed, size === 1 ? ['n1'] : ids)

@@ -61,5 +61,5 @@ await Promise.all(
 client.close()
 
 const unauthorized = createClient({ ...connection, authToken: 'wrong' })
-await assert.rejects(count(unauthorized))
+await assert.rejects(count(unauthorized), { code: 'AUTH_INVALID' })
 unauthorized.close()

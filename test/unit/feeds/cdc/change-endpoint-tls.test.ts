@@ -45,16 +45,21 @@ describe('change endpoint over TLS', () => {
     await send({ ...CLIENT, insecureSkipVerify: true })
   })
 
-  test.each<[string, ChangeCaptureTls]>([
-    ['an authority nobody knows', CLIENT],
-    ['another authority', { ...CLIENT, caFile: file('stranger.pem') }],
-    ['another name', { ...CLIENT, caFile: file('ca.pem'), serverName: 'elsewhere.example.org' }],
-    ['no certificate of ours', { caFile: file('ca.pem') }],
+  test.each<[string, ChangeCaptureTls, string]>([
+    ['an authority nobody knows', CLIENT, 'SELF_SIGNED_CERT_IN_CHAIN'],
+    ['another authority', { ...CLIENT, caFile: file('stranger.pem') }, 'SELF_SIGNED_CERT_IN_CHAIN'],
+    [
+      'another name',
+      { ...CLIENT, caFile: file('ca.pem'), serverName: 'elsewhere.example.org' },
+      'ERR_TLS_CERT_ALTNAME_INVALID',
+    ],
+    ['no certificate of ours', { caFile: file('ca.pem') }, 'ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED'],
     [
       'one that is not known there',
       { caFile: file('ca.pem'), certFile: file('stranger.pem'), keyFile: file('stranger.key.pem') },
+      'ECONNRESET',
     ],
-  ])('change endpoint - nothing is sent with %s', async (_, tls) => {
-    await expect(send(tls)).rejects.toThrow()
+  ])('change endpoint - nothing is sent with %s', async (_, tls, code) => {
+    await expect(send(tls)).rejects.toMatchObject({ code })
   })
 })

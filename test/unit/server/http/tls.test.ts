@@ -90,13 +90,13 @@ describe('TLS', () => {
       minVersion: 'TLSv1.1',
       ciphers: 'DEFAULT:@SECLEVEL=0',
     } as const
-    await expect(ask(port, '/status', old)).rejects.toThrow()
+    await expect(ask(port, '/status', old)).rejects.toMatchObject({ code: 'EPROTO' })
     expect((await ask(port, '/status', { ...CA, maxVersion: 'TLSv1.2' })).status).toBe(200)
   })
 
   test('plain HTTP - gets its connection closed, and others are served', async () => {
     const { port } = await serveTls()
-    await expect(request(port, 'GET', '/status', {})).rejects.toThrow()
+    await expect(request(port, 'GET', '/status', {})).rejects.toMatchObject({ code: 'ECONNRESET' })
     expect((await ask(port, '/status')).status).toBe(200)
   })
 
@@ -127,17 +127,21 @@ describe('client certificates', () => {
   test('required - one from the CA is accepted; none, or one of a stranger, is refused', async () => {
     const { port } = await serveTls({ caFile, verifyClient: true })
     expect((await ask(port, '/status', client)).status).toBe(200)
-    await expect(ask(port, '/status')).rejects.toThrow()
-    await expect(ask(port, '/status', stranger)).rejects.toThrow()
+    await expect(ask(port, '/status')).rejects.toMatchObject({
+      code: 'ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED',
+    })
+    await expect(ask(port, '/status', stranger)).rejects.toMatchObject({ code: 'ECONNRESET' })
   })
 
   test('common name - must be the expected one', async () => {
     const right = await serveTls({ caFile, verifyCommonName: 'trusted-client' })
     expect((await ask(right.port, '/status', client)).status).toBe(200)
-    await expect(ask(right.port, '/status')).rejects.toThrow()
-    await expect(ask(right.port, '/status', stranger)).rejects.toThrow()
+    await expect(ask(right.port, '/status')).rejects.toMatchObject({
+      code: 'ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED',
+    })
+    await expect(ask(right.port, '/status', stranger)).rejects.toMatchObject({ code: 'ECONNRESET' })
     const wrong = await serveTls({ caFile, verifyCommonName: 'another' })
-    await expect(ask(wrong.port, '/status', client)).rejects.toThrow()
+    await expect(ask(wrong.port, '/status', client)).rejects.toMatchObject({ code: 'ECONNRESET' })
     expect(wrong.node.calls).toEqual([])
   })
 

@@ -49,8 +49,8 @@ test('native cipher - refuses a record that was changed, or belongs elsewhere', 
   for (const place of [0, 1_999, 2_000, 2_015]) {
     const changed = Uint8Array.from(encrypted)
     changed[place] = (changed[place] ?? 0) ^ 1
-    expect(() => decrypt(changed)).toThrow()
+    expect(() => decrypt(changed)).toThrow('unable to authenticate data')
   }
-  expect(() => decrypt(encrypted, new Uint8Array(12))).toThrow()
-  expect(() => decrypt(encrypted.subarray(1))).toThrow()
+  expect(() => decrypt(encrypted, new Uint8Array(12))).toThrow('unable to authenticate data')
+  expect(() => decrypt(encrypted.subarray(1))).toThrow('unable to authenticate data')
 })
