@@ -7,22 +7,21 @@
 export const PROCESSES = [
   // Real processes and browsers.
   'test/{browser,faults,operations}/**/*.test.ts',
-  'test/cluster/{auto-node,command,deploy,device-writes,full-disk,gateway-process,proxy,reload,shell}.test.ts',
+  'test/cluster/{auto-node,deploy,gateway-process,proxy,reload}.test.ts',
   'test/unit/cli/{process,rqlited/start}.test.ts',
   'test/unit/backup/stores/surroundings.test.ts',
   'test/samples/run.test.ts',
-  'anchat/test/page.test.ts',
-  'test/conformance/{libsql,runtimes}/*.test.ts',
+  'test/conformance/libsql/*.test.ts',
   // Each of these tests starts several I/O workers.
   'test/cluster/io-worker-*.test.ts',
   'test/unit/server/workers/peers/peer-threads.test.ts',
   // Compatibility with other versions, and tests that run the compiler.
-  'test/cluster/{foreign-keys,revision,released-programs,released-stored,released-types}.test.ts',
+  'test/cluster/{foreign-keys,revision,released-program,released-stored}.test.ts',
   'test/unit/api/{access/authorize,row-types}.test.ts',
   // Each of these tests replays an archive.
   'test/cluster/table-history.test.ts',
   // Corrupt disks, and failures that must outlast real timeouts.
-  'test/cluster/{clients-failures,clients-renewal,corrupt-archive,cut-off-clients,leader-priority,read-levels,replica-tables,thin-link}.test.ts',
+  'test/cluster/{clients-failures,clients-renewal,corrupt-archive,cut-off-clients,leader-priority,read-levels,replica-tables}.test.ts',
   'test/unit/p2p/snapshot-resume.test.ts',
   'test/unit/backup/stores/{gcs-storage,object-store}.test.ts',
   'test/unit/kv/damaged-files.test.ts',
@@ -41,7 +40,25 @@ export const RELEASE = [
   'test/unit/backup/pitr/off-site-cost.test.ts',
   // Load and soak tests.
   'test/faults/{gateway,gateway-feeds,pubsub,vanished-clients}.test.ts',
-  'test/operations/{following,large-reads,large-requests}.test.ts',
+  'test/operations/{following,large-reads,large-requests,large-results,long-reads}.test.ts',
+  // Long scenarios under faults. CI has the simulator and the quick faults for the same guarantees.
+  'test/cluster/{device-writes,full-disk,thin-link}.test.ts',
+  'test/faults/{client-commands,kept-topics,lock-command,machines,moving,survival}.test.ts',
+  'test/operations/{archive-small-disk,archive-timelines,bad-day,failed-entry,load-database,moments,rows-mirrored}.test.ts',
+  // More ways to form and change a cluster.
+  'test/faults/{rqlited-joining,starting-together}.test.ts',
+  'test/operations/{discovery,leaving,node-certificates,rqlited,small-clusters}.test.ts',
+  // More commands and I/O workers in real processes.
+  'test/cluster/{command,shell,io-worker-lookups,io-worker-writes}.test.ts',
+  'test/operations/{dev-server,doctor-knowledge,doctor-remedies,operator-user}.test.ts',
+  // More hosted apps. Most of these tests start a cluster of processes and a CA.
+  'test/operations/app-{health,hosts,http2,release,requests,secret,start}.test.ts',
+  'test/operations/{node-server,service-app,static-files}.test.ts',
+  // More browsers and runtimes.
+  'test/browser/{console-editors,console-grid,offline}.test.ts',
+  'test/faults/{browser,console,console-*}.test.ts',
+  'anchat/test/page.test.ts',
+  'test/conformance/runtimes/*.test.ts',
 ]
 
 /** These install other software or need the executable. `.ci/run` names some of them, and `release:check` all but the soak test of memory. */
@@ -54,6 +71,7 @@ export const TAGS = [
   { name: 'ci', description: 'Takes about a second or more, so `make test` leaves it to `.ci/run`.' },
   {
     name: 'release',
-    description: 'Tests memory, size or load, or needs WebKit, so only `release:check` runs it.',
+    description:
+      'Is a long variant, tests size or load, or needs a tool that CI lacks, so only `release:check` runs it.',
   },
 ]

@@ -18,7 +18,7 @@ const OPERATOR = `operator:${operatorOf(SECRET).password}`
 /** DEPLOY_EXECUTABLE=FILE runs the nodes from the single executable. */
 const executable = process.env.DEPLOY_EXECUTABLE
 const SLOWLY = { timeout: 90_000, interval: 250 }
-const LONG = { timeout: 400_000 }
+const LONG = { timeout: 400_000, tags: 'release' }
 const signing = await generateKeyPair('ES256')
 const JWKS = JSON.stringify({ keys: [await exportJWK(signing.publicKey)] })
 

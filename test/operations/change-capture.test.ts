@@ -33,6 +33,7 @@ async function inserted(node: ProcessNode, x: number): Promise<boolean> {
 
 describe('change capture', () => {
   test('change capture - five hundred inserts arrive in order, once, and only from the leader', {
+    tags: 'release',
     timeout: TIMEOUT_MS,
   }, async () => {
     await using sink = await ChangeSink.start()
@@ -54,6 +55,7 @@ describe('change capture', () => {
   })
 
   test('change capture - no change is left out when leaders are killed, or even all nodes', {
+    tags: 'release',
     timeout: TIMEOUT_MS,
   }, async () => {
     await using sink = await ChangeSink.start()

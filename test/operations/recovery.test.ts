@@ -160,6 +160,7 @@ test('recovery - one survivor leads alone with all it has; the others join it ag
 
 // Row 79 of the checklist.
 test('recovery - all members at new addresses, with the same file on each', {
+  tags: 'release',
   timeout: TIMEOUT_MS,
 }, async () => {
   const { cluster, places } = await open({ nodes: 3 })
@@ -248,6 +249,7 @@ test('recovery - an outvoted survivor forgets what only it had', { timeout: TIME
 })
 
 test('recovery - a survivor outvoted over the contents of its snapshot stops, and says why', {
+  tags: 'release',
   timeout: TIMEOUT_MS,
 }, async () => {
   const raft = { snapshotEntries: 1, trailingEntries: 0 }

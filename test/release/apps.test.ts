@@ -16,9 +16,9 @@ const ONE_ITEM = '[{"name":"Shop"}]'
 const APPS = [
   { name: 'hono-tsx', folder: 'apps/web', items: '/items' },
   { name: 'express-knex', items: '/items' },
-  { name: 'nest-typeorm', items: '/', hasAssets: false, tags: ['release'] },
-  { name: 'tanstack', tags: ['release'] },
-  { name: 'adonis', tags: ['release'] },
+  { name: 'nest-typeorm', items: '/', hasAssets: false },
+  { name: 'tanstack' },
+  { name: 'adonis' },
 ]
 
 let directory: string
@@ -41,8 +41,8 @@ const run = (cwd: string, program: string, ...args: string[]) =>
 const visit = async (path: string) =>
   await (await fetch(`http://localhost:${nodes.follower.port}${path}`)).text()
 
-for (const { name, folder = '', items, hasAssets = true, tags = [] } of APPS)
-  test(`apps - ${name} deploys unchanged`, { tags }, async () => {
+for (const { name, folder = '', items, hasAssets = true } of APPS)
+  test(`apps - ${name} deploys unchanged`, async () => {
     const root = join(process.env.APPS ?? directory, name)
     const project = join(root, folder)
     cpSync(join(ROOT, 'test/fixtures/apps', name), root, { recursive: true })

@@ -100,7 +100,7 @@ async function useApp(page: Page, version: number, title: string) {
 }
 
 for (const name of ['sveltekit', 'express', 'next', 'nuxt', 'astro', 'react-router']) {
-  const tags = ['sveltekit', 'express'].includes(name) ? [] : ['release']
+  const tags = name === 'sveltekit' ? [] : ['release']
 
   test(`frameworks - ${name} works through a deployment and the loss of a node`, {
     ...WITH_PEBBLE,

@@ -37,7 +37,10 @@ test('samples - all run on the cluster of "make run", in the order of the pages'
   expect(output).toMatch(new RegExp(`^README.md, round ${runs(2, 1)}`, 'm'))
 })
 
-test('samples - those of the operating manual also run on a cluster with an app', TIMEOUT, async () => {
+test('samples - those of the operating manual also run on a cluster with an app', {
+  ...TIMEOUT,
+  tags: 'release',
+}, async () => {
   const pages = documentPages.filter((page) => page.startsWith('docs/operating/'))
   const main = [process.execPath, '--no-warnings', 'test/samples/main.ts', '--app', ...pages]
   expect(await run(inOwnNetwork(main) ?? main)).toContain('docs/operating/membership.md, round 1')
