@@ -15,7 +15,7 @@ import { type Browser, type Page, chromium as playwright } from 'playwright-core
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { freePorts } from '../../src/testing/free-ports.ts'
 import { ProcessCluster } from '../../test/processes/cluster.ts'
-import { HAS_NAMESPACES, SERVER_ADDRESS, twoHosts } from '../../test/processes/two-hosts.ts'
+import { SERVER_ADDRESS, twoHosts } from '../../test/processes/two-hosts.ts'
 import { solanaWallet } from '../../test/wallets.ts'
 
 const WAIT = { timeout: 60_000 }
@@ -153,66 +153,59 @@ test('an unknown flag gets one line', async () => {
   expect(await finished(spawn(path('bin/anchat'), ['--colour']))).toMatchObject({ code: 2, errors })
 })
 
-test.skipIf(!HAS_NAMESPACES)(
-  'with a node and a gateway, pages chat, and strangers can only append',
-  { timeout: 240_000 },
-  async () => {
-    const { server, outside } = await twoHosts()
-    const options = { cwd: home, env: { ...process.env, ANCHAT_HOME: home } }
-    for (const command of ['node', 'gateway'])
-      server.spawn([path('bin/debros'), command], { ...options, stdio: 'ignore' })
-    await expect
-      .poll(() => [...server.listeners().keys()], WAIT)
-      .toEqual(expect.arrayContaining([4001, 8080]))
-    const owner = server.spawn([path('bin/anchat'), 'anna'], options)
-    expect(await finished(owner, '/private den\nsecret\n/create tea\nhello\n')).toMatchObject({ code: 0 })
+test('with a node and a gateway, pages chat, and strangers can only append', {
+  timeout: 240_000,
+}, async () => {
+  const { server, outside } = await twoHosts()
+  const options = { cwd: home, env: { ...process.env, ANCHAT_HOME: home } }
+  for (const command of ['node', 'gateway'])
+    server.spawn([path('bin/debros'), command], { ...options, stdio: 'ignore' })
+  await expect.poll(() => [...server.listeners().keys()], WAIT).toEqual(expect.arrayContaining([4001, 8080]))
+  const owner = server.spawn([path('bin/anchat'), 'anna'], options)
+  expect(await finished(owner, '/private den\nsecret\n/create tea\nhello\n')).toMatchObject({ code: 0 })
 
-    const remote = outside.spawn(
-      [path('bin/anchat'), 'mallory', '--peers', `${SERVER_ADDRESS}:4001`],
-      options,
-    )
-    const piped = await finished(remote, `/join tea\n${'x'.repeat(9_000)}\nhi\n/join den\nfor the den\n`)
-    expect(piped).toMatchObject({ code: 1, output: expect.stringMatching(/ hi\n$/) })
-    expect(piped.errors).toContain('failed input: xxx')
+  const remote = outside.spawn([path('bin/anchat'), 'mallory', '--peers', `${SERVER_ADDRESS}:4001`], options)
+  const piped = await finished(remote, `/join tea\n${'x'.repeat(9_000)}\nhi\n/join den\nfor the den\n`)
+  expect(piped).toMatchObject({ code: 1, output: expect.stringMatching(/ hi\n$/) })
+  expect(piped.errors).toContain('failed input: xxx')
 
-    const stranger = newClient({
-      appName: 'anchat',
-      bootstrapPeers: [`127.0.0.1:${await outside.dial(SERVER_ADDRESS, 4001)}`],
-    })
-    onTestFinished(() => stranger.disconnect())
-    await stranger.logIn(solanaWallet())
-    const database = stranger.database()
-    for (const statement of [
-      ...['rooms', 'changes', 'messages', 'admitted', 'debros_rules'].map((table) => `DELETE FROM ${table}`),
-      'DROP TABLE messages',
-      'UPDATE rooms SET is_open = 1',
-      "REPLACE INTO messages VALUES ('tea', 0, x'00')",
-      "INSERT INTO admitted VALUES (caller(), 'den')",
-      "INSERT INTO appends SELECT name, caller(), changes, messages, x'00', NULL, NULL, about, '[]' FROM rooms WHERE name = 'den'",
-      `INSERT INTO appends VALUES ('@a+b', caller(), 0, 0, x'00', NULL, NULL, '{"isOpen":false}', '[]')`,
-    ])
-      await expect(database.query(statement), statement).rejects.toMatchObject({ sqlCode: 'denied' })
-    const overwrite = "REPLACE INTO appends VALUES ('tea', caller(), 1, 0, NULL, x'00', NULL, NULL, '[]')"
-    await expect(database.query(overwrite)).rejects.toThrow('the room has changed')
-    const visible = await database.query('SELECT room FROM messages UNION ALL SELECT wallet FROM settings')
-    expect(visible.values).toEqual([['tea'], ['tea']])
+  const stranger = newClient({
+    appName: 'anchat',
+    bootstrapPeers: [`127.0.0.1:${await outside.dial(SERVER_ADDRESS, 4001)}`],
+  })
+  onTestFinished(() => stranger.disconnect())
+  await stranger.logIn(solanaWallet())
+  const database = stranger.database()
+  for (const statement of [
+    ...['rooms', 'changes', 'messages', 'admitted', 'debros_rules'].map((table) => `DELETE FROM ${table}`),
+    'DROP TABLE messages',
+    'UPDATE rooms SET is_open = 1',
+    "REPLACE INTO messages VALUES ('tea', 0, x'00')",
+    "INSERT INTO admitted VALUES (caller(), 'den')",
+    "INSERT INTO appends SELECT name, caller(), changes, messages, x'00', NULL, NULL, about, '[]' FROM rooms WHERE name = 'den'",
+    `INSERT INTO appends VALUES ('@a+b', caller(), 0, 0, x'00', NULL, NULL, '{"isOpen":false}', '[]')`,
+  ])
+    await expect(database.query(statement), statement).rejects.toMatchObject({ sqlCode: 'denied' })
+  const overwrite = "REPLACE INTO appends VALUES ('tea', caller(), 1, 0, NULL, x'00', NULL, NULL, '[]')"
+  await expect(database.query(overwrite)).rejects.toThrow('the room has changed')
+  const visible = await database.query('SELECT room FROM messages UNION ALL SELECT wallet FROM settings')
+  expect(visible.values).toEqual([['tea'], ['tea']])
 
-    const [announced] = await once(
-      server.spawn([path('bin/anchat'), '--web'], options).stdout as Readable,
-      'data',
-    )
-    expect(String(announced)).toContain('http://localhost:8090/?url=http://127.0.0.1:8080 ')
-    const [web, gateway] = [await server.dial('127.0.0.1', 8090), await server.dial('127.0.0.1', 8080)]
-    const page = await open('fred', `http://localhost:${web}/?url=http://127.0.0.1:${gateway}`)
-    const input = page.getByLabel('Message', { exact: true })
-    await input.fill('kept')
+  const [announced] = await once(
+    server.spawn([path('bin/anchat'), '--web'], options).stdout as Readable,
+    'data',
+  )
+  expect(String(announced)).toContain('http://localhost:8090/?url=http://127.0.0.1:8080 ')
+  const [web, gateway] = [await server.dial('127.0.0.1', 8090), await server.dial('127.0.0.1', 8080)]
+  const page = await open('fred', `http://localhost:${web}/?url=http://127.0.0.1:${gateway}`)
+  const input = page.getByLabel('Message', { exact: true })
+  await input.fill('kept')
+  await input.press('Enter')
+  await page.getByText('you are not in a room').waitFor()
+  expect(await input.inputValue()).toBe('kept')
+  for (const text of ['/join tea', 'through the gateway']) {
+    await input.fill(text)
     await input.press('Enter')
-    await page.getByText('you are not in a room').waitFor()
-    expect(await input.inputValue()).toBe('kept')
-    for (const text of ['/join tea', 'through the gateway']) {
-      await input.fill(text)
-      await input.press('Enter')
-    }
-    await page.getByRole('log').getByText('through the gateway').waitFor()
-  },
-)
+  }
+  await page.getByRole('log').getByText('through the gateway').waitFor()
+})

@@ -9,8 +9,8 @@ import { createNode } from '../../src/index.ts'
 import { bundleForBrowsers } from '../browser-bundle.ts'
 import { startLoginProvider } from '../login-provider.ts'
 import { startSite } from './chromium.ts'
-import { HAS_FIREFOX, startFirefox } from './remote-browser.ts'
-import { HAS_WEBKIT, startWebKit } from './webkit.ts'
+import { startFirefox } from './remote-browser.ts'
+import { startWebKit } from './webkit.ts'
 
 /** As the example has it. */
 const ISSUER = 'http://localhost:9000'
@@ -56,17 +56,13 @@ async function startExample() {
 }
 
 const TITLE = 'renews its login, shows a rejected note, reports a failure to cache, and opens offline'
-test.skipIf(!HAS_FIREFOX)(`notes (needs firefox-esr) - ${TITLE}`, () => useNotes(startFirefox), 240_000)
-test.skipIf(!HAS_WEBKIT)(
-  `notes (needs webkit2gtk-driver) - ${TITLE}`,
-  { tags: 'release', timeout: 240_000 },
-  () => useNotes(startWebKit),
-)
+test(`notes in Firefox - ${TITLE}`, () => useNotes(startFirefox), 240_000)
+test(`notes in WebKit - ${TITLE}`, { tags: 'release', timeout: 240_000 }, () => useNotes(startWebKit))
 
 async function useNotes(start: typeof startFirefox): Promise<void> {
-  const { site, node } = await startExample()
   const browser = await start()
   onTestFinished(() => browser.close())
+  const { site, node } = await startExample()
   const tab = await browser.open(site.origin)
   const find = (selector: string) => `document.querySelector('${selector}')`
   const text = (selector: string) => expect.poll(() => tab.run(`${find(selector)}.textContent`))

@@ -9,8 +9,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import chromium from '@sparticuz/chromium'
 import { expect } from 'vitest'
-
-export const HAS_FIREFOX = spawnSync('firefox-esr', ['--version']).status === 0
+import { need } from '../needs.ts'
 
 export interface RemoteTab {
   /** Resolves when the page has loaded. */
@@ -94,6 +93,7 @@ const PREFERENCES = {
 }
 
 export async function startFirefox(): Promise<RemoteBrowser> {
+  need(spawnSync('firefox-esr', ['--version']).status === 0, 'the package firefox-esr')
   const profile = await mkdtemp(join(tmpdir(), 'debros-firefox-'))
   const lines = Object.entries(PREFERENCES).map(
     (pair) => `user_pref(${JSON.stringify(pair).slice(1, -1)});\n`,

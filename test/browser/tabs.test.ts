@@ -1,6 +1,6 @@
 /** Tabs that share a replica while one of them is in the back/forward cache, frozen, or cut off from the site. */
 import { fileURLToPath } from 'node:url'
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { buildReplicaWorker } from '../../scripts/replica-worker.ts'
 import { newClient } from '../../src/client/index.ts'
 import { MemoryDataDir } from '../../src/cluster/index.ts'
@@ -8,14 +8,8 @@ import { createNode, type DebrosNode } from '../../src/index.ts'
 import { bundleForBrowsers } from '../browser-bundle.ts'
 import { type Site, type SiteFile, startSite } from './chromium.ts'
 import { PoorNetwork } from './poor-network.ts'
-import {
-  HAS_FIREFOX,
-  type RemoteBrowser,
-  type RemoteTab,
-  startFirefox,
-  startRemoteChromium,
-} from './remote-browser.ts'
-import { HAS_WEBKIT, startWebKit } from './webkit.ts'
+import { type RemoteBrowser, type RemoteTab, startFirefox, startRemoteChromium } from './remote-browser.ts'
+import { startWebKit } from './webkit.ts'
 
 let node: DebrosNode
 let network: PoorNetwork
@@ -56,10 +50,13 @@ afterAll(async () => {
 })
 
 function use(start: () => Promise<RemoteBrowser>): void {
-  beforeAll(async () => {
-    browser = await start()
+  let started: RemoteBrowser | undefined
+  // Not in beforeAll, where a missing browser could not skip a test.
+  beforeEach(async () => {
+    started ??= await start()
+    browser = started
   })
-  afterAll(() => browser?.close())
+  afterAll(() => started?.close())
 }
 
 async function open(owner: string): Promise<RemoteTab> {
@@ -208,10 +205,8 @@ describe('Chromium', () => {
   })
 })
 
-describe.skipIf(!HAS_FIREFOX)('Firefox (needs firefox-esr)', () => inAnyBrowser(startFirefox))
-describe.skipIf(!HAS_WEBKIT)('WebKit (needs webkit2gtk-driver and xvfb)', { tags: 'release' }, () =>
-  inAnyBrowser(startWebKit),
-)
+describe('Firefox', { tags: 'release' }, () => inAnyBrowser(startFirefox))
+describe('WebKit', { tags: 'release' }, () => inAnyBrowser(startWebKit))
 
 function inAnyBrowser(start: () => Promise<RemoteBrowser>): void {
   use(start)

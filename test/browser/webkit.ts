@@ -6,11 +6,13 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { vi } from 'vitest'
+import { need } from '../needs.ts'
 import type { RemoteBrowser, RemoteTab } from './remote-browser.ts'
 
-export const HAS_WEBKIT = spawnSync('which', ['WebKitWebDriver', 'xvfb-run', 'xauth']).status === 0
+const HAS_WEBKIT = spawnSync('which', ['WebKitWebDriver', 'xvfb-run', 'xauth']).status === 0
 
 export async function startWebKit(): Promise<RemoteBrowser> {
+  need(HAS_WEBKIT, 'the packages webkit2gtk-driver, xvfb and xauth')
   const home = await mkdtemp(join(tmpdir(), 'debros-webkit-'))
   const spare = createServer().listen(0, '127.0.0.1')
   await once(spare, 'listening')

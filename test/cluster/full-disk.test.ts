@@ -5,11 +5,12 @@ import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { appendFileSync, existsSync, readdirSync, rmSync, statfsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { Consensus } from '../../src/cluster/consensus.ts'
 import { diagnose } from '../../src/cluster/doctor/index.ts'
 import { createNode, type DebrosNode } from '../../src/index.ts'
 import { freePorts } from '../../src/testing/free-ports.ts'
+import { need } from '../needs.ts'
 import { debros } from '../unit/cli/fake-io.ts'
 
 const MIB = 2 ** 20
@@ -91,7 +92,9 @@ const insert = (node: DebrosNode, options = {}) =>
   node.database.transaction([`INSERT INTO t VALUES (randomblob(${MIB}))`], options)
 const count = async (node: DebrosNode) => (await node.database.query('SELECT count(*) FROM t')).values[0][0]
 
-describe.skipIf(spawnSync('unshare', mount()).status !== 0)('full disk (needs unshare)', () => {
+describe('full disk', () => {
+  beforeEach(() => need(spawnSync('unshare', mount()).status === 0, 'unshare, and the right to mount'))
+
   test('one node - rejects growth, serves reads, restarts on an exhausted disk, and recovers by deleting', async () => {
     const disk = await smallDisk()
     let node = await disk.start()

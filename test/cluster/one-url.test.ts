@@ -15,6 +15,7 @@ import { openIoWorkers } from '../../src/server/spawn-worker.ts'
 import { httpWorkers } from '../../src/server/workers/http/pool.ts'
 import { freePorts } from '../../src/testing/free-ports.ts'
 import { isInstalled, startNginx } from '../conformance/gateway/reverse-proxies.ts'
+import { need } from '../needs.ts'
 import { removeDirectory, temporaryDirectory } from '../processes/children.ts'
 import { ethereumWallet } from '../wallets.ts'
 import { PATIENT_CONNECTS } from './timing.ts'
@@ -152,7 +153,8 @@ describe.each([
     await clientAt(office).connect()
   })
 
-  test.skipIf(!isInstalled('nginx'))('works below a path of nginx, and explains mistakes', async () => {
+  test('works below a path of nginx, and explains mistakes', { tags: 'ci' }, async () => {
+    need(isInstalled('nginx'), 'the package nginx-light')
     await using nginx = await startNginx(new URL(await start()).host)
     await echoesLargeValue(clientAt(`${nginx.url}/sockets/`))
     await isDenied(`${nginx.url}/sockets`)

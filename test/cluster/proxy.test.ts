@@ -2,12 +2,12 @@ import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, test } from 'vitest'
-import { inOwnNetwork } from '../processes/own-network.ts'
+import { needOwnNetwork } from '../processes/two-hosts.ts'
 
-test('proxy - nodes meet through it, and local connections bypass it', async ({ skip }) => {
+test('proxy - nodes meet through it, and local connections bypass it', async () => {
   const script = join(import.meta.dirname, 'proxied-nodes.ts')
   const node = [process.execPath, '--no-warnings', '--experimental-transform-types', script]
-  const [command, ...args] = inOwnNetwork(node) ?? skip('making a network takes root, unshare and ip')
+  const [command, ...args] = needOwnNetwork(node)
   const { stdout } = await promisify(execFile)(command!, args, { timeout: 80_000 })
   const { asked, before, after, local } = JSON.parse(stdout)
   expect(asked).toContain('192.0.2.1:7001')

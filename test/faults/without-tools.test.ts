@@ -27,7 +27,7 @@ test('faults - without any tools, processes are killed all the same', async () =
     const { stdout } = await promisify(execFile)(
       process.execPath,
       [...FLAGS, MAIN, ...asked, '--out', join(directory, 'report')],
-      { env: { ...process.env, PATH: directory } },
+      { env: { ...process.env, PATH: directory, CI: '' } },
     )
     const [left, , made, passed] = stdout.trimEnd().split('\n').slice(-4)
     expect(left).toMatch(/^not possible here: split; missing: unshare \(util-linux\), /)

@@ -13,14 +13,13 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { parse, stringify } from 'yaml'
 import { fakeS3 } from '../unit/backup/stores/fake-s3.ts'
-import { BINARY, DOMAIN, HAS_LAB, startLab } from './lab.ts'
+import { BINARY, DOMAIN, startLab } from './lab.ts'
 import { askShop, startCustomers, writeShop } from './shop.ts'
 
 const KEYS = { DEBROS_BACKUP_ACCESS_KEY_ID: 'id', DEBROS_BACKUP_SECRET_ACCESS_KEY: 'a $ecret "key"' }
 const NO_DIFFERENCE = { lost: [], invented: [] }
 
 test('cluster up - every state of the machines, and their loss', {
-  skip: !HAS_LAB,
   timeout: 1_200_000,
 }, async () => {
   const bucket = await fakeS3()

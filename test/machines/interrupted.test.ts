@@ -4,10 +4,9 @@ import { appendFileSync, readdirSync, readFileSync, renameSync, writeFileSync } 
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { parse } from 'yaml'
-import { HAS_LAB, startLab } from './lab.ts'
+import { startLab } from './lab.ts'
 
 test('cluster up - can be killed at any step, as one machine grows to three', {
-  skip: !HAS_LAB,
   timeout: 900_000,
 }, async () => {
   const lab = await startLab(3)

@@ -7,13 +7,13 @@ import { once } from 'node:events'
 import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { onTestFinished } from 'vitest'
+import { need } from '../needs.ts'
 import { removeDirectory, temporaryDirectory } from '../processes/children.ts'
-import { HAS_NAMESPACES, startHost } from '../processes/two-hosts.ts'
+import { needOwnNetwork, startHost } from '../processes/two-hosts.ts'
 
 export const ROOT = join(import.meta.dirname, '../..')
 export const BINARY = join(ROOT, 'dist/binary/debros')
 export const DOMAIN = 'shop.test'
-export const HAS_LAB = HAS_NAMESPACES && ['/usr/sbin/sshd', '/usr/bin/sudo'].every(existsSync)
 
 const PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
 
@@ -55,6 +55,8 @@ export type Lab = Awaited<ReturnType<typeof startLab>>
 
 /** `borrowed`: loopback ports of the test that every machine has on its own loopback. */
 export async function startLab(count: number, borrowed: readonly number[] = []) {
+  needOwnNetwork()
+  need(['/usr/sbin/sshd', '/usr/bin/sudo'].every(existsSync), 'the packages openssh-server and sudo')
   const directory = await temporaryDirectory('lab')
   onTestFinished(() => removeDirectory(directory))
   const project = join(directory, 'project')

@@ -7,7 +7,6 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { expect, test } from 'vitest'
 import { HOST, httpsCluster } from '../processes/https-cluster.ts'
-import { RELEASE_0_3, releasedProgram } from '../upgrades/released-program.ts'
 import { getAs, soon, userOf, WITH_PEBBLE, writeProject } from './hosted-app.ts'
 
 const WWW = `www.${HOST}`
@@ -73,21 +72,4 @@ test('app hosts - each name has a certificate, and serves or redirects', {
   expect(await debros(`deploy renew --host ${OTHER}`)).toContain(`exit 0: The new certificate for ${OTHER}`)
   expect([old, undefined]).not.toContain(await node.serial(ca, OTHER))
   expect(ca.issued()).toBe(5)
-})
-
-test('app hosts - a node of 0.3.0 keeps serving the first name', {
-  ...WITH_PEBBLE,
-  tags: ['ci'],
-}, async ({ skip }) => {
-  const { root, missing } = await releasedProgram(RELEASE_0_3)
-  if (root === undefined) return skip(missing)
-  const { startCa, startNode, inDns } = await httpsCluster()
-  const ca = await startCa()
-  const old = await startNode(ca, { root })
-  const serial = await old.until('it has a certificate', () => old.serial(ca))
-  const node = await startNode(ca)
-  inDns.delete(old)
-  await addNames(node)
-  await soon(() => node.serial(ca, OTHER)).toBeDefined()
-  expect([await old.serial(ca), await node.serial(ca), ca.issued()]).toEqual([serial, serial, 3])
 })

@@ -4,8 +4,9 @@ import { createHash, randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { appendFileSync, readdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { freePorts } from '../../src/testing/free-ports.ts'
+import { need } from '../needs.ts'
 import { ProcessCluster } from '../processes/cluster.ts'
 import { ProcessNode } from '../processes/node.ts'
 import { bucket, opened } from '../unit/backup/pitr/fake-off-site.ts'
@@ -93,54 +94,52 @@ async function nodeOnSmallDisk() {
   return { node, disk, s3, secretFile, ...actions }
 }
 
-describe.skipIf(spawnSync('unshare', MOUNT).status !== 0)(
-  'off-site archive, with data above 5% of the disk (needs unshare)',
-  { timeout: 240_000 },
-  () => {
-    test('a new timeline starts after the secret is rotated', async () => {
-      const { node, s3, secretFile, insert, uploaded, expectAllRestored } = await nodeOnSmallDisk()
-      await insert(64, MIB / 2)
-      await uploaded()
-      appendFileSync(secretFile, ` next:${NEXT}`)
-      expect(await debros(['cluster', 'rotate-secret', '--api', node.url])).toMatchObject({
-        code: 0,
-        error: '',
-      })
-      // Writes continue before, during and after the upload of the base snapshot.
-      const timelines = async () => {
-        await insert(1, 100)
-        return (await opened(s3.source)).timelines
-      }
-      await expect.poll(timelines, SOON).toHaveLength(2)
-      await insert(3, 100)
-      await uploaded()
-      expect((await timelines())[1]!.spans).toHaveLength(1)
-      await uploaded()
-      await expectAllRestored(NEXT)
-    })
+describe('off-site archive, with data above 5% of the disk', { timeout: 240_000 }, () => {
+  beforeEach(() => need(spawnSync('unshare', MOUNT).status === 0, 'unshare, and the right to mount'))
 
-    test('uploads resume after a full disk during an outage of the bucket', async () => {
-      const { disk, s3, execute, insert, uploaded, leave, localFiles, expectAllRestored } =
-        await nodeOnSmallDisk()
-      await uploaded()
-      s3.rules.intercept = () => s3Error(503, 'ServiceUnavailable')
-      await insert(64, MIB / 2)
-      // The full disk makes the local archive drop entries that were never uploaded.
-      const [first] = localFiles()
-      const files = async () => {
-        leave(20 * MIB)
-        await execute('DELETE FROM scratch')
-        return localFiles()
-      }
-      await expect.poll(files, SOON).not.toContain(first)
-      rmSync(`${disk}/filler`)
-      // Less room remains than the data takes, so the base snapshot cannot be staged outside the reserve.
-      leave(75 * MIB)
-      s3.rules.intercept = undefined
-      await uploaded()
-      await insert(3, 100)
-      await uploaded()
-      await expectAllRestored(SECRET)
+  test('a new timeline starts after the secret is rotated', async () => {
+    const { node, s3, secretFile, insert, uploaded, expectAllRestored } = await nodeOnSmallDisk()
+    await insert(64, MIB / 2)
+    await uploaded()
+    appendFileSync(secretFile, ` next:${NEXT}`)
+    expect(await debros(['cluster', 'rotate-secret', '--api', node.url])).toMatchObject({
+      code: 0,
+      error: '',
     })
-  },
-)
+    // Writes continue before, during and after the upload of the base snapshot.
+    const timelines = async () => {
+      await insert(1, 100)
+      return (await opened(s3.source)).timelines
+    }
+    await expect.poll(timelines, SOON).toHaveLength(2)
+    await insert(3, 100)
+    await uploaded()
+    expect((await timelines())[1]!.spans).toHaveLength(1)
+    await uploaded()
+    await expectAllRestored(NEXT)
+  })
+
+  test('uploads resume after a full disk during an outage of the bucket', async () => {
+    const { disk, s3, execute, insert, uploaded, leave, localFiles, expectAllRestored } =
+      await nodeOnSmallDisk()
+    await uploaded()
+    s3.rules.intercept = () => s3Error(503, 'ServiceUnavailable')
+    await insert(64, MIB / 2)
+    // The full disk makes the local archive drop entries that were never uploaded.
+    const [first] = localFiles()
+    const files = async () => {
+      leave(20 * MIB)
+      await execute('DELETE FROM scratch')
+      return localFiles()
+    }
+    await expect.poll(files, SOON).not.toContain(first)
+    rmSync(`${disk}/filler`)
+    // Less room remains than the data takes, so the base snapshot cannot be staged outside the reserve.
+    leave(75 * MIB)
+    s3.rules.intercept = undefined
+    await uploaded()
+    await insert(3, 100)
+    await uploaded()
+    await expectAllRestored(SECRET)
+  })
+})

@@ -1,11 +1,12 @@
-/** Real nodes order from Pebble. Skipped without it: install Debian's `pebble`. */
+/** Real nodes order from Pebble. */
 import { appendFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { HAS_PEBBLE, HOST, httpsCluster } from '../processes/https-cluster.ts'
-import { IN_CI, releasedProgram } from '../upgrades/released-program.ts'
+import { need } from '../needs.ts'
+import { HOST, httpsCluster } from '../processes/https-cluster.ts'
+import { PREVIOUS, releasedProgram } from '../upgrades/released-program.ts'
 
-const OPTIONS = { skip: !HAS_PEBBLE, timeout: 300_000 }
+const OPTIONS = { timeout: 300_000 }
 const SLOWLY = { interval: 500 }
 
 test('certificates - an order is resumed, and "renew" reports its outcome', OPTIONS, async () => {
@@ -35,7 +36,10 @@ test('certificates - an order is resumed, and "renew" reports its outcome', OPTI
   expect(list).toContain(`cannot obtain a certificate for console.${HOST}`)
 })
 
-test('certificates - a rotation of the cluster secret replaces the account', OPTIONS, async () => {
+test('certificates - a rotation of the cluster secret replaces the account', {
+  ...OPTIONS,
+  tags: 'release',
+}, async () => {
   const { startCa, startNode, debros } = await httpsCluster()
   const ca = await startCa()
   const node = await startNode(ca)
@@ -54,7 +58,10 @@ test('certificates - a rotation of the cluster secret replaces the account', OPT
   })
 })
 
-test('certificates - correcting the CA takes effect at the next start', OPTIONS, async () => {
+test('certificates - correcting the CA takes effect at the next start', {
+  ...OPTIONS,
+  tags: 'release',
+}, async () => {
   const { startCa, startNode } = await httpsCluster()
   const [production, staging] = [await startCa(), await startCa()]
   const node = await startNode(production)
@@ -68,9 +75,12 @@ test('certificates - correcting the CA takes effect at the next start', OPTIONS,
   expect([await node.serial(production), production.issued(), staging.issued()]).toEqual([serial, 1, 1])
 })
 
-test.for(IN_CI)('certificates - are shared with a node of %s', OPTIONS, async (commit, { skip }) => {
-  const { root, missing } = await releasedProgram(commit)
-  if (root === undefined) return skip(missing)
+test('certificates - are shared with a node of the last release', {
+  ...OPTIONS,
+  tags: 'release',
+}, async () => {
+  const { root } = await releasedProgram(PREVIOUS)
+  need(root !== undefined, 'the git history')
   const { startCa, startNode, debros } = await httpsCluster()
   const ca = await startCa()
   const old = await startNode(ca, { root })
@@ -83,7 +93,10 @@ test.for(IN_CI)('certificates - are shared with a node of %s', OPTIONS, async (c
   expect(ca.issued()).toBe(2)
 })
 
-test('secrets - a PEM file keeps its last newline, and a single line loses it', OPTIONS, async () => {
+test('secrets - a PEM file keeps its last newline, and a single line loses it', {
+  ...OPTIONS,
+  tags: 'release',
+}, async () => {
   const { startCa, startNode, debros, directory } = await httpsCluster()
   const ca = await startCa()
   await startNode(ca)

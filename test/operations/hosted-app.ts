@@ -2,9 +2,9 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'vitest'
-import { HAS_PEBBLE, httpsCluster } from '../processes/https-cluster.ts'
+import { httpsCluster } from '../processes/https-cluster.ts'
 
-export const WITH_PEBBLE = { skip: !HAS_PEBBLE, timeout: 400_000 }
+export const WITH_PEBBLE = { timeout: 400_000 }
 export const soon = (read) => expect.poll(read, { timeout: 90_000, interval: 300 })
 
 const SERVER = `export default {

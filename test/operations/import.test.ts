@@ -5,9 +5,10 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import pg from 'pg'
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { HAS_POSTGRES, program, startPostgres } from '../../bench/pages/postgres.ts'
 import { newClient } from '../../src/client/index.ts'
+import { need } from '../needs.ts'
 import { removeDirectory, temporaryDirectory } from '../processes/children.ts'
 import { ProcessCluster } from '../processes/cluster.ts'
 import { ROOT } from '../samples/pages.ts'
@@ -64,7 +65,9 @@ async function database(name: string, sql: string) {
 
 const fixture = (name: string) => readFileSync(join(ROOT, 'test/fixtures/postgres', name), 'utf8')
 
-describe.skipIf(!HAS_POSTGRES)('import from PostgreSQL (needs the package postgresql)', () => {
+describe('import from PostgreSQL', () => {
+  beforeEach(() => need(HAS_POSTGRES, 'the package postgresql'))
+
   test('no value changes silently', async () => {
     const { url } = await database('types', fixture('types.sql'))
     const output = await debros(`import ${url} --namespace types`)
@@ -140,9 +143,9 @@ describe.skipIf(!HAS_POSTGRES)('import from PostgreSQL (needs the package postgr
     await expect(query("UPDATE texts SET feeling = 'glad'")).rejects.toThrow('CHECK')
   })
 
-  test('vectors can be searched', async ({ skip }) => {
+  test('vectors can be searched', { tags: 'release' }, async () => {
     const { url, client } = await database('vectors', 'SELECT 1')
-    await client.query('CREATE EXTENSION vector').catch(() => skip('needs pgvector; see POSTGRES_BIN'))
+    await client.query('CREATE EXTENSION vector').catch(() => need(false, 'pgvector; see POSTGRES_BIN'))
     await client.query("CREATE TABLE docs (e vector(2)); INSERT INTO docs VALUES ('[0.1,-3e38]'), (NULL)")
     expect(await debros(`import ${url} --namespace vectors`)).toMatch(/^exit 0.*F32_BLOB\(2\)/s)
     expect(await queriesOf('vectors')("SELECT e = vector32('[0.1,-3e38]') FROM docs")).toEqual([[1], [null]])

@@ -7,6 +7,7 @@ import { connect } from 'node:net'
 import { join } from 'node:path'
 import { beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { freePorts } from '../../src/testing/free-ports.ts'
+import { need } from '../needs.ts'
 import { removeDirectory, temporaryDirectory } from '../processes/children.ts'
 import { ProcessNode } from '../processes/node.ts'
 
@@ -85,7 +86,9 @@ test('operator - commands find it, with or without an address', async () => {
   const database = { rqlite_raft_port: Number(raftAddress.split(':')[1]) }
   writeFileSync(join(directory, 'node.yaml'), JSON.stringify({ node, database }))
   expect(await debros('doctor --config node.yaml --json', { env: {} })).toMatch(/^exit \d: \[(?!.*"silent")/s)
-  expect(await debros('status --user operator:wrong')).toMatch(/^exit 1/)
+  expect(await debros('status --user operator:wrong')).toMatch(
+    /^exit 1.*only to users with the permission status/s,
+  )
 })
 
 test('operator - no other server receives it, also in a failover', async () => {
@@ -115,30 +118,28 @@ test.skipIf(!existsSync('/proc/locks'))(
   },
 )
 
-test.skipIf(process.platform !== 'linux' || process.getuid() !== 0)(
-  "operator - nor another user's, if a node could not remove its file (needs root)",
-  async () => {
-    const [port] = await freePorts(1)
-    const script = `process.setuid(65534)
+test("operator - nor another user's, if a node could not remove its file", async () => {
+  need(process.platform === 'linux' && process.getuid() === 0, 'root on Linux')
+  const [port] = await freePorts(1)
+  const script = `process.setuid(65534)
       require('http').createServer((request) => {
         console.log(String(request.headers.authorization))
         request.socket.destroy()
       }).listen(${port}, '127.0.0.1', () => console.log('listening'))`
-    const other = spawn(process.execPath, ['-e', script])
-    onTestFinished(() => void other.kill())
-    let output = ''
-    other.stdout.on('data', (text) => (output += text))
-    await expect.poll(() => output).toContain('listening')
-    // The node still holds its directory, and the file names a port that it does not have.
-    const file = join(nodes[0].dataDir, 'api.info')
-    const listener = readFileSync(file, 'utf8')
-    onTestFinished(() => writeFileSync(file, listener))
-    writeFileSync(file, listener.replace(/\d+$/, String(port)))
-    await debros(`status --api 127.0.0.1:${port}`)
-    await expect.poll(() => output).toMatch(/listening\n./)
-    expect(output).not.toContain('Basic')
-  },
-)
+  const other = spawn(process.execPath, ['-e', script])
+  onTestFinished(() => void other.kill())
+  let output = ''
+  other.stdout.on('data', (text) => (output += text))
+  await expect.poll(() => output).toContain('listening')
+  // The node still holds its directory, and the file names a port that it does not have.
+  const file = join(nodes[0].dataDir, 'api.info')
+  const listener = readFileSync(file, 'utf8')
+  onTestFinished(() => writeFileSync(file, listener))
+  writeFileSync(file, listener.replace(/\d+$/, String(port)))
+  await debros(`status --api 127.0.0.1:${port}`)
+  await expect.poll(() => output).toMatch(/listening\n./)
+  expect(output).not.toContain('Basic')
+})
 
 test('operator - nor one that takes the port of a node that is still stopping', async () => {
   const node = nodes[2]

@@ -3,8 +3,9 @@ import { spawn, spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { need } from '../needs.ts'
 import { removeDirectory, temporaryDirectory } from '../processes/children.ts'
-import { inOwnNetwork } from '../processes/own-network.ts'
+import { needOwnNetwork } from '../processes/two-hosts.ts'
 import { ended, printed } from '../samples/nodes.ts'
 import { ROOT } from '../samples/pages.ts'
 
@@ -14,15 +15,14 @@ const capabilities = (name: string) =>
   `-all${setting(name)
     .toLowerCase()
     .replaceAll(/ ?cap_/g, ',+')}`
-// With "noroot", root has no more capabilities than another user, but can still read its own checkout.
-const canRun =
-  inOwnNetwork([]) !== undefined && spawnSync('setpriv', ['--securebits=+noroot', 'true']).status === 0
 
-test.skipIf(!canRun)('service - a node with an app gets ports 80 and 443', { timeout: 120_000 }, async () => {
+test('service - a node with an app gets ports 80 and 443', { timeout: 120_000 }, async () => {
+  // With "noroot", root has no more capabilities than another user, but can still read its own checkout.
+  need(spawnSync('setpriv', ['--securebits=+noroot', 'true']).status === 0, 'root and setpriv')
   const directory = await temporaryDirectory('service')
   onTestFinished(() => removeDirectory(directory))
   const ambient = capabilities('AmbientCapabilities')
-  const [program, ...args] = inOwnNetwork([
+  const [program, ...args] = needOwnNetwork([
     ...[
       'setpriv',
       '--securebits=+noroot',

@@ -10,13 +10,14 @@ import { connect } from 'node:tls'
 import { expect, onTestFinished } from 'vitest'
 import { deployKeyOf } from '../../src/deploy/format/index.ts'
 import { freePorts } from '../../src/testing/free-ports.ts'
+import { need } from '../needs.ts'
 import { endProcess, removeDirectory, spawnTracked, temporaryDirectory } from './children.ts'
 import { STEADY_LEADER } from './cluster.ts'
 import { ProcessNode } from './node.ts'
 
 export const HOST = 'shop.test'
 export const SECRET = 'the secret of this test cluster'
-export const HAS_PEBBLE = ['pebble', 'pebble-challtestsrv', 'openssl'].every(
+const HAS_PEBBLE = ['pebble', 'pebble-challtestsrv', 'openssl'].every(
   (program) => spawnSync(program, ['-help']).error === undefined,
 )
 const NODE_OPTIONS = `--require ${JSON.stringify(join(import.meta.dirname, 'https-preload.cjs'))}`
@@ -70,6 +71,7 @@ async function serve(listener: RequestListener, tls?: object): Promise<number> {
 }
 
 export async function httpsCluster({ hasConsole = false } = {}) {
+  need(HAS_PEBBLE, 'the packages pebble and openssl')
   const directory = await temporaryDirectory('https')
   onTestFinished(() => removeDirectory(directory))
   const path = (name: string) => join(directory, name)

@@ -4,11 +4,18 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { onTestFinished } from 'vitest'
+import { need } from '../needs.ts'
 import { endProcess, spawnTracked } from './children.ts'
 import { inOwnNetwork } from './own-network.ts'
 
 export const SERVER_ADDRESS = '10.78.0.1'
-export const HAS_NAMESPACES = inOwnNetwork([]) !== undefined
+
+/** Like `inOwnNetwork()`, for a test that cannot run without it. */
+export function needOwnNetwork(command: readonly string[] = []): readonly string[] {
+  const wrapped = inOwnNetwork(command)
+  need(wrapped !== undefined, 'root, unshare and ip')
+  return wrapped
+}
 
 function splice(a: Socket, b: Socket) {
   a.on('error', () => b.destroy()).pipe(b)
@@ -26,7 +33,7 @@ const RELAY = `
 
 /** `prefix` runs the host's first process, for example in further namespaces. */
 export async function startHost(prefix: readonly string[] = []) {
-  const [unshare = '', ...args] = inOwnNetwork([...prefix, process.execPath, '-e', RELAY]) ?? []
+  const [unshare = '', ...args] = needOwnNetwork([...prefix, process.execPath, '-e', RELAY])
   const relay = spawnTracked(unshare, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
   onTestFinished(async () => void (await endProcess(relay, 'SIGKILL')))
   await once(relay, 'message')

@@ -13,6 +13,7 @@ import {
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
+import { need } from '../needs.ts'
 import { removeDirectory, temporaryDirectory } from '../processes/children.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
@@ -53,35 +54,32 @@ async function smallSystem(): Promise<string> {
   return root
 }
 
-test.skipIf(!canInstall)(
-  'deb - installs, upgrades, and leaves data when it is removed',
-  { timeout: 600_000 },
-  async () => {
-    const name = readdirSync(BINARY).find((one) => one.endsWith('.deb'))
-    if (name === undefined) throw new Error('"make deb" first')
-    const file = join(BINARY, name)
-    const root = await smallSystem()
-    const inside = (...path: string[]) => join(root, 'opt/debros', ...path)
-    const dpkg = (...args: readonly string[]) => {
-      const options = [`--root=${root}`, '--force-depends', ...args]
-      const { status, stdout, stderr } = spawnSync('dpkg', options, { encoding: 'utf8' })
-      expect(status, stdout + stderr).toBe(0)
-      return stdout
-    }
+test('deb - installs, upgrades, and leaves data when it is removed', { timeout: 600_000 }, async () => {
+  need(canInstall, 'root and dpkg')
+  const name = readdirSync(BINARY).find((one) => one.endsWith('.deb'))
+  if (name === undefined) throw new Error('"make deb" first')
+  const file = join(BINARY, name)
+  const root = await smallSystem()
+  const inside = (...path: string[]) => join(root, 'opt/debros', ...path)
+  const dpkg = (...args: readonly string[]) => {
+    const options = [`--root=${root}`, '--force-depends', ...args]
+    const { status, stdout, stderr } = spawnSync('dpkg', options, { encoding: 'utf8' })
+    expect(status, stdout + stderr).toBe(0)
+    return stdout
+  }
 
-    expect(dpkg('--install', file)).toContain('start it with: systemctl enable --now')
-    const { uid, mode } = statSync(inside('data'))
-    expect(readFileSync(join(root, 'etc/passwd'), 'utf8')).toMatch(new RegExp(`^debros:.:${uid}:`, 'm'))
-    expect([uid > 0, mode & 0o777]).toEqual([true, 0o700])
-    const version = execFileSync(inside('bin/debros'), ['version'], { env: {}, encoding: 'utf8' })
-    expect(version).toMatch(/^debros \d/)
+  expect(dpkg('--install', file)).toContain('start it with: systemctl enable --now')
+  const { uid, mode } = statSync(inside('data'))
+  expect(readFileSync(join(root, 'etc/passwd'), 'utf8')).toMatch(new RegExp(`^debros:.:${uid}:`, 'm'))
+  expect([uid > 0, mode & 0o777]).toEqual([true, 0o700])
+  const version = execFileSync(inside('bin/debros'), ['version'], { env: {}, encoding: 'utf8' })
+  expect(version).toMatch(/^debros \d/)
 
-    writeFileSync(inside('data/kept'), 'data')
-    writeFileSync(inside('configs/node.yaml'), 'settings')
-    expect(dpkg('--install', file)).not.toContain('start it with')
-    expect(readFileSync(inside('configs/node.yaml'), 'utf8')).toBe('settings')
-    dpkg('--purge', 'debros')
-    expect(readFileSync(inside('data/kept'), 'utf8')).toBe('data')
-    expect([inside('bin'), join(root, 'usr/bin/debros')].filter((path) => existsSync(path))).toEqual([])
-  },
-)
+  writeFileSync(inside('data/kept'), 'data')
+  writeFileSync(inside('configs/node.yaml'), 'settings')
+  expect(dpkg('--install', file)).not.toContain('start it with')
+  expect(readFileSync(inside('configs/node.yaml'), 'utf8')).toBe('settings')
+  dpkg('--purge', 'debros')
+  expect(readFileSync(inside('data/kept'), 'utf8')).toBe('data')
+  expect([inside('bin'), join(root, 'usr/bin/debros')].filter((path) => existsSync(path))).toEqual([])
+})

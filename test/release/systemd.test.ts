@@ -7,14 +7,13 @@ import { appendFileSync, existsSync } from 'node:fs'
 import { get } from 'node:http'
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
-import { DOMAIN, HAS_LAB, startLab } from '../machines/lab.ts'
+import { DOMAIN, startLab } from '../machines/lab.ts'
 import { askShop, writeShop } from '../machines/shop.ts'
+import { need } from '../needs.ts'
 
 const ADDRESS = '10.79.0.100'
 const CAN_RUN =
-  HAS_LAB &&
-  process.arch === 'x64' &&
-  ['/usr/sbin/debootstrap', '/usr/bin/qemu-system-x86_64'].every(existsSync)
+  process.arch === 'x64' && ['/usr/sbin/debootstrap', '/usr/bin/qemu-system-x86_64'].every(existsSync)
 const PATIENT = { timeout: 600_000, interval: 2_000 }
 
 /** `$1` is the system's folder, and `$2` the lab's. Only the certificate is not as a provider would hand it out. */
@@ -33,9 +32,9 @@ echo "${ADDRESS} $(cat etc/ssh/ssh_host_ed25519_key.pub)" > "$2/known_hosts"
 mke2fs -q -t ext4 -d . "$2/disk" 4G`
 
 test('systemd - serves an app on ports 80 and 443, also after a crash and a reboot', {
-  skip: !CAN_RUN,
   timeout: 3_600_000,
 }, async () => {
+  need(CAN_RUN, 'x64, and the packages debootstrap and qemu-system-x86')
   const { laptop, directory, project, debros } = await startLab(0)
   const root = process.env.DEBIAN_ROOT ?? join(directory, 'debian')
   execFileSync('sh', ['-ec', `PATH=$PATH:/usr/sbin\n${IMAGE}`, 'sh', root, directory], { stdio: 'pipe' })

@@ -37,8 +37,8 @@ describe('frameworks', { timeout: TIMEOUT_MS }, () => {
     await expectRebuilt('posts')
   })
 
-  test('Alembic: batch_alter_table rebuilds a parent, and keeps its children', async (context) => {
-    const python = await install(context, ['libsql==0.1.11', 'alembic==1.16.5', 'sqlalchemy==2.0.43'])
+  test('Alembic: batch_alter_table rebuilds a parent, and keeps its children', async () => {
+    const python = await install(['libsql==0.1.11', 'alembic==1.16.5', 'sqlalchemy==2.0.43'])
     await database.run([python.program('python'), 'alembic-app.py'])
     await expectRebuilt('posts')
   })
@@ -66,8 +66,8 @@ describe('frameworks', { timeout: TIMEOUT_MS }, () => {
     await expectRebuilt('posts')
   })
 
-  test('Django over HTTP: its own migrations, a rebuild, and duplicates', async (context) => {
-    const python = await install(context, ['django==5.2.20', 'django-libsql-backend==0.1.3'])
+  test('Django over HTTP: its own migrations, a rebuild, and duplicates', async () => {
+    const python = await install(['django==5.2.20', 'django-libsql-backend==0.1.3'])
     await database.run([python.program('python'), 'django-app.py'])
     await expectRebuilt('posts')
   })

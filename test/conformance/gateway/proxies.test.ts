@@ -4,10 +4,11 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import chromium from '@sparticuz/chromium'
 import { type Browser, chromium as playwright } from 'playwright-core'
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { newClient } from '../../../src/client/index.ts'
 import { freePorts } from '../../../src/testing/free-ports.ts'
+import { need } from '../../needs.ts'
 import { ProcessCluster } from '../../processes/cluster.ts'
 import { ethereumWallet } from '../../wallets.ts'
 import { logInAt } from './login-person.ts'
@@ -40,16 +41,15 @@ const PROXIES = [
 
 describe.each(PROXIES)('gateway behind $program', ({ program, start, places, sockets }) => {
   const isMissing = !isInstalled(program)
-  const reason = `${program} is not installed`
   let proxy: ReverseProxy
 
   beforeAll(async () => {
     if (!isMissing) proxy = await start(gateway)
   })
+  beforeEach(() => need(!isMissing, program))
   afterAll(() => proxy?.[Symbol.asyncDispose]())
 
-  test.for(places)('requests and logins work below "%s/"', async (place, { skip }) => {
-    skip(isMissing, reason)
+  test.for(places)('requests and logins work below "%s/"', async (place) => {
     const url = proxy.url + place
     const put = await fetch(`${url}/v1/storage/put?key=a`, { method: 'PUT', body: 'x', headers })
     expect(put.status).toBe(201)
@@ -67,8 +67,7 @@ describe.each(PROXIES)('gateway behind $program', ({ program, start, places, soc
     expect(await ask('verify', proof, `http://${gateway}`)).toMatchObject({ signature_verified: true })
   })
 
-  test.for(places)('events arrive at once below "%s/"', async (place, { skip }) => {
-    skip(isMissing, reason)
+  test.for(places)('events arrive at once below "%s/"', async (place) => {
     const url = `${proxy.url}${place}/v1/storage`
     const stop = new AbortController()
     onTestFinished(() => stop.abort())
@@ -86,8 +85,7 @@ describe.each(PROXIES)('gateway behind $program', ({ program, start, places, soc
     expect(text).toContain(`${watched}1`)
   })
 
-  test('WebSockets carry messages both ways', async ({ skip }) => {
-    skip(isMissing, reason)
+  test('WebSockets carry messages both ways', async () => {
     const url = `${proxy.url.replace('http', 'ws')}${sockets}/v1/pubsub/ws?topic=news`
     const socket = new WebSocket(url, { headers })
     onTestFinished(() => socket.terminate())
@@ -100,7 +98,6 @@ describe.each(PROXIES)('gateway behind $program', ({ program, start, places, soc
 
 describe('pages behind nginx, below a path', () => {
   const isMissing = !isInstalled('nginx')
-  const reason = 'nginx is not installed'
   let proxy: ReverseProxy
   let browser: Browser
   let url = ''
@@ -114,20 +111,19 @@ describe('pages behind nginx, below a path', () => {
       executablePath: await chromium.executablePath(),
     })
   })
+  beforeEach(() => need(!isMissing, 'nginx'))
   afterAll(async () => {
     await browser?.close()
     await proxy?.[Symbol.asyncDispose]()
   })
 
-  test('a person logs in with a wallet', async ({ skip }) => {
-    skip(isMissing, reason)
+  test('a person logs in with a wallet', async () => {
     const { form, address } = await logInAt(browser, url, { name: 'Ghost', chain: 'solana', state: 'a' })
     const who = await fetch(`${url}/v1/auth/whoami`, { headers: { 'x-api-key': form.api_key ?? '' } })
     expect(await who.json()).toMatchObject({ authenticated: true, address })
   })
 
-  test('the console logs in with a key, and shows the data', async ({ skip }) => {
-    skip(isMissing, reason)
+  test('the console logs in with a key, and shows the data', async () => {
     const page = await browser.newPage()
     onTestFinished(() => page.close())
     await page.goto(`${url}/console/`)
@@ -136,8 +132,7 @@ describe('pages behind nginx, below a path', () => {
     await page.locator('.pulse[data-state]').waitFor()
   })
 
-  test('a page follows changes with a key in a header, and resumes', async ({ skip }) => {
-    skip(isMissing, reason)
+  test('a page follows changes with a key in a header, and resumes', async () => {
     const page = await browser.newPage()
     onTestFinished(() => page.close())
     const server = createServer((_, response) => response.end('<!doctype html>'))

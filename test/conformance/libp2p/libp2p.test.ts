@@ -7,6 +7,7 @@ import { MemoryDataDir } from '../../../src/cluster/index.ts'
 import { createNode } from '../../../src/index.ts'
 import { freePorts } from '../../../src/testing/free-ports.ts'
 import { find, GO } from '../../faults/suite/tools.ts'
+import { need } from '../../needs.ts'
 
 const run = promisify(execFile)
 const SOURCE = fileURLToPath(new URL('.', import.meta.url))
@@ -19,8 +20,9 @@ test.for([0, 2])(
   {
     timeout: TIMEOUT_MS,
   },
-  async (threads, context) => {
-    const go = find(GO) ?? context.skip('Go is not installed')
+  async (threads) => {
+    const go = find(GO)
+    need(go !== undefined, 'Go')
     const [port] = await freePorts(1)
     const listenAddress = `/ip4/127.0.0.1/tcp/${port}`
     await using node = await createNode({

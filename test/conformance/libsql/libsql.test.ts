@@ -3,11 +3,13 @@ import { spawnSync } from 'node:child_process'
 import { cp, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { beforeAll, beforeEach, describe, expect, test } from 'vitest'
+import { need } from '../../needs.ts'
 import type { ProcessCluster } from '../../processes/cluster.ts'
 import { samplesOf } from '../../samples/pages.ts'
 import { install } from '../storage/python.ts'
 import { Database, Project, pushTwice, sample, startCluster, TIMEOUT_MS } from './harness.ts'
 
+const HAS_GO = spawnSync('go', ['version']).status === 0
 const USERS = 'CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT);'
 
 let cluster: ProcessCluster
@@ -98,7 +100,7 @@ describe('libSQL', { timeout: TIMEOUT_MS }, () => {
     expect(await drizzleKit('push')).toContain('No changes detected')
   })
 
-  test('drizzle-kit push with the dialect sqlite deletes no rows', async () => {
+  test('drizzle-kit push with the dialect sqlite deletes no rows', { tags: 'release' }, async () => {
     // This dialect ignores the option authToken.
     database.env.TURSO_DATABASE_URL += `?authToken=${database.env.TURSO_AUTH_TOKEN}`
     await writeSchema(1, 'sqlite')
@@ -109,7 +111,9 @@ describe('libSQL', { timeout: TIMEOUT_MS }, () => {
     await expectSecondSchema()
   })
 
-  test('drizzle-kit push with the dialect sqlite creates an index twice in a local file too', async () => {
+  test('drizzle-kit push with the dialect sqlite creates an index twice in a local file too', {
+    tags: 'release',
+  }, async () => {
     database.env.TURSO_DATABASE_URL = 'file:pushed.db'
     await writeSchema(1, 'sqlite')
     await drizzleKit('push')
@@ -120,6 +124,7 @@ describe('libSQL', { timeout: TIMEOUT_MS }, () => {
   test.each(['turso', 'sqlite'])(
     'drizzle-kit migrate applies migrations of the dialect %s',
 
+    { tags: 'release' },
     async (dialect) => {
       await rm(join(project.directory, 'drizzle'), { recursive: true, force: true })
       for (const version of [1, 2] as const) {
@@ -135,7 +140,7 @@ describe('libSQL', { timeout: TIMEOUT_MS }, () => {
     },
   )
 
-  test('drizzle-kit pull finds columns, indexes and foreign keys', async () => {
+  test('drizzle-kit pull finds columns, indexes and foreign keys', { tags: 'release' }, async () => {
     await rm(join(project.directory, 'drizzle'), { recursive: true, force: true })
     await writeSchema(2)
     await drizzleKit('push')
@@ -146,7 +151,7 @@ describe('libSQL', { timeout: TIMEOUT_MS }, () => {
     expect(schema).toMatch(/references\(\(\) => users\.id, \{ onDelete: "cascade"/)
   })
 
-  test('Prisma: debros migrate, the sample, nested writes and cascades', async () => {
+  test('Prisma: debros migrate, the sample, nested writes and cascades', { tags: 'release' }, async () => {
     // Generating needs no schema engine, but Prisma downloads one unless it is given a program.
     await database.run([process.execPath, 'node_modules/prisma/build/index.js', 'generate'], {
       PRISMA_SCHEMA_ENGINE_BINARY: process.execPath,
@@ -167,23 +172,23 @@ describe('libSQL', { timeout: TIMEOUT_MS }, () => {
     await database.node('prisma-app.ts')
   })
 
-  test('Kysely: the sample, migrations, introspection and savepoints', async () => {
+  test('Kysely: the sample, migrations, introspection and savepoints', { tags: 'release' }, async () => {
     await database.shell(USERS)
     await runSample('kysely.ts')
     await database.node('kysely-app.ts')
   })
 
-  test('Knex: migrations that rebuild a table, and nested transactions', async () => {
+  test('Knex: migrations that rebuild a table, and nested transactions', { tags: 'release' }, async () => {
     await database.node('knex-app.ts')
     expect(await database.rows('SELECT name FROM users ORDER BY id')).toEqual([['Ada'], ['Bo']])
   })
 
-  test('Better Auth: migrations, sign-up, sessions and deletion', async () => {
+  test('Better Auth: migrations, sign-up, sessions and deletion', { tags: 'release' }, async () => {
     await database.node('better-auth-app.ts')
     expect(await database.rows('SELECT email FROM user')).toEqual([['bo@example.org']])
   })
 
-  test('Better Auth: the recipe for Google and GitHub', async () => {
+  test('Better Auth: the recipe for Google and GitHub', { tags: 'release' }, async () => {
     await project.write(
       'social.ts',
       samplesOf('docs/recipes.md').find(({ text }) => text.includes('social.ts')).text,
@@ -192,30 +197,32 @@ describe('libSQL', { timeout: TIMEOUT_MS }, () => {
     expect(await database.rows('SELECT count(*) FROM account')).toEqual([[3]])
   })
 
-  test('Python: the sample', async (context) => {
-    const python = await install(context, ['libsql==0.1.11'])
+  test('Python: the sample', { tags: 'release' }, async () => {
+    const python = await install(['libsql==0.1.11'])
     await database.shell(USERS)
     await project.write('main.py', sample('main.py'))
     await database.run([python.program('python'), 'main.py'])
     await expectAda()
   })
 
-  test('Go: the sample', async ({ skip }) => {
-    skip(spawnSync('go', ['version']).status !== 0, 'needs Go')
+  test('Go: the sample', { tags: 'release' }, async () => {
+    need(HAS_GO, 'Go')
     await database.shell(USERS)
     await project.write('go/main.go', (await read('go/main.go')).replace('\treturn nil', sample('import')))
     await database.run(['go', '-C', 'go', 'run', '.'])
     await expectAda()
   })
 
-  test('Go: no write vanishes after a deferred key has failed a COMMIT', async ({ skip }) => {
-    skip(spawnSync('go', ['version']).status !== 0, 'needs Go')
+  test('Go: no write vanishes after a deferred key has failed a COMMIT', { tags: 'release' }, async () => {
+    need(HAS_GO, 'Go')
     await database.run(['go', '-C', 'go', 'run', './deferred'])
     expect(await database.rows('SELECT id FROM t')).toEqual([[2]])
   })
 
-  test('Go: ent creates tables, rebuilds one, and then finds nothing to change', async ({ skip }) => {
-    skip(spawnSync('go', ['version']).status !== 0, 'needs Go')
+  test('Go: ent creates tables, rebuilds one, and then finds nothing to change', {
+    tags: 'release',
+  }, async () => {
+    need(HAS_GO, 'Go')
     const migrate = (version: string) => database.run(['go', '-C', 'go', 'run', './ent', version])
     await migrate('1')
     await database.shell("INSERT INTO users VALUES (1, 'Ada'); INSERT INTO posts VALUES (1, 1, 'Notes');")
@@ -227,8 +234,8 @@ describe('libSQL', { timeout: TIMEOUT_MS }, () => {
   })
 
   // Its driver speaks rqlite's API, and cannot name a namespace.
-  test('Go: golang-migrate rebuilds a table, unless foreign keys are on', async ({ skip }) => {
-    skip(spawnSync('go', ['version']).status !== 0, 'needs Go')
+  test('Go: golang-migrate rebuilds a table, unless foreign keys are on', { tags: 'release' }, async () => {
+    need(HAS_GO, 'Go')
     const { url } = await cluster.leader()
     const rows = async (sql: string) => {
       const response = await fetch(`${url}/db/request`, { method: 'POST', body: JSON.stringify([sql]) })
@@ -260,7 +267,7 @@ describe('libSQL', { timeout: TIMEOUT_MS }, () => {
   })
 
   // Last, because the cluster has only two nodes afterwards.
-  test('a transaction commits although the leader is killed in its middle', async () => {
+  test('a transaction commits although the leader is killed in its middle', { tags: 'release' }, async () => {
     await database.shell(USERS)
     const leader = await cluster.leader()
     await database.node('failover.ts', String(leader.pid))

@@ -4,8 +4,9 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { onTestFinished, type TestContext } from 'vitest'
+import { onTestFinished } from 'vitest'
 import { freePorts } from '../../../src/testing/free-ports.ts'
+import { need } from '../../needs.ts'
 import { ServerProcess } from '../../processes/server.ts'
 
 const run = promisify(execFile)
@@ -28,8 +29,7 @@ export class Python {
   }
 }
 
-/** Skips the test if PyPI cannot be reached. */
-export async function install(context: TestContext, packages: readonly string[]): Promise<Python> {
+export async function install(packages: readonly string[]): Promise<Python> {
   const directory = await mkdtemp(join(tmpdir(), 'debros-python-'))
   onTestFinished(() => rm(directory, { recursive: true, force: true }))
   await run('python3', ['-m', 'venv', directory])
@@ -42,7 +42,7 @@ export async function install(context: TestContext, packages: readonly string[])
       String(error),
     )
     if (!isCutOff) throw error
-    context.skip(`PyPI cannot be reached, which has ${packages.join(' and ')}`)
+    need(false, `PyPI, which has ${packages.join(' and ')}`)
   }
   return python
 }

@@ -68,8 +68,8 @@ async function thereAndBack(backup: object, restore: object, env: Record<string,
   return lastIndex
 }
 
-test('storage conformance - S3', { timeout: TIMEOUT_MS }, async (context) => {
-  const python = await install(context, MOTO)
+test('storage conformance - S3', { timeout: TIMEOUT_MS }, async () => {
+  const python = await install(MOTO)
   const { url } = await PythonServer.start(python, 'moto_server', (port) => ['-H', '127.0.0.1', '-p', port])
   const { id, secret } = (await python.run(S3_CLIENT, 'setup', url, 'backups')) as {
     id: string
@@ -99,8 +99,8 @@ test('storage conformance - S3', { timeout: TIMEOUT_MS }, async (context) => {
   }, WAIT)
 })
 
-test('storage conformance - Google Cloud Storage', { timeout: TIMEOUT_MS }, async (context) => {
-  const python = await install(context, [GOOGLE])
+test('storage conformance - Google Cloud Storage', { timeout: TIMEOUT_MS }, async () => {
+  const python = await install([GOOGLE])
   const { url } = await PythonServer.start(python, 'gcp-storage-emulator', (port) => [
     ...['start', '--host', '127.0.0.1', '--port', port, '--in-memory', '--default-bucket', 'backups'],
   ])

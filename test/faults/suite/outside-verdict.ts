@@ -6,7 +6,7 @@ import { promisify } from 'node:util'
 import type { CheckResult } from '../../checkers/history.ts'
 import { temporaryDirectory } from '../../processes/children.ts'
 import type { RecordedHistory, Verdict } from './judge.ts'
-import { find, GO } from './tools.ts'
+import { GO, pathOf } from './tools.ts'
 
 const SOURCE = fileURLToPath(new URL('./porcupine', import.meta.url))
 const BUILD_MS = 180_000
@@ -23,6 +23,7 @@ async function build(go: string): Promise<string> {
 
 /**
  * Judges the histories in this directory. Without Go, or without access to Porcupine, says so and returns no verdict.
+ * In CI, that is an error.
  */
 export async function judgeOutside(
   directory: string,
@@ -32,13 +33,8 @@ export async function judgeOutside(
     ({ checker, operations }) => checker === 'registers' && operations.length > 0,
   )
   if (registers.length === 0) return []
-  const go = find(GO)
-  if (go === undefined) {
-    console.error('no second verdict by Porcupine: Go is missing')
-    return []
-  }
   try {
-    building ??= build(go)
+    building ??= build(pathOf(GO))
     const files = registers.map(({ name }) => join(directory, `${name}.jsonl`))
     const { stdout } = await run(await building, files)
     const words = stdout.trim().split('\n')
@@ -49,6 +45,7 @@ export async function judgeOutside(
       result: resultOf(words[i]),
     }))
   } catch (error) {
+    if (process.env.CI) throw error
     console.error(`no second verdict by Porcupine: ${(error as Error).message}`)
     return []
   }

@@ -12,7 +12,7 @@ import { newClient } from '../../../src/client/index.ts'
 import { createNode, MemoryDataDir } from '../../../src/index.ts'
 import { createIdentity, PeerHost, RpcService } from '../../../src/p2p/index.ts'
 import { removeDirectory, temporaryDirectory } from '../../processes/children.ts'
-import { HAS_NAMESPACES, SERVER_ADDRESS, twoHosts } from '../../processes/two-hosts.ts'
+import { needOwnNetwork, SERVER_ADDRESS, twoHosts } from '../../processes/two-hosts.ts'
 import { startSignedProvider } from '../../signed-provider.ts'
 import { ethereumWallet } from '../../wallets.ts'
 import { type Outsider, overClientProtocol, overHttp, overSockets, overStorageProtocol } from './probes.ts'
@@ -23,7 +23,7 @@ const CANARY = 'confidential'
 const LEAK = new RegExp(`${CANARY}|${btoa(CANARY)}`)
 const DENIED = /^(?:401|403|AUTH_REQUIRED|AUTH_INVALID|NOT_AUTHORIZED|RPC_FORBIDDEN|KEY_UNKNOWN)$/
 const ORIGIN = 'https://stranger.example'
-const SLOW = { timeout: 240_000, skip: !HAS_NAMESPACES }
+const SLOW = { timeout: 240_000 }
 
 /** For each route, the outsiders that got anything but a denial. */
 const access = new Map<string, Set<string>>()
@@ -207,6 +207,7 @@ test('outsiders cannot call the methods of members', SLOW, async () => {
 })
 
 test('outsiders get only what has been decided', SLOW, async () => {
+  needOwnNetwork()
   const lines = [...access].map(([route, who]) => `${route.padEnd(52)} ${[...who].sort().join(' ') || '-'}\n`)
   await expect(lines.sort().join('')).toMatchFileSnapshot('access.txt')
 })

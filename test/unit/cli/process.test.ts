@@ -15,6 +15,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, test } from 'vitest'
+import { need } from '../../needs.ts'
 import { temporaryDirectory } from './temporary-directory.ts'
 
 const root = fileURLToPath(new URL('../../../', import.meta.url))
@@ -57,7 +58,8 @@ test.runIf(existsSync('/dev/full'))('a full disk - is named, without a stack', (
   ])
 })
 
-test.runIf(process.getuid?.() === 0)('a user whom the system does not know - needs no home directory', () => {
+test('a user whom the system does not know - needs no home directory', () => {
+  need(process.getuid?.() === 0, 'root')
   // As in containers that run with any user id.
   const unknown = {
     ...{ uid: 54_321, gid: 54_321, env: { PATH: process.env.PATH } },

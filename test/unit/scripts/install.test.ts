@@ -13,6 +13,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { run as runDebros } from '../../../src/cli/program.ts'
+import { need } from '../../needs.ts'
 import { temporaryDirectory } from '../cli/temporary-directory.ts'
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
@@ -69,7 +70,8 @@ test('install - the settings are valid', async () => {
   expect(lines.filter((line) => !line.includes('this user cannot write'))).toEqual([`${file}: valid`])
 })
 
-test.skipIf(!existsSync('/usr/bin/systemd-analyze'))('install - systemd understands the services', () => {
+test('install - systemd understands the services', () => {
+  need(existsSync('/usr/bin/systemd-analyze'), 'the package systemd')
   const root = temporaryDirectory()
   run('install.sh', '--root', root, standIn('one'))
   // If the program is not installed, they are only valid with the paths of this test.

@@ -4,8 +4,9 @@ import { once } from 'node:events'
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { hasLinuxTables } from '../../../../src/cli/connect/listening-sockets.ts'
+import { need } from '../../../needs.ts'
 import { temporaryDirectory } from '../temporary-directory.ts'
 
 const run = promisify(execFile)
@@ -29,7 +30,9 @@ async function serveAsNobody(directory) {
   return { child, port: Number(port) }
 }
 
-describe.skipIf(!hasLinuxTables() || process.getuid() !== 0)('other users (needs root on Linux)', () => {
+describe('other users', { tags: 'ci' }, () => {
+  beforeEach(() => need(hasLinuxTables() && process.getuid() === 0, 'root on Linux'))
+
   test("deploy --dev - does not send its key to another user's server", async () => {
     const cwd = temporaryDirectory()
     const { child, port } = await serveAsNobody(cwd)
@@ -45,9 +48,9 @@ describe.skipIf(!hasLinuxTables() || process.getuid() !== 0)('other users (needs
     expect(await child.stdout.toArray()).toEqual([])
   })
 
-  test('listeningSockets - tells users apart if /proc shows only processes', async ({ skip }) => {
+  test('listeningSockets - tells users apart if /proc shows only processes', async () => {
     const mount = 'mount -t proc -o subset=pid proc /proc'
-    skip(spawnSync('unshare', ['-m', 'sh', '-c', mount]).status !== 0, 'cannot mount /proc')
+    need(spawnSync('unshare', ['-m', 'sh', '-c', mount]).status === 0, 'the right to mount /proc')
     const { port } = await serveAsNobody(temporaryDirectory())
     const script = `const { listeningSockets } = await import(${source('connect/listening-sockets.ts')})
       console.log(JSON.stringify([0, 65534].map((uid) => listeningSockets(uid, ${port}).length)))`
@@ -62,8 +65,8 @@ describe.skipIf(!hasLinuxTables() || process.getuid() !== 0)('other users (needs
     expect(JSON.parse(stdout)).toEqual([0, 1])
   })
 
-  test("nodeSockets - finds a node that hidepid hides from the node's own user", async ({ skip }) => {
-    skip(spawnSync('unshare', ['-m', 'sh', '-c', HIDE_PROCESSES]).status !== 0, 'cannot mount /proc')
+  test("nodeSockets - finds a node that hidepid hides from the node's own user", async () => {
+    need(spawnSync('unshare', ['-m', 'sh', '-c', HIDE_PROCESSES]).status === 0, 'the right to mount /proc')
     const directory = temporaryDirectory()
     chmodSync(directory, 0o755)
     const { child, port } = await serveAsNobody(directory)

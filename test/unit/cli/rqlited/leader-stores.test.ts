@@ -5,6 +5,7 @@ import { describe, expect, test } from 'vitest'
 import { silentLogger } from '../../../../src/base/index.ts'
 import { LeaderDiscovery, whereIs } from '../../../../src/cli/rqlited/leader-discovery.ts'
 import { consulStore, etcdStore } from '../../../../src/cli/rqlited/leader-stores.ts'
+import { need } from '../../../needs.ts'
 import {
   findConsul,
   findEtcd,
@@ -33,8 +34,10 @@ describe.each([
     (address: string) => etcdStore('k', { endpoints: [address, `http://${address}/`] }),
   ],
 ] as const)('%s', (name, start, open) => {
-  test('the first node claims the key, and the others find it there', async ({ skip }) => {
-    if (start === undefined) return skip('it is not installed; CONSUL and ETCD name the programs')
+  const tags = name.includes('real') ? ['release'] : []
+
+  test('the first node claims the key, and the others find it there', { tags }, async () => {
+    need(start !== undefined, 'Consul or etcd; CONSUL and ETCD name the programs')
     await using server = await start()
     const store = await open(server.address)
     expect(await store.read()).toBeUndefined()
