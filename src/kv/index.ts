@@ -14,7 +14,6 @@ export {
 } from './limits.ts'
 export { decodeKeyChanges, historyOfKeys } from './machine/key-history.ts'
 export { createKvMachine } from './machine/kv-machine.ts'
-export type { KvStamp } from './machine/log-clock.ts'
 export { PURGING } from './machine/purge.ts'
 export { refusalOf } from './machine/result-codec.ts'
 export { growthOf, writtenBy } from './machine/sizes.ts'
@@ -32,6 +31,7 @@ export type {
   KvResult,
   KvSizes,
   KvSnapshot,
+  KvStamp,
   KvStreams,
   StreamCommand,
   StreamLimits,

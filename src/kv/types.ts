@@ -2,8 +2,30 @@
 
 import type { RequestOutcome, RequestTag } from '../raft/dedup/index.ts'
 import type { NamespaceChange } from '../wire/index.ts'
-import type { KvClock, KvStamp } from './machine/log-clock.ts'
 import type { KvOperation } from './operations/index.ts'
+
+/** One reading of a proposer's monotonic clock. All times are whole milliseconds. */
+export interface KvStamp {
+  /** Identifies the clock: a random number for each process. */
+  readonly source: number
+  readonly readingMs: number
+  /**
+   * The index of the last stamped entry that the proposer had applied, and the proposer's clock reading right after
+   * applying it. Both are 0 if there is no such entry.
+   */
+  readonly seenIndex: number
+  readonly seenMs: number
+}
+
+/** The state of the log clock (`machine/log-clock.ts`), which is part of the replicated state. */
+export interface KvClock {
+  /** Log time. Starts at 0 and never goes back. */
+  readonly timeMs: number
+  /** The index of the last entry with a timestamp. `source` and `readingMs` are that entry's clock id and reading. */
+  readonly index: number
+  readonly source: number
+  readonly readingMs: number
+}
 
 export interface KvEntry {
   readonly key: Uint8Array

@@ -40,15 +40,10 @@ export {
 } from './log/open-log-directory.ts'
 export { createMemoryFiles, MemoryDisk } from './log/segments/memory-files.ts'
 export { createSnapshotFiles } from './log/snapshot-files.ts'
+export type { SnapshotTransfer } from './log/snapshot-format.ts'
 export { ownSnapshot } from './log/snapshot-format.ts'
 export { createMemorySnapshots, MemorySnapshotDisk } from './log/snapshot-memory.ts'
-export type {
-  KnownBlocks,
-  ListedBlock,
-  SnapshotReader,
-  Snapshots,
-  SnapshotTransfer,
-} from './log/snapshots.ts'
+export type { KnownBlocks, ListedBlock, SnapshotReader, Snapshots } from './log/snapshots.ts'
 export type { Applied, Successors } from './requests.ts'
 export type { ReadScope, Scopes, WriteScope } from './scoped-reads.ts'
 export { type RaftSettings, resolveRaftSettings } from './settings.ts'

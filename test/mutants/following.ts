@@ -168,7 +168,7 @@ export const FOLLOWING: readonly Bug[] = [
       },
       {
         what: 'messages that came with a snapshot are not read',
-        edits: [edit('src/kv/streams/stored-streams.ts', '    this.#recent.clear()\n', '')],
+        edits: [edit('src/kv/machine/stored-streams.ts', '    this.#recent.clear()\n', '')],
         caughtBy: [
           unit(
             'unit/kv/reads-and-restore',

@@ -18,10 +18,10 @@ import { type Consensus, callAborted, limitsOf, principalIn, type Router } from 
 import type { RowCaller } from '../../sql/portable/index.ts'
 import { FEED_LIMITS, feedLimit } from '../limits.ts'
 import { logName, parseCursor } from './cursor.ts'
-import { FeedHistory, type SubscribeInit } from './history.ts'
+import { FeedHistory } from './history.ts'
 import type { LocalStream } from './local-feed.ts'
 import type { FeedSource, FeedState } from './source.ts'
-import type { Subscriber } from './subscriber.ts'
+import type { SubscribeInit, Subscriber } from './subscriber.ts'
 
 interface FeedsComponents {
   readonly consensus: Pick<Consensus, 'readIndex' | 'resume'>

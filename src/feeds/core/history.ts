@@ -2,13 +2,14 @@
  * A change history and its subscribers. For subscribers that are caught up, each new entry is read and decoded once,
  * and wakes only those whose filters it matches. Lagging subscribers read at their own pace.
  */
-import type { Cursor } from '../../api/index.ts'
+
 import { assert, toError } from '../../base/index.ts'
 import { FEED_LIMITS } from '../limits.ts'
 import { parseCursor } from './cursor.ts'
 import { HistoryPart } from './history-part.ts'
-import { type Interest, InterestIndex } from './interests.ts'
-import type { FeedEntry, FeedSource, FeedState } from './source.ts'
+import { InterestIndex } from './interests.ts'
+import type { FeedEntry, FeedSource } from './source.ts'
+import type { SubscribedHistory, SubscribeInit } from './subscriber.ts'
 import { Subscriber } from './subscriber.ts'
 
 const { tailEntriesMax, tailBytesMax, cursorIntervalMs } = FEED_LIMITS
@@ -22,35 +23,13 @@ const TAIL_LIMITS = { entriesMax: tailEntriesMax, bytesMax: tailBytesMax }
 const PAGE_LIMITS = { entriesMax: pageEntriesMax, bytesMax: pageBytesMax }
 const NO_LIMITS = { entriesMax: Number.POSITIVE_INFINITY, bytesMax: Number.POSITIVE_INFINITY }
 
-export interface SubscribeInit<Item, Change> {
-  /**
-   * The log index at which the subscription becomes live. This node has applied all entries up to it, and every write
-   * acknowledged from now on has a higher index.
-   */
-  readonly since: number
-  /** The cursor after which to resume. @default `since` */
-  readonly from?: Cursor | undefined
-  /**
-   * Returns the changes of an entry that concern the subscriber. Called once per entry. If every change matches, return
-   * `entry.changes` itself, so that subscribers share the event. Throwing ends the feed.
-   */
-  readonly select: (entry: FeedEntry<Change>) => readonly Change[]
-  /**
-   * Returns a prefilter for `select`: a change that matches none of these interests is never selected. The interests
-   * must not change while a read of the feed is in progress.
-   */
-  readonly interests?: (() => readonly Interest<Change>[]) | undefined
-  /** Reads the initial state, and is called again after each reset. The state's index must not be below `since`. */
-  readonly state?: (() => Promise<FeedState<Item>>) | undefined
-}
-
 interface FeedHistoryComponents<Change> {
   readonly source: FeedSource<Change>
   /** The name that identifies this cluster's log in cursors. */
   readonly log?: string
 }
 
-export class FeedHistory<Change> {
+export class FeedHistory<Change> implements SubscribedHistory<Change> {
   readonly #components: FeedHistoryComponents<Change>
   readonly #pages: PageCache<Change>
   /** Maps each subscriber to its refresh group. Idle subscribers get fresh cursors one group at a time. */

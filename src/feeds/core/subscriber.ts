@@ -1,4 +1,5 @@
 /** One subscription. It stores only its position, and reads from the history when its consumer reads. */
+
 import {
   type Cursor,
   changesEvent,
@@ -11,13 +12,34 @@ import {
 import { assert, toError } from '../../base/index.ts'
 import { FEED_LIMITS } from '../limits.ts'
 import { cursorOf, type Position } from './cursor.ts'
-import type { FeedHistory, SubscribeInit } from './history.ts'
 import type { HistoryPart } from './history-part.ts'
 import type { Interest } from './interests.ts'
 import { LocalFeed } from './local-feed.ts'
-import type { FeedEntry } from './source.ts'
+import type { FeedEntry, FeedState } from './source.ts'
 
 const { pageEntriesMax, pageBytesMax } = FEED_LIMITS
+
+export interface SubscribeInit<Item, Change> {
+  /**
+   * The log index at which the subscription becomes live. This node has applied all entries up to it, and every write
+   * acknowledged from now on has a higher index.
+   */
+  readonly since: number
+  /** The cursor after which to resume. @default `since` */
+  readonly from?: Cursor | undefined
+  /**
+   * Returns the changes of an entry that concern the subscriber. Called once per entry. If every change matches, return
+   * `entry.changes` itself, so that subscribers share the event. Throwing ends the feed.
+   */
+  readonly select: (entry: FeedEntry<Change>) => readonly Change[]
+  /**
+   * Returns a prefilter for `select`: a change that matches none of these interests is never selected. The interests
+   * must not change while a read of the feed is in progress.
+   */
+  readonly interests?: (() => readonly Interest<Change>[]) | undefined
+  /** Reads the initial state, and is called again after each reset. The state's index must not be below `since`. */
+  readonly state?: (() => Promise<FeedState<Item>>) | undefined
+}
 
 type SubscriberInit<Item, Change> = Omit<SubscribeInit<Item, Change>, 'from'> & {
   readonly from: Position | undefined
@@ -30,6 +52,15 @@ type SubscriberInit<Item, Change> = Omit<SubscribeInit<Item, Change>, 'from'> & 
 export type Watch<Change> = Pick<SubscribeInit<never, Change>, 'select' | 'interests' | 'from'>
 export type HistoryReader<Change> = Pick<Subscriber<never, Change>, 'read' | 'seek' | 'close'>
 
+/** What a subscriber asks of its history, see `history.ts`. */
+export interface SubscribedHistory<Change> {
+  readonly log: string | undefined
+  readonly applied: number
+  partAfter(index: number): HistoryPart<Change> | Promise<HistoryPart<Change>> | undefined
+  wait(subscriber: Subscriber<unknown, Change>, index: number): void
+  unwait(subscriber: Subscriber<unknown, Change>): void
+}
+
 interface OpenState<Item> {
   readonly index: number
   readonly pages: AsyncIterator<readonly Item[]>
@@ -40,7 +71,7 @@ interface OpenState<Item> {
 const SHARED = new WeakMap<FeedEntry<unknown>, FeedEvent<never, unknown>>()
 
 export class Subscriber<Item, Change> extends LocalFeed<Item, Change> {
-  readonly #history: FeedHistory<Change>
+  readonly #history: SubscribedHistory<Change>
   readonly #init: SubscriberInit<Item, Change>
   /** Everything up to this index was delivered, or does not match the subscription. */
   #index: number
@@ -56,7 +87,7 @@ export class Subscriber<Item, Change> extends LocalFeed<Item, Change> {
   /** Resets to report before anything else. */
   #first: FeedEvent<Item, Change>[] = []
 
-  constructor(history: FeedHistory<Change>, init: SubscriberInit<Item, Change>) {
+  constructor(history: SubscribedHistory<Change>, init: SubscriberInit<Item, Change>) {
     super()
     const { from, since, state } = init
     this.#history = history

@@ -13,7 +13,8 @@ import { readUint64, writeUint32, writeUint64 } from '../bytes.ts'
 import { APPLIED_KEY, RESTORING_KEY } from '../keys.ts'
 import type { KvDatabaseOperation } from '../leveldb/database.ts'
 import { Damage, makeRecord, verifyRecord } from '../record.ts'
-import { CLOCK_BYTES, decodeClock, encodeClock, type KvClock } from './log-clock.ts'
+import type { KvClock } from '../types.ts'
+import { CLOCK_BYTES, decodeClock, encodeClock } from './log-clock.ts'
 
 const FORMAT = 3
 const APPLIED_BYTES = 17

@@ -14,16 +14,16 @@ import {
   type Refusal,
 } from '../operations/index.ts'
 import { addChecksum, Damage, encodeStored, recordCrc, takeChecksum } from '../record.ts'
-import type { StreamChange } from '../streams/stored-streams.ts'
 import { isHeadKey } from '../streams/stream-keys.ts'
-import { planStreams, type StreamMoment, StreamUpdates } from '../streams/stream-updates.ts'
-import type { KvApplyItem, KvCommand, KvResult } from '../types.ts'
+import type { KvApplyItem, KvClock, KvCommand, KvResult } from '../types.ts'
 import { type Expiring, expiryKey, putExpiry } from './expiry.ts'
 import { historyOfKeys, KeyHistories } from './key-history.ts'
-import { advance, type KvClock } from './log-clock.ts'
+import { advance } from './log-clock.ts'
 import { PURGED_KEYS_MAX, type PurgeStep, purgeMarker } from './purge.ts'
 import { countedBytes, type NamespaceSizes } from './sizes.ts'
 import type { RequestBatch } from './stored-history.ts'
+import type { StreamChange } from './stored-streams.ts'
+import { planStreams, type StreamMoment, StreamUpdates } from './stream-updates.ts'
 import { TouchedKey } from './touched-key.ts'
 
 interface PlannedOperation {

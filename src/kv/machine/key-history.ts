@@ -3,8 +3,8 @@
  * The stream exists only while the subscribers' nodes hold a lease on it. The lease is stored as a key with a TTL.
  */
 import { concat, isStorableNamespace, keyText, namespacePrefix, splitStoredKey } from '../keys.ts'
-import type { OpenStream, StreamMoment, StreamUpdates } from '../streams/stream-updates.ts'
 import type { KeysFollowed, KvKeyChange, KvResult, StreamName } from '../types.ts'
+import type { OpenStream, StreamMoment, StreamUpdates } from './stream-updates.ts'
 import type { TouchedKey } from './touched-key.ts'
 
 const encoder = new TextEncoder()

@@ -13,6 +13,7 @@ import { readHeads } from '../streams/read-stream.ts'
 import type {
   FreeSpaceStep,
   KvApplyItem,
+  KvClock,
   KvDigest,
   KvEntry,
   KvListOptions,
@@ -28,7 +29,6 @@ import type {
 import { BEGIN_REPLACING, decodeApplied, endReplacing } from './applied.ts'
 import { firstToExpire } from './expiry.ts'
 import { pagesOf, parseList, readPage } from './list.ts'
-import type { KvClock } from './log-clock.ts'
 import { begin, clearState, type Recovered, recover } from './recovery.ts'
 import { RepairingKvMachine } from './repair.ts'
 import { KvState } from './replicated-state.ts'

@@ -8,30 +8,9 @@
  * instead. That would revive sessions, and would not save a lock: its holder cannot tell an outage from being cut off,
  * and gives up after the TTL on its own clock.
  */
+
 import { readUint64, writeUint64 } from '../bytes.ts'
-
-/** One reading of a proposer's monotonic clock. All times are whole milliseconds. */
-export interface KvStamp {
-  /** Identifies the clock: a random number for each process. */
-  readonly source: number
-  readonly readingMs: number
-  /**
-   * The index of the last stamped entry that the proposer had applied, and the proposer's clock reading right after
-   * applying it. Both are 0 if there is no such entry.
-   */
-  readonly seenIndex: number
-  readonly seenMs: number
-}
-
-/** The state of the log clock, which is part of the replicated state. */
-export interface KvClock {
-  /** Log time. Starts at 0 and never goes back. */
-  readonly timeMs: number
-  /** The index of the last entry with a timestamp. `source` and `readingMs` are that entry's clock id and reading. */
-  readonly index: number
-  readonly source: number
-  readonly readingMs: number
-}
+import type { KvClock, KvStamp } from '../types.ts'
 
 /**
  * The most that one entry can advance log time. While anything can expire, the leader stamps entries at shorter

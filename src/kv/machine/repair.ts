@@ -13,6 +13,7 @@ import { eraseDatabase, type KvDatabase } from '../leveldb/database.ts'
 import type {
   FreeSpaceStep,
   KvApplyItem,
+  KvClock,
   KvDigest,
   KvEntry,
   KvListOptions,
@@ -25,7 +26,6 @@ import type {
   KvView,
 } from '../types.ts'
 import { applySteps } from './expiry.ts'
-import type { KvClock } from './log-clock.ts'
 
 /** How many commands are replayed per batch. */
 const REPLAY_STEP_ITEMS = 256

@@ -1,20 +1,22 @@
 /** The replicated state in the database: applies log entries to it, and caches what applying needs. */
+
 import { assert } from '../../base/index.ts'
 import { DedupTable, type OutcomeLimits, type RequestOutcome } from '../../raft/dedup/index.ts'
 import type { KvDatabase, KvDatabaseOperation } from '../leveldb/database.ts'
-import { StoredStreams } from '../streams/stored-streams.ts'
-import type { KvApplyItem, KvResult } from '../types.ts'
+import type { KvApplyItem, KvClock, KvResult } from '../types.ts'
 import { type AppliedMark, putApplied } from './applied.ts'
 import { CommandGroup } from './command-group.ts'
 import { applySteps, firstToExpire, isExpiry } from './expiry.ts'
-import { advance, type KvClock } from './log-clock.ts'
+import { KeyWatchers } from './key-watchers.ts'
+import { KnownKeys, readTouched } from './known-keys.ts'
+import { advance } from './log-clock.ts'
 import { isPurgeMarker, nextPurgeStep } from './purge.ts'
 import { decodeResult, encodeResult } from './result-codec.ts'
 import type { RunningDatabase } from './running-database.ts'
 import { NamespaceSizes } from './sizes.ts'
 import type { StateView } from './state-view.ts'
 import { OutcomeRecords, RequestBatch, recallOutcome } from './stored-history.ts'
-import { KnownKeys, readTouched } from './touched-key.ts'
+import { StoredStreams } from './stored-streams.ts'
 
 /** The size of the key metadata cache: room for about ten thousand keys of typical length. */
 const KNOWN_KEYS_BYTES = 8 * 1024 * 1024
@@ -179,37 +181,4 @@ export class KvState {
 
 function isAscending(items: readonly KvApplyItem[]): boolean {
   return items.every(({ index }, i) => i === 0 || index > (items[i - 1]?.index ?? 0))
-}
-
-/** Wakes callers that wait for a key to change. Only stores the keys they wait for, so other keys cost nothing. */
-export class KeyWatchers {
-  /** Maps each watched storage key (as a string) to its callbacks. */
-  readonly #waking = new Map<string, Set<() => void>>()
-
-  /** Calls `wake` once, after the next change. Returns a function that stops watching. */
-  add(name: string, wake: () => void): () => void {
-    const waking = this.#waking.get(name) ?? new Set()
-    this.#waking.set(name, waking)
-    waking.add(wake)
-    return () => {
-      waking.delete(wake)
-      if (waking.size === 0 && this.#waking.get(name) === waking) this.#waking.delete(name)
-    }
-  }
-
-  get isEmpty(): boolean {
-    return this.#waking.size === 0
-  }
-
-  changed(name: string): void {
-    const waking = this.#waking.get(name)
-    if (waking === undefined) return
-    this.#waking.delete(name)
-    for (const wake of waking) wake()
-  }
-
-  /** Call this when any key may have changed. */
-  changedAll(): void {
-    for (const name of [...this.#waking.keys()]) this.changed(name)
-  }
 }

@@ -20,8 +20,9 @@ import { encodeUint64, readUint64, writeUint32 } from '../bytes.ts'
 import { ALL_NAMESPACES, CLOCK_KEY, HISTORY, isInRange, isNamespacedKey } from '../keys.ts'
 import type { KvDatabasePut } from '../leveldb/database.ts'
 import { addChecksum, deadlineOf, isStored, makeRecord, recordCrc } from '../record.ts'
+import type { KvClock } from '../types.ts'
 import { putExpiry } from './expiry.ts'
-import { CLOCK_BYTES, decodeClock, encodeClock, type KvClock } from './log-clock.ts'
+import { CLOCK_BYTES, decodeClock, encodeClock } from './log-clock.ts'
 import { StoredHistory } from './stored-history.ts'
 
 const CHUNK_BYTES = 64 * 1024

@@ -7,9 +7,8 @@ import { type KvDatabase, type KvDatabaseSnapshot, readRange } from '../leveldb/
 import { addChecksum, Damage, deadlineOf, entryOf, openStored, recordCrc, takeChecksum } from '../record.ts'
 import { decodeHead, firstOffset } from '../streams/stream-head.ts'
 import { decodeContent, isHeadKey, streamOfHead, streamOfRecord } from '../streams/stream-keys.ts'
-import type { KvContent } from '../types.ts'
+import type { KvClock, KvContent } from '../types.ts'
 import { putExpiry } from './expiry.ts'
-import type { KvClock } from './log-clock.ts'
 import type { RecordStep } from './snapshot-format.ts'
 import { historyRecords } from './stored-history.ts'
 

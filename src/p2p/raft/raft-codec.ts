@@ -16,9 +16,11 @@ import {
   type ClusterConfig as WireConfig,
   type SnapshotMeta as WireSnapshotMeta,
 } from '../../wire/index.ts'
-import type { OutboundFrame } from './raft-link.ts'
 
 type AppendMessage = Extract<Message, { type: 'append' }>
+
+/** A frame, as one or more buffers. */
+export type OutboundFrame = readonly Uint8Array[]
 
 /** The codec for Raft log records. Each record is checksummed, and cached in `entry.record` once encoded. */
 export interface EntryCodec {

@@ -5,6 +5,7 @@ import type { FrameStream } from '../../wire/rpc/index.ts'
 import { type LinkTimings, OUTBOUND_BYTES_MAX } from '../defaults.ts'
 import type { PeerHost } from '../host.ts'
 import type { MemberPeer } from '../members.ts'
+import type { OutboundFrame } from './raft-codec.ts'
 import { encodePing } from './raft-codec.ts'
 import { openRaftStream, RAFT_PROTOCOLS, type StreamIdentity } from './raft-stream.ts'
 
@@ -266,9 +267,6 @@ export class RaftLink {
     })
   }
 }
-
-/** A frame, as one or more buffers. */
-export type OutboundFrame = readonly Uint8Array[]
 
 /**
  * Queues one class of frames (control or append) for one member. While a stream is being opened (`holding`), frames are

@@ -6,6 +6,7 @@ import { dirname } from 'node:path'
 import { assert, hasErrorCode, syncDirectory } from '../../base/index.ts'
 import type { SnapshotMeta } from '../core/types.ts'
 import { readAt, readInto } from './file-io.ts'
+import type { SnapshotTransfer } from './snapshot-format.ts'
 import {
   checkSnapshotMeta,
   checksumIn,
@@ -17,7 +18,7 @@ import {
   SNAPSHOT_PREAMBLE_BYTES,
   SNAPSHOT_TRAILER_BYTES,
 } from './snapshot-format.ts'
-import { SNAPSHOT_CHUNK_BYTES, type SnapshotTransfer, type TransferSink } from './snapshots.ts'
+import { SNAPSHOT_CHUNK_BYTES, type TransferSink } from './snapshots.ts'
 
 /**
  * Snapshot files are fsynced each time this many bytes are written, so that a large final fsync does not stall the

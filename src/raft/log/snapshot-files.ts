@@ -30,6 +30,7 @@ import {
   type SnapshotForm,
   writeSnapshotFile,
 } from './snapshot-file.ts'
+import type { SnapshotTransfer } from './snapshot-format.ts'
 import {
   missingSnapshot,
   PayloadSum,
@@ -44,7 +45,6 @@ import {
   type SnapshotName,
   type SnapshotReader,
   type Snapshots,
-  type SnapshotTransfer,
   supersedes,
   until,
 } from './snapshots.ts'

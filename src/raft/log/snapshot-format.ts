@@ -17,7 +17,6 @@ import type { SnapshotMeta } from '../core/types.ts'
 import { getUint64, putUint64 } from './bytes.ts'
 import { decodeSnapshotMeta, encodeSnapshotMeta } from './codec.ts'
 import { RaftStorageError } from './errors.ts'
-import type { SnapshotTransfer } from './snapshots.ts'
 
 const MAGIC = new TextEncoder().encode('DBSNAP01')
 export const SNAPSHOT_PREAMBLE_BYTES = MAGIC.byteLength + 4
@@ -27,6 +26,18 @@ export const SNAPSHOT_TRAILER_BYTES = 12
  * corrupt length field.
  */
 const META_BYTES_MAX = 16 * 1024 * 1024
+
+/**
+ * The sender's description of a transfer. An interrupted transfer can be resumed only if all fields match, because two
+ * leaders may hold different bytes for the same index and term.
+ */
+export interface SnapshotTransfer {
+  readonly snapshot: SnapshotMeta
+  /** Size of payload and trailer. */
+  readonly sizeBytes: number
+  /** CRC-32 of the payload. */
+  readonly checksum: number
+}
 
 export function encodeSnapshotHeader(meta: SnapshotMeta): Uint8Array {
   const record = encodeSnapshotMeta(meta)

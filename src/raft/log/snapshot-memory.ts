@@ -2,6 +2,7 @@
 import { assert, DebrosError, toError } from '../../base/index.ts'
 import type { SnapshotMeta } from '../core/types.ts'
 import type { Callback, StateSnapshot } from '../types.ts'
+import type { SnapshotTransfer } from './snapshot-format.ts'
 import {
   checksumIn,
   encodeSnapshotHeader,
@@ -19,7 +20,6 @@ import {
   type SnapshotName,
   type SnapshotReader,
   type Snapshots,
-  type SnapshotTransfer,
   supersedes,
   type TransferSink,
   until,

@@ -2,21 +2,10 @@
  * Common to the snapshot stores on disk (snapshot-files.ts) and in memory (snapshot-memory.ts): their interface, and
  * the receiving of a transfer.
  */
+
 import type { SnapshotMeta } from '../core/types.ts'
 import type { SnapshotStore } from '../types.ts'
-import type { TransferCheck } from './snapshot-format.ts'
-
-/**
- * The sender's description of a transfer. An interrupted transfer can be resumed only if all fields match, because two
- * leaders may hold different bytes for the same index and term.
- */
-export interface SnapshotTransfer {
-  readonly snapshot: SnapshotMeta
-  /** Size of payload and trailer. */
-  readonly sizeBytes: number
-  /** CRC-32 of the payload. */
-  readonly checksum: number
-}
+import type { SnapshotTransfer, TransferCheck } from './snapshot-format.ts'
 
 export type SnapshotName = Pick<SnapshotMeta, 'index' | 'term'>
 

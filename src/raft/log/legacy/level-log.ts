@@ -2,13 +2,16 @@
  * Reads the legacy LevelDB log, as written by versions up to commit 5bd3c95. Everything that may have been acknowledged
  * must be present and intact.
  */
+
 import { errorMessage, viewOf } from '../../../base/index.ts'
 import type { Entry, SnapshotMeta } from '../../core/types.ts'
 import type { StoredLog } from '../../types.ts'
 import { getUint64 } from '../bytes.ts'
 import { decodeEntry, decodeLogState, decodeSnapshotMeta, type LogState } from '../codec.ts'
 import { damagedLog } from '../errors.ts'
-import type { StoreRecord } from '../record-store.ts'
+import type { LogDirectory } from '../log-directory.ts'
+import { classKey } from '../node-records.ts'
+import type { OrderedStore, StoreRecord } from '../record-store.ts'
 
 /** Values of the key byte that gives a record's type. In a log entry's key, the entry's index (8 bytes) follows. */
 const CLASS_STATE = 1
@@ -117,4 +120,25 @@ function parseLogKey(key: Uint8Array): LogKey | undefined {
     if (index !== undefined) return { kind: 'entry', index }
   }
   return undefined
+}
+
+/** Gives access to the data in LevelDB without moving it. */
+export class LevelDirectory implements LogDirectory {
+  readonly records: OrderedStore
+  readonly #groupId: number
+
+  constructor(level: OrderedStore, { groupId }: { readonly groupId: number }) {
+    this.records = level
+    this.#groupId = groupId
+  }
+
+  async readLog(): Promise<StoredLog | undefined> {
+    const [from, to] = [classKey(this.#groupId, 0), classKey(this.#groupId, 0xff)]
+    const records = await this.records.scan(from, to)
+    return readLevelLog(records, this.records.location)
+  }
+
+  async replaceLog(): Promise<void> {
+    throw new Error('a log in LevelDB is moved before it is changed')
+  }
 }

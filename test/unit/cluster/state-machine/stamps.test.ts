@@ -2,7 +2,8 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Stamps } from '../../../../src/cluster/state-machine/log-time.ts'
-import { advance, type KvClock } from '../../../../src/kv/machine/log-clock.ts'
+import { advance } from '../../../../src/kv/machine/log-clock.ts'
+import type { KvClock } from '../../../../src/kv/types.ts'
 import { runs } from '../../../runs.ts'
 
 const NODES = 3

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { KnownKeys } from '../../../../src/kv/machine/touched-key.ts'
+import { KnownKeys } from '../../../../src/kv/machine/known-keys.ts'
 
 describe('known keys', () => {
   test('the state last seen of a key - is what is known', () => {

@@ -1,10 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import {
-  advance,
-  KV_ADVANCE_MS_MAX,
-  type KvClock,
-  type KvStamp,
-} from '../../../../src/kv/machine/log-clock.ts'
+import { advance, KV_ADVANCE_MS_MAX } from '../../../../src/kv/machine/log-clock.ts'
+import type { KvClock, KvStamp } from '../../../../src/kv/types.ts'
 
 const stamp = (source: number, readingMs: number, seenIndex = 0, seenMs = 0): KvStamp => ({
   ...{ source, readingMs, seenIndex, seenMs },

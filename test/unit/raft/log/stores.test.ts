@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { AssertionError } from '../../../../src/base/assert.ts'
 import { createMemoryFiles, MemoryDisk } from '../../../../src/raft/index.ts'
-import { createLevelStore, levelStoreOver } from '../../../../src/raft/log/legacy/level-store.ts'
+import { createLevelStore, levelStoreOver } from '../../../../src/raft/log/level-store.ts'
 import {
   type OrderedStore,
   SealedStore,

@@ -13,16 +13,9 @@ import {
   SegmentDirectory,
   writeFounding,
 } from '../../../../../src/raft/index.ts'
-import {
-  finishMove,
-  LevelDirectory,
-  moveFromLevel,
-} from '../../../../../src/raft/log/legacy/level-migration.ts'
-import {
-  createLevelStore,
-  type LevelStore,
-  levelStoreOver,
-} from '../../../../../src/raft/log/legacy/level-store.ts'
+import { LevelDirectory } from '../../../../../src/raft/log/legacy/level-log.ts'
+import { finishMove, moveFromLevel } from '../../../../../src/raft/log/level-migration.ts'
+import { createLevelStore, type LevelStore, levelStoreOver } from '../../../../../src/raft/log/level-store.ts'
 import { DATA_FORMAT_VERSION, identityKey } from '../../../../../src/raft/log/node-records.ts'
 import type { StoreRecord } from '../../../../../src/raft/log/record-store.ts'
 import type { LogFiles } from '../../../../../src/raft/log/segments/files.ts'

@@ -1,9 +1,9 @@
 /** The ordered store on LevelDB (or any other abstract-level database). */
 
 import { Level } from 'level'
-import { assert, errorMessage, hasErrorCode, plainBytes } from '../../../base/index.ts'
-import { RaftStorageError, storageFailed } from '../errors.ts'
-import type { OrderedStore, StoreOperation, StoreRecord } from '../record-store.ts'
+import { assert, errorMessage, hasErrorCode, plainBytes } from '../../base/index.ts'
+import { RaftStorageError, storageFailed } from './errors.ts'
+import type { OrderedStore, StoreOperation, StoreRecord } from './record-store.ts'
 
 /** The number of records that a scan reads at a time. */
 const SCAN_STEP_RECORDS = 1000

@@ -1,13 +1,13 @@
 /** The streams of a machine: which ones exist, their cached heads and records, and reading them. */
 
 import { keyText } from '../keys.ts'
-import type { KeyWatchers } from '../machine/replicated-state.ts'
-import type { RunningDatabase } from '../machine/running-database.ts'
-import type { TouchedKey } from '../machine/touched-key.ts'
+import { readStream } from '../streams/read-stream.ts'
+import { firstOffset, type StreamHead } from '../streams/stream-head.ts'
+import { headKey, isHeadKey, isHeadOf, streamOfHead } from '../streams/stream-keys.ts'
 import type { KvEntry, KvStreams, StreamName, StreamPage, StreamQuery, StreamRecord } from '../types.ts'
-import { readStream } from './read-stream.ts'
-import { firstOffset, type StreamHead } from './stream-head.ts'
-import { headKey, isHeadKey, isHeadOf, streamOfHead } from './stream-keys.ts'
+import type { KeyWatchers } from './key-watchers.ts'
+import type { RunningDatabase } from './running-database.ts'
+import type { TouchedKey } from './touched-key.ts'
 
 export class StoredStreams implements KvStreams {
   readonly knownHeads = new KnownHeads()

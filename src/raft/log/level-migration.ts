@@ -8,22 +8,21 @@
  *   3. The file of records is created. From now on, it and the new log count.
  *   4. LevelDB is emptied.
  */
-import type { StoredLog } from '../../types.ts'
-import { encodeFounding, encodeRecovery, type NodeIdentity } from '../codec.ts'
-import { RaftStorageError } from '../errors.ts'
-import type { LogDirectory, SegmentDirectory } from '../log-directory.ts'
+
+import { encodeFounding, encodeRecovery, type NodeIdentity } from './codec.ts'
+import { RaftStorageError } from './errors.ts'
+import { LevelDirectory } from './legacy/level-log.ts'
+import type { LevelStore } from './level-store.ts'
+import type { SegmentDirectory } from './log-directory.ts'
 import {
-  classKey,
   foundingKey,
   putIdentity,
   readFounding,
   readIdentity,
   readRecovery,
   recoveryKey,
-} from '../node-records.ts'
-import { type OrderedStore, putRecord, type StoreOperation } from '../record-store.ts'
-import { readLevelLog } from './level-log.ts'
-import type { LevelStore } from './level-store.ts'
+} from './node-records.ts'
+import { type OrderedStore, putRecord, type StoreOperation } from './record-store.ts'
 
 /**
  * Placeholder identities stored in LevelDB: one while a new directory is being created, the other once migration is
@@ -31,27 +30,6 @@ import type { LevelStore } from './level-store.ts'
  */
 const NEW = { nodeId: '(new)', clusterId: undefined }
 const MOVED = { nodeId: '(moved)', clusterId: undefined }
-
-/** Gives access to the data in LevelDB without moving it. */
-export class LevelDirectory implements LogDirectory {
-  readonly records: OrderedStore
-  readonly #groupId: number
-
-  constructor(level: OrderedStore, { groupId }: { readonly groupId: number }) {
-    this.records = level
-    this.#groupId = groupId
-  }
-
-  async readLog(): Promise<StoredLog | undefined> {
-    const [from, to] = [classKey(this.#groupId, 0), classKey(this.#groupId, 0xff)]
-    const records = await this.records.scan(from, to)
-    return readLevelLog(records, this.records.location)
-  }
-
-  async replaceLog(): Promise<void> {
-    throw new Error('a log in LevelDB is moved before it is changed')
-  }
-}
 
 /**
  * Creates the content of a new directory from the data in LevelDB. Returns false if there was nothing. Errors:

@@ -2,17 +2,7 @@
 
 import { keyText } from '../keys.ts'
 import type { KvDatabaseOperation } from '../leveldb/database.ts'
-import type { TouchedKey } from '../machine/touched-key.ts'
 import { addChecksum, encodeStored, recordCrc, takeChecksum } from '../record.ts'
-import type {
-  KvResult,
-  StreamCommand,
-  StreamLimits,
-  StreamName,
-  StreamOperation,
-  StreamRecord,
-} from '../types.ts'
-import type { StreamChange } from './stored-streams.ts'
 import {
   addRecord,
   deadlineOfHead,
@@ -22,8 +12,18 @@ import {
   newHead,
   type StreamHead,
   trim,
-} from './stream-head.ts'
-import { decodeContent, encodeContent, headKey, recordKeys, streamOfHead } from './stream-keys.ts'
+} from '../streams/stream-head.ts'
+import { decodeContent, encodeContent, headKey, recordKeys, streamOfHead } from '../streams/stream-keys.ts'
+import type {
+  KvResult,
+  StreamCommand,
+  StreamLimits,
+  StreamName,
+  StreamOperation,
+  StreamRecord,
+} from '../types.ts'
+import type { StreamChange } from './stored-streams.ts'
+import type { TouchedKey } from './touched-key.ts'
 
 /** The log entry that makes a change. */
 export interface StreamMoment {
