@@ -65,7 +65,7 @@ export interface LogWrite {
  */
 export interface LogStore {
   load(done: Callback<StoredLog | undefined>): void
-  write(batch: LogWrite, done: Callback): void
+  write(write: LogWrite, done: Callback): void
   /** Records `snapshot` (already durable) and drops entries with index <= `through`. */
   compact(snapshot: SnapshotMeta, through: number, done: Callback): void
 }

@@ -273,8 +273,8 @@ export const STORAGE: readonly Bug[] = [
         edits: [
           edit(
             READ_LOG,
-            'startOf(oldest.batch) <= newest.batch.first',
-            'startOf(oldest.batch) <= newest.batch.first + 1',
+            'startOf(oldest.record) <= newest.record.first',
+            'startOf(oldest.record) <= newest.record.first + 1',
           ),
         ],
         caughtBy: [unit(LOG_TESTS, 'a dropped file - held nothing that still counts')],

@@ -10,7 +10,7 @@ import { silentLogger } from '../../src/base/index.ts'
 import { type SqlCommand, SqlEngine, type SqlLoad, type SqlResult } from '../../src/sql/index.ts'
 import { ReadEngine, ReaderHost, type ReaderHostInit } from '../../src/sql/threads/reader-host.ts'
 import { ReaderPool } from '../../src/sql/threads/reader-pool.ts'
-import type { ReadBatch } from '../../src/sql/threads/reader-protocol.ts'
+import type { ReadGroup } from '../../src/sql/threads/reader-protocol.ts'
 import { runs } from '../runs.ts'
 import { binary, restoreInto, snapshotOf, stmt } from '../unit/sql/support.ts'
 
@@ -23,7 +23,7 @@ type Namespace = (typeof NAMESPACES)[number]
 /** A reader thread that only works when the test tells it to. */
 class ManualWorker extends EventEmitter {
   readonly #init: ReaderHostInit
-  readonly #inbox: ReadBatch[] = []
+  readonly #inbox: ReadGroup[] = []
   #host: ReaderHost | undefined
 
   constructor(init: ReaderHostInit) {
@@ -31,7 +31,7 @@ class ManualWorker extends EventEmitter {
     this.#init = init
   }
 
-  postMessage(batch: ReadBatch): void {
+  postMessage(batch: ReadGroup): void {
     this.#inbox.push(batch)
   }
 

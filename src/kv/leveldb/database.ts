@@ -100,7 +100,7 @@ export async function eraseDatabase(db: KvDatabase): Promise<void> {
   await db.close()
 }
 
-/** Reads a key range in small batches, in key order. Throws {@link Damage} if the database itself is corrupt. */
+/** Reads a key range in small steps, in key order. Throws {@link Damage} if the database itself is corrupt. */
 export async function* readRange(
   db: KvDatabase,
   options: KvDatabaseIteratorOptions,

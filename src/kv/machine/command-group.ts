@@ -1,5 +1,5 @@
 /**
- * Applies commands without any I/O: determines which keys a batch has to look up, the result of each command,
+ * Applies commands without any I/O: determines which keys a group of them has to look up, the result of each command,
  * and what is written at the end. Later commands see what earlier ones wrote.
  */
 import { assert, assertNever } from '../../base/index.ts'
@@ -21,7 +21,7 @@ import { historyOfKeys, KeyHistories } from './key-history.ts'
 import { advance } from './log-clock.ts'
 import { PURGED_KEYS_MAX, type PurgeStep, purgeMarker } from './purge.ts'
 import { countedBytes, type NamespaceSizes } from './sizes.ts'
-import type { RequestBatch } from './stored-history.ts'
+import type { GroupRequests } from './stored-history.ts'
 import type { StreamChange } from './stored-streams.ts'
 import { planStreams, type StreamMoment, StreamUpdates } from './stream-updates.ts'
 import { TouchedKey } from './touched-key.ts'
@@ -31,10 +31,10 @@ interface PlannedOperation {
   readonly touched: TouchedKey
 }
 
-interface BatchWrites {
+interface GroupWrites {
   readonly operations: KvDatabaseOperation[]
   readonly sum: number
-  /** The earliest expiry deadline that the batch has set. */
+  /** The earliest expiry deadline that the group has set. */
   readonly expiryMs: number | undefined
   readonly streams: readonly StreamChange[]
 }
@@ -60,12 +60,12 @@ export class CommandGroup {
     })
   }
 
-  /** The distinct keys that the batch uses. Their stored values must be loaded before `run`. */
+  /** The distinct keys that the group uses. Their stored values must be loaded before `run`. */
   touched(): Iterable<TouchedKey> {
     return this.#touched.values()
   }
 
-  run(requests: RequestBatch): (RequestOutcome<KvResult> | undefined)[] {
+  run(requests: GroupRequests): (RequestOutcome<KvResult> | undefined)[] {
     return this.#items.map(({ index, command, request, forgetThrough, stamp, timeMs = 0, rejection }, i) => {
       if (stamp !== undefined) this.clock = advance(this.clock, index, stamp)
       const nowMs = this.clock?.timeMs
@@ -138,10 +138,10 @@ export class CommandGroup {
   }
 
   /**
-   * Returns the batch's writes, one per key, and the updated sum of all records' checksums; `sum` is the previous sum.
+   * Returns the group's writes, one per key, and the updated sum of all records' checksums; `sum` is the previous sum.
    * Also updates `sizes`. Call this once.
    */
-  writes(sum: number, sizes: NamespaceSizes): BatchWrites {
+  writes(sum: number, sizes: NamespaceSizes): GroupWrites {
     const streams = this.#streams.writes()
     const { operations } = streams
     let total = addChecksum(sum, streams.sum)

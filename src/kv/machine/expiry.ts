@@ -16,8 +16,8 @@ const EMPTY = new Uint8Array(0)
 const STEP_BYTES = 64 * 1024
 
 /**
- * Splits the items into sub-batches, each of which is applied as a unit. An item that expires keys gets its own
- * sub-batch, because which keys are due depends on all earlier items.
+ * Splits the items into groups, each of which is applied as a unit. An item that expires keys gets its own group,
+ * because which keys are due depends on all earlier items.
  */
 export function* applySteps(items: readonly KvApplyItem[]): Generator<readonly KvApplyItem[]> {
   let from = 0

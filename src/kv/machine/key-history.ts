@@ -36,24 +36,24 @@ interface ObservedCommand {
   readonly moment: StreamMoment
 }
 
-/** Records a batch's key changes in the change history of each namespace that has one. */
+/** Records a command group's key changes in the change history of each namespace that has one. */
 export class KeyHistories {
-  readonly #batch: StreamUpdates
+  readonly #updates: StreamUpdates
   readonly #touch: (storedKey: Uint8Array) => TouchedKey
   readonly #streams = new Map<string, OpenStream>()
 
-  constructor(batch: StreamUpdates, touch: (storedKey: Uint8Array) => TouchedKey) {
-    this.#batch = batch
+  constructor(updates: StreamUpdates, touch: (storedKey: Uint8Array) => TouchedKey) {
+    this.#updates = updates
     this.#touch = touch
   }
 
-  /** Call this before the batch runs, for each namespace with commands. */
+  /** Call this before the group runs, for each namespace with commands. */
   prepare(namespace: string): void {
     if (!this.#streams.has(namespace) && isUserNamespace(namespace)) this.#open(namespace)
   }
 
   #open(namespace: string): OpenStream {
-    const stream = this.#batch.open(historyOfKeys(namespace))
+    const stream = this.#updates.open(historyOfKeys(namespace))
     this.#streams.set(namespace, stream)
     return stream
   }

@@ -8,7 +8,7 @@ import type { KnownRecord, TouchedKey } from './touched-key.ts'
 /** How many values are read at a time. At the maximum value size, they take 32 MiB. */
 const STEP_KEYS = 32
 
-/** Loads the current state of a batch's keys, from the caches or the database. Throws {@link Damage}. */
+/** Loads the current state of a command group's keys, from the caches or the database. Throws {@link Damage}. */
 export async function readTouched(
   db: KvDatabase,
   touched: Iterable<TouchedKey>,

@@ -1,6 +1,6 @@
 /**
- * Purges the keys and streams of a deleted namespace, a bounded batch per log entry. The deletion itself only writes a
- * marker: a key that expires immediately. Each time the marker expires, the next batch is removed and the marker is
+ * Purges the keys and streams of a deleted namespace, a bounded step per log entry. The deletion itself only writes a
+ * marker: a key that expires immediately. Each time the marker expires, the next part is removed and the marker is
  * written again. So the leader's expiry job finishes the purge, even after a crash or a leader change.
  */
 import { concat, isInRange, namespacePrefix, prefixRange, splitStoredKey } from '../keys.ts'

@@ -27,7 +27,7 @@ import type {
 } from '../types.ts'
 import { applySteps } from './expiry.ts'
 
-/** How many commands are replayed per batch. */
+/** How many commands are replayed at a time. */
 const REPLAY_STEP_ITEMS = 256
 /**
  * How long to wait after a failed repair. Otherwise, every failed read would cause a whole snapshot to be

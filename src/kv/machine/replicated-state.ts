@@ -15,7 +15,7 @@ import { decodeResult, encodeResult } from './result-codec.ts'
 import type { RunningDatabase } from './running-database.ts'
 import { NamespaceSizes } from './sizes.ts'
 import type { StateView } from './state-view.ts'
-import { OutcomeRecords, RequestBatch, recallOutcome } from './stored-history.ts'
+import { GroupRequests, OutcomeRecords, recallOutcome } from './stored-history.ts'
 import { StoredStreams } from './stored-streams.ts'
 
 /** The size of the key metadata cache: room for about ten thousand keys of typical length. */
@@ -93,18 +93,18 @@ export class KvState {
     const marker = due.find(isPurgeMarker)
     if (marker !== undefined) due.length = due.indexOf(marker) + 1
     const step = marker && (await nextPurgeStep(db, marker))
-    const batch = new CommandGroup([], clock)
-    const expiry = batch.expire(due)
-    const purges = step ? [batch.purge(step)] : []
-    if (change?.action === 'DELETE') purges.push(batch.purge({ namespace: change.namespace, keys: [] }))
-    if (change?.action === 'ERASE') purges.push(batch.emptyHistory(change.namespace))
-    await readTouched(db, batch.touched(), { keys: this.#known, heads: this.streams.knownHeads })
+    const group = new CommandGroup([], clock)
+    const expiry = group.expire(due)
+    const purges = step ? [group.purge(step)] : []
+    if (change?.action === 'DELETE') purges.push(group.purge({ namespace: change.namespace, keys: [] }))
+    if (change?.action === 'ERASE') purges.push(group.emptyHistory(change.namespace))
+    await readTouched(db, group.touched(), { keys: this.#known, heads: this.streams.knownHeads })
     expiry.run({ index, nowMs: clock.timeMs }, timeMs)
     for (const purge of purges) purge({ index, nowMs: clock.timeMs })
     // Set `#nextExpiryMs` before the write. The write may lower it by giving streams new deadlines, and a later
     // assignment would overwrite that.
     this.#nextExpiryMs = first[due.length]?.deadlineMs
-    await this.#write(db, batch, {
+    await this.#write(db, group, {
       index,
       operations: change?.action === 'ERASE' ? this.#redact(change) : [],
     })
@@ -123,26 +123,26 @@ export class KvState {
   async #applyCommands(db: KvDatabase, items: readonly KvApplyItem[]): Promise<readonly Outcome[]> {
     const last = items.at(-1)
     if (last === undefined) return []
-    const batch = new CommandGroup(items, this.#clock)
-    const requests = new RequestBatch(this.history, this.records)
+    const group = new CommandGroup(items, this.#clock)
+    const requests = new GroupRequests(this.history, this.records)
     // Any failure in this block is fatal to the store, because the in-memory request outcomes may then be ahead of the
     // database.
     return this.#database.write(async () => {
-      await readTouched(db, batch.touched(), { keys: this.#known, heads: this.streams.knownHeads })
-      const outcomes = batch.run(requests)
-      await this.#write(db, batch, { index: last.index, operations: requests.writes() })
+      await readTouched(db, group.touched(), { keys: this.#known, heads: this.streams.knownHeads })
+      const outcomes = group.run(requests)
+      await this.#write(db, group, { index: last.index, operations: requests.writes() })
       return outcomes
     })
   }
 
   async #write(
     db: KvDatabase,
-    batch: CommandGroup,
+    group: CommandGroup,
     { index, operations }: { readonly index: number; readonly operations: readonly KvDatabaseOperation[] },
   ): Promise<void> {
     assert(index > this.#applied, 'an entry is applied once')
-    const entries = batch.writes(this.#entriesSum, this.sizes)
-    const { clock } = batch
+    const entries = group.writes(this.#entriesSum, this.sizes)
+    const { clock } = group
     const applied = { index, entriesSum: entries.sum, outcomesSum: this.records.sum, clock }
     await this.sizes.write(db, [...entries.operations, ...operations, putApplied(applied)])
     this.#applied = index
@@ -153,7 +153,7 @@ export class KvState {
     }
     this.streams.changed(entries.streams)
     const isWatched = !this.watchers.isEmpty
-    for (const touched of batch.touched()) {
+    for (const touched of group.touched()) {
       const { name, known, written } = touched
       this.#known.see(name, known)
       this.streams.see(touched)

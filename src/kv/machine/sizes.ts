@@ -2,8 +2,8 @@
  * The size of each namespace's keys and durable topics, for storage quotas. It is derived from the data, so snapshots
  * and digests do not contain it, and no entry's effect depends on it.
  *
- * The first request for the sizes scans a snapshot of the database while writes continue. From then on, every batch
- * updates them. From feature level 5, they are also persisted with each batch, so that a restart needs no scan. Below
+ * The first request for the sizes scans a snapshot of the database while writes continue. From then on, every write
+ * updates them. From feature level 5, they are also persisted with each write, so that a restart needs no scan. Below
  * that level, an older version could write to the database and leave the persisted sizes stale.
  */
 import { ALL_NAMESPACES, concat, keyText, SIZES, splitStoredKey } from '../keys.ts'
@@ -69,7 +69,7 @@ export class NamespaceSizes {
   #sizes: Map<string, KvSizes> | undefined
   #counted: Promise<ReadonlyMap<string, KvSizes>> | undefined
   /**
-   * The namespaces whose sizes the next batch must persist. Undefined until persisting is enabled. All namespaces are
+   * The namespaces whose sizes the next write must persist. Undefined until persisting is enabled. All namespaces are
    * then added, because the database must hold either all sizes or none.
    */
   #unsaved: Set<string> | undefined
@@ -103,7 +103,7 @@ export class NamespaceSizes {
   }
 
   async #count(db: KvDatabase, hold: () => HeldSnapshot): Promise<ReadonlyMap<string, KvSizes>> {
-    // Wait for writes in flight, so that each batch is counted exactly once: earlier batches by scanning the snapshot,
+    // Wait for writes in flight, so that each write is counted exactly once: earlier ones by scanning the snapshot,
     // and later ones by their calls to `add`.
     for (let written: unknown; written !== this.#writing; await written) written = this.#writing
     const sizes = new Map<string, KvSizes>()
@@ -137,7 +137,7 @@ export class NamespaceSizes {
     this.#unsaved?.add(namespace)
   }
 
-  /** Writes a batch and the updated namespace sizes in one atomic write. */
+  /** Stores the operations and the updated namespace sizes in one atomic write. */
   write(db: KvDatabase, operations: KvDatabaseOperation[]): Promise<void> {
     for (const namespace of this.#unsaved ?? []) {
       const key = concat(SIZES.gte, Buffer.from(namespace))

@@ -1,10 +1,10 @@
 /**
  * Request deduplication for the key-value store. The outcomes of requests are persisted as database records.
  *
- * All outcomes of a batch share one record, under the {@link outcomeKey} of the first outcome, which is much cheaper
- * for LevelDB than one record each. A record is deleted only when all its outcomes are evicted, so {@link
- * FORGOTTEN_KEY} stores the log index (8 bytes, big-endian) up to which outcomes count as evicted. Replicas batch
- * differently, so a snapshot has one record per outcome, and omits evicted outcomes.
+ * All outcomes of a command group share one record, under the {@link outcomeKey} of the first outcome, which is much
+ * cheaper for LevelDB than one record each. A record is deleted only when all its outcomes are evicted, so {@link
+ * FORGOTTEN_KEY} stores the log index (8 bytes, big-endian) up to which outcomes count as evicted. Replicas group
+ * commands differently, so a snapshot has one record per outcome, and omits evicted outcomes.
  */
 
 import { assert, assertNever } from '../../base/index.ts'
@@ -186,7 +186,7 @@ export class StoredHistory {
   }
 }
 
-/** Yields the request outcomes as snapshot records, in small batches and in key order. */
+/** Yields the request outcomes as snapshot records, in small steps and in key order. */
 export function* historyRecords(
   outcomes: EncodedOutcomes,
   forgottenThrough: number,
@@ -195,7 +195,7 @@ export function* historyRecords(
   for (const step of inSteps(outcomes)) yield step.map(({ index, bytes }) => [outcomeKey(index), bytes])
 }
 
-/** Yields the outcomes in non-empty batches. */
+/** Yields the outcomes in non-empty steps. */
 function* inSteps(outcomes: EncodedOutcomes): Generator<EncodedOutcome[]> {
   let step: EncodedOutcome[] = []
   for (const outcome of outcomes.encoded()) {
@@ -225,14 +225,14 @@ function sumOf(records: readonly StoredRecord[], forgotten: number): number {
   return records.reduce((sum, { checksum }) => addChecksum(sum, checksum), forgotten)
 }
 
-/** Deduplicates the requests of one batch, and collects the records that the database has to add or evict. */
-export class RequestBatch {
+/** Deduplicates the requests of one command group, and collects the records that the database has to add or evict. */
+export class GroupRequests {
   readonly #history: DedupTable
   readonly #records: OutcomeRecords
   readonly #forgottenBefore: number
   readonly #remembered: RecordedOutcome[] = []
 
-  /** `history` and `records` must match the database before the batch. */
+  /** `history` and `records` must match the database before the group. */
   constructor(history: DedupTable, records: OutcomeRecords) {
     this.#history = history
     this.#records = records
@@ -263,11 +263,11 @@ export class RequestBatch {
 
   /**
    * Returns the database writes that store new request outcomes and delete evicted ones. Call this once, after the
-   * batch.
+   * group.
    */
   writes(): KvDatabaseOperation[] {
     const { forgottenThrough } = this.#history
-    // Outcomes that were added and evicted within this batch are never stored.
+    // Outcomes that were added and evicted within this group are never stored.
     const operations = this.#records.add(this.#remembered.filter(({ index }) => index > forgottenThrough))
     if (forgottenThrough > this.#forgottenBefore) operations.push(...this.#records.forget(forgottenThrough))
     return operations

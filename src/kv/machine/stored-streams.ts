@@ -63,12 +63,12 @@ export class StoredStreams implements KvStreams {
     return this.#watchers.add(keyText(headKey(stream)), wake)
   }
 
-  /** Call this when a batch has been written to the database. */
+  /** Call this when a command group has been written to the database. */
   changed(changes: readonly StreamChange[]): void {
     for (const change of changes) this.#recent.changed(change)
   }
 
-  /** Call this for every key of a batch that has been written to the database. */
+  /** Call this for every key of a command group that has been written to the database. */
   see(touched: TouchedKey): void {
     this.knownHeads.see(touched)
     const { name, written, present } = touched
@@ -96,7 +96,7 @@ export class KnownHeads {
     return this.#entries.get(name)
   }
 
-  /** Call this for every key of a batch that has been written to the database. */
+  /** Call this for every key of a command group that has been written to the database. */
   see({ name, entry }: TouchedKey): void {
     if (!isHeadKey(name)) return
     this.#entries.delete(name)
@@ -115,7 +115,7 @@ const RECORDS_MAX = 4_000
 const BYTES_MAX = 256 * 1024
 const STREAMS_MAX = 64
 
-/** How a batch of commands has changed a stream. */
+/** How a group of commands has changed a stream. */
 export interface StreamChange {
   /** The stored key of the stream's head, as a string. */
   readonly name: string
@@ -175,7 +175,7 @@ class RecentRecords {
     }
   }
 
-  /** Call this when a batch has been written to the database. */
+  /** Call this when a command group has been written to the database. */
   changed({ name, head, added }: StreamChange): void {
     const recent = this.#streams.get(name)
     if (recent === undefined) return

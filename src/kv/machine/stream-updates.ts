@@ -1,4 +1,4 @@
-/** Applies a batch of commands to streams. Like the rest of the batch, it works without any I/O. */
+/** Applies a group of commands to streams. Like `command-group.ts`, it works without any I/O. */
 
 import { keyText } from '../keys.ts'
 import type { KvDatabaseOperation } from '../leveldb/database.ts'
@@ -44,7 +44,7 @@ export class StreamUpdates {
     this.#touch = touch
   }
 
-  /** Opens a stream for this batch. Call this before the batch runs; the stream is usable once its head has been read. */
+  /** Opens a stream for this command group. Call this before it runs; the stream is usable once its head is read. */
   open(name: StreamName): OpenStream {
     const storedKey = headKey(name)
     const text = keyText(storedKey)
@@ -57,7 +57,7 @@ export class StreamUpdates {
         this.#sum = takeChecksum(this.#sum, checksum)
       },
     })
-    // Compute the record keys lazily. Every write batch opens its namespace's key history stream, but that stream
+    // Compute the record keys lazily. Every command group opens its namespace's key history stream, but that stream
     // rarely exists.
     let keys: ReturnType<typeof recordKeys> | undefined
     const keyOf = (offset: number): Uint8Array => {
@@ -72,7 +72,7 @@ export class StreamUpdates {
     return this.open(streamOfHead(storedKey))
   }
 
-  /** Describes how the batch has changed each stream. Call this after `writes`. */
+  /** Describes how the command group has changed each stream. Call this after `writes`. */
   changes(): StreamChange[] {
     return [...this.#streams].flatMap(([name, stream]) => {
       const change = stream.change
@@ -88,13 +88,13 @@ export class StreamUpdates {
   }
 
   #remove(key: Uint8Array): void {
-    // A record that this batch added is not stored yet, so dropping the pending write is enough.
+    // A record that this command group added is not stored yet, so dropping the pending write is enough.
     if (!this.#added.delete(keyText(key))) this.#removed.push(key)
   }
 
   /**
    * Returns the writes and deletes of stream records, and the resulting change in the sum of all checksums. Stream
-   * heads are not included: they are written with the batch's other touched keys.
+   * heads are not included: they are written with the command group's other touched keys.
    */
   writes(): { readonly operations: KvDatabaseOperation[]; readonly sum: number } {
     for (const stream of this.#streams.values()) stream.finish()
@@ -115,7 +115,7 @@ export class OpenStream {
   readonly #records: Records
   #head: StreamHead | undefined
   #isRead = false
-  /** The index of the last log entry in this batch that changed the stream, or 0. */
+  /** The index of the last log entry in this command group that changed the stream, or 0. */
   #changed = 0
   #added: StreamRecord[] = []
 
@@ -134,7 +134,7 @@ export class OpenStream {
     return this.#head
   }
 
-  /** How the batch has changed the stream. */
+  /** How the command group has changed the stream. */
   get change(): Omit<StreamChange, 'name'> | undefined {
     return this.#changed === 0 ? undefined : { head: this.#head, added: this.#added }
   }
@@ -213,13 +213,13 @@ interface PlannedStream {
   readonly stream: OpenStream
 }
 
-/** Plans a command of a durable topic, before the batch runs. Returns a function that runs the command. */
+/** Plans a command of a durable topic, before the command group runs. Returns a function that runs the command. */
 export function planStreams(
-  batch: StreamUpdates,
+  updates: StreamUpdates,
   { namespace, operations }: StreamCommand,
 ): (moment: StreamMoment, timeMs: number) => KvResult {
   const plan = operations.map((operation): PlannedStream => {
-    return { operation, stream: batch.open({ namespace, name: operation.stream }) }
+    return { operation, stream: updates.open({ namespace, name: operation.stream }) }
   })
   return (moment, timeMs) => runStreamCommand(plan, moment, timeMs)
 }

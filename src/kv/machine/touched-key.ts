@@ -3,7 +3,7 @@ import { Damage, deadlineOf, entryOf, openStored, recordCrc } from '../record.ts
 import type { KvEntry } from '../types.ts'
 import { countedBytes } from './sizes.ts'
 
-/** A key that a batch of commands uses. `readTouched` reads its current value before the batch runs. */
+/** A key that a group of commands uses. `readTouched` reads its current value before the group runs. */
 export class TouchedKey {
   readonly key: Uint8Array
   /** The full key in the database, including the namespace prefix. */
@@ -20,7 +20,7 @@ export class TouchedKey {
   recordDeadlineMs: number | undefined
   recordBytes = 0
   present = false
-  /** The key's current value. Only available if `compared` is set, or after the batch has written the key. */
+  /** The key's current value. Only available if `compared` is set, or after the group has written the key. */
   entry: KvEntry | undefined
   deadlineMs: number | undefined
   written = false

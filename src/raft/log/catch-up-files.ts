@@ -37,8 +37,8 @@ export async function openCatchUpFiles(
         const { bavail, bsize } = await statfs(directory)
         if (bavail * bsize < freeBytesMin) throw new Error('the disk is nearly full')
         const last = first + entries.length - 1
-        const batch = { first, last, entries, hardState: undefined, snapshot: undefined, writesBefore: 0 }
-        await writeFile(pathOf(first), Buffer.concat(encodeWriteRecord(batch)), { mode: 0o600 })
+        const record = { first, last, entries, hardState: undefined, snapshot: undefined, writesBefore: 0 }
+        await writeFile(pathOf(first), Buffer.concat(encodeWriteRecord(record)), { mode: 0o600 })
       }),
     read: (first, done) => run(done, async () => decodeWriteRecord(await readFile(pathOf(first))).entries),
     remove: (first, done) => run(done, () => rm(pathOf(first), { force: true })),

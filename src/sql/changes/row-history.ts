@@ -167,7 +167,7 @@ export class RowHistories {
 
   /**
    * Commits the tentative entries. Eviction runs after each entry, so that the result does not depend on how entries
-   * were batched.
+   * were grouped.
    */
   settle(): void {
     const history = this.#tentative

@@ -38,7 +38,7 @@ export class SqlApplier {
   readonly #state: SqlState
   readonly #sharing: Sharing
   readonly #onEntry: ((index: number) => void) | undefined
-  /** The databases that the current batch has used. */
+  /** The databases that the current call of `apply` has used. */
   readonly #touched = new Set<Database>()
   #memory = new HeldResults()
 
@@ -81,7 +81,7 @@ export class SqlApplier {
    */
   #applyTogether(items: readonly SharingItem[]): SqlOutcome[] {
     // Apply the items one by one if a row history expires partway through them. Expiry changes the set of watched
-    // tables, and must take effect at the same entry on every replica, however the entries were batched.
+    // tables, and must take effect at the same entry on every replica, however the entries were grouped.
     const expiresHistory = this.#state.captures.rowHistories.endsDuring(
       items.map(({ command }) => command.timeMs),
     )

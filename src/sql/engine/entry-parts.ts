@@ -52,7 +52,7 @@ export function applyRemaining(
   return results
 }
 
-/** The first result of such a batch, before the errors of its requests. It is replicated state. */
+/** The first result of such a command, before the errors of its requests. It is replicated state. */
 export const PARTLY_SKIPPED: SqlErrorResult = {
   ...errorResult(
     'this batch made the nodes fail, so it was applied without any request that an operator has skipped',

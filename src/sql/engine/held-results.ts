@@ -1,12 +1,12 @@
 /**
- * Bounds the results that one apply batch holds for its callers. The limit is local to this node, so it never changes
- * what a request does, or whether it counts as failed: the caller only loses its rows.
+ * Bounds the results that one call of `apply` holds for its callers. The limit is local to this node, so it never
+ * changes what a request does, or whether it counts as failed: the caller only loses its rows.
  */
 import { leftOpen } from '../batches/outcome.ts'
 import type { RowKeeper } from '../statements/row-keeper.ts'
 import type { AnySqlResult, SqlApplyItem, SqlResult } from '../types.ts'
 
-/** A request always gets this much, so that ordinary ones do not suffer from a large one in their batch. */
+/** A request always gets this much, so that ordinary ones do not suffer from a large one applied with them. */
 const SMALL_BYTES = 256 * 1024
 /** What an error takes beyond its message. */
 const ERROR_BYTES = 160

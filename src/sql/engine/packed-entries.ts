@@ -1,7 +1,7 @@
 /**
- * Serializes a batch of log entries for the SQL worker thread, and the results that it sends back. Each direction uses
- * a single buffer, because cloning entries as objects costs several times as much as applying them. Rare or large
- * items, such as imports and result rows, are passed as objects alongside the buffer.
+ * Serializes log entries for the SQL worker thread, and the results that it sends back. Each direction uses a single
+ * buffer, because cloning entries as objects costs several times as much as applying them. Rare or large items, such as
+ * imports and result rows, are passed as objects alongside the buffer.
  */
 import { assert } from '../../base/index.ts'
 import type { RequestOutcome } from '../../raft/dedup/index.ts'
@@ -63,7 +63,7 @@ export function packItems(
 }
 
 /**
- * Decodes the items lazily, in groups, so that earlier groups can be garbage-collected. After a restart, a batch has
+ * Decodes the items lazily, in groups, so that earlier groups can be garbage-collected. After a restart, one call has
  * tens of thousands of statements, and keeping them all live made garbage collection take a tenth of the time.
  */
 export function* unpackItems(

@@ -3,14 +3,14 @@
  * into the journal and into the file, and small writes mostly touch the same few pages. Sharing a transaction halves
  * their cost.
  *
- * Replicas batch the log differently, so results and state must not depend on which commands shared a transaction.
+ * Replicas group entries differently, so results and state must not depend on which commands shared a transaction.
  * Sharing is therefore limited to plain writes (`SqlText.isPlainWrite`), to databases where a commit has no side
  * effects (`canShare`), and to groups in which every statement succeeds. If anything goes wrong, the database is
  * reverted and the commands run one by one, so that each fails exactly as it would on its own.
  *
  * Two alternatives were rejected. A savepoint per command would allow undoing only the failed command, but costs as
- * much as sharing saves. Recording the batch boundaries in the log would require the leader to know in advance how each
- * batch ends.
+ * much as sharing saves. Recording the groups in the log would require the leader to know in advance how each
+ * group ends.
  */
 import { runBatch } from '../batches/run-batch.ts'
 import type { ChangeRecorder } from '../changes/change-recorder.ts'

@@ -1,4 +1,4 @@
-/** Decides which items of a batch can share a transaction, see `shared-transaction.ts`. */
+/** Decides which items of one call of `apply` can share a transaction, see `shared-transaction.ts`. */
 
 import { foreignKeysOf, hasSettings } from '../batches/plan.ts'
 import type { PragmaMarks } from '../batches/pragma-marks.ts'

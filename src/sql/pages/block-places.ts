@@ -44,7 +44,7 @@ export class BlockHashes {
 
 export const BLOCK_PAGES = FILE_BLOCK_BYTES / SLOT_BYTES
 export const PLACE_BYTES = 2 * 4 * BLOCK_PAGES + HASH_BYTES
-/** The number of block records per chunk. They are batched because each is small. */
+/** The number of block records per chunk. They are grouped because each is small. */
 export const PLACES_PART = 64
 
 /** Encodes the slots, checksums and hash of each block of a file, in chunks. */

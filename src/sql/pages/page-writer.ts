@@ -32,7 +32,7 @@ export class PageWriter {
   readonly #pages: Pages
   readonly #disk: PageDisk
   #marks = new Uint8Array(SLAB_SLOTS)
-  /** The writes in flight. Two writes of one slot could complete in either order, so there is one batch at a time. */
+  /** The writes in flight. Two writes of one slot could complete in either order, so there is one group at a time. */
   #busy: { readonly slab: number; readonly settled: Promise<unknown> } | undefined
 
   constructor(pages: Pages, disk: PageDisk) {

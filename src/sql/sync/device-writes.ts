@@ -55,7 +55,7 @@ export interface DeviceTarget {
 }
 
 /**
- * Why a batch ended early, leaving its remaining writes unprocessed.
+ * Why an upload ended early, leaving its remaining writes unprocessed.
  * - `unknown`: the client is not registered;
  * - `taken`: another caller, or a clone of the client, uses the client's id;
  * - `gap`: earlier writes are missing;
@@ -63,12 +63,12 @@ export interface DeviceTarget {
  */
 export type DeviceProblem = 'unknown' | 'taken' | 'gap' | 'full'
 
-/** The result of a batch. */
+/** The result of an upload. */
 interface DeviceAnswer {
   readonly problem: DeviceProblem | undefined
   /**
-   * The sequence number of the client's last processed write. If the batch has later writes and `problem` is undefined,
-   * they would have made the log entry take too long, and the client must resend them.
+   * The sequence number of the client's last processed write. If the upload has later writes and `problem` is
+   * undefined, they would have made the log entry take too long, and the client must resend them.
    */
   readonly last: number
 }
@@ -151,7 +151,7 @@ export function applyDeviceWrites(
 class DeviceWrites {
   readonly #target: DeviceTarget
   readonly #command: SqlCommand
-  readonly #batch: DeviceUpload
+  readonly #upload: DeviceUpload
   /** The writes that an operator has skipped. */
   readonly #skipped: ReadonlySet<Write>
   readonly #recorder: ChangeRecorder | undefined
@@ -171,7 +171,7 @@ class DeviceWrites {
   ) {
     this.#target = target
     this.#command = { ...command, mode: 'execute', transaction: true, qualifyColumns: false }
-    this.#batch = device
+    this.#upload = device
     this.#skipped = new Set(
       device.writes.filter((_, i) => rejection !== undefined || skippedParts?.includes(i + 1)),
     )
@@ -181,7 +181,7 @@ class DeviceWrites {
   }
 
   apply(): DeviceAnswer {
-    const { id, owner, known, writes } = this.#batch
+    const { id, owner, known, writes } = this.#upload
     let row = findDevice(this.#session.connection, id)
     const before = row?.last
     let from = 0
@@ -189,8 +189,8 @@ class DeviceWrites {
       const statements = this.#command.statements.slice(from, from + write.count)
       from += write.count
       if (row === undefined) {
-        // Registration requires a batch without statements. Otherwise an evicted client could re-register and replay a
-        // write in one step.
+        // Registration requires an upload without statements. Otherwise an evicted client could re-register and replay
+        // a write in one step.
         if (write.number !== 1 || this.#command.statements.length > 0 || this.#skipped.has(write)) {
           return { problem: 'unknown', last: 0 }
         }
@@ -233,10 +233,10 @@ class DeviceWrites {
   }
 
   /**
-   * Applies the write, or records why it was rejected. A batch blocks other writers, so only its first write may use
+   * Applies the write, or records why it was rejected. An upload blocks other writers, so only its first write may use
    * the full instruction budget, and later writes get a fraction. If a later write exceeds that fraction, nothing
    * changes and this returns undefined. With `countsWork`, the first write also starts with a fraction; if it needs
-   * more, it is rerun with the full budget, and the batch ends after it.
+   * more, it is rerun with the full budget, and the upload ends after it.
    */
   #write(
     before: StoredDevice,
@@ -245,8 +245,8 @@ class DeviceWrites {
   ): StoredDevice | undefined {
     const { timeMs, stepsMax: allMax = 0, countsWork } = this.#command
     const share = countsWork
-      ? Math.floor(allMax / Math.min(this.#batch.writes.length, deviceWritesMax(this.#command)))
-      : Math.max(SHARE_STEPS_MIN, Math.ceil(allMax / this.#batch.writes.length))
+      ? Math.floor(allMax / Math.min(this.#upload.writes.length, deviceWritesMax(this.#command)))
+      : Math.max(SHARE_STEPS_MIN, Math.ceil(allMax / this.#upload.writes.length))
     const getsAll = isFirst && (!countsWork || this.#sharesLeft < 0)
     const stepsMax = getsAll ? allMax : Math.min(share, allMax)
     const { number } = write
@@ -487,7 +487,7 @@ class DeviceWrites {
     const { time = false, random = false, randomIn } = caller === undefined ? {} : this.#session.reliesOn
     const reaches = ({ sql }: SqlStatement): boolean => randomIn?.isDisjointFrom(namesIn(sql)) !== true
     if (this.#isChecked ? random && statements.some(reaches) : random || time) {
-      // Each write of the batch gets its own seed.
+      // Each write of the upload gets its own seed.
       const ownSeed = (own ^ Math.imul(number, 0x9e3779b1)) >>> 0
       return { timeMs: nowMs, seed: ownSeed, deviceSeed: { bytes: seed, isForAll: false } }
     }
@@ -514,14 +514,14 @@ function resultOf({ last, problem }: DeviceAnswer, rejected: readonly RejectedWr
   return { kind: 'rows', ...COLUMNS, values: [[last, problem ?? ''], ...reports], time: 0 }
 }
 
-/** The first few rejections in the result of a batch. Empty before feature level 6. */
+/** The first few rejections in the result of an upload. Empty before feature level 6. */
 export function rejectedWritesOf(result: SqlResult | undefined): RejectedWrite[] {
   return result?.kind === 'rows' ? result.values.slice(1).map(([, json]) => JSON.parse(String(json))) : []
 }
 
 const PROBLEMS: ReadonlySet<unknown> = new Set<DeviceProblem>(['unknown', 'taken', 'gap', 'full'])
 
-/** Decodes the result of a batch. Undefined for other results. */
+/** Decodes the result of an upload. Undefined for other results. */
 export function deviceAnswerOf(result: SqlResult | undefined): DeviceAnswer | undefined {
   if (result?.kind !== 'rows') return undefined
   const [last, problem] = result.values[0] ?? []

@@ -40,19 +40,19 @@ export function writeDeviceUpload(writer: ByteWriter, { id, owner, known, writes
 }
 
 export function readDeviceUpload(reader: ByteReader): DeviceUpload {
-  const batch = { id: '', owner: '', known: 0 }
+  const upload = { id: '', owner: '', known: 0 }
   const writes: Write[] = []
   const end = messageEnd(reader)
   while (reader.at < end) {
     const field = reader.byte()
-    if (field === DEVICE.id) batch.id = reader.text()
-    else if (field === DEVICE.owner) batch.owner = reader.text()
-    else if (field === DEVICE.known) batch.known = reader.count()
+    if (field === DEVICE.id) upload.id = reader.text()
+    else if (field === DEVICE.owner) upload.owner = reader.text()
+    else if (field === DEVICE.known) upload.known = reader.count()
     else if (field === DEVICE.write) writes.push(readWrite(reader))
     else skipField(reader, field)
   }
   checkEnd(reader, end)
-  return { ...batch, writes }
+  return { ...upload, writes }
 }
 
 function readWrite(reader: ByteReader): Write {

@@ -28,7 +28,7 @@ export class ApplyProgress {
     this.shared[0] = index
   }
 
-  /** Called by the main thread to find which entry of the in-flight batch `items` is being applied. */
+  /** Called by the main thread to find which entry of the in-flight `items` is being applied. */
   find(items: readonly (SqlApplyItem | SqlEntryItem)[]): ApplyingEntry | undefined {
     const [index = 0, beganMs = 0] = this.shared
     const item = items.find((one) => one.index === index)

@@ -77,7 +77,7 @@ export function callWorker<Calls extends Callable<Calls>>(
   return client.root()
 }
 
-/** Yields the chunks from repeated calls of `next`, until it returns an empty batch. */
+/** Yields the chunks from repeated calls of `next`, until it returns none. */
 export async function* untilEmpty(next: () => Promise<readonly Uint8Array[]>): AsyncGenerator<Uint8Array> {
   for (let chunks = await next(); chunks.length > 0; chunks = await next()) yield* chunks
 }

@@ -92,7 +92,7 @@ export class ReadShares {
 
   /**
    * Returns a predicate for whether a read may be assigned to the thread now. Its `first` argument is the first read of
-   * the batch being assembled.
+   * the group being assembled.
    */
   admission(thread: ReaderThread, nowMs: number): (read: Read, first: Read | undefined) => boolean {
     const { owner } = thread

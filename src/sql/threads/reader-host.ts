@@ -1,4 +1,4 @@
-/** The main loop of a reader thread: runs each batch of reads at the version that comes with it. */
+/** The main loop of a reader thread: runs each group of reads at the version that comes with it. */
 import { DebrosError, toCallError } from '../../base/index.ts'
 import { Database } from '../engine/database.ts'
 import type { EngineReadOptions } from '../engine/database-reads.ts'
@@ -22,9 +22,9 @@ import {
   flagReader,
   isThrough,
   PIECES_MAX,
-  type ReadBatch,
   type ReaderMessage,
   type ReaderWorkerInit,
+  type ReadGroup,
   type ReadRequest,
   type ReadResponse,
   type ReadResults,
@@ -288,7 +288,7 @@ function isTimeout(result: SqlResult): boolean {
   return result.kind === 'error' && result.details?.reason === 'timeout'
 }
 
-/** Batched responses are flushed once the oldest has waited this long. */
+/** Held responses are flushed once the oldest has waited this long. */
 const RESPONSE_DELAY_MS = 2
 const NO_COLUMNS: Columns = { columns: [], types: [] }
 /** How often to check for an abort while waiting for the consumer of a result. */
@@ -329,7 +329,7 @@ export class ReaderHost {
     post({ responses: [], through: 0 }, [])
   }
 
-  handle({ first, publications, reads }: ReadBatch): void {
+  handle({ first, publications, reads }: ReadGroup): void {
     this.#engine.follow(publications)
     this.#reportedMs = performance.now()
     for (const [at, { id, request }] of reads.entries()) {

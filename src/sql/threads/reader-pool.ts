@@ -1,10 +1,10 @@
 /**
- * The pool of reader threads. A single thread runs all reads, in batches, as long as they are fast. Reads queued behind
+ * The pool of reader threads. A single thread runs all reads, in groups, as long as they are fast. Reads queued behind
  * a slow one move to another thread, which is started if necessary (`read-shares.ts` decides the assignment). A thread
  * that does not stop a read after a timeout or abort is terminated and replaced: the progress callback stops most
  * reads, but a single SQLite instruction can take arbitrarily long.
  *
- * Each batch reads the newest version known when it is sent, which is the state after the last completed engine call.
+ * Each group reads the newest version known when it is sent, which is the state after the last completed engine call.
  * Readers share the engine's pages, because separate databases that apply the log would double the memory and repeat
  * every write.
  */
@@ -380,7 +380,7 @@ export class ReaderPool implements SqlActivity {
   }
 
   /**
-   * Schedules a dispatch. While a thread is busy, all reads from one event loop iteration are sent as one batch, which
+   * Schedules a dispatch. While a thread is busy, all reads from one event loop iteration are sent as one group, which
    * saves wake-ups.
    */
   #schedule(): void {

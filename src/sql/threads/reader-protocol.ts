@@ -1,6 +1,6 @@
 /**
  * The messages and shared memory between the SQL state machine and its reader threads. Reads do not use the general RPC
- * channel, because they are batched by database version, and can be withdrawn from a busy thread.
+ * channel, because they are grouped by database version, and can be withdrawn from a busy thread.
  */
 
 import { assert, type CallError } from '../../base/index.ts'
@@ -68,10 +68,10 @@ export interface ReadResults {
 }
 
 /** Reads that run at the same version. */
-export interface ReadBatch {
+export interface ReadGroup {
   /** The sequence number of the first read. */
   readonly first: number
-  /** The updates that bring the thread to the batch's version, in order. */
+  /** The updates that bring the thread to the group's version, in order. */
   readonly publications: readonly Publication[]
   readonly reads: readonly { readonly id: number; readonly request: ReadRequest }[]
 }

@@ -155,7 +155,7 @@ export class ReaderThread {
   }
 
   /**
-   * Sends the thread a batch of reads to run at the newest version. `whole` supplies the full version if a delta is not
+   * Sends the thread a group of reads to run at the newest version. `whole` supplies the full version if a delta is not
    * enough.
    */
   give(

@@ -6,6 +6,6 @@ const HEAP_BYTES = getHeapStatistics().heap_size_limit
 export const RESULT_MEMORY = Object.freeze({
   /** For one read, or one interactive transaction. */
   read: HEAP_BYTES / 2,
-  /** For all requests of one apply batch together. */
-  batch: HEAP_BYTES / 4,
+  /** For all requests of one call of `apply` together. */
+  apply: HEAP_BYTES / 4,
 })

@@ -125,8 +125,8 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
   readonly internalErrors = new Map<string, number>()
   readonly #slow: SlowStatements
   readonly #progress = new ApplyProgress()
-  /** The batch that the worker is applying. */
-  #batch: Parameters<SqlMachine['apply']>[0] = []
+  /** The items that the worker is applying. */
+  #applyingItems: Parameters<SqlMachine['apply']>[0] = []
   #build: SqlBuild = { sqliteVersion: '', compileOptions: [] }
   #featureLevel = FIRST_LEVEL
   #foreignKeys = false
@@ -185,7 +185,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
   }
 
   #connect(worker: Worker): void {
-    // Calls made in one event loop iteration are batched into one message.
+    // Calls made in one event loop iteration are sent as one message.
     const outbox = new Outbox<CallMessage>(
       (calls, transfer) => {
         if (worker === this.#worker) worker.postMessage(calls, transfer)
@@ -264,7 +264,7 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
     const packed = packItems(items)
     const { buffer } = packed.bytes
     const transfer = buffer.byteLength >= TRANSFER_BYTES_MIN ? buffer : undefined
-    this.#batch = items
+    this.#applyingItems = items
     try {
       const applied = await this.#engine.call('apply', { items: packed, readers }, undefined, transfer)
       return unpackOutcomes(applied, timesMs)
@@ -274,12 +274,12 @@ class WorkerSqlMachine implements Omit<SqlMachine, keyof SqlOperations> {
       if (worker !== undefined && isFatal) this.#fail(worker, error)
       throw error
     } finally {
-      if (this.#batch === items) this.#batch = []
+      if (this.#applyingItems === items) this.#applyingItems = []
     }
   }
 
   get applying(): SqlMachine['applying'] {
-    return this.#progress.find(this.#batch)
+    return this.#progress.find(this.#applyingItems)
   }
 
   readonly stats: SqlMachine['stats'] = async () => {

@@ -91,7 +91,7 @@ export interface SqlMachine extends Promised<SqlOperations> {
   /**
    * Applies log entries, and returns one outcome per item. A retried request has no effect: it returns the index and
    * results of the first attempt, with statement times of 0. Results are empty if `wantResults` is false. How items are
-   * batched into calls does not change their effects. Each item's local execution time, including failures and reruns,
+   * grouped into calls does not change their effects. Each item's local execution time, including failures and reruns,
    * is appended to `timesMs`.
    */
   apply(

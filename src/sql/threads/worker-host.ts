@@ -29,7 +29,7 @@ import { RESULT_MEMORY } from './result-memory.ts'
  */
 const SNAPSHOT_CHUNKS_PER_READ = 16
 const SNAPSHOT_READ_MS = 2
-/** Batched responses are flushed once the oldest has waited this long. */
+/** Held responses are flushed once the oldest has waited this long. */
 const RESPONSE_DELAY_MS = 2
 
 /** The methods that the machine calls. Snapshots and checkpoints are identified by numbers. */
@@ -55,7 +55,7 @@ function engineCalls(engine: SqlEngine, digests: DigestQueue) {
       digests.stateChanges()
       const outcomes: RequestOutcome<readonly SqlResult[]>[] = []
       const timesMs: number[] = []
-      const memory = new HeldResults(RESULT_MEMORY.batch)
+      const memory = new HeldResults(RESULT_MEMORY.apply)
       for (const group of unpackItems(items, entries)) {
         for (const outcome of engine.apply(group, readers, timesMs, memory)) outcomes.push(outcome)
       }
@@ -126,31 +126,31 @@ export class WorkerHost {
   readonly #post: Post
   readonly #server: CallServer
   /** Unsent responses to the message that is being handled. Undefined between messages. */
-  #batch: EngineResponse[] | undefined
+  #held: EngineResponse[] | undefined
 
   constructor(engine: SqlEngine, post: Post, digests = new DigestQueue()) {
     this.#engine = engine
     this.#post = post
     const respond = (response: EngineResponse): void => {
-      if (this.#batch === undefined) post([response], [])
-      else this.#batch.push(response)
+      if (this.#held === undefined) post([response], [])
+      else this.#held.push(response)
     }
     this.#server = new CallServer(engineCalls(engine, digests), respond, engineFailed)
   }
 
   handle(calls: readonly CallMessage[]): void {
-    assert(this.#batch === undefined, 'messages are handled one at a time')
-    this.#batch = []
+    assert(this.#held === undefined, 'messages are handled one at a time')
+    this.#held = []
     let since = performance.now()
     for (const call of calls) {
       this.#server.receive(call)
       if (performance.now() - since < RESPONSE_DELAY_MS) continue
-      this.#send(this.#batch)
-      this.#batch = []
+      this.#send(this.#held)
+      this.#held = []
       since = performance.now()
     }
-    this.#send(this.#batch)
-    this.#batch = undefined
+    this.#send(this.#held)
+    this.#held = undefined
   }
 
   /** Runs background work of the engine, and then reports the new version or the failure that it has caused. */
@@ -166,10 +166,10 @@ export class WorkerHost {
    * resulting state. `hadFailed` means that the engine failed before or during these calls, so their responses already
    * report the failure.
    */
-  #send(batch: EngineResponse[], hadFailed = this.#engine.failure !== undefined): void {
+  #send(held: EngineResponse[], hadFailed = this.#engine.failure !== undefined): void {
     const published = this.#engine.publish()
     const { failure } = this.#engine
-    const responses = hadFailed || failure === undefined ? batch : [{ failed: toCallError(failure) }]
+    const responses = hadFailed || failure === undefined ? held : [{ failed: toCallError(failure) }]
     if (published !== undefined) responses.unshift({ published })
     if (responses.length > 0) this.#post(responses, transferable(responses))
   }

@@ -32,7 +32,7 @@ else {
   else if (data.role === 'draft') serve(draftCalls(newest, data), readFailed)
   else {
     const host = new ReaderHost(new ReadEngine(newest, data), port.postMessage.bind(port), data)
-    port.on('message', (batch) => host.handle(batch))
+    port.on('message', (group) => host.handle(group))
   }
 }
 

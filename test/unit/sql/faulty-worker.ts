@@ -6,7 +6,7 @@ import { unpackItems } from '../../../src/sql/engine/packed-entries.ts'
 import { compileSqlite } from '../../../src/sql/sqlite/sqlite-binary.ts'
 import type { ApplyArgs, WorkerData } from '../../../src/sql/threads/protocol.ts'
 import { ReadEngine, ReaderHost } from '../../../src/sql/threads/reader-host.ts'
-import type { ReadBatch } from '../../../src/sql/threads/reader-protocol.ts'
+import type { ReadGroup } from '../../../src/sql/threads/reader-protocol.ts'
 import { WorkerHost } from '../../../src/sql/threads/worker-host.ts'
 import type { SqlStatement } from '../../../src/sql/types.ts'
 
@@ -40,5 +40,5 @@ if (init.role === 'engine') {
     return query(namespace, statements, options)
   }
   const host = new ReaderHost(engine, post, init)
-  parentPort?.on('message', (batch: ReadBatch) => host.handle(batch))
+  parentPort?.on('message', (group: ReadGroup) => host.handle(group))
 }

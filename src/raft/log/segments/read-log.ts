@@ -95,7 +95,7 @@ async function readInPieces(file: LogFile, target: Uint8Array): Promise<void> {
 interface SegmentContent {
   readonly number: number
   readonly size: number
-  readonly writes: readonly { readonly batch: WriteRecord; readonly end: number }[]
+  readonly writes: readonly { readonly record: WriteRecord; readonly end: number }[]
   /** What follows the segment's last complete write, such as unused space, a torn write or corruption. */
   readonly rest:
     | Exclude<FoundFrame, { kind: 'whole' }>
@@ -104,14 +104,14 @@ interface SegmentContent {
 
 function contentOf(bytes: Uint8Array, log: number, number: number): SegmentContent {
   const segment = { number, size: bytes.byteLength }
-  const writes: { batch: WriteRecord; end: number }[] = []
+  const writes: { record: WriteRecord; end: number }[] = []
   const memory = new ContentMemory()
   let position = 0
   for (;;) {
     const found = findFrame(bytes, position, { log, file: number, write: writes.length + 1 }, memory)
     if (found.kind !== 'whole') return { ...segment, writes, rest: found }
     try {
-      writes.push({ batch: decodeWriteRecord(found.content), end: found.end })
+      writes.push({ record: decodeWriteRecord(found.content), end: found.end })
     } catch (cause) {
       return { ...segment, writes, rest: { kind: 'unknown', cause } }
     }
@@ -123,10 +123,10 @@ function contentOf(bytes: Uint8Array, log: number, number: number): SegmentConte
 function hasWholeLog(contents: readonly SegmentContent[]): boolean {
   const newest = contents.find(({ writes }) => writes.length > 0)?.writes.at(-1)
   const oldest = contents.at(-1)?.writes[0]
-  return newest !== undefined && oldest !== undefined && startOf(oldest.batch) <= newest.batch.first
+  return newest !== undefined && oldest !== undefined && startOf(oldest.record) <= newest.record.first
 }
 
-/** The first index that the batch adds or replaces. */
+/** The first index that the write adds or replaces. */
 function startOf({ entries, last }: WriteRecord): number {
   return entries[0]?.index ?? last + 1
 }
@@ -151,7 +151,7 @@ class LogReader {
     this.#location = location
   }
 
-  /** Replays one segment's batches. Segments must be added from oldest to newest. */
+  /** Replays one segment's writes. Segments must be added from oldest to newest. */
   add({ number, size, writes, rest }: SegmentContent): void {
     const before = this.#segments.at(-1)
     if (before !== undefined && before.number !== number - 1) {
@@ -159,9 +159,9 @@ class LogReader {
     }
     const segment: Segment = { number, size, last: 0 }
     this.#segments.push(segment)
-    for (const [i, { batch, end }] of writes.entries()) {
-      if (i === 0) this.#begin(segment, batch)
-      this.#add(batch, segment)
+    for (const [i, { record, end }] of writes.entries()) {
+      if (i === 0) this.#begin(segment, record)
+      this.#add(record, segment)
       this.#tail = { segment, position: end, writes: i + 1 }
     }
     if (rest.kind === 'unknown') throw this.#damage(errorMessage(rest.cause), rest.cause)
@@ -170,7 +170,7 @@ class LogReader {
   }
 
   /**
-   * Checks that the previous segment is complete. A segment's first batch records how many batches the previous segment
+   * Checks that the previous segment is complete. A segment's first write records how many writes the previous segment
    * holds. If that many were read, any unreadable data after them was only a torn write.
    */
   #begin({ number }: Segment, { writesBefore }: WriteRecord): void {
@@ -185,18 +185,18 @@ class LogReader {
     this.#torn = false
   }
 
-  #add(batch: WriteRecord, segment: Segment): void {
-    const start = startOf(batch)
+  #add(record: WriteRecord, segment: Segment): void {
+    const start = startOf(record)
     if (start <= this.#last) cutSegments(this.#segments, start)
     // Installing a snapshot may leave a gap before the next entries. In that case, drop all earlier entries.
     const kept = start > this.#last + 1 ? 0 : start - (this.#entries[0]?.index ?? start)
     if (kept < this.#entries.length) this.#entries.length = Math.max(0, kept)
-    for (const entry of batch.entries) this.#entries.push(entry)
-    if (batch.entries.length > 0) segment.last = batch.last
-    this.#hardState = batch.hardState
-    this.#snapshot = batch.snapshot ?? this.#snapshot
-    this.#first = batch.first
-    this.#last = batch.last
+    for (const entry of record.entries) this.#entries.push(entry)
+    if (record.entries.length > 0) segment.last = record.last
+    this.#hardState = record.hardState
+    this.#snapshot = record.snapshot ?? this.#snapshot
+    this.#first = record.first
+    this.#last = record.last
   }
 
   finish(): ReadLog | undefined {

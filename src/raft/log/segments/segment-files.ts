@@ -5,7 +5,7 @@
 import { type LogFile, type LogFiles, type LogName, segmentName } from './files.ts'
 import type { Segment, Tail } from './read-log.ts'
 
-/** Size of the first file. Each new one is twice as large. A batch of entries takes a multiple of 4 KiB. */
+/** Size of the first file. Each new one is twice as large. A write of entries takes a multiple of 4 KiB. */
 export const SEGMENT_BYTES = 256 * 1024
 export const SEGMENT_BYTES_MAX = 8 * 1024 * 1024
 /** How many files to keep for reuse when the log no longer needs them. */

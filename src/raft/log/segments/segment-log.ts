@@ -1,6 +1,6 @@
 /**
- * The durable log of one Raft group, in a sequence of files (docs/internals/decisions/README.md). A batch is a single
- * write. Entries that the log has dropped are deleted file by file.
+ * The durable log of one Raft group, in a sequence of files (docs/internals/decisions/README.md). Each `LogWrite` is a
+ * single write. Entries that the log has dropped are deleted file by file.
  */
 import { assert } from '../../../base/index.ts'
 import type { Entry, HardState, SnapshotMeta } from '../../core/types.ts'
@@ -79,10 +79,10 @@ export class SegmentLog implements LogStore {
     )
   }
 
-  write(batch: LogWrite, done: Callback): void {
+  write(write: LogWrite, done: Callback): void {
     assert(this.#loaded, 'the log is loaded before it is written')
-    const next = afterWrite(this.#outline, batch)
-    this.#append(next, batch.entries, this.#begin(done))
+    const next = afterWrite(this.#outline, write)
+    this.#append(next, write.entries, this.#begin(done))
   }
 
   compact(snapshot: SnapshotMeta, through: number, done: Callback): void {
@@ -102,20 +102,20 @@ export class SegmentLog implements LogStore {
     this.#loaded = true
     const first = entries[0]?.index ?? (snapshot?.index ?? 0) + 1
     this.#outline = { hardState, snapshot, first, last: first - 1, lastTerm: 0 }
-    let batch: Entry[] = []
+    let pending: Entry[] = []
     let bytes = 0
     const put = async (): Promise<void> => {
-      const last = batch.at(-1)
+      const last = pending.at(-1)
       const next =
         last === undefined ? this.#outline : { ...this.#outline, last: last.index, lastTerm: last.term }
-      await promised((done) => this.#append(next, batch, done))
-      batch = []
+      await promised((done) => this.#append(next, pending, done))
+      pending = []
       bytes = 0
     }
     for (const entry of entries) {
-      batch.push(entry)
+      pending.push(entry)
       bytes += entry.data.byteLength
-      if (bytes >= ADOPTED_BYTES || batch.length === ADOPTED_ENTRIES) await put()
+      if (bytes >= ADOPTED_BYTES || pending.length === ADOPTED_ENTRIES) await put()
     }
     await put()
     await this.close()

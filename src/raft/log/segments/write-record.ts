@@ -42,9 +42,9 @@ export interface WriteRecord {
   readonly entries: readonly Entry[]
 }
 
-/** Encodes a batch as a list of buffers, so that entries are copied only once, into the frame. */
-export function encodeWriteRecord(batch: WriteRecord): Uint8Array[] {
-  const { hardState, snapshot, entries } = batch
+/** Encodes a write as a list of buffers, so that entries are copied only once, into the frame. */
+export function encodeWriteRecord(write: WriteRecord): Uint8Array[] {
+  const { hardState, snapshot, entries } = write
   const vote = Buffer.from(hardState?.vote ?? '')
   const snapshotRecord = snapshot === undefined ? new Uint8Array(0) : encodeSnapshotMeta(snapshot)
   const head = new Uint8Array(HEAD_BYTES + 4 * entries.length)
@@ -55,10 +55,10 @@ export function encodeWriteRecord(batch: WriteRecord): Uint8Array[] {
     (hardState?.vote === undefined ? 0 : VOTE) |
     (snapshot === undefined ? 0 : SNAPSHOT)
   view.setUint16(2, vote.byteLength)
-  view.setUint32(4, batch.writesBefore)
+  view.setUint32(4, write.writesBefore)
   putUint64(view, 8, hardState?.term ?? 0)
-  putUint64(view, 16, batch.first)
-  putUint64(view, 24, batch.last)
+  putUint64(view, 16, write.first)
+  putUint64(view, 24, write.last)
   view.setUint32(32, snapshotRecord.byteLength)
   view.setUint32(36, entries.length)
   const parts = [head, vote, snapshotRecord]
@@ -70,18 +70,18 @@ export function encodeWriteRecord(batch: WriteRecord): Uint8Array[] {
   return parts
 }
 
-/** Decodes a batch, or throws an `Error` that describes how it is malformed. */
+/** Decodes a write, or throws an `Error` that describes how it is malformed. */
 export function decodeWriteRecord(bytes: Uint8Array): WriteRecord {
   const view = viewOf(bytes)
   if (bytes.byteLength < HEAD_BYTES || bytes[0] !== FORMAT) {
-    throw new Error(`format ${bytes[0]} of its batches is not known to this version`)
+    throw new Error(`format ${bytes[0]} of its writes is not known to this version`)
   }
   const set = bytes[1] ?? 0
   const count = view.getUint32(36)
   let at = HEAD_BYTES + 4 * count
   const take = (length: number): Uint8Array => {
     const part = bytes.subarray(at, at + length)
-    if (part.byteLength < length) throw new Error('a batch ends too early')
+    if (part.byteLength < length) throw new Error('a write ends too early')
     at += length
     return part
   }
