@@ -150,8 +150,8 @@ export class Targets {
 }
 
 /**
- * Matches the `/db` routes of a given namespace. The namespace is in the path, so that rqlite and older nodes respond
- * with 404. If it were a query parameter, they might ignore it and write to their default database.
+ * Matches the `/db` routes of a given namespace. The namespace is in the path, so that rqlite responds with 404. If it
+ * were a query parameter, rqlite would ignore it and write to its only database.
  */
 const IN_NAMESPACE = /^\/namespaces\/([^/]+)(\/db\/.*)$/
 

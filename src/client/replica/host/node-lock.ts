@@ -1,6 +1,6 @@
 /**
  * Locks a replica's directory with a file lock, which the OS releases however the process exits. Node has no call for
- * that, so an empty database holds the lock. The runtime's SQLite and LevelDB, which version 0.3.0 uses, lock the same
+ * that, so an empty database holds the lock. The runtime's SQLite and LevelDB, which Node 22.12 uses, lock the same
  * file, and so exclude each other's processes.
  */
 import { mkdirSync } from 'node:fs'

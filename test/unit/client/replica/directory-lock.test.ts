@@ -27,7 +27,7 @@ async function inThread(directory: string, hasSqlite: boolean): Promise<string> 
   return result
 }
 
-/** Takes the lock as released versions do. */
+/** Takes the lock as on Node 22.12. */
 async function inProcess(directory: string): Promise<string> {
   const code = `new (require('level').Level)(process.argv[1]).open()
     .then(() => 'opened', ({ cause }) => cause.code).then(console.log)`
