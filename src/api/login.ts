@@ -128,12 +128,12 @@ export interface LoginService {
    * Keeps wallets from claiming the namespace. Returns false if the caller is not the operator or one of its API keys.
    * Rejects with `NAMESPACE_CLAIMED` if an unconfirmed wallet owns it already.
    */
-  reserve?(options?: CallOptions): Promise<boolean>
+  reserve(options?: CallOptions): Promise<boolean>
   /**
    * Replaces the token signing keys and the wallets' root secret. In all namespaces, this ends the cluster's access
    * tokens, refresh tokens, nonces and wallets' API keys. Needs an operator with the permission `all`.
    */
-  rotateSigningKeys?(options?: CallOptions): Promise<void>
+  rotateSigningKeys(options?: CallOptions): Promise<void>
   /** The public keys that verify access tokens, newest last. Empty before the first login. */
   tokenKeys(): Promise<readonly TokenKey[]>
   /**

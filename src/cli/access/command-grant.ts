@@ -53,7 +53,7 @@ async function list({ client, json, io }: CommandCall<object>): Promise<void> {
 /** Warns an operator who hands out access to a namespace that a stranger's wallet may own. */
 export async function warnOfClaim({ client, io }: CommandCall<object>): Promise<void> {
   try {
-    await client.logins().reserve?.()
+    await client.logins().reserve()
   } catch (error) {
     // The command has succeeded, whatever else fails here.
     if (hasErrorCode(error, 'NAMESPACE_CLAIMED')) io.error(`warning: ${errorMessage(error)}`)

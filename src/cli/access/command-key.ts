@@ -3,7 +3,7 @@
 import { closeSync, openSync, unlinkSync, writeFileSync } from 'node:fs'
 import { type Command, InvalidArgumentError } from 'commander'
 import { RIGHTS } from '../../api/access/index.ts'
-import { assert, DebrosError, errorMessage, formatDuration } from '../../base/index.ts'
+import { DebrosError, errorMessage, formatDuration } from '../../base/index.ts'
 import type { ApiKey, IssuedKey, KeyInit, Patterns, Right } from '../../client/index.ts'
 import type { CommandContext } from '../commands.ts'
 import { confirm } from '../confirm.ts'
@@ -100,7 +100,6 @@ export function addKeyCommand(context: CommandContext): void {
 async function rotateSigning({ client, options, json, io }: CommandCall<{ yes?: boolean }>): Promise<void> {
   if (options.yes !== true) await confirm(io, `${SIGNING_EFFECTS}\nReplace the signing keys?`, {})
   const logins = client.logins()
-  assert(logins.rotateSigningKeys !== undefined, 'every client has this method')
   await logins.rotateSigningKeys()
   io.out(json ? prettyJson({ replaced: true }) : `Replaced the signing keys.\n${SIGNING_EFFECTS}`)
 }

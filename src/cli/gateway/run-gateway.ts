@@ -67,7 +67,7 @@ async function reserveNamespace(
   signal: AbortSignal,
 ): Promise<void> {
   try {
-    await login.reserve?.({ signal, timeoutMs: TIMER_MS_MAX }) // the nodes may start much later
+    await login.reserve({ signal, timeoutMs: TIMER_MS_MAX }) // the nodes may start much later
   } catch (error) {
     if (hasErrorCode(error, 'NAMESPACE_CLAIMED')) logger.error({}, errorMessage(error))
   }

@@ -230,7 +230,7 @@ export class ClientSession {
       }
       const { host, gatewayNamespace: namespace } = this.#init
       const principal = await this.#node.identity.authenticate(credential, host)
-      if (namespace !== undefined) await this.#node.login.reserve?.({ principal, namespace })
+      if (namespace !== undefined) await this.#node.login.reserve({ principal, namespace })
       return principal
     } catch (error) {
       const isUnauthenticated = error instanceof DebrosError && error.code === 'AUTH_REQUIRED'

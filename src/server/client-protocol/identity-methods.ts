@@ -10,7 +10,7 @@ import {
   type WalletChain,
 } from '../../api/index.ts'
 import { siteInNonce } from '../../auth/index.ts'
-import { assert, DebrosError } from '../../base/index.ts'
+import { DebrosError } from '../../base/index.ts'
 import {
   ClientAccessToken,
   ClientAppRequest,
@@ -94,9 +94,8 @@ export const WALLET_METHODS: ClientMethods = {
     return NO_RESULT
   },
   'login/reserve': async ({ services }, _bytes, call) =>
-    Uint8Array.of((await services.login.reserve?.(optionsOf(call))) ? 1 : 0),
+    Uint8Array.of((await services.login.reserve(optionsOf(call))) ? 1 : 0),
   'login/rotate-signing-keys': async ({ services: { login } }, _bytes, call) => {
-    assert(login.rotateSigningKeys !== undefined, 'every node has this method')
     await login.rotateSigningKeys(optionsOf(call))
     return NO_RESULT
   },

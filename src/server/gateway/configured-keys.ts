@@ -98,7 +98,7 @@ export class ConfiguredKeys {
     if (key === undefined) return
     const { id } = key
     try {
-      await login.reserve?.({ namespace })
+      await login.reserve({ namespace })
       const init = { name: 'from the settings of a gateway' }
       const digest = new Uint8Array(hash('sha256', key.secret, 'buffer'))
       const stored = await identity.register({ id, hash: digest }, init, { namespace })

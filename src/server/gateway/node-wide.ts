@@ -28,7 +28,7 @@ export interface NodeWide {
   /** Like `addSocket`, but counts the WebSocket against the caller's fair-share quota instead of its address. */
   addCallerSocket(principal: Principal): Promise<{ close(): void }>
   /** See `LoginService.reserve`. */
-  reserve(caller: { readonly principal: Principal; readonly namespace: string }): Promise<boolean | undefined>
+  reserve(caller: { readonly principal: Principal; readonly namespace: string }): Promise<boolean>
   log(request: LoggedRequest): void
   /** See `InspectionService.refused`. */
   refused(request: RefusedRequest): void

@@ -35,7 +35,7 @@ export function createGatewayServer(components: GatewayComponents, init: Gateway
     configuredKeys,
     requestLog,
     (principal) => components.services()?.identity.holderOf?.(principal),
-    async (caller) => await connected(services()).login.reserve?.(caller),
+    async (caller) => await connected(services()).login.reserve(caller),
     (request) => services()?.inspection?.refused(request),
   )
   const createApplication = (host: HttpHost): HttpApplication => {
