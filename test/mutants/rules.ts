@@ -493,13 +493,7 @@ export const RULES: readonly Bug[] = [
       },
       {
         what: 'a caller without credentials has the rights of the node that was asked',
-        edits: [
-          edit(
-            PRINCIPAL_CODEC,
-            'return knowsPrincipals ? { principal: WirePrincipal.encode({}) }',
-            'return knowsPrincipals ? {}',
-          ),
-        ],
+        edits: [edit(PRINCIPAL_CODEC, 'return { principal: WirePrincipal.encode({}) }', 'return {}')],
         caughtBy: [
           unit(FORWARDED_TESTS, 'caller - one without credentials is anonymous, not the node itself'),
         ],
