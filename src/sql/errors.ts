@@ -15,10 +15,7 @@ import type { SqlStatement } from './portable/index.ts'
 export interface SqlErrorResult {
   readonly kind: 'error'
   readonly message: string
-  /**
-   * Structured error details. Absent in results from nodes up to 0.2.0, and in results stored before feature level 6;
-   * `detailsOf` handles both cases.
-   */
+  /** Structured error details. Absent in results stored before feature level 6, which `detailsOf` handles. */
   readonly details?: SqlErrorDetails | undefined
 }
 

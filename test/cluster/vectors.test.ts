@@ -26,13 +26,3 @@ test('vectors - live queries follow the table behind an index, also in a local r
   expect((await lists.next()).value).toEqual([{ id: 2 }])
   await lists.return()
 })
-
-test('vectors - a device that does not ask for vector indexes gets none', async () => {
-  const events = client.services().copies.follow({ device: '0'.repeat(32), tables: [{ name: 'docs' }] })
-  const definitions = []
-  for await (const event of events) {
-    if (event.type === 'schema') definitions.push(...event.tables[0].sql)
-    if (event.type === 'live') break
-  }
-  expect(definitions).toEqual([expect.stringMatching(/^CREATE TABLE/)])
-})

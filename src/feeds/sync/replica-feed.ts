@@ -201,13 +201,13 @@ export class ReplicaFeed extends LocalStream<ReplicaMessage> {
 
   #pieces(onlyDescribes: boolean): AsyncIterable<ReplicaPiece> {
     const { caller, namespace, request, sql } = this.#init
-    const { acceptsClosed, acceptsVectors, device } = request
+    const { acceptsClosed, device } = request
     const { isIndirect: tellsDigests, signal } = this.#visible
     const tables = request.tables.map(({ name, where = [], columns, omit }) => {
       const have = onlyDescribes ? undefined : this.#digests?.get(name.toLowerCase())
       return { name, where, columns, omit, have, schema: this.#schemas.get(name.toLowerCase()) }
     })
-    const read = { acceptsClosed, acceptsVectors, caller, device, onlyDescribes, tables, tellsDigests }
+    const read = { acceptsClosed, caller, device, onlyDescribes, tables, tellsDigests }
     return sql.readForReplica(namespace, read, { signal })
   }
 

@@ -209,7 +209,7 @@ function* outcomeParts(outcomes: EncodedOutcomes): Generator<Uint8Array> {
   yield part.subarray(0, filled)
 }
 
-/** Whether the snapshot needs format 3's extra sections. Otherwise format 2 is written, which older nodes can also read. */
+/** Whether the snapshot needs format 3's sections. If not, format 2 must be written: digests cover these bytes. */
 function hasSections({ loads, changes, rowHistories = [], pragmaMarks = [] }: EngineState): boolean {
   return (
     loads.length > 0 || changes.settings !== undefined || rowHistories.length > 0 || pragmaMarks.length > 0

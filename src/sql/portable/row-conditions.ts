@@ -91,10 +91,7 @@ function literalOf(value: Value): string {
   return value.toExponential().replace('Infinity', '9e999')
 }
 
-/**
- * A condition's wire form, `ClientCopyCondition` in `proto/copy.proto`. Older nodes reject IN lists and OR groups,
- * because they do not know the operators `in` and `(`.
- */
+/** A condition's wire form, `ClientCopyCondition` in `proto/copy.proto`. */
 interface WireCondition {
   readonly column: string
   readonly is: string

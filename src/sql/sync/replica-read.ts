@@ -13,8 +13,6 @@ export interface ReplicaRead {
   readonly onlyDescribes?: boolean
   /** Report tables that cannot be synced and continue with the others, instead of failing. @default false */
   readonly acceptsClosed?: boolean | undefined
-  /** Whether to include vector indexes, see `ReplicaRequest.acceptsVectors`. @default false */
-  readonly acceptsVectors?: boolean | undefined
 }
 
 export interface ReplicaReadTable {

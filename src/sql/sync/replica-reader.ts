@@ -14,7 +14,6 @@ import {
   foldCase,
   invalidFilter,
   keyTermsOf,
-  namesIn,
   PART_DIGEST_BYTES,
   partsFor,
   quoteIdentifier,
@@ -350,7 +349,7 @@ const SCHEMA_DIGEST_BYTES = 16
 function describeSynced(
   { connection, foreignKeys }: SqliteSession,
   { name, where = [], columns: wanted, omit = [] }: ReplicaReadTable,
-  { acceptsVectors, acceptsClosed }: ReplicaRead,
+  { acceptsClosed }: ReplicaRead,
 ): ReplicaTable {
   const listed = connection
     .texts(`PRAGMA main.table_list(${quoteString(name)})`)
@@ -385,10 +384,7 @@ function describeSynced(
   const unwanted = new Set(omit.map(foldCase))
   const synced = [...key, ...(wanted ?? all).filter((column) => !unwanted.has(foldCase(column)))]
   const unsynced = columns.filter((column) => !isIn(synced)(column))
-  const usable = statements
-    .flat()
-    .filter((sql, at) => acceptsVectors || at === 0 || !namesIn(sql).has('libsql_vector_idx'))
-  const { sql, omitted } = withoutColumns(usable, all, unsynced)
+  const { sql, omitted } = withoutColumns(statements.flat(), all, unsynced)
   const missing = wanted?.find((column) => !isIn(all)(column) || isIn(omitted)(column))
   if (missing !== undefined)
     throw invalidFilter(`${table} has no column ${missing}, or generates it from omitted columns`)
