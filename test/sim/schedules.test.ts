@@ -129,22 +129,22 @@ test.each([8_000, 20_000, 120_000])(
 test('schedules - ticks missed during an outage run once, even after another deployment', async () => {
   const world = await started()
   const { time } = await world.nextRun()
-  for (const node of world.nodes) node.isOld = true
+  for (const node of world.nodes) node.runsNoJobs = true
   await world.pass(5 * PERIOD_MS)
   await world.deploy(3)
-  for (const node of world.nodes) node.isOld = false
+  for (const node of world.nodes) node.runsNoJobs = false
   await world.pass(10_000)
   expect(world.runs.map((run) => run.time)).toEqual([time, time + 5 * PERIOD_MS])
 })
 
-test('schedules - a lock survives a rewrite of its record, but not a takeover by 0.3.0', async () => {
+test('schedules - a lock survives a rewrite of its record, but not a takeover', async () => {
   const world = await started()
   world.tickMs = () => 60_000
   const run = await world.nextRun()
   world.progress = { ...world.progress }
   await world.pass(20_000)
   expect(run.endMs).toBe(Infinity)
-  world.progress = { ...world.progress, isLocked: true }
+  world.progress = { ...world.progress, isLocked: 'another holder' }
   await world.pass(3_000)
   expect(run.endMs).toBeLessThan(Infinity)
 })
@@ -173,25 +173,22 @@ test.each([MONTH_MS, -MONTH_MS])(
   },
 )
 
-test.each(['throughMs', 'runningMs'])(
-  'schedules - recover from a future %s once 0.3.0 is gone',
-  async (field) => {
-    const world = new World()
-    world.nodes[2].isOld = true
-    await world.pass(1_000)
-    world.put('state', { ...world.nodes[0].app.state, current: 2 })
-    world.progress = {
-      throughMs: world.nowMs,
-      [field]: world.nowMs + MONTH_MS,
-      isLocked: field === 'runningMs',
-    }
-    await world.pass(30_000)
-    expect(world.problems[0]).toEqual([expect.stringContaining('in the future')])
-    world.nodes[2].isOld = false
-    await checkRecovers(world)
-    expect(world.problems.flat()).toEqual([])
-  },
-)
+test.each(['throughMs', 'runningMs'])('schedules - recover from a future %s', async (field) => {
+  const world = new World()
+  for (const node of world.nodes) node.runsNoJobs = true
+  await world.pass(1_000)
+  world.put('state', { ...world.nodes[0].app.state, current: 2 })
+  world.progress = {
+    throughMs: world.nowMs,
+    [field]: world.nowMs + MONTH_MS,
+    isLocked: field === 'runningMs',
+  }
+  await world.pass(30_000)
+  expect(world.problems[0]).toEqual([expect.stringContaining('in the future')])
+  for (const node of world.nodes) node.runsNoJobs = false
+  await checkRecovers(world)
+  expect(world.problems.flat()).toEqual([])
+})
 
 test('schedules - recover from a deployment at which all clocks were ahead', async () => {
   const world = new World()

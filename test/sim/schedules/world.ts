@@ -26,7 +26,7 @@ const running = new AsyncLocalStorage()
 const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms))
 
 export class World {
-  nodes = ['a', 'b', 'c'].map((id) => ({ id, skewMs: 0, isCut: false, isOld: false }))
+  nodes = ['a', 'b', 'c'].map((id) => ({ id, skewMs: 0, isCut: false, runsNoJobs: false }))
   /** Every run of a tick, in order. */
   runs = []
   /** The periods in which the schedule was deployed. */
@@ -113,7 +113,7 @@ export class World {
       while (!signal.aborted) {
         await sleep(this.prng.between(400, 600))
         await app.sync()
-        if (node.isOld || !app.live?.manifest.schedules.length) continue
+        if (node.runsNoJobs || !app.live?.manifest.schedules.length) continue
         job ??= runSchedule(app, SCHEDULE, signal)
           .catch(() => sleep(5_000))
           .finally(() => (job = undefined))
@@ -163,7 +163,6 @@ export class World {
       call: async (to, _method, bytes) => {
         await travel()
         if (node.isCut || to.isCut) await fail(3_000)
-        if (to.isOld && bytes.includes('"clock"')) return Buffer.from('{"error":"not a function"}')
         return await running.run(to, () => to.handler(bytes))
       },
     }
