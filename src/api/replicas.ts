@@ -85,8 +85,6 @@ export interface ReplicaRequest {
   readonly have?: ReplicaDigests
   /** Report tables that cannot be synced in `live.closed`, and sync the others. @default false: the feed fails */
   readonly acceptsClosed?: boolean
-  /** Whether to include vector indexes, which replicas of 0.2.0 cannot create. @default false */
-  readonly acceptsVectors?: boolean
   /** Whether large events may be compressed in transit. @default false */
   readonly acceptsGzip?: boolean
   /**
@@ -231,14 +229,13 @@ export function replicaRequestToWire({
   from,
   have,
   acceptsClosed = false,
-  acceptsVectors = false,
   acceptsGzip = false,
   cursors = [],
 }: ReplicaRequest): Uint8Array {
   return ClientCopyRequest.encode({
     device,
     acceptsClosed,
-    acceptsVectors,
+    acceptsVectors: true, // without it, a node of 0.5.0 leaves out vector indexes
     acceptsGzip,
     cursors,
     tables: tables.map(({ name, where = [], columns, omit = [], schema }) => ({
@@ -254,12 +251,10 @@ export function replicaRequestToWire({
 }
 
 export function replicaRequestFromWire(bytes: Uint8Array): ReplicaRequest {
-  const { device, tables, from, have, acceptsClosed, acceptsVectors, acceptsGzip, cursors } =
-    ClientCopyRequest.decode(bytes)
+  const { device, tables, from, have, acceptsClosed, acceptsGzip, cursors } = ClientCopyRequest.decode(bytes)
   return {
     device,
     ...(acceptsClosed && { acceptsClosed }),
-    ...(acceptsVectors && { acceptsVectors }),
     ...(acceptsGzip && { acceptsGzip }),
     ...(cursors.length > 0 && { cursors }),
     tables: tables.map(({ name, where, columns, omit, schema }) => ({

@@ -55,7 +55,6 @@ const NO_FINDINGS = {
   backupMs: 0,
   openToWallets: [],
   claimedByWallets: [],
-  unsafeRules: [],
   brokenRules: [],
   usedRowids: [],
   unenforcedKeys: [],

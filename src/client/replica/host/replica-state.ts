@@ -458,7 +458,7 @@ export class ReplicaState {
     })
     // Tolerate unavailable tables only after the first sync. Before it, a missing table is most likely a typo.
     const acceptsClosed = this.#cursorMs > 0 || this.queue.sentThrough > 0
-    return { device: this.queue.device, tables, acceptsClosed, acceptsVectors: true }
+    return { device: this.queue.device, tables, acceptsClosed }
   }
 
   /** A request with digests, so that the cluster sends only the rows that differ. */
