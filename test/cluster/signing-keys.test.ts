@@ -1,8 +1,7 @@
 /** `debros key rotate-signing`: nothing that was made from the old secrets works afterwards. */
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { createAuthorizer, isSamePrincipal, NODE } from '../../src/api/access/index.ts'
-import { WalletLogin } from '../../src/auth/users/login.ts'
+import { createAuthorizer, isSamePrincipal } from '../../src/api/access/index.ts'
 import { CallerServices } from '../../src/cli/gateway/gateway-services.ts'
 import { principalFromWire, principalToWire } from '../../src/cluster/codec/principal-codec.ts'
 import { createNode, MemoryDataDir } from '../../src/index.ts'
@@ -145,7 +144,7 @@ test('signing keys - a request in flight gets no new token, and the leader rejec
   for (const principal of principals) {
     await expect(node.login.issueToken({ principal })).rejects.toMatchObject(INVALID)
     expect(node.identity.decide(principal, 'read', { kind: 'database', ...SHOP }).allowed).toBe(false)
-    const forwarded = principalFromWire(principalToWire(principal, { inForce: 7 }))
+    const forwarded = principalFromWire(principalToWire(principal))
     await expect(node.identity.checkForwarded(forwarded)).rejects.toMatchObject(INVALID)
     expect(isSamePrincipal(principal, { ...principal, generation: 1 })).toBe(false)
   }
@@ -170,13 +169,6 @@ test('signing keys - only an operator replaces them, after a confirmation', SLOW
   await expectValid(node, old)
   await rotate(node, ['--yes'], { DEBROS_USER: 'ops:p' })
   await expectEnded(node, old)
-})
-
-test('signing keys - are not replaced below feature level 7', async () => {
-  const featureLevel = { require: (level) => Promise.reject(new Error(`needs ${level}`)) }
-  await expect(new WalletLogin({ featureLevel }).rotateSigningKeys({ principal: NODE })).rejects.toThrow(
-    'needs 7',
-  )
 })
 
 test('signing keys - an older backup revives them only in a new cluster, and says so', SLOW, async () => {

@@ -2,9 +2,8 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { beforeAll, expect, onTestFinished, test, vi } from 'vitest'
+import { beforeAll, expect, onTestFinished, test } from 'vitest'
 import { CallerServices } from '../../src/cli/gateway/gateway-services.ts'
-import { FeatureLevel } from '../../src/cluster/state-machine/feature-level.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { startSignedProvider } from '../signed-provider.ts'
 import { startGateway } from './gateway.ts'
@@ -49,18 +48,6 @@ test('visitors - get nothing without a grant of their own, and no more than rows
   const answer = await ask('POST', '/v1/db/query', { headers: { 'X-API-Key': apiKey }, body: { sql: READ } })
   expect([answer.status, answer.json.error]).toEqual([401, expect.stringContaining('not open to visitors')])
   await expect(grant('anonymous', ['read'])).rejects.toMatchObject({ code: 'GRANT_INVALID' })
-})
-
-test('visitors - need feature level 5, because earlier members would give them a name', async () => {
-  const level = vi.spyOn(FeatureLevel.prototype, 'inForce', 'get').mockReturnValue(4)
-  onTestFinished(() => level.mockRestore())
-  const mixed = { code: 'CLUSTER_VERSION_MIXED' }
-  await expect(grant('anonymous', ['rows'])).rejects.toMatchObject(mixed)
-  const write = node().database.execute(['INSERT INTO feedback VALUES (1)'], {
-    namespace,
-    caller: { id: undefined },
-  })
-  await expect(write).rejects.toMatchObject(mixed)
 })
 
 test('visitors - read and write what the rules allow a NULL caller, through every kind of gateway', async () => {
