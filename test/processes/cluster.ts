@@ -6,7 +6,7 @@ import { removeDirectory, temporaryDirectory } from './children.ts'
 import { ProcessNode, type ProcessNodeOptions } from './node.ts'
 import { waitFor } from './wait.ts'
 
-const CLUSTER_SECRET = 'a secret of this test cluster only'
+export const CLUSTER_SECRET = 'a secret of this test cluster only'
 
 /** Flags for tests that rely on who leads: a leader that a busy machine stalls is not replaced. */
 export const STEADY_LEADER = ['--raft-election-timeout', '5s']
@@ -14,6 +14,8 @@ export const STEADY_LEADER = ['--raft-election-timeout', '5s']
 export interface ProcessClusterInit extends ProcessNodeOptions {
   /** @default 3 */
   readonly nodes?: number
+  /** Four for each node. @default free ones */
+  readonly ports?: readonly number[]
 }
 
 export class ProcessCluster implements AsyncDisposable {
@@ -30,7 +32,7 @@ export class ProcessCluster implements AsyncDisposable {
     const secretFile = join(directory, 'cluster.secret')
     await writeFile(secretFile, `${CLUSTER_SECRET}\n`, { mode: 0o600 })
     const count = init.nodes ?? 3
-    const ports = await freePorts(4 * count)
+    const ports = init.ports ?? (await freePorts(4 * count))
     const nodes = Array.from({ length: count }, (_, i) => {
       const id = `node${i + 1}`
       const [http, raft, p2p, ws] = ports.slice(4 * i, 4 * i + 4) as [number, number, number, number]
