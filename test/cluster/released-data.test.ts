@@ -73,6 +73,12 @@ describe.each(DIRECTORIES)('released data - %s', (directory) => {
         const keys = entries.map(({ key, value, revision }) => [textOf(key), textOf(value), revision])
         expect(keys, namespace).toEqual(state.keys[namespace])
       }
+      // These bytes are also the backup that the release made, which up to b52e9654 was its only kind.
+      const { chunks } = await node.database.backup({ format: 'delete' })
+      await node.database.load(chunks, { namespace: 'restored' })
+      const dumpOf = async (namespace: string) =>
+        await sha256((await node.database.backup({ namespace, format: 'sql' })).chunks)
+      expect(await dumpOf('restored')).toBe(await dumpOf('default'))
       if (kept !== undefined) expect(await seenOf(node, kept)).toEqual(seen)
       const { results } = await node.database.execute(['INSERT INTO spare VALUES (1)'])
       expect(results).toMatchObject([{ rowsAffected: 1 }])

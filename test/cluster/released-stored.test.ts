@@ -1,15 +1,16 @@
 /**
  * This version opens everything that a released version stored: data directories with pages and an archive, full backups,
- * off-site archives and local replicas. It uses only commands and exports, so the formats may change underneath.
+ * off-site archives and local replicas. None needs an operator. It uses only commands and exports, so the formats may change underneath.
  */
 
-import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { RELEASES } from '../../scripts/releases.ts'
 import { newClient } from '../../src/client/index.ts'
 import { OutcomeExpiry } from '../../src/cluster/state-machine/outcome-expiry.ts'
 import { createAutoBackupConfig, createNode, type DebrosNode, type NodeOptions } from '../../src/index.ts'
+import { unpackTarball } from '../fixtures/released/copied.ts'
 import {
   APP,
   contentsOf,
@@ -34,6 +35,9 @@ const FIXTURES = readdirSync(RELEASED, { recursive: true })
   .map(String)
   .filter((path) => /stored.*\.tar\.gz$/.test(path))
   .map((path) => path.replace(/\.tar\.gz$/, ''))
+
+const FIRST = '0719c321/stored'
+const LAST = `${RELEASES.findLast(({ version }) => version)!.version}/stored`
 
 async function started(options: NodeOptions): Promise<DebrosNode> {
   const node = await createNode({
@@ -60,8 +64,8 @@ async function ordersOf(node: DebrosNode, apiKey: string): Promise<unknown> {
 describe.each(FIXTURES)('released data - %s', (fixture) => {
   const stored: Stored = JSON.parse(readFileSync(join(RELEASED, `${fixture}.json`), 'utf8'))
   const { foreignKeys, points, limitedKey, limits } = stored
-  // These replay whole archives. CI runs them for one release, and `release:check` for all.
-  const replays = { tags: fixture.startsWith('0.2.0') ? [] : ['release'] }
+  // CI continues the oldest format of the catalog and the newest, and `release:check` all.
+  const continues = { tags: [FIRST, LAST].includes(fixture) ? [] : ['release'] }
   const newest = points.at(-1)!
   const backedUp = points.find(({ name }) => name === stored.backedUp)!
 
@@ -70,7 +74,7 @@ describe.each(FIXTURES)('released data - %s', (fixture) => {
     vi.useFakeTimers({ toFake: ['Date'], now: newest.timeMs + 60_000, shouldAdvanceTime: true })
     onTestFinished(() => void vi.useRealTimers())
     const root = temporaryDirectory()
-    execFileSync('tar', ['-xzf', join(RELEASED, `${fixture}.tar.gz`), '--no-same-owner', '-C', root])
+    unpackTarball(`${fixture}.tar.gz`, root)
     const config = JSON.stringify({
       ...{ version: 1, type: 'file', interval: '1h' },
       sub: { dir: join(root, 'offsite'), name: 'db.sqlite.gz' },
@@ -95,67 +99,61 @@ describe.each(FIXTURES)('released data - %s', (fixture) => {
   }
 
   /** Returns the new restore point. With foreign keys, the first statement fails. */
-  async function write(node: DebrosNode, id: number): Promise<Omit<RestorePoint, 'timeMs'>> {
+  async function write(
+    node: DebrosNode,
+    id: number,
+    isEnforced = foreignKeys,
+  ): Promise<Omit<RestorePoint, 'timeMs'>> {
     await node.database.query("INSERT INTO articles VALUES ('newer tea')", [], { namespace: 'shop' })
     const { results, raftIndex } = await node.database.execute([
       `INSERT INTO children VALUES ('before its parent', ${id})`,
       `INSERT INTO parents VALUES (${id})`,
       'UPDATE wide SET n = n + 1',
     ])
-    expect(results.map(({ kind }) => kind === 'error')).toEqual([foreignKeys, false, false])
+    expect(results.map(({ kind }) => kind === 'error')).toEqual([isEnforced, false, false])
     return { name: `write ${id}`, index: raftIndex!, contents: await contentsOf(node) }
   }
 
   test('the data directory opens with the same bytes, and keeps later writes', async () => {
     const { upgraded } = unpack()
     let expected = newest.contents
-    for (const [i, step] of ['restart', 'checkpoint', 'finalize', 'end'].entries()) {
+    for (const [i, step] of ['restart', 'checkpoint', 'end'].entries()) {
       await using node = await upgraded()
       expect(await contentsOf(node), `before ${step}`).toEqual(expected)
       if (i === 0) expect(await filesOf(node)).toEqual(stored.files)
       await expectAccess(node)
       if (step === 'checkpoint') await node.cluster.snapshot({ trailingEntries: 0 })
-      if (step === 'finalize') await succeeds(node, 'cluster', 'finalize')
       expected = (await write(node, 100 + i)).contents
     }
   })
 
-  test(
-    'every restore point of its archive is exact, before and after the upgrade is finalized',
-    replays,
-    async () => {
-      const { root, upgraded, empty } = unpack()
-      await using node = await upgraded()
-      await using target = await empty()
-      const expectRestored = async (
-        at: number | string,
-        { name, contents }: Omit<RestorePoint, 'timeMs'>,
-      ) => {
-        const file = join(root, `${name}.tar.gz`)
-        await succeeds(node, 'backup', '--all', '--at', String(at), file)
-        await succeeds(target, 'restore', '--replace', file)
-        // A restore leaves namespaces alone that did not exist yet, so the points go in order.
-        expect(await contentsOf(target), name).toEqual(contents)
-      }
-      const mixed = await write(node, 100)
-      await succeeds(node, 'cluster', 'finalize')
-      const finalized = await write(node, 101)
-      for (const [i, point] of points.entries()) {
-        await expectRestored(i % 2 === 0 ? point.index : new Date(point.timeMs).toISOString(), point)
-      }
-      for (const point of [mixed, finalized]) await expectRestored(point.index, point)
+  test('every restore point of its archive is exact, before and after the upgrade', async () => {
+    const { root, upgraded, empty } = unpack()
+    await using node = await upgraded()
+    await using target = await empty()
+    const expectRestored = async (at: number | string, { name, contents }: Omit<RestorePoint, 'timeMs'>) => {
+      const file = join(root, `${name}.tar.gz`)
+      await succeeds(node, 'backup', '--all', '--at', String(at), file)
+      await succeeds(target, 'restore', '--replace', file)
+      // A restore leaves namespaces alone that did not exist yet, so the points go in order.
+      expect(await contentsOf(target), name).toEqual(contents)
+    }
+    const later = await write(node, 100)
+    for (const [i, point] of points.entries()) {
+      await expectRestored(i % 2 === 0 ? point.index : new Date(point.timeMs).toISOString(), point)
+    }
+    await expectRestored(later.index, later)
 
-      const changes = JSON.parse(await succeeds(node, 'history', 'orders', '--namespace', 'shop', '--json'))
-      expect(JSON.stringify(changes)).toContain('INSERT INTO orders (id, owner) VALUES (100')
-      await succeeds(node, 'restore', '--at', String(backedUp.index), '--namespace', 'shop', '--yes')
-      // The only difference: a device registered later, and must not resend its writes.
-      const shop = { namespace: 'shop' }
-      const { values } = await node.database.query('SELECT refused FROM debros_devices', [], shop)
-      expect(values).toEqual([[expect.stringContaining('WRITE_UNDONE')]])
-      await node.database.execute(['DROP TABLE debros_devices'], shop)
-      expect(await namespaceOf(node, 'shop')).toEqual(backedUp.contents.shop)
-    },
-  )
+    const changes = JSON.parse(await succeeds(node, 'history', 'orders', '--namespace', 'shop', '--json'))
+    expect(JSON.stringify(changes)).toContain('INSERT INTO orders (id, owner) VALUES (100')
+    await succeeds(node, 'restore', '--at', String(backedUp.index), '--namespace', 'shop', '--yes')
+    // The only difference: a device registered later, and must not resend its writes.
+    const shop = { namespace: 'shop' }
+    const { values } = await node.database.query('SELECT refused FROM debros_devices', [], shop)
+    expect(values).toEqual([[expect.stringContaining('WRITE_UNDONE')]])
+    await node.database.execute(['DROP TABLE debros_devices'], shop)
+    expect(await namespaceOf(node, 'shop')).toEqual(backedUp.contents.shop)
+  })
 
   if (stored.skippedIndex !== undefined)
     test('a skipped write stays skipped, and a libSQL client keeps its foreign keys off', async () => {
@@ -185,9 +183,10 @@ describe.each(FIXTURES)('released data - %s', (fixture) => {
     await succeeds(node, 'restore', ...file)
     expect(await contentsOf(node)).toEqual(backedUp.contents)
     await expectAccess(node)
+    await write(node, 100, false)
   })
 
-  test('the off-site archive restores earlier points and the newest', replays, async () => {
+  test('the off-site archive restores earlier points and the newest', async () => {
     const { fromOffsite, empty } = unpack()
     await using node = await empty()
     // One before the base snapshot and one after it.
@@ -199,9 +198,10 @@ describe.each(FIXTURES)('released data - %s', (fixture) => {
     await succeeds(node, ...fromOffsite)
     expect(await contentsOf(node)).toEqual(newest.contents)
     await expectAccess(node)
+    await write(node, 100, false)
   })
 
-  test('the upgraded cluster continues the off-site archive', replays, async () => {
+  test('the upgraded cluster continues the off-site archive', continues, async () => {
     const { fromOffsite, autoBackup, upgraded, empty } = unpack()
     const written = []
     {
@@ -214,7 +214,6 @@ describe.each(FIXTURES)('released data - %s', (fixture) => {
       }
       written.push(await write(node, 100))
       await uploaded()
-      await succeeds(node, 'cluster', 'finalize')
       written.push(await write(node, 101))
       await uploaded()
     }
@@ -244,7 +243,6 @@ describe.each(FIXTURES)('released data - %s', (fixture) => {
       expect((await offline.query(SALES)).values).toEqual([...sold, ['sold out meanwhile']])
     }
     await using node = await upgraded()
-    if (foreignKeys) await succeeds(node, 'cluster', 'finalize') // so that both feature levels take such writes
     await using client = newClient({ ...APP, bootstrapPeers: node.multiaddrs })
     await using replica = await client.replica({ ...REPLICA, directory })
     await expect.poll(() => replica.waiting()).toEqual([])
@@ -254,5 +252,8 @@ describe.each(FIXTURES)('released data - %s', (fixture) => {
       expect((await database.query(SALES)).values).toEqual(sold)
       expect((await database.query('SELECT count FROM stock ORDER BY item')).values).toEqual([[0], [96]])
     }
+    await replica.write("INSERT INTO sales (item, note) VALUES ('tea', 'upgraded')")
+    await replica.synced()
+    expect((await client.database().query(SALES)).values).toEqual([...sold, ['upgraded']])
   })
 })

@@ -56,9 +56,7 @@ test('released app - of 0.3.0 survives a wrong secret, the upgrade and a rotatio
   await soon(() => node.visit('/api')).toBe(secrets)
 
   appendFileSync(node.secretFile, ` next:${NEXT}`)
-  expect(await debros('cluster rotate-secret')).toMatch(/exit 1.*finalize/s)
-  for (const command of ['finalize', 'rotate-secret'])
-    expect(await debros(`cluster ${command}`)).toContain('exit 0')
+  expect(await debros('cluster rotate-secret')).toContain('exit 0')
   writeProject(directory, { memoryMiB: 256 })
   await soon(() => debros('deploy', { secret: NEXT })).toContain('Version 2 is live')
   expect(await node.visit('/api')).toBe(secrets)
