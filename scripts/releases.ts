@@ -7,6 +7,7 @@ export const RELEASES = [
   { version: '0.3.0', commit: 'ea887dd8' },
   { version: '0.4.0', commit: 'ca9e0fd5' },
   { version: '0.5.0', commit: '70b4265c' },
+  { version: undefined, commit: '6b1a2e56' },
 ] as const
 
 /** Undefined if the version is not released. */

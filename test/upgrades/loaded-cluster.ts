@@ -3,7 +3,9 @@
  * most after another attempt, and every follower must see each of them once, in order. The replicas are compared all the time.
  */
 import { execFile } from 'node:child_process'
+import { hash } from 'node:crypto'
 import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
@@ -13,10 +15,12 @@ import { createDatabaseClient, DebrosError, newClient } from '../../src/client/i
 import { rowsOf } from '../cluster/replicas.ts'
 import { ProcessCluster, type ProcessClusterInit } from '../processes/cluster.ts'
 import type { ProcessNode } from '../processes/node.ts'
-import { levelOf } from './released-program.ts'
 
 /** This version. */
 export const EXECUTABLE = fileURLToPath(new URL('../../dist/binary/debros', import.meta.url))
+
+/** Long enough to leave CPU time to a node that starts, and short enough for writes to meet every change of leader. */
+const WRITE_PAUSE_MS = 40
 
 /** Their effects depend on the build of SQLite: on its order of pages, its mathematics and its random numbers. */
 const SENSITIVE = [
@@ -40,8 +44,6 @@ class Writers implements AsyncDisposable {
   readonly #client
   readonly #urls
   readonly #writing: Promise<void>[]
-  readonly #executing = new Set<Promise<unknown>>()
-  #pause: Promise<unknown> | undefined
   #isRunning = true
 
   constructor({ nodes }: ProcessCluster) {
@@ -52,38 +54,24 @@ class Writers implements AsyncDisposable {
     for (const writing of this.#writing) writing.catch(() => {}) // until `stop`
   }
 
-  /** No SQL write is in flight while `act` runs. */
-  async paused(act: () => Promise<unknown>): Promise<void> {
-    this.#pause = Promise.allSettled(this.#executing).then(act)
-    await this.#pause
-    this.#pause = undefined
-  }
-
-  async #execute<T>(send: () => Promise<T>): Promise<T> {
-    if (this.#pause !== undefined) await this.#pause
-    const executing = send()
-    this.#executing.add(executing)
-    return await executing.finally(() => this.#executing.delete(executing))
-  }
-
   async #insert(writer: number): Promise<void> {
     for (let i = 0; this.#isRunning; i++) {
       const urls = [...this.#urls.slice(i % 3), ...this.#urls.slice(0, i % 3)]
       const client = createDatabaseClient({ urls, timeoutMs: 120_000 })
-      const [result] = await this.#execute(() => client.execute([['INSERT INTO t VALUES (?, ?)', i, writer]]))
+      const [result] = await client.execute([['INSERT INTO t VALUES (?, ?)', i, writer]])
       expect(result).toMatchObject({ rows_affected: 1 })
       this.written++
       if (writer === 1) this.last.rows = i
-      await sleep(5)
+      await sleep(WRITE_PAUSE_MS)
     }
   }
 
   async #change(): Promise<void> {
     const client = createDatabaseClient({ urls: this.#urls, timeoutMs: 120_000 })
     for (let i = 0; this.#isRunning; i++) {
-      const [result] = await this.#execute(() => client.execute([SENSITIVE[i % SENSITIVE.length] as string]))
+      const [result] = await client.execute([SENSITIVE[i % SENSITIVE.length] as string])
       expect(result).not.toHaveProperty('error')
-      await sleep(20)
+      await sleep(2 * WRITE_PAUSE_MS)
     }
   }
 
@@ -98,7 +86,7 @@ class Writers implements AsyncDisposable {
       })
       this.written++
       this.last.keys = i
-      await sleep(5)
+      await sleep(WRITE_PAUSE_MS)
     }
     for await (const { key, value } of storage.entries({ prefix: 'key-' })) {
       expect(key).toBe(`key-${new TextDecoder().decode(value)}`)
@@ -170,7 +158,7 @@ class Followers implements AsyncDisposable {
     this.#follow(async () => {
       for (let i = 0; this.#isRunning; i++) {
         await pubsub.publish('messages', String(i), { requestId: `message ${i}` })
-        await sleep(20)
+        await sleep(2 * WRITE_PAUSE_MS)
       }
     })
   }
@@ -207,6 +195,12 @@ export async function debros(...args: string[]): Promise<{ stdout: string; stder
   return await promisify(execFile)(EXECUTABLE, args, { env: {} })
 }
 
+async function digestOf({ url }: ProcessNode): Promise<string> {
+  const response = await fetch(`${url}/db/backup?fmt=delete&noleader`)
+  expect(response.status).toBe(200)
+  return hash('sha256', await response.bytes())
+}
+
 export class LoadedCluster implements AsyncDisposable {
   readonly cluster: ProcessCluster
   readonly nodes: readonly [ProcessNode, ProcessNode, ProcessNode]
@@ -224,7 +218,7 @@ export class LoadedCluster implements AsyncDisposable {
     if (!existsSync(EXECUTABLE)) throw new Error('"make binary" first')
     const cluster = await ProcessCluster.start({
       ...init,
-      flags: ['--raft-integrity-interval', '300ms', ...flags],
+      flags: ['--raft-integrity-interval', '1s', ...flags],
     })
     const followers = new Followers(cluster)
     try {
@@ -274,8 +268,10 @@ export class LoadedCluster implements AsyncDisposable {
       const numbers = rows.filter((row) => row[1] === writer).map(([i]) => i as number)
       expect(numbers.sort((a, b) => a - b)).toEqual(numbers.map((_, i) => i))
     }
+    const file = await digestOf(this.nodes[0])
     for (const node of this.nodes) {
       expect(await rowsOf(node, 't')).toEqual(rows)
+      expect(await digestOf(node), `the database file of ${node.id}`).toBe(file)
       expect(node.output).not.toMatch(/DATA DIVERGED|DATA CORRUPT|fatal/)
     }
     return rows
@@ -284,7 +280,8 @@ export class LoadedCluster implements AsyncDisposable {
   /** After `finalize`, the released version must not run with the data. */
   async expectNoWayBack(): Promise<void> {
     const [, , node] = this.nodes
-    if (NEWEST_LEVEL === (await levelOf(node.root))) return // it knows everything, so it could go on
+    const released = await import(join(node.root, 'src/base/feature-levels.ts'))
+    if (NEWEST_LEVEL === released.NEWEST_LEVEL) return // it knows everything, so it could go on
     await node.stop()
     node.executable = undefined
     this.cluster.restart(node)

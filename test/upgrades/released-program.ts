@@ -1,20 +1,14 @@
-/** Builds released versions from the git history. Run as a program, it builds those that CI needs in advance. */
+/** Builds released versions from the git history. Run as a program, it builds the last one in advance. */
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { mkdtemp, rename, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { commitOf, RELEASES as TABLE } from '../../scripts/releases.ts'
+import { RELEASES } from '../../scripts/releases.ts'
 
-/** The released commits, oldest first. */
-export const RELEASES: string[] = TABLE.map(({ commit }) => commit)
-/** The last release. */
-export const PREVIOUS = RELEASES.at(-1)!
-/** For tests of what 0.3.0 does differently from later versions. */
-export const RELEASE_0_3 = commitOf('0.3.0')!
-/** `.ci/run` builds no other release. */
-export const IN_CI = [RELEASE_0_3, PREVIOUS]
+/** The last release. CI builds no other. */
+export const PREVIOUS = RELEASES.at(-1)!.commit
 
 const ROOT = join(import.meta.dirname, '../..')
 const run = promisify(execFile)
@@ -37,16 +31,9 @@ export async function releasedProgram(commit: string): Promise<Released> {
   return { root, missing: undefined }
 }
 
-/** Vitest calls this before any test, so that tests that run side by side share each build. */
+/** Vitest calls this before any test, so that tests that run side by side share the build. */
 export async function setup(): Promise<void> {
-  await Promise.all(RELEASES.map(releasedProgram))
-}
-
-/** The newest feature level that a released version knows. Before 0.2.0, levels were called rules. */
-export async function levelOf(root: string): Promise<number> {
-  const levels = join(root, 'src/base/feature-levels.ts')
-  if (existsSync(levels)) return (await import(levels)).NEWEST_LEVEL
-  return (await import(join(root, 'src/base/rules.ts'))).NEWEST_RULES
+  await releasedProgram(PREVIOUS)
 }
 
 async function isKnown(commit: string): Promise<boolean> {
@@ -73,4 +60,4 @@ async function build(commit: string, root: string): Promise<void> {
   }
 }
 
-if (import.meta.main) for (const commit of IN_CI) await releasedProgram(commit)
+if (import.meta.main) await setup()

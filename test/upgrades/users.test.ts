@@ -1,7 +1,4 @@
-/**
- * Upgrades a cluster with users from a released version, which forwards names and passwords and understands nothing
- * else. Whichever version leads, it decides by its own credentials file.
- */
+/** Upgrades a cluster with users from the last release. Whichever version leads, it decides by its own credentials file. */
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -9,9 +6,8 @@ import { expect, test } from 'vitest'
 import { removeDirectory, temporaryDirectory } from '../processes/children.ts'
 import { ProcessCluster, STEADY_LEADER } from '../processes/cluster.ts'
 import type { ProcessNode } from '../processes/node.ts'
-import { releasedProgram } from './released-program.ts'
+import { PREVIOUS, releasedProgram } from './released-program.ts'
 
-const RELEASED = '5bd3c95'
 const THIS = fileURLToPath(new URL('../..', import.meta.url))
 const REFUSED = [401, 'remote Execute not authorized\n']
 
@@ -33,19 +29,16 @@ async function write({ url }: ProcessNode, username: string, password = 'right')
   return [response.status, await response.text()]
 }
 
-test(`upgrades - users of ${RELEASED}, while members differ`, { timeout: 300_000 }, async ({
-  skip,
-  onTestFinished,
-}) => {
-  const released = await releasedProgram(RELEASED)
-  if (released.missing !== undefined) return skip(released.missing)
+test('upgrades - users, while members differ', { tags: 'release' }, async ({ onTestFinished }) => {
+  const { root, missing } = await releasedProgram(PREVIOUS)
+  expect(missing).toBeUndefined()
   const directory = await temporaryDirectory('users')
   onTestFinished(() => removeDirectory(directory))
   // Nodes read the file when they start.
   const file = join(directory, 'users.json')
   await writeFile(file, JSON.stringify(USERS), { mode: 0o600 })
   await using cluster = await ProcessCluster.start({
-    ...{ nodes: 2, root: released.root, flags: ['--auth-file', file, ...STEADY_LEADER] },
+    ...{ nodes: 2, root, flags: ['--auth-file', file, ...STEADY_LEADER] },
   })
   const [first, second] = cluster.nodes as [ProcessNode, ProcessNode]
   await cluster.lead(first)

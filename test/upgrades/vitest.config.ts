@@ -1,18 +1,12 @@
 import { defineConfig } from 'vitest/config'
 import { summary } from '../summary.ts'
-import { IN_CI } from './released-program.ts'
-
-const selection =
-  process.env.UPGRADES === 'previous'
-    ? {
-        include: ['test/upgrades/{there-and-back,stuck-cluster,local-replicas,topics}.test.ts'],
-        testNamePattern: IN_CI.join('|'),
-      }
-    : { include: ['test/upgrades/*.test.ts'], globalSetup: ['test/upgrades/released-program.ts'] }
+import { TAGS } from '../tiers.ts'
 
 export default defineConfig({
   test: {
-    ...selection,
+    include: ['test/upgrades/*.test.ts'],
+    globalSetup: ['test/upgrades/released-program.ts'],
+    tags: TAGS,
     // The default on two cores is one.
     maxWorkers: 2,
     // Every test restarts real nodes, which takes longer than the defaults allow.
