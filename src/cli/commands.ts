@@ -1,19 +1,7 @@
 /** All `debros` commands. Each is imported lazily, to keep startup fast. */
 import { Command } from 'commander'
-import type { BuildInfo } from './build-info.ts'
-import { type Io, prettyJson } from './io.ts'
-
-export interface CommandContext {
-  readonly program: Command
-  readonly io: Io
-  readonly build: BuildInfo
-  /** Call this with the exit code if it is not 0. */
-  readonly finish: (code: number) => void
-  /** Adds the client connection options to a command, unless the program defines them globally. */
-  readonly clientOptions: (command: Command) => Command
-  /** Runs another command line in this process, and returns its exit code. */
-  readonly run: (args: readonly string[], io: Io) => Promise<number>
-}
+import type { CommandContext } from './command-context.ts'
+import { prettyJson } from './io.ts'
 
 /** The function that registers each command, in the order in which help lists them. */
 const COMMANDS: Readonly<Record<string, (context: CommandContext) => unknown>> = {

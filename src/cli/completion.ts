@@ -3,7 +3,7 @@
  * always know the commands and options of the installed version.
  */
 import { Argument, type Command, type Option } from 'commander'
-import type { CommandContext } from './commands.ts'
+import type { CommandContext } from './command-context.ts'
 
 const SHELLS = ['bash', 'zsh', 'fish'] as const
 type Shell = (typeof SHELLS)[number]

@@ -12,7 +12,7 @@ import {
   addPeersCommand,
   NS_PER_MS,
 } from './cluster/command-network.ts'
-import type { CommandContext } from './commands.ts'
+import type { CommandContext } from './command-context.ts'
 import { type CommandCall, onCluster } from './connect/client-command.ts'
 import { addClientOptions } from './connect/client-options.ts'
 import { EXIT_FAILURE } from './exit-codes.ts'
@@ -20,7 +20,7 @@ import { prettyJson } from './io.ts'
 import { addPubSubCommand } from './services/command-pubsub.ts'
 import { addStorageCommand } from './services/command-storage.ts'
 import { parameterOf, sqlValueToJson } from './services/sql-values.ts'
-import { formatBytes } from './shell/progress.ts'
+import { formatBytes } from './terminal/progress.ts'
 
 const CELL_WIDTH = 15
 /** How long `pubsub subscribe` listens by default. */

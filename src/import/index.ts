@@ -1,5 +1,10 @@
-/** Turns CSV and JSON files into statements. The command, the shell and the console share it, so it also runs in browsers. */
-export { consoleField } from './csv-exports.ts'
-export * from './csv-import.ts'
-export { fitsSqlite } from './csv-numbers.ts'
-export * from './csv-target.ts'
+/**
+ * Turns CSV and JSON files into statements. The command, the shell and the console share it, so it also runs in browsers.
+ * `postgres/` has an entry point of its own, for Node.
+ */
+export { consoleField } from './exports.ts'
+export { planImport } from './plan.ts'
+export { POSTGRES_DUMP, PostgresDump, USE_IMPORT } from './postgres-dump.ts'
+export * from './statements.ts'
+export * from './target.ts'
+export type { ImportOptions, ImportPlan } from './types.ts'

@@ -321,7 +321,7 @@ export const SECURITY: readonly Bug[] = [
       },
       {
         what: 'the shell sends a namespace such as ".." unchecked, which the URL resolves to default',
-        edits: [edit('src/cli/shell/endpoint.ts', 'checkNamespace(this.namespace)', 'this.namespace')],
+        edits: [edit('src/cli/http/endpoint.ts', 'checkNamespace(this.namespace)', 'this.namespace')],
         caughtBy: [
           unit(
             'cluster/namespace-tools',

@@ -3,13 +3,13 @@
 import { DebrosError, detailsOf } from '../../base/index.ts'
 import type { NetworkClient } from '../../client/index.ts'
 import { describeViolation, type KeyViolation, keyViolations } from '../../sql/portable/index.ts'
-import type { CommandContext } from '../commands.ts'
+import type { CommandContext } from '../command-context.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
 import { suggestedCommand } from '../connect/suggested-command.ts'
 import { EXIT_NO, EXIT_OK } from '../exit-codes.ts'
 import { prettyJson } from '../io.ts'
-import { visible } from '../shell/display.ts'
-import { formatTable } from '../table.ts'
+import { visible } from '../terminal/display.ts'
+import { formatTable } from '../terminal/table.ts'
 import { queryOf } from '../unenforced-keys.ts'
 
 type Call = CommandCall<{ readonly force?: boolean }>

@@ -2,11 +2,11 @@
 import { RIGHTS } from '../../api/access/index.ts'
 import { DebrosError, errorMessage, hasErrorCode } from '../../base/index.ts'
 import type { Right } from '../../client/index.ts'
-import type { CommandContext } from '../commands.ts'
+import type { CommandContext } from '../command-context.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
 import { prettyJson } from '../io.ts'
-import { visible } from '../shell/display.ts'
-import { formatTable } from '../table.ts'
+import { visible } from '../terminal/display.ts'
+import { formatTable } from '../terminal/table.ts'
 
 const NOTHING = 'none'
 

@@ -10,15 +10,15 @@ import {
 } from '../../api/namespaces/index.ts'
 import { formatDuration, hasErrorCode } from '../../base/index.ts'
 import type { NamespaceInfo, NamespaceLimits } from '../../client/index.ts'
-import type { CommandContext } from '../commands.ts'
+import type { CommandContext } from '../command-context.ts'
 import { confirm } from '../confirm.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
 import { suggestedCommand } from '../connect/suggested-command.ts'
 import { EXIT_NO, EXIT_OK } from '../exit-codes.ts'
 import { prettyJson } from '../io.ts'
-import { visible } from '../shell/display.ts'
-import { formatBytes } from '../shell/progress.ts'
-import { formatTable } from '../table.ts'
+import { visible } from '../terminal/display.ts'
+import { formatBytes } from '../terminal/progress.ts'
+import { formatTable } from '../terminal/table.ts'
 
 type Call = CommandCall<Readonly<Record<string, unknown>>>
 type Action = (call: Call, name: string) => Promise<number> | Promise<void>

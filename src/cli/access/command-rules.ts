@@ -1,11 +1,11 @@
 /** `debros rules`: checks row-level security for a caller. */
 import type { TableAccess } from '../../auth/index.ts'
-import type { CommandContext } from '../commands.ts'
+import type { CommandContext } from '../command-context.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
 import { EXIT_NO } from '../exit-codes.ts'
 import { type Io, prettyJson } from '../io.ts'
-import { visible } from '../shell/display.ts'
-import { formatTable } from '../table.ts'
+import { visible } from '../terminal/display.ts'
+import { formatTable } from '../terminal/table.ts'
 import { warnOfUnenforcedKeys } from '../unenforced-keys.ts'
 
 const HELP = `

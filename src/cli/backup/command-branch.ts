@@ -1,7 +1,7 @@
 /** `debros branch`: copies a database to another namespace. */
-import type { CommandContext } from '../commands.ts'
+import type { CommandContext } from '../command-context.ts'
 import { type ApiOptions, withApi } from '../connect/api-options.ts'
-import { requestFailed, responseText, succeeded } from '../shell/responses.ts'
+import { requestFailed, responseText, succeeded } from '../http/responses.ts'
 import { withEndpoint } from './backup-call.ts'
 
 const CONFLICT = 409

@@ -6,14 +6,13 @@ import { InvalidArgumentError, Option } from 'commander'
 import { isBackup, openBackup, openLayers, summarize } from '../../backup/format/index.ts'
 import { checkNamespace, DebrosError } from '../../base/index.ts'
 import { quoteIdentifier } from '../../sql/portable/index.ts'
-import type { CommandContext } from '../commands.ts'
+import type { CommandContext } from '../command-context.ts'
 import { type ApiOptions, withApi } from '../connect/api-options.ts'
 import { suggestedCommand } from '../connect/suggested-command.ts'
 import { EXIT_FAILURE } from '../exit-codes.ts'
+import { asArray, asObject, readJson, requestFailed, responseText } from '../http/responses.ts'
 import type { Io } from '../io.ts'
 import { namespaceNamed } from '../option-values.ts'
-import { loadFile } from '../shell/commands-data.ts'
-import { asArray, asObject, readJson, requestFailed, responseText } from '../shell/responses.ts'
 import {
   adviseOnActivation,
   type BackupCall,
@@ -25,6 +24,7 @@ import {
   withEndpoint,
 } from './backup-call.ts'
 import { keyFileOption, readKey } from './command-backup.ts'
+import { loadFile } from './load-file.ts'
 import type { PitrOptions } from './restore-archive.ts'
 import { atOption, parseIndex, REVIVES } from './restore-point.ts'
 

@@ -9,7 +9,7 @@ import { readBuildInfo } from '../build-info.ts'
 import { confirm } from '../confirm.ts'
 import { suggestedCommand } from '../connect/suggested-command.ts'
 import type { Io } from '../io.ts'
-import { formatBytes } from '../shell/progress.ts'
+import { formatBytes } from '../terminal/progress.ts'
 import {
   type ArchiveSource,
   nodeArchives,

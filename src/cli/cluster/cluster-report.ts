@@ -9,7 +9,7 @@ import { askAnyNode } from '../connect/any-node.ts'
 import { asOperator } from '../connect/operator.ts'
 import { suggestedCommand } from '../connect/suggested-command.ts'
 import { type Io, paint } from '../io.ts'
-import { formatTable } from '../table.ts'
+import { formatTable } from '../terminal/table.ts'
 
 type Column = readonly [head: string, cell: (member: ClusterMember, io: Pick<Io, 'colors'>) => string]
 

@@ -30,7 +30,7 @@ import {
   readClusterSecret,
   readConfig,
 } from '../../node/config/index.ts'
-import type { CommandContext } from '../commands.ts'
+import type { CommandContext } from '../command-context.ts'
 import { askAnyNode } from '../connect/any-node.ts'
 import { type ApiOptions, apiOption, connectionInit, withCertificates } from '../connect/api-options.ts'
 import { type ClientOptions, clientConfig, wantsJson } from '../connect/client-options.ts'
@@ -40,7 +40,7 @@ import { NO_RESPONSE, NO_RESPONSE_ADVICE, probePeers } from '../connect/probe.ts
 import { adviseOnNodesCommands } from '../connect/suggested-command.ts'
 import { EXIT_FAILURE, EXIT_OK } from '../exit-codes.ts'
 import { type Io, paint, prettyJson } from '../io.ts'
-import { visible } from '../shell/display.ts'
+import { visible } from '../terminal/display.ts'
 
 interface DoctorOptions extends ClientOptions, Partial<ApiOptions> {
   readonly unknown?: boolean

@@ -2,15 +2,15 @@
 
 import { formatDuration } from '../../base/index.ts'
 import type { HealthStatus, NetworkClient, PeerInfo } from '../../client/index.ts'
-import type { CommandContext } from '../commands.ts'
+import type { CommandContext } from '../command-context.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
 import { findLocalPeer } from '../connect/local-nodes.ts'
 import { suggestedCommand } from '../connect/suggested-command.ts'
 import { EXIT_FAILURE, EXIT_OK } from '../exit-codes.ts'
 import { type Io, paint, prettyJson } from '../io.ts'
-import { visible } from '../shell/display.ts'
-import { formatBytes } from '../shell/progress.ts'
-import { formatTable } from '../table.ts'
+import { visible } from '../terminal/display.ts'
+import { formatBytes } from '../terminal/progress.ts'
+import { formatTable } from '../terminal/table.ts'
 
 const WARNINGS_MS = 4_000
 

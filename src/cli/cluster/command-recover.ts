@@ -2,9 +2,9 @@ import { readFile } from 'node:fs/promises'
 import { buffer } from 'node:stream/consumers'
 import { DebrosError, decodeText, errorMessage, type Logger, silentLogger } from '../../base/index.ts'
 import type { DataDirReport, PlanReport } from '../../node/index.ts'
-import type { CommandContext } from '../commands.ts'
+import type { CommandContext } from '../command-context.ts'
 import { type Io, prettyJson } from '../io.ts'
-import { formatTable } from '../table.ts'
+import { formatTable } from '../terminal/table.ts'
 
 const HELP = `
 Use this command only if a cluster has permanently lost a majority of its

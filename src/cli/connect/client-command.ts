@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import { DebrosError, detailsOf, errorMessage, HAS_OTHER_OPTIONS } from '../../base/index.ts'
 import type { ClientConfig, NetworkClient } from '../../client/index.ts'
-import type { CommandContext } from '../commands.ts'
+import type { CommandContext } from '../command-context.ts'
 import { EXIT_OK, EXIT_UNKNOWN, exitCodeOf } from '../exit-codes.ts'
 import { type Io, processStreams, type Streams } from '../io.ts'
 import { projectNamespace } from '../option-values.ts'

@@ -10,8 +10,8 @@ import { type Io, processStreams } from '../io.ts'
 import { readMigrations } from '../migrate/folder.ts'
 import { type MigrateOptions, migrateDatabase } from '../migrate/migrator.ts'
 import { MigrationReport } from '../migrate/report.ts'
-import { visible } from '../shell/display.ts'
-import { describeProgress, formatBytes } from '../shell/progress.ts'
+import { visible } from '../terminal/display.ts'
+import { describeProgress, formatBytes } from '../terminal/progress.ts'
 import { warnOfUnenforcedKeys } from '../unenforced-keys.ts'
 import { nativeWarnings } from './code/native-modules.ts'
 import type { DeployClient, DeployTarget } from './deploy-client.ts'
@@ -37,6 +37,8 @@ export async function deployProject(
   // Leave out the static files in development, where the bundler serves them.
   const project = options.dev ? { ...client.project, files: undefined } : client.project
   const code = await codeOf(project)
+  // Finds a wrong URL or key, or a frozen node, before the slow packaging and within a read's short time limit.
+  await client.call('list', {})
   const { manifest, chunks, notes, nativeModules } = await packageOf(project, code)
   const platforms = nativeModules.length > 0 ? (await client.call('platforms', {})).platforms : []
   for (const note of [...notes, ...nativeWarnings(nativeModules, platforms)]) io.error(note)

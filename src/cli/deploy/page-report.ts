@@ -3,7 +3,7 @@ import { globSync } from 'node:fs'
 import { basename, resolve, sep } from 'node:path'
 import { unescape as decodePath } from 'node:querystring'
 import type { PageReport } from '../../deploy/format/index.ts'
-import { visible } from '../shell/display.ts'
+import { visible } from '../terminal/display.ts'
 import type { AppCode } from './package.ts'
 import { PROJECT_FILE, type Project, publicFoldersOf } from './project.ts'
 

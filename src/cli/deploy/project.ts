@@ -50,11 +50,6 @@ export function publicFoldersOf({
   )
 }
 
-/** The drivers for database files among a project's dependencies. An alias such as `npm:libsql` is another package. */
-export function localDriversIn(dependencies: Readonly<Record<string, string>>): string[] {
-  return ['better-sqlite3', 'sqlite3'].filter((name) => dependencies[name]?.startsWith('npm:') === false)
-}
-
 export function readProject(): Project {
   if (!existsSync(PROJECT_FILE))
     throw deployFailed(

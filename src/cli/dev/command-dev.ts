@@ -1,7 +1,7 @@
 import { relative } from 'node:path'
 import { type Command, Option } from 'commander'
 import { DebrosError, isSingleExecutable } from '../../base/index.ts'
-import type { CommandContext } from '../commands.ts'
+import type { CommandContext } from '../command-context.ts'
 import { withMigrationOptions } from '../migrate/command-migrate.ts'
 import type { MigrateOptions } from '../migrate/migrator.ts'
 import { wholeNumber } from '../option-values.ts'

@@ -1,5 +1,5 @@
 import { readGatewayConfig, SETTING_PATHS, settingAt } from '../../node/config/index.ts'
-import type { CommandContext } from '../commands.ts'
+import type { CommandContext } from '../command-context.ts'
 import { openLogging } from '../logging.ts'
 import { settingOption } from '../setting-options.ts'
 import { watchStopSignals } from '../stop-signals.ts'

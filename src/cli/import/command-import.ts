@@ -3,7 +3,7 @@ import { parse } from 'node:path'
 import { Option } from 'commander'
 import { checkNamespace, DEFAULT_NAMESPACE, DebrosError, errorMessage } from '../../base/index.ts'
 import { type BackupCall, withEndpoint } from '../backup/backup-call.ts'
-import type { CommandContext } from '../commands.ts'
+import type { CommandContext } from '../command-context.ts'
 import { type ApiOptions, withApi } from '../connect/api-options.ts'
 import { EXIT_FAILURE, EXIT_UNKNOWN } from '../exit-codes.ts'
 import type { Io } from '../io.ts'
@@ -124,7 +124,7 @@ async function run(
     return await importFile(call, { ...common, ...format, path: source, table, acceptsDoubts: yes }, io)
   }
   const { schema = ['public'], exclude: excluded = [], replace = false, json: isJson = false } = options
-  const { importPostgres } = await import('./postgres/index.ts')
+  const { importPostgres } = await import('./import-postgres.ts')
   await importPostgres(
     call,
     { ...common, url: source, schemas: [...new Set(schema)], excluded, replace, isJson },

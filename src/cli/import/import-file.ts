@@ -1,14 +1,13 @@
-/** Imports a CSV or JSON file with the shell's `.import`. */
+/** Imports a CSV or JSON file for `debros import`. */
 import { createReadStream } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { text } from 'node:stream/consumers'
 import { DebrosError } from '../../base/index.ts'
+import { POSTGRES_DUMP, USE_IMPORT } from '../../import/index.ts'
 import type { BackupCall } from '../backup/backup-call.ts'
-import { type Io, processStreams } from '../io.ts'
-import { type ImportCommand, importTable } from '../shell/commands-import.ts'
-import { POSTGRES_DUMP, USE_IMPORT } from '../shell/postgres-dump.ts'
-import { ShellOutput, ShellSession } from '../shell/session.ts'
-import { connect } from '../shell/shell.ts'
+import type { Io } from '../io.ts'
+import { identifyServer } from '../sql/identify-server.ts'
+import { type ImportCommand, importTable } from './import-table.ts'
 
 /** A dump would otherwise pass as CSV with one column and the separator `;`. */
 const DATABASE =
@@ -26,33 +25,18 @@ async function checkIsRows(path: string): Promise<void> {
 
 /** Returns false after it has reported a failure that changed nothing. */
 export async function importFile(
-  { endpoint, signal, showProgress }: BackupCall,
+  { endpoint, signal }: BackupCall,
   command: ImportCommand & { readonly namespace: string },
   io: Io,
 ): Promise<boolean> {
   await checkIsRows(command.path)
-  const { output: stdout, error: errors } = io.streams ?? processStreams()
-  const output = new ShellOutput(stdout)
-  const settings = {
-    actsAsRqlite: false,
-    interactive: false,
-    bail: true,
-    paint: (_: unknown, plain: string) => plain,
-  }
-  const session = new ShellSession({
-    ...settings,
-    endpoint,
-    output,
-    errors,
-    ...(showProgress && { showProgress }),
+  await identifyServer(endpoint, signal)
+  endpoint.namespace = command.namespace
+  return await importTable({ endpoint, signal }, command, {
+    printLine: io.out,
+    remark: io.out,
+    explain: io.error,
+    warn: io.error,
+    reportSqlError: (message, place) => io.error(`Error: ${message} (${place ?? command.path})`),
   })
-  signal.addEventListener('abort', () => session.interrupt())
-  try {
-    await connect(session, 'debros shell', undefined)
-    endpoint.namespace = command.namespace
-    await importTable(session, command)
-    return !session.failed
-  } finally {
-    await output.close()
-  }
 }

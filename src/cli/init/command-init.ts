@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { DebrosError, errorMessage } from '../../base/index.ts'
-import type { CommandContext } from '../commands.ts'
+import type { CommandContext } from '../command-context.ts'
 import { commandLine } from '../dev/dev-plan.ts'
 import { projectFiles } from './project-files.ts'
 import { ownTarball, readTarball } from './tarball.ts'

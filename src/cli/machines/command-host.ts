@@ -1,7 +1,4 @@
-/**
- * `debros cluster host`: the part of `cluster up` that runs on a machine, as the node's user. The two may be of different
- * versions, so fields are only ever added to these reports.
- */
+/** `debros cluster host`: the part of `cluster up` that runs on a machine, as the node's user. */
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { connect } from 'node:net'
@@ -19,54 +16,15 @@ import {
 } from '../../deploy/format/index.ts'
 import { withOfflineArchive } from '../backup/archive-source.ts'
 import { fetchStatus, quorumOf } from '../cluster/command-status.ts'
-import type { CommandContext } from '../commands.ts'
+import type { CommandContext } from '../command-context.ts'
 import { connectionInit } from '../connect/api-options.ts'
 import { CONTROL_FILE, listenerOf } from '../connect/local-nodes.ts'
 import { nodeAgent } from '../connect/operator.ts'
+import { asArray, asObject } from '../http/responses.ts'
 import type { Io } from '../io.ts'
-import { asArray, asObject } from '../shell/responses.ts'
 import { stepFailed } from './errors.ts'
 import { CONFIGS, DATA, PORTS } from './layout.ts'
-
-export interface NodeReport {
-  readonly commit: string
-  /** Undefined if the data directory belongs to no cluster. */
-  readonly clusterId?: string | undefined
-  /** The cluster's ids before recoveries. */
-  readonly ancestors: readonly string[]
-  /** Empty if unknown. */
-  readonly members: readonly { readonly id: string; readonly votes: boolean; readonly address?: string }[]
-  /** The term and index of the last log entry. */
-  readonly position: readonly [number, number]
-  /** Why the directory's cluster is unknown. */
-  readonly problem?: string
-  /** Undefined unless the node responds as a member. */
-  readonly running?: RunningReport | undefined
-}
-
-export interface RunningReport {
-  /** Whether it has a leader, and has applied all that was committed. */
-  readonly isCaughtUp: boolean
-  readonly isLeader: boolean
-  /** The members without which the others still have a connected majority. */
-  readonly canStop: readonly string[]
-  /** The members that respond to it. */
-  readonly reaches: readonly string[]
-  /** The apps that it serves now. */
-  readonly readyApps: readonly string[]
-  readonly isFinalized: boolean
-  /** The log index of the last SQL write that it has applied. */
-  readonly lastWrite: number
-  /** Why the last backup or upload has failed. */
-  readonly backupProblem?: string | undefined
-}
-
-/** The timelines of the off-site archive. */
-export interface ArchiveReport {
-  /** The clusters that have written it, the latest last. */
-  readonly clusters: readonly string[]
-  readonly newestIndex: number
-}
+import type { ArchiveReport, NodeReport } from './reports.ts'
 
 const API = `http://127.0.0.1:${PORTS.api}`
 const DEPLOY_CALL_TIMEOUT_MS = 300_000

@@ -1,7 +1,7 @@
 /** The command line of `debros cluster up`. */
 import { isDeepStrictEqual } from 'node:util'
 import { type Command, Option } from 'commander'
-import type { CommandContext } from '../commands.ts'
+import type { CommandContext } from '../command-context.ts'
 import { CLUSTER_FILE } from '../connect/tunnel.ts'
 import { EXIT_FAILURE } from '../exit-codes.ts'
 import type { Io } from '../io.ts'

@@ -3,7 +3,6 @@ import { z } from 'zod'
 import { CLUSTER_SECRET_FILE_NAME } from '../../api/access/index.ts'
 import { variablesIn } from './backup-url.ts'
 import type { Host } from './cluster-file.ts'
-import type { ArchiveReport, NodeReport } from './command-host.ts'
 import { stepFailed } from './errors.ts'
 import {
   AS_NODE,
@@ -21,6 +20,7 @@ import {
   UNIT,
 } from './layout.ts'
 import { FILE_NAMES, type NodeFiles, packaged } from './node-files.ts'
+import type { ArchiveReport, NodeReport } from './reports.ts'
 import type { Finished, SshSession } from './ssh.ts'
 
 export interface MachineFacts {

@@ -5,11 +5,11 @@
  * empty. And no step deletes data: the worst that one does is to move the data of a superseded cluster aside.
  */
 import type { Host } from './cluster-file.ts'
-import type { NodeReport } from './command-host.ts'
 import { upRefused } from './errors.ts'
 import { DATA, RESTORE_STAGES, type RestoreRecord, SERVICE } from './layout.ts'
 import type { MachineFacts } from './machine.ts'
 import { peerAddressOf } from './node-files.ts'
+import type { NodeReport } from './reports.ts'
 
 export type Found = { readonly host: Host } & (
   | { readonly kind: 'unreachable'; readonly why: string }

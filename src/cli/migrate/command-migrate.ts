@@ -1,10 +1,10 @@
 /** `debros migrate`: applies a folder of SQL migrations. */
 import { type Command, InvalidArgumentError } from 'commander'
 import { DebrosError } from '../../base/index.ts'
-import type { CommandContext } from '../commands.ts'
+import type { CommandContext } from '../command-context.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
 import { EXIT_NO, EXIT_OK, EXIT_UNKNOWN, exitCodeOf } from '../exit-codes.ts'
-import { visible } from '../shell/display.ts'
+import { visible } from '../terminal/display.ts'
 import { warnOfUnenforcedKeys } from '../unenforced-keys.ts'
 import { MIGRATION_CHECKS } from './findings.ts'
 import type { MigrateOptions } from './migrator.ts'

@@ -1,7 +1,7 @@
 /** Prints the progress of `debros migrate` as it happens, or collects it for `--json`. */
 import { suggestedCommand } from '../connect/suggested-command.ts'
 import { formatCount, type Io, prettyJson } from '../io.ts'
-import { visible } from '../shell/display.ts'
+import { visible } from '../terminal/display.ts'
 import type { MigrationFinding } from './findings.ts'
 
 interface MigrationProgress {

@@ -10,11 +10,11 @@ import {
   readConfig,
   settingAt,
 } from '../../node/config/index.ts'
-import type { CommandContext } from '../commands.ts'
+import type { CommandContext } from '../command-context.ts'
 import { EXIT_FAILURE } from '../exit-codes.ts'
 import { type Io, prettyJson } from '../io.ts'
 import { addSettingOptions, configFlags } from '../setting-options.ts'
-import { formatTable } from '../table.ts'
+import { formatTable } from '../terminal/table.ts'
 
 export function addConfigCommand({ program, io, finish }: CommandContext): void {
   const command = program

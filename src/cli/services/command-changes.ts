@@ -1,7 +1,7 @@
 /** `debros changes`: shows changes of rows as they happen. */
 import { InvalidArgumentError, Option } from 'commander'
 import type { ColumnCondition, RowChange, RowValues, TableRow } from '../../client/index.ts'
-import type { CommandContext } from '../commands.ts'
+import type { CommandContext } from '../command-context.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
 import { type FeedOptions, withFeedOptions, writeFeed } from './feed-output.ts'
 import { parameterOf, rowToJson, sqlValueToJson } from './sql-values.ts'

@@ -10,14 +10,13 @@ import {
   transactionStepOf,
   withLineFeeds,
 } from '../../sql/portable/index.ts'
-import type { CommandContext } from '../commands.ts'
+import type { CommandContext } from '../command-context.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
 import { withRequestId } from '../connect/client-options.ts'
 import { formatCount, type Io, paint, prettyJson } from '../io.ts'
+import { readLines } from '../lines.ts'
 import { readValue } from '../option-values.ts'
-import { readLines } from '../shell/lines.ts'
-import { distinct, type RenderOptions, renderRows } from '../shell/render.ts'
-import type { ResultRows } from '../shell/responses.ts'
+import { distinct, type RenderOptions, type ResultRows, renderRows } from '../terminal/rows.ts'
 import { type FeedOptions, withFeedOptions, writeFeed } from './feed-output.ts'
 import { BufferedOutput, ItemProgress } from './output.ts'
 import { parameterOf, rowToJson, sqlValueToJson } from './sql-values.ts'

@@ -3,10 +3,10 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { DebrosError, hasErrorCode } from '../../base/index.ts'
 import type { NetworkDatabase } from '../../client/index.ts'
-import type { CommandContext } from '../commands.ts'
+import type { CommandContext } from '../command-context.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
 import { type Io, prettyJson } from '../io.ts'
-import { visible } from '../shell/display.ts'
+import { visible } from '../terminal/display.ts'
 import { type CatalogColumn, type CatalogTable, type TypeOptions, typeSource } from './type-source.ts'
 
 const HELP = `

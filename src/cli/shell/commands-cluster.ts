@@ -3,8 +3,6 @@
 import { open } from 'node:fs/promises'
 import { errorMessage } from '../../base/index.ts'
 import { currentTunnel } from '../connect/tunnel.ts'
-import { type CommandArguments, type DotCommand, usageError } from './dot-command.ts'
-import { renderTree } from './render.ts'
 import {
   asArray,
   askJson,
@@ -14,7 +12,9 @@ import {
   requestFailed,
   responseText,
   succeeded,
-} from './responses.ts'
+} from '../http/responses.ts'
+import { renderTree } from '../terminal/rows.ts'
+import { type CommandArguments, type DotCommand, usageError } from './dot-command.ts'
 import type { ShellSession } from './session.ts'
 
 const JSON_BODY = { 'Content-Type': 'application/json' }

@@ -1,7 +1,8 @@
 /** Dot commands that show and change the shell's settings. */
+
+import { requestFailed } from '../http/responses.ts'
+import { OUTPUT_MODES } from '../terminal/rows.ts'
 import { type DotCommand, usageError } from './dot-command.ts'
-import { OUTPUT_MODES } from './render.ts'
-import { requestFailed } from './responses.ts'
 import { LEVELS, type ShellSession, type ShellSettings } from './session.ts'
 
 const SWITCH = ['on', 'off'] as const

@@ -2,10 +2,10 @@
 import { readdir } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { quoteIdentifier } from '../../sql/portable/index.ts'
+import type { Endpoint } from '../http/endpoint.ts'
+import { asArray, askJson, asObject } from '../http/responses.ts'
 import { COMMANDS } from './commands.ts'
 import { expandHome } from './dot-command.ts'
-import type { Endpoint } from './endpoint.ts'
-import { asArray, askJson, asObject } from './responses.ts'
 
 /** The SQL keywords offered by completion: those that people often type, not all that SQLite knows. */
 const KEYWORDS: readonly string[] = `

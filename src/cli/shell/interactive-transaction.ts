@@ -7,7 +7,7 @@ import { parseJson } from '../../base/index.ts'
 import type { Result, TransactionAnswer, TransactionRequest } from '../../server/console/index.ts'
 import { fromCell } from '../../server/gateway/index.ts'
 import { columnEncoder } from '../../server/rqlite/index.ts'
-import { asArray, requestFailed, responseText, type ShellResult, succeeded } from './responses.ts'
+import { asArray, requestFailed, responseText, type ShellResult, succeeded } from '../http/responses.ts'
 import type { ShellSession } from './session.ts'
 import { showResult } from './statements.ts'
 

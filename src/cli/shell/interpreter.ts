@@ -1,5 +1,6 @@
 /** Reads lines of input as commands and statements, and runs them in order. */
 import { createReadStream } from 'node:fs'
+import { PostgresDump, USE_IMPORT } from '../../import/index.ts'
 import {
   type CollectedStatement,
   headOf,
@@ -9,10 +10,9 @@ import {
   withLineFeeds,
   wordsOf,
 } from '../../sql/portable/index.ts'
+import { readLines } from '../lines.ts'
 import { isCommand, runCommand } from './commands.ts'
 import { usageError } from './dot-command.ts'
-import { readLines } from './lines.ts'
-import { PostgresDump, USE_IMPORT } from './postgres-dump.ts'
 import type { ShellSession } from './session.ts'
 import { TransactionBuffer } from './transaction.ts'
 

@@ -1,35 +1,9 @@
-/**
- * Sends a transaction that is too large for one request, usually a dump, to `/db/load`. Nodes import it atomically,
- * whatever its size, but return no per-statement results, and accept only the kinds of statements found in dumps.
- */
-import { Readable } from 'node:stream'
+/** Decides which of the shell's transactions go to `/db/load`. */
 import { headOf, tokenName } from '../../sql/portable/index.ts'
-import { parseResult, readJson, resultsOf, type ShellResult } from './responses.ts'
-import { type PlacedStatement, type ShellSession, settingOf } from './session.ts'
-
-/** A transaction within these limits always fits in one request. */
-const STATEMENTS_MAX = 5_000
-const CHARS_MAX = 4 * 1024 * 1024
-
-export class TransactionSize {
-  #statements = 0
-  #chars = 0
-
-  add({ sql }: PlacedStatement): void {
-    this.#statements++
-    this.#chars += sql.length
-  }
-
-  /** Whether the statements might not fit in one request. */
-  get isLarge(): boolean {
-    return this.#statements > STATEMENTS_MAX || this.isLong
-  }
-
-  /** Whether they might not fit even if merged into fewer statements. */
-  get isLong(): boolean {
-    return this.#chars > CHARS_MAX
-  }
-}
+import { loadStatements, TransactionSize } from '../sql/load-statements.ts'
+import { settingOf } from '../sql/pragmas.ts'
+import type { PlacedStatement } from '../sql/requests.ts'
+import type { ShellSession } from './session.ts'
 
 const LOADABLE = new Set(['ALTER', 'ANALYZE', 'CREATE', 'DELETE', 'DROP', 'INSERT', 'REPLACE', 'UPDATE'])
 
@@ -50,7 +24,7 @@ export async function loadLargeTransaction(
   )
     return undefined
   if (!statements.every((statement) => isLoadable(statement.sql) || opensSchema(statement))) return undefined
-  return await loadStatements(session, () => statements)
+  return await loadStatements(session.sqlCall, () => statements)
 }
 
 function isLarge(statements: readonly PlacedStatement[]): boolean {
@@ -74,74 +48,4 @@ function addsSample({ sql }: PlacedStatement): boolean {
 function isLoadable(sql: string): boolean {
   const [verb = '', kind = ''] = headOf(sql, 2)
   return LOADABLE.has(verb) && !['TEMP', 'TEMPORARY'].includes(kind) && !/\bRETURNING\b/i.test(sql)
-}
-
-type Statements = Iterable<PlacedStatement> | AsyncIterable<PlacedStatement>
-
-const CHUNK_CHARS = 64 * 1024
-/** Matches the line number in an import error. Nodes report line numbers only once all members support them. */
-const LINE = /^line (\d+): /
-
-/**
- * Runs the statements atomically through `/db/load`. Returns undefined if the user lacks permission. `statements` is
- * called again for each retry, and once more to locate a failed statement.
- */
-export async function loadStatements(
-  session: ShellSession,
-  statements: () => Statements,
-): Promise<{ readonly result: ShellResult; readonly place?: string | undefined } | undefined> {
-  const { connection, endpoint, signal } = session
-  const settings = connection.statements.map((sql) => ({ sql }))
-  const response = await endpoint.call({
-    method: 'POST',
-    path: 'db/load',
-    headers: { 'Content-Type': 'text/plain' },
-    body: () => Readable.from(inChunks(partsOf(settings, statements())), { objectMode: false }),
-    timeout: 'none',
-    signal,
-  })
-  if (response.status === 401) {
-    response.discard()
-    return undefined
-  }
-  const result = parseResult(resultsOf(await readJson(response))[0])
-  const [prefix, line] = (result.kind === 'error' && LINE.exec(result.message)) || []
-  if (result.kind !== 'error' || prefix === undefined) return { result }
-  const message = result.message.slice(prefix.length)
-  return { result: { ...result, message }, place: await placeOf(Number(line), settings, statements()) }
-}
-
-/** Yields the transaction's SQL. Semicolons go on their own lines, because a statement may end with a comment. */
-async function* partsOf(
-  settings: readonly PlacedStatement[],
-  statements: Statements,
-): AsyncGenerator<PlacedStatement> {
-  for (const { sql } of settings) yield { sql: `${sql}\n;\n` }
-  yield { sql: 'BEGIN;\n' }
-  for await (const { sql, place } of statements) yield { sql: `${sql}\n;\n`, place }
-  yield { sql: 'COMMIT;\n' }
-}
-
-async function placeOf(
-  line: number,
-  settings: readonly PlacedStatement[],
-  statements: Statements,
-): Promise<string | undefined> {
-  let next = 1
-  for await (const { sql, place } of partsOf(settings, statements)) {
-    next += sql.split('\n').length - 1
-    if (line < next) return place
-  }
-  return undefined
-}
-
-async function* inChunks(parts: AsyncIterable<PlacedStatement>): AsyncGenerator<string, void, undefined> {
-  let chunk = ''
-  for await (const { sql } of parts) {
-    chunk += sql
-    if (chunk.length < CHUNK_CHARS) continue
-    yield chunk
-    chunk = ''
-  }
-  yield chunk
 }

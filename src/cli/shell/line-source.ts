@@ -4,7 +4,7 @@ import { readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { createInterface, type Interface } from 'node:readline'
 import type { Readable, Writable } from 'node:stream'
 import { hasErrorCode } from '../../base/index.ts'
-import { readLines } from './lines.ts'
+import { readLines } from '../lines.ts'
 
 /** The user has cancelled the line, and any statement that was open before it. */
 const CANCELED = Symbol('canceled')

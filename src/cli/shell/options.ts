@@ -14,8 +14,8 @@ import {
 } from '../../base/index.ts'
 import type { Environment } from '../../base/system/index.ts'
 import { type ApiOptions, apiOption, defaultApis, LOCAL_APIS } from '../connect/api-options.ts'
+import { Endpoint } from '../http/endpoint.ts'
 import { namespaceNamed, timeoutMs } from '../option-values.ts'
-import { Endpoint } from './endpoint.ts'
 
 export type ShellName = 'debros shell' | 'rqlite'
 

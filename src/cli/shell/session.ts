@@ -4,11 +4,11 @@ import { type FileHandle, open } from 'node:fs/promises'
 import type { Writable } from 'node:stream'
 import { getSystemErrorMap } from 'node:util'
 import { errorMessage, hasErrorCode } from '../../base/index.ts'
-import { headOf, tokenName } from '../../sql/portable/index.ts'
+import type { Endpoint } from '../http/endpoint.ts'
 import type { Style } from '../io.ts'
-import type { Endpoint } from './endpoint.ts'
-import { type Mode, type RenderOptions, renderRows } from './render.ts'
-import type { ResultRows } from './responses.ts'
+import { ConnectionSettings } from '../sql/pragmas.ts'
+import type { SqlCall } from '../sql/requests.ts'
+import { type Mode, type RenderOptions, type ResultRows, renderRows } from '../terminal/rows.ts'
 
 export const LEVELS = ['none', 'weak', 'linearizable', 'strong'] as const
 
@@ -20,13 +20,6 @@ export interface ShellSettings {
   forcewrites: boolean
   mode: Mode
   timer: boolean
-}
-
-/** A statement with its origin, for error messages. */
-export interface PlacedStatement {
-  readonly sql: string
-  /** The statement's position in a script, such as `line 3`. Absent for typed statements. */
-  readonly place?: string | undefined
 }
 
 interface SessionInit {
@@ -100,6 +93,19 @@ export class ShellSession {
     return this.#abort.signal
   }
 
+  /** How the running command sends SQL. */
+  get sqlCall(): SqlCall {
+    const { timer, blobarray, consistency, forcewrites } = this.settings
+    return {
+      endpoint: this.endpoint,
+      signal: this.signal,
+      pragmas: this.isDebrosServer ? this.connection.statements : [],
+      parameters: { ...(timer && { timings: '' }), ...(blobarray && { blob_array: '' }) },
+      level: consistency,
+      forcesWrites: forcewrites,
+    }
+  }
+
   /** Whether anything has failed. */
   get failed(): boolean {
     return this.#failed
@@ -145,7 +151,7 @@ export class ShellSession {
     await this.output.write([`${line}\n`])
   }
 
-  /** Prints rows. For a result printed in batches, `part` says whether this is the first or last batch. @default both */
+  /** Prints rows. For a result printed in parts, `part` says whether this is the first or the last. @default both */
   async printRows(rows: ResultRows, part: Pick<RenderOptions, 'isFirst' | 'isLast'> = {}): Promise<void> {
     const terminal = this.interactive && !this.output.toFile
     const heading = (text: string): string => (terminal ? this.#init.paint('cyan', text) : text)
@@ -269,47 +275,4 @@ export async function writeText(stream: Writable, text: string): Promise<void> {
     // On EPIPE, the reader has closed the pipe, and `runProcess` exits.
     if (!hasErrorCode(error, 'EPIPE')) throw error
   }
-}
-
-/** PRAGMAs that affect later statements, and so must be resent with each request. */
-const SESSION_PRAGMAS = new Set([
-  'automatic_index',
-  'case_sensitive_like',
-  'defer_foreign_keys',
-  'foreign_keys',
-  'ignore_check_constraints',
-  'legacy_alter_table',
-  'recursive_triggers',
-  'reverse_unordered_selects',
-])
-/** The session PRAGMA that SQLite resets at the end of each transaction. */
-const UNTIL_COMMIT = 'defer_foreign_keys'
-
-/**
- * The PRAGMAs set in this session. The user sees the shell as one SQLite connection, but a node gives each request a
- * fresh one, so the shell resends the PRAGMAs with every request.
- */
-class ConnectionSettings {
-  readonly #settings = new Map<string, string>()
-
-  /** The PRAGMA statements to prepend to each request. */
-  get statements(): readonly string[] {
-    return [...this.#settings.values()]
-  }
-
-  /** Updates the remembered PRAGMAs. Call this after each statement has run. */
-  ran(sql: string): void {
-    const name = settingOf(sql)
-    if (name === undefined) this.#settings.delete(UNTIL_COMMIT)
-    else this.#settings.set(name, sql)
-  }
-}
-
-/** Returns the name of the PRAGMA that a statement sets, if it is one that must be resent. */
-export function settingOf(sql: string): string | undefined {
-  const [verb, first, second, ...rest] = headOf(sql, 5)
-  if (verb !== 'PRAGMA') return undefined
-  const [name, sign] = second === '.' ? rest : [first, second]
-  const known = tokenName(name)
-  return SESSION_PRAGMAS.has(known) && (sign === '=' || sign === '(') ? known : undefined
 }

@@ -4,10 +4,11 @@ import { join } from 'node:path'
 import { DEFAULT_NAMESPACE, DebrosError } from '../../base/index.ts'
 import { homeOf } from '../../node/config/index.ts'
 import { EXIT_FAILURE, EXIT_OK } from '../exit-codes.ts'
+import type { Endpoint } from '../http/endpoint.ts'
 import { type Io, paint, type Streams } from '../io.ts'
+import { identifyServer } from '../sql/identify-server.ts'
 import { useNamespace } from './commands-settings.ts'
 import { Completion } from './completion.ts'
-import type { Endpoint } from './endpoint.ts'
 import { Interpreter } from './interpreter.ts'
 import {
   CANCELED_NOTHING,
@@ -17,7 +18,6 @@ import {
   terminalSource,
 } from './line-source.ts'
 import { createEndpoint, type ShellName, type ShellOptions } from './options.ts'
-import { asObject, invalidResponse, responseText } from './responses.ts'
 import { describeFailure, ShellOutput, ShellSession, writeText } from './session.ts'
 
 const HISTORY_LINES = 100
@@ -91,42 +91,16 @@ export async function runShell(
 }
 
 /** Detects whether the server is debros or rqlite, and prints the welcome message. */
-export async function connect(
-  session: ShellSession,
-  name: ShellName,
-  namespace: string | undefined,
-): Promise<void> {
+async function connect(session: ShellSession, name: ShellName, namespace: string | undefined): Promise<void> {
   const { endpoint, output, signal } = session
-  const response = await endpoint.call({ path: 'status', signal })
-  // Tolerate a denied request: a user who may not read `/status` can still use the rest of the API.
-  const text = await responseText(response)
-  if (response.status === 404) throw invalidResponse(`${endpoint.host} has no such API under this prefix`)
-  const version = response.status === 200 ? versionOfDebros(text) : undefined
-  // If `/status` is unavailable, assume that the server is debros. But do not assume that it supports idempotency keys
-  // (`knowsKeys`): if it does not, a retried write could be applied twice.
-  session.isDebrosServer = version !== undefined || response.status !== 200
-  endpoint.knowsKeys = version !== undefined
+  const server = await identifyServer(endpoint, signal)
+  session.isDebrosServer = server.isDebros
   if (namespace !== undefined) await useNamespace(session, namespace)
   if (!session.greets) return
-  const server =
-    version === undefined
-      ? `version ${response.headers['x-rqlite-version'] ?? 'unknown'}`
-      : `debros ${version}`
   await output.say(
     `${WELCOME[name]}\nEnter ".help" for usage hints.\n` +
-      `Connected to ${endpoint.scheme}://${endpoint.host} running ${server}\n`,
+      `Connected to ${endpoint.scheme}://${endpoint.host} running ${server.description}\n`,
   )
-}
-
-/** The version in a `/status` document. Undefined if the server is rqlite. */
-function versionOfDebros(status: string): string | undefined {
-  try {
-    const { build, http } = asObject(JSON.parse(status))
-    // Only debros reports `idempotent_writes`, because rqlite does not deduplicate writes.
-    return asObject(http).idempotent_writes === true ? String(asObject(build).version) : undefined
-  } catch {
-    return undefined
-  }
 }
 
 async function runRepl(

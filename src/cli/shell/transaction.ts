@@ -7,9 +7,11 @@
 
 import { DebrosError } from '../../base/index.ts'
 import { headOf, type TransactionStep, transactionStepOf } from '../../sql/portable/index.ts'
+import { settingOf } from '../sql/pragmas.ts'
+import type { PlacedStatement } from '../sql/requests.ts'
 import { usageError } from './dot-command.ts'
 import type { InteractiveTransaction } from './interactive-transaction.ts'
-import { type PlacedStatement, type ShellSession, settingOf } from './session.ts'
+import type { ShellSession } from './session.ts'
 import { returnsRows, runStatement, sendTransaction } from './statements.ts'
 
 /** Maximum size of a transaction, which is buffered in memory. */

@@ -1,7 +1,8 @@
 import { parse } from 'csv-parse'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { fitsSqlite, importStatements, planImport } from '../../../src/import/index.ts'
+import { importStatements, planImport } from '../../../src/import/index.ts'
+import { fitsSqlite } from '../../../src/import/numbers.ts'
 
 function planOf(text: string, { chunkBytes = 1_000, ...options } = {}) {
   const bytes = Buffer.from(text)

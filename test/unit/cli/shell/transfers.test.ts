@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
 import { describe, expect, test } from 'vitest'
-import { describeProgress } from '../../../../src/cli/shell/progress.ts'
+import { describeProgress } from '../../../../src/cli/terminal/progress.ts'
 import { temporaryDirectory } from '../temporary-directory.ts'
 import { type FakeAnswer, fakeServer, STATUS, shellWithoutPlaces as shell } from './fake-server.ts'
 

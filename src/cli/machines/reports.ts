@@ -1,0 +1,44 @@
+/**
+ * What `debros cluster host` tells `cluster up` about a machine. The two may be of different versions, so fields are only
+ * ever added.
+ */
+
+export interface NodeReport {
+  readonly commit: string
+  /** Undefined if the data directory belongs to no cluster. */
+  readonly clusterId?: string | undefined
+  /** The cluster's ids before recoveries. */
+  readonly ancestors: readonly string[]
+  /** Empty if unknown. */
+  readonly members: readonly { readonly id: string; readonly votes: boolean; readonly address?: string }[]
+  /** The term and index of the last log entry. */
+  readonly position: readonly [number, number]
+  /** Why the directory's cluster is unknown. */
+  readonly problem?: string
+  /** Undefined unless the node responds as a member. */
+  readonly running?: RunningReport | undefined
+}
+
+export interface RunningReport {
+  /** Whether it has a leader, and has applied all that was committed. */
+  readonly isCaughtUp: boolean
+  readonly isLeader: boolean
+  /** The members without which the others still have a connected majority. */
+  readonly canStop: readonly string[]
+  /** The members that respond to it. */
+  readonly reaches: readonly string[]
+  /** The apps that it serves now. */
+  readonly readyApps: readonly string[]
+  readonly isFinalized: boolean
+  /** The log index of the last SQL write that it has applied. */
+  readonly lastWrite: number
+  /** Why the last backup or upload has failed. */
+  readonly backupProblem?: string | undefined
+}
+
+/** The timelines of the off-site archive. */
+export interface ArchiveReport {
+  /** The clusters that have written it, the latest last. */
+  readonly clusters: readonly string[]
+  readonly newestIndex: number
+}

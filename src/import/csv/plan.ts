@@ -1,0 +1,144 @@
+/** Plans the import of a CSV file. */
+import { type CsvRow, isConsoleExport, unescapeFormula } from '../exports.ts'
+import { asFlag, Findings, invalidCsv, type NameOption } from '../findings.ts'
+import type { ImportedRow, ImportLayout, ImportOptions, ImportPlan } from '../types.ts'
+import { ColumnReader, type ValueOptions } from '../values.ts'
+import { layoutOf, type NumberedRow } from './header.ts'
+import { type CsvParse, csvRows, filled, separatorOf } from './rows.ts'
+
+const PREVIEW_ROWS = 5
+/** The maximum number of title rows above the header, when importing into an existing table. */
+const TITLE_ROWS_MAX = 10
+
+interface CsvText {
+  readonly texts: () => AsyncGenerator<string>
+  /** The beginning of the text. */
+  readonly sample: string
+}
+
+type CsvPlan = Omit<ImportPlan, 'assumedEncoding'>
+
+/** Findings about the whole file go to `ofFile`. The plan has those about its rows. */
+export async function planCsvImport(
+  file: CsvText,
+  parse: CsvParse,
+  options: ImportOptions,
+  ofFile: Findings,
+): Promise<CsvPlan> {
+  const { option = asFlag } = options
+  const { from, hasExactQuotes, separator, read } = await openCsv(file, parse, options, ofFile)
+  const first: NumberedRow[] = []
+  for await (const row of read()) {
+    const fields = from === 'console' ? row.fields.map(unescapeFormula) : row.fields
+    // The console's export begins with its header, whatever the rows below look like.
+    if (first.push({ ...row, fields }) > TITLE_ROWS_MAX || from === 'console') break
+  }
+  const layout = layoutOf(first, options, ofFile)
+  const readers = layout.targets.map(
+    (column) => column && new ColumnReader(column, { ...options, from, hasExactQuotes }),
+  )
+  async function* rows(findings?: Findings): AsyncGenerator<ImportedRow> {
+    for await (const row of read(findings)) {
+      const { line, fields, quoted } = row
+      if (fields.some((text) => text.includes('\0'))) throw invalidCsv(`line ${line} has a NUL character`)
+      if (line <= (layout.header?.line ?? 0)) continue
+      checkShape(row, layout, from === 'console' ? undefined : findings, option)
+      if (separator === '\t' && fields.some((text) => text.includes('\t') && /[\r\n]/.test(text)))
+        findings?.add('doubt', line, 'a quote that may have swallowed the next rows: they become one value')
+      const values = readers.map((reader, i) => {
+        const text = fields[i]
+        return reader && text !== undefined ? reader.read(text, quoted[i] === true, line, findings) : null
+      })
+      yield { line, values }
+    }
+  }
+  const survey = async (): Promise<CsvPlan> => {
+    const ofRows = new Findings()
+    const preview: ImportedRow[] = []
+    let count = 0
+    for await (const row of rows(ofRows)) if (count++ < PREVIEW_ROWS) preview.push(row)
+    const [notes, doubts] = [ofRows.messages('note'), ofRows.messages('doubt')]
+    return { ...layout, isNew: options.columns === undefined, separator, count, preview, notes, doubts, rows }
+  }
+  const plan = await survey()
+  // Spreadsheets separate with semicolons where the comma is the decimal mark.
+  const suspectsCommas = separator === ';' || readers.some((reader) => reader?.numbers.marks.has(','))
+  const changed = readers.filter((reader) => reader?.numbers.infer(suspectsCommas))
+  return changed.length > 0 ? await survey() : plan
+}
+
+interface CsvFile extends Pick<ValueOptions, 'from'> {
+  readonly hasExactQuotes: boolean
+  readonly separator: string
+  /** Yields the rows that are neither skipped nor empty. */
+  read(findings?: Findings): AsyncGenerator<NumberedRow>
+}
+
+async function openCsv(
+  { texts, sample }: CsvText,
+  parse: CsvParse,
+  options: ImportOptions,
+  ofFile: Findings,
+): Promise<CsvFile> {
+  const found = separatorOf(
+    sample,
+    options.columns?.map(({ name }) => name),
+  )
+  const rows = (separator: string): AsyncGenerator<CsvRow> => csvRows(texts(), { ...found, separator }, parse)
+  let { from } = options
+  const hasExactQuotes = (from ?? 'console') === 'console' && (await isConsoleExport(sample, rows(',')))
+  if (from === undefined && hasExactQuotes) {
+    from = 'console'
+    ofFile.add(
+      'note',
+      1,
+      "the header of the console's export: NULLs, BLOBs and escaped formulas are restored",
+    )
+  }
+  const separator = options.separator ?? (from === 'console' || from === 'shell' ? ',' : found.separator)
+  async function* read(findings?: Findings): AsyncGenerator<NumberedRow> {
+    let before = -1
+    let width = 0
+    for await (const row of rows(separator)) {
+      if (++before < (options.skip ?? 0)) continue
+      // In an export, a row of NULLs or of empty strings is still a row.
+      width ||= row.fields.length
+      const isExported =
+        (from === 'console' && row.fields.length === width) ||
+        (from === 'shell' && (row.quoted[0] || row.fields[0] !== ''))
+      if (isExported || filled(row) > 0) yield { ...row, before }
+      else findings?.add('note', row.line, 'no values: empty rows are not imported')
+    }
+  }
+  return { from, hasExactQuotes, separator, read }
+}
+
+function checkShape(
+  { line, fields, quoted }: CsvRow,
+  { header, targets: { length } }: ImportLayout,
+  findings: Findings | undefined,
+  option: NameOption,
+): void {
+  if (fields.slice(length).some((value) => value !== '')) {
+    throw invalidCsv(
+      `line ${line} has ${fields.length} values for ${length} ${length === 1 ? 'column' : 'columns'}`,
+    )
+  }
+  if (findings === undefined) return
+  if (fields.length === 1 && length > 1)
+    findings.add(
+      'doubt',
+      line,
+      'a single value, like a comment: it is imported, and the rest is NULL',
+      fields[0],
+    )
+  else if (fields.length < length) findings.add('note', line, `fewer than ${length} values: the rest is NULL`)
+  if (header?.fields.every((name, i) => fields[i]?.trim().toLowerCase() === name.trim().toLowerCase()))
+    findings.add('doubt', line, 'the names of the columns again: they are imported as values')
+  if (fields.length > 1 && fields.every((text, i) => i === 0 || (text.startsWith(' ') && !quoted[i])))
+    findings.add(
+      'doubt',
+      line,
+      `a space after each separator: it stays part of a string, unless ${option('colsep')} includes it`,
+    )
+}
