@@ -235,8 +235,7 @@ test('the node dies during a script - the rest goes to another, and nothing is w
   const [host, ...others] = [node, ...cluster.nodes.filter((one) => one !== node)].map(({ url }) =>
     url.replace('http://', ''),
   )
-  const [, port = ''] = (host as string).split(':')
-  const child = start('bin/debros', ['shell', '-p', port, '-a', others.join(',')])
+  const child = start('bin/debros', ['shell', '--api', host as string, '-a', others.join(',')])
   let stdout = ''
   let written = 0
   child.stdout.on('data', (chunk: Buffer) => {

@@ -1,7 +1,6 @@
 /** A `fetch` that takes custom certificates and uses the proxy, which Node's built-in `fetch` does not. */
 
 import type { Agent, IncomingMessage } from 'node:http'
-import type { LookupFunction } from 'node:net'
 import { environmentProxy } from './environment.ts'
 import { throughProxy } from './socks.ts'
 
@@ -35,12 +34,6 @@ export interface TlsFetchInit {
   readonly key?: Buffer | string
   /** The host name to verify the node's certificate against. @default the URL's host */
   readonly servername?: string
-  /** Resolves host names, unless a proxy does. */
-  readonly lookup?: LookupFunction
-  /** Makes the connections, in place of the environment's proxy. */
-  readonly agent?: Agent
-  /** Resolve once the headers have arrived. The caller must then read the body. @default false */
-  readonly streams?: boolean
   /** Accept any certificate from the node. */
   readonly insecure: boolean
 }
@@ -49,14 +42,14 @@ export interface TlsFetchInit {
  * Creates a `fetch` with these TLS settings. It does not follow redirects, and rejects with the underlying error if the
  * connection fails.
  */
-export function createTlsFetch({ insecure, agent, streams = false, ...material }: TlsFetchInit): Fetch {
+export function createTlsFetch({ insecure, ...material }: TlsFetchInit): Fetch {
   return (url, { method = 'GET', headers = {}, body, signal }) =>
     new Promise((resolve, reject) => {
       const length = body === undefined ? {} : { 'content-length': Buffer.byteLength(body) }
       const options = {
         method,
         headers: { ...headers, ...length },
-        agent: agent ?? agentFor(url, signal) ?? false,
+        agent: agentFor(url, signal) ?? false,
         signal,
       }
       let failure: unknown
@@ -69,8 +62,8 @@ export function createTlsFetch({ insecure, agent, streams = false, ...material }
         const content = new Response(ReadableStream.from(chunksOf(response, () => failure)) as ReadableStream)
         // The body of a fetch `Response` must be null for these statuses.
         const isEmpty = [204, 205, 304].includes(status)
-        const reading = streams && !isEmpty ? Promise.resolve(content.body) : content.arrayBuffer()
-        reading
+        content
+          .arrayBuffer()
           .then((all) => new Response(isEmpty ? null : all, { status, headers: fields }))
           .then(resolve, reject)
       }

@@ -1,11 +1,8 @@
 /** `debros foreign-keys`: checks the foreign keys of a namespace, and turns their enforcement on or off. */
 
-import { DebrosError, detailsOf } from '../../base/index.ts'
-import type { NetworkClient } from '../../client/index.ts'
 import { describeViolation, type KeyViolation, keyViolations } from '../../sql/portable/index.ts'
 import type { CommandContext } from '../command-context.ts'
 import { type CommandCall, onCluster } from '../connect/client-command.ts'
-import { suggestedCommand } from '../connect/suggested-command.ts'
 import { EXIT_NO, EXIT_OK } from '../exit-codes.ts'
 import { prettyJson } from '../io.ts'
 import { visible } from '../terminal/display.ts'
@@ -51,26 +48,16 @@ async function turnOn(call: Call): Promise<number> {
     )
     return EXIT_NO
   }
-  await store(call.client, 'ON')
+  await call.client.database().query('PRAGMA debros_foreign_keys = ON')
   // Check again, because violating rows may have been written between the first check and turning enforcement on.
   const code = await check(call)
   return call.options.force ? EXIT_OK : code
 }
 
 async function turnOff(call: Call): Promise<number> {
-  await store(call.client, 'OFF')
+  await call.client.database().query('PRAGMA debros_foreign_keys = OFF')
   await report(call)
   return EXIT_OK
-}
-
-async function store(client: NetworkClient, value: 'ON' | 'OFF'): Promise<void> {
-  try {
-    await client.database().query(`PRAGMA debros_foreign_keys = ${value}`)
-  } catch (cause) {
-    if (!(cause instanceof DebrosError) || detailsOf(cause).reason !== 'refused') throw cause
-    const message = `this setting needs feature level 6: upgrade every node, and run "${suggestedCommand('cluster finalize')}"`
-    throw new DebrosError('SQL_REFUSED', message, { cause })
-  }
 }
 
 async function report({ client, io, json }: Call, violations?: readonly KeyViolation[]): Promise<void> {

@@ -3,11 +3,11 @@ import { Option } from 'commander'
 import { DebrosError } from '../../base/index.ts'
 import type { ApiOptions } from '../connect/api-options.ts'
 import { suggestedCommand } from '../connect/suggested-command.ts'
+import { endpointAt } from '../http/connection.ts'
 import type { Endpoint } from '../http/endpoint.ts'
 import { asArray, askJson, asObject } from '../http/responses.ts'
 import { type Io, processStreams } from '../io.ts'
 import { positiveNumber } from '../option-values.ts'
-import { endpointAt } from '../shell/options.ts'
 import { formatFlags } from '../shell-quoting.ts'
 import { watchStopSignals } from '../stop-signals.ts'
 
@@ -51,7 +51,7 @@ export async function withEndpoint(
   }
 }
 
-/** Whether the node reports that the namespace does not exist. Older versions never report this. */
+/** Whether the node reports that the namespace does not exist. */
 export async function isUnknownNamespace(
   { endpoint, signal }: BackupCall,
   namespace: string,

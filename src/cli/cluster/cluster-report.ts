@@ -8,6 +8,7 @@ import { toleranceOf } from '../../cluster/doctor/index.ts'
 import { askAnyNode } from '../connect/any-node.ts'
 import { asOperator } from '../connect/operator.ts'
 import { suggestedCommand } from '../connect/suggested-command.ts'
+import type { ApiConnection } from '../http/connection.ts'
 import { type Io, paint } from '../io.ts'
 import { formatTable } from '../terminal/table.ts'
 
@@ -87,13 +88,13 @@ export async function reachCluster(
 /** The id of the node at `url`, if the command signs in there with that node's `operator.user`. */
 export async function operatedNodeId(
   url: string,
-  { credentials, fetch }: ConnectionInit,
+  { credentials, fetch }: ApiConnection,
   timeoutMs: number,
 ): Promise<unknown> {
   const status = new URL('/status?key=store.node_id', url)
   if (credentials !== undefined || asOperator(status).user === undefined) return undefined
-  const response = await fetch?.(status.href, { signal: AbortSignal.timeout(timerMs(timeoutMs)) })
-  return response?.ok ? await response.json() : undefined
+  const response = await fetch(status.href, { signal: AbortSignal.timeout(timerMs(timeoutMs)) })
+  return response.ok ? await response.json() : undefined
 }
 
 /** Describes whether the cluster has a quorum, and how many more failures it can tolerate. */

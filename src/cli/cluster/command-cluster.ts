@@ -1,11 +1,11 @@
 import type { Command } from 'commander'
 import type { SkipEntryOptions } from '../../api/index.ts'
 import { DebrosError, NEWEST_LEVEL } from '../../base/index.ts'
-import { proxiedFetch } from '../../base/proxy/index.ts'
 import type { ClusterClientInit } from '../../client/index.ts'
 import type { CommandContext } from '../command-context.ts'
 import { askAnyNode } from '../connect/any-node.ts'
-import { type ApiOptions, connectionInit, withApi } from '../connect/api-options.ts'
+import { type ApiOptions, withApi } from '../connect/api-options.ts'
+import { type ApiConnection, connectionInit } from '../http/connection.ts'
 import { type Io, prettyJson } from '../io.ts'
 import { durationOption, positiveNumber } from '../option-values.ts'
 import {
@@ -197,25 +197,24 @@ function addFinalize(parent: Command, io: Io): void {
 }
 
 /**
- * Finalizes an upgrade, and returns the feature level reached. Callers must check that level, because an older node
- * reports success once it reaches the highest level that it knows.
+ * Finalizes an upgrade, and returns the feature level reached. That level must be checked, because a node of the
+ * previous version reports success once it reaches the highest level that it knows.
  */
-async function finalize(init: ClusterClientInit): Promise<number> {
+async function finalize(init: ClusterClientInit & ApiConnection): Promise<number> {
   let level = 0
   const client = await openClusterClient({
     ...init,
     fetch: async (...request) => {
-      const response = await (init.fetch ?? proxiedFetch)(...request)
+      const response = await init.fetch(...request)
       level = Number(response.headers.get('x-debros-feature-level'))
       return response
     },
   })
   await client.finalize()
   if (level >= NEWEST_LEVEL) return level
-  const why = level > 0 ? `is at level ${level}` : 'reports no level, so it runs an older version'
   throw new DebrosError(
     'CLUSTER_VERSION_MIXED',
-    `the upgrade to feature level ${NEWEST_LEVEL} is not final: the node at ${init.url} ${why}. Upgrade every member, and retry`,
+    `the upgrade to feature level ${NEWEST_LEVEL} is not final: the node at ${init.url} is at level ${level}. Upgrade every member, and retry`,
     { retryable: true },
   )
 }

@@ -12,7 +12,6 @@ import {
   tcpMultiaddr,
   timerMs,
 } from '../../base/index.ts'
-import { createTlsFetch } from '../../base/proxy/index.ts'
 import { parseSecrets } from '../../base/system/index.ts'
 import type { NetworkClient } from '../../client/index.ts'
 import {
@@ -32,13 +31,15 @@ import {
 } from '../../node/config/index.ts'
 import type { CommandContext } from '../command-context.ts'
 import { askAnyNode } from '../connect/any-node.ts'
-import { type ApiOptions, apiOption, connectionInit, withCertificates } from '../connect/api-options.ts'
+import { type ApiOptions, apiOption, withCertificates } from '../connect/api-options.ts'
 import { type ClientOptions, clientConfig, wantsJson } from '../connect/client-options.ts'
 import { reachable } from '../connect/local-nodes.ts'
 import { openClient } from '../connect/open-client.ts'
 import { NO_RESPONSE, NO_RESPONSE_ADVICE, probePeers } from '../connect/probe.ts'
 import { adviseOnNodesCommands } from '../connect/suggested-command.ts'
 import { EXIT_FAILURE, EXIT_OK } from '../exit-codes.ts'
+import { HttpClient } from '../http/client.ts'
+import { connectionInit } from '../http/connection.ts'
 import { type Io, paint, prettyJson } from '../io.ts'
 import { visible } from '../terminal/display.ts'
 
@@ -104,15 +105,13 @@ function examineCheckups(checkups: readonly Checkup[]): Examined {
 
 /** Gets the checkups from the first HTTP API that has them. Throws `NODE_ACCESS_DENIED`. */
 async function examineApi(urls: readonly string[], options: DoctorOptions, io: Io): Promise<Examined> {
-  const fetch = (await import('../../client/index.ts')).connectionOf(connectionInit(options, io.env))
-  let isTooOld = false
+  const { fetch } = connectionInit(options, io.env)
   const ask = async (url: string): Promise<readonly Checkup[]> => {
     const signal = AbortSignal.timeout(timerMs(options.timeout))
     try {
       const response = await fetch(`${url.replace(/\/+$/, '')}/checkups`, { signal })
       if (response.status === 401)
         throw new DebrosError('NODE_ACCESS_DENIED', `${url} needs a user with the permission status`)
-      isTooOld ||= response.status === 404 && response.headers.has('x-rqlite-version')
       const { checkups } = response.ok ? JSON.parse(await response.text()) : { checkups: undefined }
       if (Array.isArray(checkups)) return checkups
       throw new Error(`responds with an error: HTTP ${response.status}`)
@@ -125,10 +124,8 @@ async function examineApi(urls: readonly string[], options: DoctorOptions, io: I
     return examineCheckups((await askAnyNode(urls, ask)).answer)
   } catch (error) {
     if (!hasErrorCode(error, 'NODE_UNREACHABLE')) throw error
-    const [problem = '', next = ''] = isTooOld
-      ? ['nothing was examined: the node is too old for --api', 'use --peers']
-      : errorMessage(error).split('\n')
-    return { findings: [{ kind: isTooOld ? 'unknown' : 'silent', problem, next }] }
+    const [problem = '', next = ''] = errorMessage(error).split('\n')
+    return { findings: [{ kind: 'silent', problem, next }] }
   }
 }
 
@@ -289,7 +286,7 @@ async function takenPorts(config: NodeConfig): Promise<Finding[]> {
 async function isNode({ host, port }: HostPort): Promise<boolean> {
   const place = formatHostPort({ host: isUnspecified(host) ? 'localhost' : host, port })
   const asked = ['http', 'https'].map(async (scheme) => {
-    const fetch = createTlsFetch({ insecure: true })
+    const { fetch } = new HttpClient({ tls: { insecure: true } })
     const { headers } = await fetch(`${scheme}://${place}/readyz`, {
       signal: AbortSignal.timeout(RESPONSE_MS),
     })

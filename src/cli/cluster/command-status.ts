@@ -1,13 +1,14 @@
 /** `debros status`: shows a node and its cluster, through the HTTP API. */
 
 import { DebrosError, describeFeatureLevel, timerMs } from '../../base/index.ts'
-import type { ClusterMember, ConnectionInit } from '../../client/index.ts'
+import type { ClusterMember } from '../../client/index.ts'
 import { toleranceOf } from '../../cluster/doctor/index.ts'
 import type { CommandContext } from '../command-context.ts'
 import { askAnyNode } from '../connect/any-node.ts'
-import { type ApiOptions, connectionInit, withApi } from '../connect/api-options.ts'
+import { type ApiOptions, withApi } from '../connect/api-options.ts'
 import { describeConnectionError } from '../connect/connection-errors.ts'
 import { suggestedCommand, withSuggestions } from '../connect/suggested-command.ts'
+import { type ApiConnection, connectionInit } from '../http/connection.ts'
 import { asArray, asObject } from '../http/responses.ts'
 import { type Io, paint, prettyJson } from '../io.ts'
 import { durationOption } from '../option-values.ts'
@@ -60,11 +61,9 @@ interface StatusReport {
 export async function fetchStatus(
   url: string,
   timeoutMs: number,
-  connection: ConnectionInit = {},
+  { fetch }: ApiConnection,
   { sync = false } = {},
 ): Promise<StatusReport> {
-  const { connectionOf } = await import('../../client/index.ts')
-  const fetch = connectionOf(connection)
   const base = url.replace(/\/+$/, '')
   const ask = async (path: string) => {
     const response = await fetch(base + path, { signal: AbortSignal.timeout(timerMs(timeoutMs)) })
@@ -160,7 +159,7 @@ function applyingLine({ index, namespace, caller, elapsed }: Readonly<Record<str
     : `entry ${text(index)} for ${text(elapsed)}: namespace ${text(namespace)}${by}`
 }
 
-/** The status line for the feature level, or '' if the node is too old to report it. */
+/** The status line for the feature level, or '' if the server reports none, like rqlite. */
 function featuresLine({ in_force: inForce, supported }: Readonly<Record<string, unknown>>): string {
   return typeof inForce === 'number' ? withSuggestions(describeFeatureLevel(inForce, Number(supported))) : ''
 }

@@ -1,11 +1,7 @@
 /** Options of commands that use a node's HTTP API: its address, and the user and certificates to present. */
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import { DebrosError } from '../../base/index.ts'
-import { createTlsFetch, proxiedFetch } from '../../base/proxy/index.ts'
-import type { ConnectionInit } from '../../client/index.ts'
-import { readGivenText, toCredentials } from '../option-values.ts'
-import { asOperator, nodeAgent, ownCluster } from './operator.ts'
-import { checkWithinTunnel, currentTunnel } from './tunnel.ts'
+import { ownCluster } from './operator.ts'
+import { checkWithinTunnel } from './tunnel.ts'
 
 /** The HTTP APIs of the nodes that `debros dev` starts. A standalone node uses the first URL. */
 const LOCAL_API_URLS: readonly string[] = [5001, 5002, 5003].map((port) => `http://127.0.0.1:${port}`)
@@ -18,7 +14,7 @@ export function defaultApis(): readonly string[] {
 }
 
 /** The user and the certificates for requests. */
-interface ConnectionOptions {
+export interface ConnectionOptions {
   readonly user?: string
   readonly userFile?: string
   readonly caCert?: string
@@ -44,7 +40,7 @@ function httpUrls(value: string): readonly string[] {
 function httpUrl(value: string): string {
   const url = /^https?:\/\//.test(value) ? value : `http://${value}`
   if (!URL.canParse(url)) throw new InvalidArgumentError('Use http://127.0.0.1:5001, or 127.0.0.1:5001.')
-  // Credentials in a URL would leak into messages, and fetch rejects them.
+  // Credentials in a URL would leak into messages.
   const { username, password } = new URL(url)
   if (username !== '' || password !== '') throw new InvalidArgumentError('Give the user with --user.')
   return url
@@ -56,18 +52,6 @@ export function apiOption(note = ''): Option {
   return new Option('--api <url|host:port>', description + note).argParser(httpUrls)
 }
 
-/** An earlier name of `--api`. It still works, but help does not show it. */
-class FormerApiOption extends Option {
-  constructor(flags: string) {
-    super(flags)
-    this.argParser(httpUrls).hideHelp()
-  }
-
-  override attributeName(): string {
-    return 'api'
-  }
-}
-
 /** Adds `--api` and the options for user and certificates. */
 export function withApi(command: Command): Command {
   command
@@ -77,8 +61,6 @@ export function withApi(command: Command): Command {
         command.setOptionValueWithSource('api', defaultApis(), 'default')
       for (const url of command.getOptionValue('api')) checkWithinTunnel(new URL(url))
     })
-    .addOption(new FormerApiOption('-a <url>'))
-    .addOption(new FormerApiOption('-u, --url <url>'))
     .option('--user <name:password>', "user from the node's credentials file (prefer DEBROS_USER)")
     .addOption(new Option('--user-file <file>', 'file containing name:password').conflicts('user'))
   return withCertificates(command)
@@ -91,35 +73,4 @@ export function withCertificates(command: Command): Command {
     .option('--client-cert <file>', 'client certificate, for nodes that require one')
     .option('--client-key <file>', 'private key for --client-cert')
     .option('--insecure', 'accept any certificate from the node')
-}
-
-/** Builds connection settings from the options. Throws `CONFIG_INVALID` if a file cannot be read, or options conflict. */
-export function connectionInit(
-  options: ConnectionOptions,
-  env: Readonly<Record<string, string | undefined>>,
-): ConnectionInit {
-  const { user, userFile, caCert, clientCert, clientKey, insecure = false } = options
-  if ((clientCert === undefined) !== (clientKey === undefined)) {
-    throw new DebrosError('CONFIG_INVALID', '--client-cert and --client-key must be given together')
-  }
-  const text = user ?? (userFile === undefined ? env.DEBROS_USER : readGivenText(userFile).trim())
-  const tls = {
-    insecure,
-    ...(caCert !== undefined && { ca: readGivenText(caCert) }),
-    ...(clientCert !== undefined && { cert: readGivenText(clientCert) }),
-    ...(clientKey !== undefined && { key: readGivenText(clientKey) }),
-  }
-  const hasTls = caCert !== undefined || clientCert !== undefined || insecure
-  // The global `fetch` could follow a redirect out of a tunnel, or use an HTTP proxy.
-  const usual = hasTls || currentTunnel() !== undefined ? createTlsFetch(tls) : proxiedFetch
-  const fetch: typeof usual = async (address, init) => {
-    checkWithinTunnel(new URL(address))
-    if (text !== undefined) return await usual(address, init)
-    const { url, user, directory } = asOperator(new URL(address))
-    const headers = { ...init.headers, ...(user && { Authorization: `Basic ${btoa(user)}` }) }
-    const send =
-      directory === undefined ? usual : createTlsFetch({ ...tls, agent: nodeAgent(directory, url) })
-    return await send(url.href, { ...init, headers })
-  }
-  return { fetch, ...(text && { credentials: toCredentials(text) }) }
 }

@@ -22,5 +22,5 @@ export async function warnOfIgnoredAddress(command: Command, io: Io): Promise<vo
 function usesLocalApi(command: Command, { env }: Io): boolean {
   const source = (name: string) => command.getOptionValueSource(name)
   if (command.name() !== 'shell') return source('api') === 'default'
-  return !env.RQLITE_HOST && !['api', 'host', 'port'].some((name) => source(name) === 'cli')
+  return !env.RQLITE_HOST && source('api') !== 'cli'
 }

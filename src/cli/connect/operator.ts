@@ -4,8 +4,6 @@
  * request is checked by itself, including failovers and redirects: the node must be running, and listen at that address.
  * It may stop right after that check, so `verifyingAgent` also verifies the connection.
  */
-import type { Agent } from 'node:http'
-import type { AgentOptions } from 'node:https'
 import { dirname, join } from 'node:path'
 import { formatHostPort } from '../../base/index.ts'
 import {
@@ -19,7 +17,6 @@ import {
   readNodeFile,
 } from './local-nodes.ts'
 import { currentTunnel } from './tunnel.ts'
-import { verifyingAgent } from './verifying-agent.ts'
 
 export const OPERATOR_HINT = `If the node hosts an app, use ${OPERATOR_FILE} in its data directory; reading that may need sudo.`
 
@@ -65,7 +62,7 @@ export function ownCluster(): (Operator & { readonly apis: readonly string[] }) 
 export interface Addressee {
   readonly url: URL
   readonly user?: string
-  /** The data directory that the user is from. The request must then use {@link nodeAgent}. */
+  /** The data directory that the user is from. The request may then connect only to that node's sockets. */
   readonly directory?: string
 }
 
@@ -82,11 +79,6 @@ export function asOperator(given: URL): Addressee {
     ({ api, directory }) => api.host === host && nodeSockets(directory, Number(api.port || 80)).length > 0,
   )
   return node === undefined ? { url: given } : { url, user: node.user, directory: node.directory }
-}
-
-/** An agent that connects only to the node in this data directory. */
-export function nodeAgent(directory: string, url: URL, settings?: AgentOptions): Agent {
-  return verifyingAgent(url, (port) => nodeSockets(directory, port), settings)
 }
 
 /** The user for the first of these multiaddrs that is a local node's, and those of them that may receive it. */

@@ -3,10 +3,10 @@
 import dns from 'node:dns'
 import { existsSync, statSync } from 'node:fs'
 import type { LookupFunction } from 'node:net'
+import { json } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isLoopback } from '../../api/access/index.ts'
 import { checkNamespace, DebrosError, errorMessage } from '../../base/index.ts'
-import { createTlsFetch, environmentProxy, proxiedFetch } from '../../base/proxy/index.ts'
 import {
   type DeployCalls,
   type DeployProgress,
@@ -17,7 +17,7 @@ import {
 import { isNotTls } from '../connect/connection-errors.ts'
 import { listeningSockets } from '../connect/listening-sockets.ts'
 import { suggestedCommand, suggestFor } from '../connect/suggested-command.ts'
-import { verifyingAgent } from '../connect/verifying-agent.ts'
+import { HttpClient } from '../http/client.ts'
 import type { Io } from '../io.ts'
 import { readGivenText } from '../option-values.ts'
 import { formatFlags } from '../shell-quoting.ts'
@@ -61,7 +61,7 @@ export class DeployClient {
   readonly #timeoutMs: number
   readonly #io: Io
   readonly #isDev: boolean
-  #fetch = environmentProxy() ? createTlsFetch({ insecure: false, streams: true }) : proxiedFetch
+  #http = new HttpClient()
   #failures = 0
 
   constructor({ url, namespace, keyFile, dev, timeout }: DeployTarget, io: Io) {
@@ -86,10 +86,9 @@ export class DeployClient {
       })
       this.#key = deployKeyOf(readGivenText(DEV_SECRET).trim(), project.namespace, 1)
       const owners = [statSync(DEV_SECRET).uid, process.geteuid?.() ?? 0]
-      const agent = verifyingAgent(new URL(this.url), (port) =>
-        owners.flatMap((uid) => listeningSockets(uid, port)),
-      )
-      this.#fetch = createTlsFetch({ insecure: false, streams: true, agent })
+      this.#http = new HttpClient({
+        onlySockets: (port) => owners.flatMap((uid) => listeningSockets(uid, port)),
+      })
       return
     }
     const origins = originsInClusterFile(project.namespace)
@@ -159,8 +158,7 @@ export class DeployClient {
 
   /** A node that is cut off or misconfigured still accepts connections, so Node would not try another by itself. */
   #useNextAddress(): void {
-    if (!this.#isDev && !environmentProxy() && !this.#io.env.NODE_USE_ENV_PROXY)
-      this.#fetch = createTlsFetch({ insecure: false, streams: true, lookup: lookupFrom(++this.#failures) })
+    if (!this.#isDev) this.#http = new HttpClient({ lookup: lookupFrom(++this.#failures) })
   }
 
   /** Passes over nodes without TLS, apps (404) or this app (401). They have done nothing, so any call may repeat. */
@@ -185,23 +183,24 @@ export class DeployClient {
       timeoutMs,
     )
     try {
-      const response = await this.#fetch(`${this.url}/v1/deploy/${this.project.namespace}/${name}`, {
+      const url = new URL(`${this.url}/v1/deploy/${this.project.namespace}/${name}`)
+      const { status, headers, body } = await this.#http.send(url, {
         method: 'POST',
         headers: { authorization: `Bearer ${this.#key}`, ...(onProgress && { accept: PROGRESS_TYPE }) },
-        body: request instanceof Uint8Array ? new Uint8Array(request) : JSON.stringify(request),
-        redirect: 'manual',
+        body: request instanceof Uint8Array ? request : JSON.stringify(request),
+        dialsAlone: true,
         signal: silence.signal,
       })
-      if (response.body !== null && response.headers.get('content-type') === PROGRESS_TYPE) {
-        for await (const { result, ...progress } of progressIn(response.body)) {
+      if (headers['content-type'] === PROGRESS_TYPE) {
+        for await (const { result, ...progress } of progressIn(body)) {
           if (result !== undefined) return { status: result.status, body: Object(result.body) }
           timer.refresh()
           onProgress?.(progress)
         }
         throw new Error('the response ended early')
       }
-      const body = response.json()
-      return { status: response.status, body: Object(await (response.ok ? body : body.catch(() => ({})))) }
+      const document = json(body)
+      return { status, body: Object(await (status === 200 ? document : document.catch(() => ({})))) }
     } catch (error) {
       if (isNotTls(error)) {
         const advice = `If it serves plain HTTP, use --url ${this.url.replace('https:', 'http:')}`
@@ -215,10 +214,11 @@ export class DeployClient {
   }
 }
 
-async function* progressIn(body: NonNullable<Response['body']>): AsyncGenerator<DeployProgress> {
+async function* progressIn(body: AsyncIterable<Buffer>): AsyncGenerator<DeployProgress> {
+  const decoder = new TextDecoder()
   let rest = ''
-  for await (const text of body.pipeThrough(new TextDecoderStream())) {
-    const lines = (rest + text).split('\n')
+  for await (const chunk of body) {
+    const lines = (rest + decoder.decode(chunk, { stream: true })).split('\n')
     rest = lines.pop() ?? ''
     for (const line of lines) yield JSON.parse(line)
   }

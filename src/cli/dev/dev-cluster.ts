@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Environment } from '../../base/system/index.ts'
 import { createClusterSecret, SETTING_PATHS, settingAt } from '../../node/config/index.ts'
 import { EXIT_FAILURE, EXIT_OK } from '../exit-codes.ts'
+import { HttpClient } from '../http/client.ts'
 import type { Io } from '../io.ts'
 import { untilAborted } from '../stop-signals.ts'
 import { checkPorts, type DevClusterInit, type DevNode, httpUrl, planDevCluster } from './dev-plan.ts'
@@ -151,7 +152,9 @@ export class DevCluster {
 
 async function isReady(node: DevNode): Promise<boolean> {
   try {
-    const response = await fetch(`${httpUrl(node)}/readyz`, { signal: AbortSignal.timeout(POLL_TIMEOUT_MS) })
+    const response = await new HttpClient().fetch(`${httpUrl(node)}/readyz`, {
+      signal: AbortSignal.timeout(POLL_TIMEOUT_MS),
+    })
     return response.ok
   } catch {
     return false

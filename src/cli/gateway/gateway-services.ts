@@ -18,7 +18,7 @@ import type { GatewayServices } from '../../server/gateway/index.ts'
 
 /**
  * The maximum number of connections for callers with credentials. At the limit, the least recently used connection
- * without subscriptions is evicted. Nodes of the previous version accept only 64 per machine.
+ * without subscriptions is evicted.
  */
 const CLIENTS_MAX = 60
 

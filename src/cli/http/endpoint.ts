@@ -1,32 +1,23 @@
 /** Sends HTTP requests to the first host that responds, and follows redirects to the leader, like rqlite's shell. */
 
 import { randomUUID } from 'node:crypto'
-import type { ClientRequest } from 'node:http'
-import http from 'node:http'
-import https from 'node:https'
-import type { Readable } from 'node:stream'
 import {
   AttemptFailure,
   checkNamespace,
   DEFAULT_NAMESPACE,
   DebrosError,
-  errorMessage,
   Failover,
   formatDuration,
   permissionFor,
   timerMs,
-  toError,
 } from '../../base/index.ts'
-import { environmentProxy, throughProxy } from '../../base/proxy/index.ts'
 import { isLoopbackHost } from '../../node/config/index.ts'
 import { adviseOnApi, describeConnectionError } from '../connect/connection-errors.ts'
-import { type Addressee, asOperator, nodeAgent } from '../connect/operator.ts'
-import { checkWithinTunnel } from '../connect/tunnel.ts'
+import { asOperator } from '../connect/operator.ts'
+import { HttpClient, type HttpResponse, type ReplayableBody, type TlsOptions } from './client.ts'
 
 /** The same redirect limit as in rqlite's shell. */
 const REDIRECTS_MAX = 21
-/** Idle timeout for connections. Shorter than the servers' timeout, so that no request is sent on a closing connection. */
-const IDLE_CONNECTION_MS = 2_000
 
 export interface EndpointInit {
   readonly scheme: 'http' | 'https'
@@ -35,24 +26,13 @@ export interface EndpointInit {
   /** A prefix for all paths. Begins and ends with a slash. */
   readonly prefix: string
   /** `user:password`, for HTTP Basic. @default at a local node, its operator */
-  readonly credentials?: string
+  readonly credentials?: string | undefined
   readonly tls?: TlsOptions
   /** The timeout for a whole request or, for a download, the idle timeout. 0 disables it. */
   readonly timeoutMs: number
   /** Whether the hosts come from `--api`. If so, connection errors include advice about that option. @default false */
   readonly isChosenByApi?: boolean
 }
-
-export interface TlsOptions {
-  readonly insecure: boolean
-  /** The CA certificates, client certificate and private key, as PEM strings. */
-  readonly ca?: string
-  readonly cert?: string
-  readonly key?: string
-}
-
-/** A body that can be sent again to another host: text, or a function that opens a new stream. */
-type ReplayableBody = string | (() => Readable)
 
 export interface EndpointCall {
   readonly method?: 'GET' | 'POST' | 'DELETE'
@@ -71,26 +51,17 @@ export interface EndpointCall {
   readonly signal?: AbortSignal
 }
 
-export interface NodeResponse {
-  readonly status: number
-  /** The status code and reason phrase, such as `503 Service Unavailable`. */
-  readonly statusLine: string
-  readonly headers: http.IncomingHttpHeaders
+export interface NodeResponse extends HttpResponse {
   /** The permission that debros requires for the request. Undefined for other servers. */
   readonly permission?: string | undefined
-  /**
-   * The response body, which the caller must read or discard. Reading throws `REQUEST_CONNECTION_LOST` if the
-   * connection closes early.
-   */
+  /** Reading throws `REQUEST_CONNECTION_LOST` if the connection closes early. */
   readonly body: AsyncIterable<Buffer>
-  discard(): void
 }
 
 export class Endpoint {
   readonly #init: EndpointInit
   readonly #failover: Failover<string>
-  readonly #agents = new Map<string, http.Agent>()
-  readonly #proxy = environmentProxy()
+  readonly #client: HttpClient
   /** Whether the servers support `Idempotency-Key`. */
   knowsKeys = false
   /** Set by every call that may write, so that Ctrl-C can warn that the write may still be applied. */
@@ -101,6 +72,7 @@ export class Endpoint {
   constructor(init: EndpointInit) {
     this.#init = init
     this.#failover = new Failover(init.hosts)
+    this.#client = new HttpClient({ ...init, mayBeOperator: true })
   }
 
   /** `host:port` of the host that is tried first. */
@@ -172,32 +144,12 @@ export class Endpoint {
   }
 
   close(): void {
-    for (const agent of this.#agents.values()) agent.destroy()
-  }
-
-  /** One for each protocol, which a redirect may change, and for each local node that gets its operator's password. */
-  #agentFor({ url, directory }: Addressee): http.Agent {
-    const key = `${url.protocol}${directory ?? ''}`
-    const known = this.#agents.get(key)
-    if (known !== undefined) return known
-    const { insecure = false, ...pems } = this.#init.tls ?? {}
-    const settings = { keepAlive: true, timeout: IDLE_CONNECTION_MS, ...pems, rejectUnauthorized: !insecure }
-    const agent =
-      directory === undefined
-        ? throughProxy(new (url.protocol === 'https:' ? https : http).Agent(settings), this.#proxy)
-        : nodeAgent(directory, url, settings)
-    this.#agents.set(key, agent)
-    return agent
+    this.#client.close()
   }
 
   async #follow(first: URL, call: EndpointCall): Promise<NodeResponse> {
     let url = first
     for (let redirects = 0; ; redirects++) {
-      try {
-        checkWithinTunnel(url)
-      } catch (cause) {
-        throw new AttemptFailure(errorMessage(cause), { outcome: 'not-applied', cause })
-      }
       const response = await this.#attempt(url, call)
       const { location } = response.headers
       if (response.status !== 301 || location === undefined) return response
@@ -216,125 +168,40 @@ export class Endpoint {
     }
   }
 
-  #attempt(given: URL, call: EndpointCall): Promise<NodeResponse> {
-    const { timeoutMs, credentials } = this.#init
-    const addressee = credentials === undefined ? asOperator(given) : { url: given, user: credentials }
-    const { url, user } = addressee
-    const { body, timeout = 'whole' } = call
+  async #attempt(url: URL, call: EndpointCall): Promise<NodeResponse> {
+    const { timeoutMs, isChosenByApi } = this.#init
+    const { timeout = 'whole' } = call
     const limit = timeoutMs > 0 && timeout === 'whole' ? AbortSignal.timeout(timerMs(timeoutMs)) : undefined
-    const secure = url.protocol === 'https:'
-    const { promise, resolve, reject } = Promise.withResolvers<NodeResponse>()
-    let outcome: AttemptFailure['outcome'] = 'not-applied'
-    let silence = false
-    const why = (error: Error): string => {
-      if (limit?.aborted) return `no complete response within ${formatDuration(timeoutMs)}`
-      return silence ? `no data received for ${formatDuration(timeoutMs)}` : describeConnectionError(error)
-    }
-    const request = (secure ? https : http).request(url, {
-      method: call.method ?? 'GET',
-      signal: AbortSignal.any([call.signal, limit].filter((one) => one !== undefined)),
-      agent: this.#agentFor(addressee),
-      ...(user !== undefined && { auth: user }),
-      headers: {
-        ...(typeof body === 'string' && { 'Content-Length': Buffer.byteLength(body) }),
-        ...(typeof body === 'function' && { Expect: '100-continue' }),
-        ...call.headers,
-      },
+    const why = (error: unknown): string =>
+      limit?.aborted
+        ? `no complete response within ${formatDuration(timeoutMs)}`
+        : describeConnectionError(error)
+    const signal = AbortSignal.any([call.signal, limit].filter((one) => one !== undefined))
+    const silenceMs = timeout === 'silence' ? timeoutMs : 0
+    const response = await this.#client.send(url, { ...call, signal, silenceMs }).catch((error: unknown) => {
+      if (!(error instanceof AttemptFailure && limit?.aborted)) throw error
+      throw new AttemptFailure(why(error), { outcome: error.outcome, cause: error.cause })
     })
-    if (timeoutMs > 0 && timeout === 'silence')
-      request.setTimeout(timerMs(timeoutMs), () => {
-        silence = true
-        request.destroy(new Error('silence'))
-      })
-    request.on('response', (response) => {
-      const { statusCode: status = 0, statusMessage = '', headers } = response
-      resolve({
-        status,
-        statusLine: `${status} ${statusMessage}`.trim(),
-        headers,
-        permission: this.#init.isChosenByApi === true ? permissionFor(call.path) : undefined,
-        body: wholeBody(response, call.signal, why),
-        discard: () => response.destroy(),
-      })
-    })
-    request.on('error', (cause) => reject(new AttemptFailure(why(cause), { outcome, cause })))
-    const onSent = (): void => {
-      outcome = 'unknown'
+    return {
+      ...response,
+      permission: isChosenByApi === true ? permissionFor(call.path) : undefined,
+      body: reportingLoss(response.body, call.signal, why),
     }
-    if (typeof body === 'function') sendStream(request, body, onSent, reject)
-    else {
-      whenConnected(request, onSent)
-      request.end(body)
-    }
-    return promise
   }
 }
 
-async function* wholeBody(
-  response: http.IncomingMessage,
+async function* reportingLoss(
+  body: AsyncIterable<Buffer>,
   signal: AbortSignal | undefined,
-  why: (error: Error) => string,
+  why: (error: unknown) => string,
 ): AsyncGenerator<Buffer, void, undefined> {
   try {
-    yield* response as AsyncIterable<Buffer>
-  } catch (error) {
+    yield* body
+  } catch (cause) {
     signal?.throwIfAborted()
-    throw new DebrosError('REQUEST_CONNECTION_LOST', `the response was interrupted: ${why(toError(error))}`, {
+    throw new DebrosError('REQUEST_CONNECTION_LOST', `the response was interrupted: ${why(cause)}`, {
       outcome: 'unknown',
-      cause: error,
+      cause,
     })
   }
-}
-
-/** How long to wait for `100 Continue` before sending the body anyway, as in curl. */
-const CONTINUE_WAIT_MS = 1_000
-
-/**
- * Calls `connected` once the request's socket is connected. Until then, no server can have received any part of the
- * request.
- */
-function whenConnected(request: ClientRequest, connected: () => void): void {
-  request.on('socket', (socket) => {
-    const event = 'encrypted' in socket ? 'secureConnect' : 'connect'
-    if (socket.connecting) socket.once(event, () => socket.destroyed || connected())
-    else connected()
-  })
-}
-
-/**
- * Streams a large body after the server's `100 Continue`, so that the server can reject the request before the upload.
- * Some servers never send that status, so the body is sent anyway after a short wait.
- */
-function sendStream(
-  request: ClientRequest,
-  open: () => Readable,
-  onStart: () => void,
-  onUnreadable: (error: Error) => void,
-): void {
-  let stream: Readable | undefined
-  let timer: NodeJS.Timeout | undefined
-  const start = (): void => {
-    clearTimeout(timer)
-    if (stream !== undefined || request.destroyed) return
-    onStart()
-    stream = open()
-    stream.on('error', (error) => {
-      onUnreadable(error)
-      request.destroy(error)
-    })
-    stream.pipe(request)
-  }
-  whenConnected(request, () => {
-    timer = setTimeout(start, CONTINUE_WAIT_MS)
-  })
-  request.on('continue', start)
-  request.on('response', (response) => {
-    clearTimeout(timer)
-    // If the server rejected the request early, stop sending the body.
-    response.on('end', () => request.destroy())
-  })
-  request.on('close', () => {
-    clearTimeout(timer)
-    stream?.destroy()
-  })
 }

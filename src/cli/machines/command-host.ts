@@ -6,8 +6,8 @@ import { join } from 'node:path'
 import type { Command } from 'commander'
 import { CLUSTER_SECRET_FILE_NAME } from '../../api/access/index.ts'
 import { errorMessage, silentLogger } from '../../base/index.ts'
-import { createTlsFetch, type proxiedFetch } from '../../base/proxy/index.ts'
 import { parseSecrets } from '../../base/system/index.ts'
+import type { Fetch } from '../../client/index.ts'
 import {
   ALREADY_ACTIVATED,
   type DeployCalls,
@@ -17,9 +17,9 @@ import {
 import { withOfflineArchive } from '../backup/archive-source.ts'
 import { fetchStatus, quorumOf } from '../cluster/command-status.ts'
 import type { CommandContext } from '../command-context.ts'
-import { connectionInit } from '../connect/api-options.ts'
-import { CONTROL_FILE, listenerOf } from '../connect/local-nodes.ts'
-import { nodeAgent } from '../connect/operator.ts'
+import { CONTROL_FILE, listenerOf, nodeSockets } from '../connect/local-nodes.ts'
+import { HttpClient } from '../http/client.ts'
+import { connectionInit } from '../http/connection.ts'
 import { asArray, asObject } from '../http/responses.ts'
 import type { Io } from '../io.ts'
 import { stepFailed } from './errors.ts'
@@ -123,11 +123,11 @@ async function askNode(apps: readonly string[], io: Io): Promise<Partial<NodeRep
 }
 
 /** On loopback, so that it needs neither DNS nor a certificate. */
-async function askGateway(path: string, init: Parameters<typeof proxiedFetch>[1]): Promise<Response> {
+async function askGateway(path: string, init: Parameters<Fetch>[1]): Promise<Response> {
   if (listenerOf(DATA) === undefined) throw stepFailed('its node is not running')
-  const url = new URL(readFileSync(join(DATA, CONTROL_FILE), 'utf8') + path)
   // Another program may take the port of a node that stops, and must not get a deploy key.
-  return await createTlsFetch({ insecure: false, agent: nodeAgent(DATA, url) })(url.href, init)
+  const { fetch } = new HttpClient({ onlySockets: (port) => nodeSockets(DATA, port) })
+  return await fetch(readFileSync(join(DATA, CONTROL_FILE), 'utf8') + path, init)
 }
 
 function secretText(): string {

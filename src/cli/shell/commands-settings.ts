@@ -70,9 +70,7 @@ export async function useNamespace(
   const response = await endpoint.call({ path: 'db/query', signal })
   response.discard()
   if (response.status === 404)
-    throw requestFailed(
-      `${endpoint.host} is rqlite or an older debros: the shell can only use its namespace default`,
-    )
+    throw requestFailed(`${endpoint.host} has no namespaces, so the shell can only use the namespace default`)
 }
 
 function toggle(name: Switch, summary: string): DotCommand {

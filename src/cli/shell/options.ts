@@ -1,6 +1,6 @@
 /**
  * The flags of the shell. `debros shell` selects the node with `--api`, like all debros commands; `rqlite` uses the
- * flags of rqlite's shell. Both commands accept both sets of flags, but each lists only its own in help.
+ * flags of rqlite's shell. It also accepts those of `debros shell`, without listing them in its help.
  */
 import { readFileSync } from 'node:fs'
 import { type Command, InvalidArgumentError, Option } from 'commander'
@@ -13,15 +13,15 @@ import {
   parseHostPort,
 } from '../../base/index.ts'
 import type { Environment } from '../../base/system/index.ts'
-import { type ApiOptions, apiOption, defaultApis, LOCAL_APIS } from '../connect/api-options.ts'
+import { apiOption, defaultApis, LOCAL_APIS } from '../connect/api-options.ts'
+import { asPrefix, nodesOf, REQUEST_TIMEOUT_MS } from '../http/connection.ts'
 import { Endpoint } from '../http/endpoint.ts'
 import { namespaceNamed, timeoutMs } from '../option-values.ts'
 
 export type ShellName = 'debros shell' | 'rqlite'
 
-const DEFAULT_PORTS: Readonly<Record<ShellName, number>> = { 'debros shell': 5001, rqlite: 4001 }
-
-const TIMEOUT_MS = 30_000
+const LOCAL_NODE = { host: '127.0.0.1', port: 5001, scheme: 'http', prefix: '/' } as const
+const RQLITE_PORT = 4001
 
 export interface ShellOptions {
   /** Node URLs from `--api`. They override `host`, `port`, `scheme` and `prefix`. */
@@ -52,30 +52,32 @@ Environment:
 
 /** Adds the flags, and the environment variables for them. */
 export function addShellOptions(command: Command, name: ShellName): Command {
-  const port = DEFAULT_PORTS[name]
-  // The short flag `-t` goes to whichever timeout option this shell shows in its help.
-  const options: Readonly<Record<ShellName, readonly Option[]>> = {
-    'debros shell': [
-      apiOption(` (default: ${LOCAL_APIS})`),
-      new Option(
-        '--namespace <name>',
-        'namespace to use; ".namespace" switches (default: "default")',
-      ).argParser(namespaceNamed),
-      new TimeoutOption(name === 'rqlite' ? '--timeout <duration>' : '-t, --timeout <duration>'),
-    ],
-    rqlite: [
-      new Option('-H, --host <host>', 'host of a node').argParser(hostName).default('127.0.0.1'),
-      new Option('-p, --port <port>', "port of the node's HTTP API").argParser(portNumber).default(port),
-      new Option('-s, --scheme <scheme>', 'http or https').choices(['http', 'https']).default('http'),
-      new Option('-P, --prefix <path>', 'URL path prefix for every request')
-        .argParser(pathPrefix)
-        .default('/'),
-      new TimeoutOption(name === 'rqlite' ? '-t, --http-timeout <duration>' : '--http-timeout <duration>'),
-    ],
-  }
-  for (const option of options[name]) command.addOption(option)
-  for (const option of Object.values(options).flat())
-    if (!options[name].includes(option)) command.addOption(option.hideHelp())
+  const isRqlite = name === 'rqlite'
+  const own = [
+    apiOption(` (default: ${LOCAL_APIS})`),
+    new Option(
+      '--namespace <name>',
+      'namespace to use; ".namespace" switches (default: "default")',
+    ).argParser(namespaceNamed),
+    new TimeoutOption(isRqlite ? '--timeout <duration>' : '-t, --timeout <duration>'),
+  ]
+  if (isRqlite)
+    command
+      .option('-H, --host <host>', 'host of a node', hostName, LOCAL_NODE.host)
+      .option('-p, --port <port>', "port of the node's HTTP API", portNumber, RQLITE_PORT)
+      .addOption(
+        new Option('-s, --scheme <scheme>', 'http or https')
+          .choices(['http', 'https'])
+          .default(LOCAL_NODE.scheme),
+      )
+      .option(
+        '-P, --prefix <path>',
+        'URL path prefix for every request',
+        (path) => asPrefix(plain(path)),
+        LOCAL_NODE.prefix,
+      )
+      .addOption(new TimeoutOption('-t, --http-timeout <duration>'))
+  for (const option of own) command.addOption(option.hideHelp(isRqlite))
   return command
     .option('-a, --alternatives <host:port,...>', 'nodes to fail over to', hostList)
     .option(
@@ -96,7 +98,7 @@ export function addShellOptions(command: Command, name: ShellName): Command {
 class TimeoutOption extends Option {
   constructor(flags: string) {
     super(flags, 'request timeout')
-    this.argParser(timeoutMs).default(TIMEOUT_MS, formatDuration(TIMEOUT_MS))
+    this.argParser(timeoutMs).default(REQUEST_TIMEOUT_MS, formatDuration(REQUEST_TIMEOUT_MS))
   }
 
   override attributeName(): string {
@@ -119,37 +121,27 @@ export function resolveShellOptions(command: Command, env: Environment): ShellOp
   const api = options.api ?? (triesLocalNodes ? defaultApis() : undefined)
   const user = userOf(options, env)
   return {
+    ...LOCAL_NODE,
     ...options,
     ...(!isNodeNamed && env.RQLITE_HOST && hostFromEnvironment(env.RQLITE_HOST)),
-    ...(api !== undefined && { api, ...nodesOf(api, options.alternatives) }),
+    ...(api !== undefined && { api }),
     ...(user !== undefined && { user }),
   }
 }
 
 /** Throws a file system error if a certificate or key cannot be read. */
 export function createEndpoint(options: ShellOptions): Endpoint {
-  const { host, port, scheme, prefix, user, alternatives = [], insecure = false } = options
+  const { api, host, port, scheme, prefix, user, alternatives = [], insecure = false } = options
+  const nodes = api === undefined ? { scheme, hosts: [formatHostPort({ host, port })], prefix } : nodesOf(api)
   const read = (path: string | undefined): string | undefined => path && decodeKeyFile(readFileSync(path))
   const [ca, cert, key] = [read(options.caCert), read(options.clientCert), read(options.clientKey)]
   return new Endpoint({
-    scheme,
-    hosts: [formatHostPort({ host, port }), ...alternatives],
-    prefix,
+    ...nodes,
+    hosts: [...nodes.hosts, ...alternatives],
     timeoutMs: options.httpTimeout,
-    isChosenByApi: options.api !== undefined,
-    ...(user !== undefined && { credentials: user }),
+    isChosenByApi: api !== undefined,
+    credentials: user,
     tls: { insecure, ...(ca && { ca }), ...(cert && { cert }), ...(key && { key }) },
-  })
-}
-
-/** Creates an endpoint from the options that `withApi` adds to a command. */
-export function endpointAt({ api, ...options }: ApiOptions, env: Environment): Endpoint {
-  return createEndpoint({
-    ...options,
-    api,
-    ...nodesOf(api),
-    httpTimeout: TIMEOUT_MS,
-    user: userOf(options, env),
   })
 }
 
@@ -161,25 +153,6 @@ function userOf(
     user ?? (userFile === undefined ? env.DEBROS_USER : decodeKeyFile(readFileSync(userFile)).trim())
   if (given === undefined || given.includes(':')) return given
   throw new DebrosError('SHELL_INPUT_INVALID', 'a user is given as name:password')
-}
-
-/** Converts `--api` URLs, which share one scheme and path, to shell options. */
-function nodesOf(
-  api: readonly string[],
-  alternatives: readonly string[] = [],
-): Pick<ShellOptions, 'host' | 'port' | 'scheme' | 'prefix' | 'alternatives'> {
-  const [first, ...others] = api.map((one) => new URL(one)) as [URL, ...URL[]] // `--api` needs at least one
-  const scheme = first.protocol === 'https:' ? 'https' : 'http'
-  const placeOf = ({ hostname, port }: URL) => ({
-    host: hostname.replace(/^\[(.*)\]$/, '$1'),
-    port: Number(port || (scheme === 'https' ? 443 : 80)),
-  })
-  return {
-    scheme,
-    prefix: pathPrefix(first.pathname),
-    ...placeOf(first),
-    alternatives: [...others.map((other) => formatHostPort(placeOf(other))), ...alternatives],
-  }
 }
 
 function hostFromEnvironment(text: string): Partial<ShellOptions> {
@@ -212,11 +185,6 @@ function portNumber(value: string): number {
   if (!/^\d{1,5}$/.test(port) || Number(port) < 1 || Number(port) > 65_535)
     throw new InvalidArgumentError('Use a whole number from 1 to 65535.')
   return Number(port)
-}
-
-function pathPrefix(value: string): string {
-  const inside = plain(value).replace(/^\/+|\/+$/g, '')
-  return inside === '' ? '/' : `/${inside}/`
 }
 
 function credentials(value: string): string {

@@ -12,13 +12,6 @@ async function serve(listener) {
 
 const send = createTlsFetch({ insecure: false })
 
-test('createTlsFetch - streams a body that has not ended', async () => {
-  const url = await serve((_, response) => response.write('first'))
-  const { body } = await createTlsFetch({ insecure: false, streams: true })(url, {})
-  const { value } = await body.pipeThrough(new TextDecoderStream()).getReader().read()
-  expect(value).toBe('first')
-})
-
 test('createTlsFetch - rejects a response that is cut off', async () => {
   const url = await serve((_, response) => response.write('first', () => response.destroy()))
   await expect(send(url, {})).rejects.toThrow('the connection closed during the response')
@@ -34,13 +27,11 @@ test.each([false, true])(
   },
 )
 
-test('createTlsFetch - a streamed body without a length is not complete if it times out', async () => {
+test('createTlsFetch - a body without a length is not complete if it times out', async () => {
   const url = await serve(({ socket }) => socket.write('HTTP/1.1 200 OK\r\n\r\nfirst'))
-  const limit = new AbortController()
-  const response = await createTlsFetch({ insecure: false, streams: true })(url, { signal: limit.signal })
-  const text = response.text()
-  setImmediate(() => limit.abort(new Error('too slow')))
-  await expect(text).rejects.toThrow('too slow')
+  await expect(send(url, { signal: AbortSignal.timeout(100) })).rejects.toMatchObject({
+    name: 'TimeoutError',
+  })
 })
 
 test.each([204, 304])('createTlsFetch - status %d has no body', async (status) => {

@@ -255,16 +255,13 @@ describe('cluster finalize', () => {
     expect(node.asked).toEqual([{ finalize: true, timeoutMs: 30_000 }])
   })
 
-  test.each([
-    [undefined, 'runs an older version'],
-    [5, 'is at level 5'],
-  ])('success at level %s - is a failure', async (featureLevel, why) => {
+  test('success at a lower level - is a failure', async () => {
     const { node, api } = await cluster()
-    reportLevel(node, featureLevel)
+    reportLevel(node, 5)
     expect(await debros(['cluster', 'finalize', '--api', api])).toEqual({
       code: 1,
       out: '',
-      error: expect.stringContaining(why),
+      error: expect.stringContaining('is at level 5'),
     })
   })
 

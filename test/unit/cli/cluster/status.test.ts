@@ -66,14 +66,11 @@ describe('status', () => {
     expect(out).toContain('(not open yet)')
   })
 
-  test.each(['--api', '--url', '-u', '-a'])(
-    '%s - names the node, for every command alike',
-    async (option) => {
-      const url = await apiOf(new FakeNode())
-      expect((await debros(['status', option, url])).out).toContain(` at ${url}: ready`)
-      expect((await debros(['cluster', 'nodes', option, url])).code).toBe(0)
-    },
-  )
+  test('--api - names the node, for every command alike', async () => {
+    const url = await apiOf(new FakeNode())
+    expect((await debros(['status', '--api', url])).out).toContain(` at ${url}: ready`)
+    expect((await debros(['cluster', 'nodes', '--api', url])).code).toBe(0)
+  })
 
   test('--json - the whole answer', async () => {
     const { out } = await debros(['status', '--json', '--api', await apiOf(new FakeNode())])
@@ -106,6 +103,6 @@ describe('status', () => {
       error: expect.stringMatching(/^debros: no node answers at .*JSON/),
     })
     const nothing = await debros(['status', '--api', 'http://127.0.0.1:1'])
-    expect(nothing).toMatchObject({ code: 1, error: expect.stringMatching(/ECONNREFUSED|bad port/) })
+    expect(nothing).toMatchObject({ code: 1, error: expect.stringMatching(/connection refused/) })
   })
 })

@@ -47,7 +47,7 @@ test.each([
   ],
   ['restore --from backup.json --key-file cluster.secret', {}, ['debros restore --at 7', 'debros key list']],
   ['doctor --config other.yaml', {}, [NO_API, NO_PEERS]],
-  ['restore -u db:5001', {}, ['debros restore --at 7 --api http://db:5001', NO_PEERS]],
+  ['restore --api db:5001', {}, ['debros restore --at 7 --api http://db:5001', NO_PEERS]],
   [
     "restore --api https://db --ca-cert it's.pem --insecure --user-file ops",
     {},

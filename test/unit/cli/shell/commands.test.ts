@@ -45,7 +45,7 @@ describe('the schema', () => {
 test('a server without namespaces - gets no request that it could run in its own database', async () => {
   const { port, asked } = await fakeServer(() => ({ status: 404 }))
   const { out } = await shell(port, ['.namespace shop', 'DROP TABLE t;', '.tables'])
-  expect(out).toContain('is rqlite or an older debros')
+  expect(out).toContain('has no namespaces')
   expect(asked.map(({ url }) => url.split('/db/')[0])).toEqual(Array(3).fill('/namespaces/shop'))
 })
 

@@ -106,8 +106,8 @@ export async function shell(
       said[name] += chunk.toString()
     })
   input.end(Array.isArray(lines) ? lines.map((line) => `${line}\n`).join('') : lines)
-  const code = await run([command, '-p', String(port), ...args], {
-    env: { HOME: temporaryDirectory(), ...env },
+  const code = await run([command, ...args], {
+    env: { HOME: temporaryDirectory(), RQLITE_HOST: `127.0.0.1:${port}`, ...env },
     colors: false,
     out: (text) => says.push(text),
     error: (text) => says.push(text),

@@ -3,8 +3,10 @@ import { join } from 'node:path'
 import { Command } from 'commander'
 import { describe, expect, test } from 'vitest'
 import type { Environment } from '../../../../src/base/system/index.ts'
+import { nodesOf } from '../../../../src/cli/http/connection.ts'
 import {
   addShellOptions,
+  createEndpoint,
   resolveShellOptions,
   type ShellName,
   type ShellOptions,
@@ -80,11 +82,16 @@ describe('flags', () => {
     [['-t', 'soon'], 'Use a duration such as 500ms or 10s.'],
     [['extra'], 'too many arguments'],
   ])('%j - is a usage error', async (args, message) => {
-    for (const command of ['rqlite', 'shell']) {
+    for (const command of /^-[pHs]$/.test(args[0]) ? ['rqlite'] : ['rqlite', 'shell']) {
       const { code, out, error } = await debros([command, ...args])
       expect([code, out]).toEqual([2, ''])
       expect(error).toContain(message)
     }
+  })
+
+  test.each(['-H', '-p', '-s', '-P', '--http-timeout'])('%s - is only for rqlite', async (flag) => {
+    const { code, error } = await debros(['shell', flag, '1'])
+    expect([code, error]).toEqual([2, expect.stringContaining(`unknown option '${flag}'`)])
   })
 })
 
@@ -125,24 +132,27 @@ describe('environment', () => {
 })
 
 describe('--api', () => {
-  test.each<[string, Partial<ShellOptions>]>([
-    ['10.0.0.2:5001', { scheme: 'http', host: '10.0.0.2', port: 5001, prefix: '/' }],
-    ['https://[::1]:4444/db/', { scheme: 'https', host: '::1', port: 4444, prefix: '/db/' }],
-    ['https://db.example', { scheme: 'https', host: 'db.example', port: 443, prefix: '/' }],
+  test.each([
+    ['10.0.0.2:5001', { scheme: 'http', hosts: ['10.0.0.2:5001'], prefix: '/' }],
+    ['https://[::1]:4444/db/', { scheme: 'https', hosts: ['[::1]:4444'], prefix: '/db/' }],
+    ['https://db.example', { scheme: 'https', hosts: ['db.example:443'], prefix: '/' }],
   ])('%s - is enough by itself', (api, expected) => {
-    for (const name of ['debros shell', 'rqlite'] as const)
-      expect(options(['--api', api], { RQLITE_HOST: 'other' }, name)).toMatchObject(expected)
+    for (const name of ['debros shell', 'rqlite'] as const) {
+      const resolved = options(['--api', api], { RQLITE_HOST: 'other' }, name)
+      expect(nodesOf(resolved.api)).toEqual(expected)
+      expect(createEndpoint(resolved)).toMatchObject({ scheme: expected.scheme, host: expected.hosts[0] })
+    }
   })
 
   test('with another flag that names the node - is a usage error', async () => {
-    const { code, error } = await debros(['shell', '--api', 'a:1', '-p', '2'])
+    const { code, error } = await debros(['rqlite', '--api', 'a:1', '-p', '2'])
     expect([code, error]).toEqual([2, expect.stringContaining('--api and --port cannot be used together')])
   })
 })
 
 test('a time limit - by either name', () => {
   for (const name of ['debros shell', 'rqlite'] as const)
-    for (const flag of ['-t', '--timeout', '--http-timeout'])
+    for (const flag of ['-t', '--timeout', ...(name === 'rqlite' ? ['--http-timeout'] : [])])
       expect(options([flag, '5s'], {}, name).httpTimeout).toBe(5_000)
 })
 

@@ -25,7 +25,7 @@ export class Person {
   }
 
   start(): this {
-    this.code = run(['shell', '-p', String(this.port)], {
+    this.code = run(['shell', '--api', `127.0.0.1:${this.port}`], {
       env: { HOME: this.home, ...this.env },
       colors: false,
       out: () => {},

@@ -45,12 +45,14 @@ describe('a run', () => {
 
   test('another kind of server - is the only message', async () => {
     const { port } = await fakeServer(() => ({ status: 404 }))
-    const { out } = await shell(port, ['SELECT 1;'], { args: ['-P', 'elsewhere'] })
+    const { out } = await shell(port, ['SELECT 1;'], { args: ['--api', `127.0.0.1:${port}/elsewhere`] })
     expect(out).toBe(`ERR! 127.0.0.1:${port} has no such API under this prefix\n`)
   })
 
   test('a missing certificate - is the only message', async () => {
-    const { code, out } = await shell(1, [], { args: ['-s', 'https', '-c', '/nowhere/ca.pem'] })
+    const { code, out } = await shell(1, [], {
+      args: ['--api', 'https://127.0.0.1:1', '-c', '/nowhere/ca.pem'],
+    })
     expect([code, out]).toEqual([1, 'ERR! /nowhere/ca.pem: no such file or directory\n'])
   })
 })

@@ -87,7 +87,7 @@ describe('.backup and .dump', () => {
   test('a shell that is stopped - leaves nothing, and exit code 1', { tags: 'ci' }, async () => {
     const { port } = await fakeServer(() => ({ body: sqliteFile(), hangs: true }))
     const dir = temporaryDirectory()
-    const child = spawn(process.execPath, [MAIN, 'shell', '-p', String(port)], {
+    const child = spawn(process.execPath, [MAIN, 'shell', '--api', `127.0.0.1:${port}`], {
       stdio: ['pipe', 'ignore', 'inherit'],
     })
     child.stdin.write(`.backup ${dir}/b.db\n`)

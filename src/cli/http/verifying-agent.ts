@@ -2,7 +2,7 @@
 import http from 'node:http'
 import https from 'node:https'
 import type { Socket } from 'node:net'
-import { accepts, type ListeningSocket } from './listening-sockets.ts'
+import { accepts, type ListeningSocket } from '../connect/listening-sockets.ts'
 
 /**
  * An agent that connects only to one of `socketsAt(port)`, and never through a proxy. No other user can bind an address
