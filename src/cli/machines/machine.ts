@@ -12,6 +12,7 @@ import {
   HOME,
   type MachineRecord,
   PACKAGED,
+  PORTS,
   PREVIOUS,
   RECORD,
   RESTORE_STAGES,
@@ -22,6 +23,19 @@ import {
 import { FILE_NAMES, type NodeFiles, packaged } from './node-files.ts'
 import type { ArchiveReport, NodeReport } from './reports.ts'
 import type { Finished, SshSession } from './ssh.ts'
+
+/** What an upgrade would start from. A field is undefined if it cannot be read. */
+export interface Installed {
+  /** The executable's version. */
+  readonly version: string | undefined
+  /** The feature level in force, which only a running node reports. */
+  readonly featureLevel: number | undefined
+}
+
+const VERSION_SCHEMA = z.object({ version: z.string() })
+const STATUS_SCHEMA = z.object({
+  status: z.object({ store: z.object({ feature_level: z.object({ in_force: z.number() }) }) }),
+})
 
 export interface MachineFacts {
   readonly arch: string
@@ -147,6 +161,21 @@ export class Machine {
 
   inspect(apps: readonly string[] = []): Promise<NodeReport> {
     return this.ask('inspect the node', ['inspect', ...apps])
+  }
+
+  /** Asks with commands that every version has, unlike `cluster host`. */
+  async installed(): Promise<Installed> {
+    const read = async <T>(schema: z.ZodType<T>, ...args: string[]): Promise<T | undefined> => {
+      const { output } = await this.debros(...args, '--json')
+      try {
+        return schema.parse(JSON.parse(/^\{$.*^\}$/ms.exec(output)?.[0] ?? '')) // warnings may surround it
+      } catch {
+        return undefined
+      }
+    }
+    const build = await read(VERSION_SCHEMA, 'version')
+    const report = await read(STATUS_SCHEMA, 'status', '--api', `127.0.0.1:${PORTS.api}`)
+    return { version: build?.version, featureLevel: report?.status.store.feature_level.in_force }
   }
 
   /** Runs a subcommand of `debros cluster host`, and returns its report. */

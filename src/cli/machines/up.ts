@@ -29,6 +29,7 @@ import {
 import { brokenLinks, dnsWarnings, obstaclesOf } from './preflight.ts'
 import { SavedSecrets } from './saved-secrets.ts'
 import { Steps } from './steps.ts'
+import { checkUpgrade } from './upgrade-check.ts'
 
 interface UpInit extends Pick<Request, 'intent' | 'remove'> {
   readonly io: Io
@@ -87,6 +88,7 @@ export class Up {
     let wanted: Wanted | undefined
     const want = (): Wanted => (wanted ??= this.#wanted(cluster))
     const planned = plan(found, request, (member) => this.#differenceOf(want(), member))
+    if (isFirst && upgrade && cluster !== undefined) await this.#checkUpgrade(found, cluster)
     const leaving = await this.#leaving(cluster, request.remove)
     await this.#check(found, planned.steps, cluster)
     const restores =
@@ -116,6 +118,14 @@ export class Up {
       problems: planned.problems,
       hasJoined: cluster !== undefined && planned.steps.some((step) => step.do === 'join'),
     }
+  }
+
+  async #checkUpgrade(found: readonly Found[], cluster: FoundCluster): Promise<void> {
+    const { fleet, remove } = this.#init
+    const asked = cluster.hosts.map(
+      async ({ host }) => [host.name, await fleet.machine(host).installed()] as const,
+    )
+    checkUpgrade(found, cluster, new Map(await Promise.all(asked)), remove)
   }
 
   #wanted(cluster: FoundCluster | undefined): Wanted {

@@ -1,0 +1,74 @@
+/**
+ * Decides whether `cluster up --upgrade` may begin. A rolling upgrade starts from the previous release, finalized: this
+ * version serves no callers below its feature level, and is not tested beside older members. Pure, like the planner.
+ */
+import { SERVED_LEVEL_MIN } from '../../base/index.ts'
+import { upRefused } from './errors.ts'
+import type { Installed } from './machine.ts'
+import type { Found, FoundCluster } from './plan.ts'
+
+const PREVIOUS = { major: 0, minor: 5 }
+const PREVIOUS_NAME = `${PREVIOUS.major}.${PREVIOUS.minor}.0`
+const FINALIZE = 'debros cluster exec -- cluster finalize'
+
+/**
+ * Throws `CLUSTER_UP_REFUSED` unless all is known to be in order. `installed` has the cluster's hosts, by name. Members in
+ * `remove` do not count, because this run removes them.
+ */
+export function checkUpgrade(
+  found: readonly Found[],
+  { hosts, superseded, members }: FoundCluster,
+  installed: ReadonlyMap<string, Installed>,
+  remove: readonly string[],
+): void {
+  // These get the members' version when they join.
+  const joining = [...found.filter(({ kind }) => kind === 'empty'), ...superseded].map(
+    ({ host }) => host.name,
+  )
+  const names = [...new Set([...hosts.map(({ host }) => host.name), ...members.map(({ id }) => id)])].filter(
+    (name) => !remove.includes(name) && !joining.includes(name),
+  )
+  const versionOf = (name: string): string => installed.get(name)?.version ?? ''
+  const older = names.filter((name) => isRecentEnough(versionOf(name)) === false)
+  if (older.length > 0)
+    throw refused(
+      older.map((name) => `${name} has version ${versionOf(name)}`).join(', '),
+      `With debros ${PREVIOUS_NAME}, run:\n  debros cluster up --upgrade\n  ${FINALIZE}`,
+    )
+  const unknown = names.filter((name) => isRecentEnough(versionOf(name)) === undefined)
+  if (unknown.length > 0)
+    throw refused(
+      `the version of ${unknown.map((name) => name + whyUnknown(name, found)).join(', ')} cannot be read`,
+      'Every member must be in the file, and reachable. To remove one that is lost: debros cluster up --remove NAME',
+    )
+  const levels = [...installed.values()].flatMap(({ featureLevel }) => featureLevel ?? [])
+  if (levels.length === 0)
+    throw refused(
+      'no node reports the feature level',
+      'Start the nodes first, without --upgrade: debros cluster up',
+    )
+  // The level never falls, so a lower one is that of a node that lags.
+  const level = Math.max(...levels)
+  if (level < SERVED_LEVEL_MIN)
+    throw refused(
+      `the cluster is at feature level ${level}, not ${SERVED_LEVEL_MIN}`,
+      `Finalize the last upgrade first: ${FINALIZE}`,
+    )
+}
+
+/** Undefined if this is not a version. */
+function isRecentEnough(version: string): boolean | undefined {
+  const [, major, minor] = /^(\d+)\.(\d+)\.\d+/.exec(version) ?? []
+  if (major === undefined) return undefined
+  return (Number(major) - PREVIOUS.major || Number(minor) - PREVIOUS.minor) >= 0
+}
+
+function whyUnknown(name: string, found: readonly Found[]): string {
+  const one = found.find(({ host }) => host.name === name)
+  if (one === undefined) return ' (not in the file)'
+  return 'why' in one ? ` (${one.kind}: ${one.why})` : ''
+}
+
+function refused(problem: string, advice: string): Error {
+  return upRefused(`an upgrade starts from a finalized ${PREVIOUS_NAME} or later, but ${problem}.\n${advice}`)
+}

@@ -1,0 +1,74 @@
+import { expect, test } from 'vitest'
+import { SERVED_LEVEL_MIN } from '../../../../src/base/index.ts'
+import { Machine } from '../../../../src/cli/machines/machine.ts'
+import { checkUpgrade } from '../../../../src/cli/machines/upgrade-check.ts'
+import { debros } from '../fake-io.ts'
+
+const GOOD = { version: '0.5.0', featureLevel: SERVED_LEVEL_MIN }
+const STOPPED = { version: '0.5.0' }
+
+/** The members are a, b and c. Each host has what is installed on it, or a kind other than "member". */
+function verdict(machines, remove = []) {
+  const found = Object.entries(machines).map(([name, state]) => ({
+    host: { name },
+    kind: typeof state === 'string' ? state : 'member',
+    ...(/^un/.test(state) && { why: 'no answer' }),
+  }))
+  const hosts = found.filter(({ kind }) => kind === 'member')
+  const cluster = { hosts, superseded: [], members: ['a', 'b', 'c'].map((id) => ({ id })) }
+  try {
+    checkUpgrade(found, cluster, new Map(hosts.map(({ host }) => [host.name, machines[host.name]])), remove)
+    return 'passes'
+  } catch (error) {
+    expect(error.code).toBe('CLUSTER_UP_REFUSED')
+    return error.message
+  }
+}
+
+test.each([
+  ['has the previous release', GOOD],
+  ['was upgraded by an interrupted run', { ...GOOD, version: '0.10.0-rc.1' }],
+  ['has a later major version', { ...GOOD, version: '1.0.0' }],
+  ['is stopped', STOPPED],
+  ['lags behind the last raise', { ...GOOD, featureLevel: SERVED_LEVEL_MIN - 1 }],
+  ['was rebuilt', 'empty'],
+])('upgrade - begins if a member %s', (_, c) => {
+  expect(verdict({ a: GOOD, b: GOOD, c })).toBe('passes')
+})
+
+test.each([
+  ['is older', { version: '0.4.9' }, /c has version 0.4.9.*With debros 0.5.0.*finalize/s],
+  ['reports no version', { featureLevel: SERVED_LEVEL_MIN }, /version of c cannot be read/],
+  ['reports something else', { ...GOOD, version: 'unknown' }, /version of c cannot be read/],
+  ['is unreachable', 'unreachable', /c \(unreachable: no answer\).*--remove/s],
+  ['is unreadable', 'unreadable', /c \(unreadable: no answer\)/],
+])('upgrade - stops if a member %s', (_, c, message) => {
+  expect(verdict({ a: GOOD, b: GOOD, c })).toMatch(message)
+})
+
+test('upgrade - a member that the file lacks stops it, unless this run removes that', () => {
+  expect(verdict({ a: GOOD, b: GOOD })).toContain('c (not in the file)')
+  expect(verdict({ a: GOOD, b: GOOD }, ['c'])).toBe('passes')
+})
+
+test('upgrade - stops if the last one was not finalized', () => {
+  const pending = { ...GOOD, featureLevel: SERVED_LEVEL_MIN - 1 }
+  expect(verdict({ a: pending, b: pending, c: pending })).toMatch(/at feature level 7.*cluster finalize/s)
+})
+
+test('upgrade - stops if no node reports the level', () => {
+  expect(verdict({ a: STOPPED, b: STOPPED, c: STOPPED })).toContain('no node reports the feature level')
+})
+
+test('installed - reads the version and the level among warnings, and nothing from a failure', async () => {
+  const { out: build } = await debros(['version', '--json'])
+  const status = JSON.stringify({ status: { store: { feature_level: { in_force: 7 } } } }, undefined, 2)
+  const installed = (outputs) =>
+    new Machine({ name: 'a' }, { try: async (_, { args }) => ({ output: outputs[args[0]] }) }).installed()
+  const { version } = JSON.parse(build)
+  expect(await installed({ version: `Warning: {x}\n${build}`, status: `${status}\nWarning` })).toEqual({
+    version,
+    featureLevel: 7,
+  })
+  expect(await installed({ version: 'not found', status: 'debros: no node answers' })).toEqual({})
+})
