@@ -280,7 +280,7 @@ function describeApp({
   secrets,
   schedules,
   certificateExpiresMs,
-  certificates = [],
+  certificates,
   health,
   queryPaths,
   isRestored,
@@ -306,11 +306,10 @@ function describeApp({
       .map(({ host, expiresMs = 0 }) => `The certificate for ${host} expires at ${timeOf(expiresMs)}.`),
     queryPaths &&
       `Queries: ${queryPaths.map((path) => QUERY_PATHS[path]).join('; ') || 'none over the socket so far'}`,
-    health &&
-      [
-        `The app is ${health.state}.`,
-        ...health.problems.map(({ nodes = [], text }) => visible(`  On ${nodes.join(', ')}, it ${text}`)),
-      ].join('\n'),
+    [
+      `The app is ${health.state}.`,
+      ...health.problems.map(({ nodes = [], text }) => visible(`  On ${nodes.join(', ')}, it ${text}`)),
+    ].join('\n'),
   ]
     .filter(Boolean)
     .join('\n\n')
