@@ -82,12 +82,11 @@ export {
   type ClusterMember,
   createClusterClient,
 } from './http/cluster-client.ts'
-export {
-  type ClientCredentials,
-  type ConnectionInit,
-  connectionOf,
-  type Fetch,
-  type FetchInit,
+export type {
+  ClientCredentials,
+  ConnectionInit,
+  Fetch,
+  FetchInit,
 } from './http/connection.ts'
 export {
   createDatabaseClient,
