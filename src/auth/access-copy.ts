@@ -25,8 +25,7 @@ import {
 } from './statements.ts'
 import type { SystemDatabase, SystemStatement } from './system-database.ts'
 import { LIMITS_SCHEMA } from './tenants/stored-limits.ts'
-import { APPS_SCHEMA } from './users/apps.ts'
-import { LOGIN_SCHEMA } from './users/login-statements.ts'
+import { APPS_SCHEMA, LOGIN_SCHEMA } from './users/login-statements.ts'
 
 /** A sentinel namespace name that means the whole cluster. */
 const EVERYTHING = ''

@@ -37,13 +37,13 @@ import {
 } from '../base/index.ts'
 import { abortable } from '../base/system/index.ts'
 import { callTimeout, DEFAULT_TIMEOUT_MS, principalIn, type Router } from '../cluster/index.ts'
-import type { TopicName } from './durable/durable-pages.ts'
 import { DurableSubscription, type DurableSubscriptionInit } from './durable/durable-subscription.ts'
 import type { DurableTopics } from './durable/durable-topics.ts'
 import { parseTopicCursor, type TopicPosition, topicCursorOf } from './durable/topic-cursor.ts'
 import { checkMember, checkMessage, checkTopic } from './gossip/checks.ts'
 import type { Topics } from './gossip/topics.ts'
 import type { TopicAccess, TopicRight } from './topic-access.ts'
+import type { TopicName } from './topic-name.ts'
 
 interface PubSubComponents {
   readonly consensus: { readonly retired: boolean }

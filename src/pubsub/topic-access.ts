@@ -16,7 +16,7 @@ import { DebrosError, detailsOf } from '../base/index.ts'
 import { principalIn } from '../cluster/index.ts'
 import type { SqlMachine } from '../sql/index.ts'
 import type { RowCaller } from '../sql/portable/index.ts'
-import type { TopicName } from './durable/durable-pages.ts'
+import type { TopicName } from './topic-name.ts'
 
 const ACTIONS = { subscribe: 'read', publish: 'insert' } as const
 export type TopicRight = keyof typeof ACTIONS

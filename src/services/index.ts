@@ -14,13 +14,13 @@ export {
   embeddedQueue,
   embeddedStorage,
 } from './embedded.ts'
-export { FailureLog } from './inspection/failure-log.ts'
 export { Inspection } from './inspection/inspection.ts'
-export { loggedServices } from './inspection/logged-services.ts'
-export { loggedSignIns } from './inspection/logged-sign-ins.ts'
 export { KvService } from './kv/storage-service.ts'
 export { Namespaces } from './namespaces.ts'
 export { QueuedWrites } from './queue/queued-writes.ts'
+export { FailureLog } from './request-log/failure-log.ts'
+export { loggedServices } from './request-log/logged-services.ts'
+export { loggedSignIns } from './request-log/logged-sign-ins.ts'
 export { whenServed } from './served.ts'
 export { Activity } from './sql/activity.ts'
 export { BACKUP_IDLE_MS, LentChunks } from './sql/backups.ts'

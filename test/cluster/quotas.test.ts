@@ -1,7 +1,7 @@
 /** Storage quotas on every path into the log. Requests go through a follower, which forwards them. */
 import { Readable } from 'node:stream'
 import { beforeAll, expect, test, vi } from 'vitest'
-import { DailyBytes } from '../../src/auth/tenants/daily-bytes.ts'
+import { DailyBytes } from '../../src/auth/quotas/daily-bytes.ts'
 import { overShare, Proposer } from '../../src/cluster/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { ethereumWallet } from '../wallets.ts'

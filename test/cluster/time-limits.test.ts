@@ -1,6 +1,6 @@
 /** Limits for time and values on every route, through a follower. */
 import { beforeAll, expect, test, vi } from 'vitest'
-import { DailyBytes } from '../../src/auth/tenants/daily-bytes.ts'
+import { DailyBytes } from '../../src/auth/quotas/daily-bytes.ts'
 import type { DebrosNode } from '../../src/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 

@@ -9,7 +9,7 @@ export const WALLET_GRANTS: readonly Bug[] = [
         what: "the gateway's own namespace needs no grant",
         edits: [
           edit(
-            'src/auth/users/login.ts',
+            'src/auth/login/wallet-login.ts',
             'if (requireWalletGrant)',
             'if (requireWalletGrant && !options.shared)',
           ),

@@ -233,3 +233,11 @@ export function replaceSecrets(values: {
 }
 
 export const READ_SECRETS = 'SELECT secret_name, value, created FROM secrets ORDER BY created, secret_name'
+
+export const APPS_SCHEMA = {
+  sql: `CREATE TABLE IF NOT EXISTS apps (
+    namespace TEXT, app TEXT, app_name TEXT NOT NULL, public_key TEXT NOT NULL, created INTEGER NOT NULL,
+    PRIMARY KEY (namespace, app)
+  ) STRICT, WITHOUT ROWID`,
+  named: {},
+}

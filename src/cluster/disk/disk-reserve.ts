@@ -10,7 +10,6 @@ import { BackgroundJob, diskSpaceOf, pause } from '../../base/system/index.ts'
 import type { KvMachine } from '../../kv/index.ts'
 import type { Rpc } from '../../p2p/index.ts'
 import type { Consensus } from '../consensus.ts'
-import type { DataDir } from '../data-dir.ts'
 import { adjustBallast } from './ballast.ts'
 import { countsAsFull } from './fullness.ts'
 import { KeySpace } from './key-space.ts'
@@ -48,7 +47,7 @@ interface LeaderRoom {
 
 interface DiskReserveComponents {
   readonly consensus: Consensus
-  readonly dataDir: Pick<DataDir, 'kind' | 'location'>
+  readonly dataDir: { readonly kind: string; readonly location: string }
   readonly kv: KvMachine
   readonly archive: { readonly backlogBytes: number } | undefined
   readonly rpc: Rpc

@@ -1,7 +1,7 @@
 /** Reports on backups: the age of the newest good ones, and how far back point-in-time recovery reaches. */
 
 import type { BackupState, Checkup } from '../../api/index.ts'
-import type { Answering, Finding } from './diagnose.ts'
+import type { Answering, Finding } from './finding.ts'
 
 /** The lag at which the archive counts as behind. Entries usually reach it within seconds. */
 const ARCHIVE_BEHIND_MS = 60_000

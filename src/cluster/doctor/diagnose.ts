@@ -3,41 +3,12 @@
  * slow.
  */
 
-import type { Checkup, CheckupFindings } from '../../api/index.ts'
+import type { Checkup } from '../../api/index.ts'
 import { formatDuration, parseHostPort } from '../../base/index.ts'
 import { unenforcedKeysWarning } from '../../sql/portable/index.ts'
 import { countsAsFull } from '../disk/fullness.ts'
 import { missingBackups } from './backup-notes.ts'
-
-export interface Finding {
-  readonly kind:
-    | 'address'
-    | 'app'
-    | 'archive'
-    | 'backup'
-    | 'certificate'
-    | 'clock'
-    | 'data'
-    | 'disk'
-    | 'foreign-keys'
-    | 'leader'
-    | 'limits'
-    | 'links'
-    | 'logins'
-    | 'network'
-    | 'ports'
-    | 'quorum'
-    | 'rules'
-    | 'secret'
-    | 'settings'
-    | 'silent'
-    | 'starting'
-    | 'unknown'
-    | 'versions'
-  readonly problem: string
-  /** The operator's next step. */
-  readonly next: string
-}
+import type { Answering, Finding } from './finding.ts'
 
 /** Maximum clock skew. Timestamps in databases and key expiry depend on clocks; elections do not. */
 export const CLOCK_MS_MAX = 1_000
@@ -45,8 +16,6 @@ export const CLOCK_MS_MAX = 1_000
 const DISK_MS_MAX = 50
 const RESPONSE_MS_MAX = 500
 const BEHIND_MAX = 10_000
-
-export type Answering = Checkup & { readonly found: CheckupFindings }
 
 export function diagnose(checkups: readonly Checkup[]): Finding[] {
   const answering = checkups.filter((one): one is Answering => one.found !== undefined)

@@ -1,4 +1,5 @@
 export { backupNotes } from './backup-notes.ts'
-export { diagnose, type Finding, leftOutOfBackups } from './diagnose.ts'
+export { diagnose, leftOutOfBackups } from './diagnose.ts'
+export type { Finding } from './finding.ts'
 export { toleranceOf } from './tolerance.ts'
 export { unknowns } from './unknowns.ts'

@@ -2,7 +2,8 @@
 
 import type { Checkup } from '../../api/index.ts'
 import { backedUp } from './backup-notes.ts'
-import { type Answering, CLOCK_MS_MAX, type Finding } from './diagnose.ts'
+import { CLOCK_MS_MAX } from './diagnose.ts'
+import type { Answering, Finding } from './finding.ts'
 
 export function unknowns(checkups: readonly Checkup[]): Finding[] {
   const answering = checkups.filter((one): one is Answering => one.found !== undefined)

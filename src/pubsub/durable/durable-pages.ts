@@ -2,15 +2,11 @@
 import type { TopicMessage } from '../../api/index.ts'
 import { limitsOf, retryDuringRepair } from '../../cluster/index.ts'
 import type { KvMachine, StreamName, StreamPage, StreamPosition, StreamRecord } from '../../kv/index.ts'
+import type { TopicName } from '../topic-name.ts'
 import { topicCursorOf } from './topic-cursor.ts'
 
 /** Maximum messages and bytes that a subscriber fetches in one read. */
 const PAGE = { limit: 256, bytesMax: 256 * 1024 }
-
-export interface TopicName {
-  readonly namespace: string
-  readonly topic: string
-}
 
 /** One page of a durable topic's messages, ready for delivery to subscribers. */
 export interface DurablePage extends Omit<StreamPage, 'records'> {

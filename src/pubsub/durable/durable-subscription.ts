@@ -20,7 +20,8 @@ import {
   Waker,
 } from '../../base/index.ts'
 import type { StreamPosition } from '../../kv/index.ts'
-import type { DurablePage, DurablePages, TopicName } from './durable-pages.ts'
+import type { TopicName } from '../topic-name.ts'
+import type { DurablePage, DurablePages } from './durable-pages.ts'
 import { topicCursorOf } from './topic-cursor.ts'
 
 const GONE = 'older messages are no longer retained'

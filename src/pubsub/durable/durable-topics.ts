@@ -46,14 +46,8 @@ import { decodeFrame, KvWriteResponse, StreamsRequest, StreamsWriteRequest } fro
 import { checkMessage, checkTopic, pubsubInvalid } from '../gossip/checks.ts'
 import { PUBSUB_LIMITS } from '../gossip/limits.ts'
 import type { TopicAccess } from '../topic-access.ts'
-import {
-  DurablePages,
-  firstWanted,
-  messageOf,
-  streamName,
-  streamOf,
-  type TopicName,
-} from './durable-pages.ts'
+import type { TopicName } from '../topic-name.ts'
+import { DurablePages, firstWanted, messageOf, streamName, streamOf } from './durable-pages.ts'
 import {
   forgetOrigin,
   noteOrigin,

@@ -6,7 +6,7 @@
 import type { Cursor } from '../../api/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import type { KvStreams, StreamOperation, StreamPosition } from '../../kv/index.ts'
-import type { TopicName } from './durable-pages.ts'
+import type { TopicName } from '../topic-name.ts'
 
 const CURSOR = /^(\d{1,16})(?:\.(\d{1,16}))?(?:-([0-9a-f]{8}))?$/
 

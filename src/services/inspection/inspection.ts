@@ -24,10 +24,10 @@ import {
 import type { Rpc } from '../../p2p/index.ts'
 import { type SqlMachine, withOwnCounts } from '../../sql/index.ts'
 import { NEW_SESSION, namesIn } from '../../sql/portable/index.ts'
+import { logRefusal, type RefusalComponents } from '../request-log/logged-sign-ins.ts'
+import { redactUnknownNames } from '../request-log/redact.ts'
 import type { SqlService } from '../sql/database-service.ts'
 import type { TimeLimits } from '../sql/time-limits.ts'
-import { logRefusal, type RefusalComponents } from './logged-sign-ins.ts'
-import { redactUnknownNames } from './redact.ts'
 
 /** The RPC method that takes a namespace, and returns its failure log as JSON. */
 const METHOD = 'namespaces/requests'

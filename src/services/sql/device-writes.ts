@@ -24,7 +24,7 @@ import {
   type SqlResult,
 } from '../../sql/index.ts'
 import { checkParameters } from '../../sql/portable/index.ts'
-import type { ObservedRequest } from '../inspection/failure-log.ts'
+import type { ObservedRequest } from '../request-log/failure-log.ts'
 
 const DEVICE_ID = /^[0-9a-f]{32}$/
 

@@ -1,8 +1,8 @@
 /** Nonces: who sees a signed login on its way cannot use it again, not even at another node at the same time. */
 import { generateKeyPair } from 'jose'
 import { expect, test } from 'vitest'
+import { WalletLogin } from '../../../src/auth/login/wallet-login.ts'
 import type { SystemStatement } from '../../../src/auth/system-database.ts'
-import { WalletLogin } from '../../../src/auth/users/login.ts'
 import { ethereumWallet } from '../../wallets.ts'
 
 const SIGNING_KEY = { id: 'gw-1', sign: (await generateKeyPair('RS256')).privateKey }

@@ -1,7 +1,7 @@
 /** Refresh tokens that have ended give no more access. */
 import { hash } from 'node:crypto'
 import { expect, test } from 'vitest'
-import { WalletLogin } from '../../../src/auth/users/login.ts'
+import { WalletLogin } from '../../../src/auth/login/wallet-login.ts'
 
 const SIGNED = 'an access token is signed'
 const INVALID = { code: 'REFRESH_TOKEN_INVALID' }

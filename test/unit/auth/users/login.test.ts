@@ -12,8 +12,8 @@ import {
   SIGNING_KEY_OVERLAP_MS,
   USED_NONCE_KEPT_MS,
 } from '../../../../src/auth/limits.ts'
+import { LoginQuota } from '../../../../src/auth/login/wallet-login.ts'
 import { issueKey } from '../../../../src/auth/statements.ts'
-import { LoginQuota } from '../../../../src/auth/users/login.ts'
 import {
   addSigningKey,
   keepSecret,

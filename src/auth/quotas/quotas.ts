@@ -26,8 +26,8 @@ import {
 } from '../../sql/index.ts'
 import { type RowCaller, VISITOR } from '../../sql/portable/index.ts'
 import type { Identity } from '../identity.ts'
+import type { Tenant } from '../tenants/tenants.ts'
 import { DailyBytes, type DailyBytesComponents } from './daily-bytes.ts'
-import type { Tenant } from './tenants.ts'
 
 /** How often the daily byte counts are saved, and the total size of wallet-claimed namespaces is recomputed. */
 const INTERVAL_MS = 1_000

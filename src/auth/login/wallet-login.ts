@@ -42,9 +42,6 @@ import { LOGIN_ADDRESSES, LOGINS_AT_ONCE, LOGINS_REGAINED_MS } from '../limits.t
 import type { EndUsers } from '../oidc/end-users.ts'
 import { addAuditEntry, BY_LOGIN, FROM_GENERATION } from '../statements.ts'
 import { loginLimits, type SystemDatabase } from '../system-database.ts'
-import { makeNonce, type NonceTimes, type ReadNonce, readNonce, timesOf } from '../wallets/nonces.ts'
-import { parseWallet, type Wallet } from '../wallets/wallet.ts'
-import { writeWalletKey } from '../wallets/wallet-keys.ts'
 import {
   confirmClaim,
   grantRights,
@@ -52,9 +49,12 @@ import {
   logOut,
   replaceWalletKey,
   reserveNamespace,
-} from './login-statements.ts'
-import type { Secrets } from './secrets.ts'
-import { issueToken, type TokenSubject } from './tokens.ts'
+} from '../users/login-statements.ts'
+import type { Secrets } from '../users/secrets.ts'
+import { issueToken, type TokenSubject } from '../users/tokens.ts'
+import { makeNonce, type NonceTimes, type ReadNonce, readNonce, timesOf } from '../wallets/nonces.ts'
+import { parseWallet, type Wallet } from '../wallets/wallet.ts'
+import { writeWalletKey } from '../wallets/wallet-keys.ts'
 
 const MESSAGE_LENGTH_MAX = 4_096
 

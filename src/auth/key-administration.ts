@@ -13,7 +13,7 @@ import {
   type Resource,
   type Right,
   reauthorized,
-} from '../../api/access/index.ts'
+} from '../api/access/index.ts'
 import {
   type ApiKey,
   type AuditEntry,
@@ -24,13 +24,14 @@ import {
   type KeyInit,
   makeApiKey,
   type RotateOptions,
-} from '../../api/index.ts'
-import { checkNamespace, countdown, DEFAULT_NAMESPACE, DebrosError, waitWithin } from '../../base/index.ts'
-import { limitsOf, principalIn } from '../../cluster/index.ts'
-import { notAuthorized } from '../errors.ts'
-import type { CatchUp } from '../freshness.ts'
-import { AUDIT_ENTRIES_SHOWN, KEY_OVERLAP_MIN_MS, KEY_OVERLAP_MS, KEYS_MAX } from '../limits.ts'
-import type { NamespaceChanges } from '../namespace-changes.ts'
+} from '../api/index.ts'
+import { checkNamespace, countdown, DEFAULT_NAMESPACE, DebrosError, waitWithin } from '../base/index.ts'
+import { limitsOf, principalIn } from '../cluster/index.ts'
+import { notAuthorized } from './errors.ts'
+import type { CatchUp } from './freshness.ts'
+import { KeyRing, type StoredKey, withoutHash } from './keys/key-ring.ts'
+import { AUDIT_ENTRIES_SHOWN, KEY_OVERLAP_MIN_MS, KEY_OVERLAP_MS, KEYS_MAX } from './limits.ts'
+import type { NamespaceChanges } from './namespace-changes.ts'
 import {
   addAuditEntry,
   auditEntriesIn,
@@ -40,16 +41,15 @@ import {
   readAuditEntries,
   revokeKey,
   rotateKey,
-} from '../statements.ts'
+} from './statements.ts'
 import {
   loginLimits,
   type SystemDatabase,
   type SystemLimits,
   type SystemStatement,
-} from '../system-database.ts'
-import type { LoginRights } from '../users/login-rights.ts'
-import type { Validity } from '../watches.ts'
-import { KeyRing, type StoredKey, withoutHash } from './key-ring.ts'
+} from './system-database.ts'
+import type { LoginRights } from './users/login-rights.ts'
+import type { Validity } from './watches.ts'
 
 interface KeyAdministrationComponents {
   readonly system: Pick<SystemDatabase, 'read'>

@@ -10,14 +10,8 @@ import type { Identity } from '../identity.ts'
 import { APP_TEXT_LENGTH_MAX, APPS_MAX } from '../limits.ts'
 import { NOW } from '../statements.ts'
 import type { SystemDatabase, SystemStatement } from '../system-database.ts'
+import { APPS_SCHEMA } from '../users/login-statements.ts'
 
-export const APPS_SCHEMA = {
-  sql: `CREATE TABLE IF NOT EXISTS apps (
-    namespace TEXT, app TEXT, app_name TEXT NOT NULL, public_key TEXT NOT NULL, created INTEGER NOT NULL,
-    PRIMARY KEY (namespace, app)
-  ) STRICT, WITHOUT ROWID`,
-  named: {},
-}
 const COLUMNS = 'app, namespace, app_name, public_key, created'
 
 interface AppsComponents {

@@ -1,0 +1,4 @@
+export interface TopicName {
+  readonly namespace: string
+  readonly topic: string
+}
