@@ -217,8 +217,6 @@ export interface CheckupFindings {
   readonly answerMs: number
   /** Why the last automatic backup failed. '' or missing: no known failure. */
   readonly backupFailure?: string
-  /** Time of the newest automatic backup, in milliseconds since the epoch. 0 or missing: none is known. */
-  readonly backupMs?: number
   /** The state of automatic backups. Missing or empty: the member makes none. */
   readonly backups?: readonly BackupState[]
   /** The member's archive for point-in-time recovery. Missing: it has no archive. */
@@ -244,8 +242,6 @@ export interface CheckupFindings {
    * entry is `<namespace> <wallet>`.
    */
   readonly claimedByWallets?: readonly string[]
-  /** Namespaces whose row-level security can be bypassed by restricted callers at the current feature level. */
-  readonly unsafeRules?: readonly string[]
   /** Namespaces with a rule that no longer compiles. */
   readonly brokenRules?: readonly string[]
   /** Namespaces in which a view, trigger, rule or search index relies on a rowid that a rebuild would renumber. */
@@ -254,7 +250,7 @@ export interface CheckupFindings {
   readonly unenforcedKeys?: readonly string[]
   /** Namespaces with a foreign key that is violated, or cannot be checked. Only the leader looks for them. */
   readonly orphanedRows?: readonly string[]
-  /** The data directory's disk space. Undefined for an in-memory node, and on older versions. */
+  /** The data directory's disk space. Undefined for an in-memory node. */
   readonly disk?: DiskSpace | undefined
   /** Problems of deployed apps. Each begins with the namespace. */
   readonly appProblems?: readonly string[]

@@ -102,25 +102,25 @@ export interface DataDir {
 
 /** A data directory in memory. Pass the same object to the next node to restart with its data. */
 export class MemoryDataDir {
-  /** @internal @deprecated */
+  /** @internal */
   readonly disk = new MemoryDisk()
-  /** @internal @deprecated */
+  /** @internal */
   readonly snapshots = new MemorySnapshotDisk()
-  /** @internal @deprecated */
+  /** @internal */
   readonly kv = new MemoryKvDatabase()
-  /** @internal @deprecated */
+  /** @internal */
   identity: PeerIdentity | undefined
-  /** @internal @deprecated */
+  /** @internal */
   applied: LogPosition | undefined
-  /** @internal @deprecated */
+  /** @internal */
   seenNodes: string | undefined
-  /** @internal @deprecated */
+  /** @internal */
   requestAges: string | undefined
-  /** @internal @deprecated */
+  /** @internal */
   olderSettings: string | undefined
-  /** @internal @deprecated */
+  /** @internal */
   clusterSecret: string | undefined
-  /** @internal @deprecated The disk latency to report, in milliseconds. Used by tests. */
+  /** @internal The disk latency to report, in milliseconds. Used by tests. */
   diskMs = 0
 }
 

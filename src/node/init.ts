@@ -90,7 +90,7 @@ export interface NodeInit extends Partial<Omit<Settings, 'dataDir' | 'raft' | 'r
   /** The namespace of that gateway, which no wallet may claim. */
   readonly gatewayNamespace?: string | undefined
   /**
-   * @internal @deprecated I/O workers that accept client connections for the servers. For `threads`, see the
+   * @internal I/O workers that accept client connections for the servers. For `threads`, see the
    * `http.threads` setting. @default none
    */
   readonly ioWorkers?: { readonly open: OpenIoWorker; readonly threads: number | undefined }

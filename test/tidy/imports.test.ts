@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { circularInterfaces, findCycle, importViolations, roomOf, runtimeArrows } from './imports.ts'
+import { arrowsOf, findCycle, importViolations, roomOf } from './imports.ts'
 import { folderOf, importsOf, sourceFiles } from './sources.ts'
 
 const imports = sourceFiles().flatMap(importsOf)
@@ -10,20 +10,16 @@ describe('this tree', () => {
     expect(importViolations(imports)).toEqual([])
   })
 
-  test('imports - folders do not load each other in a circle', () => {
-    expect(findCycle(runtimeArrows(imports, folderOf))).toBeUndefined()
+  test('imports - folders do not import each other in a circle', () => {
+    expect(findCycle(arrowsOf(imports, folderOf))).toBeUndefined()
   })
 
-  test('imports - subfolders do not load each other in a circle', () => {
-    expect(findCycle(runtimeArrows(imports, roomOf))).toBeUndefined()
+  test('imports - subfolders do not import each other in a circle', () => {
+    expect(findCycle(arrowsOf(imports, roomOf))).toBeUndefined()
   })
 
-  test('imports - files do not load each other in a circle', () => {
-    expect(findCycle(runtimeArrows(imports, (path) => path))).toBeUndefined()
-  })
-
-  test('imports - interfaces do not import what implements them, not even its types', () => {
-    expect(circularInterfaces(imports)).toEqual([])
+  test('imports - files do not import each other in a circle', () => {
+    expect(findCycle(arrowsOf(imports, (path) => path))).toBeUndefined()
   })
 })
 
@@ -74,23 +70,14 @@ describe('the checks themselves', () => {
     expect(violations(path, text)).toEqual([])
   })
 
-  test('imports - an interface in a circle of types is found', () => {
-    const found = [
-      ...importsOf({ path: 'src/a/types.ts', text: "import type { B } from './b.ts'" }),
-      ...importsOf({ path: 'src/a/b.ts', text: "import type { C } from './c.ts'" }),
-      ...importsOf({ path: 'src/a/c.ts', text: "import type { A } from './types.ts'" }),
-    ]
-    expect(circularInterfaces(found)).toEqual(['src/a/types.ts'])
-    expect(circularInterfaces(found.slice(0, 2))).toEqual([])
-  })
-
-  test('imports - a circle is found, and only if it is loaded', () => {
+  test('imports - a circle is found, also if one import is of a type', () => {
     const circle = (word: string) => [
       ...importsOf({ path: 'src/a/x.ts', text: "import { b } from '../b/index.ts'" }),
       ...importsOf({ path: 'src/b/index.ts', text: "import { c } from '../c/index.ts'" }),
       ...importsOf({ path: 'src/c/index.ts', text: `${word} { a } from '../a/index.ts'` }),
     ]
-    expect(findCycle(runtimeArrows(circle('import'), folderOf))).toEqual(['a', 'b', 'c', 'a'])
-    expect(findCycle(runtimeArrows(circle('import type'), folderOf))).toBeUndefined()
+    expect(findCycle(arrowsOf(circle('import'), folderOf))).toEqual(['a', 'b', 'c', 'a'])
+    expect(findCycle(arrowsOf(circle('import type'), folderOf))).toEqual(['a', 'b', 'c', 'a'])
+    expect(findCycle(arrowsOf(circle('import').slice(1), folderOf))).toBeUndefined()
   })
 })

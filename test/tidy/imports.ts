@@ -153,29 +153,8 @@ export function findCycle(arrows: ReadonlyMap<string, ReadonlySet<string>>): str
   return undefined
 }
 
-/** The modules loaded when the program runs, as arrows between the places that `placeOf` assigns to files. */
-export function runtimeArrows(
-  imports: readonly Import[],
-  placeOf: (path: string) => string,
-): ReadonlyMap<string, ReadonlySet<string>> {
-  return arrowsOf(
-    imports.filter(({ isType }) => !isType),
-    placeOf,
-  )
-}
-
-/** Interfaces that import, directly or indirectly, a module that imports them, such as their implementation. */
-export function circularInterfaces(imports: readonly Import[]): string[] {
-  const arrows = arrowsOf(imports, (path) => path)
-  const isInterface = (path: string) => path.endsWith('/types.ts') || path.startsWith('src/api/')
-  return [...arrows.keys()].filter(isInterface).filter((path) => {
-    const reached = new Set(arrows.get(path))
-    for (const place of reached) for (const next of arrows.get(place) ?? []) reached.add(next)
-    return reached.has(path)
-  })
-}
-
-function arrowsOf(
+/** The imports, types included, as arrows between the places that `placeOf` assigns to files. */
+export function arrowsOf(
   imports: readonly Import[],
   placeOf: (path: string) => string,
 ): ReadonlyMap<string, ReadonlySet<string>> {
