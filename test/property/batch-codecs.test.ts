@@ -1,4 +1,5 @@
 /** Plans, outcomes and descriptions of batches survive their codecs, on the way through the log and between nodes. */
+
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
@@ -8,7 +9,6 @@ import {
   sqlResultFromWire,
   sqlResultToWire,
 } from '../../src/api/index.ts'
-import { BATCH_LEVEL, FAILURES_LEVEL } from '../../src/base/index.ts'
 import { batchOutcomeOf, descriptionOf, packDescription, packOutcome } from '../../src/sql/batches/outcome.ts'
 import { batchRequest, commitRequest, planOf, SESSION_SETTINGS } from '../../src/sql/batches/plan.ts'
 import { decodeResults, ResultEncoder } from '../../src/sql/engine/result-codec.ts'
@@ -16,6 +16,7 @@ import { NEW_SESSION } from '../../src/sql/portable/index.ts'
 import { BatchRow, SqlResult } from '../../src/wire/index.ts'
 import { AppliedSteps } from '../../src/wire/steps/index.ts'
 import { runs } from '../runs.ts'
+import { atLevel5 } from '../unit/sql/batches/level-5.ts'
 
 const STATEMENT = { sql: 'SELECT 1', positional: [], named: {} }
 const OPTIONS = { numRuns: runs(200) }
@@ -24,15 +25,12 @@ const optional = (arbitrary) => fc.option(arbitrary, { nil: undefined })
 const kind = (name, fields = {}) => fc.record({ kind: fc.constant(name), ...fields })
 const text = fc.string({ unit: 'grapheme' })
 const int64 = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n })
-const level = fc.constantFrom(BATCH_LEVEL, FAILURES_LEVEL)
+const encoding = fc.constantFrom(atLevel5, (request) => request)
 const state = fc.record({
   lastInsertId: int64,
   changes: int64,
   totalChanges: int64,
-  settings: fc.dictionary(
-    fc.constantFrom(...[...SESSION_SETTINGS.keys()].filter((name) => name !== 'lost_temporary')),
-    fc.constantFrom(0, 1),
-  ),
+  settings: fc.dictionary(fc.constantFrom(...SESSION_SETTINGS.keys()), fc.constantFrom(0, 1)),
 })
 const { condition } = fc.letrec((tie) => ({
   condition: fc.oneof(
@@ -80,10 +78,9 @@ function rememberedAndForwarded(packed) {
 describe('batches', () => {
   it('keep their conditions and their state', () => {
     const steps = fc.array(fc.record({ condition: optional(condition), wantsRows: fc.boolean() }))
-    const property = fc.property(steps, state, level, (steps, state, level) => {
-      const { batch } = batchRequest(
-        { steps: steps.map((step) => ({ ...STATEMENT, ...step })), state },
-        level,
+    const property = fc.property(steps, state, encoding, (steps, state, encoded) => {
+      const { batch } = encoded(
+        batchRequest({ steps: steps.map((step) => ({ ...STATEMENT, ...step })), state }),
       )
       const plan = planOf(batch)
       expect(plan.state).toEqual(state)
@@ -98,9 +95,9 @@ describe('batches', () => {
       salt: text,
       records: fc.array(fc.tuple(fc.maxSafeNat(), text)),
     })
-    const property = fc.property(replay, state, level, (replay, state, level) => {
+    const property = fc.property(replay, state, encoding, (replay, state, encoded) => {
       const steps = replay.records.map((record) => ({ ...STATEMENT, record }))
-      expect(planOf(commitRequest({ ...replay, state, steps }, level).batch).replay).toEqual(replay)
+      expect(planOf(encoded(commitRequest({ ...replay, state, steps })).batch).replay).toEqual(replay)
     })
     fc.assert(property, OPTIONS)
   })

@@ -119,12 +119,12 @@ export class Batches implements GuardedBatches {
   }
 
   describe: GuardedBatches['describe'] = async ({ sql, transaction }, options) => {
-    const { database, featureLevel } = this.#components
+    const { database } = this.#components
     const caller = database.authorizeBatch([{ sql }], options)
     const limits = limitsOf(options)
     if (transaction !== undefined && hasDraft(transaction))
       return decodeDescription(await this.#send({ transaction, describe: sql }, caller, limits))
-    const read = { ...describeRequest(sql, featureLevel.inForce), mode: 'query' } as const
+    const read = { ...describeRequest(sql), mode: 'query' } as const
     return (
       abortOf(transaction) ?? descriptionOf(await database.runBatch(read, caller, freshRequestId(), limits))
     )

@@ -17,9 +17,7 @@ type RunArguments = Parameters<GuardedBatches['run']>
 export class LoneSelects {
   readonly #components: BackendComponents
   /** All new streams of a gateway share one state. */
-  #last:
-    | { readonly state: SessionState; readonly level: number; readonly plan: BatchRequest['batch'] }
-    | undefined
+  #last: { readonly state: SessionState; readonly plan: BatchRequest['batch'] } | undefined
 
   constructor(components: BackendComponents) {
     this.#components = components
@@ -42,12 +40,11 @@ export class LoneSelects {
   }
 
   async #read(step: BatchStep, state: SessionState, caller: BatchCaller, options: RunArguments[1]) {
-    const { database, featureLevel } = this.#components
-    const level = featureLevel.inForce
-    if (this.#last?.state !== state || this.#last.level !== level) {
-      const { batch: plan } = batchRequest({ steps: [], state: withoutMarks(state) }, level)
-      if (typeof plan !== 'string') localPlans.add(plan)
-      this.#last = { state, level, plan }
+    const { database } = this.#components
+    if (this.#last?.state !== state) {
+      const { batch: plan } = batchRequest({ steps: [], state: withoutMarks(state) })
+      localPlans.add(plan)
+      this.#last = { state, plan }
     }
     const request = { statements: [step], batch: this.#last.plan, mode: 'query' } as const
     try {

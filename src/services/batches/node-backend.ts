@@ -3,13 +3,7 @@
 import { type Authorization, ownerName, reauthorized } from '../../api/access/index.ts'
 import type { Identity, Quotas } from '../../auth/index.ts'
 import { DebrosError } from '../../base/index.ts'
-import {
-  authorizationOf,
-  type FeatureLevel,
-  freshRequestId,
-  systemClock,
-  type WriteLeases,
-} from '../../cluster/index.ts'
+import { authorizationOf, freshRequestId, systemClock, type WriteLeases } from '../../cluster/index.ts'
 import {
   batchOutcomeOf,
   batchRequest,
@@ -25,7 +19,6 @@ import type { BatchBackend, RunningCall } from './backend.ts'
 export interface BackendComponents {
   readonly database: Pick<SqlService, 'authorizeBatch' | 'runBatch' | 'readIndex'>
   readonly identity: Pick<Identity, 'logins' | 'recheck' | 'settling' | 'tenants'>
-  readonly featureLevel: FeatureLevel
   readonly writeLeases: WriteLeases
   readonly sql: SqlMachine
   readonly quotas: Quotas
@@ -38,16 +31,16 @@ export function readingDraft({ principal, right, namespace }: SqlCaller): Author
 }
 
 export function nodeBackend(components: BackendComponents): BatchBackend {
-  const { database, identity, featureLevel, writeLeases, sql, quotas, timeLimits } = components
+  const { database, identity, writeLeases, sql, quotas, timeLimits } = components
   const run = async (mode: 'request' | 'query', batch: SqlBatch, call: RunningCall, requestId: string) => {
-    const request = { ...batchRequest(batch, featureLevel.inForce, call.client), mode }
+    const request = { ...batchRequest(batch, call.client), mode }
     return batchOutcomeOf(await database.runBatch(request, call, requestId, call.left()), batch)
   }
   /** Applies the client's marks outside the log, on a node that has caught up. An empty entry tells whether they last. */
   const withMarks = async (state: SessionState, call: RunningCall): Promise<SessionState> => {
     if (sql.pragmaMarks.of(call.client).length === 0) return state
     const batch = { steps: [], state }
-    const request = { ...batchRequest(batch, featureLevel.inForce, call.client), mode: 'request' } as const
+    const request = { ...batchRequest(batch, call.client), mode: 'request' } as const
     const results = await database.runBatch(request, call, freshRequestId(), call.left())
     // Going on without the marks would cascade deletes.
     if (results[0]?.kind === 'error') throw new DebrosError('SQL_REFUSED', results[0].message)

@@ -11,14 +11,13 @@ import { ByteWriter } from '../bytes/byte-writer.ts'
 import { readParameter, writeParameter } from '../bytes/packed-statement.ts'
 import { errorResult } from '../errors.ts'
 import { noteUnusedTable } from '../pages/shared-memory.ts'
-import {
-  parseDescription,
-  type ResultColumn,
-  type SqlBatch,
-  type StatementDescription,
-  type StepError,
-  type StepResult,
-  type TypedValue,
+import type {
+  ResultColumn,
+  SqlBatch,
+  StatementDescription,
+  StepError,
+  StepResult,
+  TypedValue,
 } from '../portable/index.ts'
 import type { AnySqlResult, SqlErrorResult, SqlResult } from '../types.ts'
 import { decodeLegacyOutcome } from './legacy/batch-format.ts'
@@ -87,6 +86,7 @@ export function withoutCode({ message, details }: StepError): SqlErrorResult {
  */
 export function batchOutcomeOf(all: readonly SqlResult[], { steps, state }: SqlBatch): AppliedBatch {
   const [first] = all as readonly AnySqlResult[]
+  // A retry can get the outcome that was remembered at feature level 5.
   if (first?.kind === 'rows') return decodeLegacyOutcome(first.values[0]?.[0] as Uint8Array, all[1])
   if (first?.kind !== 'batch') return { results: Array(steps.length).fill(errorOf(all[0])), state }
   if ('applied' in first) return first.applied as AppliedBatch // see `localOutcome`
@@ -107,7 +107,6 @@ export function leftOpen([first]: readonly AnySqlResult[]): boolean {
 /** Decodes the results of a `describeRequest`. */
 export function descriptionOf(all: readonly SqlResult[]): StatementDescription | StepError {
   const [first] = all as readonly AnySqlResult[]
-  if (first?.kind === 'rows') return parseDescription(first.values[0]?.[0] as string) // see `legacyRow`
   if (first?.kind !== 'batch') return errorOf(all[0])
   const { description, results } = AppliedSteps.decode(first.outcome)
   if (description === undefined) return errorOf(all[1], results[0]?.errorCode)

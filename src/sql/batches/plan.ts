@@ -3,17 +3,16 @@
  * holds the statements, and a "plan" with everything else, such as session state and step conditions. Only this module
  * creates plans, and replicas trust them.
  *
- * A plan's encoding is fixed by the feature level at its creation, and determines the encoding of the batch's outcome
- * and result digests. So even if the level is raised while the batch is in flight, the sender can still decode the
- * results, and an open transaction can still commit.
+ * Old entries can hold a plan in the encoding of feature level 5, which then also determines the encoding of the batch's
+ * outcome and result digests.
  */
 
-import { DebrosError, FAILURES_LEVEL } from '../../base/index.ts'
+import { DebrosError } from '../../base/index.ts'
 import { type BatchCondition, type BatchState, StepsPlan } from '../../wire/steps/index.ts'
 import { CONDITION_DEPTH_MAX } from '../limits.ts'
 import { NEW_SESSION, type SessionState, type SqlBatch, type StepCondition } from '../portable/index.ts'
 import type { EncodedPlan, SqlCommand, SqlStatement } from '../types.ts'
-import { decodeLegacyPlan, encodeLegacyPlan } from './legacy/batch-format.ts'
+import { decodeLegacyPlan } from './legacy/batch-format.ts'
 import type { BatchPlan, RecordedTransaction } from './types.ts'
 
 /**
@@ -48,18 +47,15 @@ const WITHOUT_PRAGMA = new Set([
 
 export interface BatchRequest {
   readonly statements: readonly SqlStatement[]
-  readonly batch: EncodedPlan
+  readonly batch: Uint8Array
 }
 
-/**
- * Encodes a batch as a request. The cluster must have reached `featureLevel`, unless the request stays on this node.
- * Throws `REQUEST_INVALID`.
- */
-export function batchRequest(batch: SqlBatch, featureLevel: number, client?: string): BatchRequest {
-  return requestOf(batch.steps, { ...checkedPlan(batch), client }, featureLevel)
+/** Encodes a batch as a request. Throws `REQUEST_INVALID`. */
+export function batchRequest(batch: SqlBatch, client?: string): BatchRequest {
+  return requestOf(batch.steps, { ...checkedPlan(batch), client })
 }
 
-/** The request that sets or removes a client's mark. Needs feature level 7. */
+/** The request that sets or removes a client's mark. */
 export function markRequest(client: string, setting: string, isMarked: boolean): BatchRequest {
   const state = { ...NEW_SESSION, settings: { [setting]: Number(isMarked) } }
   return { statements: [], batch: encodePlan({ state, client, marks: setting }) }
@@ -78,28 +74,22 @@ export function checkedPlan({ steps, state }: SqlBatch): BatchPlan {
 }
 
 /**
- * Builds the request that replays and commits a transaction recorded at `featureLevel`. Its outcome holds only the
- * result of the final, committing step.
+ * Builds the request that replays and commits a recorded transaction. Its outcome holds only the result of the final,
+ * committing step.
  */
-export function commitRequest({ state, seed, salt, steps }: RecordedTransaction, featureLevel: number) {
+export function commitRequest({ state, seed, salt, steps }: RecordedTransaction): BatchRequest {
   const replay = { seed, salt, records: steps.map(({ record }) => record) }
-  return requestOf(steps, { state, replay }, featureLevel)
+  return requestOf(steps, { state, replay })
 }
 
-export function describeRequest(sql: string, featureLevel: number): BatchRequest {
-  return requestOf(
-    [{ sql, positional: [], named: {} }],
-    { state: NEW_SESSION, describes: true },
-    featureLevel,
-  )
+export function describeRequest(sql: string): BatchRequest {
+  return requestOf([{ sql, positional: [], named: {} }], { state: NEW_SESSION, describes: true })
 }
 
-function requestOf(steps: readonly SqlStatement[], plan: BatchPlan, featureLevel: number): BatchRequest {
-  if (featureLevel < FAILURES_LEVEL && 'lost_temporary' in plan.state.settings)
-    throw invalid('this session belongs to a cluster with a higher feature level')
+function requestOf(steps: readonly SqlStatement[], plan: BatchPlan): BatchRequest {
   return {
     statements: steps.map(({ sql, positional, named }) => ({ sql, positional, named })),
-    batch: featureLevel < FAILURES_LEVEL ? encodeLegacyPlan(plan) : encodePlan(plan),
+    batch: encodePlan(plan),
   }
 }
 

@@ -23,8 +23,8 @@ import type { RecordedStep, RecordedTransaction } from './types.ts'
 type RecordingInit = Omit<RecordedTransaction, 'steps'> &
   Pick<StepRunnerInit, 'analyses'> &
   Partial<Omit<StepRunnerInit, 'seed'>> & {
-    /** Whether the plan uses the encoding of feature level 5, whose digests do not cover error details. */
-    readonly isLegacy: boolean
+    /** Set for a plan in the encoding of feature level 5, whose digests do not cover error details. */
+    readonly isLegacy?: boolean
     /** The memory for the rows of a draft. A commit has no such limit, because it is local. */
     readonly readMemory?: number | undefined
   }
@@ -44,7 +44,7 @@ export class Recording extends StepRunner {
   /** Throws `REQUEST_INVALID` for an invalid state. */
   constructor(session: SqliteSession, { state, seed, salt, isLegacy, readMemory, ...init }: RecordingInit) {
     checkState(state)
-    const digest = new StepDigest(isLegacy, session.connection.featureLevel >= RESULT_BUDGET_LEVEL)
+    const digest = new StepDigest(isLegacy === true, session.connection.featureLevel >= RESULT_BUDGET_LEVEL)
     super(session, state, {
       keepStatements: false,
       ...init,

@@ -2,13 +2,14 @@
  * Runs a batch for a log entry or a read. Afterwards no transaction is open, and the connection's counters are
  * unchanged.
  */
+
 import { CONFLICT, errorResult } from '../errors.ts'
 import { isMet, type StepResult } from '../portable/index.ts'
 import type { SqliteSession } from '../session/session.ts'
-import type { SqlErrorResult, SqlResult, SqlStatement } from '../types.ts'
+import type { EncodedPlan, SqlErrorResult, SqlResult, SqlStatement } from '../types.ts'
 import { encodeLegacyOutcome, legacyRow } from './legacy/batch-format.ts'
 import { localOutcome, localPlans, packDescription, packOutcome, withoutCode } from './outcome.ts'
-import { type BatchRequest, planOf } from './plan.ts'
+import { planOf } from './plan.ts'
 import { Recording } from './recording.ts'
 import { NO_ROWS, StepRunner, type StepRunnerInit } from './step-runner.ts'
 import type { AppliedBatch, BatchPlan, StepRecord } from './types.ts'
@@ -19,7 +20,7 @@ import type { AppliedBatch, BatchPlan, StepRecord } from './types.ts'
  */
 export function runBatch(
   session: SqliteSession,
-  { statements, batch }: BatchRequest,
+  { statements, batch }: { readonly statements: readonly SqlStatement[]; readonly batch: EncodedPlan },
   init: StepRunnerInit,
 ): SqlResult[] {
   const { state, steps, replay, describes } = planOf(batch)

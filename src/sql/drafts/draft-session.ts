@@ -3,7 +3,7 @@
  * draft can be rebuilt by replaying its recorded steps: on the same database version, to move it to another thread, or
  * on a newer version, to rebase it.
  */
-import { DETERMINISM_LEVEL, DebrosError, FAILURES_LEVEL, type SqlReason } from '../../base/index.ts'
+import { DebrosError, type SqlReason } from '../../base/index.ts'
 import { commitRequest, pragmasOf } from '../batches/plan.ts'
 import { Recording } from '../batches/recording.ts'
 import { onlyReads } from '../batches/step-text.ts'
@@ -103,9 +103,8 @@ export class DraftSession {
     const guard = stepsMax > 0 ? this.#session.guard : undefined
     guard?.begin({ kind: 'steps', steps: Math.floor(BUDGET_SHARE * stepsMax), countsWork, valueBytesMax })
     const { analyses } = components
-    const isLegacy = analyses.featureLevel < FAILURES_LEVEL
     const { readMemory } = components
-    this.#recording = new Recording(this.#session, { ...replay, analyses, guard, isLegacy, readMemory })
+    this.#recording = new Recording(this.#session, { ...replay, analyses, guard, readMemory })
     if (this.#limited(() => this.#recording.repeat(replay.steps))) return
     this.close()
     throw draftConflict('another transaction has changed what this one has read')
@@ -195,8 +194,7 @@ export class DraftSession {
     const { analyses } = this.#components
     const [last] = analyses.get(replay.steps.at(-1)?.sql ?? '').segments
     const hasCommitted = results.at(-1)?.kind === 'done' && last?.verb !== 'rollback'
-    const commit =
-      hasCommitted && this.#file.writtenBytes > 0 ? commitRequest(replay, analyses.featureLevel) : undefined
+    const commit = hasCommitted && this.#file.writtenBytes > 0 ? commitRequest(replay) : undefined
     if (commit && usedBytes(this.#file) > this.#databaseBytesMax)
       throw new DebrosError('LIMIT_EXCEEDED', DATABASE_FULL, undone('database-full'))
     return { results, state, isOpen: false, commit }
@@ -234,9 +232,8 @@ export class DraftSession {
   }
 }
 
-function warmKeyOf({ warm, analyses }: DraftComponents, { schemaKey, replay, limits }: DraftSessionInit) {
-  // Older builds of SQLite do not tell when a statement depends on the connection's caches.
-  if (!warm || !schemaKey || analyses.featureLevel < DETERMINISM_LEVEL) return undefined
+function warmKeyOf({ warm }: DraftComponents, { schemaKey, replay, limits }: DraftSessionInit) {
+  if (!warm || !schemaKey) return undefined
   const { settings } = replay.state
   if (pragmasOf(replay.state).length > 0 || settings.legacy_renames === 1) return undefined
   return `${schemaKey} ${JSON.stringify([settings, limits])}`

@@ -127,10 +127,7 @@ export class Judge implements Disposable {
     if (as === 'draft') return await this.#draft(request)
     if (as === 'offline') return this.#offline(request)
     if (as === 'batch')
-      return this.#apply(
-        request,
-        batchRequest({ steps: statements, state: this.#sessionOf(request) }, NEWEST_LEVEL),
-      )
+      return this.#apply(request, batchRequest({ steps: statements, state: this.#sessionOf(request) }))
     return this.#apply(request, { statements, transaction })
   }
 

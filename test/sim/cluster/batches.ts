@@ -96,7 +96,7 @@ class SimBackend implements BatchBackend {
   }
 
   run: BatchBackend['run'] = async (batch, call, id) => {
-    const request = batchRequest(batch, NEWEST_LEVEL)
+    const request = batchRequest(batch)
     if (onlyReads(batch.steps)) {
       await this.readIndex(call.namespace, call.left())
       return batchOutcomeOf(await this.#sql.query(call.namespace, request.statements, request), batch)

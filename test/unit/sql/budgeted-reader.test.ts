@@ -1,6 +1,6 @@
 /** The reader of an I/O worker and the main thread's feed, without the messages between them. */
 import { afterAll, expect, it, onTestFinished, vi } from 'vitest'
-import { Counters, NEWEST_LEVEL } from '../../../src/base/index.ts'
+import { Counters } from '../../../src/base/index.ts'
 import { WorkerReads } from '../../../src/server/workers/bridge/reads.ts'
 import { PublishedState } from '../../../src/sql/engine/publication.ts'
 import { batchRequest, type SqlApplyItem, SqlEngine } from '../../../src/sql/index.ts'
@@ -200,7 +200,7 @@ it('gives up on a batch with large results', () => {
   const batch = (...sql: string[]) =>
     reader.query({
       namespace: NAMESPACE,
-      ...batchRequest({ steps: statementsOf(sql), state: NEW_SESSION }, NEWEST_LEVEL),
+      ...batchRequest({ steps: statementsOf(sql), state: NEW_SESSION }),
     })
   reader.move(feed.next(), () => {
     expect(batch('SELECT filling FROM t')).toBeDefined()

@@ -5,6 +5,7 @@ import { HeldResults } from '../../../src/sql/engine/held-results.ts'
 import { batchRequest } from '../../../src/sql/index.ts'
 import { SQL_MESSAGE_LENGTH_MAX } from '../../../src/sql/limits.ts'
 import { NEW_SESSION } from '../../../src/sql/portable/index.ts'
+import { atLevel5 } from './batches/level-5.ts'
 import { OLD_ENTRIES, replay } from './oversized-entries.ts'
 import { NAMESPACE, resultsOf, statementsOf, TestEngine, tag } from './support.ts'
 
@@ -109,7 +110,8 @@ describe('entries of level 7', () => {
   test('have the effects and stored outcomes that they had in 0.4.0', () => {
     const db = new TestEngine()
     db.engine.useFeatureLevel(7)
-    expect(replay(db, batchRequest, NEW_SESSION)).toBe(OLD_ENTRIES.digest)
+    const requestAt = (batch, level) => (level === 5 ? atLevel5(batchRequest(batch)) : batchRequest(batch))
+    expect(replay(db, requestAt, NEW_SESSION)).toBe(OLD_ENTRIES.digest)
   })
 
   test('do not hold all their messages', () => {
@@ -155,7 +157,7 @@ describe("a node's own memory", () => {
   })
 
   test('a request that has failed in part is reported neither as applied nor as failed', () => {
-    const batch = batchRequest({ steps: statementsOf(['DROP TABLE missing', LARGE]), state: NEW_SESSION }, 8)
+    const batch = batchRequest({ steps: statementsOf(['DROP TABLE missing', LARGE]), state: NEW_SESSION })
     const outcomes = [
       ...applyAll([[LARGE, 'DELETE FROM missing'], Array(5_000).fill('DELETE FROM missing')], { memory: 0 }),
       ...applyAll([[]], { memory: 0, ...batch }),
@@ -165,7 +167,7 @@ describe("a node's own memory", () => {
   })
 
   test('nor is a batch that left its transaction open', () => {
-    const batch = batchRequest({ steps: statementsOf(['BEGIN', LARGE]), state: NEW_SESSION }, 8)
+    const batch = batchRequest({ steps: statementsOf(['BEGIN', LARGE]), state: NEW_SESSION })
     expect(applyAll([[]], { memory: 0, ...batch })).toMatchObject([{ tooLarge: 'unknown' }])
   })
 

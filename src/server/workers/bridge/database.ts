@@ -25,7 +25,7 @@ import {
   type StatementInput,
   toStatements,
 } from '../../../api/index.ts'
-import { checkNamespace, DEFAULT_NAMESPACE, NEWEST_LEVEL } from '../../../base/index.ts'
+import { checkNamespace, DEFAULT_NAMESPACE } from '../../../base/index.ts'
 import {
   type BudgetedRead,
   batchOutcomeOf,
@@ -98,7 +98,7 @@ export class WorkerDatabase {
       return await use('batches', 'run', [batch], options)
     const beganMs = performance.now()
     const linearizable = { ...options, level: 'linearizable' } as const
-    const request = batchRequest(batch, NEWEST_LEVEL)
+    const request = batchRequest(batch)
     const { results, isCounted } = await this.#attempt('request', request, linearizable)
     const outcome = results && batchOutcomeOf(results, batch)
     if (outcome !== undefined && outcome.openAt === undefined) return outcome

@@ -13,11 +13,6 @@ import type { AppliedBatch, BatchPlan } from '../types.ts'
 
 const writer = new ByteWriter()
 
-export function encodeLegacyPlan({ state, ...rest }: BatchPlan): string {
-  const counters = `${state.lastInsertId} ${state.changes} ${state.totalChanges}`
-  return JSON.stringify({ counters, settings: { ...state.settings }, ...rest })
-}
-
 export function decodeLegacyPlan(json: string): BatchPlan {
   const { counters, settings, ...rest } = JSON.parse(json)
   const [lastInsertId, changes, totalChanges] = counters.split(' ').map(BigInt)

@@ -1,6 +1,5 @@
 /** The marks of clients that have left foreign keys off, as replicated state. */
 import { expect, test } from 'vitest'
-import { NEWEST_LEVEL } from '../../../../src/base/index.ts'
 import { batchRequest, markRequest } from '../../../../src/sql/batches/plan.ts'
 import { NEW_SESSION } from '../../../../src/sql/portable/index.ts'
 import { restoreInto, resultsOf, TIME_MS } from '../support.ts'
@@ -8,7 +7,7 @@ import { BatchEngine, batchOf, brief } from './support.ts'
 
 const stateOf = (keeps) => ({ ...NEW_SESSION, settings: { foreign_keys: 1, keeps_children: keeps } })
 const remove = (id, client = 'ann') =>
-  batchRequest(batchOf([`DELETE FROM p WHERE id = ${id}`], stateOf(0)), NEWEST_LEVEL, client)
+  batchRequest(batchOf([`DELETE FROM p WHERE id = ${id}`], stateOf(0)), client)
 const children = (db) => db.rows('SELECT p FROM c').join()
 
 function family() {

@@ -1,5 +1,4 @@
 import { expect, test, vi } from 'vitest'
-import { NEWEST_LEVEL } from '../../../../src/base/index.ts'
 import { batchOutcomeOf } from '../../../../src/sql/batches/outcome.ts'
 import { commitRequest } from '../../../../src/sql/batches/plan.ts'
 import { Recording } from '../../../../src/sql/batches/recording.ts'
@@ -23,11 +22,11 @@ function commit(texts: readonly string[], ...meanwhile: string[]) {
   session.vfs.begin(0, 'write')
   for (const sql of SCHEMA) session.connection.run(sql)
   const start = { state: WITH_KEYS, seed: 7, salt: 'salt' }
-  const recording = new Recording(session, { ...start, analyses: new AnalysisCache(), isLegacy: false })
+  const recording = new Recording(session, { ...start, analyses: new AnalysisCache() })
   const results = ['BEGIN', ...texts, 'COMMIT'].map((sql, i) => recording.run(stmt(sql), 1000 * i))
   const db = new BatchEngine()
   db.execute(...SCHEMA, ...meanwhile)
-  const [outcome] = db.engine.apply([db.item(commitRequest(recording.replay, NEWEST_LEVEL))])
+  const [outcome] = db.engine.apply([db.item(commitRequest(recording.replay))])
   const committed = batchOutcomeOf(resultsOf(outcome), batchOf(['COMMIT'], WITH_KEYS))
   return { db, recording, seen: brief({ results }), committed }
 }

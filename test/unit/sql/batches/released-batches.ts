@@ -1,6 +1,6 @@
 /**
- * Batches at feature level 5, and the bytes that they leave. `test/fixtures/batches-0.2.0.json` is what this returns for
- * the compiled `src` of version 0.2.0:
+ * Writes `test/fixtures/batches-0.2.0.json`: batches at feature level 5, and the bytes that they leave. It needs the
+ * compiled `src` of version 0.2.0, because today's code only replays such batches:
  *
  *    node test/unit/sql/batches/released-batches.ts ../0.2.0/dist/build-… > test/fixtures/batches-0.2.0.json
  */
@@ -26,7 +26,7 @@ const step = (sql, rest = {}) => ({ sql, positional: [], named: {}, ...rest })
 const base64 = (bytes) => Buffer.from(bytes).toString('base64')
 
 /** `load`: imports a module of `src/sql`. */
-export async function recordBatches(load) {
+async function recordBatches(load) {
   const sql = Object.assign({}, ...(await Promise.all(MODULES.map(load))))
   const binary = sql.compileByLevel()(LEVEL)
   const engine = new sql.SqlEngine({ binary }, {})

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test, vi } from 'vitest'
 import { NEWEST_LEVEL } from '../../../../src/base/index.ts'
 import { batchOutcomeOf, descriptionOf } from '../../../../src/sql/batches/outcome.ts'
-import { describeRequest } from '../../../../src/sql/batches/plan.ts'
+import { batchRequest, describeRequest } from '../../../../src/sql/batches/plan.ts'
 import { onlyReads } from '../../../../src/sql/batches/step-text.ts'
 import { decodeSqlParts } from '../../../../src/sql/engine/request-codec.ts'
 import { SharedTransaction } from '../../../../src/sql/engine/shared-transaction.ts'
@@ -10,7 +10,7 @@ import { NEW_SESSION, type StepCondition } from '../../../../src/sql/portable/in
 import { SqliteSession } from '../../../../src/sql/session/session.ts'
 import { ANNA, rule } from '../rules-support.ts'
 import { NAMESPACE, resultsOf, stmt, TIME_MS, tag, write } from '../support.ts'
-import { atomically, BatchEngine, batchOf, batchRequest, brief, WITH_KEYS } from './support.ts'
+import { atomically, BatchEngine, batchOf, brief, WITH_KEYS } from './support.ts'
 
 const SCHEMA = [
   'CREATE TABLE t (id INTEGER PRIMARY KEY, v VarChar(9) UNIQUE)',
@@ -93,7 +93,7 @@ describe('steps', () => {
 
   test('describe changes nothing', () => {
     const described = (sql: string) => {
-      const { statements, batch } = describeRequest(sql, NEWEST_LEVEL)
+      const { statements, batch } = describeRequest(sql)
       return descriptionOf(db.engine.query(NAMESPACE, statements, { batch }))
     }
     expect(described('SELECT v, ?, :b AS b FROM t')).toMatchObject({

@@ -1,15 +1,15 @@
-import { NEWEST_LEVEL } from '../../../../src/base/index.ts'
+import { BATCH_LEVEL, NEWEST_LEVEL } from '../../../../src/base/index.ts'
 import { batchOutcomeOf } from '../../../../src/sql/batches/outcome.ts'
-import { type BatchRequest, batchRequest as requestAt } from '../../../../src/sql/batches/plan.ts'
+import { type BatchRequest, batchRequest } from '../../../../src/sql/batches/plan.ts'
 import { encodeSqlEntry, type SqlCommand, SqlEntryDecoder } from '../../../../src/sql/index.ts'
 import {
   type BatchStep,
   NEW_SESSION,
   type SessionState,
-  type SqlBatch,
   type StepResult,
 } from '../../../../src/sql/portable/index.ts'
 import { NAMESPACE, resultsOf, stmt, TestEngine, TIME_MS, tag } from '../support.ts'
+import { atLevel5 } from './level-5.ts'
 
 export type Step = string | BatchStep
 type Options = Partial<SqlCommand> & { readonly state?: SessionState; readonly id?: string }
@@ -18,10 +18,6 @@ export const WITH_KEYS: SessionState = { ...NEW_SESSION, settings: { foreign_key
 
 export function batchOf(steps: readonly Step[], state = NEW_SESSION) {
   return { steps: steps.map((step) => (typeof step === 'string' ? stmt(step) : step)), state }
-}
-
-export function batchRequest(batch: SqlBatch, featureLevel = NEWEST_LEVEL): BatchRequest {
-  return requestAt(batch, featureLevel)
 }
 
 /** The code of an error, the rows, or the count. */
@@ -56,7 +52,8 @@ export class BatchEngine extends TestEngine {
 
   batch(steps: readonly Step[], options: Options = {}) {
     const batch = batchOf(steps, options.state)
-    const [outcome] = this.engine.apply([this.item(batchRequest(batch, options.featureLevel), options)])
+    const request = options.featureLevel === BATCH_LEVEL ? atLevel5(batchRequest(batch)) : batchRequest(batch)
+    const [outcome] = this.engine.apply([this.item(request, options)])
     return batchOutcomeOf(resultsOf(outcome), batch)
   }
 
