@@ -4,8 +4,7 @@
  * statement, is final. Services report on one attempt; each API that takes such ids passes their errors through here.
  */
 
-import { DebrosError } from './errors.ts'
-import { detailsOf } from './legacy/sql-messages.ts'
+import { DebrosError, detailsOf } from './errors.ts'
 import type { SqlFailure } from './sql-errors.ts'
 
 /** HTTP APIs say this in a header, because clients decide by the status whether to retry. */

@@ -30,6 +30,14 @@ const SQLITE_CODES: Readonly<Record<number, string>> = {
 
 const STATEMENT_ERRORS = new Set(['SQL_FAILED', 'SQL_ERROR', 'SQL_REFUSED'])
 
+/**
+ * Returns a SQL error's details. Errors from before feature level 6 have none, so their details are derived from the
+ * message.
+ */
+export function detailsOf(error: SqlFailure, text?: string): SqlErrorDetails {
+  return error.details ?? legacyDetails(error.message, text)
+}
+
 export type SqlCodes = Pick<DebrosError, 'sqlCode' | 'sqliteCode' | 'sqliteExtendedCode'>
 
 /** Derives the SQL code fields of an error. Returns undefined if the error is not a statement failure. */

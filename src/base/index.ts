@@ -32,6 +32,7 @@ export { embeddedFile, isSingleExecutable } from './embedded-file.ts'
 export {
   DebrosError,
   type DebrosErrorOptions,
+  detailsOf,
   errorMessage,
   failedPartOf,
   hasErrorCode,
@@ -88,7 +89,7 @@ export {
 } from './host-port.ts'
 export { exactInteger, NumberText, parseJson } from './json-exact.ts'
 export { findJsonFault, JsonFault, JsonReader, parseWrittenJson } from './json-reader.ts'
-export { detailsOf, KEPT, legacyDetails } from './legacy/sql-messages.ts'
+export { legacyDetails } from './legacy/sql-messages.ts'
 export { type Logger, PacedWarning, silentLogger } from './logger.ts'
 export {
   checkNamespace,
@@ -101,6 +102,7 @@ export { paced } from './paced.ts'
 export { createPrng, type Prng } from './prng.ts'
 export { expandEnvironment, withDefaults } from './settings.ts'
 export type { SqlErrorDetails, SqlFailure, SqlReason } from './sql-errors.ts'
+export { KEPT } from './sql-errors.ts'
 export { editDistance, HAS_OTHER_OPTIONS, suggest, warnOfUnknown } from './suggest.ts'
 export { syncDirectory, syncDirectorySync } from './sync-directory.ts'
 export { TIMING, type Timing, type TimingOption } from './timing.ts'

@@ -49,3 +49,9 @@ export interface SqlErrorDetails {
    */
   readonly keptChanges: boolean
 }
+
+/**
+ * Message suffix for a failed statement whose partial changes remain: after OR FAIL, a table's ON CONFLICT FAIL, or
+ * RAISE(FAIL) in a trigger. Clients of rqlite's API see only the message.
+ */
+export const KEPT = '; what it changed before that remains'

@@ -1,17 +1,13 @@
 /**
- * Classifies errors that have only a message. These come from nodes up to 0.2.0, from SQLite builds before feature
- * level 6, and from responses stored before that level.
+ * Classifies errors that have only a message. These come from SQLite builds before feature level 6, and from responses
+ * stored before that level.
  *
  * Replaying old log entries depends on this classification. So never change which reason a message maps to, or which
  * messages map to code 18 (SQLITE_TOOBIG).
  */
-import type { SqlErrorDetails, SqlFailure, SqlReason } from '../sql-errors.ts'
 
-/**
- * Message suffix for a failed statement whose partial changes remain: after OR FAIL, a table's ON CONFLICT FAIL, or
- * RAISE(FAIL) in a trigger. Clients of rqlite's API see only the message.
- */
-export const KEPT = '; what it changed before that remains'
+import type { SqlErrorDetails, SqlReason } from '../sql-errors.ts'
+import { KEPT } from '../sql-errors.ts'
 
 /** Maps error messages to SQLite's extended result codes. If several codes share a message, only one of them is listed. */
 const CODES: readonly (readonly [RegExp, number])[] = [
@@ -64,12 +60,4 @@ export function legacyDetails(message: string, text = ''): SqlErrorDetails {
     ...(reason && { reason }),
     keptChanges: message.endsWith(KEPT) || MAY_APPLY_IN_PART.test(text) || (text !== '' && isTypeError),
   }
-}
-
-/**
- * Returns a SQL error's details. Errors from older versions or feature levels have none, so their details are derived
- * from the message.
- */
-export function detailsOf(error: SqlFailure, text?: string): SqlErrorDetails {
-  return error.details ?? legacyDetails(error.message, text)
 }
