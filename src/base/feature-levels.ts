@@ -125,9 +125,6 @@ export const RESULT_BUDGET_LEVEL = 8
 /** The feature level that allowed harmless uses of PRAGMAs and of their names, on which migration tools rely. */
 export const HARMLESS_PRAGMAS_LEVEL = 8
 
-/** The feature level from which a deployment can have the options that `needsLevel8` lists. */
-export const APP_OPTIONS_LEVEL = 8
-
 /** Throws if this version does not support the feature level. The replica cannot continue then. */
 export function checkLevel(featureLevel: number): number {
   if (featureLevel <= NEWEST_LEVEL) return featureLevel

@@ -50,7 +50,6 @@ export { batchesFrom, type EventBatch, EventStream, type Events, eventsIn } from
 export { AttemptFailure, Failover, randomRequestId } from './failover.ts'
 export { FairScheduler, FairSlots, type Holder, SharedLimit, type Sharer } from './fair-shares.ts'
 export {
-  APP_OPTIONS_LEVEL,
   BATCH_LEVEL,
   checkLevel,
   checkRevised,

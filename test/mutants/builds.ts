@@ -34,7 +34,10 @@ export const BUILDS: readonly Bug[] = [
           ),
         ],
         caughtBy: [
-          unit('unit/cluster/upgrade/feature-level', 'the level rises once the last member is there'),
+          unit(
+            'unit/cluster/upgrade/feature-level',
+            'the level rises once the last member is there, and waiting calls go on in their order',
+          ),
         ],
       },
       {
