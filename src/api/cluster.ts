@@ -143,9 +143,9 @@ export interface ClusterService {
    * Continues without a log entry that no member can apply. Idempotent. Rejects with `SKIP_REFUSED` (not-applied) if a
    * member has applied it, or may have.
    */
-  skipEntry?(index: number, options?: SkipEntryOptions): Promise<void>
+  skipEntry(index: number, options?: SkipEntryOptions): Promise<void>
   /** Changes the cluster secret, in one log entry. All members must respond. Rejects with `SECRET_CHANGE_REFUSED`. */
-  changeSecret?(change: SecretChange): Promise<SecretChanged>
+  changeSecret(change: SecretChange): Promise<SecretChanged>
   /**
    * Takes a snapshot of this node's data and truncates its log, whatever the thresholds. Rejects with:
    * - `CALL_TIMEOUT` (unknown), after 5 minutes by default: the snapshot may still be taken;

@@ -83,9 +83,6 @@ export const SQLITE_BUILD_LEVEL = 4
 /** The feature level that added row-level security. */
 export const RESTRICTED_CALLERS_LEVEL = 4
 
-/** The feature level that added offline sync. */
-export const OFFLINE_SYNC_LEVEL = 4
-
 /** The feature level from which the request id is part of the seed for random values in SQL. */
 export const SALT_LEVEL = 4
 

@@ -32,11 +32,11 @@ export { LATE_FOREIGN_KEYS, LATE_FOREIGN_KEYS_ADVICE, SKIPPED } from './errors.t
 export {
   checkSqlSize,
   DEFAULT_SQL_LIMITS,
-  DEVICE_BATCH_MAX,
   ROW_HISTORY_LIMITS,
   SQL_STEPS_PER_MILLISECOND,
   type SqlReadLimits,
   stepsOfTexts,
+  UPLOAD_WRITES_MAX,
 } from './limits.ts'
 export { resolveCacheBytes } from './pages/cache-size.ts'
 export { emptyDatabase, withJournalMode } from './pages/database-image.ts'

@@ -72,7 +72,7 @@ export const DRAFT_WRITTEN_BYTES_MAX = 512 * 1024 * 1024
 export const CONDITION_DEPTH_MAX = 100
 
 /** The maximum number of a sync client's writes in one log entry. */
-export const DEVICE_BATCH_MAX = 500
+export const UPLOAD_WRITES_MAX = 500
 /** Sync clients that have not written for this long are evicted. The same on every replica. */
 export const DEVICE_DAYS_MAX = 180
 /**

@@ -121,9 +121,9 @@ export interface SqlCommand extends SqlWriteLimits {
    * which would repeat `randomblob(16)` values. Needs SALT_LEVEL.
    */
   readonly salt?: string | undefined
-  /** The seed with which a sync client applied this write locally, to reproduce its result. Needs OFFLINE_SYNC_LEVEL. */
+  /** The seed with which a sync client applied this write locally, to reproduce its result. */
   readonly deviceSeed?: DeviceSeed
-  /** Set if the statements are a sync client's writes, see `sync/device-writes.ts`. Needs OFFLINE_SYNC_LEVEL. */
+  /** Set if the statements are a sync client's writes, see `sync/device-writes.ts`. */
   readonly device?: DeviceUpload
   /** The batch plan. Set if the statements are the steps of a batch, see `batches/plan.ts`. Needs BATCH_LEVEL. */
   readonly batch?: EncodedPlan | undefined

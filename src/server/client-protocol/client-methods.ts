@@ -52,7 +52,6 @@ const NO_FINDINGS = {
   certificates: [],
   loginProviders: [],
   backupFailure: '',
-  backupMs: 0,
   openToWallets: [],
   claimedByWallets: [],
   brokenRules: [],

@@ -15,13 +15,13 @@ import { checkNamespace, DEFAULT_NAMESPACE, DebrosError } from '../../base/index
 import { checkRestricted, freshRequestId, type Prepared, principalIn } from '../../cluster/index.ts'
 import {
   checkSqlSize,
-  DEVICE_BATCH_MAX,
   DEVICE_SEED_BYTES,
   type DeviceProblem,
   type DeviceUpload,
   deviceAnswerOf,
   rejectedWritesOf,
   type SqlResult,
+  UPLOAD_WRITES_MAX,
 } from '../../sql/index.ts'
 import { checkParameters } from '../../sql/portable/index.ts'
 import type { ObservedRequest } from '../request-log/failure-log.ts'
@@ -75,8 +75,8 @@ export function ignoringClaims(all: DeviceWrites, ignoredClaims: readonly string
 
 function problemOf({ id, known, writes }: DeviceUpload): string | undefined {
   if (!DEVICE_ID.test(id)) return 'its id must be 32 hexadecimal digits'
-  if (writes.length === 0 || writes.length > DEVICE_BATCH_MAX) {
-    return `there must be 1 to ${DEVICE_BATCH_MAX}, not ${writes.length}`
+  if (writes.length === 0 || writes.length > UPLOAD_WRITES_MAX) {
+    return `there must be 1 to ${UPLOAD_WRITES_MAX}, not ${writes.length}`
   }
   if (!isCount(known)) return 'the last known number must be a whole number'
   for (const [i, { number, after, timeMs, seed }] of writes.entries()) {

@@ -128,7 +128,6 @@ export const handleSkipEntry = failing('order', async (context) => {
   if (!Array.isArray(lost) || lost.some((id) => typeof id !== 'string'))
     throw badRequest(`invalid JSON: ${SKIP_WANTED}`)
   const { cluster } = openNode(context.server)
-  if (cluster.skipEntry === undefined) return emptyReply(501)
   let reply = emptyReply(200)
   const onSplit = (): void => {
     reply = jsonReply({ split: true }, false)
@@ -144,7 +143,6 @@ export const handleSecret = failing('order', async (context) => {
   if ((kind !== 'rotate' && kind !== 'reset') || typeof discard !== 'boolean')
     throw badRequest(`invalid JSON: ${wanted}`)
   const { cluster } = openNode(context.server)
-  if (cluster.changeSecret === undefined) return emptyReply(501)
   return jsonReply(await cluster.changeSecret({ kind, discard }), false)
 })
 
