@@ -6,7 +6,7 @@ const IDENTITY = 'src/auth/identity.ts'
 const ENDED_KEYS_TESTS = 'unit/auth/ended-keys'
 const REVOKED_TEST =
   'ended keys - a revoked key is refused, also if another member forwards the request, and its feeds end'
-const LOGIN = 'src/auth/users/login.ts'
+const LOGIN = 'src/auth/login/wallet-login.ts'
 const REFRESH_TESTS = 'unit/auth/refresh'
 const KEY_RING = 'src/auth/keys/key-ring.ts'
 const KEY_RING_TESTS = 'unit/auth/keys/key-ring'

@@ -58,7 +58,7 @@ export class ClusterSecret {
   isGenerated = false
   #isWrong = false
   #isShared = false
-  #isStoringFetched = false
+  #isFetched = false
   #hasKeepFailed = false
 
   private constructor(components: ClusterSecretComponents, init: ClusterSecretInit) {
@@ -98,7 +98,9 @@ export class ClusterSecret {
 
   /** Whether this node has yet to get a secret from another member, and to store it. */
   get isMissing(): boolean {
-    return this.#value === undefined || this.#isStoringFetched
+    const isUnsaved =
+      this.#isFetched && this.#init.isKept && this.#stored === undefined && !this.#hasKeepFailed
+    return this.#value === undefined || isUnsaved
   }
 
   /** Every secret that this node has, the one in use first. */
@@ -265,9 +267,8 @@ export class ClusterSecret {
           .catch(() => '') // it may be down, or run a version that lacks this RPC
         if (secret === '' || this.#value !== undefined) continue
         this.#value = secret
-        this.#isStoringFetched = true
+        this.#isFetched = true
         await this.keep()
-        this.#isStoringFetched = false
         this.#components.logger.info(
           { from: member.id },
           'fetched the missing cluster secret from another member',

@@ -43,6 +43,19 @@ test('cluster secret - a member gets it from any other that has it, even if it c
   expect(secret.value).toBe('known to d')
 })
 
+test('cluster secret - a fetched one counts as missing until it is stored', async () => {
+  const dataDir = { clusterSecret: file(), replacedSecrets: file(), firstSecret: file('0'.repeat(64)) }
+  const init = { given: undefined, isKept: true, hasOthers: true }
+  const secret = await ClusterSecret.open({ dataDir, logger: silentLogger }, init)
+  secret.use(undefined, { isShared: false }) // the watch has found none, so the next must be checked first
+  const rpc = { handle: () => {}, call: async () => SecretResponse.encode({ secret: 'fetched' }) }
+  await secret.share({ rpc }, { selfId: 'a', members: () => MEMBERS, signal: new AbortController().signal })
+  expect([secret.isMissing, await dataDir.clusterSecret.read()]).toEqual([true, undefined])
+  secret.use('fetched', { isShared: false })
+  await secret.keep()
+  expect(secret.isMissing).toBe(false)
+})
+
 test.each([
   ['the first one is shared', { first: 'new' }, 'new'],
   ['a later one is not shared', { first: 'old' }, ''],
