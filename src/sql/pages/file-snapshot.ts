@@ -6,7 +6,7 @@ export interface FileSnapshot {
   /** Copies up to `target.length` bytes from `offset`. Returns the number of bytes. */
   read(target: Uint8Array, offset: number): number
   /**
-   * Returns the SHA-256 of block number `position`. A block has `FILE_BLOCK_BYTES`, padded with zeros past the
+   * Returns the SHA-256 of block number `position`. A block has {@link FILE_BLOCK_BYTES}, padded with zeros past the
    * end of the file. The result is valid until the next call.
    */
   blockHash(position: number): Uint8Array
