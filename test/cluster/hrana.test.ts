@@ -231,12 +231,20 @@ describe('hrana over HTTP', () => {
     ])
   })
 
-  test('foreign keys are on, until a stream turns them off', async () => {
-    const stream = httpStream(await serve(), await issue())
+  test('foreign keys are on, and turning them off for nothing is an error until drops are safe', async () => {
+    const older = serveThrough(async (_, run) => ({ ...(await run()), safeDrops: undefined }))
+    const [gateway, key] = [await older.started, await issue()]
+    const stream = httpStream(gateway, key)
     const [off, on] = ['PRAGMA foreign_keys=OFF', 'PRAGMA foreign_keys']
     expect(await httpStream(await serve(), await issue()).run(on, off, CLOSE)).toEqual(['1', 'ok', 'ok'])
+    expect(await stream.run(on, off, CLOSE)).toEqual(['1', 'SQL_REFUSED', 'ok'])
     expect(await stream.run(off)).toEqual(['ok'])
     expect(await stream.run(on, CLOSE)).toEqual(['0', 'ok'])
+    const { stream: open } = await openSocket(gateway, key.text)
+    const [one, two] = [open(1), open(2)]
+    const close = { type: 'close_stream' }
+    const results = await Promise.all([one(off), one(close), two(off), two(on), two(close)])
+    expect(results).toEqual(['SQL_REFUSED', 'ok', 'ok', '0', 'ok'])
   })
 
   test('an idempotency key applies each request of a pipeline once', async () => {

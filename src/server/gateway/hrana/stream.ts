@@ -38,6 +38,10 @@ const NEW_STREAM: StreamState = {
   session: Object.freeze({ ...NEW_SESSION, settings: Object.freeze({ foreign_keys: 1, strict_quotes: 1 }) }),
 }
 
+const POINTLESS_PRAGMA =
+  'PRAGMA foreign_keys=OFF has no effect on later statements, because its stream closes right after it; ' +
+  "use the client's migrate(), or upgrade the nodes"
+
 const UNUSED_LEGACY_PRAGMA =
   'PRAGMA legacy_alter_table=ON has no effect on later statements, because its stream closes right after it; ' +
   "send it together with ALTER TABLE, as in the client's migrate() or executeMultiple()"
@@ -60,6 +64,8 @@ export class Stream {
   #batches = 0
   /** Whether a transaction began during the current HTTP request. */
   #hasBegun = false
+  /** Whether DROP TABLE is known to keep child rows even with foreign keys on; see `BatchResponse.safeDrops`. */
+  #safeDrops = false
 
   constructor(state = NEW_STREAM) {
     this.state = state
@@ -102,11 +108,15 @@ export class Stream {
     }
     const results = await this.#run(request.steps, call)
     checkNotUndone(request.steps, results)
-    // Migration tools send this PRAGMA alone, and rely on it in their next stream. Their rebuild would then leave the
-    // child rows referring to a dropped table.
-    const isSet =
-      session.settings.legacy_alter_table !== 1 && this.state.session.settings.legacy_alter_table === 1
-    if (isSet && request.steps.every(({ sql }) => headOf(sql, 1)[0] === 'PRAGMA') && (await isLast())) {
+    // Migration tools send these PRAGMAs alone, and rely on them in their next stream. Their rebuild would then delete
+    // the child rows (before feature level 6), or leave them referring to a dropped table.
+    const sets = (name: string, value: number): boolean =>
+      session.settings[name] !== value && this.state.session.settings[name] === value
+    const isLost = async (): Promise<boolean> =>
+      request.steps.every(({ sql }) => headOf(sql, 1)[0] === 'PRAGMA') && (await isLast())
+    if (sets('foreign_keys', 0) && !this.#safeDrops && (await isLost()))
+      throw new DebrosError('SQL_REFUSED', POINTLESS_PRAGMA)
+    if (sets('legacy_alter_table', 1) && (await isLost())) {
       await this.#run([{ sql: 'PRAGMA legacy_alter_table=OFF', positional: [], named: {} }], call) // removes its mark
       throw new DebrosError('SQL_REFUSED', UNUSED_LEGACY_PRAGMA)
     }
@@ -183,6 +193,7 @@ export class Stream {
       )
       const wrote = response.results.some((one) => one.kind === 'done' && one.lastInsertId !== undefined)
       this.hasEffects ||= wrote || (transaction ?? response.transaction) !== undefined
+      this.#safeDrops = response.safeDrops === true
       this.#hasBegun ||= !hasDraft(transaction) && hasDraft(response.transaction)
       this.state = { session: response.state, transaction: response.transaction }
       // Go's pool reuses a connection after a failed COMMIT, and its next writes would vanish with the transaction.
