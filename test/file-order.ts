@@ -3,10 +3,10 @@ import { sharesCluster } from './kept-cluster.ts'
 
 /**
  * Files that share a cluster run consecutively, because a worker stops it before any other file. They come last: they
- * are short, and so leave no worker idle at the end. Samples and conformance tests come first, for the opposite reason.
+ * are short, and so leave no worker idle at the end. Samples, conformance tests and stored data come first, for the opposite reason.
  */
 function rank({ moduleId }: TestSpecification): number {
-  if (/\/test\/(samples|conformance)\//.test(moduleId)) return 0
+  if (/\/test\/(samples\/|conformance\/|cluster\/released-stored)/.test(moduleId)) return 0
   return sharesCluster(moduleId) ? 2 : 1
 }
 

@@ -7,5 +7,6 @@ import { TestRunner } from 'vitest'
 export function need(isPresent: boolean, what: string): asserts isPresent {
   if (isPresent) return
   if (process.env.CI) throw new Error(`needs ${what}, and CI skips no test`)
-  TestRunner.getCurrentTest().context.skip(`needs ${what}`)
+  TestRunner.getCurrentTest()?.context.skip(`needs ${what}`)
+  throw new Error(`needs ${what}`) // outside a test, there is nothing to skip
 }
