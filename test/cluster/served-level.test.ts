@@ -108,7 +108,8 @@ test('while a member is down, no data is served, and the operator can back up an
   expect(removal, removal.error).toMatchObject({ code: 0 })
   for (const [i, node] of nodes.entries()) {
     await expectRaised(node)
-    await expect.poll(() => readdirSync(join(directories[i], 'archive')).join()).toContain('base')
+    // The base snapshot precedes the snapshot, after which a restart would no longer see the raise.
+    expect(readdirSync(join(directories[i], 'archive')).join()).toContain('base')
   }
 })
 

@@ -84,6 +84,8 @@ export interface OffSiteWriterComponents {
   readonly isLeader: () => boolean
   /** Resolves once this node has applied everything that the cluster has committed. */
   readonly confirmLead: (signal: AbortSignal) => Promise<unknown>
+  /** False below the served feature levels, where a member may be too old to read this catalog. @default true */
+  readonly isServed?: () => boolean
   /** The log entry that last raised the feature level, which a base snapshot must follow. @default none */
   readonly raisedAt?: () => number
   /** Whether anything was ever written to this cluster. @default true */
@@ -194,7 +196,8 @@ export class OffSiteWriter {
       const late = new Error(`the node stopped after waiting ${STOP_MS / 1_000} s for the last upload`)
       const timer = setTimeout(() => this.#lifetime.abort(late), STOP_MS)
       await this.#running
-      if ('about' in this.#components.archive) await this.#attempt()
+      if ('about' in this.#components.archive && this.#components.isServed?.() !== false)
+        await this.#attempt()
       await this.#dropBaseUpload()
       clearTimeout(timer)
       this.#components.store.close()
@@ -242,7 +245,8 @@ export class OffSiteWriter {
 
   /** Uploads new entries if this node is the leader. Calls must not overlap. Never rejects. */
   async look(): Promise<void> {
-    if (this.#components.isLeader()) return await this.#attempt()
+    const { isLeader, isServed } = this.#components
+    if (isLeader() && isServed?.() !== false) return await this.#attempt()
     await this.#dropBaseUpload()
     this.#hold(undefined)
     this.#baseProblem = undefined

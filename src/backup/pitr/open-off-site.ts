@@ -59,8 +59,8 @@ export function openOffSiteWriter(
     {
       archive: source,
       store: openOffSiteStore(autoBackup, { stagingDirectory, proxy }),
-      // Below the served levels, a member may be too old to read the catalog that this version writes.
-      isLeader: () => consensus.isLeader && featureLevel.isServed,
+      isLeader: () => consensus.isLeader,
+      isServed: () => featureLevel.isServed,
       confirmLead: (signal) => consensus.readIndex({ timeoutMs: DEFAULT_TIMEOUT_MS, signal }),
       raisedAt: () => stateMachine.raisedAt,
       hasData: () => stateMachine.requests.last > 0,

@@ -1,5 +1,7 @@
+import { SERVED_LEVEL_MIN } from '../../base/index.ts'
 import { newClient } from '../../client/index.ts'
 import {
+  deployFailed,
   encodeChunks,
   groupChunks,
   isGatewayPath,
@@ -38,7 +40,12 @@ export async function deployProject(
   const project = options.dev ? { ...client.project, files: undefined } : client.project
   const code = await codeOf(project)
   // Finds a wrong URL or key, or a frozen node, before the slow packaging and within a read's short time limit.
-  await client.call('list', {})
+  const { featureLevel = 0 } = await client.call('list', {})
+  // An older cluster could reject the package only after the migrations have changed the running app's schema.
+  if (featureLevel < SERVED_LEVEL_MIN)
+    throw deployFailed(
+      `the cluster is below feature level ${SERVED_LEVEL_MIN}: upgrade all nodes, and run "debros cluster finalize". Nothing was changed`,
+    )
   const { manifest, chunks, notes, nativeModules } = await packageOf(project, code)
   const platforms = nativeModules.length > 0 ? (await client.call('platforms', {})).platforms : []
   for (const note of [...notes, ...nativeWarnings(nativeModules, platforms)]) io.error(note)

@@ -102,6 +102,7 @@ export class HttpClient {
       agent: this.#agentFor(addressee, call),
       ...(user !== undefined && { auth: user }),
       headers: {
+        'User-Agent': 'debros', // firewalls commonly reject requests without one
         ...(typeof body === 'function'
           ? { Expect: '100-continue' }
           : body !== undefined && { 'Content-Length': Buffer.byteLength(body) }),

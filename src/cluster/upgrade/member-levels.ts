@@ -47,7 +47,8 @@ export function membersBelow(featureLevel: number, members: readonly MemberLevel
  * stop sharing it once the level is raised. If no member has it, there is nothing to wait for.
  */
 export function membersWithoutSecret(members: readonly MemberLevel[]): string[] {
-  const holder = members.find(({ info }) => info !== undefined && info.lacksSecret !== true)
+  // An older member does not say whether it has the secret.
+  const holder = members.find(({ info }) => info?.lacksSecret === false) ?? members.find(isOlder)
   if (holder === undefined) return []
   return members
     .filter(({ info }) => info?.lacksSecret === true)

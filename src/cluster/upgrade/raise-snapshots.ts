@@ -1,21 +1,27 @@
 /**
  * Follows every raise of the feature level with a snapshot, and with a base snapshot for the archive. Restarts and later
- * restore points then replay no entry of the old level, and need no old build of SQLite. A node that stops before the
- * snapshot replays the raise, and so starts over.
+ * restore points then replay no entry of the old level, and need no old build of SQLite. The snapshot comes last, so
+ * a node that stops earlier replays the raise, and starts over.
  */
 import { errorMessage, type Logger, SERVED_LEVEL_MIN } from '../../base/index.ts'
 import { abortable, BackgroundJob, pause } from '../../base/system/index.ts'
 import type { Consensus } from '../consensus.ts'
 import { SNAPSHOT_TIMEOUT_MS } from '../defaults.ts'
 
-/** The pause after a snapshot that began before the raise was applied. */
-const BEHIND_MS = 100
+/** The pause after a snapshot that could not yet include the raise. */
+const BEHIND_MS = 250
 const RETRY_MS = 60_000
+
+interface ArchiveBases {
+  renew(index: number): Promise<void>
+  readonly newestBase: { readonly base: { readonly index: number } } | undefined
+  readonly status: { readonly problem?: string | undefined }
+}
 
 interface RaiseSnapshotsComponents {
   readonly consensus: Pick<Consensus, 'status' | 'takeSnapshot'>
   readonly stateMachine: { readonly featureLevel: number; readonly raisedAt: number }
-  readonly archive: { renew(index: number): Promise<void> } | undefined
+  readonly archive: ArchiveBases | undefined
   readonly logger: Logger
 }
 
@@ -49,7 +55,14 @@ export class RaiseSnapshots extends BackgroundJob {
   async #cover(index: number): Promise<boolean> {
     const { consensus, archive, logger } = this.#components
     const { signal } = this
-    archive?.renew(index).catch(() => {}) // the archive retries, and reports its own failures
+    if (archive !== undefined) {
+      // The archive reports its own failures, and retries them. It takes no base snapshot before the node is ready.
+      await abortable(archive.renew(index), signal).catch(() => {})
+      if ((archive.newestBase?.base.index ?? 0) < index && archive.status.problem === undefined) {
+        await pause(BEHIND_MS, signal)
+        return false
+      }
+    }
     try {
       await consensus.takeSnapshot(undefined, { timeoutMs: SNAPSHOT_TIMEOUT_MS, signal })
       if ((consensus.status.snapshot?.index ?? 0) >= index) return true

@@ -393,6 +393,14 @@ test('archive copy - archive_keep 0 deletes only after finalize, and if every vo
   expect(copy.status?.problem).toContain('uploads nothing')
 })
 
+test('archive copy - nothing is written below the served feature levels, not even at a stop', async () => {
+  const directory = temporary()
+  const copy = copyOf(nodeWith(entriesFrom(1, 5)), directory, { isServed: () => false })
+  await copy.look()
+  await copy.stop()
+  expect(readdirSync(directory)).toEqual([])
+})
+
 test('archive copy - a raise of the feature level is followed by a base snapshot', async () => {
   const directory = temporary()
   const archive = nodeWith(entriesFrom(1, 5))
