@@ -42,11 +42,10 @@ export function checkUpgrade(
       'Every member must be in the file, and reachable. To remove one that is lost: debros cluster up --remove NAME',
     )
   const levels = [...installed.values()].flatMap(({ featureLevel }) => featureLevel ?? [])
+  // No node runs, so there is no service to keep up, and the upgrade may be the fix. Older data is raised at the start.
+  if (levels.length === 0 && hosts.every(({ node }) => node.running === undefined)) return
   if (levels.length === 0)
-    throw refused(
-      'no node reports the feature level',
-      'Start the nodes first, without --upgrade: debros cluster up',
-    )
+    throw refused('no node reports the feature level', 'Wait until a node responds, or stop all of them')
   // The level never falls, so a lower one is that of a node that lags.
   const level = Math.max(...levels)
   if (level < SERVED_LEVEL_MIN)

@@ -14,6 +14,11 @@ async function listening(server) {
 
 const serve = (listener) => listening(createServer(listener))
 
+test('send - names its user agent', async () => {
+  const url = await serve(({ headers }, response) => response.end(headers['user-agent']))
+  expect(await text((await new HttpClient().send(new URL(url), {})).body)).toBe('debros')
+})
+
 test('send - streams a body that has not ended', async () => {
   const url = await serve((_, response) => response.write('first'))
   const { body } = await new HttpClient().send(new URL(url), {})

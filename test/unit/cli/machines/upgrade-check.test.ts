@@ -11,6 +11,7 @@ const STOPPED = { version: '0.5.0' }
 function verdict(machines, remove = []) {
   const found = Object.entries(machines).map(([name, state]) => ({
     host: { name },
+    node: { running: state === STOPPED ? undefined : {} },
     kind: typeof state === 'string' ? state : 'member',
     ...(/^un/.test(state) && { why: 'no answer' }),
   }))
@@ -56,8 +57,14 @@ test('upgrade - stops if the last one was not finalized', () => {
   expect(verdict({ a: pending, b: pending, c: pending })).toMatch(/at feature level 7.*cluster finalize/s)
 })
 
-test('upgrade - stops if no node reports the level', () => {
-  expect(verdict({ a: STOPPED, b: STOPPED, c: STOPPED })).toContain('no node reports the feature level')
+test('upgrade - stops if nodes run, but none reports the level', () => {
+  expect(verdict({ a: { ...STOPPED }, b: STOPPED, c: STOPPED })).toContain(
+    'no node reports the feature level',
+  )
+})
+
+test('upgrade - begins if no node runs, because it may be what fixes them', () => {
+  expect(verdict({ a: STOPPED, b: STOPPED, c: STOPPED })).toBe('passes')
 })
 
 test('installed - reads the version and the level among warnings, and nothing from a failure', async () => {
