@@ -11,10 +11,11 @@ import { DebrosError, errorMessage, ifExists } from '../../base/index.ts'
 import { FAILED_ENTRY_FILE_NAME, GROUP, readNotes, withoutSkipped } from '../../cluster/index.ts'
 import { type PeekedLog, peekLog } from '../../raft/index.ts'
 import { isArchiveName } from './archive-file.ts'
-import { encodeEntries, groupsOf, timeOfEntry } from './archive-log.ts'
+import { encodeEntries, groupsOf } from './archive-log.ts'
 import { ArchiveStore, type OpenFiles } from './archive-store.ts'
 import { lastIndexIn, spansOf } from './base-snapshots.ts'
 import { archiveAbout } from './frames.ts'
+import { firstLaterIn, lastPointIn } from './restore-points.ts'
 
 /** The tail of the Raft log. */
 interface Tail extends PeekedLog {
@@ -90,11 +91,12 @@ class LocalArchive {
   }
 
   async restorePointAt(atMs: number): Promise<FoundMoment> {
-    for (const entry of this.#tail.entries.toReversed()) {
-      const timeMs = timeOfEntry(entry)
-      if (entry.index <= this.#archived || !timeMs || timeMs > atMs) continue
-      this.#checkCommitted(entry.index)
-      return { index: entry.index, timeMs }
+    const tail = this.#tail.entries.filter(({ index }) => index > this.#archived)
+    const isPast = this.#store.files.logs.some(({ times }) => times !== undefined && times[1] > atMs)
+    const found = lastPointIn(tail, atMs, isPast ? 0 : firstLaterIn(tail, atMs)?.index)
+    if (found !== undefined) {
+      this.#checkCommitted(found.index)
+      return found
     }
     return (await this.#store.findRestorePoint(atMs)) ?? Promise.reject(this.#missing('that time'))
   }

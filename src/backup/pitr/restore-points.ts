@@ -4,6 +4,7 @@
  * others.
  */
 import type { ArchiveMoment, FoundMoment } from '../../api/index.ts'
+import { readCommand } from '../../cluster/index.ts'
 import type { Entry } from '../../raft/index.ts'
 import type { ArchiveLogFile } from './archive-file.ts'
 import { timeOfEntry } from './archive-log.ts'
@@ -20,20 +21,49 @@ export async function findRestorePoint(
   read: ReadLog,
 ): Promise<FoundMoment | undefined> {
   const isBefore = (timeMs: number): boolean => timeMs <= atMs
+  const later = await firstLater(read, files, atMs)
   for (const file of files.toReversed()) {
     if (file.times === undefined || !isBefore(file.times[0])) continue
-    const found = (await timesIn(read, file, ({ times }) => isBefore(times[0]), 'last')).findLast(
-      ({ timeMs }) => isBefore(timeMs),
-    )
-    if (found === undefined) continue
-    if (mayBeMissing(files, found.index, atMs)) return undefined
-    const laterBefore = await firstLater(read, files, { atMs, before: found.index })
-    return { ...found, ...(laterBefore && { laterBefore }) }
+    for (const frame of (await framesIn(read, file, ([earliest]) => isBefore(earliest))).toReversed()) {
+      const found = lastPointIn(await entriesOf(read, file, frame), atMs, later?.index)
+      if (found === undefined) continue
+      if (mayBeMissing(files, found.index, atMs)) return undefined
+      return { ...found, ...(later !== undefined && later.index < found.index && { laterBefore: later }) }
+    }
   }
   // Fall back to a base snapshot: after a long time without writes, all log files have expired.
   const base = bases.findLast(({ timeMs }) => isBefore(timeMs))
   if (base === undefined || mayBeMissing(files, base.index, atMs)) return undefined
   return { index: base.index, timeMs: base.timeMs }
+}
+
+/**
+ * The last of these entries that was written by `atMs`. `laterIndex` is the log's first entry with a later time.
+ *
+ * A restore appends the messages of durable topics with their original times. So after that entry, their times say
+ * nothing about when they were written.
+ */
+export function lastPointIn(
+  entries: readonly Entry[],
+  atMs: number,
+  laterIndex = Number.POSITIVE_INFINITY,
+): ArchiveMoment | undefined {
+  for (const entry of entries.toReversed()) {
+    const timeMs = timeOfEntry(entry)
+    if (!timeMs || timeMs > atMs) continue
+    if (entry.index < laterIndex || readCommand(entry.data).kind !== 'streams')
+      return { index: entry.index, timeMs }
+  }
+  return undefined
+}
+
+/** The first of these entries that was written after `atMs`. */
+export function firstLaterIn(entries: readonly Entry[], atMs: number): ArchiveMoment | undefined {
+  for (const entry of entries) {
+    const timeMs = timeOfEntry(entry) ?? 0
+    if (timeMs > atMs) return { index: entry.index, timeMs }
+  }
+  return undefined
 }
 
 /** Whether the archived log has a gap after `index` that could hide the last entry before `atMs`. */
@@ -51,38 +81,29 @@ function mayBeMissing(files: readonly ArchiveLogFile[], index: number, atMs: num
 async function firstLater(
   read: ReadLog,
   files: readonly ArchiveLogFile[],
-  { atMs, before }: { readonly atMs: number; readonly before: number },
+  atMs: number,
 ): Promise<ArchiveMoment | undefined> {
-  const isLater = (timeMs: number): boolean => timeMs > atMs
-  const file = files.find(({ times }) => times !== undefined && isLater(times[1]))
-  if (file === undefined || file.from >= before) return undefined
-  const entries = await timesIn(read, file, ({ times }) => isLater(times[1]), 'first')
-  const found = entries.find(({ timeMs }) => isLater(timeMs))
-  return found !== undefined && found.index < before ? found : undefined
+  const file = files.find(({ times }) => times !== undefined && times[1] > atMs)
+  if (file === undefined) return undefined
+  const [frame] = await framesIn(read, file, ([, latest]) => latest > atMs)
+  return frame === undefined ? undefined : firstLaterIn(await entriesOf(read, file, frame), atMs)
 }
 
-type Timed = LogFrame & { readonly times: readonly [number, number] }
-
-/** The timestamped entries of the first or last matching frame. Only that frame is decompressed. */
-async function timesIn(
+/** The first indexes of the frames whose earliest and latest time match. None is decompressed. */
+async function framesIn(
   read: ReadLog,
   file: ArchiveLogFile,
-  matches: (frame: Timed) => boolean,
-  which: 'first' | 'last',
-): Promise<readonly ArchiveMoment[]> {
-  let from: number | undefined
-  const look = (frame: LogFrame): false => {
-    const isWanted = frame.times !== undefined && matches({ ...frame, times: frame.times })
-    if (isWanted && (which === 'last' || from === undefined)) from = frame.from
+  matches: (times: readonly [number, number]) => boolean,
+): Promise<number[]> {
+  const found: number[] = []
+  const look = ({ from, times }: LogFrame): false => {
+    if (times !== undefined && matches(times)) found.push(from)
     return false
   }
   for await (const _ of read(file, look));
-  const found: ArchiveMoment[] = []
-  for await (const entries of read(file, (frame) => frame.from === from)) {
-    for (const entry of entries) {
-      const timeMs = timeOfEntry(entry)
-      if (timeMs !== undefined && timeMs > 0) found.push({ index: entry.index, timeMs })
-    }
-  }
   return found
+}
+
+async function entriesOf(read: ReadLog, file: ArchiveLogFile, from: number): Promise<readonly Entry[]> {
+  return (await Array.fromAsync(read(file, (frame) => frame.from === from))).flat()
 }
