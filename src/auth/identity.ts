@@ -247,7 +247,7 @@ export class Identity extends KeyAdministration implements IdentityService {
         this.ring.forgetMissing(cached, results)
         this.applied(results)
         this.#watch.lookAtAll()
-        await this.ruled.settle()
+        await this.ruled.known()
         this.#loadsPending--
         return
       } catch (error) {

@@ -27,6 +27,7 @@ export class RuledNamespaces {
   readonly #stale = new Map<string, Watched>()
   /** Queries in flight, for which later callers of `settle` must wait too. */
   #settling: Promise<void> | undefined
+  readonly #queries = new Set<Promise<void>>()
 
   constructor(sql: Pick<SqlMachine, 'query'>, onChange: (namespace: string) => void) {
     this.#sql = sql
@@ -78,6 +79,12 @@ export class RuledNamespaces {
     return settling
   }
 
+  /** Like {@link settle}, but also waits for slow queries. For callers that do not hold up the log. */
+  async known(): Promise<void> {
+    await this.settle()
+    await Promise.all(this.#queries)
+  }
+
   #refresh(namespace: string, watched: Watched): Promise<void> {
     const asked = ++watched.asked
     return new Promise((resolve) => {
@@ -89,10 +96,12 @@ export class RuledNamespaces {
         this.#onChange(namespace)
       }
       const timer = setTimeout(learn, PATIENCE_MS, true)
-      this.ask(namespace).then(learn, () => {
+      const query = this.ask(namespace).then(learn, () => {
         this.#stale.set(namespace, watched)
         learn(true)
       })
+      this.#queries.add(query)
+      void query.finally(() => this.#queries.delete(query))
     })
   }
 }

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { RuledNamespaces } from '../../../src/auth/ruled-namespaces.ts'
 
 test('settle - waits for a query that another caller started', async () => {
@@ -12,4 +12,17 @@ test('settle - waits for a query that another caller started', async () => {
   await second
   expect(ruled.has('app')).toBe(false)
   expect(ruled.settle()).toBeUndefined()
+})
+
+test('known - outlasts the patience of settle, so that a slow start denies no owner', async () => {
+  vi.useFakeTimers()
+  onTestFinished(() => void vi.useRealTimers())
+  const response = Promise.withResolvers()
+  const ruled = new RuledNamespaces({ query: () => response.promise }, () => {})
+  ruled.watch('app')
+  const hasRules = ruled.known().then(() => ruled.has('app'))
+  await vi.advanceTimersByTimeAsync(5_000)
+  expect(ruled.settle()).toBeUndefined()
+  response.resolve([{ kind: 'rows', values: [] }])
+  expect(await hasRules).toBe(false)
 })
