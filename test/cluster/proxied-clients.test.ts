@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream'
-import { afterEach, beforeAll, beforeEach, expect, test, vi } from 'vitest'
+import { afterEach, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { createClusterClient, newClient } from '../../src/client/index.ts'
 import { createNode, MemoryDataDir } from '../../src/index.ts'
 import { removeDirectory, temporaryDirectory } from '../processes/children.ts'
@@ -44,8 +44,11 @@ beforeEach(() => {
 })
 afterEach(() => void vi.unstubAllEnvs())
 
+/** Without a proxy, the client tries again until its time limit. */
+let timeoutMs: number | undefined
+
 async function query(config) {
-  await using client = newClient({ appName: 'default', apiKey, retryAttempts: 0, ...config })
+  await using client = newClient({ appName: 'default', apiKey, retryAttempts: 0, timeoutMs, ...config })
   await client.connect()
   expect((await client.database().query('SELECT 1')).values).toEqual([[1]])
 }
@@ -72,6 +75,10 @@ test.each(WAYS)('proxy - is used by %s', async (_, use) => {
 
 test.each(WAYS)('proxy - if it is down, %s fails and says so', { tags: 'ci' }, async (_, use) => {
   vi.stubEnv('ANYONE_SOCKS5', `127.0.0.1:${await freePorts(1)}`)
+  timeoutMs = 5_000
+  onTestFinished(() => {
+    timeoutMs = undefined
+  })
   await expect(use()).rejects.toThrow('SOCKS5 proxy')
 })
 

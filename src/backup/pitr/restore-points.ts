@@ -105,5 +105,6 @@ async function framesIn(
 }
 
 async function entriesOf(read: ReadLog, file: ArchiveLogFile, from: number): Promise<readonly Entry[]> {
-  return (await Array.fromAsync(read(file, (frame) => frame.from === from))).flat()
+  for await (const entries of read(file, (frame) => frame.from === from)) return entries
+  return []
 }
