@@ -43,7 +43,7 @@ export const RELEASE = [
   'test/operations/{following,large-reads,large-requests,large-results,long-reads}.test.ts',
   // Long scenarios under faults. CI has the simulator and the quick faults for the same guarantees.
   'test/cluster/{device-writes,full-disk,thin-link}.test.ts',
-  'test/faults/{client-commands,kept-topics,lock-command,machines,moving,survival}.test.ts',
+  'test/faults/{client-commands,kept-topics,lock-command,machines,moving,restarted-reads,survival}.test.ts',
   'test/operations/{archive-small-disk,archive-timelines,bad-day,failed-entry,load-database,moments,rows-mirrored}.test.ts',
   // More ways to form and change a cluster.
   'test/faults/{rqlited-joining,starting-together}.test.ts',
@@ -55,7 +55,7 @@ export const RELEASE = [
   'test/operations/app-{health,hosts,http2,release,requests,secret,start}.test.ts',
   'test/operations/{node-server,service-app,static-files}.test.ts',
   // More browsers and runtimes.
-  'test/browser/{console-editors,console-grid,offline}.test.ts',
+  'test/browser/{console-editors,console-grid,console-rows,offline,tabs}.test.ts',
   'test/faults/{browser,console,console-*}.test.ts',
   'anchat/test/page.test.ts',
   'test/conformance/runtimes/*.test.ts',

@@ -497,7 +497,9 @@ describe('results that are too large', { tags: 'ci', timeout: 120_000 }, () => {
   const WRITE = `${rows(100)} INSERT INTO t SELECT i FROM n RETURNING ${ESCAPED}`
   const COUNT = 'SELECT count(*) FROM t'
 
-  test('as JSON - a read fails, a write says that it was applied, and a transaction is undone', async () => {
+  test('as JSON - a read fails, a write says that it was applied, and a transaction is undone', {
+    tags: 'release',
+  }, async () => {
     const [gateway, key] = [await serve(), await issue()]
     const { run, post } = httpStream(gateway, key)
     expect(await run('CREATE TABLE t (a)', READ, WRITE, COUNT)).toEqual([

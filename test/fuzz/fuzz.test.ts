@@ -1,12 +1,13 @@
 /** A fixed part of `npm run fuzz` on the ordinary build, and every script that has ever failed. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { afterAll, expect, test } from 'vitest'
+import { runs } from '../runs.ts'
 import type { Counts } from './oracles/judge.ts'
 import { Runner } from './runner.ts'
 import { formatScript, parseScript } from './script.ts'
 
 const FAILED = new URL('failed/', import.meta.url)
-const SEEDS = 80
+const SEEDS = runs(80, 30)
 
 const runner = new Runner()
 afterAll(() => runner[Symbol.asyncDispose]())
@@ -46,7 +47,7 @@ test('fuzz - generated scripts pass, and reach every oracle', { tags: 'ci', time
     'captured changes',
     'rows judged by write rules',
   ])
-    expect(reached[what], what).toBeGreaterThan(10)
+    expect(reached[what], what).toBeGreaterThan(runs(10, 2))
   // Few scripts have them, and only those with a small budget exceed it.
-  expect(reached['oversized results']).toBeGreaterThan(2)
+  expect(reached['oversized results']).toBeGreaterThan(runs(2, 0))
 })

@@ -105,6 +105,7 @@ async function framesIn(
 }
 
 async function entriesOf(read: ReadLog, file: ArchiveLogFile, from: number): Promise<readonly Entry[]> {
-  for await (const entries of read(file, (frame) => frame.from === from)) return entries
-  return []
+  let found: readonly Entry[] = []
+  for await (const entries of read(file, (frame) => frame.from === from)) found = entries
+  return found
 }
