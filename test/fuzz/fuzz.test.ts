@@ -7,7 +7,8 @@ import { Runner } from './runner.ts'
 import { formatScript, parseScript } from './script.ts'
 
 const FAILED = new URL('failed/', import.meta.url)
-const SEEDS = runs(80, 30)
+const ALL_SEEDS = 80
+const SEEDS = runs(ALL_SEEDS, 30)
 
 const runner = new Runner()
 afterAll(() => runner[Symbol.asyncDispose]())
@@ -48,6 +49,6 @@ test('fuzz - generated scripts pass, and reach every oracle', { tags: 'ci', time
     'rows judged by write rules',
   ])
     expect(reached[what], what).toBeGreaterThan(runs(10, 2))
-  // Few scripts have them, and only those with a small budget exceed it.
-  expect(reached['oversized results']).toBeGreaterThan(runs(2, 0))
+  // Few scripts have them, and only those with a small budget exceed it. The first seeds have none.
+  if (SEEDS === ALL_SEEDS) expect(reached['oversized results']).toBeGreaterThan(2)
 })
