@@ -34,6 +34,7 @@
  *   8        One budget for everything that a request returns, and error messages are cut. String literals may
  *            name PRAGMA tables, `pragma_database_list` can be read, and a request's transaction accepts a
  *            `PRAGMA foreign_keys` that changes nothing.
+ *   9        Not released yet.
  * ```
  */
 export const FIRST_LEVEL = 0
@@ -45,7 +46,7 @@ export const FIRST_LEVEL = 0
 export const SERVED_LEVEL_MIN = 8
 
 /** The newest feature level that this version supports. */
-export const NEWEST_LEVEL = 8
+export const NEWEST_LEVEL = 9
 
 /**
  * The revision of the newest feature level. While that level is unreleased, increment this whenever the behaviour of
@@ -54,13 +55,13 @@ export const NEWEST_LEVEL = 8
  * A replica reaches a level only by applying the entry that raises it, or by restoring a snapshot. Both record the
  * revision, so a build detects a mismatch before it applies any entry of a different revision.
  */
-export const REVISION = 23
+export const REVISION = 24
 
 /**
  * The revision of each feature level. Released levels must stay listed, because their releases reject a level unless it
  * comes with its final revision number. Levels before 5 had no revisions.
  */
-const REVISIONS: Readonly<Record<number, number>> = { 5: 5, 6: 8, 7: 21, [NEWEST_LEVEL]: REVISION }
+const REVISIONS: Readonly<Record<number, number>> = { 5: 5, 6: 8, 7: 21, 8: 23, [NEWEST_LEVEL]: REVISION }
 
 /** A feature level and its revision, as recorded in log entries and snapshots, and reported by members. */
 interface RevisedLevel {

@@ -14,7 +14,7 @@ const LIMITS = { timeoutMs: 300 }
 const PATIENT = { timeoutMs: 60_000 }
 const LATER = NEWEST_LEVEL + 1
 const CURRENT = { version: 'new', featureLevel: NEWEST_LEVEL, revision: REVISION, lacksSecret: false }
-const PREVIOUS = { ...CURRENT, version: '0.5.0', lacksSecret: undefined }
+const PREVIOUS = { version: '0.5.0', featureLevel: 8, revision: 23 }
 const OLD = { version: '0.3.0', featureLevel: 6, revision: 8 }
 
 /** A node beside members that respond with this information, or not at all. `done` lists what it has done. */
@@ -77,7 +77,12 @@ test.each([
   ['is old, and takes over', { a: OLD, b: CURRENT }, ['to a'], 'a runs 0.3.0: upgrade or remove it'],
   ['is down, so 0.5.0 takes over', { a: undefined, b: PREVIOUS }, ['to b'], 'a does not respond'],
   ['is an old read replica', { learner: OLD }, [], 'learner runs 0.3.0'],
-  ['has another revision', { a: { ...CURRENT, revision: 1 } }, [], 'a runs new with revision 1'],
+  [
+    'has another revision',
+    { a: { ...CURRENT, featureLevel: SERVED_LEVEL_MIN, revision: 1 } },
+    [],
+    'a runs new with revision 1',
+  ],
 ])('no caller is served while a member %s', async (_, others, steps, problem) => {
   const { featureLevel, done } = node(others)
   await expect.poll(() => featureLevel.problem).toContain(problem)
@@ -154,7 +159,7 @@ test.for([
 })
 
 test('released levels keep the revisions that their releases expect', () => {
-  const released = [5, 6, 7].map((level) => revised(level).revision)
-  expect(released).toEqual([5, 8, 21])
+  const released = [5, 6, 7, 8].map((level) => revised(level).revision)
+  expect(released).toEqual([5, 8, 21, 23])
   expect(released).toHaveLength(NEWEST_LEVEL - 5)
 })
