@@ -10,7 +10,12 @@ import type { CallOptions } from './options.ts'
  * nothing.
  */
 export type Credential =
-  | { readonly kind: 'key'; readonly text: string }
+  | {
+      readonly kind: 'key'
+      readonly text: string
+      /** Whether it comes through a gateway that lists it, as a configured key must. Never from the network. */
+      readonly isListed?: boolean
+    }
   | { readonly kind: 'token'; readonly text: string }
   | ({ readonly kind: 'user' } & Credentials)
   | { readonly kind: 'none' }

@@ -5,7 +5,7 @@
  */
 import { hash } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { parseApiKey, splitWalletKey } from '../../api/index.ts'
+import { type Credential, parseApiKey, splitWalletKey } from '../../api/index.ts'
 import { checkNamespace, DebrosError, errorMessage, type Logger } from '../../base/index.ts'
 import { visitedNamespace } from '../../sql/portable/index.ts'
 import type { ConfiguredKey, GatewayServices } from './types.ts'
@@ -26,6 +26,17 @@ export function parseConfiguredKeys(list: string, namespace: string): readonly C
 export function isConfigured(keys: readonly ConfiguredKey[], text: string): boolean {
   const [key] = text.split(':')
   return keys.some((one) => one.text === key)
+}
+
+/** The credential for an API key that a caller has sent to a gateway with these configured keys. */
+export function presentedKey(keys: readonly ConfiguredKey[], text: string): Credential & { kind: 'key' } {
+  const isListed = listedNamespaces(keys, text).length > 0
+  return { kind: 'key', text: isListed ? keyTextOf(text) : text, isListed }
+}
+
+export function listedNamespaces(keys: readonly ConfiguredKey[], text: string): readonly string[] {
+  const [key] = text.split(':')
+  return keys.filter((one) => one.text === key).map(({ namespace }) => namespace)
 }
 
 const ALPHABET = 'abcdefghijklmnopqrstuvwxyz234567'
