@@ -39,7 +39,7 @@ const REQUESTS: readonly Request[] = [
       ...post('/v1/db/query', { sql: 'SELECT * FROM load WHERE id = 1 + ?', args: [DIGITS] }),
       numbers: ROWS,
     },
-    node: pointSelect('weak', ROWS),
+    node: pointSelect('linearizable', ROWS),
   },
   { name: 'KV gets', gateway: post(`/v1/storage/exists?key=${DIGITS}`, {}) },
   { name: 'messages', gateway: post('/v1/pubsub/publish', { topic: 'bench', data_base64: 'eHh4' }) },

@@ -11,6 +11,9 @@ import type { TopicPost } from './pubsub.ts'
 /** The read consistency levels, as in rqlite. */
 export type ReadLevel = 'none' | 'weak' | 'linearizable' | 'strong' | 'auto'
 
+/** A replaced leader can miss acknowledged writes at `weak`, so only rqlite's API defaults to that. */
+export const DEFAULT_READ_LEVEL: ReadLevel = 'linearizable'
+
 export interface MessageOptions {
   /**
    * Transactional outbox: messages for durable topics, stored atomically with the statements' writes. The statements
@@ -47,7 +50,7 @@ export interface WriteOptions extends CallOptions, RequestOptions, ExecutionOpti
 }
 
 export interface ReadOptions extends CallOptions, RequestOptions, ExecutionOptions {
-  /** @default 'weak' */
+  /** @default 'linearizable' */
   readonly level?: ReadLevel
   readonly transaction?: boolean
   /**

@@ -313,7 +313,7 @@ function write(action: Action, { session, url }: SnippetContext): Written {
 
 /** Builds the snippets for a SQL action. Multiple statements run as one transaction. */
 function writeSql(
-  { sql, level = 'weak' }: Extract<Action, { kind: 'sql' }>,
+  { sql, level = 'linearizable' }: Extract<Action, { kind: 'sql' }>,
   {
     api,
     post,
@@ -326,12 +326,12 @@ function writeSql(
   const [first = sql] = hasControl ? [] : all
   const isOne = !transaction
   const reads = isOne && !hasControl && isRead(first)
-  const isUsual = level === 'weak' || !reads
+  const isUsual = level === 'linearizable' || !reads
   const options = isUsual ? '' : `, [], { level: ${json(level)} }`
   const found = isOne
     ? post(reads ? 'db/query' : 'db/exec', { sql: first })
     : post('db/transaction', { statements: all })
-  const query = `/db/request?pretty${isUsual ? '' : `&level=${level}`}${isOne ? '' : '&transaction'}`
+  const query = `/db/request?pretty${reads ? `&level=${level}` : ''}${isOne ? '' : '&transaction'}`
   return {
     api: `${api(query)} -H 'Content-Type: application/json' -d ${shell(json(isOne ? [first] : all))}`,
     ...(isUsual && found),

@@ -16,9 +16,9 @@ import type { Table } from './table-sql.ts'
 import { Text } from './values.tsx'
 
 const LEVELS: Readonly<Record<Level, string>> = {
+  linearizable: 'linearizable: always up to date',
   weak: 'weak: from the leader',
   none: 'none: from this node, may be stale',
-  linearizable: 'linearizable: always up to date',
   strong: 'strong: through the log',
   auto: 'auto: weak, or none on read replicas',
 }
@@ -33,7 +33,7 @@ const riskyWrites = new RiskyWrites()
 export function Sql(): JSX.Element {
   const { connection, session, say } = useShared()
   const [text, setText] = useState(() => readHistory()[0] ?? EXAMPLE)
-  const [level, setLevel] = useState<Level>('weak')
+  const [level, setLevel] = useState<Level>('linearizable')
   const [history, setHistory] = useState(readHistory)
   const { tables = NO_TABLES, reload } = useSchema()
   const { user } = useActing()

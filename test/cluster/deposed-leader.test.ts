@@ -3,6 +3,7 @@
  * results.
  */
 import { expect, test } from 'vitest'
+import { createDatabaseClient, newClient } from '../../src/client/index.ts'
 import { createNode, type DebrosNode, MemoryDataDir, type NodeOptions } from '../../src/index.ts'
 
 const TIMEOUT_MS = 120_000
@@ -20,8 +21,12 @@ async function startNodes(): Promise<{
   let isCut = false
   const start = async (options: Partial<NodeOptions>): Promise<DebrosNode> =>
     createNode({ dataDir: new MemoryDataDir(), clusterSecret, joinIntervalMs: 50, http: {}, ...options })
-  const first = await start({ raft: { electionTimeoutMs: 60_000 }, linkFilter: () => !isCut })
   const others: DebrosNode[] = []
+  const first = await start({
+    raft: { electionTimeoutMs: 60_000 },
+    gateway: {},
+    linkFilter: (peerId) => !(isCut && others.some((other) => other.peerId === peerId)),
+  })
   for (let i = 0; i < 2; i++) {
     const joinAddresses = [first.raftAddress]
     const raft = { heartbeatMs: 50, electionTimeoutMs: 300 }
@@ -52,6 +57,21 @@ test('deposed leader - answers nothing that has to be current', async () => {
     await old.database.execute(['CREATE TABLE t (v)', "INSERT INTO t VALUES ('old')"])
     await old.storage.put(key, new TextEncoder().encode('old'))
 
+    await using client = newClient({ appName: 'default', bootstrapPeers: old.multiaddrs })
+    const overHttp = createDatabaseClient({ urls: [`${old.apiUrl}`], timeoutMs: 700 })
+    const { text: apiKey } = await old.identity.issue()
+    const atGateway = async (): Promise<unknown> => {
+      const response = await fetch(`${old.gatewayUrl}/v1/db/query`, {
+        method: 'POST',
+        headers: { 'x-api-key': apiKey },
+        body: JSON.stringify({ sql: 'SELECT v FROM t' }),
+        signal: AbortSignal.timeout(700),
+      })
+      if (!response.ok) throw new Error(String(response.status))
+      return await response.json()
+    }
+    await expect.poll(atGateway, WAIT).toMatchObject({ rows: [['old']] })
+
     cut(true)
     await expect.poll(() => hasLeaderBut(old, successor), WAIT).toBe(true)
     await successor.database.execute(["UPDATE t SET v = 'new'"])
@@ -60,6 +80,9 @@ test('deposed leader - answers nothing that has to be current', async () => {
     expect((await old.cluster.status()).raft.state).toBe('Leader')
     expect(textOf((await old.storage.get(key, { level: 'weak' }))?.value)).toBe('old')
 
+    const stale = await client.database().query('SELECT v FROM t', [], { level: 'weak' })
+    expect(stale.values).toEqual([['old']])
+
     const soon = { timeoutMs: 700 }
     const linearizable = { ...soon, level: 'linearizable' } as const
     const get = async (path: string): Promise<string> => {
@@ -67,7 +90,14 @@ test('deposed leader - answers nothing that has to be current', async () => {
       if (!response.ok) throw new Error(String(response.status))
       return await response.text()
     }
+    // rqlite's API keeps rqlite's default.
+    expect(await get('/db/query?q=SELECT%20v%20FROM%20t')).toContain('old')
     const asked = {
+      'database.query': old.database.query('SELECT v FROM t', [], soon),
+      'database.rows': Array.fromAsync(old.database.rows('SELECT v FROM t', [], soon)),
+      'the client': client.database().query('SELECT v FROM t', [], soon),
+      'the HTTP client': overHttp.query('SELECT v FROM t'),
+      'the gateway': atGateway(),
       'storage.get': old.storage.get(key, soon),
       'storage.exists': old.storage.exists(key, linearizable),
       'storage.list': old.storage.list(linearizable),

@@ -76,7 +76,7 @@ async function inWorker(namespace: string, { services } = first) {
     share.close()
   })
   const query = (sql: string, options = {}) =>
-    database.query([sql], { principal: NODE, namespace, ...options })
+    database.query([sql], { principal: NODE, namespace, level: 'weak', ...options })
   const read = async (options = {}) => (await query('SELECT v FROM t', options)).results[0].values[0][0]
   return { write, query, read, batches, grants, lease, local: () => counters.get('http', 'lookups') }
 }

@@ -4,6 +4,7 @@
  */
 
 import {
+  DEFAULT_READ_LEVEL,
   type StatementInput as NativeStatement,
   type QueryResult,
   SqlCalls,
@@ -73,7 +74,7 @@ export interface WriteCallOptions {
 }
 
 export interface QueryCallOptions extends WriteCallOptions {
-  /** @default 'weak' */
+  /** @default 'linearizable' */
   readonly level?: 'none' | 'weak' | 'linearizable' | 'strong' | 'auto'
 }
 
@@ -226,9 +227,9 @@ class HttpDatabaseClient implements DatabaseClient {
     isRead: boolean,
     flags: readonly string[] = [],
   ): Promise<readonly StatementResult[]> {
-    const { level, transaction, signal } = options
+    const { level = DEFAULT_READ_LEVEL, transaction, signal } = options
     const query = [
-      ...(level === undefined ? [] : [`level=${encodeURIComponent(level)}`]),
+      ...(path === '/db/execute' ? [] : [`level=${encodeURIComponent(level)}`]),
       ...(transaction ? ['transaction'] : []),
       ...flags,
     ].join('&')

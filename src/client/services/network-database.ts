@@ -5,6 +5,7 @@ import {
   checkFileRef,
   type DatabaseResponse,
   type DatabaseService,
+  DEFAULT_READ_LEVEL,
   type DeviceWrites,
   type Feed,
   type FileContent,
@@ -68,7 +69,7 @@ export type NetworkStatement = StatementInput
 export type NetworkRow = Readonly<Record<string, SqlValue>>
 
 export interface NetworkQueryOptions extends NetworkWriteOptions {
-  /** The read consistency level. Ignored by writes. @default 'weak': the leader's data */
+  /** The read consistency level. Ignored by writes. @default 'linearizable' */
   readonly level?: ReadLevel | undefined
   /** Execution timeout of the statement in the database. @default the cluster's */
   readonly executionTimeoutMs?: number | undefined
@@ -336,7 +337,7 @@ export class RemoteDatabase
   }
 
   async readFile(file: FileRequest, options: RequestOptions = {}): Promise<FileContent | undefined> {
-    const request = encodeSql('query', [fileRequestToWire(file)], { level: 'linearizable', ...options })
+    const request = encodeSql('query', [fileRequestToWire(file)], options)
     const call = readCall(this.context, { method: 'sql/file', request }, options)
     await this.#downloads.enter(DOWNLOAD.bytes, {
       timeoutMs: options.timeoutMs ?? DOWNLOAD.waitMs,
@@ -380,7 +381,7 @@ const SELECT = /^\s*select\b[^;]*(?:;\s*)?$/i
  * `request`, because that mode falls back to the leader if a lagging node lacks the table.
  */
 function modeFor(statements: readonly SqlStatement[], options: RequestOptions): Mode {
-  const { level = 'weak', requestId, transaction } = options
+  const { level = DEFAULT_READ_LEVEL, requestId, transaction } = options
   const isCurrent = level === 'weak' || level === 'linearizable'
   const isPlain = isCurrent && requestId === undefined && !transaction && options.messages === undefined
   return isPlain && statements.every(({ sql }) => SELECT.test(sql)) ? 'query' : 'request'
@@ -413,7 +414,7 @@ function methodFor(method: string, { caller }: Pick<RequestOptions, 'caller'>): 
 
 function encodeSql(mode: Mode, statements: readonly SqlStatement[], options: RequestOptions): Uint8Array {
   checkParameters(statements)
-  const { level = 'weak', transaction = false, qualifyColumns, caller } = options
+  const { level = DEFAULT_READ_LEVEL, transaction = false, qualifyColumns, caller } = options
   const { executionTimeoutMs, messages = [] } = options
   return ClientSqlRequest.encode({
     sql: sqlRequestToWire({ namespace: '', mode, transaction, statements, qualifyColumns, caller }),

@@ -58,7 +58,7 @@ export const STATEMENTS = z
 
 export const SQL = z.object({
   statements: STATEMENTS,
-  level: z.enum(['none', 'weak', 'linearizable', 'strong', 'auto']).default('weak'),
+  level: z.enum(['none', 'weak', 'linearizable', 'strong', 'auto']).default('linearizable'),
   transaction: z.boolean().default(false),
   /** Whether a whole REAL is sent as `{ real }`, rather than as a number. */
   typed: z.boolean().optional(),

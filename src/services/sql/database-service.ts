@@ -202,10 +202,8 @@ export class SqlService implements GuardedDatabase {
     yield* this.#reads.stream(readingOf(prepared), 'linearizable', options)
   }
 
-  readFile: GuardedDatabase['readFile'] = async (request, given) => {
-    const access = this.#authorize('query', given)
-    // Default to linearizable, which reads locally. At level `weak`, the leader would read every file and send it here.
-    const options = { ...given, level: given.level ?? 'linearizable' }
+  readFile: GuardedDatabase['readFile'] = async (request, options) => {
+    const access = this.#authorize('query', options)
     const read = (prepared: Prepared) => this.#read(prepared, options)
     return await readFile(request, {
       asCaller: (query) => read(this.#prepare('query', [query], options, access)),

@@ -4,7 +4,13 @@
  */
 
 import { type Authorization, type Reauthorizer, reauthorized } from '../../api/access/index.ts'
-import type { DatabaseResponse, ReadLevel, ReadOptions, SqlRequest } from '../../api/index.ts'
+import {
+  type DatabaseResponse,
+  DEFAULT_READ_LEVEL,
+  type ReadLevel,
+  type ReadOptions,
+  type SqlRequest,
+} from '../../api/index.ts'
 import { DebrosError, SharedLimit, waitWithin } from '../../base/index.ts'
 import { randomUint32 } from '../../base/system/index.ts'
 import {
@@ -69,7 +75,7 @@ export class LocalReads {
    * Resolves the read level. `auto` means `weak` on a voter and `none` on a learner. Restricted callers never read
    * through the log, so their `strong` becomes `linearizable`.
    */
-  effectiveLevel(level: ReadLevel = 'weak', caller?: SqlRequest['caller']): Exclude<ReadLevel, 'auto'> {
+  effectiveLevel(level = DEFAULT_READ_LEVEL, caller?: SqlRequest['caller']): Exclude<ReadLevel, 'auto'> {
     if (level === 'strong' && caller !== undefined) return 'linearizable'
     if (level !== 'auto') return level
     return this.#components.consensus.config.learners.includes(this.#selfId) ? 'none' : 'weak'

@@ -16,6 +16,7 @@ import {
   type CallOptions,
   type CountOptions,
   type DatabaseResponse,
+  DEFAULT_READ_LEVEL,
   type InTransaction,
   LOOKUP_WAIT_MS,
   type LookupCaller,
@@ -113,7 +114,7 @@ export class WorkerDatabase {
   ): Promise<ReadAttempt> {
     const { callers, lookups } = this.#components
     const principal = requirePrincipal(options)
-    const { level = 'weak', transaction } = options
+    const { level = DEFAULT_READ_LEVEL, transaction } = options
     if (lookups === undefined || level === 'strong' || needsMainThread(options)) return {}
     const namespace = checkNamespace(options.namespace ?? DEFAULT_NAMESPACE)
     const revision = callers.currentRevision

@@ -89,5 +89,5 @@ test('reads - `auto` asks the leader, except on a read replica', () => {
   const { readsOf } = waitingNode()
   expect(readsOf('voter').effectiveLevel('auto')).toBe('weak')
   expect(readsOf('learner').effectiveLevel('auto')).toBe('none')
-  expect(readsOf('learner').effectiveLevel()).toBe('weak')
+  expect(readsOf('learner').effectiveLevel()).toBe('linearizable')
 })
