@@ -5,6 +5,7 @@ RUN useradd --system --home-dir /data debros && install -d -o debros -g debros -
 USER debros
 WORKDIR /data
 VOLUME /data
+# From outside the container, the HTTP API needs the user in /data/operator.user, or a credentials file.
 ENV DATA_DIR=/data DEBROS_HTTP_HOST=0.0.0.0
 # 80 and 443 are for apps: set DEBROS_APPS=board=example.org.
 EXPOSE 80 443 4001 5001 7001

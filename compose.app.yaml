@@ -3,8 +3,6 @@
 #   printf 'COMPOSE_FILE=compose.yaml:compose.app.yaml\nDEBROS_APPS=board=example.org\n' >> .env
 #   docker compose up --build --detach
 #   docker compose exec node1 debros deploy key board
-#
-# The HTTP APIs then need the user in /data/operator.user.
 x-app: &app
   environment:
     DEBROS_APPS: ${DEBROS_APPS:?see the head of compose.app.yaml}

@@ -4,7 +4,11 @@
 #   echo "DEBROS_CLUSTER_SECRET=$(openssl rand -hex 32)" > .env && chmod 600 .env
 #   docker compose up --build --detach
 #
-# The HTTP APIs are at ports 5001 to 5003 of this machine, and need no password. compose.app.yaml adds an app.
+# The HTTP APIs and the console are at ports 5001 to 5003 of this machine. This prints their user, as name:password:
+#
+#   docker compose exec node1 cat operator.user
+#
+# compose.app.yaml adds an app.
 # During a rotation, .env holds two secrets: DEBROS_CLUSTER_SECRET="CURRENT next:NEW".
 x-node: &node
   build: .

@@ -45,7 +45,7 @@ discovery:
   # raft_adv_address: 10.0.0.2
 
 http:
-  # Without auth_file the API requires no password, so by default only this machine can reach it.
+  # Without auth_file, callers from other machines need the user in the data directory's operator.user.
   host: 127.0.0.1
   # Users, passwords and permissions, and HTTPS: docs/operating/security.md.
   # auth_file: /etc/debros/auth.json

@@ -6,7 +6,7 @@
 import type * as api from './api/index.ts'
 import type { DebrosNode } from './api/index.ts'
 import { Counters, silentLogger } from './base/index.ts'
-import { type CreateServer, createNode as createBareNode, type NodeInit } from './node/index.ts'
+import { type CreateServer, createNode as createBareNode, DefaultUsers, type NodeInit } from './node/index.ts'
 import { createConsole } from './server/console/index.ts'
 import { createNodeGateway, type GatewayInit } from './server/gateway/index.ts'
 import type { HttpTlsInit } from './server/http/index.ts'
@@ -51,7 +51,10 @@ export interface NodeOptions
     | 'rereadClusterSecret'
     | 'onClusterSecret'
   > {
-  /** Serve the rqlite-compatible HTTP API. @default off */
+  /**
+   * Serve the rqlite-compatible HTTP API. Without an `authorizer`, callers from other machines need the user that the
+   * node writes to `operator.user` in `dataDir`. @default off
+   */
   readonly http?: HttpOptions
   /** Serve apps over HTTP and WebSockets. @default off */
   readonly gateway?: GatewayOptions
@@ -68,8 +71,10 @@ export function createNode(
   const workers = httpWorkers(ioWorkers)
   const threads = http?.threads
   const componentsOf = (component: string) => ({ logger: logger.child({ component }), counters })
+  const directory = typeof init.dataDir === 'string' ? init.dataDir : undefined
+  const remoteUsers = http && !authorizer?.enabled ? new DefaultUsers(directory) : undefined
   const serveApi = ({ host = LOOPBACK, port = 0, ...rest }: HttpOptions): CreateServer => {
-    const init = { host, port, ...(authorizer !== undefined && { authorizer }), ...rest }
+    const init = { host, port, remoteUsers, ...(authorizer !== undefined && { authorizer }), ...rest }
     return (node) => {
       const components = { node, ...componentsOf('HTTP') }
       return createRqliteServer(
@@ -91,6 +96,9 @@ export function createNode(
       ...init,
       counters,
       ioWorkers: { open: ioWorkers, threads },
+      // A public secret must not yield the passwords.
+      onClusterSecret: async (secret) =>
+        remoteUsers?.use(init.keepClusterSecret === false ? undefined : secret),
       ...(http !== undefined && { servers: [serveApi(http)] }),
       ...(gateway !== undefined && { gateway: serveApps(gateway), gatewayNamespace: gateway.namespace }),
     },

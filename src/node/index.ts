@@ -1,3 +1,4 @@
+export { DefaultUsers } from './default-users.ts'
 export type { NodeInit } from './init.ts'
 export type { CreateServer } from './lifecycle.ts'
 export { createNode } from './node.ts'

@@ -239,6 +239,23 @@ export const SECURITY: readonly Bug[] = [
         ],
       },
       {
+        what: 'an I/O worker serves a forwarded caller once it has served a local one',
+        edits: [edit('src/server/workers/rqlite-api.ts', '    isProxied(headers),\n', '')],
+        caughtBy: [
+          unit(
+            'unit/server/workers/rqlite-api',
+            'rqlite API in a worker - a forwarded caller is not taken for the local one at its address',
+          ),
+        ],
+      },
+      {
+        what: 'the HTTP API takes a proxy on loopback for a local caller',
+        edits: [edit('src/server/rqlite/server.ts', ' && !isProxied(headers)', '')],
+        caughtBy: [
+          unit('cluster/remote-callers', 'without users - a forwarded caller needs the generated operator'),
+        ],
+      },
+      {
         what: 'a host name that ends in localhost counts as this machine',
         edits: [
           edit('src/server/http/origin.ts', '/^(?:.*\\.)?localhost$/.test(name)', '/localhost$/.test(name)'),

@@ -67,6 +67,10 @@ export const ALLOW_ALL: Authorizer = Object.freeze({
 /** The file in a data directory with the secret that authorizes a node to join. */
 export const CLUSTER_SECRET_FILE_NAME = 'cluster.secret'
 
+/** The files beside it with `name:password` of the users that a node without a credentials file generates. */
+export const OPERATOR_FILE = 'operator.user'
+export const METRICS_FILE = 'metrics.user'
+
 // Salted digests all have the same length, so comparing them does not reveal a password's length.
 
 /** The salt for password digests. It is random for each process, which defeats precomputed tables. */

@@ -1,15 +1,12 @@
 /** Finds the nodes of this machine, through the files that they leave in their data directories. */
-import { lstatSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { existsSync, lstatSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { hasLinuxTables, type ListeningSocket, listeningSockets } from './listening-sockets.ts'
 
-/** The file with the operator's credentials, in the data directory of a node that hosts an app. */
-export const OPERATOR_FILE = 'operator.user'
-
-/** The file beside it that holds the node's process id and HTTP API address. It is removed before the API closes. */
+/** The file in a data directory that holds the node's process id and HTTP API address. It is removed before the API closes. */
 export const LISTENER_FILE = 'api.info'
 
-/** The file beside it with a loopback URL for the deploy API and the apps' readiness. */
+/** The file beside it with a loopback URL for the deploy API and the apps' readiness. Only nodes that host apps have it. */
 export const CONTROL_FILE = 'control.info'
 
 /** Linux lists locks a page at a time, so a read can skip one while other locks come and go. */
@@ -62,13 +59,17 @@ export function reachable(address: string): string {
   return address.replace('/0.0.0.0/', '/127.0.0.1/').replace('/ip6/::/', '/ip6/::1/')
 }
 
+export function hostsApps(directory: string): boolean {
+  return existsSync(join(directory, CONTROL_FILE))
+}
+
 interface Listener {
   readonly pid: string
   readonly host: string
   readonly port: number
 }
 
-/** The address of the HTTP API, if the directory's node hosts an app and is running. */
+/** The address of the HTTP API, if the directory's node is running. */
 export function listenerOf(directory: string): Listener | undefined {
   const [, pid, host = '', port] =
     /^(\d+) (.*):(\d+)$/.exec(readNodeFile(join(directory, LISTENER_FILE))) ?? []

@@ -5,20 +5,21 @@
  * It may stop right after that check, so `verifyingAgent` also verifies the connection.
  */
 import { dirname, join } from 'node:path'
+import { isLoopback, OPERATOR_FILE } from '../../api/access/index.ts'
 import { formatHostPort } from '../../base/index.ts'
 import {
   dataDirectories,
   findLocalPeer,
+  hostsApps,
   listenerOf,
   localAddresses,
   nodeSockets,
-  OPERATOR_FILE,
   peerIn,
   readNodeFile,
 } from './local-nodes.ts'
 import { currentTunnel } from './tunnel.ts'
 
-export const OPERATOR_HINT = `If the node hosts an app, use ${OPERATOR_FILE} in its data directory; reading that may need sudo.`
+export const OPERATOR_HINT = `A node without a credentials file writes its user to ${OPERATOR_FILE} in its data directory: pass that file as --user-file. Reading it may need sudo.`
 
 interface Operator {
   /** `name:password` */
@@ -32,12 +33,12 @@ interface OperatedNode extends Operator {
   readonly directory: string
 }
 
-/** The running nodes whose operator's credentials this process can read. */
+/** The running nodes that may ask for their operator, and whose credentials this process can read. */
 function operatedNodes(directories = dataDirectories()): readonly OperatedNode[] {
   return directories.flatMap((directory) => {
     const user = readNodeFile(join(directory, OPERATOR_FILE))
     const bound = user === '' ? undefined : listenerOf(directory)
-    if (bound === undefined) return []
+    if (bound === undefined || (isLoopback(bound.host) && !hostsApps(directory))) return []
     const host = ['', '0.0.0.0', '::', 'localhost'].includes(bound.host) ? '127.0.0.1' : bound.host
     const api = URL.parse(`http://${formatHostPort({ host, port: bound.port })}`)
     return api === null ? [] : { user, api, directory, peers: peerIn(directory)?.addresses ?? [] }
@@ -52,7 +53,8 @@ export function ownCluster(): (Operator & { readonly apis: readonly string[] }) 
   const tunnel = currentTunnel()
   if (tunnel !== undefined) return { user: tunnel.user, peers: [tunnel.peer], apis: [tunnel.api] }
   const found = findLocalPeer()
-  const user = found && readNodeFile(join(dirname(found.source), OPERATOR_FILE))
+  const directory = found && dirname(found.source)
+  const user = directory && hostsApps(directory) && readNodeFile(join(directory, OPERATOR_FILE))
   if (!user) return undefined
   const nodes = operatedNodes().filter((node) => node.user === user)
   const peers = new Set([...localAddresses().toReversed(), ...nodes.flatMap((node) => node.peers)])

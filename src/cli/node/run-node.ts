@@ -1,5 +1,5 @@
 /** Runs a node according to its configuration. */
-import { writeFile } from 'node:fs/promises'
+import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { DebrosNode } from '../../api/index.ts'
 import type { Logger } from '../../base/index.ts'
@@ -10,6 +10,7 @@ import {
   readClusterSecret,
 } from '../../node/config/index.ts'
 import type { BuildInfo } from '../build-info.ts'
+import { CONTROL_FILE, LISTENER_FILE } from '../connect/local-nodes.ts'
 import {
   readAuthorization,
   readOutboundInit,
@@ -31,28 +32,44 @@ export async function runNode(resolved: ResolvedConfig, components: RunNodeCompo
   const { build } = components
   const config = await withOwnAddress(resolved)
   const { warnings } = resolved
+  const { dataDir } = config.node
   const logger = components.logger.child({ component: 'NODE' })
   for (const warning of warnings) logger.warn({}, warning)
-  const outbound = await readOutboundInit(config.outbound, process.env, config.node.dataDir)
+  const outbound = await readOutboundInit(config.outbound, process.env, dataDir)
   const authorization = await readAuthorization(config, process.env, logger)
-  const readSecret = () => readClusterSecret({ ...config, dataDir: config.node.dataDir })
+  const readSecret = () => readClusterSecret({ ...config, dataDir })
   const secret = await readSecret()
   if (secret !== undefined) warnIfExposed(secret, logger)
-  logger.info({ version: build.version, role: config.role, data: config.node.dataDir }, 'starting')
+  logger.info({ version: build.version, role: config.role, data: dataDir }, 'starting')
+  // Imported lazily, so that the process watches for stop signals while libp2p and the engine load.
+  const { DefaultUsers } = await import('../../node/index.ts')
+  const users = authorization.authorizer === undefined ? new DefaultUsers(dataDir) : undefined
+  const hostsApps = config.apps.sites.length > 0
+  let isListed = false
   const init: ServeNodeInit = {
     node: {
       ...toNodeInit(config, { clusterSecret: secret?.value, authorization, outbound, build }),
       rereadClusterSecret: async () => (await readSecret())?.value,
+      onClusterSecret: (secret) => users?.use(secret) ?? DefaultUsers.remove(dataDir),
     },
-    http: toHttpInit(config, build),
+    http: { ...toHttpInit(config, build), remoteUsers: users },
     gateway: config.gateway && toGatewayInit(config.gateway, build),
     started: async (node) => {
+      if (!hostsApps) await rm(join(dataDir, CONTROL_FILE), { force: true })
+      // Only now, because commands take it as proof that the control file is current.
+      await writeFile(join(dataDir, LISTENER_FILE), `${process.pid} ${config.http.host}:${config.http.port}`)
+      isListed = true
       await writePeerInfo(config, node)
       watchReplicationFactor({ node, logger, signal: components.signal }, { wanted: config.copies })
       components.started?.(node)
     },
+    // The node holds its directory for a while longer, but another program can then take its ports. After a failed start,
+    // the file may belong to a node that already runs in this directory.
+    closing: async () => {
+      if (isListed) await rm(join(dataDir, LISTENER_FILE), { force: true })
+    },
   }
-  if (config.apps.sites.length === 0) return await serveNode(components, init)
+  if (!hostsApps) return await serveNode(components, init)
   return await serveNode(components, await (await import('./with-apps.ts')).withApps(init, config))
 }
 

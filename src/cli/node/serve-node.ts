@@ -37,7 +37,7 @@ export interface ServeNodeInit {
   readonly plainHttp?: HttpApplication | undefined
   /** Called once the node is a member. */
   readonly started?: (node: DebrosNode) => Promise<void>
-  /** Called before a node that hosts apps closes its local gateway, and then its HTTP API. */
+  /** Called before the node closes its HTTP API, and also before it closes the local gateway of its apps. */
   readonly closing?: () => Promise<void>
 }
 
@@ -56,7 +56,7 @@ export async function serveNode(components: ServeNodeComponents, init: ServeNode
   const workers = httpWorkers(ioWorkers)
   const consoleOf = (
     node: Parameters<CreateServer>[0],
-    own: Pick<ConsoleInit, 'isGateway' | 'requireAuth'> = {},
+    own: Pick<ConsoleInit, 'isGateway' | 'requireAuth' | 'remoteUsers'> = {},
   ): ReturnType<typeof createConsole> =>
     createConsole(
       { node, logger: httpLogger },
@@ -64,16 +64,21 @@ export async function serveNode(components: ServeNodeComponents, init: ServeNode
     )
   const { hosting } = init.node
   const interceptor = hosting?.router
-  const api: CreateServer = (node) =>
+  const serveApi: CreateServer = (node) =>
     createRqliteServer(
       { node, logger: httpLogger, counters, workers, appTraffic: interceptor?.traffic },
       { ...http, console: consoleOf(node) },
     )
+  const api = beforeStop(serveApi, init.closing)
   const apps: CreateServer | undefined =
     gateway &&
     ((node) => {
       const logger = components.logger.child({ component: 'GATEWAY' })
-      const console = consoleOf(node, { isGateway: true, requireAuth: gateway.requireAuth })
+      const console = consoleOf(node, {
+        isGateway: true,
+        requireAuth: gateway.requireAuth,
+        remoteUsers: undefined,
+      })
       return createNodeGateway(
         node,
         { logger, counters, workers, interceptor },

@@ -1,11 +1,10 @@
 /** Completes the options of a node that hosts apps. Other nodes do not load this module. */
-import { rm, writeFile } from 'node:fs/promises'
+import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { OriginList } from '../../base/index.ts'
 import { Hosting } from '../../deploy/index.ts'
 import type { NodeConfig } from '../../node/config/index.ts'
-import { CONTROL_FILE, LISTENER_FILE, OPERATOR_FILE } from '../connect/local-nodes.ts'
-import { DefaultUsers } from './default-users.ts'
+import { CONTROL_FILE } from '../connect/local-nodes.ts'
 import type { ServeNodeInit } from './serve-node.ts'
 
 export async function withApps(init: ServeNodeInit, config: NodeConfig): Promise<ServeNodeInit> {
@@ -13,7 +12,6 @@ export async function withApps(init: ServeNodeInit, config: NodeConfig): Promise
   const { trustedProxies = [], tls, allowedOrigins } = init.gateway ?? {}
   const certificateFile = trustedProxies.length === 0 ? tls?.certFile : undefined
   const hosting = new Hosting({ sites, acmeDirectory, certificateFile, trustedProxies })
-  const users = init.node.authorizer === undefined ? new DefaultUsers(config.node.dataDir) : undefined
   return {
     ...init,
     gateway: init.gateway && {
@@ -21,22 +19,11 @@ export async function withApps(init: ServeNodeInit, config: NodeConfig): Promise
       allowedOrigins: allowedOrigins && withAliases(allowedOrigins, sites),
     },
     async started(node) {
-      if (users === undefined) await rm(join(config.node.dataDir, OPERATOR_FILE), { force: true })
       await writeFile(join(config.node.dataDir, CONTROL_FILE), hosting.localUrl ?? '')
-      // Last, because commands take it as proof that the other file is current.
-      await writeFile(
-        join(config.node.dataDir, LISTENER_FILE),
-        `${process.pid} ${config.http.host}:${config.http.port}`,
-      )
       await init.started?.(node)
     },
-    // The node holds its directory for a while longer, but another program can then take its ports.
-    closing: () => rm(join(config.node.dataDir, LISTENER_FILE), { force: true }),
-    node: {
-      ...init.node,
-      hosting,
-      ...(users && { authorizer: users, onClusterSecret: (secret) => users.use(secret) }),
-    },
+    // Server code runs on this machine, so local callers need a user too.
+    node: { ...init.node, hosting, authorizer: init.node.authorizer ?? init.http.remoteUsers },
     plainHttp: redirectsHttp
       ? { headers: {}, answer: (request) => hosting.router.answerPlain(request) }
       : undefined,

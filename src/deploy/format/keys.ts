@@ -13,7 +13,7 @@ export function generationOf(secret: string, app: string, key: string): number |
   return isValid ? generation : undefined
 }
 
-/** The default operator of a node that hosts an app and has no credentials file. It is the same on all nodes. */
+/** The default operator of a node that has no credentials file. It is the same on all nodes. */
 export function operatorOf(secret: string): Credentials {
   return { username: 'operator', password: deriveKey(secret, 'operator').toString('hex') }
 }

@@ -22,7 +22,18 @@ export function checkRelations(config: NodeConfig, values: LayeredValues): Probl
     ...checkJoinAs(config),
     ...checkServerTls(config, values),
     ...checkPublic(config, values),
+    ...checkDataDir(values),
   ]
+}
+
+/** Whoever sets only `database.data_dir` expects the data there, such as on a volume that outlives the container. */
+function checkDataDir(values: LayeredValues): Problem[] {
+  const { source, origin } = values.layered('database.data_dir')
+  if (source === 'default' || values.layered('node.data_dir').source !== 'default') return []
+  const path = source === 'file' ? 'database.data_dir' : `database.data_dir (${origin})`
+  const hint =
+    'set node.data_dir (DATA_DIR) instead. If this node has run before, its data is in ./data: name that directory, or move it first'
+  return [{ path, message: 'does not decide where the data is stored', hint }]
 }
 
 function checkPublic(config: NodeConfig, values: LayeredValues): Problem[] {
@@ -214,7 +225,7 @@ function checkJoinAs({ joinAs, authFile }: NodeConfig): Problem[] {
 
 /** Warns about settings that have no effect, or probably not the intended one. */
 export function relationWarnings(config: NodeConfig, values: LayeredValues): string[] {
-  const { http, raft, authFile } = config
+  const { http, raft } = config
   const warnings = withoutEffect(config, values)
   // `--adv-addr` is the usual way to reach the other nodes, and does not ask for a public HTTP API.
   const isShorthand = values.layered('discovery.http_adv_address').origin === '--adv-addr'
@@ -238,16 +249,10 @@ export function relationWarnings(config: NodeConfig, values: LayeredValues): str
       `this node joins ${remote} but advertises ${raft.advertise.host}, which other machines cannot reach; set --adv-addr`,
     )
   }
-  if (!isLoopbackHost(http.host)) {
-    if (authFile === undefined) {
-      warnings.push(
-        `the HTTP API listens on ${http.host} without requiring a password; set http.auth_file unless its network is trusted`,
-      )
-    } else if (http.tls === undefined) {
-      warnings.push(
-        `passwords for the HTTP API on ${http.host} are sent unencrypted; set http.tls_cert_file and http.tls_key_file unless its network is trusted`,
-      )
-    }
+  if (!isLoopbackHost(http.host) && http.tls === undefined) {
+    warnings.push(
+      `passwords for the HTTP API on ${http.host} are sent unencrypted; set http.tls_cert_file and http.tls_key_file unless its network is trusted`,
+    )
   }
   return warnings
 }

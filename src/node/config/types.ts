@@ -82,7 +82,7 @@ export interface NodeConfig {
    * neither.
    */
   readonly clusterSecret: { readonly value: string | undefined; readonly file: string | undefined }
-  /** The file of users and their permissions. Without it, everyone may do everything. */
+  /** The file of users and their permissions. Without it, the node generates users. */
   readonly authFile: string | undefined
   /** The user in `authFile` that the node joins as. */
   readonly joinAs: string | undefined

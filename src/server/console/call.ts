@@ -7,14 +7,16 @@ import {
   type Authorizer,
   isBound,
   isLoopback,
+  OPERATOR_FILE,
   type Permission,
   type Principal,
   permits,
+  principalOf,
   proxiedAddress,
   type Right,
 } from '../../api/access/index.ts'
 import type { AppMonitor, Credential, NodeServices } from '../../api/index.ts'
-import { checkNamespace, DEFAULT_NAMESPACE, DebrosError, isProxied } from '../../base/index.ts'
+import { checkNamespace, DEFAULT_NAMESPACE, DebrosError, hasErrorCode, isProxied } from '../../base/index.ts'
 import { type CallerOptions, type CallerRights, json, keyTextOf } from '../gateway/index.ts'
 import { type HttpHost, type HttpReply, type HttpRequest, readCredentials } from '../http/index.ts'
 import type { Ability, Allowed } from './contract.ts'
@@ -102,6 +104,7 @@ interface CallerInit {
   /** The namespace that the web page requests. API keys and wallets can only use the namespace they belong to. */
   readonly namespace: string | undefined
   readonly authorizer: Authorizer
+  readonly remoteUsers?: Authorizer | undefined
   /** Whether even local callers need a credential. */
   readonly requireAuth: boolean
 }
@@ -115,10 +118,8 @@ export const STRANGER: ConsoleCaller = {
 
 /** Authenticates the caller. Rejects with the same `AUTH_*` errors as `IdentityService.authenticate`. */
 export async function identify(node: NodeServices, init: CallerInit): Promise<ConsoleCaller> {
-  const { headers, remoteAddress, authorizer, requireAuth } = init
-  const isBehindProxy = isLoopback(remoteAddress) && isProxied(headers)
-  const address = isBehindProxy ? proxiedAddress(remoteAddress) : remoteAddress
-  const principal = await node.identity.authenticate(await credentialIn(headers), address)
+  const { authorizer, requireAuth } = init
+  const principal = await authenticate(node, init)
   if (requireAuth && principal.kind === 'anonymous') {
     throw new DebrosError('AUTH_REQUIRED', 'this gateway requires authentication: present an API key')
   }
@@ -126,6 +127,21 @@ export async function identify(node: NodeServices, init: CallerInit): Promise<Co
     ? principal.namespace
     : checkNamespace(init.namespace || DEFAULT_NAMESPACE)
   return { principal, namespace, may: (ability) => judge(node, authorizer, principal, namespace, ability) }
+}
+
+async function authenticate({ identity }: NodeServices, init: CallerInit): Promise<Principal> {
+  const { headers, remoteAddress, authorizer, remoteUsers } = init
+  const isBehindProxy = isLoopback(remoteAddress) && isProxied(headers)
+  const address = isBehindProxy ? proxiedAddress(remoteAddress) : remoteAddress
+  const credential = await credentialIn(headers)
+  if (authorizer.enabled || remoteUsers === undefined) return await identity.authenticate(credential, address)
+  // The password is a 256-bit key, so wrong ones need no throttling.
+  if (credential.kind === 'user' && remoteUsers.allows(credential, 'all')) return principalOf(credential)
+  return await identity.authenticate(credential, address).catch((error: unknown) => {
+    if (!hasErrorCode(error, 'AUTH_REQUIRED')) throw error
+    const user = `the name and password in ${OPERATOR_FILE}, in the data directory of a node`
+    throw new DebrosError('AUTH_REQUIRED', `log in with an API key, or with ${user}`)
+  })
 }
 
 async function credentialIn(headers: IncomingHttpHeaders): Promise<Credential> {

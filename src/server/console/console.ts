@@ -52,6 +52,8 @@ export const CALLS: ReadonlyMap<string, ConsoleRoute> = new Map(
 export interface ConsoleInit {
   /** Checks the users' permissions. @default everything is allowed */
   readonly authorizer?: Authorizer | undefined
+  /** The generated users of a node without an `authorizer`. Its operator can log in from anywhere. @default none */
+  readonly remoteUsers?: Authorizer | undefined
   /** An additional origin that may call the API, or `*` for any. @default none */
   readonly allowOrigin?: string | undefined
   readonly version?: string
@@ -169,11 +171,11 @@ class Console implements HttpPart {
     try {
       const node = this.#components.node()
       if (node === undefined) throw new HttpError(503, 'the node is still starting')
-      const { authorizer = ALLOW_ALL, requireAuth = false } = this.#init
+      const { authorizer = ALLOW_ALL, remoteUsers, requireAuth = false } = this.#init
       const namespace = String(headers['x-namespace'] ?? '')
       const caller = handler.isPublic
         ? STRANGER
-        : await identify(node, { headers, remoteAddress, namespace, authorizer, requireAuth })
+        : await identify(node, { headers, remoteAddress, namespace, authorizer, remoteUsers, requireAuth })
       const body = handler.body?.parse(JSON.parse((await request.body.read()).toString('utf8') || '{}'))
       return await handler.handle({
         node,

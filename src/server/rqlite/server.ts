@@ -2,14 +2,17 @@ import {
   ANONYMOUS,
   type Authorizer,
   DEFAULT_LOGIN_LIMITS,
+  isLoopback,
   LoginLimiter,
+  METRICS_FILE,
+  OPERATOR_FILE,
   type Permission,
   type Principal,
   permits,
   principalOf,
   recognizes,
 } from '../../api/access/index.ts'
-import { suggest, withDefaults } from '../../base/index.ts'
+import { isProxied, suggest, withDefaults } from '../../base/index.ts'
 import {
   checkHost,
   checkOrigin,
@@ -34,6 +37,7 @@ import { API_ROUTES, type ApiRoute, Targets } from './routes.ts'
 import type { HttpBuildInfo, RqliteServerComponents, RqliteServerInit } from './types.ts'
 
 const UNKNOWN_BUILD: HttpBuildInfo = { version: 'unknown', commit: '', buildTime: '' }
+const CHALLENGE = { 'www-authenticate': 'Basic realm="rqlite"' }
 
 /** The rqlite-compatible HTTP API of a node. Does no I/O until `start`. */
 export function createRqliteServer(
@@ -59,7 +63,7 @@ export function createRqliteServer(
       pragmas: new PragmaReader(),
       refusals: new PacedRefusals(),
     }
-    return new RqliteApplication(context, rqliteVersion, init.console)
+    return new RqliteApplication(context, rqliteVersion, init)
   }
   return createHttpServer(
     { logger, counters, createApplication, moreMetrics: appTraffic },
@@ -76,24 +80,24 @@ export function createRqliteServer(
 class RqliteApplication implements HttpApplication {
   readonly #context: ServerContext
   readonly #targets = new Targets()
-  readonly #allowedHeaders: string
+  readonly #remoteUsers: Authorizer | undefined
   readonly #console: HttpPart | undefined
   readonly headers: Readonly<Record<string, string>>
 
-  constructor(context: ServerContext, rqliteVersion: string, console: HttpPart | undefined) {
+  constructor(context: ServerContext, rqliteVersion: string, { console, remoteUsers }: RqliteServerInit) {
     const { allowOrigin, authorizer } = context
     const authEnabled = authorizer?.enabled === true
     this.#context = context
     this.#console = console
     console?.begin(context.host)
-    this.#allowedHeaders = authEnabled ? 'Content-Type, Authorization' : 'Content-Type'
+    this.#remoteUsers = authEnabled ? undefined : remoteUsers
     this.headers = {
       'x-rqlite-version': rqliteVersion,
       'access-control-allow-methods': 'OPTIONS, GET, POST',
-      'access-control-allow-headers': this.#allowedHeaders,
+      'access-control-allow-headers': allowedHeaders(authorizer),
       ...(authEnabled && {
         'access-control-allow-credentials': 'true',
-        'www-authenticate': 'Basic realm="rqlite"',
+        ...CHALLENGE,
       }),
       ...(allowOrigin !== undefined && { 'access-control-allow-origin': allowOrigin }),
     }
@@ -107,7 +111,8 @@ class RqliteApplication implements HttpApplication {
     const { headers, method } = request
     if (this.#console !== undefined && request.url.startsWith(this.#console.path))
       return this.#console.answer(request, this.#context.host, request.remoteAddress)
-    if (method === 'OPTIONS') return this.#preflight(request)
+    const authorizer = this.#authorizerFor(request)
+    if (method === 'OPTIONS') return preflight(request, authorizer)
     const target = this.#targets.resolve(request.url)
     const { path, route } = target
     if (route === undefined) return notFound(path)
@@ -115,11 +120,11 @@ class RqliteApplication implements HttpApplication {
     // Redirect browsers to the console. The URL is relative, because a proxy may serve the node under a path prefix.
     if (this.#console !== undefined && route.path === '/' && method === 'GET' && isBrowser(request))
       return emptyReply(302, { location: 'console/', vary: 'Accept' })
-    this.#checkPage(request)
+    this.#checkPage(request, authorizer)
     const context = this.#context
     const principal = principalOf(readBasicAuth(headers.authorization))
-    const verdict = authorize(context, request.remoteAddress, principal, route.permissions)
-    if (verdict === 'refused') return notPermitted(route)
+    const verdict = authorize(context, authorizer, request.remoteAddress, principal, route.permissions)
+    if (verdict === 'refused') return authorizer === this.#remoteUsers ? notLocal(route) : notPermitted(route)
     if (verdict === 'throttled')
       return errorReply(429, 'too many wrong passwords, try again later', { 'retry-after': '1' })
     if (!route.methods.includes(method)) return notAllowed(route, method)
@@ -127,23 +132,37 @@ class RqliteApplication implements HttpApplication {
     return route.handle(requestOf(context, request, target, principal))
   }
 
-  /** Rejects cross-origin browser requests. */
-  #checkPage({ headers }: HttpRequest): void {
-    const { allowOrigin, authorizer, host } = this.#context
-    checkOrigin(headers, allowOrigin)
-    if (authorizer?.enabled === true) return
-    checkHost(headers, { bound: host.address?.host ?? '', advertised: host.advertised, allowOrigin })
+  #authorizerFor({ remoteAddress, headers }: HttpRequest): Authorizer | undefined {
+    const { authorizer, tls } = this.#context
+    if (this.#remoteUsers === undefined) return authorizer
+    // A certificate from the operator's own authority has already authenticated the connection.
+    const isCertified = tls?.caFile !== undefined && Boolean(tls.verifyClient || tls.verifyCommonName)
+    return (isLoopback(remoteAddress) || isCertified) && !isProxied(headers) ? authorizer : this.#remoteUsers
   }
 
-  /**
-   * Allows `Idempotency-Key` only if the preflight requests it. rqlite lacks that header, and some clients expect
-   * exactly rqlite's list of allowed headers.
-   */
-  #preflight({ headers }: HttpRequest): HttpReply {
-    const { 'access-control-request-headers': asked = '' } = headers
-    if (!/(?:^|,)\s*idempotency-key\s*(?:,|$)/i.test(String(asked))) return emptyReply(200)
-    return emptyReply(200, { 'access-control-allow-headers': `${this.#allowedHeaders}, Idempotency-Key` })
+  /** Rejects cross-origin browser requests. */
+  #checkPage({ headers, remoteAddress }: HttpRequest, authorizer: Authorizer | undefined): void {
+    const { allowOrigin, host } = this.#context
+    checkOrigin(headers, allowOrigin)
+    if (authorizer?.enabled === true) return
+    // A caller that is trusted for being on loopback could be a rebound page, even if the server also listens elsewhere.
+    const bound = this.#remoteUsers === undefined ? (host.address?.host ?? '') : remoteAddress
+    checkHost(headers, { bound, advertised: host.advertised, allowOrigin })
   }
+}
+
+function allowedHeaders(authorizer: Authorizer | undefined): string {
+  return authorizer?.enabled === true ? 'Content-Type, Authorization' : 'Content-Type'
+}
+
+/**
+ * Allows `Idempotency-Key` only if the preflight requests it. rqlite lacks that header, and some clients expect
+ * exactly rqlite's list of allowed headers.
+ */
+function preflight({ headers }: HttpRequest, authorizer: Authorizer | undefined): HttpReply {
+  const { 'access-control-request-headers': asked = '' } = headers
+  const key = /(?:^|,)\s*idempotency-key\s*(?:,|$)/i.test(String(asked)) ? ', Idempotency-Key' : ''
+  return emptyReply(200, { 'access-control-allow-headers': allowedHeaders(authorizer) + key })
 }
 
 /** Whether the request accepts HTML, which distinguishes browsers from clients such as curl. */
@@ -162,11 +181,11 @@ const COUNTER = { permitted: 'auth_ok', refused: 'auth_fail', throttled: 'auth_t
 /** Decides whether the caller has all of `permissions`, and counts the verdict in the HTTP counters. */
 function authorize(
   context: ServerContext,
+  authorizer: Authorizer | undefined,
   address: string,
   caller: Principal,
   permissions: readonly Permission[],
 ): Verdict {
-  const { authorizer } = context
   if (authorizer?.enabled !== true || permissions.length === 0) return 'permitted'
   const verdict = decide(context, authorizer, address, caller, permissions)
   context.counters.add('http', COUNTER[verdict])
@@ -208,6 +227,16 @@ function notFound(path: string): ShortReply {
 function notAllowed({ path, methods }: ApiRoute, method: string): ShortReply {
   const allow = [...methods, 'OPTIONS'].join(', ')
   return errorReply(405, `${path} takes ${methods.join(' or ')}, not ${method}`, { allow })
+}
+
+function notLocal({ permissions }: ApiRoute): ShortReply {
+  const file = permissions.includes('metrics') ? METRICS_FILE : OPERATOR_FILE
+  const user = `the name and password in ${file}, in the data directory of a node`
+  return errorReply(
+    401,
+    `not authorized; callers from other machines or behind a proxy need ${user}`,
+    CHALLENGE,
+  )
 }
 
 function notPermitted({ permissions }: ApiRoute): ShortReply {

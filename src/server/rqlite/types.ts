@@ -46,6 +46,8 @@ export interface RqliteServerInit
   readonly allowOrigin?: string
   /** Decides who may call what. @default everything is allowed */
   readonly authorizer?: Authorizer
+  /** Takes the place of a missing `authorizer` for callers that are forwarded or not on loopback. @default none */
+  readonly remoteUsers?: Authorizer | undefined
   /** How the node finds others, shown as `disco` in `/status`. @default not shown */
   readonly discovery?: () => object
   readonly build?: HttpBuildInfo

@@ -5,7 +5,7 @@
  */
 
 import { principalOf } from '../../api/access/index.ts'
-import type { Counters } from '../../base/index.ts'
+import { type Counters, isProxied } from '../../base/index.ts'
 import { type HttpApplication, type HttpReply, type HttpRequest, readBasicAuth } from '../http/index.ts'
 import {
   PacedRefusals,
@@ -33,6 +33,11 @@ const CALLERS_MAX = 10_000
  * Requests with longer keys are always forwarded.
  */
 const CALLER_LENGTH_MAX = 1_024
+/**
+ * How long a worker relies on the main thread's check of a generated password. Those change with the cluster secret, and
+ * the database service of a node without users does not check them.
+ */
+const PASSWORD_CHECK_MS = 1_000
 
 export class WorkerApi implements HttpApplication {
   readonly #main: HttpWorkerContext['main']
@@ -62,7 +67,7 @@ export class WorkerApi implements HttpApplication {
     const route = target?.route
     if (target === undefined || route?.mode === undefined || !route.methods.includes(request.method))
       return this.#main.answer(request)
-    const caller = callerOf(request, route.mode)
+    const caller = callerOf(request, route.mode, this.#authEnabled)
     const database = this.#node.services?.database
     if (database === undefined || !this.#allowed.has(caller)) return this.#forwardFirst(request, caller)
     request.route = route.path
@@ -108,11 +113,14 @@ export class WorkerApi implements HttpApplication {
  * A caller's cache key: everything that decides whether a request without an Origin is allowed. Host and
  * Accept-Language are included because they reveal DNS rebinding.
  */
-function callerOf({ remoteAddress, headers }: HttpRequest, mode: string): string {
+function callerOf({ remoteAddress, headers }: HttpRequest, mode: string, authEnabled: boolean): string {
+  const expires = !authEnabled && headers.authorization !== undefined
   return JSON.stringify([
     mode,
     remoteAddress,
+    isProxied(headers),
     headers.authorization,
+    expires && Math.floor(performance.now() / PASSWORD_CHECK_MS),
     headers.host,
     headers['accept-language'],
   ])

@@ -54,12 +54,16 @@ export class HostNode extends ServerProcess {
   /** From this a node learns whether its machine has restarted since it last ran. */
   #boot = randomUUID()
   readonly #bootFile: string
+  /** Opens the HTTP API to the workloads, which call it from another host. */
+  readonly #usersFile: string
 
   constructor(init: HostNodeInit) {
     super(`node${init.host}`, join(homeOf(init.host, init.directory), 'data'))
     this.#init = init
     this.host = init.host
     this.#bootFile = join(init.directory, `boot${init.host}`)
+    this.#usersFile = join(init.directory, `users${init.host}.json`)
+    writeFileSync(this.#usersFile, JSON.stringify([{ username: '*', perms: ['all'] }]), { mode: 0o600 })
     const { address, ports } = init.place
     this.url = `http://${address}:${ports.http}`
     this.gatewayUrl = `http://${address}:${ports.gateway}`
@@ -88,6 +92,7 @@ export class HostNode extends ServerProcess {
       ...['--gateway-addr', `${listenAt}:${ports.gateway}`, '--gateway-require-auth', 'false'],
       ...['--cluster-secret-file', secretFile],
       ...(addresses.length === 0 ? [] : ['--rqlite-join-address', addresses.join(',')]),
+      ...(listenAt === '127.0.0.1' ? [] : ['--auth-file', this.#usersFile]),
       ...flags,
     ]
     this.#isEnding = false

@@ -126,7 +126,7 @@ describe('config print', () => {
     // It only exists in other programs and is not set, so it is omitted.
     expect(rows).not.toHaveProperty('database.max_database_size')
     expect(error.split('\n')).toEqual([
-      expect.stringMatching(/^warning: the HTTP API listens on 0.0.0.0 without requiring a password/),
+      expect.stringMatching(/^warning: passwords for the HTTP API on 0.0.0.0 are sent unencrypted/),
     ])
     expect(out + error).not.toContain('do-not-show')
   })
@@ -175,7 +175,7 @@ describe('config validate', () => {
     expect(await debros(['config', 'validate', file])).toEqual({
       code: 0,
       out: `${file}: valid`,
-      error: expect.stringMatching(/^warning: the HTTP API listens on 0.0.0.0 without requiring a password/),
+      error: expect.stringMatching(/^warning: passwords for the HTTP API on 0.0.0.0 are sent unencrypted/),
     })
   })
 

@@ -36,6 +36,7 @@ async function localNode(scheme) {
   })
   const host = `127.0.0.1:${server.address().port}`
   writeFileSync(join(directory, 'operator.user'), 'operator:x')
+  writeFileSync(join(directory, 'control.info'), '') // on loopback, only a node with an app asks for its operator
   const file = join(directory, 'api.info')
   return { host, seen, start: () => writeFileSync(file, `${process.pid} ${host}`), stop: () => rmSync(file) }
 }

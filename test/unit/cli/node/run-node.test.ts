@@ -113,6 +113,24 @@ describe('running a node', () => {
     )
   })
 
+  test('without users - a forwarded caller needs the operator that the node writes down', async () => {
+    const { node, stop, resolved, components, url, data } = await prepare()
+    const running = runNode(resolved, components)
+    await vi.waitUntil(() => existsSync(join(data, 'peer.info')))
+    await node.init.onClusterSecret('a secret')
+    const forwarded = { 'x-forwarded-for': '203.0.113.9' }
+    const authorization = `Basic ${btoa(readFileSync(join(data, 'operator.user'), 'utf8').trim())}`
+    const status = async (headers = {}) => (await fetch(`${url}/status`, { headers })).status
+    expect([await status(), await status(forwarded)]).toEqual([200, 401])
+    expect(await status({ ...forwarded, authorization })).toBe(200)
+    await node.init.onClusterSecret('the next secret')
+    expect(await status({ ...forwarded, authorization })).toBe(401)
+    expect(node.init.authorizer).toBeUndefined()
+    stop.abort()
+    await running
+    expect(existsSync(join(data, 'api.info'))).toBe(false)
+  })
+
   test('outbound - the settings in the files reach the node; a wrong one ends the start', async () => {
     const { node, stop, resolved, components, data } = await prepare({ 'cdc-config': 'off' })
     const running = runNode(resolved, components)

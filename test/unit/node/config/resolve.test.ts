@@ -573,9 +573,7 @@ describe('relations', () => {
         .warnings,
     ).toEqual([
       'discovery.raft_adv_address is 10.0.0.5, but the node-to-node listener is on 127.0.0.1 only; set raft.host',
-      expect.stringMatching(
-        /^the HTTP API listens on 0.0.0.0 without requiring a password; set http.auth_file/,
-      ),
+      expect.stringMatching(/^passwords for the HTTP API on 0.0.0.0 are sent unencrypted/),
     ])
     expect(yaml(join).warnings).toEqual([])
     expect(yaml(`${join}discovery: {raft_adv_address: 127.0.0.1}\n`).warnings).toEqual([
@@ -661,7 +659,7 @@ describe('HTTPS and users', () => {
   test('warnings - for passwords sent in clear text beyond this machine', () => {
     const warnings = (flags: Record<string, string>) =>
       resolveConfig({ flags: { 'http-host': '0.0.0.0', ...flags } }).warnings
-    expect(warnings({})).toEqual([expect.stringMatching(/without requiring a password/)])
+    expect(warnings({})).toEqual([expect.stringMatching(/are sent unencrypted/)])
     expect(warnings({ 'auth-file': '/a' })).toEqual([expect.stringMatching(/are sent unencrypted/)])
     expect(warnings({ 'auth-file': '/a', ...tls })).toEqual([])
   })
@@ -770,7 +768,10 @@ logging: {level: debug, file: log, format: json}
   test.each([
     ['database: {shard_count: 16}', 'database.shard_count has no effect; leave it out'],
     ['database: {max_database_size: 1073741824}', 'database.max_database_size has no effect; leave it out'],
-    ['database: {data_dir: /srv/db}', 'database.data_dir has no effect; all data is in node.data_dir'],
+    [
+      '{data_dir: /srv/node, database: {data_dir: /srv/db}}',
+      'database.data_dir has no effect; all data is in node.data_dir',
+    ],
     ['discovery: {bootstrap_port: 4002}', 'discovery.bootstrap_port has no effect; give the port'],
     ['discovery: {node_namespace: other}', 'discovery.node_namespace has no effect; leave it out'],
     ['security: {private_key_file: k}', 'section security has no effect; to serve HTTPS'],
@@ -780,6 +781,15 @@ logging: {level: debug, file: log, format: json}
     ],
   ])('%s - starts a node, with a warning that says what to use instead', (text, warning) => {
     expect(yaml(text).warnings).toEqual([expect.stringContaining(warning)])
+  })
+
+  test('database.data_dir without node.data_dir - is rejected, because the data would be elsewhere', () => {
+    expect(problemsOf({ env: { DB_DATA_DIR: '/volume' } })).toEqual([
+      expect.stringMatching(
+        /^database.data_dir \(DB_DATA_DIR\): .*set node.data_dir.*its data is in .\/data/,
+      ),
+    ])
+    expect(resolveConfig({ env: { DB_DATA_DIR: '/volume/db', DATA_DIR: '/volume' } }).warnings).toEqual([])
   })
 
   test('a variable without an effect - is named', () => {

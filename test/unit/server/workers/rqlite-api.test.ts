@@ -14,7 +14,7 @@ function inWorker() {
   const api = new WorkerApi(context as never, { headers: {} } as never)
   const ask = (headers: object) =>
     api.answer({ method: 'GET', url: '/db/query?q=SELECT+1', remoteAddress: '127.0.0.1', headers } as never)
-  return { ask, open }
+  return { ask, open, main }
 }
 
 test('rqlite API in a worker - requests of web pages are always checked by the main thread', async () => {
@@ -28,6 +28,24 @@ test("rqlite API in a worker - the main thread's response is sent even if the se
   const { ask, open } = inWorker()
   open.mockRejectedValue(new Error('too many open files'))
   expect(await ask({})).toEqual({ status: 200 })
+})
+
+test('rqlite API in a worker - a forwarded caller is not taken for the local one at its address', async () => {
+  const { ask, main } = inWorker()
+  await ask({})
+  main.answer = async () => ({ status: 401 })
+  expect((await ask({ 'x-forwarded-for': '203.0.113.9' })).status).toBe(401)
+})
+
+test('rqlite API in a worker - a generated password is checked again after a second', async () => {
+  const now = vi.spyOn(performance, 'now').mockReturnValue(0)
+  onTestFinished(() => now.mockRestore())
+  const { ask, main } = inWorker()
+  const headers = { 'x-forwarded-for': '203.0.113.9', authorization: `Basic ${btoa('operator:old')}` }
+  await ask(headers)
+  main.answer = async () => ({ status: 401 })
+  now.mockReturnValue(1_000)
+  expect((await ask(headers)).status).toBe(401)
 })
 
 test('rqlite API in a worker - long headers are not cached', async () => {
