@@ -86,8 +86,11 @@ export function createNode(
   const serveApps = ({ host = LOOPBACK, port = 0, ...rest }: GatewayOptions): CreateServer => {
     return (node) => {
       const components = componentsOf('GATEWAY')
-      const { requireAuth } = rest
-      const console = createConsole({ node, ...components }, { authorizer, requireAuth, isGateway: true })
+      const { requireAuth, apiKeys } = rest
+      const console = createConsole(
+        { node, ...components },
+        { authorizer, requireAuth, apiKeys, isGateway: true },
+      )
       return createNodeGateway(node, { ...components, workers }, { host, port, console, threads, ...rest })
     }
   }

@@ -56,7 +56,7 @@ export async function serveNode(components: ServeNodeComponents, init: ServeNode
   const workers = httpWorkers(ioWorkers)
   const consoleOf = (
     node: Parameters<CreateServer>[0],
-    own: Pick<ConsoleInit, 'isGateway' | 'requireAuth' | 'remoteUsers'> = {},
+    own: Pick<ConsoleInit, 'isGateway' | 'requireAuth' | 'apiKeys' | 'remoteUsers'> = {},
   ): ReturnType<typeof createConsole> =>
     createConsole(
       { node, logger: httpLogger },
@@ -74,9 +74,11 @@ export async function serveNode(components: ServeNodeComponents, init: ServeNode
     gateway &&
     ((node) => {
       const logger = components.logger.child({ component: 'GATEWAY' })
+      const { requireAuth, apiKeys } = gateway
       const console = consoleOf(node, {
         isGateway: true,
-        requireAuth: gateway.requireAuth,
+        requireAuth,
+        apiKeys,
         remoteUsers: undefined,
       })
       return createNodeGateway(

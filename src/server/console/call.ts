@@ -17,7 +17,13 @@ import {
 } from '../../api/access/index.ts'
 import type { AppMonitor, Credential, NodeServices } from '../../api/index.ts'
 import { checkNamespace, DEFAULT_NAMESPACE, DebrosError, hasErrorCode, isProxied } from '../../base/index.ts'
-import { type CallerOptions, type CallerRights, json, keyTextOf } from '../gateway/index.ts'
+import {
+  type CallerOptions,
+  type CallerRights,
+  type GatewayInit,
+  json,
+  presentedKey,
+} from '../gateway/index.ts'
 import { type HttpHost, type HttpReply, type HttpRequest, readCredentials } from '../http/index.ts'
 import type { Ability, Allowed } from './contract.ts'
 import type { MemberAddresses } from './origins.ts'
@@ -107,6 +113,7 @@ interface CallerInit {
   readonly remoteUsers?: Authorizer | undefined
   /** Whether even local callers need a credential. */
   readonly requireAuth: boolean
+  readonly apiKeys?: GatewayInit['apiKeys']
 }
 
 /** A caller that has not logged in yet. */
@@ -133,7 +140,7 @@ async function authenticate({ identity }: NodeServices, init: CallerInit): Promi
   const { headers, remoteAddress, authorizer, remoteUsers } = init
   const isBehindProxy = isLoopback(remoteAddress) && isProxied(headers)
   const address = isBehindProxy ? proxiedAddress(remoteAddress) : remoteAddress
-  const credential = await credentialIn(headers)
+  const credential = await credentialIn(headers, init.apiKeys)
   if (authorizer.enabled || remoteUsers === undefined) return await identity.authenticate(credential, address)
   // The password is a 256-bit key, so wrong ones need no throttling.
   if (credential.kind === 'user' && remoteUsers.allows(credential, 'all')) return principalOf(credential)
@@ -144,11 +151,14 @@ async function authenticate({ identity }: NodeServices, init: CallerInit): Promi
   })
 }
 
-async function credentialIn(headers: IncomingHttpHeaders): Promise<Credential> {
+async function credentialIn(
+  headers: IncomingHttpHeaders,
+  apiKeys: GatewayInit['apiKeys'] = [],
+): Promise<Credential> {
   const { token, keys, user } = readCredentials(headers)
   const [key] = keys
   if (token !== undefined) return { kind: 'token', text: token }
-  if (key !== undefined) return { kind: 'key', text: keyTextOf(key) }
+  if (key !== undefined) return presentedKey(apiKeys, key)
   return user === undefined ? { kind: 'none' } : { kind: 'user', ...user }
 }
 

@@ -7,7 +7,7 @@ import type { IncomingHttpHeaders } from 'node:http'
 import { ALLOW_ALL, type Authorizer, isProxiedAddress } from '../../api/access/index.ts'
 import { DebrosError } from '../../base/index.ts'
 import { type ConsoleFile, readConsolePage } from '../console-page.ts'
-import { callerOptionsOf, json, rightsOf } from '../gateway/index.ts'
+import { callerOptionsOf, type GatewayInit, json, rightsOf } from '../gateway/index.ts'
 import {
   BodyRefused,
   emptyReply,
@@ -60,8 +60,9 @@ export interface ConsoleInit {
   readonly appOf?: ConsoleState['appOf'] | undefined
   /** Whether the server is a gateway. @default false */
   readonly isGateway?: boolean
-  /** Whether even local callers need a credential. @default only if there are users */
-  readonly requireAuth?: boolean | undefined
+  /** The settings of the gateway that serves this console. They apply only if `isGateway` is set. */
+  readonly requireAuth?: boolean | 'local' | undefined
+  readonly apiKeys?: GatewayInit['apiKeys']
 }
 
 export function createConsole(components: ConsoleComponents, init: ConsoleInit = {}): HttpPart {
@@ -171,11 +172,20 @@ class Console implements HttpPart {
     try {
       const node = this.#components.node()
       if (node === undefined) throw new HttpError(503, 'the node is still starting')
-      const { authorizer = ALLOW_ALL, remoteUsers, requireAuth = false } = this.#init
+      const { authorizer = ALLOW_ALL, remoteUsers, apiKeys } = this.#init
+      const requireAuth = this.#state.isGateway && (this.#init.requireAuth ?? true) === true
       const namespace = String(headers['x-namespace'] ?? '')
       const caller = handler.isPublic
         ? STRANGER
-        : await identify(node, { headers, remoteAddress, namespace, authorizer, remoteUsers, requireAuth })
+        : await identify(node, {
+            headers,
+            remoteAddress,
+            namespace,
+            authorizer,
+            remoteUsers,
+            requireAuth,
+            apiKeys,
+          })
       const body = handler.body?.parse(JSON.parse((await request.body.read()).toString('utf8') || '{}'))
       return await handler.handle({
         node,
