@@ -230,11 +230,13 @@ function endUserIn(payload: JWTPayload, provider: ResolvedProvider): PersonPrinc
       `the token has no subject: "sub" must be a string of 1 to ${SUBJECT_LENGTH_MAX} characters`,
     )
   for (const [name, wanted] of Object.entries(provider.require)) {
-    const value = claimAt(payload, name)
+    const value =
+      provider.allow_unverified || !isUnverified(payload, name) ? claimAt(payload, name) : undefined
     if (![value].flat().includes(normalized(name, wanted)))
       throw authInvalid(`this app needs a login with ${name}: ${JSON.stringify(wanted)}`)
   }
-  const found = provider.claims.map((name) => [name, claimAt(payload, name)] as const)
+  const trusted = provider.claims.filter((name) => provider.allow_unverified || !isUnverified(payload, name))
+  const found = trusted.map((name) => [name, claimAt(payload, name)] as const)
   const claims: Claims = Object.fromEntries(
     found.flatMap(([name, value]) => (value === undefined || value === null ? [] : [[name, plain(value)]])),
   )
@@ -252,6 +254,16 @@ function endUserIn(payload: JWTPayload, provider: ResolvedProvider): PersonPrinc
     // `exp` may be fractional (RFC 7519) and arbitrarily large.
     expiresMs: Math.min(Math.floor(exp * 1_000) + TOKEN_SKEW_MS, Number.MAX_SAFE_INTEGER),
   }
+}
+
+/**
+ * Whether the token itself says that a claim is only the user's word, as `email_verified` does for `email`, or Better
+ * Auth's `emailVerified`. Many providers issue only verified addresses, and say nothing.
+ */
+function isUnverified(payload: JWTPayload, name: string): boolean {
+  return [`${name}_verified`, `${name}Verified`].some(
+    (flag) => !['true', '1'].includes(String(claimAt(payload, flag) ?? true)),
+  )
 }
 
 /** Looks up a claim by name or dotted path. Names such as URLs can contain dots, so the longest existing name wins. */

@@ -33,6 +33,8 @@ export interface LoginProvider {
   readonly azp?: string | readonly string[]
   /** Claims exposed to SQL. Use dots for nested fields: `realm_access.roles`. @default none */
   readonly claims?: readonly string[]
+  /** Lets SQL read an address or number that the token calls unverified. @default false: that claim is NULL */
+  readonly allow_unverified?: boolean
   /** Claims that must have this value, or contain it if they are lists. @default none */
   readonly require?: Readonly<Record<string, string | number | boolean>>
   /** The rights of end users who have no explicit grant. Must not include `admin`. @default nothing */
@@ -76,6 +78,7 @@ const MEMBERS = {
     .array(text(), { error: 'must be a list of texts' })
     .max(CLAIMS_MAX, { error: `may have ${CLAIMS_MAX} entries` })
     .default([]),
+  allow_unverified: z.boolean({ error: 'must be true or false' }).optional(),
   require: z
     .record(z.string(), z.union([z.string(), z.number(), z.boolean()]), {
       error: 'must be an object of texts, numbers and booleans',

@@ -291,6 +291,26 @@ test.each([true, 'true'])(
   },
 )
 
+test('claims - leave out what the token calls unverified', async () => {
+  const claims = ['email', 'phone_number', 'https://x.org/email']
+  const given = { email: 'ann@x', phone_number: '+1', 'https://x.org/email': 'ann@y' }
+  const seen = async (flags, settings = {}) =>
+    Object.keys(
+      (await peopleOf({ claims, ...settings }).identify(await token({ ...given, ...flags })))?.claims,
+    )
+  expect(await seen({})).toEqual(claims)
+  expect(await seen({ email_verified: 'true', phone_number_verified: true })).toEqual(claims)
+  for (const flags of [{ email_verified: false }, { email_verified: 'false' }, { emailVerified: 0 }])
+    expect(await seen(flags)).toEqual(claims.slice(1))
+  expect(await seen({ phone_number_verified: false, 'https://x.org/email_verified': false })).toEqual([
+    'email',
+  ])
+  expect(await seen({ email_verified: false }, { allow_unverified: true })).toEqual(claims)
+  await expect(seen({ email_verified: false }, { require: { email: 'ann@x' } })).rejects.toEqual(
+    refused('email'),
+  )
+})
+
 test('claims - names with dots lead into objects, as those of Auth0 and Keycloak do', async () => {
   const claims = ['https://x.org/app.role', 'resource_access.app.example.org.roles', 'https://x.org/app.no']
   const said = {
