@@ -2,6 +2,7 @@
 import { hash } from 'node:crypto'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { Readable } from 'node:stream'
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
 import { type BatchService, toStatement } from '../../src/api/index.ts'
 import { DebrosError } from '../../src/base/index.ts'
@@ -496,14 +497,53 @@ test('migrate - stops at a rebuild that renumbers the rows of a search index', a
   const BOOTSTRAP_PEERS = cluster.nodes[0].node.multiaddrs[0]
   const { error } = await debrosWith('', ['rules', 'check', '--namespace', namespace], { BOOTSTRAP_PEERS })
   expect(error).toContain('the read rule of t uses the rowid of t')
-  const { chunks } = await cluster.nodes[0].node.database.backup({ namespace, format: 'sql' })
-  expect(Buffer.concat(await Array.fromAsync(chunks)).toString()).toContain(
-    `("_rowid_","id","body") VALUES(7,`,
-  )
   expect(
     await migrate({ '2.sql': rebuilding(columns, '(rowid, id, body) SELECT rowid, id, body') }),
   ).toMatchObject({ code: 0 })
   expect(await values('SELECT rowid FROM t')).toEqual([7])
+})
+
+test.each([
+  ["fts5(body, content='')", 3],
+  ['fts4(body, content="")', 3],
+  ['fts5(body)', 3],
+  ['rtree(id, low, high)', 3],
+  ['fts5(body, id UNINDEXED)', 0],
+])('migrate - a rebuild that renumbers rows beside %s exits with %i', async (index, code) => {
+  await migrate({
+    '1.sql': `CREATE TABLE t (id TEXT PRIMARY KEY); INSERT INTO t (rowid, id) VALUES (7, 'ann');
+      CREATE VIRTUAL TABLE words USING ${index};`,
+  })
+  const checks = code === 0 ? [] : ['renumbered-rows']
+  expect(await migrate({ '2.sql': rebuilding('id TEXT PRIMARY KEY', 'SELECT *') })).toMatchObject({
+    code,
+    checks,
+  })
+})
+
+test('a dump - keeps the rowids that a contentless index refers to, and names only those after a gap', async () => {
+  await migrate({
+    '1.sql': `CREATE TABLE t (id TEXT PRIMARY KEY); CREATE TABLE shadowed (rowid, oid AS (1));
+      INSERT INTO t (rowid, id) VALUES (-1, 'z'), (1, 'y'), (7, 'x'), (8, 'w'), (9007199254740993, 'v');
+      INSERT INTO shadowed (_rowid_, rowid) VALUES (5, 6);
+      CREATE VIRTUAL TABLE words USING fts5(body, content=''); INSERT INTO words (rowid, body) VALUES (7, 'diary');`,
+  })
+  const { database } = cluster.nodes[0].node
+  const dump = Buffer.concat(
+    await Array.fromAsync((await database.backup({ namespace, format: 'sql' })).chunks),
+  )
+  expect(dump.toString()).toContain(
+    `INSERT INTO "t"("rowid","id") VALUES(7,'x');\nINSERT INTO "t" VALUES('w');`,
+  )
+  await database.load(Readable.from([dump]), { namespace: 'copy' })
+  const values = async (sql) => (await database.query([sql], { namespace: 'copy' })).results[0].values.flat()
+  expect(
+    await values("SELECT id FROM t JOIN words ON words.rowid = t.rowid WHERE words MATCH 'diary'"),
+  ).toEqual(['x'])
+  expect(await values('SELECT group_concat(rowid ORDER BY rowid) FROM t')).toEqual([
+    '-1,1,7,8,9007199254740993',
+  ])
+  expect(await values('SELECT _rowid_, rowid FROM shadowed')).toEqual([5, 6])
 })
 
 test('migrate - stops a rebuild that takes the integer key from under a search index', async () => {

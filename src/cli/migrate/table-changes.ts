@@ -1,6 +1,7 @@
 /** The rehearsal's checks that need more than a survey. They look only at the tables that a file alters or drops. */
 import {
   IMPLICIT_ROWID_TABLES,
+  indexOfAnyTable,
   quoteIdentifier,
   quoteString,
   type RowidUser,
@@ -83,8 +84,8 @@ export async function watchTables(
       if (!isImplicit) continue
       if (selectsRowids && (await keepsNumbering(connection, table, numbering))) continue
       const message =
-        `the rebuild of ${old} renumbers its rows, but ${rowids.get(old)} uses their rowids, and would find other rows. ` +
-        'Add rowid to both column lists of the INSERT that copies them. If the file rebuilds the index, use --allow renumbered-rows'
+        `the rebuild of ${old} renumbers its rows, but ${rowids.get(old)} may refer to their rowids, and would then find other rows. ` +
+        'Add rowid to both column lists of the INSERT that copies them. If the index is of another table, or the file rebuilds it, use --allow renumbered-rows'
       findings.push({ check: 'renumbered-rows', table, message })
     }
     return findings
@@ -174,5 +175,7 @@ async function usedRowids(
     ...(await connection.rows<RowidUser>(SCHEMA_ROWID_USERS)),
     ...(typeof rules === 'number' ? await connection.rows<RowidUser>(RULE_ROWID_USERS) : []),
   ]
-  return usersOfRowids(tables, users)
+  const index = indexOfAnyTable(users)
+  const suspected = index === undefined ? [] : tables.map((table) => [table, index] as const)
+  return new Map([...suspected, ...usersOfRowids(tables, users)])
 }

@@ -1,13 +1,6 @@
 /** Reads the schema of a database for a dump. */
 import { DebrosError } from '../../base/index.ts'
-import {
-  foldCase,
-  IMPLICIT_ROWID_TABLES,
-  SCHEMA_ROWID_USERS,
-  SqlTokens,
-  usersOfRowids,
-} from '../portable/index.ts'
-import { rulesIn } from '../row-security/rules-table.ts'
+import { foldCase, IMPLICIT_ROWID_TABLES, SqlTokens } from '../portable/index.ts'
 import type { Connection } from '../sqlite/connection.ts'
 
 export interface SchemaEntry {
@@ -35,8 +28,8 @@ export interface DumpedTable extends SchemaEntry {
    * view, and for its shadow tables.
    */
   readonly isLate: boolean
-  /** Set if the rows must keep their implicit rowids. */
-  readonly keepsRowids?: boolean
+  /** Set if no column holds the rowid. */
+  readonly hasImplicitRowids?: boolean
 }
 
 export interface DumpSchema {
@@ -79,7 +72,7 @@ function readTables(connection: Connection): DumpedTable[] {
     const dumpsDocuments = holdsDocuments && isRestorableFromDocuments(module, entry.sql)
     return [{ ...entry, isKnown, holdsDocuments, dumpsDocuments }]
   })
-  const numbered = tablesWithUsedRowids(connection)
+  const implicit = new Set(connection.column(IMPLICIT_ROWID_TABLES))
   virtual.sort((a, b) => b.name.length - a.name.length)
   return found.map((entry): DumpedTable => {
     const { name } = entry
@@ -91,27 +84,13 @@ function readTables(connection: Connection): DumpedTable[] {
     )
     if (owner === undefined) {
       const kind = name.startsWith('sqlite_') ? 'own' : 'rows'
-      return { ...entry, kind, owner: name, isLate: false, keepsRowids: numbered.has(foldCase(name)) }
+      return { ...entry, kind, owner: name, isLate: false, hasImplicitRowids: implicit.has(foldCase(name)) }
     }
     const { holdsDocuments, dumpsDocuments } = owner
     const isItself = name === owner.name
     const kind = isItself ? (dumpsDocuments ? 'documents' : 'virtual') : dumpsDocuments ? 'covered' : 'shadow'
     return { ...entry, kind, owner: owner.name, isLate: !holdsDocuments }
   })
-}
-
-function tablesWithUsedRowids(connection: Connection): ReadonlyMap<string, string> {
-  const users = [
-    ...connection
-      .texts(SCHEMA_ROWID_USERS)
-      .map(([what = '', owner = '', sql = '']) => ({ what, owner, sql })),
-    ...rulesIn(connection).map(({ table, allow }) => ({
-      what: 'a rule',
-      owner: foldCase(table),
-      sql: allow,
-    })),
-  ]
-  return users.length === 0 ? new Map() : usersOfRowids(connection.column(IMPLICIT_ROWID_TABLES), users)
 }
 
 /**

@@ -1,6 +1,7 @@
 /**
  * Dumps a database as SQL, in the format of rqlite and SQLite's shell: the tables in name order, each with its rows,
- * then indexes, triggers and views. Running the dump on an empty database reproduces the original.
+ * then indexes, triggers and views. Running the dump on an empty database reproduces the original. That includes
+ * implicit rowids, to which a search index or an app may refer: a row names its rowid if SQLite would give it another.
  *
  * A full-text table is dumped as INSERTs of its documents. Its shadow tables are dumped instead if it stores no
  * documents (it has external content or is contentless), or if the documents alone cannot restore it. Creating the
@@ -8,6 +9,7 @@
  * ordinary tables, because they only exist once earlier statements have made SQLite create them.
  */
 import { isUtf8 } from 'node:buffer'
+import { rowIdAlias } from '../changes/watched-schema.ts'
 import { quoteIdentifier, STORED_SETTINGS, stringExpression, wordsOf } from '../portable/index.ts'
 import type { Connection } from '../sqlite/connection.ts'
 import type { Statement } from '../sqlite/statement.ts'
@@ -49,8 +51,10 @@ function* tableOf(connection: Connection, table: DumpedTable): Generator<string>
   if (kind === 'covered' || kind === 'own') return
   if (kind === 'shadow') yield* shadowHead(table)
   else yield ended(sql)
-  const key = kind === 'documents' ? 'docid' : table.keepsRowids ? '_rowid_' : undefined
-  if (kind !== 'virtual') yield* insertsOf(connection, name, { key })
+  if (kind === 'virtual') return
+  const columns = connection.texts(`PRAGMA table_xinfo(${quoteIdentifier(name)})`).map(([, one = '']) => one)
+  const rowid = table.hasImplicitRowids ? rowIdAlias(columns) : undefined
+  yield* insertsOf(connection, name, kind === 'documents' ? { key: 'docid' } : { key: rowid, isRowid: true })
 }
 
 /**
@@ -101,30 +105,44 @@ function* numbersOf(connection: Connection): Generator<string> {
   }
 }
 
+interface InsertOptions {
+  readonly key?: string | undefined
+  readonly isRowid?: boolean
+  readonly where?: string
+}
+
 /**
  * Dumps a table's rows as INSERTs, without generated columns, which cannot be inserted. `key` names a hidden column to
- * include.
+ * include. A rowid is left out where it follows the previous one.
  */
 function* insertsOf(
   connection: Connection,
   table: string,
-  { key, where = '' }: { readonly key?: string | undefined; readonly where?: string } = {},
+  { key, isRowid = false, where = '' }: InsertOptions = {},
 ): Generator<string> {
   const columns = connection
     .texts(`PRAGMA table_info(${quoteIdentifier(table)})`)
     .map(([, name = '']) => name)
   if (columns.length === 0) return
   if (key !== undefined) columns.unshift(key)
-  const sql = `SELECT ${columns.map(quoteIdentifier).join(', ')} FROM ${quoteIdentifier(table)}${where}`
+  const order = key !== undefined && isRowid ? ` ORDER BY ${key}` : ''
+  const sql = `SELECT ${columns.map(quoteIdentifier).join(', ')} FROM ${quoteIdentifier(table)}${where}${order}`
   const statement = connection.prepare(sql)
   if (statement === undefined) return
   try {
-    const into = key === undefined ? '' : `(${columns.map(quoteIdentifier).join(',')})`
-    const head = `INSERT INTO ${quoteIdentifier(table)}${into} VALUES(`
+    const plain = `INSERT INTO ${quoteIdentifier(table)} VALUES(`
+    const named = `INSERT INTO ${quoteIdentifier(table)}(${columns.map(quoteIdentifier).join(',')}) VALUES(`
+    let previous = 0n
     while (statement.step()) {
-      let text = head
-      for (let column = 0; column < columns.length; column++) {
-        if (column > 0) text += ','
+      let first = 0
+      if (order !== '') {
+        const rowid = BigInt(statement.value(0) as number | bigint) // a rowid is an integer
+        if (rowid === previous + 1n) first = 1
+        previous = rowid
+      }
+      let text = key === undefined || first === 1 ? plain : named
+      for (let column = first; column < columns.length; column++) {
+        if (column > first) text += ','
         for (const piece of literal(statement, column)) {
           text += piece
           if (text.length < PIECE_LENGTH) continue

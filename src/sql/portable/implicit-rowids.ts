@@ -25,6 +25,7 @@ export interface RowidUser {
 }
 
 const ROWID = new Set(['rowid', 'oid', '_rowid_'])
+const INDEX_MODULE = /^(?:fts[345]|rtree(?:_i32)?|geopoly)$/
 const BEFORE_TABLE = new Set(['from', 'join', 'update'])
 
 /** Returns what uses the rowid of each of these tables, if anything does. All names are in lower case. */
@@ -48,11 +49,30 @@ export async function usedRowids(query: Parameters<typeof keyViolations>[0]): Pr
   return usersOfRowids(tables.flat(), users)
 }
 
+/**
+ * Finds an index that may refer to the rowids of any table: a contentless one, or one that the app fills itself, and
+ * that has no column for a key.
+ */
+export function indexOfAnyTable(users: readonly RowidUser[]): string | undefined {
+  const all = users.map((user) => ({ ...user, words: wordsOf(user.sql) }))
+  const triggers = all.flatMap(({ words }) => (words[1]?.word === 'trigger' ? words : []))
+  return all.find(({ owner, words }) => {
+    const module = words[words.findIndex(({ word }) => word === 'using') + 1]?.name ?? ''
+    if (words[1]?.word !== 'virtual' || !INDEX_MODULE.test(module)) return false
+    const content = optionOf(words, 'content')
+    if (content !== undefined) return content === ''
+    const hasKey = words.some(({ word, symbol }) => /^(?:un|not)indexed$/.test(word) || symbol === '+')
+    return !hasKey && !triggers.some(({ name }) => name === owner)
+  })?.what
+}
+
+function optionOf(words: readonly SqlWord[], name: string): string | undefined {
+  return words.find((_, at) => words[at - 2]?.word === name && words[at - 1]?.symbol === '=')?.name
+}
+
 function contentTableOf(words: readonly SqlWord[]): string[] {
-  const option = (name: string): string | undefined =>
-    words.find((_, at) => words[at - 2]?.word === name && words[at - 1]?.symbol === '=')?.name
-  const content = option('content')
-  return content && ROWID.has(option('content_rowid') ?? 'rowid') ? [content] : []
+  const content = optionOf(words, 'content')
+  return content && ROWID.has(optionOf(words, 'content_rowid') ?? 'rowid') ? [content] : []
 }
 
 function rowidTablesOf(words: readonly SqlWord[], owner: string): string[] {
