@@ -82,7 +82,7 @@ export async function enterCluster(
   return await recordJoin(await askToJoin(components, init, { self, clusterId: undefined, signal }))
 
   async function recordJoin(accepted: Accepted): Promise<Entered> {
-    await rememberForeignKeys(dataDir, accepted.olderForeignKeys ?? init.foreignKeys)
+    await rememberForeignKeys(dataDir, accepted.olderForeignKeys ?? init.foreignKeys ?? false)
     await dataDir.writeIdentity({ nodeId: self.id, clusterId: accepted.clusterId })
     return { clusterId: accepted.clusterId, bootstraps: false, accepted }
   }

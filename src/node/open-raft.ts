@@ -142,9 +142,9 @@ export async function openRaft(
 
   const appliedNote = dataDir.openAppliedNote(clusterId)
   cleanup.add('applied index file', async () => appliedNote.close())
-  if (bootstraps) await rememberForeignKeys(dataDir, init.foreignKeys)
+  if (bootstraps) await rememberForeignKeys(dataDir, init.foreignKeys ?? false)
   const foreignKeys = await olderForeignKeys(dataDir, init)
-  const archive = openArchive(dataDir, { ...init, foreignKeys }, { id: clusterId, ancestors })
+  const archive = openArchive(dataDir, init, { cluster: { id: clusterId, ancestors }, foreignKeys })
   if (archive !== undefined) cleanup.add('archive', () => archive.stop())
   let loadedThrough = 0
   // After a power failure, the applied index on disk is too low. So any stored entry may have been applied.
@@ -336,8 +336,8 @@ export async function openRaft(
 
 function openArchive(
   { kind, location }: DataDir,
-  { archiveKeepMs: keepMs, archiveDiskPercent: diskPercent, foreignKeys, logger }: ResolvedNodeInit,
-  cluster: ArchiveInit['cluster'],
+  { archiveKeepMs: keepMs, archiveDiskPercent: diskPercent, logger }: ResolvedNodeInit,
+  { cluster, foreignKeys }: Pick<ArchiveInit, 'cluster' | 'foreignKeys'>,
 ): Archive | undefined {
   if (kind === 'memory' || keepMs === 0) return undefined
   const directory = join(location, 'archive')

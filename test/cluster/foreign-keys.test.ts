@@ -24,7 +24,7 @@ const SCHEMA = [
   'CREATE TABLE child (id INTEGER PRIMARY KEY REFERENCES parent)',
 ]
 
-async function start(dataDir: string, foreignKeys: boolean, init = {}): Promise<DebrosNode> {
+async function start(dataDir: string, foreignKeys: boolean | undefined, init = {}): Promise<DebrosNode> {
   const node = await createNode({ dataDir, foreignKeys, clusterSecret: 'a secret for this test', ...init })
   await expect.poll(() => node.cluster.ready).toBe(true)
   return node
@@ -75,6 +75,42 @@ test.each([
   expect(await children(node)).toEqual(kept)
   await expectInForce(node, !from)
   expect(await restoredChildren(node)).toEqual(kept)
+})
+
+test('a forgotten setting - leaves enforcement on', async () => {
+  const dataDir = temporaryDirectory()
+  {
+    await using node = await start(dataDir, true)
+    await node.database.execute(SCHEMA)
+  }
+  await using node = await start(dataDir, undefined)
+  expect(await orphan(node, 1)).toBe(false)
+  await expectInForce(node, true)
+})
+
+test.each([true, false])('data without a record - needs the setting if it matters: %s', async (matters) => {
+  const dataDir = temporaryDirectory()
+  level.written = 3
+  {
+    await using node = await start(dataDir, true, { archiveKeepMs: 0 })
+    await node.database.execute([...SCHEMA, 'INSERT INTO parent VALUES (1)'])
+    await node.cluster.snapshot()
+    await node.database.execute(['INSERT INTO child VALUES (1)'])
+    // Its parent follows, so a replay without enforcement leaves no violation that would give it away.
+    if (matters) await orphan(node, 2)
+  }
+  rmSync(join(dataDir, 'settings.json'))
+  level.written = undefined
+  for (let attempt = 0; matters && attempt < 2; attempt++) {
+    await expect(start(dataDir, undefined)).rejects.toMatchObject({
+      code: 'NODE_INIT_INVALID',
+      message: expect.stringContaining('--foreign-keys=false'),
+    })
+  }
+  await (await start(dataDir, matters || undefined)).stop()
+  await using node = await start(dataDir, undefined)
+  expect(await children(node)).toEqual([1])
+  await expectInForce(node, matters)
 })
 
 test("members with different settings - follow the leader's, and stay identical", async () => {

@@ -53,6 +53,13 @@ interface ReplayRun {
   readonly skipped?: readonly SkippedPosition[]
 }
 
+interface StoredRun {
+  readonly snapshot: { readonly index: number; readonly chunks: AsyncIterable<Uint8Array> } | undefined
+  readonly entries: readonly Entry[]
+  /** The setting for entries that do not record it. */
+  readonly foreignKeys: boolean
+}
+
 interface BackupScope {
   /** @default all namespaces */
   readonly namespace?: string | undefined
@@ -122,6 +129,15 @@ export class Replay {
       }
     }
     if (this.#index !== through) throw damaged(`it ends with log entry ${this.#index}, not ${through}`)
+  }
+
+  /** Replays a node's own snapshot and log instead of an archive. Returns the digest of its SQL databases. */
+  async digestOf({ snapshot, entries, foreignKeys }: StoredRun): Promise<string> {
+    this.#parts = await this.#start()
+    await this.#parts.stateMachine.useOlderForeignKeys(foreignKeys)
+    if (snapshot !== undefined) await this.#restore(snapshot.index, snapshot.chunks)
+    await this.#apply(entries, { through: Infinity })
+    return await this.#parts.sql.digest()
   }
 
   async #start() {

@@ -57,8 +57,8 @@ export interface FeatureLevelComponents {
 
 interface FeatureLevelInit {
   readonly selfId: string
-  /** Whether this node is configured to enforce foreign keys. */
-  readonly foreignKeys: boolean
+  /** Whether this node is configured to enforce foreign keys. Undefined leaves the cluster's setting as it is. */
+  readonly foreignKeys: boolean | undefined
   /** Overrides the newest supported level, for testing future levels. @default the newest */
   readonly newest?: number
 }
@@ -67,7 +67,7 @@ export class FeatureLevel {
   readonly #components: FeatureLevelComponents
   readonly #selfId: string
   readonly #newest: number
-  readonly #foreignKeys: boolean
+  readonly #foreignKeys: boolean | undefined
   readonly #lifetime = new AbortController()
   /** The calls that wait for {@link isServed}, in the order of their arrival. */
   readonly #waiting = new Set<() => void>()
@@ -117,6 +117,7 @@ export class FeatureLevel {
     this.#role = new AbortController()
     const limits = { timeoutMs: TIMER_MS_MAX, signal: this.#role.signal }
     void consensus.holdFor(async (via) => {
+      if (this.#foreignKeys === undefined) return
       const leads = via.isLeader
       // Skip the comparison if the applied foreign-key setting matches this node's. A leader must also be sure that the
       // applied setting is current. Its log has every committed entry, so it is enough that no unapplied entry can
@@ -285,10 +286,8 @@ export class FeatureLevel {
     limits: CallLimits,
     via = this.#components.consensus,
   ): Promise<void> {
-    await via.propose(
-      encodeCommand({ kind: 'rules-raised', featureLevel, foreignKeys: this.#foreignKeys }),
-      limits,
-    )
+    const foreignKeys = this.#foreignKeys ?? this.#components.applied.foreignKeys
+    await via.propose(encodeCommand({ kind: 'rules-raised', featureLevel, foreignKeys }), limits)
   }
 
   async #askMembers(): Promise<MemberLevel[]> {

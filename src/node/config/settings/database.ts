@@ -7,10 +7,10 @@ export const DATABASE_SETTINGS = {
   'database.foreign_keys': {
     schema: s.flag(),
     kind: 'boolean',
-    fallback: false,
+    fallback: undefined,
     fills: 'node.foreignKeys',
     group: 'Database',
-    help: 'Enforce foreign keys in new writes. The leader’s setting applies, so configure all nodes alike',
+    help: 'Enforce foreign keys in all namespaces. The leader’s setting applies, so configure all nodes alike. Default: as before, or off in a new cluster',
     flag: 'foreign-keys',
     env: ['DEBROS_FOREIGN_KEYS'],
   },
