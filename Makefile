@@ -40,7 +40,8 @@ run-node: build ## Start one node: the first bootstraps a cluster, the next ones
 	@bin/debros node $(if $(CONFIG),--config $(CONFIG),--auto configs)
 
 run-gateway: build ## Start a gateway on port 8080, or ADDR, for the cluster on this machine
-	@$(if $(ADDR),GATEWAY_ADDR='$(ADDR)') $(if $(NAMESPACE),GATEWAY_NAMESPACE='$(NAMESPACE)') bin/gateway
+	@$(if $(ADDR),GATEWAY_ADDR='$(ADDR)') $(if $(NAMESPACE),GATEWAY_NAMESPACE='$(NAMESPACE)') \
+		GATEWAY_REQUIRE_AUTH="$${GATEWAY_REQUIRE_AUTH:-local}" bin/gateway
 
 build-anchat: build anchat/node_modules/.package-lock.json ## Build the chat: bin/anchat, and its web page
 	@node_modules/.bin/node anchat/scripts/build.ts

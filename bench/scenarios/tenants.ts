@@ -48,7 +48,10 @@ async function run(bench: Bench): Promise<Findings> {
   const rows: Row[] = []
   for (const wallets of [0, WALLETS]) {
     const who = wallets === 0 ? 'one restricted caller' : `${wallets} wallets`
-    await using cluster = await bench.start('debros', { settings: [], gateway: true })
+    await using cluster = await bench.start('debros', {
+      settings: ['--require-wallet-grant=false'],
+      gateway: true,
+    })
     if (cluster === undefined) break
     await createTable(cluster)
     await fillTable(cluster, ROWS)

@@ -31,7 +31,8 @@ export async function startNodes(
       ...['--rqlite-http-port', String(http), '--rqlite-raft-port', String(raft), '--raft-host', '127.0.0.1'],
       ...['--listen-address', clientAddress, '--cluster-secret-file', secretFile],
       ...(count > 1 ? together : []),
-      ...(gateway ? ['--gateway-addr', gatewayAddress] : []),
+      // On loopback, `false` equals `local`, which the checkouts of `--against` may not know.
+      ...(gateway ? ['--gateway-addr', gatewayAddress, '--gateway-require-auth=false'] : []),
       ...settings,
     ]
     const address = `127.0.0.1:${http}`

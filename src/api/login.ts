@@ -76,11 +76,13 @@ export interface LoginOptions extends CallOptions {
   /**
    * Open the namespace to every wallet that logs in, with the rights to read, write, publish and subscribe. Applies
    * only if the namespace has no owner, grants, row-level security rules or login provider. A node without
-   * `openToWallets` rejects such a login instead. @default false: the first wallet to log in owns the namespace
+   * `openToWallets` rejects such a login instead. @default false
    */
   readonly shared?: boolean
-  /** Whether the wallet may become the owner of an unused namespace. @default true */
+  /** Whether the wallet may become the owner of an unused namespace, if it needs no grant. @default true */
   readonly mayClaim?: boolean
+  /** Whether the caller is on this machine, and so needs no grant under `requireWalletGrant: 'local'`. @default false */
+  readonly isLocal?: boolean
   /** The caller's IP address, used to rate-limit logins. @default no limit */
   readonly address?: string
 }
@@ -118,7 +120,7 @@ export interface LoginService {
   refresh(refreshToken: string, options?: CallOptions): Promise<AccessToken>
   /** Revokes a refresh token. Access tokens stay valid until they expire. */
   logout(refreshToken: string, options?: CallOptions): Promise<void>
-  /** Revokes all refresh tokens of the calling wallet in the namespace. */
+  /** Revokes the API key and all refresh tokens of the calling wallet in the namespace. */
   logoutAll(options?: CallOptions): Promise<void>
   /** Returns an access token for a caller that presented an API key. */
   issueToken(options?: CallOptions): Promise<AccessToken>

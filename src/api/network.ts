@@ -115,7 +115,7 @@ export interface ClientTunnel {
 }
 
 export interface TunnelCaller {
-  /** The caller's address, in the form that `IdentityService.authenticate` takes. Used only for limits. */
+  /** The caller's address, in the form that `IdentityService.authenticate` takes. It never replaces a credential. */
   readonly address: string
   /** The gateway's own namespace, which the caller must not claim. */
   readonly gatewayNamespace: string

@@ -58,7 +58,14 @@ import { VISITOR, visitedNamespace } from '../sql/portable/index.ts'
 import { authInvalid, endOfGeneration, notAuthorized } from './errors.ts'
 import { type CatchUp, CREDENTIALS, RevocationFreshness, revocationsUnknown } from './freshness.ts'
 import { KeyAdministration } from './key-administration.ts'
-import { EVERY_WALLET, principalOfKey, type StoredKey, walletKeyId, whyEnded } from './keys/key-ring.ts'
+import {
+  CONFIGURED_KEY_NAME,
+  EVERY_WALLET,
+  principalOfKey,
+  type StoredKey,
+  walletKeyId,
+  whyEnded,
+} from './keys/key-ring.ts'
 import { KeyUses } from './keys/key-uses.ts'
 import type { NamespaceChanges } from './namespace-changes.ts'
 import type { EndUsers } from './oidc/end-users.ts'
@@ -260,7 +267,7 @@ export class Identity extends KeyAdministration implements IdentityService {
 
   async authenticate(credential: Credential, address: string): Promise<Principal> {
     const { authorizer } = this.#components
-    if (credential.kind === 'key') return await this.#authenticateKey(credential.text)
+    if (credential.kind === 'key') return await this.#authenticateKey(credential)
     if (credential.kind === 'token') return await this.#authenticateToken(credential.text)
     if (credential.kind === 'user' && authorizer.enabled) {
       const user = this.#checkPassword(credential, address)
@@ -295,7 +302,7 @@ export class Identity extends KeyAdministration implements IdentityService {
     throw authInvalid('there is no such user, or the password is wrong')
   }
 
-  async #authenticateKey(text: string): Promise<Principal> {
+  async #authenticateKey({ text, isListed }: Extract<Credential, { kind: 'key' }>): Promise<Principal> {
     const visited = visitedNamespace(text)
     if (visited !== undefined) return await this.#authenticateVisitor(visited)
     if (splitWalletKey(text) !== undefined) return await this.#authenticateWalletKey(text)
@@ -310,8 +317,14 @@ export class Identity extends KeyAdministration implements IdentityService {
     if (!isRight) throw authInvalid('there is no such API key')
     const ended = whyEnded(key, this.#nowMs)
     if (ended !== undefined) throw authInvalid(ended)
+    const isConfigured = key.name === CONFIGURED_KEY_NAME
+    if (isConfigured && !isListed) {
+      throw authInvalid(
+        'this API key works only through a gateway that has it in gateway.api_keys; a standalone gateway on another machine must also be in node.trusted_gateways',
+      )
+    }
     this.#uses.note(key.id, this.#nowMs)
-    return principalOfKey(key)
+    return { ...principalOfKey(key), ...(isConfigured && { isConfigured }) }
   }
 
   async #authenticateVisitor(namespace: string): Promise<Principal> {

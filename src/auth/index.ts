@@ -3,6 +3,7 @@ export { asLoggedIn, checkRules, readClaim, type TableAccess } from './check-rul
 export { enforce } from './errors.ts'
 export { CatchUp, CREDENTIALS } from './freshness.ts'
 export { Identity } from './identity.ts'
+export { CONFIGURED_KEY_NAME } from './keys/key-ring.ts'
 export { Apps } from './login/apps.ts'
 export { WalletLogin } from './login/wallet-login.ts'
 export { NamespaceChanges } from './namespace-changes.ts'

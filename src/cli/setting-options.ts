@@ -41,7 +41,8 @@ const OPTIONS: readonly Option[] = [
 ]
 
 export function settingOption(flag: string, setting: SettingDefinition): Option {
-  const value = setting.kind === 'boolean' ? ' [true|false]' : ` <${setting.value ?? 'value'}>`
+  const value =
+    setting.kind === 'boolean' ? ` [${setting.value ?? 'true|false'}]` : ` <${setting.value ?? 'value'}>`
   const notes = [shownDefault(setting), setting.env?.length ? `env: ${setting.env.join(', ')}` : ''].filter(
     Boolean,
   )

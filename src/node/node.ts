@@ -364,7 +364,7 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
 
   async #becomeReady(
     { consensus, archive, ...machines }: Raft,
-    { cluster, featureLevel, outbound, identity, secretWatch }: Services,
+    { cluster, featureLevel, outbound, secretWatch }: Services,
     start: { readonly contact: Contact; readonly company: number; readonly selfId: string },
   ): Promise<void> {
     const { contact, company, selfId } = start
@@ -385,15 +385,6 @@ class Node implements Omit<DebrosNode, keyof OwnParts> {
     const isDiverged = () => machines.stateMachine.integrity?.diverged.includes(selfId) ?? false
     archive?.takeStates(() => fullState(machines), isDiverged)
     this.#logger.info({ leader: consensus.leaderId }, 'ready')
-    if (!this.#init.openToWallets) void identity.loaded.then(() => this.#warnOfOpened(identity.logins.opened))
-  }
-
-  #warnOfOpened(namespaces: readonly string[]): void {
-    if (namespaces.length > 0)
-      this.#logger.warn(
-        { namespaces },
-        'a sign-in has opened these namespaces to every wallet; see "debros doctor"',
-      )
   }
 
   #failed(error: Error): void {

@@ -20,7 +20,7 @@ let url: string
 const errors = []
 
 beforeAll(async () => {
-  const flags = ['--gateway-addr', '127.0.0.1:0', '--http-threads', '1']
+  const flags = ['--gateway-require-auth=local', '--gateway-addr', '127.0.0.1:0', '--http-threads', '1']
   const cluster = await ProcessCluster.start({ nodes: 1, flags })
   url = `${cluster.nodes[0].url}/console/`
   await sql(`CREATE TABLE notes (id INTEGER PRIMARY KEY, role, body); CREATE INDEX by_role ON notes (role);

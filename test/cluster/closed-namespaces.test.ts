@@ -1,13 +1,15 @@
 /** A sign-in opens no namespace to every wallet, unless the node is set to allow that. */
 
-import { expect, onTestFinished, test, vi } from 'vitest'
-import { silentLogger } from '../../src/base/index.ts'
+import { expect, onTestFinished, test } from 'vitest'
 import { CallerServices } from '../../src/cli/gateway/gateway-services.ts'
 import { newClient } from '../../src/client/index.ts'
 import { createNode, MemoryDataDir } from '../../src/index.ts'
 import { debros } from '../unit/cli/fake-io.ts'
 import { ethereumWallet } from '../wallets.ts'
 import { startGateway } from './gateway.ts'
+
+/** Lets wallets claim unused namespaces. */
+const CLAIMS = { requireWalletGrant: false }
 
 async function signIn(node, namespace: string, { address: wallet, sign } = ethereumWallet()) {
   const gateway = await startGateway(() => node, { namespace: 'shop', requireAuth: true })
@@ -30,12 +32,12 @@ test.each(['default', 'shop'])(
     const command = /debros (grant .*)/.exec(rejected.json.error)[1].split(' ')
     expect(await debros([...command, '--peers', node.multiaddrs[0]])).toMatchObject({ code: 0 })
     expect((await signIn(node, namespace, wallet)).json.api_key).toBeTruthy()
-    expect((await signIn(node, namespace)).json.api_key).toBeFalsy()
+    expect((await signIn(node, namespace)).json.code).toBe('NOT_AUTHORIZED')
   },
 )
 
 test('a standalone gateway cannot open a namespace either', async () => {
-  await using node = await createNode({ dataDir: new MemoryDataDir() })
+  await using node = await createNode({ ...CLAIMS, dataDir: new MemoryDataDir() })
   await using gateway = newClient({ appName: 'default', bootstrapPeers: [node.multiaddrs[0]] })
   const { address: wallet, sign } = ethereumWallet()
   const { nonce } = await gateway.logins().challenge({ wallet })
@@ -44,7 +46,7 @@ test('a standalone gateway cannot open a namespace either', async () => {
   ).rejects.toThrow('debros grant')
 })
 
-test('a namespace that was opened stays open, and is reported until an administrator decides', {
+test('a namespace that was opened admits no new wallet, and is reported until an administrator decides', {
   tags: 'ci',
 }, async () => {
   const dataDir = new MemoryDataDir()
@@ -54,28 +56,26 @@ test('a namespace that was opened stays open, and is reported until an administr
     expect((await signIn(open, 'default')).json.api_key).toBeTruthy()
     expect(await doctor(open)).not.toContain('every wallet')
   }
-  const logger = { ...silentLogger, warn: vi.fn(), child: () => logger }
-  await using node = await createNode({ dataDir, logger })
-  expect((await signIn(node, 'default')).json.api_key).toBeTruthy()
-  await vi.waitFor(() =>
-    expect(logger.warn).toHaveBeenCalledWith(
-      { namespaces: ['default'] },
-      expect.stringContaining('every wallet'),
-    ),
-  )
+  await using node = await createNode({ dataDir })
+  expect((await signIn(node, 'default')).json.code).toBe('NOT_AUTHORIZED')
   expect(await doctor(node)).toContain("debros grant '*' none --namespace default")
   await node.login.grant('*', ['read'], { namespace: 'default' })
   expect(await doctor(node)).not.toContain('every wallet')
+  expect((await signIn(node, 'default')).json.api_key).toBeTruthy()
 })
 
 test("no wallet claims the namespace of a node's gateway through another port", async () => {
-  await using node = await createNode({ dataDir: new MemoryDataDir(), gateway: { namespace: 'shop' } })
+  await using node = await createNode({
+    ...CLAIMS,
+    dataDir: new MemoryDataDir(),
+    gateway: { namespace: 'shop' },
+  })
   await using client = newClient({ appName: 'shop', bootstrapPeers: [node.multiaddrs[0]] })
   expect((await client.logIn(ethereumWallet())).apiKey).toBeUndefined()
 })
 
 test('no wallet claims a namespace that holds only a durable topic', async () => {
-  await using node = await createNode({ dataDir: new MemoryDataDir() })
+  await using node = await createNode({ ...CLAIMS, dataDir: new MemoryDataDir() })
   await node.pubsub.keep('news', { count: 5 }, { namespace: 'topics' })
   expect((await signIn(node, 'topics')).json.api_key).toBeFalsy()
   expect((await signIn(node, 'unused')).json.api_key).toBeTruthy()
@@ -106,7 +106,7 @@ test.each(KINDS)(
   "the %s gateway stores none of the operator's data in a claimed namespace",
   { tags: 'ci' },
   async (kind) => {
-    await using node = await createNode({ dataDir: new MemoryDataDir() })
+    await using node = await createNode({ ...CLAIMS, dataDir: new MemoryDataDir() })
     const peers = ['--peers', node.multiaddrs[0]]
     await using stranger = newClient({ appName: 'shop', bootstrapPeers: [node.multiaddrs[0]] })
     const { apiKey } = await stranger.logIn(ethereumWallet())
@@ -129,7 +129,7 @@ test.each(KINDS)(
 test("nor does the client library, through the gateway's URL", { tags: 'ci' }, async () => {
   const dataDir = new MemoryDataDir()
   {
-    await using node = await createNode({ dataDir })
+    await using node = await createNode({ ...CLAIMS, dataDir })
     await using stranger = newClient({ appName: 'shop', bootstrapPeers: [node.multiaddrs[0]] })
     await stranger.logIn(ethereumWallet())
   }
@@ -140,7 +140,7 @@ test("nor does the client library, through the gateway's URL", { tags: 'ci' }, a
 })
 
 test('a configured API key is not registered in a claimed namespace', { tags: 'ci' }, async () => {
-  await using node = await createNode({ dataDir: new MemoryDataDir() })
+  await using node = await createNode({ ...CLAIMS, dataDir: new MemoryDataDir() })
   await signIn(node, 'other')
   const apiKeys = ['other', 'unused'].map((namespace) => ({ text: `key-${namespace}`, namespace }))
   await startGateway(() => node, { apiKeys })

@@ -7,7 +7,7 @@ import { createNode } from '../../src/index.ts'
 import { startSite } from '../browser/chromium.ts'
 import { temporaryDirectory } from '../unit/cli/temporary-directory.ts'
 
-test('console - takes the API keys of a gateway, wherever it is served', async () => {
+test('console - takes a configured API key only at its gateway', async () => {
   const apiKeys = [{ text: 'a key of our own', namespace: 'shop' }]
   const node = await createNode({
     dataDir: temporaryDirectory(),
@@ -16,12 +16,12 @@ test('console - takes the API keys of a gateway, wherever it is served', async (
   })
   onTestFinished(() => node.stop())
   const headers = { authorization: 'Bearer a key of our own' }
-  for (const url of [node.gatewayUrl, node.apiUrl]) {
-    await vi.waitFor(async () => {
-      const response = await fetch(`${url}/console/api/session`, { method: 'POST', headers })
-      expect(await response.json()).toMatchObject({ kind: 'key', namespace: 'shop' })
-    })
-  }
+  const session = async (url) =>
+    (await fetch(`${url}/console/api/session`, { method: 'POST', headers })).json()
+  await vi.waitFor(async () => {
+    expect(await session(node.gatewayUrl)).toMatchObject({ kind: 'key', namespace: 'shop' })
+  })
+  expect(await session(node.apiUrl)).toMatchObject({ code: 'AUTH_INVALID' })
 })
 
 async function call(node, name, body = {}, headers = {}) {

@@ -78,7 +78,7 @@ let sent: Readonly<Record<string, Sent>>
 
 beforeAll(async () => {
   node = await createNode({
-    ...{ dataDir: new MemoryDataDir(), http: { threads: 1 }, gateway: {} }, // `callFrom` only reaches this thread
+    ...{ dataDir: new MemoryDataDir(), http: { threads: 1 }, gateway: { requireAuth: 'local' } }, // `callFrom` only reaches this thread
     listenAddresses: ['/ip4/127.0.0.1/tcp/0/ws', '/ip4/127.0.0.1/tcp/0'],
     trustedOrigins: ['http://localhost:*'],
   })
@@ -372,7 +372,11 @@ test('credentials - with users, a wrong or malformed password is refused', async
       { username: '*', perms: ['query'] },
     ]),
   )
-  await using one = await createNode({ dataDir: new MemoryDataDir(), gateway: {}, authorizer })
+  await using one = await createNode({
+    dataDir: new MemoryDataDir(),
+    gateway: { requireAuth: 'local' },
+    authorizer,
+  })
   const ask = async (authorization?: string): Promise<number[]> => {
     const headers = { ...(authorization !== undefined && { authorization }) }
     const list = await fetch(`${one.gatewayUrl}/v1/storage/list`, { headers })

@@ -20,7 +20,7 @@ const countOf = async (text) =>
   (await leader.database.query([`SELECT count(*) FROM notes WHERE text = '${text}'`])).results[0].values[0][0]
 
 beforeAll(async () => {
-  cluster = await startCluster({ nodes: 2 })
+  cluster = await startCluster({ requireWalletGrant: false, nodes: 2 })
   leader = cluster.nodes[await cluster.leader()].node
   follower = cluster.nodes.map(({ node }) => node).find((node) => node !== leader)
   await leader.database.execute([

@@ -3,7 +3,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { createNode, MemoryDataDir } from '../../src/index.ts'
 
 test('a caller whose key is revoked while it waits for a lock leaves the queue', async () => {
-  const node = await createNode({ dataDir: new MemoryDataDir(), gateway: {} })
+  const node = await createNode({ dataDir: new MemoryDataDir(), gateway: { requireAuth: 'local' } })
   onTestFinished(() => node.kill())
   const { text, id } = await node.identity.issue({ rights: ['read', 'write'] })
   const prefix = Buffer.from('lock/job/')

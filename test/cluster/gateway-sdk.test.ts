@@ -12,7 +12,7 @@ import { startGateway } from './gateway.ts'
 
 let node: DebrosNode
 beforeAll(async () => {
-  node = await createNode({ dataDir: new MemoryDataDir(), gateway: {} })
+  node = await createNode({ dataDir: new MemoryDataDir(), gateway: { requireAuth: 'local' } })
 })
 afterAll(() => node.stop())
 

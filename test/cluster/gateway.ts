@@ -48,8 +48,15 @@ export async function startGateway(
       counters,
       workers: httpWorkers(ioWorkers),
     },
+    // Most tests of routes send no credential.
     // With `IO_WORKERS=2`, the same tests show that callers do not notice such threads.
-    { host: '127.0.0.1', port: 0, threads: Number(process.env.IO_WORKERS ?? 0), ...init },
+    {
+      host: '127.0.0.1',
+      port: 0,
+      requireAuth: 'local',
+      threads: Number(process.env.IO_WORKERS ?? 0),
+      ...init,
+    },
   )
   await server.start()
   onTestFinished(() => server.stop())

@@ -12,7 +12,7 @@ test.each([
   ['a snapshot', true],
   ['the log', false],
 ])('identity - after a restart with %s, owners are never refused', { tags: 'ci' }, async (_, isSnapshot) => {
-  const options: NodeOptions = { dataDir: new MemoryDataDir(), authorizer }
+  const options: NodeOptions = { dataDir: new MemoryDataDir(), authorizer, requireWalletGrant: false }
   const first = await createNode(options)
   await first.identity.claim({ namespace: 'of-a-user', credentials: OWNER })
   const { address: wallet, sign } = ethereumWallet()

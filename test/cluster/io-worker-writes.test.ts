@@ -27,6 +27,7 @@ beforeAll(async () => {
     flags: [
       '--http-threads',
       '2',
+      '--gateway-require-auth=local',
       '--gateway-addr',
       '127.0.0.1:0',
       '--auth-file',

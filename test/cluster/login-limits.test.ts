@@ -16,7 +16,7 @@ let cluster: TestCluster
 let refreshToken: string
 
 beforeAll(async () => {
-  cluster = await startCluster({ nodes: 1 })
+  cluster = await startCluster({ requireWalletGrant: false, nodes: 1 })
   refreshToken = (await node().login.verify(await proof())).refreshToken
   return () => cluster.close()
 })

@@ -17,6 +17,7 @@ const database = () => cluster.nodes[0]!.node.database
 beforeAll(async () => {
   provider = await startSignedProvider()
   cluster = await startCluster({
+    requireWalletGrant: false,
     nodes: 1,
     loginProviders: [{ ...provider.settings('acme', namespace), rights: ['rows'] }],
   })

@@ -26,6 +26,7 @@ const logger: Logger = {
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'debros-deletion-'))
   cluster = await startCluster({
+    requireWalletGrant: false,
     timing: PATIENT_CATCH_UP,
     directory,
     http: true,

@@ -21,7 +21,11 @@ let cluster: TestCluster
 const node = (position = 0) => cluster.nodes[position]!.node
 
 beforeAll(async () => {
-  cluster = await startCluster({ timing: { ...PATIENT_CATCH_UP, ...STOPPED_CLOCK }, nodes: 2 })
+  cluster = await startCluster({
+    requireWalletGrant: false,
+    timing: { ...PATIENT_CATCH_UP, ...STOPPED_CLOCK },
+    nodes: 2,
+  })
   return () => cluster.close()
 })
 

@@ -46,7 +46,11 @@ async function startNode(init) {
 beforeAll(async () => {
   Object.assign(
     main,
-    await startNode({ maxClientsPerAddress: PER_ADDRESS, trustedOrigins: ['http://localhost:8000'] }),
+    await startNode({
+      requireWalletGrant: false,
+      maxClientsPerAddress: PER_ADDRESS,
+      trustedOrigins: ['http://localhost:8000'],
+    }),
   )
   await main.node.database.query('CREATE TABLE notes (id TEXT PRIMARY KEY, body)')
 })

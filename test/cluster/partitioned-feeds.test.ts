@@ -14,7 +14,7 @@ const SOON = { timeout: 30_000 }
 const SLOW = { tags: 'ci', timeout: 120_000 }
 
 async function start() {
-  const cluster = await startCluster({ gateway: { address: '127.0.0.1:0' } })
+  const cluster = await startCluster({ gateway: { requireAuth: 'local' } })
   onTestFinished(() => cluster.close())
   const [first, second] = cluster.nodes.map(({ node }) => node)
   await cluster.client().database().query('CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)')

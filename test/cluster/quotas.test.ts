@@ -16,7 +16,11 @@ const leader = () => cluster.nodes[leading]!.node
 const node = () => cluster.nodes[(leading + 1) % 3]!.node
 
 beforeAll(async () => {
-  cluster = await startCluster({ timing: PATIENT_CATCH_UP, raft: { entryBytesMax: 2 * MIB } })
+  cluster = await startCluster({
+    requireWalletGrant: false,
+    timing: PATIENT_CATCH_UP,
+    raft: { entryBytesMax: 2 * MIB },
+  })
   leading = await cluster.leader()
   return () => cluster.close()
 })

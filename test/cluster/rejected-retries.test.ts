@@ -8,7 +8,7 @@ const INSERT = 'INSERT INTO t VALUES (1)'
 test('a caller who may no longer write is not told that its request was never applied', {
   tags: 'ci',
 }, async () => {
-  await using node = await createNode({ dataDir: new MemoryDataDir(), gateway: {} })
+  await using node = await createNode({ dataDir: new MemoryDataDir(), gateway: { requireAuth: 'local' } })
   await node.database.execute(['CREATE TABLE t (x UNIQUE)', INSERT])
   const { text: apiKey } = await node.identity.issue({ rights: ['read'] })
   await using client = newClient({ appName: 'default', apiKey, bootstrapPeers: [node.multiaddrs[0]] })

@@ -64,7 +64,9 @@ describe.each(DIRECTORIES)('released data - %s', (directory) => {
     await copied(dataDir, async (copy) => {
       const raft = { heartbeatMs: 50, electionTimeoutMs: 150 }
       const authorizer = createAuthorizer(USERS)
-      await using node = await createNode({ dataDir: copy, foreignKeys, raft, authorizer })
+      // As it was written. Wallets sign in to a namespace that a sign-in has opened.
+      const options = { foreignKeys, raft, authorizer, openToWallets: true }
+      await using node = await createNode({ dataDir: copy, ...options })
       await expect.poll(() => node.cluster.ready).toBe(true)
       for (const namespace of namespaces.filter((name) => name !== '_system')) {
         const { chunks } = await node.database.backup({ namespace, format: 'delete' })

@@ -55,6 +55,7 @@ async function expectValid(node, { credentials }) {
 
 test('signing keys - are replaced on every node, also through a snapshot and a restart', SLOW, async () => {
   await using cluster = await startCluster({
+    requireWalletGrant: false,
     nodes: 3,
     raft: { catchUpMs: 1, catchUpBytes: 1, catchUpDiskBytes: 0 },
   })
@@ -101,7 +102,7 @@ test('signing keys - are replaced on every node, also through a snapshot and a r
 })
 
 test('signing keys - end open feeds of clients and of every kind of gateway', SLOW, async () => {
-  await using cluster = await startCluster({ nodes: 1 })
+  await using cluster = await startCluster({ requireWalletGrant: false, nodes: 1 })
   const [{ node }] = cluster.nodes
   const old = await signIn(node)
   const standalone = new CallerServices({ appName: 'gateway', bootstrapPeers: [node.multiaddrs[0]] })
@@ -137,12 +138,14 @@ test('signing keys - end open feeds of clients and of every kind of gateway', SL
 })
 
 test('signing keys - a request in flight gets no new token, and the leader rejects it', async () => {
-  await using node = await createNode({ dataDir: new MemoryDataDir() })
+  await using node = await createNode({ requireWalletGrant: false, dataDir: new MemoryDataDir() })
   const { credentials } = await signIn(node)
   const principals = await Promise.all(credentials.map((credential) => authenticate(node, credential)))
   await rotate(node)
   for (const principal of principals) {
-    await expect(node.login.issueToken({ principal })).rejects.toMatchObject(INVALID)
+    // A token never buys another.
+    const code = principal.expiresMs === undefined ? 'AUTH_INVALID' : 'AUTH_REQUIRED'
+    await expect(node.login.issueToken({ principal })).rejects.toMatchObject({ code })
     expect(node.identity.decide(principal, 'read', { kind: 'database', ...SHOP }).allowed).toBe(false)
     const forwarded = principalFromWire(principalToWire(principal))
     await expect(node.identity.checkForwarded(forwarded)).rejects.toMatchObject(INVALID)
@@ -156,7 +159,7 @@ test('signing keys - only an operator replaces them, after a confirmation', SLOW
     { username: 'bob', password: 'p', perms: ['query', 'execute'] },
   ]
   const authorizer = createAuthorizer(JSON.stringify(users))
-  await using node = await createNode({ dataDir: new MemoryDataDir(), authorizer })
+  await using node = await createNode({ requireWalletGrant: false, dataDir: new MemoryDataDir(), authorizer })
   const old = await signIn(node)
   const keys = [old.issued, old.credentials[1]].map(({ text }) => ({ DEBROS_API_KEY: text }))
   for (const env of [...keys, { DEBROS_USER: 'bob:p' }])
@@ -172,7 +175,8 @@ test('signing keys - only an operator replaces them, after a confirmation', SLOW
 })
 
 test('signing keys - an older backup revives them only in a new cluster, and says so', SLOW, async () => {
-  const start = () => createNode({ dataDir: new MemoryDataDir(), http: { port: 0 } })
+  const start = () =>
+    createNode({ requireWalletGrant: false, dataDir: new MemoryDataDir(), http: { port: 0 } })
   const run = async (node, ...args) => {
     await expect.poll(() => node.cluster.ready, WAIT).toBe(true)
     const { code, out, error } = await debrosWith('', [...args, '--api', node.apiUrl])

@@ -1,7 +1,10 @@
-/** With `node.require_wallet_grant`, a new wallet is not a credential. */
+/** By default, a new wallet is not a credential. */
 import { setImmediate } from 'node:timers/promises'
-import { beforeAll, expect, test, vi } from 'vitest'
+import { beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { Identity } from '../../src/auth/identity.ts'
+import { CallerServices } from '../../src/cli/gateway/gateway-services.ts'
+import { newClient } from '../../src/client/index.ts'
+import { createNode, MemoryDataDir } from '../../src/index.ts'
 import { startCluster, type TestCluster } from '../../src/testing/index.ts'
 import { ethereumWallet } from '../wallets.ts'
 import { startGateway } from './gateway.ts'
@@ -11,7 +14,7 @@ let cluster: TestCluster
 const node = (position = 0) => cluster.nodes[position]!.node
 
 beforeAll(async () => {
-  cluster = await startCluster({ timing: PATIENT_READS, nodes: 2, requireWalletGrant: true })
+  cluster = await startCluster({ timing: PATIENT_READS, nodes: 2 })
   return () => cluster.close()
 })
 
@@ -68,3 +71,49 @@ test('required grants - a refresh waits for grants that are loading', async () =
   })
   await expect(node(1).login.refresh(response.json.refresh_token)).resolves.toBeDefined()
 })
+
+test('required grants - a wallet cannot claim a namespace at the peer port before its program runs', async () => {
+  const stranger = cluster.client({ namespace: 'hello' })
+  await expect(stranger.logIn(ethereumWallet())).rejects.toMatchObject({ code: 'NOT_AUTHORIZED' })
+  expect(node().identity.ownerOf('hello')).toBeUndefined()
+})
+
+test('required grants - an earlier owner stays', async () => {
+  const [dataDir, wallet] = [new MemoryDataDir(), ethereumWallet()]
+  for (const options of [{ requireWalletGrant: false }, {}]) {
+    await using one = await createNode({ dataDir, ...options })
+    await using client = newClient({ appName: 'mine', bootstrapPeers: [one.multiaddrs[0]] })
+    await client.logIn(wallet)
+    expect((await client.keys().whoAmI()).rights).toContain('admin')
+  }
+})
+
+test.each(['embedded', 'standalone'])(
+  'local sign-ins - only they claim, open or enter what was opened, at the %s gateway',
+  async (kind) => {
+    const options = { requireWalletGrant: 'local', openToWallets: true }
+    await using one = await createNode({ dataDir: new MemoryDataDir(), ...options })
+    const standalone = new CallerServices({ appName: 'default', bootstrapPeers: [one.multiaddrs[0]] })
+    onTestFinished(() => standalone.close())
+    const { ask } = await startGateway(() => one, {}, kind === 'standalone' ? standalone : undefined)
+    const signIn = async (namespace, headers, { address: wallet, sign } = ethereumWallet()) => {
+      const { nonce } = (await ask('POST', '/v1/auth/challenge', { headers, body: { wallet, namespace } }))
+        .json
+      const body = { wallet, namespace, nonce, signature: sign(nonce) }
+      const { json } = await ask('POST', '/v1/auth/verify', { headers, body })
+      return json.code ?? (json.api_key ? 'has rights' : 'has none')
+    }
+    const strangers = [
+      { origin: 'https://stranger.example' },
+      { origin: 'null' },
+      { 'x-forwarded-for': '192.0.2.1' },
+    ]
+    for (const namespace of ['unused', 'default']) {
+      for (const headers of strangers) expect(await signIn(namespace, headers)).toBe('NOT_AUTHORIZED')
+      expect(await signIn(namespace, { origin: 'http://localhost:5173' })).toBe('has rights')
+      for (const headers of strangers) expect(await signIn(namespace, headers)).toBe('NOT_AUTHORIZED')
+    }
+    await one.login.grant('*', ['read'])
+    expect(await signIn('default', strangers[0])).toBe('has rights')
+  },
+)

@@ -236,7 +236,7 @@ test('a page of another origin - gets nothing without a login', async () => {
 })
 
 test('many tabs - each follows changes over its own WebSocket, and can still make requests', async () => {
-  const node = await createNode({ dataDir: new MemoryDataDir(), gateway: {} })
+  const node = await createNode({ dataDir: new MemoryDataDir(), gateway: { requireAuth: 'local' } })
   onTestFinished(() => node.stop())
   const gateway = node.gatewayUrl!
   // Browsers allow six HTTP/1.1 connections to a host, for all tabs together.

@@ -19,7 +19,10 @@ let directory: string
 let session: Session
 
 beforeAll(async () => {
-  cluster = await ProcessCluster.start({ nodes: 1, flags: ['--gateway-addr', '127.0.0.1:0'] })
+  cluster = await ProcessCluster.start({
+    nodes: 1,
+    flags: ['--gateway-require-auth=local', '--gateway-addr', '127.0.0.1:0'],
+  })
   directory = await temporaryDirectory('copied')
   await mkdir(join(directory, 'node_modules'))
   await symlink(ROOT, join(directory, 'node_modules/debros'))

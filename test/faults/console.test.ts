@@ -22,7 +22,9 @@ let browser: Browser
 let gateways: string[] = []
 
 beforeAll(async () => {
-  cluster = await ProcessCluster.start({ flags: ['--gateway-addr', '127.0.0.1:0', '--open-to-wallets'] })
+  cluster = await ProcessCluster.start({
+    flags: ['--gateway-require-auth=local', '--gateway-addr', '127.0.0.1:0', '--open-to-wallets'],
+  })
   browser = await playwright.launch({
     args: ['--no-sandbox'],
     executablePath: await chromium.executablePath(),

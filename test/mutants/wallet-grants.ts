@@ -1,5 +1,7 @@
 import { type Bug, edit, unit } from './mutant.ts'
 
+const LOCAL_SIGN_INS = 'local sign-ins - only they claim, open or enter what was opened'
+
 export const WALLET_GRANTS: readonly Bug[] = [
   {
     id: 'R91',
@@ -8,11 +10,7 @@ export const WALLET_GRANTS: readonly Bug[] = [
       {
         what: "the gateway's own namespace needs no grant",
         edits: [
-          edit(
-            'src/auth/login/wallet-login.ts',
-            'if (requireWalletGrant)',
-            'if (requireWalletGrant && !options.shared)',
-          ),
+          edit('src/auth/login/wallet-login.ts', 'if (needsGrant) {', 'if (needsGrant && !options.shared) {'),
         ],
         caughtBy: [
           unit(
@@ -20,6 +18,35 @@ export const WALLET_GRANTS: readonly Bug[] = [
             'required grants - an unknown wallet neither claims nor opens a namespace',
           ),
         ],
+      },
+      {
+        what: 'a foreign page enters a namespace that a local sign-in has opened',
+        edits: [
+          edit('src/auth/users/login-rights.ts', 'return this.#isOpened(namespace) &&', 'return false &&'),
+        ],
+        caughtBy: [unit('cluster/wallet-grant', LOCAL_SIGN_INS)],
+      },
+      {
+        what: "a standalone gateway's callers count as local, because the gateway is",
+        edits: [
+          edit(
+            'src/server/client-protocol/identity-methods.ts',
+            '(wire.isLocal ?? wire.site === undefined)',
+            'true',
+          ),
+        ],
+        caughtBy: [unit('cluster/wallet-grant', LOCAL_SIGN_INS)],
+      },
+    ],
+  },
+  {
+    id: 'R97',
+    title: "a key outlives its removal from a gateway's settings",
+    mutants: [
+      {
+        what: 'only gateways check the list, so the regular form of the key works elsewhere',
+        edits: [edit('src/auth/identity.ts', 'if (isConfigured && !isListed)', 'if (false)')],
+        caughtBy: [unit('cluster/gateway-credentials', 'a configured key works only where it is listed')],
       },
     ],
   },

@@ -77,7 +77,7 @@ test('all nodes lost - new ones have everything from the backup, for clients, AP
   let walletKey = ''
   let cursor = ''
   {
-    await using cluster = await ProcessCluster.start()
+    await using cluster = await ProcessCluster.start({ flags: ['--require-wallet-grant=local'] })
     const owner = clientOf(cluster, 'wallets')
     walletKey = (await owner.logIn(wallet)).apiKey
     for (const namespace of NAMESPACES) {

@@ -106,6 +106,7 @@ test("three machines that start with the manual's command log no warning", TIMEO
       '3',
       '--app',
       'board=board.localhost',
+      '--gateway-require-auth=local',
       '--gateway-addr',
       `127.0.0.1:${gateway}`,
     ]

@@ -130,7 +130,10 @@ test('a node with 2 GiB survives a series of libSQL results that are too large a
   timeout: 120_000,
 }, async () => {
   const gateway = `127.0.0.1:${(await freePorts(1))[0]}`
-  await using cluster = await startWith(2048, { nodes: 1, flags: ['--gateway-addr', gateway] })
+  await using cluster = await startWith(2048, {
+    nodes: 1,
+    flags: ['--gateway-require-auth=local', '--gateway-addr', gateway],
+  })
   const [node] = cluster.nodes
   const escaped = "printf('%.*c', 1000000, char(1))"
   await sender(node)('CREATE TABLE t (a)')

@@ -14,10 +14,12 @@ export class GatewayProcess extends ServerProcess {
     this.#port = port
   }
 
-  /** Resolves when it answers. */
+  /** Starts it as `make run-gateway` does. Resolves when it answers. */
   async start(env: Readonly<Record<string, string>>, args: readonly string[] = []): Promise<void> {
     const address = ['--addr', `127.0.0.1:${this.#port}`]
-    this.launch(GATEWAY_PROGRAM, [...address, ...args], { env: { ...process.env, ...env } })
+    this.launch(GATEWAY_PROGRAM, [...address, ...args], {
+      env: { ...process.env, GATEWAY_REQUIRE_AUTH: 'local', ...env },
+    })
     await this.until('it answers', async () => (await this.ask('/v1/health').catch(() => undefined))?.ok)
   }
 

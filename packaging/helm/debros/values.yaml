@@ -44,7 +44,7 @@ resources:
 # The nodes' configuration file (docs/reference/config.md). It is stored in a ConfigMap, so put secrets in extraEnvFrom.
 config:
   node:
-    # Otherwise anybody can make a wallet, sign in, use "default" and claim unused namespaces.
+    # Otherwise anybody can make a wallet, sign in and claim unused namespaces.
     require_wallet_grant: true
   gateway:
     require_auth: true

@@ -54,6 +54,8 @@ export interface KeyPrincipal {
   readonly expiresMs: number | undefined
   /** The generation of the signing secrets that made the access token. Undefined if the API key itself was presented. */
   readonly generation?: number | undefined
+  /** True if the caller presented a key from a gateway's settings. */
+  readonly isConfigured?: boolean
 }
 
 /** A caller that has proved with a signature that it controls a wallet. Its rights depend on the namespace. */

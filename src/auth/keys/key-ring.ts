@@ -169,6 +169,9 @@ export function whyEnded(key: ApiKey, nowMs: number): string | undefined {
   return key.expiresMs !== undefined && key.expiresMs <= nowMs ? 'the API key has expired' : undefined
 }
 
+/** The name that marks a key as configured at a gateway. Every release has stored it, so it must not change. */
+export const CONFIGURED_KEY_NAME = 'from the settings of a gateway'
+
 export function principalOfKey({ id, namespace, rights, patterns, expiresMs }: ApiKey): KeyPrincipal {
   return { kind: 'key', id, namespace, rights, patterns, expiresMs }
 }

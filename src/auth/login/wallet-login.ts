@@ -70,8 +70,11 @@ interface LoginComponents {
 }
 
 interface LoginInit {
-  /** Only wallets that already have rights in a namespace may log in to it. */
-  readonly requireWalletGrant: boolean
+  /**
+   * Only wallets that already have rights in a namespace may log in to it. `'local'` exempts logins from this machine.
+   * @default true, unless `openToWallets` is set
+   */
+  readonly requireWalletGrant?: boolean | 'local' | undefined
   /** A login with `shared` may open its namespace to every wallet. */
   readonly openToWallets: boolean
   readonly gatewayNamespace?: string | undefined
@@ -80,14 +83,13 @@ interface LoginInit {
 export class WalletLogin implements NodeLogin {
   readonly #components: LoginComponents
   readonly #init: LoginInit
+  readonly #requireGrant: boolean | 'local'
   readonly #quota = new LoginQuota()
 
-  constructor(
-    components: LoginComponents,
-    init: LoginInit = { requireWalletGrant: false, openToWallets: false },
-  ) {
+  constructor(components: LoginComponents, init: LoginInit) {
     this.#components = components
     this.#init = init
+    this.#requireGrant = init.requireWalletGrant ?? !init.openToWallets
   }
 
   async challenge(init: ChallengeInit = {}, options: CallOptions = {}): Promise<Challenge> {
@@ -115,17 +117,20 @@ export class WalletLogin implements NodeLogin {
     const publicKey = await verifySignature(proof, wallet, times)
 
     if (options.address !== undefined) this.#quota.take(options.address)
-    const { requireWalletGrant, openToWallets } = this.#init
-    if (requireWalletGrant) await this.#checkGranted(wallet.address, namespace, options)
+    const { openToWallets } = this.#init
+    const needsGrant = this.#requireGrant === 'local' ? options.isLocal !== true : this.#requireGrant
+    if (needsGrant) {
+      await this.#checkGranted(wallet.address, namespace, options)
+      if (identity.logins.hasOnlyOpened(wallet.address, namespace))
+        throw notGranted(wallet.address, namespace)
+    }
 
     const refreshToken = randomBytes(32).toString('base64url')
     const login = randomBytes(16).toString('hex')
     // A race with this check is harmless: if row-level security or a login provider is added just afterwards, the
     // rights that this login obtained are suspended.
     const isProtected =
-      requireWalletGrant ||
-      this.#components.endUsers.serves(namespace) ||
-      (await this.#hasRules(namespace, options))
+      needsGrant || this.#components.endUsers.serves(namespace) || (await this.#hasRules(namespace, options))
     // Gateways ask for this at every login to their namespace, so only the node's setting can stand for the operator.
     const asksToOpen = options.shared === true && !isProtected
     if (asksToOpen && !openToWallets && !identity.logins.hasOwnerOrGrants(namespace))
@@ -232,7 +237,7 @@ export class WalletLogin implements NodeLogin {
     if (row === undefined || isOther || Number(expires) <= Date.now()) {
       throw new DebrosError('REFRESH_TOKEN_INVALID', 'invalid or expired refresh token')
     }
-    if (this.#init.requireWalletGrant)
+    if (this.#requireGrant === true)
       await this.#checkGranted(parseWallet(String(subject)).address, String(namespace), options)
     const holder = {
       namespace: String(namespace),
@@ -250,14 +255,14 @@ export class WalletLogin implements NodeLogin {
   }
 
   async logoutAll(options: CallOptions = {}): Promise<void> {
-    await this.#writeAsWallet(logOut, options)
+    await this.#writeAsWallet((login) => [...logOut(login), ...replaceWalletKey(login)], options)
   }
 
   async issueToken(given: CallOptions = {}): Promise<AccessToken> {
     const options = withDeadline(given)
     const principal = principalIn(options)
     const { secrets } = this.#components
-    if (this.#init.requireWalletGrant && principal.kind === 'wallet')
+    if (this.#requireGrant === true && principal.kind === 'wallet')
       await this.#checkGranted(principal.wallet, principal.namespace, options)
     return await within(options, issueToken(secrets, subjectOf(principal), Date.now()))
   }
@@ -469,12 +474,15 @@ function hashOf(token: string): Uint8Array {
   return hash('sha256', token, 'buffer')
 }
 
+/** Only an API key buys a token. A token that bought its successor would never expire, nor end with a logout. */
 function subjectOf(principal: Principal): TokenSubject {
-  if (principal.kind !== 'key' && principal.kind !== 'wallet')
-    throw new DebrosError('AUTH_REQUIRED', 'this needs an API key')
-  const { namespace, generation } = principal
-  if (principal.kind === 'key') return { subject: principal.id, namespace, generation }
-  return { subject: principal.wallet, namespace, generation, keyNumber: principal.keyNumber }
+  if (principal.kind === 'key' && principal.generation === undefined)
+    return { subject: principal.id, namespace: principal.namespace }
+  if (principal.kind === 'wallet' && principal.expiresMs === undefined) {
+    const { wallet: subject, namespace, generation, keyNumber } = principal
+    return { subject, namespace, generation, keyNumber }
+  }
+  throw new DebrosError('AUTH_REQUIRED', 'this needs an API key')
 }
 
 function notGranted(wallet: string, namespace: string): DebrosError {

@@ -63,12 +63,19 @@ export class LoginRights {
 
   /** The namespaces that a login has opened to every wallet, without an owner or an administrator deciding so. */
   get opened(): string[] {
+    return [...this.#components.ring.namespaces].filter((namespace) => this.#isOpened(namespace))
+  }
+
+  /** Whether the wallet's rights come from such an opening, which nobody meant as a grant to strangers. */
+  hasOnlyOpened(wallet: string, namespace: string): boolean {
+    return this.#isOpened(namespace) && this.#components.ring.grantTo(namespace, wallet) === undefined
+  }
+
+  #isOpened(namespace: string): boolean {
     const { ring } = this.#components
-    return [...ring.namespaces].filter((namespace) => {
-      const all = ring.grantTo(namespace, EVERY_WALLET)
-      const isClaimed = ring.owner(namespace)?.startsWith(WALLET) === true
-      return all?.isByLogin === true && all.rights.length > 0 && !isClaimed
-    })
+    const all = ring.grantTo(namespace, EVERY_WALLET)
+    const isClaimed = ring.owner(namespace)?.startsWith(WALLET) === true
+    return all?.isByLogin === true && all.rights.length > 0 && !isClaimed
   }
 
   /** Whether this wallet became the namespace's owner by logging in, and no administrator has confirmed that claim yet. */

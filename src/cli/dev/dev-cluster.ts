@@ -58,7 +58,8 @@ export class DevCluster {
     const { signal } = this.#components
     const { dataDir } = this.#init
     const secretFile = join(dataDir, 'cluster.secret')
-    const nodes = planDevCluster(this.#init, secretFile, existsSync)
+    const requireAuth = this.#io.env.GATEWAY_REQUIRE_AUTH?.trim()
+    const nodes = planDevCluster({ ...this.#init, requireAuth }, secretFile, existsSync)
     await checkPorts(nodes, this.#init.app && '"devPort" in debros.json')
     await createClusterSecret(secretFile)
 
@@ -163,14 +164,7 @@ async function isReady(node: DevNode): Promise<boolean> {
 
 /** The environment variables that the nodes inherit: settings that can have the same value on every node. */
 const COMMON_SETTINGS: ReadonlySet<string> = new Set([
-  ...[
-    'LOG_LEVEL',
-    'LOG_FORMAT',
-    'DEBROS_LOGIN_PROVIDERS',
-    'GATEWAY_API_KEYS',
-    'GATEWAY_REQUIRE_AUTH',
-    'GATEWAY_NAMESPACE',
-  ],
+  ...['LOG_LEVEL', 'LOG_FORMAT', 'DEBROS_LOGIN_PROVIDERS', 'GATEWAY_API_KEYS', 'GATEWAY_NAMESPACE'],
   ...['GATEWAY_ALLOWED_ORIGINS', 'GATEWAY_TRUSTED_PROXIES', 'GATEWAY_WS_FORMAT', 'GATEWAY_SOCKS_PROXY'],
   ...['ANYONE_SOCKS5', 'ANYONE_DISABLE'],
 ])

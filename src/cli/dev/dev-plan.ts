@@ -18,6 +18,8 @@ export interface DevClusterInit {
   readonly verbose?: boolean
   /** The value of `--app`. */
   readonly app?: string | undefined
+  /** The user's value for `gateway.require_auth`. @default 'local' */
+  readonly requireAuth?: string | undefined
 }
 
 export interface DevNode {
@@ -72,7 +74,8 @@ export function planDevCluster(
       args: [
         ...nodeArgs(node, secretFile, join),
         ...files,
-        ...(init.app ? ['--app', init.app] : []),
+        ...(init.app ? ['--app', init.app] : ['--require-wallet-grant', 'local']),
+        ...['--gateway-require-auth', init.requireAuth || 'local'],
         '--open-to-wallets',
       ],
     }

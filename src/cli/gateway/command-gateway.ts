@@ -10,7 +10,7 @@ for the gateway's own requests, set DEBROS_API_KEY.
 
 Examples:
   $ debros gateway
-  $ debros gateway --addr 127.0.0.1:6001 --require-auth
+  $ debros gateway --addr 127.0.0.1:6001 --require-auth local
   $ debros gateway --public ./dist
   $ GATEWAY_API_KEYS=some-long-random-text:shop debros gateway
 `

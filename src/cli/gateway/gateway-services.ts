@@ -169,9 +169,9 @@ function presentedBy(credential: Exclude<Credential, { kind: 'none' }>): ClientC
 }
 
 function principalOf(identity: NetworkIdentity): Principal {
-  const { kind, name, rights, patterns, expiresMs, credentialNamespace } = identity
+  const { kind, name, rights, patterns, expiresMs, credentialNamespace, isConfigured } = identity
   const namespace = credentialNamespace ?? identity.namespace
-  if (kind === 'key') return { kind, id: name, namespace, rights, patterns, expiresMs }
+  if (kind === 'key') return { kind, id: name, namespace, rights, patterns, expiresMs, isConfigured }
   if (kind === 'wallet') return { kind, wallet: name, namespace, keyNumber: undefined, expiresMs }
   // The gateway does not use the end user's claims.
   if (kind === 'person') return { kind, name, namespace, claims: {}, expiresMs: expiresMs ?? 0 }

@@ -31,7 +31,7 @@ export async function runGateway(
 ): Promise<number> {
   const logger = all.child({ component: 'GATEWAY' })
   const { bootstrapPeers: given } = settings
-  const { namespace } = settings.options
+  const { namespace, requireAuth } = settings.options
   const bootstrapPeers = given.length > 0 ? given : (defaultClientConfig('debros').bootstrapPeers ?? [])
   const services = new CallerServices({
     appName: 'gateway',
@@ -41,9 +41,11 @@ export async function runGateway(
     apiKey,
   })
   const relay = await createRelay(bootstrapPeers, logger)
+  // A local caller may be a proxy, and strangers must not learn the nodes' addresses.
+  const signpost = createSignpost(async () => (requireAuth === true ? [] : await services.nodes()))
   const server = createGatewayServer(
     { services: () => services, openTunnel: relay.open, logger, counters: new Counters() },
-    { ...toGatewayInit(settings, build), console: createSignpost(() => services.nodes()) },
+    { ...toGatewayInit(settings, build), console: signpost },
   )
   try {
     await server.start()

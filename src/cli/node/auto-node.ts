@@ -125,16 +125,22 @@ function slotAt(i: number, { configs, flags: given, env }: AutoNodeInit): Slot {
   const path = configs === undefined ? '' : join(configs, `${name}.yaml`)
   const file = existsSync(path) ? path : undefined
   const first = readConfig({ file, flags: given, env })
-  const isDefault = first.entries.some(
-    (entry) => entry.path === 'node.data_dir' && entry.source === 'default',
-  )
-  const base = isDefault ? `./data/${name}` : first.config.node.dataDir
+  const isDefault = (setting: string): boolean =>
+    first.entries.some((entry) => entry.path === setting && entry.source === 'default')
+  const base = isDefault('node.data_dir') ? `./data/${name}` : first.config.node.dataDir
   const data = i > 1 ? `${base}${i + 1}` : base
   const hasData = existsSync(join(data, 'raft'))
   // Generate an id for the third and later nodes, which share the second node's config file and cannot reuse its id.
   // Otherwise generate one only for a new node with no configured id, because an id is fixed at first start.
   const needsName = i > 1 || (!hasData && first.config.node.nodeId === undefined)
-  const flags = { ...given, data, ...(needsName && { id: `node${i + 1}` }) }
+  const { apps, node } = first.config
+  const isForDevelopment = isDefault('node.require_wallet_grant') && apps.sites.length === 0
+  const flags = {
+    ...given,
+    data,
+    ...(needsName && { id: `node${i + 1}` }),
+    ...(isForDevelopment && !node.openToWallets && { 'require-wallet-grant': 'local' }),
+  }
   const { config } = readConfig({ file, flags, env })
   return { file, flags, config, hasData, ports: portsOf(config, file === undefined ? i : Math.max(0, i - 1)) }
 }

@@ -15,6 +15,7 @@ import {
   type KeyInit,
   keyFromWire,
   type Login,
+  type LoginOptions,
   type LoginService,
   makeApiKey,
   patternsFromWire,
@@ -65,9 +66,9 @@ export class RemoteLogin extends RemoteService implements LoginService {
 
   async verify(
     proof: WalletProof,
-    options: NetworkCallOptions & { readonly shared?: boolean } = {},
+    options: NetworkCallOptions & Pick<LoginOptions, 'shared' | 'isLocal'> = {},
   ): Promise<Login> {
-    const request = ClientWalletProof.encode({ ...proof, shared: options.shared })
+    const request = ClientWalletProof.encode({ ...proof, shared: options.shared, isLocal: options.isLocal })
     const { accessToken, ...login } = ClientLogin.decode(
       await this.changeOnce('login/verify', request, options),
     )
@@ -159,6 +160,8 @@ export interface NetworkIdentity {
   readonly patterns?: Patterns
   /** When the key or access token expires, in milliseconds since the epoch. Undefined: never. */
   readonly expiresMs?: number
+  /** True for an API key from a gateway's settings, which only gateways that list it may accept. */
+  readonly isConfigured?: boolean
 }
 
 /** Alias for the options of `rotate`. */

@@ -51,8 +51,7 @@ function toNodeConfig(values: LayeredValues): NodeConfig {
       ? others
       : listed
   const apps = appSettings(values)
-  const isDefault = values.layered('node.require_wallet_grant').source === 'default'
-  const requireWalletGrant = isDefault ? apps.sites.length > 0 : node.requireWalletGrant
+  const requireWalletGrant = node.requireWalletGrant ?? (apps.sites.length > 0 || !node.openToWallets)
   return {
     apps,
     role: joinAddresses.length === 0 ? 'bootstrap' : 'node',

@@ -26,6 +26,10 @@ export const textOrNone = () => text().transform(emptyAsNone)
 
 export const flag = () => z.boolean({ error: 'must be true or false' })
 
+/** A requirement, from which `local` exempts callers on this machine. */
+export const requirement = () =>
+  z.union([z.boolean(), z.literal('local')], { error: 'must be true, false or local' })
+
 /** A negated flag, which turns off an option that is on by default. */
 export const flagAgainst = () => flag().transform((isSet) => !isSet)
 

@@ -115,9 +115,10 @@ export class ClientServer {
    * trusted. Otherwise anybody could pose as a gateway and spoof addresses to evade the per-address limits.
    */
   async #acceptRelayed(stream: Stream, gateway: string): Promise<void> {
-    const { address: claimed, gatewayNamespace } = await readRelayHeader(stream)
+    const { address: claimed, gatewayNamespace, isLocal } = await readRelayHeader(stream)
     const isCredible = this.#isTrustedGateway(gateway) && isIP(claimed) !== 0
-    this.#accept(stream, proxiedAddress(isCredible ? claimed : withoutPrefix(gateway)), gatewayNamespace)
+    const host = isCredible ? claimed : withoutPrefix(gateway)
+    this.#accept(stream, isLocal && isLoopback(gateway) ? host : proxiedAddress(host), gatewayNamespace)
   }
 
   #accept(stream: Stream, host: string, gatewayNamespace?: string): void {
@@ -135,6 +136,7 @@ export class ClientServer {
       stream,
       host,
       gatewayNamespace,
+      mayBeGateway: gatewayNamespace === undefined && (isLoopback(host) || this.#isTrustedGateway(host)),
       peerId: this.#components.host.peerId,
       version: this.#version,
       limits: this.#limits,

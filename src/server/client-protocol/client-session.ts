@@ -27,6 +27,8 @@ interface ClientSessionInit {
   /** The client's IP address. For a web page, it is tagged by `pageAddress`. */
   readonly host: string
   readonly gatewayNamespace?: string | undefined
+  /** Whether the client may be a standalone gateway, which itself checks that it lists a configured API key. */
+  readonly mayBeGateway: boolean
   readonly peerId: string
   readonly version: string
   readonly limits: ClientLimits
@@ -228,8 +230,9 @@ export class ClientSession {
         const message = 'a gateway\'s URL needs an API key or an access token; "debros key issue" makes a key'
         throw new DebrosError('AUTH_REQUIRED', message)
       }
-      const { host, gatewayNamespace: namespace } = this.#init
-      const principal = await this.#node.identity.authenticate(credential, host)
+      const { host, gatewayNamespace: namespace, mayBeGateway: isListed } = this.#init
+      const presented = credential.kind === 'key' ? { ...credential, isListed } : credential
+      const principal = await this.#node.identity.authenticate(presented, host)
       if (namespace !== undefined) await this.#node.login.reserve({ principal, namespace })
       return principal
     } catch (error) {

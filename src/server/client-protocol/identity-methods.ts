@@ -1,6 +1,6 @@
 /** The methods about identity: logins, grants, apps and API keys. */
 
-import { type Principal, RIGHTS, type WalletPrincipal } from '../../api/access/index.ts'
+import { isLoopback, type Principal, RIGHTS, type WalletPrincipal } from '../../api/access/index.ts'
 import {
   keyToWire,
   type NodeServices,
@@ -64,8 +64,9 @@ export const LOGIN_METHODS: ClientMethods = {
     const shared = wire.shared && call.may('admin', { kind: 'namespace', namespace })
     if (wire.shared && !shared && !isOpen(services, namespace)) throw notAdmitted(namespace)
     const mayClaim = namespace !== gatewayNamespace
+    const isLocal = isLoopback(address) && (wire.isLocal ?? wire.site === undefined)
     // Exempt an authorized gateway from per-address limits, because many wallets log in from its one address.
-    const options = { ...limitsOf(call), shared, mayClaim, ...(!shared && { address }) }
+    const options = { ...limitsOf(call), shared, mayClaim, isLocal, ...(!shared && { address }) }
     return ClientLogin.encode(await services.login.verify(withChain(wire), options))
   },
   'login/refresh': async ({ services }, bytes, { signal, timeoutMs }) => {
@@ -197,7 +198,7 @@ export const KEY_METHODS: ClientMethods = {
 function identityOf(call: ClientCall): ClientIdentity {
   const { principal, namespace } = call
   if (principal.kind === 'key') {
-    const { patterns, expiresMs } = principal
+    const { patterns, expiresMs, isConfigured } = principal
     return {
       kind: 'key',
       name: principal.id,
@@ -205,6 +206,7 @@ function identityOf(call: ClientCall): ClientIdentity {
       rights: namespace === principal.namespace ? [...principal.rights] : [],
       ...(patterns !== undefined && { patterns: patternsToWire(patterns) }),
       ...(expiresMs !== undefined && { expiresMs }),
+      ...(isConfigured && { isConfigured }),
     }
   }
   const rights = RIGHTS.filter((right) => call.may(right, { kind: 'namespace', namespace }))

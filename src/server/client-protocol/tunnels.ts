@@ -8,7 +8,7 @@ import type { Stream } from '@libp2p/interface'
 import { lpStream } from '@libp2p/utils'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p, type Libp2p } from 'libp2p'
-import { withoutPrefix } from '../../api/access/index.ts'
+import { isLoopback, withoutPrefix } from '../../api/access/index.ts'
 import type { ClientTunnel, TunnelCaller } from '../../api/index.ts'
 import { errorMessage, type Logger, PacedWarning, toError, Waker } from '../../base/index.ts'
 import { environmentProxy } from '../../base/proxy/index.ts'
@@ -62,16 +62,16 @@ function tunnelOf(stream: Stream, chunks: ChunkQueue, write: ClientTunnel['write
 }
 
 /**
- * Performs the node's side of the relay handshake. Returns the client's address and the gateway's namespace, both as
- * claimed by the gateway.
+ * Performs the node's side of the relay handshake. Returns the client's address, whether it is on the gateway's
+ * machine, and the gateway's namespace, all as claimed by the gateway.
  */
-export async function readRelayHeader(stream: Stream): Promise<TunnelCaller> {
+export async function readRelayHeader(stream: Stream): Promise<TunnelCaller & { isLocal: boolean }> {
   const [frames, signal] = [lpStream(stream, HEADER), AbortSignal.timeout(RELAY_OPEN_MS)]
   const header = new TextDecoder().decode((await frames.read({ signal })).subarray())
   await frames.write(Uint8Array.of(1), { signal })
   frames.unwrap()
-  const [gatewayNamespace = '', address = ''] = header.split(' ')
-  return { address, gatewayNamespace }
+  const [gatewayNamespace = '', address = '', place] = header.split(' ')
+  return { address, gatewayNamespace, isLocal: place === 'local' }
 }
 
 /**
@@ -112,7 +112,8 @@ export async function createRelay(addresses: readonly string[], logger: Logger) 
   let turn = 0
   return {
     async open(caller: TunnelCaller): Promise<ClientTunnel> {
-      const header = `${caller.gatewayNamespace} ${withoutPrefix(caller.address)}`
+      const place = isLoopback(caller.address) ? 'local' : 'remote'
+      const header = `${caller.gatewayNamespace} ${withoutPrefix(caller.address)} ${place}`
       const first = turn++ % addresses.length
       for (const address of [...addresses.slice(first), ...addresses.slice(0, first)]) {
         // Use a timer that can be cancelled once the tunnel is open. The socket keeps listening to the abort signal

@@ -1,9 +1,9 @@
 /** Calls about access: the current session, wallet logins, API keys, grants and the audit log. */
 
 import { z } from 'zod'
-import { isBound, ownerName, RIGHTS } from '../../api/access/index.ts'
+import { isBound, isLoopback, ownerName, RIGHTS } from '../../api/access/index.ts'
 import type { LoginSite } from '../../api/index.ts'
-import { DEFAULT_NAMESPACE } from '../../base/index.ts'
+import { DEFAULT_NAMESPACE, isProxied } from '../../base/index.ts'
 import { CLUSTER_ABILITIES, type ConsoleCall, type ConsoleRoutes, call, check, publicCall } from './call.ts'
 import type { Ability, Access, Allowed, Places, Session } from './contract.ts'
 import type { MemberAddresses } from './origins.ts'
@@ -31,6 +31,7 @@ export const SESSION_CALLS: ConsoleRoutes = {
           namespace,
           signal: options.signal,
           address: remoteAddress,
+          isLocal: isLoopback(remoteAddress) && !isProxied(request.headers),
           shared: namespace === DEFAULT_NAMESPACE,
         },
       )

@@ -1,7 +1,14 @@
 /** The gateway's request pipeline: origin check, routing, authentication, body parsing, then the handler. */
 
 import type { IncomingHttpHeaders } from 'node:http'
-import { isBound, ownerName, type Principal, pageAddress, proxiedAddress } from '../../api/access/index.ts'
+import {
+  isBound,
+  isLoopback,
+  ownerName,
+  type Principal,
+  pageAddress,
+  proxiedAddress,
+} from '../../api/access/index.ts'
 import type { IdentityService, OpenTunnel } from '../../api/index.ts'
 import { decodeText, parseJson } from '../../base/index.ts'
 import {
@@ -351,6 +358,7 @@ export class GatewayApplication<Services extends DataServices> implements HttpAp
       gateway,
       request,
       remoteAddress,
+      isLocal: isPublic && isLoopback(address),
       parts,
       query,
       caller,

@@ -1,11 +1,14 @@
 /**
  * API keys chosen by an operator, which may be any string without a colon. Each string is deterministically converted
- * to a regular API key. As a result, all gateways recognize the key, it can be listed and revoked like any other, and
- * only its hash is stored.
+ * to a regular API key, so it can be listed and revoked like any other, and only its hash is stored.
+ *
+ * Such a key works only through a gateway that lists it. Removing it from the settings therefore ends it there, without
+ * a revocation that would hit other gateways too. Its holder can compute the regular form, so nodes enforce this.
  */
 import { hash } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Credential, parseApiKey, splitWalletKey } from '../../api/index.ts'
+import { CONFIGURED_KEY_NAME } from '../../auth/index.ts'
 import { checkNamespace, DebrosError, errorMessage, type Logger } from '../../base/index.ts'
 import { visitedNamespace } from '../../sql/portable/index.ts'
 import type { ConfiguredKey, GatewayServices } from './types.ts'
@@ -21,11 +24,6 @@ export function parseConfiguredKeys(list: string, namespace: string): readonly C
       return { text: text.trim(), namespace: checkNamespace(rest.join(':').trim() || namespace) }
     })
     .filter(({ text }) => text !== '')
-}
-
-export function isConfigured(keys: readonly ConfiguredKey[], text: string): boolean {
-  const [key] = text.split(':')
-  return keys.some((one) => one.text === key)
 }
 
 /** The credential for an API key that a caller has sent to a gateway with these configured keys. */
@@ -110,16 +108,13 @@ export class ConfiguredKeys {
     const { id } = key
     try {
       await login.reserve({ namespace })
-      const init = { name: 'from the settings of a gateway' }
+      const init = { name: CONFIGURED_KEY_NAME }
       const digest = new Uint8Array(hash('sha256', key.secret, 'buffer'))
       const stored = await identity.register({ id, hash: digest }, init, { namespace })
-      const fields = { id, namespace: stored.namespace }
       if (stored.revokedMs !== undefined)
-        logger.warn(fields, 'a configured API key was revoked and will be rejected; configure a new key')
-      else if (stored.namespace !== namespace)
         logger.warn(
-          fields,
-          'a configured API key already belongs to another namespace and was not reassigned; configure a new key',
+          { id, namespace },
+          'a configured API key was revoked and will be rejected; configure a new key',
         )
     } catch (error) {
       if (!(error instanceof DebrosError) || error.retryable || error.outcome === 'unknown') throw error

@@ -39,6 +39,8 @@ export interface Call<Body = unknown, Services = DataServices> extends CallerRig
   readonly recognize: () => Promise<GatewayCaller | undefined>
   /** The IP address of the caller. */
   readonly remoteAddress: string
+  /** For public routes: whether the caller is a process or web page on this machine, and behind no known proxy. */
+  readonly isLocal: boolean
   /** Path parameters, keyed by their names in braces. */
   readonly parts: Readonly<Record<string, string>>
   readonly query: URLSearchParams

@@ -85,7 +85,7 @@ function settingsOf(init: GatewayInit): GatewaySettings {
   // Copy only the known fields, because the caller's `build` object may have others that cannot be cloned to a worker.
   const { version, commit, buildTime } = init.build ?? UNKNOWN_BUILD
   return {
-    requireAuth: init.requireAuth,
+    requireAuth: init.requireAuth ?? true,
     socksProxy: init.socksProxy,
     build: { version, commit, buildTime },
     wsFormat: init.wsFormat ?? 'raw',

@@ -84,14 +84,14 @@ export interface GatewayInit
   /** The namespace for callers whose credential has no namespace. @default 'default' */
   readonly namespace?: string
   /**
-   * Whether callers need a credential.
-   * @default required from other machines, from pages of other origins, and behind proxies
+   * Whether callers need a credential. `'local'` exempts callers and web pages on this machine, which includes a proxy
+   * that is not in `trustedProxies` and adds no forwarding header. @default true
    */
-  readonly requireAuth?: boolean
+  readonly requireAuth?: boolean | 'local'
   readonly build?: GatewayBuild
   /** Origins of web pages that may call, or `*` for all. @default ['*'] */
   readonly allowedOrigins?: readonly string[]
-  /** API keys chosen by the operator. They are registered with the cluster. */
+  /** API keys chosen by the operator. They work only through gateways that list them. */
   readonly apiKeys?: readonly ConfiguredKey[]
   /** IP addresses and networks of proxies whose `X-Forwarded-For` is trusted. @default none */
   readonly trustedProxies?: readonly string[]
@@ -116,8 +116,7 @@ export interface GatewaySettings
   extends Required<
     Pick<GatewayInit, 'namespace' | 'build' | 'allowedOrigins' | 'apiKeys' | 'trustedProxies' | 'wsFormat'>
   > {
-  /** Whether callers need a credential. If undefined, only local callers are exempt. */
-  readonly requireAuth: boolean | undefined
+  readonly requireAuth: boolean | 'local'
   readonly socksProxy: string | undefined
   readonly logsRequests: boolean
 }

@@ -158,7 +158,9 @@ class WorkerSession {
     if (greeting?.call !== call) return
     this.#greeting = undefined
     if (response === undefined) return
-    this.#credential = greeting.credential
+    const { credential } = greeting
+    // The main thread has accepted the key from this client, so it has also decided whether a configured one may pass.
+    this.#credential = credential?.kind === 'key' ? { ...credential, isListed: true } : credential
     void this.#components.parts().then((parts) => {
       this.#own ??= parts && { parts, load: new SessionLoad(parts.load, parts.limits) }
     })

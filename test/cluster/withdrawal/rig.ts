@@ -17,6 +17,7 @@ export async function startRig(threads: number) {
     clusterSecret: 'shared by both nodes',
     raft: { electionTimeoutMs: 5_000 },
     gateway: {},
+    requireWalletGrant: false,
     loginProviders: ['notes', 'commits'].map((namespace) => provider.settings(namespace, namespace)),
   }
   const leader = await createNode({ ...common, dataDir: new MemoryDataDir(), http: { port: 0, threads: 0 } })

@@ -25,6 +25,11 @@ export function isInstalled(program: 'nginx' | 'haproxy'): boolean {
 export async function startNginx(gateway: string): Promise<ReverseProxy> {
   const directory = await temporaryDirectory('nginx')
   const [port = 0] = await freePorts(1)
+  return await start('nginx', configureNginx(directory, `127.0.0.1:${port}`, gateway), { directory, port })
+}
+
+/** Writes the configuration of {@link startNginx}, and returns the arguments for nginx. */
+export function configureNginx(directory: string, listen: string, gateway: string): string[] {
   const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
   mkdirSync(join(directory, 'tmp'))
   writeFileSync(
@@ -36,7 +41,7 @@ http {
   ${temporary.map((kind) => `${kind}_temp_path tmp/${kind};`).join(' ')}
   upstream gateway { server ${gateway}; }
   server {
-    listen 127.0.0.1:${port};
+    listen ${listen};
     location / { proxy_pass http://gateway; }
     location /api/ { proxy_pass http://gateway/; }
     location /packed/ { proxy_pass http://gateway/; gzip on; gzip_types *; gzip_proxied any; gzip_min_length 1; }
@@ -45,7 +50,7 @@ http {
 }
 `,
   )
-  return await start('nginx', ['-p', directory, '-c', join(directory, 'nginx.conf')], { directory, port })
+  return ['-p', directory, '-c', join(directory, 'nginx.conf')]
 }
 
 function documented(path: string, gateway: string): string {

@@ -11,6 +11,8 @@ import { silentLogger as logger } from '../../../src/base/index.ts'
 import { newClient } from '../../../src/client/index.ts'
 import { createNode, MemoryDataDir } from '../../../src/index.ts'
 import { createIdentity, PeerHost, RpcService } from '../../../src/p2p/index.ts'
+import { configureNginx, isInstalled } from '../../conformance/gateway/reverse-proxies.ts'
+import { need } from '../../needs.ts'
 import { removeDirectory, temporaryDirectory } from '../../processes/children.ts'
 import { needOwnNetwork, SERVER_ADDRESS, twoHosts } from '../../processes/two-hosts.ts'
 import { startSignedProvider } from '../../signed-provider.ts'
@@ -68,6 +70,17 @@ async function start(setup: Setup) {
   return { server, outside, provider, operator }
 }
 
+/** Puts nginx before a loopback port of the server, and returns the URL at which the outside reaches it. */
+async function throughNginx({ server, outside }, port: number): Promise<string> {
+  need(isInstalled('nginx'), 'nginx')
+  const [directory, listen] = [await temporaryDirectory('nginx'), port + 10_000]
+  onTestFinished(() => removeDirectory(directory))
+  const args = configureNginx(directory, `${SERVER_ADDRESS}:${listen}`, `127.0.0.1:${port}`)
+  server.spawn(['nginx', ...args], { env: { PATH: `${process.env.PATH}:/usr/sbin` }, stdio: 'ignore' })
+  await vi.waitUntil(() => server.listeners().has(listen), 60_000)
+  return `http://127.0.0.1:${await outside.dial(SERVER_ADDRESS, listen)}`
+}
+
 /** The credential that a new wallet gets for the namespace, if any. */
 async function signIn(where, namespace: string): Promise<string | undefined> {
   await using client = newClient({ appName: namespace, ...where })
@@ -84,6 +97,14 @@ async function signInOverHttp(url: string, namespace: string, headers = {}): Pro
   return (await post('verify', { nonce, signature: sign(message) })).access_token
 }
 
+async function* overGateway(url: string, outsider: Outsider) {
+  const { headers } = await fetch(`${url}/console/api/session`, { method: 'OPTIONS' })
+  yield* overHttp(url, outsider, [
+    ...gatewayRequests(outsider.namespace),
+    ...(headers.has('cache-control') ? consoleRequests(outsider.namespace) : []),
+  ])
+}
+
 /** `port` is the listener's, and `at` the test's port that leads there. */
 async function* probe(port: number, at: number, outsider: Outsider) {
   const [url, peer, { namespace, origin }] = [`http://127.0.0.1:${at}`, `/ip4/127.0.0.1/tcp/${at}`, outsider]
@@ -92,13 +113,7 @@ async function* probe(port: number, at: number, outsider: Outsider) {
   else if (port === 6001 || port === 8080) {
     yield* overSockets(url, outsider)
     yield* overClientProtocol(url, outsider)
-    const hasConsole = (await fetch(`${url}/console/api/session`, { method: 'OPTIONS' })).headers.has(
-      'cache-control',
-    )
-    yield* overHttp(url, outsider, [
-      ...gatewayRequests(namespace),
-      ...(hasConsole ? consoleRequests(namespace) : []),
-    ])
+    yield* overGateway(url, outsider)
   } else if (origin === undefined) {
     yield* overClientProtocol(peer, outsider)
     yield* overStorageProtocol(peer, outsider)
@@ -129,6 +144,17 @@ test.for(Object.keys(SETUPS))('outsiders neither read nor change anything: %s', 
       (await operator.keys().list({ namespace })).filter((key) => key.name === CANARY),
     ])
   await operator.database().query('CREATE TABLE t (a)', [], { namespace: CANARY })
+  // A wallet's token outlives its grant.
+  const formerWallets = await Array.fromAsync(['default', 'shop'], async (namespace) => {
+    const wallet = ethereumWallet()
+    const logins = operator.logins()
+    await logins.grant(wallet.address, ['read'], { namespace })
+    const { nonce } = await logins.challenge({ wallet: wallet.address }, { namespace })
+    const proof = { wallet: wallet.address, nonce, signature: wallet.sign(nonce) }
+    const { accessToken } = await logins.verify(proof, { namespace })
+    await logins.grant(wallet.address, [], { namespace })
+    return { ...targets[namespace], accessToken: accessToken.text }
+  })
   const before = await state()
   const { text: apiKey } = await operator.keys().issue({ rights: ['admin'] }, { namespace: 'other' })
 
@@ -148,17 +174,31 @@ test.for(Object.keys(SETUPS))('outsiders neither read nor change anything: %s', 
       probe(port, at, { ...targets.notes, accessToken: await provider.token('mallory', 'notes') }),
     )
     if (port === 5001) continue
-    for (const namespace of ['default', 'shop', `unused${port}`]) {
+    for (const wallet of formerWallets) await record('wallet', probe(port, at, wallet))
+    for (const namespace of ['default', 'shop', 'unused']) {
       const url = `http://127.0.0.1:${at}`
       const accessToken =
         port === 8080
           ? ((await signInOverHttp(url, namespace)) ?? (await signIn({ url }, namespace)))
           : await signIn({ bootstrapPeers: [`127.0.0.1:${at}`] }, namespace)
-      // A wallet that has claimed a namespace is like that namespace's key.
-      const kind = namespace in targets ? 'wallet' : 'key'
-      if (accessToken)
-        await record(kind, probe(port, at, { ...(targets[namespace] ?? targets.default), accessToken }))
+      expect.soft(accessToken, `a new wallet in ${namespace}, at ${port}`).toBeUndefined()
     }
+  }
+  // With a bare `proxy_pass`, callers look local. That must not matter to a gateway.
+  if (setup.open.includes(8080))
+    await record('nginx', overGateway(await throughNginx({ server, outside }, 8080), targets.default))
+  // The HTTP API trusts local processes, so it needs the manual's settings, which add a forwarding header.
+  const api = `${await throughNginx({ server, outside }, 5001)}/sockets`
+  await record('nginx', overHttp(api, targets.default, [...apiRequests(), ...consoleRequests('default')]))
+
+  if (setup.isForDevelopment) {
+    // A program on this machine may still claim a namespace, also through the gateway.
+    const [peer, gateway] = [4001, setup.open.includes(8080) ? 8080 : 6001]
+    const url = `http://127.0.0.1:${await server.dial('127.0.0.1', gateway)}`
+    const bootstrapPeers = [`127.0.0.1:${await server.dial('127.0.0.1', peer)}`]
+    expect(await signIn({ bootstrapPeers }, 'by-peer')).toBeDefined()
+    expect(await signIn({ url }, 'by-url')).toBeDefined()
+    expect(await signInOverHttp(url, 'by-http')).toBeDefined()
   }
 
   // A page runs in the operator's browser, so it reaches loopback, too.
@@ -174,11 +214,16 @@ test.for(Object.keys(SETUPS))('outsiders neither read nor change anything: %s', 
   for (const port of [...setup.open, ...setup.local]) {
     const at = await server.dial('127.0.0.1', port)
     await record('page', probe(port, at, { ...targets.default, origin: ORIGIN }))
-    // Not at the gateway of `debros dev`, where a sign-in opens `default` on purpose.
-    if (port === 8080) await signInOverHttp(`http://127.0.0.1:${at}`, 'default', { origin: ORIGIN })
-    if (port !== 4101) continue
-    await using page = newClient({ appName: 'default', bootstrapPeers: [`/ip4/127.0.0.1/tcp/${at}/ws`] })
-    await page.logIn(ethereumWallet()).catch(() => {})
+    const url = `http://127.0.0.1:${at}`
+    for (const namespace of ['default', 'notes', 'unused']) {
+      const tokens =
+        port === 4101
+          ? [await signIn({ bootstrapPeers: [`/ip4/127.0.0.1/tcp/${at}/ws`] }, namespace)]
+          : port === 6001 || port === 8080
+            ? [await signInOverHttp(url, namespace, { origin: ORIGIN }), await signIn({ url }, namespace)]
+            : []
+      expect.soft(tokens.filter(Boolean), `a page's wallet in ${namespace}, at ${port}`).toEqual([])
+    }
   }
   expect(await state()).toEqual(before)
 })

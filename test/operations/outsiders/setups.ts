@@ -13,6 +13,8 @@ export interface Setup {
   /** The ports that other machines can reach. */
   readonly open: readonly number[]
   readonly local: readonly number[]
+  /** Whether wallets on the node's machine need no grant. */
+  readonly isForDevelopment?: boolean
   /** `name:password` */
   readonly operator?: (directory: string) => string
 }
@@ -21,8 +23,14 @@ const service = (name: string) =>
   /^ExecStart=\S+ (.*)/m.exec(read(`packaging/systemd/debros-${name}.service`))[1]
 
 export const SETUPS: Record<string, Setup> = {
-  'make run': { commands: () => ['dev --nodes 1'], open: [], local: [4001, 4101, 5001, 6001, 7001] },
+  'make run': {
+    isForDevelopment: true,
+    commands: () => ['dev --nodes 1'],
+    open: [],
+    local: [4001, 4101, 5001, 6001, 7001],
+  },
   'make run-node, make run-gateway': {
+    isForDevelopment: true,
     commands: (directory) => {
       cpSync(join(ROOT, 'configs'), join(directory, 'configs'), { recursive: true })
       const variables =
@@ -50,6 +58,11 @@ export const SETUPS: Record<string, Setup> = {
     ],
     open: [4001, 8080],
     local: [5001, 7001],
+  },
+  image: {
+    commands: () => [`${/^ENV (.*)/m.exec(read('Dockerfile'))[1].replace('=/data', '=data')} node`],
+    open: [4001, 5001],
+    local: [7001],
   },
   chart: {
     commands: (directory) => {

@@ -19,7 +19,13 @@ export async function startMeasuredNode({ limitBytes = 0, root = ROOT } = {}) {
   const args = [
     ...['node', '--data', join(directory, 'data'), '--log-level', 'warn', '--raft-host', '127.0.0.1'],
     ...['--rqlite-http-port', `${http}`, '--rqlite-raft-port', `${raft}`],
-    ...['--listen-address', `/ip4/127.0.0.1/tcp/${p2p}`, '--gateway-addr', `127.0.0.1:${gateway}`],
+    ...[
+      '--listen-address',
+      `/ip4/127.0.0.1/tcp/${p2p}`,
+      '--gateway-require-auth=local',
+      '--gateway-addr',
+      `127.0.0.1:${gateway}`,
+    ],
   ]
   // In a cgroup, V8 limits each heap to half of the memory.
   const heapLimit = limitBytes > 0 ? `--max-old-space-size=${Math.floor(limitBytes / 2 ** 21)}` : ''

@@ -39,7 +39,7 @@ function componentsOf() {
 
 test('login - of two uses of one signature at the same time, only the first counts', async () => {
   const components = componentsOf()
-  const nodes = [new WalletLogin(components as never), new WalletLogin(components as never)]
+  const nodes = [1, 2].map(() => new WalletLogin(components as never, { openToWallets: true }))
   const { address: wallet, sign } = ethereumWallet()
   const { nonce } = (await nodes[0]?.challenge({ wallet })) ?? { nonce: '' }
   const proof = { wallet, nonce, signature: sign(nonce) }

@@ -73,7 +73,7 @@ export const NETWORK_SETTINGS = {
     fallback: ['127.0.0.1'],
     fills: 'node.trustedGateways',
     group: 'Network',
-    help: 'Addresses or networks of standalone gateways that may report the addresses of their clients, for per-address limits',
+    help: 'Addresses or networks of standalone gateways that may present the keys of their gateway.api_keys, and report the addresses of their clients for per-address limits',
     value: 'networks',
     flag: 'trusted-gateways',
     env: ['DEBROS_TRUSTED_GATEWAYS'],

@@ -34,7 +34,7 @@ export interface SettingDefinition {
   readonly group: SettingGroup
   /** The help text: one sentence without its full stop. */
   readonly help: string
-  /** The placeholder for the flag's argument in the help. Omitted for a boolean flag. */
+  /** The placeholder for the flag's argument in the help. Omitted for a flag that is only true or false. */
   readonly value?: string
   readonly flag?: string
   /** The setting's environment variables. The first that is set and not empty is used. */

@@ -69,12 +69,12 @@ function chainIn(type: string | null | undefined): { readonly chain?: WalletChai
 
 /** The options for the login service: the requested namespace, and whether it is shared. */
 function optionsFor(
-  { gateway, options, remoteAddress: address }: Pick<MainCall, 'gateway' | 'options' | 'remoteAddress'>,
+  { gateway, options, remoteAddress: address, isLocal }: MainCall,
   wanted: string | null | undefined,
 ) {
   const namespace = wanted || gateway.namespace
   const shared = namespace === DEFAULT_NAMESPACE || namespace === gateway.namespace
-  return { namespace, signal: options.signal, shared, address }
+  return { namespace, signal: options.signal, shared, address, isLocal }
 }
 
 const AUTHORITY = /^[A-Za-z0-9.-]+(?::\d{1,5})?$|^\[[0-9A-Fa-f:.]+\](?::\d{1,5})?$/
@@ -286,7 +286,7 @@ export const TOKEN_ROUTES: readonly MainRoute[] = [
   post('/v1/auth/logout', {
     access: 'public',
     takesCredential: true,
-    summary: 'Revoke one refresh token, or all refresh tokens of the authenticated wallet',
+    summary: 'Revoke one refresh token, or the API key and all refresh tokens of the authenticated wallet',
     body: { schema: LOGOUT, refusal: REFUSAL },
     replies: { 200: LOGGED_OUT },
     handle: logout,
@@ -323,11 +323,11 @@ async function logout({
   options,
 }: MainCall<z.output<typeof LOGOUT>>): Promise<HttpReply> {
   const { refresh_token: refreshToken, all } = body
-  if (refreshToken) {
-    await services.login.logout(refreshToken, { signal: options.signal })
+  if (refreshToken) await services.login.logout(refreshToken, { signal: options.signal })
+  if (all !== true) {
+    if (!refreshToken) throw invalidRequest('nothing to revoke: provide refresh_token or all=true')
     return json({ status: 'ok', revoked: 1 })
   }
-  if (all !== true) throw invalidRequest('nothing to revoke: provide refresh_token or all=true')
   const caller = await recognize()
   if (caller?.method !== 'jwt') throw new GatewayError('AUTH_REQUIRED', 401, 'jwt required for all=true')
   const { principal, namespace } = caller

@@ -45,6 +45,14 @@ describe('plan', () => {
     ])
   })
 
+  test.each([
+    [undefined, 'local'],
+    ['true', 'true'],
+  ])("command lines - the user's GATEWAY_REQUIRE_AUTH=%s gives %s", (requireAuth, value) => {
+    const [{ args }] = planDevCluster({ ...INIT, requireAuth }, 's', () => false)
+    expect(args.join(' ')).toContain(`--gateway-require-auth ${value}`)
+  })
+
   test('command lines - are what debros node takes, all on loopback', () => {
     const secret = join(temporaryDirectory(), 'secret')
     for (const node of planDevCluster({ ...INIT, dataDir: temporaryDirectory() }, secret, () => false)) {
@@ -61,6 +69,7 @@ describe('plan', () => {
         role: node.name === 'node1' ? 'bootstrap' : 'node',
         node: {
           nodeId: node.name,
+          requireWalletGrant: 'local',
           dataDir: node.dataDir,
           listenAddresses: [`/ip4/127.0.0.1/tcp/${node.p2pPort}`, `/ip4/127.0.0.1/tcp/${node.wsPort}/ws`],
         },

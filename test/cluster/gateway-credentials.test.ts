@@ -1,0 +1,74 @@
+/** Which credentials a gateway needs by default, and how they end. */
+import { beforeAll, expect, onTestFinished, test } from 'vitest'
+import { CallerServices } from '../../src/cli/gateway/gateway-services.ts'
+import { newClient } from '../../src/client/index.ts'
+import { createNode, type DebrosNode, MemoryDataDir } from '../../src/index.ts'
+import { keyTextOf } from '../../src/server/gateway/configured-keys.ts'
+import { ethereumWallet } from '../wallets.ts'
+import { startGateway } from './gateway.ts'
+
+const INVALID = { code: 'AUTH_INVALID' }
+let node: DebrosNode
+
+beforeAll(async () => {
+  node = await createNode({ dataDir: new MemoryDataDir(), gateway: {}, http: {} })
+  return () => node.stop()
+})
+
+async function post(url: string, headers = {}, body = {}) {
+  return await (await fetch(url, { method: 'POST', headers, body: JSON.stringify(body) })).json()
+}
+
+test('a gateway and its console require a credential of callers and pages on this machine', async () => {
+  const required = { code: 'AUTH_REQUIRED' }
+  for (const headers of [{}, { origin: 'http://localhost:3000' }])
+    expect(await post(`${node.gatewayUrl}/v1/db/query`, headers, { sql: 'SELECT 1' })).toMatchObject(required)
+  expect(await post(`${node.gatewayUrl}/console/api/session`)).toMatchObject(required)
+})
+
+async function gatewayWith(kind: string, apiKeys) {
+  const standalone = new CallerServices({ appName: 'default', bootstrapPeers: [node.multiaddrs[0]] })
+  onTestFinished(() => standalone.close())
+  const { ask } = await startGateway(() => node, { apiKeys }, kind === 'standalone' ? standalone : undefined)
+  return async (key: string) => (await ask('GET', '/v1/auth/whoami', { headers: { 'x-api-key': key } })).json
+}
+
+test.each(['embedded', 'standalone'])('a configured key works only where it is listed: %s', async (kind) => {
+  const text = `the key of the ${kind}`
+  const listing = await gatewayWith(kind, [{ text, namespace: 'shop' }])
+  expect(await listing(text)).toMatchObject({ namespace: 'shop' })
+
+  const [without, moved] = [
+    await gatewayWith(kind, []),
+    await gatewayWith(kind, [{ text, namespace: 'lib' }]),
+  ]
+  // Whoever has the key can compute its regular form.
+  for (const key of [text, keyTextOf(text)]) {
+    expect(await without(key)).toMatchObject(INVALID)
+    expect(await moved(key)).toMatchObject(INVALID)
+    for (const url of [node.gatewayUrl, node.apiUrl])
+      expect(await post(`${url}/console/api/session`, { 'x-api-key': key })).toMatchObject(INVALID)
+  }
+  await using client = newClient({ appName: 'shop', url: node.gatewayUrl, apiKey: keyTextOf(text) })
+  await expect(client.keys().whoAmI()).rejects.toMatchObject(INVALID)
+  expect(await listing(text)).toMatchObject({ namespace: 'shop' })
+})
+
+test("logging out everywhere ends the wallet's API key, and no token buys another", async () => {
+  const { address: wallet, sign } = ethereumWallet()
+  await node.login.grant(wallet, ['read'])
+  const auth = (route: string, headers, body) => post(`${node.gatewayUrl}/v1/auth/${route}`, headers, body)
+  const signIn = async () => {
+    const { nonce } = await auth('challenge', {}, { wallet })
+    return await auth('verify', {}, { wallet, nonce, signature: sign(nonce) })
+  }
+  for (const withToken of [false, true]) {
+    const { api_key, access_token: accessToken, refresh_token } = await signIn()
+    expect(await auth('token', { 'x-api-key': api_key })).toHaveProperty('access_token')
+    const body = { all: true, ...(withToken && { refresh_token }) }
+    expect((await auth('logout', { authorization: `Bearer ${accessToken}` }, body)).revoked).toBe('all')
+    expect(await auth('token', { 'x-api-key': api_key })).toMatchObject(INVALID)
+    await using client = newClient({ appName: 'default', url: node.gatewayUrl, accessToken })
+    await expect(client.logins().issueToken()).rejects.toMatchObject({ code: 'AUTH_REQUIRED' })
+  }
+})
